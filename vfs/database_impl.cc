@@ -399,8 +399,8 @@ pages::ImageStatus DatabaseImpl::status() {
   status.path = path_;
   status.applied = applied_;
   status.base = base_;
-  status.digest = files_ == Files::kAtRest ? content_at_rest_.digest : sums_.digest();
-  status.page_count = files_ == Files::kAtRest ? content_at_rest_.size : sums_.page_count();
+  status.digest = content_at_rest_ ? content_at_rest_->digest : sums_.digest();
+  status.page_count = content_at_rest_ ? content_at_rest_->size : sums_.page_count();
   switch (holder_) {
     case Holder::kNone:
       break;

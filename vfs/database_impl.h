@@ -293,7 +293,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
     std::uint64_t digest = 0;
     pages::PageNo size = 0;
   };
-  Content content_at_rest_ GUARDED_BY(mutex_);  // sums_ is empty then
+  std::optional<Content> content_at_rest_ GUARDED_BY(mutex_);  // instead of sums_, until the files are open again
 
   const std::shared_ptr<Outstanding> outstanding_ = std::make_shared<Outstanding>();
 };

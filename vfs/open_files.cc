@@ -48,9 +48,12 @@ void OpenFiles::put_some_to_rest() {
   if (open_.size() <= max) return;
   std::vector<std::pair<base::Micros, Database*>> idle;
   idle.reserve(open_.size());
-  for (Database* const database : open_)
+  std::size_t too_many = open_.size() - max;
+  for (Database* const database : open_) {
+    if (database->will_rest() && --too_many == 0) return;  // enough were asked before
     if (const auto since = database->idle_since()) idle.emplace_back(*since, database);
-  const std::size_t count = std::min(idle.size(), open_.size() - max);
+  }
+  const std::size_t count = std::min(idle.size(), too_many);
   std::partial_sort(idle.begin(), idle.begin() + static_cast<std::ptrdiff_t>(count), idle.end());
   for (std::size_t i = 0; i < count; ++i) idle[i].second->rest();
 }

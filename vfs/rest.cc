@@ -102,7 +102,7 @@ void DatabaseImpl::rest_now() {
   if (emptied) {
     {
       const base::MutexLock lock(mutex_);
-      content_at_rest_ = {sums_.digest(), sums_.page_count()};
+      content_at_rest_ = Content{sums_.digest(), sums_.page_count()};
       sums_ = pages::PageSums(params_.page_size);
     }
     close_files();
@@ -168,6 +168,7 @@ base::Status DatabaseImpl::wake() {
   {
     const base::MutexLock lock(mutex_);
     files_ = opened ? Files::kOpen : Files::kAtRest;
+    if (opened) content_at_rest_.reset();
     used_at_ = params_.env->now();
     dropped = state_ == pages::ImageState::kDropped;
     if (!opened && !passes(opened.error().code)) set_state(pages::ImageState::kForeignWrite, opened.error().message);
@@ -197,7 +198,7 @@ bool DatabaseImpl::start_at_rest(const std::vector<RedoCandidate>& candidates) {
   if (!keeper_.acquire_at_rest(path_, info.st_mode & 0777, [&] { return is_as_closed(record); })) return false;
   const base::MutexLock lock(mutex_);
   files_ = Files::kAtRest;
-  content_at_rest_ = {record.digest, record.page_count};
+  content_at_rest_ = Content{record.digest, record.page_count};
   applied_ = base_ = record.base;
   return true;
 }

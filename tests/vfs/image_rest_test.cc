@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 
+#include <chrono>
 #include <fstream>
 #include <future>
 
@@ -55,6 +56,16 @@ TEST_F(Rest, NothingIsOpen_AndTheLocksAreKept) {
   EXPECT_NE(cli("PRAGMA journal_mode=DELETE").find("locked"), std::string::npos);
   EXPECT_EQ(cli("SELECT count(*) FROM t"), "3");
   EXPECT_TRUE(node->resting());
+}
+
+TEST_F(Rest, WhileTheFilesAreClosed_StatusStaysTrue) {
+  for (int round = 0; round < 10; ++round) {
+    ASSERT_OK(node.publish(source.transact("INSERT INTO t VALUES(4)")));
+    const auto digest = source.digest();
+    auto rested = std::async(std::launch::async, [this] { rest(); });
+    while (rested.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
+      ASSERT_EQ(node->status().digest, digest);
+  }
 }
 
 TEST_F(Rest, ReaderBesideIt_SeesWhatComesNext) {
