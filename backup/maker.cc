@@ -24,7 +24,7 @@ constexpr int kPauseMs = 20;  // before the log is asked again for what is not t
 
 class Maker {
  public:
-  Maker(SpareRoom& env, Source& source, const MakerParams& params)
+  Maker(base::SpareRoom& env, Source& source, const MakerParams& params)
       : env_(env), source_(source), params_(params), stores_(params.stores) {}
 
   Result<Made> run() {
@@ -171,7 +171,7 @@ class Maker {
     });
   }
 
-  SpareRoom& env_;
+  base::SpareRoom& env_;
   Source& source_;
   const MakerParams& params_;
   base::Index newest_;          // of all copies
@@ -182,7 +182,7 @@ class Maker {
 
 }  // namespace
 
-Result<Made> make_backup(SpareRoom& env, Source& source, const MakerParams& params) {
+Result<Made> make_backup(base::SpareRoom& env, Source& source, const MakerParams& params) {
   return Maker(env, source, params).run();
 }
 

@@ -14,8 +14,8 @@
 #include "backup/keys.h"
 #include "backup/manifest.h"
 #include "backup/source.h"
-#include "backup/spare_room.h"
 #include "backup/store.h"
+#include "base/spare_room.h"
 
 namespace backup {
 
@@ -35,7 +35,7 @@ struct Made {
 };
 // A store that fails is left out, and the others get the backup all the same. Errors: kFull, kIo, kDiverged, kStopped, that of the last store which
 // failed; then no backup counts. Every file is written by `env`.
-base::Result<Made> make_backup(SpareRoom& env, Source& source, const MakerParams& params);
+base::Result<Made> make_backup(base::SpareRoom& env, Source& source, const MakerParams& params);
 
 // Removes all files of a folder, which may be missing.
 base::Status empty_folder(base::Env& env, const std::string& folder);

@@ -48,7 +48,7 @@ paths:
         '503': {$ref: '#/components/responses/Text'}
         default: {$ref: '#/components/responses/Error'}
   /status:
-    get:
+    get: &status
       tags: [node]
       summary: What hql_status() says
       parameters:
@@ -56,6 +56,10 @@ paths:
       responses:
         '200': {description: The status, content: {application/json: {schema: {}}}}
         default: {$ref: '#/components/responses/Error'}
+  /debug/vars:
+    get:
+      <<: *status
+      summary: Another name of /status
   /nodes:
     get:
       tags: [node]
@@ -174,6 +178,7 @@ paths:
         - {$ref: '#/components/parameters/db_timeout'}
         - {name: transaction, in: query, allowEmptyValue: true, schema: {type: string}, description: all statements or none}
         - {name: associative, in: query, allowEmptyValue: true, schema: {type: string}, description: rows as objects}
+        - {name: qualify_columns, in: query, allowEmptyValue: true, schema: {type: string}, description: columns are named with their tables}
         - {name: timings, in: query, allowEmptyValue: true, schema: {type: string}, description: with times in seconds}
       requestBody: &statements {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Statements'}}}}
       responses: &results
@@ -201,19 +206,26 @@ paths:
       summary: A consistent copy
       parameters:
         - {$ref: '#/components/parameters/db'}
-        - {name: fmt, in: query, schema: {type: string, enum: [binary, sql]}, description: 'sql: as text'}
+        - {name: fmt, in: query, schema: {type: string, enum: [binary, delete, sql]}, description: 'sql: as text'}
+        - {name: tables, in: query, schema: {type: string}, example: 'orders,items', description: 'with fmt=sql: only these'}
+        - {name: vacuum, in: query, allowEmptyValue: true, schema: {type: string}, description: without free pages}
+        - {name: compress, in: query, allowEmptyValue: true, schema: {type: string}, description: by gzip}
       responses:
         '200':
           description: A SQLite file, or SQL text
-          content: {application/octet-stream: {schema: {type: string, format: binary}}, application/sql: {schema: {type: string}}}
+          content:
+            application/octet-stream: {schema: {type: string, format: binary}}
+            application/gzip: {schema: {type: string, format: binary}}
+            application/sql: {schema: {type: string}}
         default: {$ref: '#/components/responses/Error'}
   /db/load:
     post: &load
       tags: [sql]
-      summary: Takes a SQLite file into a database without tables, or runs SQL text
+      summary: Takes a SQLite file of any size, or runs SQL text
       parameters:
         - {$ref: '#/components/parameters/db'}
         - {name: tables, in: query, allowEmptyValue: true, schema: {type: string}, example: '["product"]', description: 'only these tables of the file; empty: says which there are'}
+        - {name: replace, in: query, allowEmptyValue: true, schema: {type: string}, description: the file takes the place of all that the database has}
       requestBody: {required: true, content: {application/octet-stream: {schema: {type: string, format: binary}}, text/plain: {schema: {type: string}}}}
       responses: *results
   /boot:

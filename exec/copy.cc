@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include <functional>
 #include <memory>
 
 #include "base/sqlite.h"
@@ -15,6 +16,8 @@ namespace {
 using base::Code;
 using base::Result;
 using base::Status;
+
+constexpr int kImportWaitMs = 10'000;  // for other writers
 
 struct Close {
   void operator()(sqlite3* db) const { sqlite3_close_v2(db); }
@@ -43,13 +46,16 @@ std::string uri_of(const std::string& name, const std::optional<base::NodeId>& n
   return "file:" + name + "?vfs=hiqlite" + (node ? "&node=" + std::to_string(node->value) : "");
 }
 
-// Copies all pages in one step, which is one transaction on the destination.
-Status copy(sqlite3* to, sqlite3* from, const std::string& what) {
+// Copies all pages in one step, which is one transaction on the destination. `allowed` is asked when nobody else can write that any more.
+Status copy(sqlite3* to, sqlite3* from, const std::string& what, const std::function<Status()>& allowed = base::ok) {
   vfs::set_last_error({});
   sqlite3_backup* backup = sqlite3_backup_init(to, "main", from, "main");
   if (backup == nullptr) return error_of(to, what);
-  const int step = sqlite3_backup_step(backup, -1);
+  int step = sqlite3_backup_step(backup, 0);  // takes the write lock
+  Status may = step == SQLITE_OK ? allowed() : base::ok();
+  if (step == SQLITE_OK && may) step = sqlite3_backup_step(backup, -1);
   const int finish = sqlite3_backup_finish(backup);
+  if (!may) return may;
   if (step == SQLITE_DONE && finish == SQLITE_OK) return {};
   base::Error ours = vfs::last_error();
   if (!ours.message.empty()) return ours;
@@ -68,10 +74,22 @@ Result<std::int64_t> pragma(sqlite3* db, const char* sql, const std::string& wha
   return value;
 }
 
+// By a connection of its own: the one that is copied to may not be used meanwhile.
+Status has_no_tables(const std::string& uri, const std::string& name) {
+  HQL_ASSIGN(db, open(uri, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI, "hiqlite"));
+  sqlite3_busy_timeout(db.get(), kImportWaitMs);
+  HQL_ASSIGN(tables, pragma(db.get(), "SELECT count(*) FROM sqlite_master", name));
+  if (tables == 0) return {};
+  return base::make_error(Code::kExists,
+                          "hql_import(): the replicated database \"" + name +
+                              "\" already has tables; import under another name, or hql_drop_database('" + name +
+                              "') first");
+}
+
 }  // namespace
 
 Result<std::int64_t> import_file(const std::string& path, const std::string& name,
-                                 const std::optional<base::NodeId>& node) {
+                                 const std::optional<base::NodeId>& node, OldTables old) {
   HQL_TRY(pages::valid_database_name(name));
   if (::access(path.c_str(), R_OK) != 0)
     return base::make_error(Code::kNotFound,
@@ -81,13 +99,18 @@ Result<std::int64_t> import_file(const std::string& path, const std::string& nam
   HQL_ASSIGN(page_count, pragma(from.get(), "PRAGMA page_count", path));
   const std::string uri = uri_of(name, node) + "&hql_import=1&page_size=" + std::to_string(page_size);
   HQL_ASSIGN(to, open(uri, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI, "hiqlite"));
-  HQL_ASSIGN(tables, pragma(to.get(), "SELECT count(*) FROM sqlite_master", name));
-  if (tables != 0)
-    return base::make_error(Code::kExists,
-                            "hql_import(): the replicated database \"" + name +
-                                "\" already has tables; import under another name, or hql_drop_database('" + name +
-                                "') first");
-  HQL_TRY(copy(to.get(), from.get(), "hql_import(): " + path));
+  sqlite3_busy_timeout(to.get(), kImportWaitMs);
+  const auto allowed = [&] { return old == OldTables::kReplace ? base::ok() : has_no_tables(uri, name); };
+  HQL_TRY(allowed());  // before any writer has to wait
+  HQL_ASSIGN(own_size, pragma(to.get(), "SELECT page_size FROM pragma_page_size", name));
+  if (own_size != page_size && page_count > 0)
+    return base::make_error(Code::kArgument, "the file has pages of " + std::to_string(page_size) +
+                                                 " bytes, and the database \"" + name + "\" of " +
+                                                 std::to_string(own_size) +
+                                                 "; nothing was changed; take another name, or first run on the file: "
+                                                 "PRAGMA journal_mode = DELETE; PRAGMA page_size = " +
+                                                 std::to_string(own_size) + "; VACUUM");
+  HQL_TRY(copy(to.get(), from.get(), "hql_import(): " + path, allowed));
   return page_count;
 }
 

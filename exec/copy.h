@@ -11,10 +11,13 @@
 
 namespace exec {
 
-// Makes a copy of the SQLite file `path` the replicated database `name` of this node, which must not exist or must have no tables. `node`: which
-// of the nodes of this process; nothing: the only one. Returns the number of pages. kNotFound, kExists, kArgument, kSql, and the errors of a commit.
+// What an import does with a database that has tables.
+enum class OldTables : std::uint8_t { kRefuse, kReplace };
+
+// Makes a copy of the SQLite file `path` the replicated database `name` of this node, in one transaction. `node`: which of the nodes of this
+// process; nothing: the only one. Returns the number of pages. kExists: it has tables. kNotFound, kArgument, kSql, and the errors of a commit.
 base::Result<std::int64_t> import_file(const std::string& path, const std::string& name,
-                                       const std::optional<base::NodeId>& node);
+                                       const std::optional<base::NodeId>& node, OldTables old = OldTables::kRefuse);
 // Writes what this node has now of the database `name` into the new file `path`, with journal_mode=DELETE. Returns the number of pages.
 // kExists: there is a file. kArgument, kNotFound, kSql.
 base::Result<std::int64_t> export_file(const std::string& name, const std::string& path,

@@ -13,7 +13,8 @@ constexpr std::uint8_t kFenced = 2;
 constexpr std::uint8_t kNamed = 4;
 constexpr std::uint8_t kOwnDatabase = 8;
 constexpr std::uint8_t kOnce = 16;
-constexpr std::uint8_t kKnown = kForeignKeys | kFenced | kNamed | kOwnDatabase | kOnce;
+constexpr std::uint8_t kWithTables = 32;
+constexpr std::uint8_t kKnown = kForeignKeys | kFenced | kNamed | kOwnDatabase | kOnce | kWithTables;
 
 base::Error malformed(const char* what) {
   return base::make_error(base::Code::kCorrupt,
@@ -54,7 +55,8 @@ base::Bytes encode(const Request& request) {
   out.u32(request.timeout_ms);
   out.u8(static_cast<std::uint8_t>((request.foreign_keys != 0 ? kForeignKeys : 0) | (request.fence ? kFenced : 0) |
                                    (named ? kNamed : 0) | (request.own_database ? kOwnDatabase : 0) |
-                                   (request.once.empty() ? 0 : kOnce)));
+                                   (request.once.empty() ? 0 : kOnce) |
+                                   (request.column_names == ColumnNames::kWithTable ? kWithTables : 0)));
   if (request.fence) {
     out.text(request.fence->key);
     out.u64(request.fence->token);
@@ -84,6 +86,7 @@ base::Result<Request> decode_request(base::ByteView bytes) {
   if ((flags & ~kKnown) != 0) return malformed("request");
   request.foreign_keys = flags & kForeignKeys;
   request.own_database = (flags & kOwnDatabase) != 0;
+  if ((flags & kWithTables) != 0) request.column_names = ColumnNames::kWithTable;
   if ((flags & kFenced) != 0) {
     request.fence = cache::Fence{in.text(), 0};
     request.fence->token = in.u64();

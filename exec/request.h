@@ -36,6 +36,9 @@ enum class RequestKind : std::uint8_t {
   kDump = 7,  // as kBatch, for the output of `.dump`: its BEGIN, COMMIT and PRAGMA foreign_keys have no effect
 };
 
+// How the columns of results are named: "id", or "product.id". An expression has no table.
+enum class ColumnNames : std::uint8_t { kPlain, kWithTable };
+
 struct Request {
   RequestKind kind = RequestKind::kExecute;
   std::uint32_t timeout_ms = 0;   // 0: the leader's statement_timeout_ms
@@ -46,6 +49,7 @@ struct Request {
   // Not empty: a request with this key that was applied to this database within the last hour is answered again, and not applied.
   std::string once;
   bool own_database = false;  // the statements see nothing of what all databases share (exec/confine.h)
+  ColumnNames column_names = ColumnNames::kPlain;  // for kEach and kAll
 };
 
 struct Answer {

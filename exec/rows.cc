@@ -3,7 +3,8 @@
 
 namespace exec {
 
-std::vector<Column> columns_of(sqlite3_stmt* statement) {
+std::vector<Column> columns_of(sqlite3_stmt* statement, ColumnNames names) {
+  const bool with_table = names == ColumnNames::kWithTable && sqlite3_api->column_table_name != nullptr;
   std::vector<Column> columns;
   const int count = sqlite3_column_count(statement);
   columns.reserve(static_cast<std::size_t>(count));
@@ -11,6 +12,8 @@ std::vector<Column> columns_of(sqlite3_stmt* statement) {
     const char* const name = sqlite3_column_name(statement, i);
     const char* const type = sqlite3_column_decltype(statement, i);
     columns.push_back({name == nullptr ? "" : name, type == nullptr ? "" : type});
+    const char* const table = with_table ? sqlite3_column_table_name(statement, i) : nullptr;
+    if (table != nullptr) columns.back().name.insert(0, std::string(table) + ".");
   }
   return columns;
 }

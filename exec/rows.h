@@ -4,11 +4,13 @@
 #include <vector>
 
 #include "base/sqlite.h"
+#include "exec/request.h"
 #include "exec/results.h"
 
 namespace exec {
 
-std::vector<Column> columns_of(sqlite3_stmt* statement);
+// A SQLite that was built without SQLITE_ENABLE_COLUMN_METADATA knows no tables of columns: its names are always plain.
+std::vector<Column> columns_of(sqlite3_stmt* statement, ColumnNames names);
 // The cells point into the statement: valid until its next step.
 void read_row(sqlite3_stmt* statement, std::vector<Cell>& cells);
 

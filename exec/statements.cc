@@ -423,7 +423,7 @@ base::Result<Answer> Statements::run_for_results(const Request& request) {
     if (each) HQL_TRY(own("SAVEPOINT hql_statement"));
     Answer one;
     const base::Micros began = gate_.now();
-    base::Status status = run_one(source, results, one);
+    base::Status status = run_one(source, request.column_names, results, one);
     if (status && each && deferred_violations()) status = violated_foreign_key();
     if (status) {
       answer.rows_changed += one.rows_changed;
@@ -446,7 +446,7 @@ base::Result<Answer> Statements::run_for_results(const Request& request) {
   return answer;
 }
 
-base::Status Statements::run_one(const Statement& source, ResultWriter& results, Answer& answer) {
+base::Status Statements::run_one(const Statement& source, ColumnNames names, ResultWriter& results, Answer& answer) {
   HQL_TRY(check_text(source.sql));
   const auto statement = prepare(source.sql);
   if (!statement) {
@@ -458,7 +458,7 @@ base::Status Statements::run_one(const Statement& source, ResultWriter& results,
   // Not before the first step: SQLite compiles the statement again when the schema has changed, and `*` may mean more columns then.
   bool described = false;
   const auto describe = [&] {
-    if (!std::exchange(described, true)) results.columns(columns_of(*statement));
+    if (!std::exchange(described, true)) results.columns(columns_of(*statement, names));
   };
   std::vector<Cell> cells;
   const auto add = [&] {

@@ -77,7 +77,7 @@ class Statements {
   base::Status run_script(const std::string& script, RequestKind kind, Answer& answer);
   // kEach and kAll.
   base::Result<Answer> run_for_results(const Request& request);
-  base::Status run_one(const Statement& source, ResultWriter& results, Answer& answer);
+  base::Status run_one(const Statement& source, ColumnNames names, ResultWriter& results, Answer& answer);
   base::Status own(const char* sql);
   [[nodiscard]] bool concerns_all(const base::Error& error) const;
 

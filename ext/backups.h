@@ -12,10 +12,10 @@
 #include "backup/keys.h"
 #include "backup/restorer.h"
 #include "backup/shipper.h"
-#include "backup/spare_room.h"
 #include "backup/store.h"
 #include "base/lane.h"
 #include "base/mutex.h"
+#include "base/spare_room.h"
 #include "ext/call.h"
 #include "ext/cluster_restore.h"
 #include "ext/service.h"
@@ -71,7 +71,7 @@ class Backups {
   node::Node& node_;
   base::Lane& loop_;
   const base::ThreadLane::FailureHandler on_failure_;
-  backup::SpareRoom env_;  // for the files of backups
+  base::SpareRoom env_;  // for the files of backups
   backup::Keys keys_;
   std::optional<backup::Cron> cron_;
   std::atomic<bool> stopping_{false};

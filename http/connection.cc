@@ -9,6 +9,7 @@
 #include "base/posix_env.h"
 #include "http/origin.h"
 #include "http/reply.h"
+#include "http/upload.h"
 #include "net/client_socket.h"
 #include "net/descriptors.h"
 
@@ -33,6 +34,15 @@ bool has_word(const Request& request, const char* header, const char* word) {
 }
 
 }  // namespace
+
+void Hall::make_room(const Connection* spared) {
+  while (connections.size() > limits.connections_max || strangers.size() > limits.strangers_max) {
+    Connection* const next = strangers.first_to_go();
+    if (next == nullptr || next == spared) return;
+    ++counts.gave_way;
+    next->close();
+  }
+}
 
 struct Connection::Write {
   uv_write_t request{};
@@ -65,6 +75,7 @@ bool Connection::accept(uv_stream_t* listener) {
   int size = sizeof peer;
   if (uv_tcp_getpeername(&tcp_, reinterpret_cast<sockaddr*>(&peer), &size) != 0) return false;  // it has gone already
   address_ = client_address(reinterpret_cast<const sockaddr*>(&peer));
+  if (hall_.login.needed()) hall_.strangers.add(this, address_);
   if (hall_.tls) {
     auto tls = hall_.tls->accept();
     if (!tls) return false;
@@ -79,6 +90,7 @@ void Connection::close() { close_as(Closing::kOrderly); }
 
 void Connection::close_as(Closing how) {
   if (phase_ == Phase::kClosed) return;
+  hall_.strangers.remove(this);
   const bool answering = phase_ == Phase::kAnswering;
   if (answering) end_answer();
   release_body();
@@ -103,7 +115,8 @@ void Connection::say_goodbye() {
 }
 
 void Connection::update_reading() {
-  const bool room = line_ ? line_has_room() : ahead_.size() - ahead_taken_ < kAheadMax;
+  const auto& upload = parser_.request().upload;
+  const bool room = line_ ? line_has_room() : upload ? upload->has_room() : ahead_.size() - ahead_taken_ < kAheadMax;
   const bool wanted = phase_ != Phase::kClosed && !client_ended_ && room;
   if (wanted == reading_) return;
   reading_ = wanted;
@@ -156,8 +169,13 @@ void Connection::on_read(ssize_t count, const char* bytes) {
   std::string_view data(bytes, static_cast<std::size_t>(count));
   if (phase_ == Phase::kReading) take(data);
   if (line_) return feed_line(data);
-  if (phase_ == Phase::kAnswering || phase_ == Phase::kLogin) ahead_ += data;
+  if (phase_ == Phase::kAnswering || phase_ == Phase::kLogin) {
+    ahead_.erase(0, std::exchange(ahead_taken_, 0));  // it is never empty for a client that always sends ahead
+    ahead_ += data;
+  }
   update_reading();
+  hall_.strangers.set_size(this, parser_.head_size() + ahead_.size());
+  if (hall_.strangers.size() > hall_.limits.strangers_max) hall_.make_room(nullptr);
 }
 
 // Reads requests until one has to be answered first.
@@ -167,6 +185,7 @@ void Connection::take(std::string_view& data) {
     const Parser::Event event = parser_.feed(data);
     if (!begun && parser_.begun()) since_ = now();
     if (event == Parser::Event::kWrong) return refuse({parser_.status(), parser_.why(), {}}, false);
+    if (const auto refusal = feed_upload()) return refuse(*refusal, false);
     if (!count_body())
       return refuse({503,
                      "the server holds as many bytes of requests as it may; try again later; nothing was applied",
@@ -219,7 +238,7 @@ std::optional<Refusal> Connection::refusal_of_size(std::uint64_t size) const {
 }
 
 std::optional<Refusal> Connection::refusal_of_head(const Routes::Found& found) {
-  const Request& request = parser_.request();
+  Request& request = parser_.request();
   const bool open = found.access == Access::kPublic;
   if (!open)
     if (auto refusal = refusal_of_caller(found)) return refusal;
@@ -228,7 +247,10 @@ std::optional<Refusal> Connection::refusal_of_head(const Routes::Found& found) {
     return Refusal{
         405, request.path + " takes " + found.allowed + ", not " + request.method, {{"Allow", found.allowed}}};
   const std::size_t body_max = open ? 0 : hall_.limits.body_max;
-  if (parser_.body_announced() > body_max || (body_max == 0 && parser_.has_body()))
+  request.caller = proof_.caller;
+  if (!open && parser_.has_body() && hall_.routes.upload_for)
+    request.upload = hall_.routes.upload_for(request, parser_.body_announced(), on_loop(&Connection::update_reading));
+  if ((parser_.body_announced() > body_max && !request.upload) || (body_max == 0 && parser_.has_body()))
     return Refusal{413,
                    "a body of " + std::to_string(parser_.body_announced()) + " bytes, at most " +
                        std::to_string(body_max) + " are taken here (`http_body_max`); nothing was applied",
@@ -247,11 +269,11 @@ std::optional<Refusal> Connection::refusal_of_head(const Routes::Found& found) {
   return std::nullopt;
 }
 
-// From the thread that looks at passwords.
-base::Task Connection::login_known() {
-  return [lane = hall_.lane, weak = weak_from_this()] {
-    lane->post([weak] {
-      if (const auto connection = weak.lock()) connection->guard([&] { connection->on_login_known(); });
+// A task for another thread: it makes the loop take `step`, if this connection is still there.
+base::Task Connection::on_loop(void (Connection::*step)()) {
+  return [lane = hall_.lane, weak = weak_from_this(), step] {
+    lane->post([weak, step] {
+      if (const auto connection = weak.lock()) connection->guard([&] { (*connection.*step)(); });
     });
   };
 }
@@ -287,12 +309,13 @@ void Connection::judge_head() {
   handler_ = found.handler;
   refusal_.reset();
   if (found.access != Access::kPublic) {
-    Login::Verdict verdict = hall_.login.check(request, address_, proof_, now(), login_known());
+    Login::Verdict verdict = hall_.login.check(request, address_, proof_, now(), on_loop(&Connection::on_login_known));
     if (verdict.kind == Login::Verdict::Kind::kLater) {
       phase_ = Phase::kLogin;
       return;
     }
     if (verdict.kind == Login::Verdict::Kind::kRefused) refusal_ = std::move(verdict.refusal);
+    if (!refusal_ && proof_.caller->user().name != kEverybody) hall_.strangers.remove(this);
   }
   if (!refusal_) refusal_ = refusal_of_head(found);
   if (refusal_ && parser_.has_body()) return refuse(*std::exchange(refusal_, {}), false);
@@ -301,6 +324,20 @@ void Connection::judge_head() {
     parts.emplace_back("HTTP/1.1 100 Continue\r\n\r\n");
     write(std::move(parts), 0);
   }
+}
+
+// Hands what has arrived of the body to the upload, if the request has one.
+std::optional<Refusal> Connection::feed_upload() {
+  Request& request = parser_.request();
+  if (!request.upload) return std::nullopt;
+  const std::size_t arrived = request.body.size();
+  if (const auto taken = request.upload->take(request.body); !taken)
+    return Refusal{status_of(taken.error().code), base::to_string(taken.error()) + "; nothing was applied", {}};
+  // Bytes earn time, as for every body. But none is saved up: a gigabyte would pay for days of silence.
+  const auto earned =
+      static_cast<base::Micros>((arrived - request.body.size()) * base::kSecond / hall_.limits.body_rate);
+  since_ = std::min(now(), since_ + earned);
+  return refusal_of_size(request.upload->size());
 }
 
 // Counts the body that is being read. False: all requests together are too large. One alone may always have its own limit.
@@ -338,6 +375,7 @@ std::shared_ptr<ReplyWriter> Connection::begin_answer() {
 
 void Connection::refuse(const Refusal& refusal, bool keep_alive) {
   if (refusal.status >= 400) ++hall_.counts.refused;
+  parser_.request().upload.reset();
   const auto answer = begin_answer();
   if (!keep_alive) answer->end_connection();
   if (refusal.status == 204) return answer->send_with(refusal.status, refusal.headers, "");
@@ -356,7 +394,6 @@ void Connection::on_whole() {
     const auto answer = begin_answer();
     Request request = parser_.take();
     request.user = proof_.user;
-    request.caller = proof_.caller;
     (*handler_)(std::move(request), answer);
     if (auto line = answer->take_upgraded()) begin_line(std::move(line));
   }
@@ -529,7 +566,9 @@ void Connection::check_time(base::Micros time) {
     case Phase::kReading:
       break;
   }
-  if (!parser_.begun()) {
+  if (parser_.request().upload && !reading_) {
+    since_ = time;  // the disk is slow, not the client
+  } else if (!parser_.begun()) {
     if (waited > (tls_ && !tls_->ready() ? limits.head_time : limits.idle_time)) close();
   } else if (!head_seen_) {
     if (waited > limits.head_time) refuse({408, "the headers of the request did not arrive in time", {}}, false);

@@ -30,6 +30,7 @@
 #include "http/refusal.h"
 #include "http/reply_writer.h"
 #include "http/routes.h"
+#include "http/strangers.h"
 #include "http/upgrade.h"
 #include "net/loop_lane.h"
 #include "net/tls_context.h"
@@ -42,8 +43,9 @@ class Connection;
 // Counted since the start; for /metrics.
 struct Counts {
   std::uint64_t connections = 0;
-  AnswerTimes answers;        // from the last byte of a request to the last of its answer
-  std::uint64_t refused = 0;  // with 4xx by the server itself: syntax, limits, login
+  AnswerTimes answers;         // from the last byte of a request to the last of its answer
+  std::uint64_t refused = 0;   // with 4xx by the server itself: syntax, limits, login
+  std::uint64_t gave_way = 0;  // strangers that were closed to make room
 };
 
 // What the connections of one server share. On its loop.
@@ -52,6 +54,9 @@ struct Hall {
       : limits(all_limits),
         login(std::move(secret), std::move(users), std::move(sessions)),
         own_host(std::move(host)) {}
+  // Closes strangers while there are too many connections, or strangers hold too much. One that is `spared` is never closed.
+  void make_room(const Connection* spared);
+
   const Limits limits;
   Login login;
   const std::string own_host;            // without a port
@@ -59,6 +64,7 @@ struct Hall {
   Routes routes;
   std::shared_ptr<net::LoopLane> lane;  // shared with answers that outlive the server (http/outbox.h)
   std::set<std::shared_ptr<Connection>> connections;
+  Strangers strangers;
   std::size_t bodies_size = 0;  // of the requests that are read or answered now
   Outbox::Total unsent = std::make_shared<std::atomic<std::size_t>>(0);  // bytes of all answers
   std::size_t answering = 0;                                             // connections whose answer is on its way
@@ -105,10 +111,11 @@ class Connection final : public std::enable_shared_from_this<Connection> {
   void on_head();
   void judge_head();
   void on_login_known();
-  base::Task login_known();
+  base::Task on_loop(void (Connection::*step)());
   std::optional<Refusal> refusal_of_head(const Routes::Found& found);
   std::optional<Refusal> refusal_of_caller(const Routes::Found& found);
   [[nodiscard]] std::optional<Refusal> refusal_of_size(std::uint64_t size) const;
+  std::optional<Refusal> feed_upload();
   bool count_body();
   void release_body();
   void end_answer();

@@ -31,8 +31,13 @@ struct Close {
 using Handle = std::unique_ptr<sqlite3, Close>;
 
 base::Error error_of(sqlite3* db) {
-  return base::make_error(
+  if (sqlite3_errcode(db) == SQLITE_FULL)
+    return base::make_error(Code::kFull,
+                            "the disk of this node has no room for the copy; make room, or ask another node");
+  base::Error error = base::make_error(
       Code::kSql, std::string("the SQLite file cannot be read: ") + sqlite3_errmsg(db) + "; nothing was changed");
+  error.sqlite_code = sqlite3_errcode(db);
+  return error;
 }
 
 Result<Handle> open(const std::string& path) {
@@ -140,6 +145,52 @@ FROM sqlite_master s JOIN list l ON l.name = s.name
 WHERE s.type = 'table' AND l.type <> 'shadow' AND s.name NOT LIKE 'sqlite\_%' ESCAPE '\'
 ORDER BY s.rowid)sql";
 
+// The tables and views that a dump has.
+class Choice {
+ public:
+  // `names`: with commas between them; "": all.
+  static Result<Choice> of(sqlite3* db, const std::string& names) {
+    Choice choice;
+    for (std::size_t begin = 0; begin < names.size();) {
+      const std::size_t end = std::min(names.find(',', begin), names.size());
+      const std::string name = names.substr(begin, end - begin);
+      const std::size_t before = choice.names_.size();
+      HQL_TRY(each_row(
+          db, "SELECT name FROM sqlite_master WHERE type IN ('table', 'view') AND name = trim(?1) COLLATE NOCASE", name,
+          [&](const Row& row) {
+            choice.names_.push_back(row[0]);
+            return base::ok();
+          }));
+      if (choice.names_.size() == before)
+        return base::make_error(Code::kNotFound,
+                                "there is no table \"" + name + "\"; `tables` has names with commas between them");
+      begin = end + 1;
+    }
+    return choice;
+  }
+
+  // A trigger names its table with the capitals that its author has typed.
+  [[nodiscard]] bool has(const std::string& table) const {
+    return names_.empty() || std::any_of(names_.begin(), names_.end(), [&](const std::string& name) {
+             return sqlite3_stricmp(name.c_str(), table.c_str()) == 0;
+           });
+  }
+
+ private:
+  std::vector<std::string> names_;
+};
+
+// How far AUTOINCREMENT has counted. Nobody can create sqlite_sequence; it comes with the first table that counts.
+Status dump_counts(sqlite3* db, const Choice& choice, const Take& take) {
+  return each_row(db, "SELECT 1 FROM sqlite_master WHERE name = 'sqlite_sequence'", "", [&](const Row&) {
+    return each_row(db, "SELECT name, quote(name), quote(seq) FROM sqlite_sequence", "", [&](const Row& row) {
+      if (!choice.has(row[0])) return base::ok();
+      return take("DELETE FROM sqlite_sequence WHERE name = " + row[1] + ";\nINSERT INTO sqlite_sequence VALUES (" +
+                  row[1] + ", " + row[2] + ");\n");
+    });
+  });
+}
+
 }  // namespace
 
 Result<std::string> tables_of_file(const std::string& path) {
@@ -196,13 +247,14 @@ Result<std::string> dump_of_file(const std::string& path, const std::string& nam
   return out;
 }
 
-Status dump_whole_file(const std::string& path, const std::string& text_path) {
+Status dump_to_file(const std::string& path, const std::string& names, const std::string& text_path) {
   constexpr int kListsTables = 3037000;  // says which tables belong to a virtual one
   if (sqlite3_libversion_number() < kListsTables)
     return base::make_error(Code::kRefused, "to write a dump needs SQLite 3.37 or newer, and this node has " +
                                                 std::string(sqlite3_libversion()) +
                                                 "; take the SQLite file and run `sqlite3 FILE .dump`");
   HQL_ASSIGN(db, open(path));
+  HQL_ASSIGN(choice, Choice::of(db.get(), names));
   HQL_ASSIGN(file, base::posix_env().open(text_path, base::OpenMode::kCreate));
   TextFile text(std::move(file));
   const Take take = [&text](std::string_view part) { return text.take(part); };
@@ -210,25 +262,40 @@ Status dump_whole_file(const std::string& path, const std::string& text_path) {
   std::string last;
   HQL_TRY(each_row(db.get(), kTables, "", [&](const Row& row) -> Status {
     const std::string& name = row[0];
+    if (!choice.has(name)) return base::ok();
     HQL_TRY(take(statement(row[1])));
     if (row[2] == "rebuild") last += "INSERT INTO " + name_of(name) + "(" + name_of(name) + ") VALUES ('rebuild');\n";
     if (row[2] == "rebuild" || row[2] == "none") return base::ok();
     return dump_rows(db.get(), name, row[2] == "rowid", take);
   }));
-  // Nobody can create this table; it comes with the first one that counts.
-  HQL_TRY(
-      each_row(db.get(), "SELECT name FROM sqlite_master WHERE name = 'sqlite_sequence'", "", [&](const Row& sequence) {
-        return each_row(db.get(), "SELECT 1 FROM sqlite_sequence LIMIT 1", "", [&](const Row&) -> Status {
-          HQL_TRY(take("DELETE FROM sqlite_sequence;\n"));
-          return dump_rows(db.get(), sequence[0], false, take);
-        });
-      }));
-  HQL_TRY(each_row(db.get(),
-                   "SELECT sql FROM sqlite_master WHERE type <> 'table' AND sql IS NOT NULL ORDER BY type DESC, rowid",
-                   "", [&](const Row& row) { return take(statement(row[0])); }));
+  HQL_TRY(dump_counts(db.get(), choice, take));
+  HQL_TRY(each_row(
+      db.get(),
+      "SELECT sql, tbl_name FROM sqlite_master WHERE type <> 'table' AND sql IS NOT NULL ORDER BY type DESC, rowid", "",
+      [&](const Row& row) { return choice.has(row[1]) ? take(statement(row[0])) : base::ok(); }));
   HQL_TRY(take(last));
   HQL_TRY(take("COMMIT;\n"));
   return text.flush();
+}
+
+Status vacuum_to_file(const std::string& path, const std::string& new_path) {
+  HQL_ASSIGN(db, open(path));
+  return each_row(db.get(), "VACUUM INTO ?1", new_path, [](const Row&) { return base::ok(); });
+}
+
+Status check_sent_file(const std::string& path) {
+  HQL_ASSIGN(db, open(path));
+  // Constraints and indexes are not looked at: they may call functions of the application.
+  sqlite3_exec(db.get(), "PRAGMA ignore_check_constraints = ON", nullptr, nullptr, nullptr);
+  Status sound;
+  Status ran = each_row(db.get(), "PRAGMA quick_check(1)", "", [&](const Row& row) {
+    if (row[0] != "ok")
+      sound = base::make_error(Code::kSql, "the SQLite file is damaged: " + row[0] + "; nothing was changed");
+    return base::ok();
+  });
+  // SQLITE_ERROR: it needs a function or collation that only the application has. That is no damage.
+  if (!ran && ran.error().sqlite_code != SQLITE_ERROR) return ran;
+  return sound;
 }
 
 }  // namespace http

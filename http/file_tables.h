@@ -13,8 +13,13 @@ base::Result<std::string> tables_of_file(const std::string& path);
 // What makes the tables with their rows, indexes and triggers. `names`: a JSON list. kArgument: it is none; kNotFound: a table that is not there;
 // kTooLarge; kSql.
 base::Result<std::string> dump_of_file(const std::string& path, const std::string& names);
-// Everything as SQL text, in the file `text_path`: as `.dump` of the sqlite3 shell has it, but a virtual table is made by its own statement and
-// filled row by row, so that a database where the schema cannot be written takes it too. kRefused: SQLite is older than 3.37; kSql, kFull, kIo.
-base::Status dump_whole_file(const std::string& path, const std::string& text_path);
+// Tables as SQL text, in the file `text_path`: as `.dump` of the sqlite3 shell has it, but a virtual table is made by its own statement and
+// filled row by row, so that a database where the schema cannot be written takes it too. `names`: tables and views, with commas
+// between them; "": all. kNotFound: one of them is not there. kRefused: SQLite is older than 3.37. kSql, kFull, kIo.
+base::Status dump_to_file(const std::string& path, const std::string& names, const std::string& text_path);
+// The same database without its free pages, as the new file `new_path`. kSql, kFull.
+base::Status vacuum_to_file(const std::string& path, const std::string& new_path);
+// kSql: the file is damaged or not complete.
+base::Status check_sent_file(const std::string& path);
 
 }  // namespace http

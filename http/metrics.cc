@@ -178,6 +178,8 @@ void add_http(Page& page, const Server& server) {
   page.count(counts.connections);
   page.counter("http_refused_total", "Requests that the server itself refused: syntax, limits, login, unknown paths.");
   page.count(counts.refused);
+  page.counter("http_strangers_closed_total", "Connections without a login that were closed to make room for others.");
+  page.count(counts.gave_way);
   page.begin("http_request_seconds", "histogram", "From a whole request to the end of its answer.");
   const auto seconds = [](base::Micros time) { return static_cast<double>(time) / base::kSecond; };
   const std::uint64_t all = counts.answers.each([&](base::Micros step, std::uint64_t within) {

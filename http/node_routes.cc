@@ -227,7 +227,6 @@ void status_of(const NodeView& view, const Request& request, Answer& answer) {
                   {"connections", view.server.connections()},
                   {"user", user_json(caller)},
                   {"users", std::move(users)},
-                  {"body_max", view.node.config().http_body_max},
                   {"users_error", owner ? login.users().trouble() : ""}};
   send_json(request, answer, 200, part_of(std::move(json), request.parameter("key")));
 }
@@ -262,8 +261,10 @@ void add_node_routes(Routes& routes, const NodeView& view) {
   open("/readyz", [](const NodeView& of, const Request& request, const SharedAnswer& answer) {
     readyz(of.node, request, answer);
   });
-  add("GET", "/status", Permission::kStatus,
-      [](const NodeView& of, const Request& request, const SharedAnswer& answer) { status_of(of, request, *answer); });
+  for (const char* path : {"/status", "/debug/vars"})  // rqlite's shell asks for both
+    add("GET", path, Permission::kStatus, [](const NodeView& of, const Request& request, const SharedAnswer& answer) {
+      status_of(of, request, *answer);
+    });
   add("GET", "/nodes", Permission::kStatus,
       [](const NodeView& of, const Request& request, const SharedAnswer& answer) { nodes(of, request, *answer); });
   add("GET", "/leader", Permission::kStatus,

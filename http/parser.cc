@@ -159,7 +159,7 @@ int Parser::on_head() {
 }
 
 int Parser::on_body(std::string_view text) {
-  if (request_.body.size() + text.size() > limits_.body_max)
+  if (!request_.upload && request_.body.size() + text.size() > limits_.body_max)
     return wrong(413, "the body is longer than " + std::to_string(limits_.body_max) + " bytes (`http_body_max`)");
   request_.body += text;
   return 0;

@@ -34,6 +34,8 @@ class Parser {
   Request take();
   // Since the last take(): a part of a request has arrived.
   [[nodiscard]] bool begun() const { return begun_; }
+  // Bytes of the request line and the headers so far.
+  [[nodiscard]] std::size_t head_size() const { return head_size_; }
   // From kHead on. The length of the body that the client has announced; 0 when it is chunked.
   [[nodiscard]] std::uint64_t body_announced() const { return body_announced_; }
   [[nodiscard]] bool has_body() const { return chunked_ || body_announced_ > 0; }

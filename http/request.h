@@ -12,6 +12,7 @@ namespace http {
 
 class Caller;
 class Upgraded;
+class Upload;
 
 struct Request {
   std::string method;                          // "GET", "POST", ...
@@ -21,6 +22,7 @@ struct Request {
   std::string body;                            // whole: at most Limits::body_max bytes
   std::string user;                            // who has logged in; "": nobody had to
   std::shared_ptr<const Caller> caller;  // what that user may do (http/caller.h); null: nobody was asked to log in
+  std::shared_ptr<Upload> upload;        // has the body instead, if that is a file (http/upload.h); usually null
 
   [[nodiscard]] bool has(const std::string& parameter) const { return query.count(parameter) != 0; }
   // "" when it is absent.

@@ -2,9 +2,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <memory>
 #include <string>
 
+#include "base/lane.h"
 #include "http/request.h"
 
 namespace http {
@@ -27,6 +30,10 @@ class Routes {
     std::string allowed;  // the methods that the path has, as the header `Allow` lists them; "": no such path
   };
   [[nodiscard]] Found find(const std::string& method, const std::string& path) const;
+
+  // Is asked when the head of a request with a body has arrived, and `head.caller` has logged in. Null: the body is a usual one. The other
+  // arguments: Upload::Options. May be empty.
+  std::function<std::shared_ptr<Upload>(const Request& head, std::uint64_t announced, base::Task on_room)> upload_for;
 
  private:
   struct Route {

@@ -120,6 +120,7 @@ void Server::Impl::on_incoming(int status) {
   hall_.connections.insert(client);
   if (!client->accept(reinterpret_cast<uv_stream_t*>(socket_))) return client->close();
   ++hall_.counts.connections;
+  hall_.make_room(client.get());
   if (hall_.connections.size() > hall_.limits.connections_max + kTurnedAwayMax)
     client->close();
   else if (hall_.connections.size() > hall_.limits.connections_max)

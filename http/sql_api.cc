@@ -152,6 +152,7 @@ void SqlApi::execute(const Shared& call) {
   request.kind = options.transaction ? exec::RequestKind::kAll : exec::RequestKind::kEach;
   request.foreign_keys = options.foreign_keys ? 1 : 0;
   request.own_database = options.own_database;
+  request.column_names = options.column_names;
   if (const auto key = call->request.headers.find("idempotency-key"); key != call->request.headers.end()) {
     const auto once = once_of(*call->request.caller, key->second);
     if (!once) return send_error(*call->answer, once.error());

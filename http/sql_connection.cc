@@ -112,14 +112,14 @@ base::Result<SqlConnection::Handle> SqlConnection::prepare(const std::string& sq
   return base::make_error(base::Code::kArgument, "an SQL text may have only one statement here; send each by itself");
 }
 
-base::Status SqlConnection::step(sqlite3_stmt* statement, exec::ResultSink& sink) {
+base::Status SqlConnection::step(sqlite3_stmt* statement, exec::ResultSink& sink, exec::ColumnNames names) {
   const base::Micros began = node_.now();
   const bool reads = sqlite3_stmt_readonly(statement) != 0;
   const std::int64_t changes = exec::total_changes_of(db_);
   int rc = sqlite3_step(statement);
   // Not earlier: SQLite compiles the statement again when the schema has changed, and `*` may mean more columns then.
   const bool ran = rc == SQLITE_ROW || rc == SQLITE_DONE;
-  if (ran && sqlite3_column_count(statement) > 0) sink.columns(exec::columns_of(statement));
+  if (ran && sqlite3_column_count(statement) > 0) sink.columns(exec::columns_of(statement, names));
   std::vector<exec::Cell> cells;
   for (bool wanted = true; rc == SQLITE_ROW; rc = sqlite3_step(statement)) {
     if (!wanted) continue;
@@ -137,7 +137,7 @@ base::Status SqlConnection::step(sqlite3_stmt* statement, exec::ResultSink& sink
   return {};
 }
 
-base::Status SqlConnection::run(const exec::Statement& source, exec::ResultSink& sink) {
+base::Status SqlConnection::run(const exec::Statement& source, exec::ResultSink& sink, exec::ColumnNames names) {
   HQL_ASSIGN(statement, prepare(source.sql));
   if (!statement) {
     sink.done({});  // a comment
@@ -147,7 +147,7 @@ base::Status SqlConnection::run(const exec::Statement& source, exec::ResultSink&
     return base::make_error(base::Code::kRefused,
                             "attempt to change database via query operation; use /db/execute or /db/request");
   HQL_TRY(exec::bind_all(statement.get(), source));
-  return step(statement.get(), sink);
+  return step(statement.get(), sink, names);
 }
 
 void SqlConnection::read(const std::vector<exec::Statement>& statements, const SqlOptions& options,
@@ -159,7 +159,7 @@ void SqlConnection::read(const std::vector<exec::Statement>& statements, const S
   for (const exec::Statement& source : statements) {
     begin_turn(client.answer(), options.db_timeout);
     deadline_ = std::min(deadline_, end);
-    if (const auto ran = run(source, sink); !ran) sink.failed(base::to_string(ran.error()));
+    if (const auto ran = run(source, sink, options.column_names); !ran) sink.failed(base::to_string(ran.error()));
     if (client.gone()) break;
   }
   end_turn();

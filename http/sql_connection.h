@@ -51,7 +51,8 @@ class SqlConnection {
   // The same for a text that may have only one.
   base::Result<Handle> prepare(const std::string& sql);
   // Runs a compiled statement whose values are bound. One that writes runs to its end, also when `sink` wants no more rows.
-  base::Status step(sqlite3_stmt* statement, exec::ResultSink& sink);
+  base::Status step(sqlite3_stmt* statement, exec::ResultSink& sink,
+                    exec::ColumnNames names = exec::ColumnNames::kPlain);
   // SQL of the client has set something that lasts: a pragma, a temporary table. So the next client should not get this connection.
   [[nodiscard]] bool has_traces() const { return has_traces_; }
   // An error of the database or of the node, after which the connection should not be used again.
@@ -61,7 +62,7 @@ class SqlConnection {
   static int authorize(void* self, int action, const char* one, const char* two, const char* database,
                        const char* trigger) noexcept;
   static int progress(void* self) noexcept;
-  base::Status run(const exec::Statement& source, exec::ResultSink& sink);
+  base::Status run(const exec::Statement& source, exec::ResultSink& sink, exec::ColumnNames names);
   base::Error error();
 
   sqlite3* const db_;

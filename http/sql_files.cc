@@ -4,57 +4,42 @@
 
 #include <algorithm>
 #include <memory>
-#include <set>
+#include <optional>
 #include <utility>
 
-#include "base/mutex.h"
+#include "base/log.h"
 #include "base/posix_env.h"
+#include "base/spare_room.h"
 #include "exec/copy.h"
 #include "exec/request.h"
 #include "exec/submit.h"
 #include "http/caller.h"
 #include "http/file_tables.h"
+#include "http/gzip.h"
 #include "http/reply.h"
 #include "http/sql_results.h"
+#include "http/upload.h"
 
 namespace http {
 namespace {
 
-constexpr std::string_view kSqliteFile("SQLite format 3\0", 16);
 constexpr std::size_t kPart = std::size_t{64} << 10;
+constexpr std::string_view kGzipFile = "\x1f\x8b";
+constexpr std::uint64_t kCopiesOfImport = 3;  // on the disk at one time: in the log, the -wal and the database
 
-// A file of this node for one copy on its way; it goes with this object. Its number is the lowest that no other copy of this process has, so what an
-// ended process has left is removed by the next copies.
-class File {
- public:
-  explicit File(const std::string& data_dir) : number_(take_number()) {
-    path_ = data_dir + "/http-copy-" + std::to_string(number_);
-    static_cast<void>(base::posix_env().remove(path_));
-  }
-  ~File() {
-    static_cast<void>(base::posix_env().remove(path_));
-    const base::MutexLock lock(mutex);
-    numbers.erase(number_);
-  }
-  File(const File&) = delete;
-  File& operator=(const File&) = delete;
-  [[nodiscard]] const std::string& path() const { return path_; }
+// Data is lost by it, so `replace=false` must not count.
+bool replaces(const Request& request) {
+  const std::string value = request.parameter("replace");
+  return request.has("replace") && (value.empty() || value == "true" || value == "1");
+}
 
- private:
-  static unsigned take_number() {
-    const base::MutexLock lock(mutex);
-    unsigned number = 0;
-    while (!numbers.insert(number).second) ++number;
-    return number;
-  }
+const char* type_of_copy(const Request& request) {
+  if (request.has("compress")) return "application/gzip";
+  return request.parameter("fmt") == "sql" ? "application/sql" : "application/octet-stream";
+}
 
-  static inline base::Mutex mutex;
-  static inline std::set<unsigned> numbers GUARDED_BY(mutex);
-  const unsigned number_;
-  std::string path_;
-};
-
-void send_file(Answer& answer, const std::string& path, const char* type, const Caller& caller) {
+void send_file(const Request& request, Answer& answer, const std::string& path) {
+  const Caller& caller = *request.caller;
   auto file = base::posix_env().open(path, base::OpenMode::kReadOnly);
   if (!file) return send_error(answer, file.error());
   const auto whole = (*file)->size();
@@ -63,20 +48,28 @@ void send_file(Answer& answer, const std::string& path, const char* type, const 
     return send_error(answer, 413,
                       "the copy has " + std::to_string(*whole) + " bytes, and user \"" + caller.user().name +
                           "\" may have " + std::to_string(most) + " (`bytes`)");
-  base::Bytes part(kPart);
-  std::uint64_t offset = 0;
-  for (;;) {
-    const auto size = (*file)->read(offset, part);
-    if (!size && offset == 0) return send_error(answer, size.error());
-    if (!size) return;  // the client sees that the answer is not whole
-    if (offset == 0) answer.begin(200, {{"Content-Type", type}});
-    if (*size == 0) return answer.end();
-    if (!answer.write(base::text_of(base::ByteView(part).first(*size)))) return;
-    offset += *size;
+  std::optional<Gzip> gzip;
+  if (request.has("compress")) gzip.emplace();
+  base::Bytes buffer(kPart);
+  answer.begin(200, {{"Content-Type", type_of_copy(request)}});
+  // After an error the answer has no end, so the client sees that it is not whole.
+  for (std::uint64_t offset = 0;;) {
+    const auto size = (*file)->read(offset, buffer);
+    if (!size) return;
+    const std::string_view part = base::text_of(base::ByteView(buffer).first(*size));
+    const auto out = gzip ? gzip->add(part) : base::Result<std::string>(std::string(part));
+    if (!out || !answer.write(*out)) return;
+    if (part.empty()) return answer.end();
+    offset += part.size();
   }
 }
 
 }  // namespace
+
+SqlFiles::SqlFiles(node::Node& node, exec::Scratch& scratch, SqlReaders& readers)
+    : node_(node), scratch_(scratch), readers_(readers) {
+  CopyFile::remove_all(node.config().data_dir);
+}
 
 void SqlFiles::add_routes(Routes& routes) {
   const auto add = [&](const char* method, const char* path, Step then) {
@@ -88,6 +81,9 @@ void SqlFiles::add_routes(Routes& routes) {
   add("GET", "/db/backup", &SqlFiles::backup);
   add("POST", "/db/load", &SqlFiles::load);
   add("POST", "/boot", &SqlFiles::load);  // rqlite's name for a file that a new cluster begins with
+  routes.upload_for = [this](const Request& head, std::uint64_t announced, base::Task on_room) {
+    return upload_for(head, announced, std::move(on_room));
+  };
 }
 
 bool SqlFiles::take(const std::string& action, const Request& request, const std::shared_ptr<Answer>& answer) {
@@ -105,7 +101,7 @@ void SqlFiles::begin(Request request, std::shared_ptr<Answer> answer, Step then)
   if (!options) return send_error(*answer, 400, options.error().message);
   const auto call = std::make_shared<Call>();
   call->options = std::move(*options);
-  call->database = call->options.database.empty() ? node_.config().filename_db : call->options.database;
+  call->database = database_of(call->options);
   const Permission needed = then == &SqlFiles::load ? Permission::kLoad : Permission::kBackup;
   if (const auto refusal = admit(request, needed, call->database, 1)) return send_refusal(*answer, *refusal);
   call->request = std::move(request);
@@ -114,42 +110,78 @@ void SqlFiles::begin(Request request, std::shared_ptr<Answer> answer, Step then)
     if (!readers_.run([this, call, then](SqlConnections&) { (this->*then)(call); }))
       send_error(*call->answer, 503, "the node is stopping; ask another one");
   };
-  if (!call->options.age_max || then == &SqlFiles::load) return run();
-  node_.freshen(*call->options.age_max, node_.now() + node_.commit_timeout(), [call, run](const base::Status& fresh) {
+  if (!call->options.age_max || call->request.has("noleader") || then == &SqlFiles::load) return run();
+  const base::Micros timeout = call->options.timeout > 0 ? call->options.timeout : node_.commit_timeout();
+  node_.freshen(*call->options.age_max, node_.now() + timeout, [call, run](const base::Status& fresh) {
     if (fresh) return run();
     send_error(*call->answer, 503, base::to_string(fresh.error()) + "; with level=none this node gives what it has");
   });
 }
 
+const std::string& SqlFiles::database_of(const SqlOptions& options) const {
+  return options.database.empty() ? node_.config().filename_db : options.database;
+}
+
 void SqlFiles::backup(const Shared& call) {
-  const std::string format = call->request.parameter("fmt");
-  if (!format.empty() && format != "sql" && format != "binary")
-    return send_error(*call->answer, 400,
-                      "fmt=" + format + " is not known; sql is a dump, and without it comes the SQLite file");
-  auto file = std::make_unique<File>(node_.config().data_dir);
-  if (const auto pages = exec::export_file(call->database, file->path(), node_.config().node_id); !pages)
-    return send_error(*call->answer, pages.error());
-  if (format != "sql") return send_file(*call->answer, file->path(), "application/octet-stream", *call->request.caller);
-  const File text(node_.config().data_dir);
-  if (const auto dumped = dump_whole_file(file->path(), text.path()); !dumped)
-    return send_error(*call->answer, dumped.error());
-  file.reset();  // the client may be slow
-  send_file(*call->answer, text.path(), "application/sql", *call->request.caller);
+  const auto copy = make_copy(*call);
+  if (!copy) return send_error(*call->answer, copy.error());
+  send_file(call->request, *call->answer, (*copy)->path());
+}
+
+base::Result<std::unique_ptr<CopyFile>> SqlFiles::make_copy(const Call& call) {
+  const std::string format = call.request.parameter("fmt");
+  const std::string tables = call.request.parameter("tables");
+  // "delete" asks for that journal mode, which every copy has.
+  if (!format.empty() && format != "sql" && format != "binary" && format != "delete")
+    return base::make_error(base::Code::kArgument,
+                            "fmt=" + format + " is not known; sql is a dump, and without it comes the SQLite file");
+  if (!tables.empty() && format != "sql")
+    return base::make_error(base::Code::kArgument, "a SQLite file has all tables; add fmt=sql to get only " + tables);
+  auto file = std::make_unique<CopyFile>(node_.config().data_dir);
+  if (const auto pages = exec::export_file(call.database, file->path(), node_.config().node_id); !pages)
+    return pages.error();
+  if (format != "sql" && !call.request.has("vacuum")) return file;
+  auto made = std::make_unique<CopyFile>(node_.config().data_dir);
+  HQL_TRY(format == "sql" ? dump_to_file(file->path(), tables, made->path())
+                          : vacuum_to_file(file->path(), made->path()));
+  return made;
+}
+
+// Only who may load gets room on the disk. The others are refused by begin(), or for the size of their body.
+std::shared_ptr<Upload> SqlFiles::upload_for(const Request& head, std::uint64_t announced, base::Task on_room) {
+  const bool loads = head.path == "/boot" || (head.path.starts_with("/db/") && head.path.ends_with("/load"));
+  if (!loads || head.method != "POST") return nullptr;
+  const auto options = sql_options(head, node_.config().learner_only);
+  if (!options || !head.caller->may(Permission::kLoad, database_of(*options))) return nullptr;
+  if (!uploads_)
+    uploads_ = base::ThreadLane::start(
+        "hql-upload", [](const std::string& what) { base::log_error("http: an upload has failed: " + what); });
+  return std::make_shared<Upload>(
+      uploads_, Upload::Options{node_.config().data_dir, announced, node_.config().http_body_max, std::move(on_room)});
 }
 
 void SqlFiles::load(const Shared& call) {
-  const std::string& body = call->request.body;
-  if (!body.starts_with(kSqliteFile)) return load_text(call);
-  const File file(node_.config().data_dir);
-  const std::string name = file.path().substr(file.path().rfind('/') + 1);
-  auto& env = base::posix_env();
-  if (const auto written = base::write_file_atomic(env, node_.config().data_dir, name, base::view_of(body)); !written)
-    return send_error(*call->answer, written.error());
-  if (call->request.has("tables")) return load_tables(call, file.path());
-  if (const auto pages = exec::import_file(file.path(), call->database, node_.config().node_id); !pages)
-    return send_error(*call->answer, pages.error());
+  const auto& upload = call->request.upload;
+  if (!upload || upload->size() == 0) return load_text(call);
+  const auto path = upload->finish();
+  if (!path) return send_error(*call->answer, path.error());
+  if (call->request.has("tables")) return load_tables(call, *path);
+  if (const auto loaded = load_file(*call, *path); !loaded) return send_error(*call->answer, loaded.error());
   SqlOutput output(call->answer, call->options.pretty ? Layout::kPretty : Layout::kCompact);
   SqlResults(output, call->options, SqlResults::Flow::kNever).end(node_.applied(), 0);
+}
+
+base::Status SqlFiles::load_file(const Call& call, const std::string& path) {
+  HQL_TRY(
+      base::SpareRoom(base::posix_env(), node_.config().data_dir).want(kCopiesOfImport * call.request.upload->size()));
+  HQL_TRY(check_sent_file(path));
+  const auto tables = replaces(call.request) ? exec::OldTables::kReplace : exec::OldTables::kRefuse;
+  const auto pages = exec::import_file(path, call.database, node_.config().node_id, tables);
+  if (pages) return {};
+  if (pages.error().code != base::Code::kExists) return pages.error();
+  return base::make_error(base::Code::kExists, "the database \"" + call.database +
+                                                   "\" already has tables; nothing was changed; add ?replace to put "
+                                                   "the file in their place, or name another database with ?db=");
 }
 
 void SqlFiles::load_tables(const Shared& call, const std::string& path) {
@@ -165,6 +197,12 @@ void SqlFiles::load_tables(const Shared& call, const std::string& path) {
 }
 
 void SqlFiles::load_text(const Shared& call) {
+  if (call->request.body.starts_with(kGzipFile))
+    return send_error(*call->answer, 400,
+                      "the body is compressed; send what `gunzip` makes of it; nothing was changed");
+  if (replaces(call->request))
+    return send_error(*call->answer, 400,
+                      "`replace` needs a whole SQLite file, not SQL text or `tables`; nothing was changed");
   exec::Request request;
   request.kind = exec::RequestKind::kDump;
   request.own_database = call->request.caller->confined();

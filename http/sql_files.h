@@ -1,11 +1,14 @@
 // SqlFiles: whole databases over HTTP, as rqlite's clients ask for them: GET /db/backup is a consistent copy as a SQLite file or as SQL text, POST
-// /db/load takes both (docs/HTTP.md, "SQL"). The work is done by the threads of SqlReaders.
+// /db/load takes both (docs/HTTP.md, "Whole databases"). The work is done by the threads of SqlReaders.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 
+#include "base/lane.h"
 #include "exec/scratch.h"
+#include "http/copy_file.h"
 #include "http/routes.h"
 #include "http/sql_options.h"
 #include "http/sql_readers.h"
@@ -16,8 +19,7 @@ namespace http {
 class SqlFiles {
  public:
   // All must outlive this object, and this object every answer of the node.
-  SqlFiles(node::Node& node, exec::Scratch& scratch, SqlReaders& readers)
-      : node_(node), scratch_(scratch), readers_(readers) {}
+  SqlFiles(node::Node& node, exec::Scratch& scratch, SqlReaders& readers);
 
   void add_routes(Routes& routes);
   // For /db/<name>/backup and /db/<name>/load. False: `action` with this method is none of them.
@@ -34,8 +36,13 @@ class SqlFiles {
   using Step = void (SqlFiles::*)(const Shared&);
 
   void begin(Request request, std::shared_ptr<Answer> answer, Step then);
+  [[nodiscard]] const std::string& database_of(const SqlOptions& options) const;
   void backup(const Shared& call);
+  // The copy in the form that the parameters ask for.
+  base::Result<std::unique_ptr<CopyFile>> make_copy(const Call& call);
+  std::shared_ptr<Upload> upload_for(const Request& head, std::uint64_t announced, base::Task on_room);
   void load(const Shared& call);
+  base::Status load_file(const Call& call, const std::string& path);
   void load_text(const Shared& call);
   // With the parameter `tables`: says which there are in the file `path`, or takes some of them into a database that may have others.
   void load_tables(const Shared& call, const std::string& path);
@@ -43,6 +50,7 @@ class SqlFiles {
   node::Node& node_;
   exec::Scratch& scratch_;
   SqlReaders& readers_;
+  std::shared_ptr<base::Lane> uploads_;  // shared with them; the first one starts it, on the loop of the server
 };
 
 }  // namespace http

@@ -50,6 +50,7 @@ base::Result<SqlOptions> sql_options(const Request& request, bool learner) {
   options.pretty = request.has("pretty");
   options.queue = request.has("queue");
   options.foreign_keys = request.has("foreign_keys") && request.parameter("foreign_keys") != "0";
+  if (request.has("qualify_columns")) options.column_names = exec::ColumnNames::kWithTable;
   HQL_ASSIGN(age, age_of(request, learner));
   options.age_max = age;
   HQL_ASSIGN(timeout, duration(request, "timeout"));

@@ -6,6 +6,7 @@
 
 #include "base/ids.h"
 #include "base/result.h"
+#include "exec/request.h"
 #include "http/request.h"
 
 namespace http {
@@ -20,6 +21,7 @@ struct SqlOptions {
   bool pretty = false;
   bool queue = false;         // the answer has a sequence number instead of results
   bool foreign_keys = false;  // enforce them
+  exec::ColumnNames column_names = exec::ColumnNames::kPlain;
   // How fresh reads are: nothing: what this node has. 0: all that was acknowledged; else all that was acknowledged so long ago.
   std::optional<base::Micros> age_max = 0;
   base::Micros timeout = 0;     // for the answer; 0: commit_timeout_ms

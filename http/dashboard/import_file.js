@@ -2,7 +2,6 @@
 import {ask, get} from './api.js';
 import {form} from './dialogs.js';
 import {bytes, h, plural, say} from './dom.js';
-import {state} from './state.js';
 
 const HEAD = 'SQLite format 3\0';
 const TIMEOUT = 600_000; // ms
@@ -13,10 +12,7 @@ const load = (file, parameters) =>
   ask(`db/load?${new URLSearchParams(parameters)}`, {body: file, timeout: TIMEOUT, headers: {'Content-Type': 'application/octet-stream'}});
 
 async function tables_in(file) {
-  const most = state.status.http.body_max;
   if (!(await is_sqlite(file))) throw new Error(`${file.name} is no SQLite database: it begins in another way.`);
-  if (file.size > most)
-    throw new Error(`This file has ${bytes(file.size)}, and the node takes ${bytes(most)} at once (http_body_max). Larger ones: SELECT hql_import(path, name).`);
   return JSON.parse(await load(file, {tables: ''})).tables;
 }
 

@@ -1,13 +1,16 @@
-"""Strangers flood the Raft port of a node while it restarts: it joins its cluster all the same, and its status blames nobody."""
+"""Strangers flood the Raft port of a node while it restarts: it joins its cluster all the same, and its status blames nobody. A flood of HTTP
+requests takes no memory."""
 import multiprocessing
 import os
 import random
 import socket
 import struct
 import sys
+import threading
 
 sys.path.insert(0, os.path.dirname(__file__))
-from harness import PATIENCE, STEADY, Cluster, main  # noqa: E402
+from harness import PATIENCE, SANITIZED, STEADY, Cluster, main  # noqa: E402
+from large import Memory  # noqa: E402
 
 FLOODERS = 3
 AT_ONCE = struct.pack("ii", 1, 0)  # SO_LINGER: the connection ends with a reset
@@ -55,4 +58,19 @@ def node_restarts_in_a_flood(workspace):
     cluster.stop()
 
 
-main(node_restarts_in_a_flood)
+def client_always_sends_ahead(workspace):
+    """80 MB of requests on one connection, without waiting for an answer."""
+    cluster = Cluster(workspace, 1).start().wait_healthy()
+    count, request = 20000, b"GET /ping HTTP/1.1\r\nHost: localhost\r\nX: " + 4000 * b"x" + b"\r\n\r\n"
+    memory = Memory([cluster.servers[0].process.pid])
+    with socket.create_connection(("127.0.0.1", cluster.first_port + 100), timeout=4 * PATIENCE) as client:
+        def send():
+            client.sendall(count * request)
+            client.shutdown(socket.SHUT_WR)
+        threading.Thread(target=send, daemon=True).start()
+        assert client.makefile("rb").read().count(b"pong") == count
+    assert SANITIZED or memory.more()[0] < 16, memory.more()
+    cluster.stop()
+
+
+main(node_restarts_in_a_flood, client_always_sends_ahead)

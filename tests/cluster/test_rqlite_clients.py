@@ -90,6 +90,11 @@ def reads(api):
     assert api.results("/db/query?associative", "SELECT id, name FROM t WHERE id < 3 ORDER BY id") == [
         {"types": {"id": "integer", "name": "text"}, "rows": [{"id": 1, "name": "fiona"}, {"id": 2, "name": "sinead"}]}]
     assert api.results("/db/query", "SELECT id FROM t WHERE id = 99") == [{"columns": ["id"], "types": ["integer"]}]
+    for path, *before in (("/db/query",), ("/db/request", "DELETE FROM t WHERE id = 99")):
+        assert api.results(path + "?qualify_columns", *before, "SELECT id, 1 AS one FROM t")[-1]["columns"] == ["t.id", "one"], path
+    # What rqlite's shell sends for .tables and .expvar.
+    assert api.results("/db/query", 'SELECT name FROM sqlite_master WHERE type="table"')[0]["values"] == [["t"]]
+    assert api.ask("/debug/vars?key=store", method="GET")["ready"] is True
     # A connection that knows the old schema: `*` is more columns than when the statement was compiled.
     for n in range(2):
         api.results("/db/execute", f"ALTER TABLE t ADD COLUMN more{n}")

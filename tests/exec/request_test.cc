@@ -18,6 +18,7 @@ Request sample() {
   request.fence = cache::Fence{"job", 1ULL << 40};
   request.once = "key";
   request.own_database = true;
+  request.column_names = ColumnNames::kWithTable;
   return request;
 }
 
@@ -31,6 +32,7 @@ TEST(Request, RoundTrip_EveryValueType_IsEqual) {
   EXPECT_EQ(back->fence, request.fence);
   EXPECT_EQ(back->once, "key");
   EXPECT_TRUE(back->own_database);
+  EXPECT_EQ(back->column_names, ColumnNames::kWithTable);
   ASSERT_EQ(back->statements.size(), 2u);
   EXPECT_EQ(back->statements[0].sql, request.statements[0].sql);
   EXPECT_EQ(back->statements[0].params, request.statements[0].params);

@@ -17,8 +17,8 @@ namespace http {
 
 class Client {
  public:
-  // `address` is "127.0.0.1:port".
-  explicit Client(const std::string& address) {
+  // `address` is "127.0.0.1:port". `from`: the client's own address.
+  explicit Client(const std::string& address, const char* from = nullptr) {
     sockaddr_in to{};
     to.sin_family = AF_INET;
     to.sin_port = htons(static_cast<std::uint16_t>(std::atoi(address.substr(address.rfind(':') + 1).c_str())));
@@ -26,6 +26,12 @@ class Client {
     fd_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     const timeval deadline{60, 0};
     ::setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &deadline, sizeof deadline);
+    if (from != nullptr) {
+      sockaddr_in own{};
+      own.sin_family = AF_INET;
+      own.sin_addr.s_addr = ::inet_addr(from);
+      EXPECT_EQ(::bind(fd_, reinterpret_cast<const sockaddr*>(&own), sizeof own), 0) << from;
+    }
     EXPECT_EQ(::connect(fd_, reinterpret_cast<const sockaddr*>(&to), sizeof to), 0) << address;
   }
   ~Client() { hang_up(); }

@@ -410,14 +410,48 @@ TEST_F(ServerTest, Clients_BeyondTheLimits_AreToldToComeLater) {
       "POST /echo HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000\r\n\r\n" + std::string(999, 'x');
   clients[0]->send(post + "x" + post);  // the first is whole, the second waits for its last byte
   clients[0]->answer();
+  clients[2]->send(std::string("GET /ping") + kEnd);  // the loop turns: the second has its room now
+  clients[2]->answer();
   clients[1]->send(post);
-  // One of the two has the room, whoever came first.
+  EXPECT_EQ(status_of_answer(clients[1]->read_to_end()), 503);
   clients[0]->send("x");
-  clients[1]->send("x");
-  const int first = status_of_answer(clients[0]->answer());
-  const int second = status_of_answer(clients[1]->answer());
-  EXPECT_EQ(std::min(first, second), 200);
-  EXPECT_EQ(std::max(first, second), 503);
+  EXPECT_EQ(status_of_answer(clients[0]->answer()), 200);
+}
+
+int ask_with_login(Client& client) {
+  client.send("GET /echo HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer sesame\r\n\r\n");
+  return status_of_answer(client.answer());
+}
+
+TEST_F(ServerTest, Strangers_WhoTakeAllConnections_GiveWay) {
+  Limits limits;
+  limits.connections_max = 5;
+  serve("sesame", limits);
+  Client known(server_->address(), "127.0.0.2");
+  ASSERT_EQ(ask_with_login(known), 200);
+  Client slow(server_->address(), "127.0.0.3");  // the oldest stranger, but alone at its address
+  std::vector<std::unique_ptr<Client>> flood;
+  for (int i = 0; i < 50; ++i) flood.push_back(std::make_unique<Client>(server_->address(), "127.0.0.2"));
+  Client late(server_->address(), "127.0.0.2");
+  EXPECT_EQ(ask_with_login(late), 200);
+  EXPECT_EQ(ask_with_login(slow), 200);
+  EXPECT_EQ(ask_with_login(known), 200);
+  EXPECT_EQ(ask_with_login(*flood[0]), 0);  // closed
+  // Who has logged in never gives way.
+  EXPECT_EQ(ask_with_login(*flood[48]), 200);
+  EXPECT_EQ(ask_with_login(*flood[49]), 200);
+  EXPECT_EQ(status_of_answer(Client(server_->address()).read_to_end()), 503);
+}
+
+TEST_F(ServerTest, Stranger_WhoHoldsTooMuch_IsClosed) {
+  Limits limits;
+  limits.strangers_max = 20000;
+  serve("sesame", limits);
+  Client modest(server_->address(), "127.0.0.3");
+  Client greedy(server_->address(), "127.0.0.2");
+  greedy.send("GET /ping HTTP/1.1\r\nX: " + std::string(30000, 'x'));
+  EXPECT_EQ(greedy.read_to_end(), "");  // not 408, which would come later
+  EXPECT_EQ(ask_with_login(modest), 200);
 }
 
 TEST_F(ServerTest, Upgrade_CarriesBytesUntilEitherSideEnds) {

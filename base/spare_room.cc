@@ -1,12 +1,8 @@
 // See spare_room.h.
-#include "backup/spare_room.h"
+#include "base/spare_room.h"
 
-namespace backup {
+namespace base {
 namespace {
-
-using base::Code;
-using base::Result;
-using base::Status;
 
 constexpr std::uint64_t kLeft = std::uint64_t{64}
                                 << 20;  // for writers: some segments of the log, and a -wal that grows
@@ -17,13 +13,11 @@ std::string mib(std::uint64_t bytes) {
   return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " MiB";
 }
 
-class SparingFile final : public base::File {
+class SparingFile final : public File {
  public:
-  SparingFile(SpareRoom& room, std::unique_ptr<base::File> file) : room_(room), file_(std::move(file)) {}
-  Result<std::size_t> read(std::uint64_t offset, base::MutableByteView out) override {
-    return file_->read(offset, out);
-  }
-  Status write(std::uint64_t offset, base::ByteView bytes) override {
+  SparingFile(SpareRoom& room, std::unique_ptr<File> file) : room_(room), file_(std::move(file)) {}
+  Result<std::size_t> read(std::uint64_t offset, MutableByteView out) override { return file_->read(offset, out); }
+  Status write(std::uint64_t offset, ByteView bytes) override {
     HQL_TRY(room_.take(bytes.size()));
     return file_->write(offset, bytes);
   }
@@ -34,7 +28,7 @@ class SparingFile final : public base::File {
 
  private:
   SpareRoom& room_;
-  const std::unique_ptr<base::File> file_;
+  const std::unique_ptr<File> file_;
 };
 
 }  // namespace
@@ -42,14 +36,14 @@ class SparingFile final : public base::File {
 Status SpareRoom::want(std::uint64_t bytes) {
   HQL_ASSIGN(free, env_.free_bytes(data_dir_));
   if (free >= kLeft + bytes) return {};
-  return base::make_error(Code::kFull, data_dir_ + " has " + mib(free) + " free; this needs " + mib(bytes) +
-                                           ", and leaves " + mib(kLeft) + " to those who write; make room there");
+  return make_error(Code::kFull, data_dir_ + " has " + mib(free) + " free; this needs " + mib(bytes) + ", and leaves " +
+                                     mib(kLeft) + " to those who write; make room there");
 }
 
-Result<std::unique_ptr<base::File>> SpareRoom::open(const std::string& path, base::OpenMode mode) {
+Result<std::unique_ptr<File>> SpareRoom::open(const std::string& path, OpenMode mode) {
   HQL_ASSIGN(file, env_.open(path, mode));
-  if (mode == base::OpenMode::kReadOnly) return std::move(file);
-  return std::unique_ptr<base::File>(std::make_unique<SparingFile>(*this, std::move(file)));
+  if (mode == OpenMode::kReadOnly) return std::move(file);
+  return std::unique_ptr<File>(std::make_unique<SparingFile>(*this, std::move(file)));
 }
 
 Status SpareRoom::take(std::uint64_t bytes) {
@@ -58,4 +52,4 @@ Status SpareRoom::take(std::uint64_t bytes) {
   return want(bytes);
 }
 
-}  // namespace backup
+}  // namespace base

@@ -1,0 +1,34 @@
+// See copy_file.h.
+#include "http/copy_file.h"
+
+#include <exception>
+
+#include "base/posix_env.h"
+
+namespace http {
+namespace {
+
+constexpr char kCopyPrefix[] = "http-copy-";
+
+}  // namespace
+
+CopyFile::CopyFile(const std::string& data_dir)
+    : path_(data_dir + "/" + kCopyPrefix + std::to_string(base::posix_env().random())) {}
+
+CopyFile::~CopyFile() {
+  try {
+    for (const char* ending : {"", "-wal", "-shm", "-journal"})
+      static_cast<void>(base::posix_env().remove(path_ + ending));
+  } catch (const std::exception&) {  // no memory: the next start removes them
+  }
+}
+
+void CopyFile::remove_all(const std::string& data_dir) {
+  const auto names = base::posix_env().list(data_dir);
+  if (!names) return;
+  const std::string folder = data_dir + "/";
+  for (const std::string& name : *names)
+    if (name.starts_with(kCopyPrefix)) static_cast<void>(base::posix_env().remove(folder + name));
+}
+
+}  // namespace http

@@ -1,0 +1,25 @@
+// CopyFile: the place in the data directory for one database on its way from or to a client. The file goes with this object. Any thread, blocking.
+#pragma once
+
+#include <string>
+
+namespace http {
+
+class CopyFile {
+ public:
+  // Chooses a name that is free. Whoever writes the file creates it.
+  explicit CopyFile(const std::string& data_dir);
+  ~CopyFile();
+  CopyFile(const CopyFile&) = delete;
+  CopyFile& operator=(const CopyFile&) = delete;
+
+  [[nodiscard]] const std::string& path() const { return path_; }
+
+  // Removes the files that a killed process has left. Before the first request.
+  static void remove_all(const std::string& data_dir);
+
+ private:
+  const std::string path_;
+};
+
+}  // namespace http
