@@ -90,10 +90,12 @@ TEST(ThreadLane, PostAt_OutOfOrder_RunByTimeAndNotEarly) {
       if (number == 3) done.open();
     });
   };
-  timed(3, 30 * kMillisecond);
-  timed(1, 10 * kMillisecond);
-  timed(2, 20 * kMillisecond);
-  timed(0, -kSecond);
+  lane->post([&] {  // so none runs before all are there
+    timed(3, 30 * kMillisecond);
+    timed(1, 10 * kMillisecond);
+    timed(2, 20 * kMillisecond);
+    timed(0, -kSecond);
+  });
   ASSERT_TRUE(done.wait());
   lane->stop();
   EXPECT_EQ(ran, (std::vector<int>{0, 1, 2, 3}));

@@ -7,6 +7,7 @@
 
 #include <cstdio>
 #include <cstdlib>
+#include <future>
 #include <thread>
 
 #include "base/mutex.h"
@@ -125,9 +126,15 @@ TEST_F(Lifecycle, ForkWithoutNode_ChildGoesOn) {
 
 TEST_F(Lifecycle, ForkWhileRegistering_ChildDoesNotHang) {
   const int status = in_child([] {
-    std::thread registrar([] {
+    // No fork while the thread begins or ends: there it takes locks of the address sanitizer, which a child would find taken for ever.
+    std::promise<void> begun;
+    std::promise<void> forked;
+    std::thread registrar([&] {
+      begun.set_value();
       for (int i = 0; i < 20000; ++i) register_fork({.in_child = [] { return false; }});
+      forked.get_future().wait();
     });
+    begun.get_future().wait();
     for (int i = 0; i < 20; ++i) {
       const pid_t child = fork();
       if (child == 0) {
@@ -138,6 +145,7 @@ TEST_F(Lifecycle, ForkWhileRegistering_ChildDoesNotHang) {
       waitpid(child, &grandchild, 0);
       if (grandchild != 0) _exit(12);
     }
+    forked.set_value();
     registrar.join();
     _exit(0);
   });

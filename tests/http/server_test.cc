@@ -238,18 +238,23 @@ TEST_F(ServerTest, Bytes_ThatAreChangedAtRandom_HurtNobody) {
   EXPECT_TRUE(has(client.answer(), "pong")) << "seed " << seed;
 }
 
-TEST_F(ServerTest, Client_ThatIsSlowOrIdle_IsSentAway) {
+TEST_F(ServerTest, Client_ThatIsIdle_IsSentAway) {
   Limits limits;
-  limits.head_time = limits.body_time = limits.idle_time = 100 * base::kMillisecond;
+  limits.idle_time = 100 * base::kMillisecond;
   serve("", limits);
-  Client idle(server_->address());
+  EXPECT_EQ(Client(server_->address()).read_to_end(), "");
+}
+
+TEST_F(ServerTest, Client_ThatIsSlow_IsSentAway) {
+  Limits limits;
+  limits.head_time = limits.body_time = 100 * base::kMillisecond;
+  serve("", limits);
   Client head(server_->address());
   Client body(server_->address());
   head.send("GET /ping HT");
   body.send("POST /echo HTTP/1.1\r\nHost: localhost\r\nContent-Length: 10\r\n\r\nabc");
   EXPECT_EQ(status_of_answer(head.read_to_end()), 408);
   EXPECT_EQ(status_of_answer(body.read_to_end()), 408);
-  EXPECT_EQ(idle.read_to_end(), "");
 }
 
 TEST_F(ServerTest, Answer_ToAClientThatDoesNotRead_Waits) {

@@ -147,7 +147,7 @@ TEST(Attack, ReplayedSession_IsRefused) {
   {
     Node one({.id = 1});
     one.start();
-    two.set_peers({one.as_peer()});
+    two.set_peers({one.as_peer_at(kNowhere)});
     one.set_peers({two.as_peer_at(proxy.address())});
     ASSERT_TRUE(one.recorder.wait_events(1));
     EXPECT_TRUE(one.send(2, Channel::kData, "once"));
@@ -175,7 +175,18 @@ class Flip : public testing::TestWithParam<FlipCase> {};
 // breaks or never comes up, no frame that arrives is wrong, and the next session works.
 TEST_P(Flip, OneBitAnywhere_NoWrongFrameIsDelivered) {
   const FlipCase& flip = GetParam();
+  // A session may come up at any moment while a node runs, also between two rounds.
+  const std::string text(500, 'a');
+  const auto answer_up = [&text](Node& node) {
+    node.recorder.decide = [&](const base::PeerInfo& peer) {
+      for (const Channel channel : {Channel::kControl, Channel::kData}) {
+        node.transport().send(peer.id, channel, base::share(base::copy_of(base::view_of(text))));
+      }
+      return true;
+    };
+  };
   Node two({.id = 2, .secret = flip.secret});
+  answer_up(two);
   two.start();
   int turned = 0;
   for (const std::size_t place :
@@ -190,17 +201,7 @@ TEST_P(Flip, OneBitAnywhere_NoWrongFrameIsDelivered) {
           return true;
         });
     Node one({.id = 1, .secret = flip.secret});
-    const std::string text(500, 'a');
-    const auto answer_up = [&text](Node& node) {
-      node.recorder.decide = [&](const base::PeerInfo& peer) {
-        for (const Channel channel : {Channel::kControl, Channel::kData}) {
-          node.transport().send(peer.id, channel, base::share(base::copy_of(base::view_of(text))));
-        }
-        return true;
-      };
-    };
     answer_up(one);
-    answer_up(two);
     const std::size_t before = two.recorder.frames().size();
     one.start();
     two.set_peers({one.as_peer()});

@@ -132,6 +132,9 @@ class Recorder : public base::TransportHandler {
 
 inline constexpr char kSecret[] = "0123456789abcdef0123456789abcdef";
 
+// Nobody listens there. The higher id dials too when it has heard nothing for a second: with the true address it would go round a proxy.
+inline constexpr char kNowhere[] = "127.0.0.1:1";
+
 struct NodeSpec {
   std::uint64_t id = 1;
   std::string secret = kSecret;

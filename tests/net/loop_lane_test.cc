@@ -79,11 +79,13 @@ TEST(LoopLane, TimedTasks_RunInOrderOfTimeNotBeforeIt) {
       if (number == 4) done.set_value();
     });
   };
-  at(4, 40 * base::kMillisecond);
-  at(2, 20 * base::kMillisecond);
-  at(1, 20 * base::kMillisecond - 1);
-  at(3, 20 * base::kMillisecond);
-  at(0, -base::kSecond);
+  on_lane(*lane, [&] {  // so none runs before all are there
+    at(4, 40 * base::kMillisecond);
+    at(2, 20 * base::kMillisecond);
+    at(1, 20 * base::kMillisecond - 1);
+    at(3, 20 * base::kMillisecond);
+    at(0, -base::kSecond);
+  });
   done.get_future().get();
   lane->stop();
   EXPECT_EQ(order, (std::vector<int>{0, 1, 2, 3, 4}));
@@ -108,18 +110,23 @@ TEST(LoopLane, Stall_SocketsAreReadBeforeTimedTasks) {
               0);
   });
   std::promise<void> fired;
-  on_lane(*lane, [&] {
+  base::Micros stalled_past = 0;  // the lane's
+  const std::function<void()> attempt = [&] {
     const base::Micros time = now() + 5 * base::kMillisecond;
-    lane->post_at(time, [&] {
+    lane->post_at(time, [&, time] {
+      if (stalled_past != time) return;
       order.push_back("timer");
       fired.set_value();
     });
     lane->post([&, time] {  // the stall: the heap has the timer, the loop is busy until long after its time
+      if (now() >= time) return attempt();  // the timer may have been due before this turn
+      stalled_past = time;
       while (now() < time + 5 * base::kMillisecond) {
       }
       EXPECT_EQ(::write(pair[1], "x", 1), 1);
     });
-  });
+  };
+  lane->post(attempt);
   fired.get_future().get();
   on_lane(*lane, [&] { uv_close(reinterpret_cast<uv_handle_t*>(&poll), nullptr); });
   lane->stop();

@@ -331,9 +331,9 @@ TEST(TcpTransport, HandlerThatRefuses_KeepsThePeerDown) {
 
 // The code is the same, the thing to mend is another. Each is told once, however often the peer comes again.
 TEST(TcpTransport, RefusalForAnotherReason_IsReportedToo) {
+  std::atomic<int> reason{1};  // read until the nodes have stopped
   Node one({1});
   Node two({2});
-  std::atomic<int> reason{1};
   two.recorder.decide = [](const base::PeerInfo&) { return false; };
   two.recorder.reason = [&] { return "reason " + std::to_string(reason.load()); };
   join(one, two);
@@ -387,7 +387,7 @@ TEST(TcpTransport, SameIdTwice_ASilentOlderGivesWay) {
   });
   one.start();
   two.start();
-  two.set_peers({one.as_peer()});
+  two.set_peers({one.as_peer_at(kNowhere)});
   one.set_peers({two.as_peer_at(proxy.address())});
   ASSERT_TRUE(two.recorder.wait_events(1));
   swallow = true;
@@ -404,7 +404,7 @@ TEST(TcpTransport, SameIdTwice_ASilentOlderGivesWay) {
 void join_through(Node& one, Node& two, const Proxy& proxy) {
   one.start();
   two.start();
-  two.set_peers({one.as_peer()});
+  two.set_peers({one.as_peer_at(kNowhere)});
   one.set_peers({two.as_peer_at(proxy.address())});
   ASSERT_TRUE(one.recorder.wait_events(1));
   ASSERT_TRUE(two.recorder.wait_events(1));

@@ -141,7 +141,7 @@ TEST(Tls, Nodes_WithCertificatesOfTheirOwn_SayNothingInPlain) {
   });
   one.start();
   two.start();
-  two.set_peers({one.as_peer()});
+  two.set_peers({one.as_peer_at(kNowhere)});
   one.set_peers({two.as_peer_at(proxy.address())});
   ASSERT_TRUE(one.recorder.wait_event("up 2"));
   const std::string marker = "MARKER THAT NOBODY MAY READ";
@@ -233,7 +233,7 @@ TEST(Tls, SomebodyInTheMiddle_GetsNowhere) {
   Relay relay(two.transport().address());
   one.start();
   two.start();
-  two.set_peers({one.as_peer_at("127.0.0.1:1")});
+  two.set_peers({one.as_peer_at(kNowhere)});
   one.set_peers({two.as_peer_at(relay.address())});
   EXPECT_TRUE(two.recorder.wait_error(Code::kAuth, "or somebody sits between them"));
   EXPECT_TRUE(one.recorder.wait_error(Code::kAuth, "or somebody sits between them"));

@@ -160,6 +160,11 @@ struct ManyDatabases : ::testing::Test {
       ASSERT_OK(image);
       all.push_back(std::move(*image));
     }
+    settle();
+  }
+  // Until those that were asked to rest have closed their files.
+  void settle() {
+    ASSERT_OK(wait_for([&](auto done) { lanes.params().maintenance->post([done] { done(base::ok()); }); }));
   }
   // As the next process finds them.
   void end() {
@@ -173,6 +178,7 @@ struct ManyDatabases : ::testing::Test {
       ASSERT_OK(image);
       all.push_back(std::move(*image));
     }
+    settle();
   }
   [[nodiscard]] std::size_t resting() const {
     return static_cast<std::size_t>(

@@ -13,10 +13,18 @@ namespace {
 
 using ViewPtr = std::shared_ptr<pages::PageView>;
 
-ViewPtr view_of(Node& node) {
+base::Result<ViewPtr> ask_for_view(Node& node) {
   std::promise<base::Result<ViewPtr>> answer;
   node->view([&answer](base::Result<ViewPtr> view) { answer.set_value(std::move(view)); });
-  auto view = answer.get_future().get();
+  return answer.get_future().get();
+}
+
+// Busy: the applier has WRITER and waits for the disk.
+ViewPtr view_of(Node& node) {
+  const base::Micros deadline = base::posix_env().now() + 30 * base::kSecond;
+  auto view = ask_for_view(node);
+  while (!view && view.error().code == base::Code::kBusy && base::posix_env().now() < deadline)
+    view = ask_for_view(node);
   EXPECT_TRUE(view) << view.error().message;
   return view ? *view : nullptr;
 }
@@ -69,8 +77,10 @@ TEST_F(FreshDatabase, View_WhileTransactionsArePublishedAndCheckpointed_IsOneSta
   source.keep_images();
   ASSERT_OK(node.publish(source.transact("CREATE TABLE t(x, y); CREATE INDEX i ON t(y)")));
   std::atomic<bool> done{false};
+  std::atomic<int> views{0};
   std::thread writer([&] {
     for (int i = 0; i < 300; ++i) {
+      while (views < i / 60) std::this_thread::yield();  // it does not run away from a reader that stands still
       EXPECT_TRUE(node.publish(
           source.transact("INSERT INTO t VALUES(randomblob(3000), " + std::to_string(i * 7919 % 300) + ")")));
       if (i % 20 == 0) {
@@ -79,16 +89,14 @@ TEST_F(FreshDatabase, View_WhileTransactionsArePublishedAndCheckpointed_IsOneSta
     }
     done = true;
   });
-  int views = 0;
   std::vector<std::pair<base::Index, base::Bytes>> seen;
   while (!done) {
     const ViewPtr view = view_of(node);
-    ASSERT_NE(view, nullptr);
-    seen.emplace_back(view->at().index, bytes_of(*view));
+    if (view != nullptr) seen.emplace_back(view->at().index, bytes_of(*view));
     ++views;
   }
   writer.join();
-  EXPECT_GT(views, 3);
+  EXPECT_GT(seen.size(), 3U);
   for (const auto& [index, bytes] : seen) EXPECT_TRUE(bytes == source.bytes_at(index)) << "entry " << index.value;
 }
 

@@ -185,7 +185,10 @@ TEST(ShimContention, AnotherProcessThatAsksAgainAndAgain_GetsItsTurn) {
   queue.took(&busy);
   EXPECT_FALSE(may_ask_in_line(queue, process));
   queue.released(&busy);
-  while (queue.may_ask(&busy)) queue.released(&busy);  // never rests, and yet its turn is over after kPatience
+  while (queue.may_ask(&busy)) {  // never rests, and yet its turn is over after kPatience
+    ASSERT_FALSE(may_ask_in_line(queue, process));
+    queue.released(&busy);
+  }
   EXPECT_TRUE(may_ask_in_line(queue, process));
 }
 

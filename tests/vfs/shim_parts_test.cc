@@ -175,6 +175,7 @@ TEST(WriterQueue, HolderThatComesBackAtOnce_GivesWayAfterAWhile) {
   int again = 0;
   for (queue.released(&a); queue.may_ask(&a) && base::posix_env().now() < deadline; queue.released(&a)) {
     queue.took(&a);
+    EXPECT_FALSE(queue.wait(&b, 0));  // changes nothing, unless its reservation ran out while this thread stood still
     ++again;
   }
   EXPECT_LT(base::posix_env().now(), deadline) << again;
