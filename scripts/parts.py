@@ -4,7 +4,7 @@ import json
 import subprocess
 import sys
 
-# Debian's package, its licence, and whether it is inside our files or only needed beside them.
+# Debian's package, its licence, and whether it is inside our files or only needed beside them. The packages of the languages carry those too.
 PARTS = [
     ("libuv1", "MIT", "beside"), ("libssl3", "Apache-2.0", "beside"), ("liblz4-1", "BSD-2-Clause", "beside"),
     ("libzstd1", "BSD-3-Clause", "beside"), ("libsodium23", "ISC", "beside"), ("libsqlite3-0", "blessing", "beside"),

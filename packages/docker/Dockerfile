@@ -3,7 +3,7 @@
 FROM debian:12-slim
 COPY build/packages/*.deb /tmp/
 RUN apt-get update \
- && apt-get install -y --no-install-recommends /tmp/libsqlite3-mod-hiqlite_*.deb /tmp/hiqlite_*.deb sqlite3 libcurl4 ca-certificates \
+ && apt-get install -y --no-install-recommends /tmp/*_"$(dpkg --print-architecture)".deb sqlite3 libcurl4 ca-certificates \
  && rm -rf /var/lib/apt/lists/* /tmp/*.deb \
  && install -d -o hiqlite -g hiqlite -m 0700 /data
 USER hiqlite

@@ -9,7 +9,7 @@ except ImportError:
 
 class Wheel(bdist_wheel):
     def get_tag(self):
-        return "py3", "none", super().get_tag()[2]
+        return "py3", "none", super().get_tag()[2].replace("linux", "manylinux_2_36", 1)  # pip refuses it where glibc is older
 
 
 class Compiled(Distribution):

@@ -3,7 +3,8 @@ Gem::Specification.new do |gem|
   gem.version = '0.1.0'
   gem.summary = 'SQLite, replicated: every process is a node'
   gem.authors = ['The authors of libhiqlite']
-  gem.files = Dir['lib/**/*', 'README.md']
+  gem.files = Dir['lib/**/*', 'bin/*', 'licenses/*', 'LICENSE', 'README.md']
+  gem.platform = "#{ENV.fetch('HQL_PROCESSOR')}-linux" # scripts/packages says it
   gem.required_ruby_version = '>= 2.7'
   gem.add_dependency 'sqlite3', '>= 1.4'
 end

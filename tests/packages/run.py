@@ -3,7 +3,10 @@
     run.py deb python npm            what CI has
     run.py go rust gem               where their tools are; rust takes minutes
     run.py arm64                     on another machine, under qemu-aarch64-static; takes long
+    run.py bare                      deb, Dockerfile, python, npm and gem, each on a minimal Debian 12; needs root; takes minutes
+    run.py --built ...               takes build/release as it is: other tests are running its programs
 """
+import glob
 import os
 import re
 import shutil
@@ -11,12 +14,18 @@ import subprocess
 import sys
 import tempfile
 
+from bare_system import BareSystem
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 PACKAGES = os.path.join(ROOT, "build", "packages")
 sys.path.insert(0, os.path.join(ROOT, "tests", "hosts"))
 from run import BUILD, Missing, need, node22, npm_words  # noqa: E402
 from hosts import skip  # noqa: E402
+
+# What docs/INSTALL.md asks of a system.
+GLIBC = (2, 36)
+SYSTEM_LIBRARIES = {"libc.so.6", "libm.so.6", "libstdc++.so.6", "libgcc_s.so.1", "ld-linux-x86-64.so.2", "ld-linux-aarch64.so.1"}
 
 
 def run(words, folder, **environment):
@@ -51,10 +60,29 @@ def twice(words, folder, **environment):
     assert [run(words, folder, **environment).split() for _ in range(2)] == [["1"], ["2"]]
 
 
+def debs():
+    """Those for this machine."""
+    return glob.glob(f"{PACKAGES}/*_{run(['dpkg', '--print-architecture'], ROOT).strip()}.deb")
+
+
+def check_whole(pattern):
+    """The package that is installed there has all that its files need. To run them does not show it: this machine has the libraries."""
+    [package] = glob.glob(pattern)
+    program = os.path.join(package, "bin", "hiqlite")
+    for file in [program, *glob.glob(package + "/lib/*.so*")]:
+        headers = run(["objdump", "-p", file], package, LC_ALL="C")
+        for name in set(re.findall(r"NEEDED +(\S+)", headers)) - SYSTEM_LIBRARIES:
+            assert os.path.exists(os.path.join(package, "lib", name)), f"{file} needs {name}, which the package lacks"
+            assert re.search(r"RUNPATH .*\$ORIGIN/\.\./lib$", headers, re.M), f"{file} does not look for {name} in the package"
+        for major, minor in re.findall(r"GLIBC_(\d+)\.(\d+)", headers):
+            assert (int(major), int(minor)) <= GLIBC, f"{file} needs glibc {major}.{minor}"
+    assert {"libuv1", "libssl3", "Apache-2.0"} <= set(os.listdir(os.path.join(package, "licenses")))
+    assert run([program, "version"], package).startswith("hiqlite ")
+
+
 def deb(folder):
-    for name in os.listdir(PACKAGES):
-        if name.endswith(".deb"):
-            run(["dpkg-deb", "-x", os.path.join(PACKAGES, name), "."], folder)
+    for path in debs():
+        run(["dpkg-deb", "-x", path, "."], folder)
     library = next(path for path, _, files in os.walk(os.path.join(folder, "usr", "lib")) if "libhiqlite.so" in files)
     script = ".load libhiqlite\nSELECT hql_start();\n.open file:app.db?vfs=hiqlite\nCREATE TABLE t(a);\n"
     shell = subprocess.run(["sqlite3"], input=script, cwd=folder, capture_output=True, text=True, check=False,
@@ -88,6 +116,7 @@ def python(folder):
     run([sys.executable, "-m", "venv", "venv"], folder)
     interpreter = os.path.join(folder, "venv", "bin", "python")
     run([interpreter, "-m", "pip", "install", "-q", "--disable-pip-version-check", built(".whl")], folder)
+    check_whole(folder + "/venv/lib/*/site-packages/hiqlite")
     twice([interpreter, write(folder, "page.py", program_of("python", "python"))], folder)
     # A Python that cannot load extensions.
     other = """import hiqlite
@@ -95,16 +124,28 @@ hiqlite._boot = hiqlite._load_by_symbols()
 print(hiqlite.connect('app.db').execute('SELECT count(*) FROM t').fetchone()[0])
 """
     assert run([interpreter, write(folder, "other.py", other)], folder) == "2\n"
+    # scripts/carry.py has changed the core. Another copy must still find its token (ext/single_copy.cc).
+    second = """import hiqlite, sqlite3, sys
+db = hiqlite.connect('app.db')
+db.enable_load_extension(True)
+try:
+    db.load_extension(sys.argv[1])
+except sqlite3.Error as error:
+    print(error)
+"""
+    assert "another copy" in run([interpreter, write(folder, "second.py", second), os.path.join(BUILD, "lib", "libhiqlite.so")], folder)
 
 
 def npm(folder):
     node = node22()
     run(npm_words(need("npm"), built(".tgz")), folder)
+    check_whole(folder + "/node_modules/hiqlite")
     twice([node, "--no-warnings", write(folder, "page.cjs", program_of("npm", "js"))], folder)
 
 
 def gem(folder):
     run([need("gem"), "install", "--install-dir", "gems", "--no-document", built(".gem")], folder)
+    check_whole(folder + "/gems/gems/hiqlite-*")
     twice([need("ruby"), write(folder, "page.rb", program_of("ruby", "ruby"))], folder, GEM_PATH=folder + "/gems")
 
 
@@ -128,14 +169,85 @@ def rust(folder):
     twice([os.path.join(BUILD, "rust-package", "debug", "page")], folder, HIQLITE_EXTENSION=os.path.join(BUILD, "lib", "libhiqlite.so"))
 
 
-def main(names):
-    tests = {test.__name__: test for test in (deb, arm64, python, npm, gem, go, rust)}
-    made = [name for name in names if name in ("deb", "python", "npm", "gem")]
+def bare_deb(system):
+    for path in debs():
+        shutil.copy(path, system.home)
+    system.install("./libsqlite3-mod-hiqlite_*.deb sqlite3")
+    assert system.run("sqlite3 :memory: '.load libhiqlite' 'SELECT hql_start()' '.open file:app.db?vfs=hiqlite' 'CREATE TABLE t(a)'") == "1\n"
+    system.install("./hiqlite_*.deb")
+    # The first two commands stand for systemd.
+    system.run("""install -d -o hiqlite -g hiqlite -m 0700 /var/lib/hiqlite
+        setpriv --reuid hiqlite --regid hiqlite --clear-groups $(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/hiqlite.service) &
+        FILE=/etc/hiqlite/hiqlite.toml
+        hiqlite status -c $FILE --wait healthy
+        hiqlite exec -c $FILE 'CREATE TABLE t AS SELECT 7'
+        hiqlite backup -c $FILE
+        hiqlite restore -c $FILE -o before.db
+        kill $!; wait $!""")
+    assert system.run("sqlite3 before.db 'SELECT * FROM t'") == "7\n"
+
+
+def bare_docker(system):
+    command, health = system.follow(os.path.join(ROOT, "packages", "docker", "Dockerfile"), ROOT)
+    assert system.run("id -u") == "999\n", "the user of the Helm chart"
+    system.run(f"{command} & hiqlite status --wait healthy; {health}; hiqlite exec 'CREATE TABLE t(a)'; kill $!; wait $!", "/")
+
+
+def bare_page(system, package, install, interpreter, page):
+    """A user without rights installs the package, runs its page, and then the program in it."""
+    shutil.copy(package, system.home)
+    write(system.home, "page", page)
+    system.user = "nobody"
+    assert not glob.glob(system.root + "/usr/lib/*/libuv.so*"), "the system is not bare"
+    system.run(install)
+    assert system.run(f"{interpreter} page; {interpreter} page") == "1\n2\n"
+    program = system.run("find . -path '*/bin/hiqlite'").strip()
+    assert system.run(f"echo a-password | {program} hash-password").startswith("$argon2id$")
+    served = f"{program} serve >&2 & {program} status --wait healthy >&2; {interpreter} page; kill $!; wait $!"
+    assert system.run(served) == "3\n"
+
+
+def bare_python(system):
+    system.install("python3-venv")
+    bare_page(system, built(".whl"), "python3 -m venv venv; venv/bin/pip install ./hiqlite-*.whl", "venv/bin/python", program_of("python", "python"))
+
+
+def bare_npm(system):
+    # Not Debian's Node: it would bring libuv and OpenSSL.
+    shutil.copy(node22(), system.root + "/usr/local/bin")
+    os.mkdir(system.root + "/opt/npm")
+    run(npm_words(need("npm"), "npm@10"), system.root + "/opt/npm")
+    bare_page(system, built(".tgz"), "/opt/npm/node_modules/.bin/npm install --offline ./hiqlite-*.tgz", "node", program_of("npm", "js"))
+
+
+def bare_gem(system):
+    system.install("ruby ruby-sqlite3")
+    bare_page(system, built(".gem"), "gem install --local --user-install ./hiqlite.gem", "ruby", program_of("ruby", "ruby"))
+
+
+def bare(folder):
+    if os.geteuid() != 0:
+        raise Missing("a chroot needs root")
+    need("gem")
+    need("ip")
+    base = os.path.join(folder, "debian")
+    run([need("mmdebstrap"), "--quiet", "--variant=minbase", "bookworm", base], folder)
+    for test in (bare_deb, bare_docker, bare_python, bare_npm, bare_gem):
+        with BareSystem(base) as system:
+            test(system)
+        print(f"ok  {test.__name__}", flush=True)
+
+
+def main(words):
+    names = [word for word in words if word != "--built"]
+    script = [os.path.join(ROOT, "scripts", "packages"), *(["--built"] if "--built" in words else [])]
+    tests = {test.__name__: test for test in (deb, arm64, python, npm, gem, go, rust, bare)}
+    made = [name for name in ("deb", "python", "npm", "gem") if name in names or "bare" in names]
     lacking = []
     if made:
-        run([os.path.join(ROOT, "scripts", "packages"), *made], ROOT)
+        run([*script, *made], ROOT)
     if "arm64" in names:
-        run([os.path.join(ROOT, "scripts", "packages"), "--arm64", "deb"], ROOT)
+        run([*script, "--arm64", "deb"], ROOT)
     for name in names:
         folder = tempfile.mkdtemp(prefix="hql-package-")
         try:

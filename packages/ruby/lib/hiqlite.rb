@@ -5,7 +5,7 @@ require 'sqlite3'
 
 module Hiqlite
   # The SQLite extension, for other drivers.
-  EXTENSION = File.join(__dir__, 'hiqlite', 'libhiqlite.so')
+  EXTENSION = File.join(__dir__, 'libhiqlite.so')
 
   # Makes this process a node and returns its number. config: path of a TOML file, or JSON text with its keys; nil: $HQL_CONFIG, ./hiqlite.toml, else
   # one embedded node.

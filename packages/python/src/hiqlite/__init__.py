@@ -5,12 +5,17 @@
 The process becomes a node with the first connect(), or with start(config): the path of a TOML file, or a dict of its keys. All else is SQL:
 `SELECT hql_status()`, `SELECT hql_cache_put('c', 'k', 'v')`, ...
 """
+import contextlib
 import ctypes
 import json
 import os
 import sqlite3
 import threading
 from urllib.parse import quote
+
+# A process has one OpenSSL. A Python that brings its own (conda) must load it before the extension takes the system's, which may be too old for it.
+with contextlib.suppress(ImportError):
+    import _ssl  # noqa: F401
 
 __all__ = ["connect", "extension", "start", "start_once", "stop"]
 
