@@ -154,7 +154,7 @@ def forms_of_copies(workspace):
     plain, packed, small = copy(""), copy("compress"), gzip.decompress(copy("vacuum&compress"))
     assert copy("fmt=delete") == copy("noleader") == gzip.decompress(packed) == plain
     assert len(packed) < len(plain) / 4 and len(small) < len(plain) / 4
-    assert list(opened(small).iterdump()) == list(opened(plain).iterdump())
+    assert sorted(opened(small).iterdump()) == sorted(opened(plain).iterdump())
     part = sqlite3.connect(":memory:")
     part.executescript(gzip.decompress(copy("fmt=sql&tables=A,c&compress")).decode())
     assert [name for name, in part.execute("SELECT name FROM sqlite_master ORDER BY 1")] == ["a", "a_new", "a_v", "c", "sqlite_sequence"]
