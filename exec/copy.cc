@@ -74,6 +74,27 @@ Result<std::int64_t> pragma(sqlite3* db, const char* sql, const std::string& wha
   return value;
 }
 
+// Open connections cannot follow a change of the page size or of the encoding.
+Status has_same_form(sqlite3* to, sqlite3* from, const std::string& name) {
+  // A number for each encoding: where the bits of one letter are. To name sqlite_master makes SQLite read the file first.
+  constexpr char kEncoding[] = "SELECT instr(hex('a'), '61') + length(hex('a')), count(*) FROM sqlite_master";
+  HQL_ASSIGN(encoding, pragma(from, kEncoding, "the file"));
+  HQL_ASSIGN(own_encoding, pragma(to, kEncoding, name));
+  HQL_ASSIGN(own_pages, pragma(to, "PRAGMA page_count", name));
+  if (encoding != own_encoding && own_pages > 1)
+    return base::make_error(Code::kArgument, "the file has another PRAGMA encoding than the database \"" + name +
+                                                 "\"; nothing was changed; take a new name");
+  HQL_ASSIGN(size, pragma(from, "PRAGMA page_size", "the file"));
+  HQL_ASSIGN(own_size, pragma(to, "PRAGMA page_size", name));
+  if (size == own_size) return {};
+  const std::string own = std::to_string(own_size);
+  return base::make_error(Code::kArgument, "the file has pages of " + std::to_string(size) +
+                                               " bytes, and the database \"" + name + "\" of " + own +
+                                               "; nothing was changed; take a new name, or first run on the file: "
+                                               "PRAGMA journal_mode = DELETE; PRAGMA page_size = " +
+                                               own + "; VACUUM");
+}
+
 // By a connection of its own: the one that is copied to may not be used meanwhile.
 Status has_no_tables(const std::string& uri, const std::string& name) {
   HQL_ASSIGN(db, open(uri, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI, "hiqlite"));
@@ -102,14 +123,7 @@ Result<std::int64_t> import_file(const std::string& path, const std::string& nam
   sqlite3_busy_timeout(to.get(), kImportWaitMs);
   const auto allowed = [&] { return old == OldTables::kReplace ? base::ok() : has_no_tables(uri, name); };
   HQL_TRY(allowed());  // before any writer has to wait
-  HQL_ASSIGN(own_size, pragma(to.get(), "SELECT page_size FROM pragma_page_size", name));
-  if (own_size != page_size && page_count > 0)
-    return base::make_error(Code::kArgument, "the file has pages of " + std::to_string(page_size) +
-                                                 " bytes, and the database \"" + name + "\" of " +
-                                                 std::to_string(own_size) +
-                                                 "; nothing was changed; take another name, or first run on the file: "
-                                                 "PRAGMA journal_mode = DELETE; PRAGMA page_size = " +
-                                                 std::to_string(own_size) + "; VACUUM");
+  if (page_count > 0) HQL_TRY(has_same_form(to.get(), from.get(), name));
   HQL_TRY(copy(to.get(), from.get(), "hql_import(): " + path, allowed));
   return page_count;
 }

@@ -46,6 +46,14 @@ std::optional<Refusal> admit_all(const Caller& caller) {
   return forbidden(caller, words_of(caller, Permission::kAll));
 }
 
+std::optional<Refusal> admit_body(const Caller& caller) {
+  if (caller.user().name != kEverybody) return std::nullopt;
+  for (const Permission permission :
+       {Permission::kQuery, Permission::kExecute, Permission::kLoad, Permission::kRemove, Permission::kLeaderOps})
+    if (caller.may(permission)) return std::nullopt;
+  return forbidden(caller, "read or write");
+}
+
 std::optional<Refusal> admit(const Request& request, Permission permission) {
   if (!request.caller) return Refusal{403, "nobody has logged in", {}};
   const Caller& caller = *request.caller;

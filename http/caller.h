@@ -39,6 +39,8 @@ class Caller {
 
 // For handlers that do not ask (Access::kLogin in http/routes.h): only who may do everything gets there.
 std::optional<Refusal> admit_all(const Caller& caller);
+// Before a body is read. Who has not logged in gets no memory for one, unless "*" may do something that needs it.
+std::optional<Refusal> admit_body(const Caller& caller);
 // Nothing: go on. For what concerns the node. A user of some databases only is refused what changes the node.
 std::optional<Refusal> admit(const Request& request, Permission permission);
 // For SQL on `database` (its name, never ""). Charges the account with the statements.

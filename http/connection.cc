@@ -225,7 +225,7 @@ std::optional<Refusal> Connection::refusal_of_caller(const Routes::Found& found)
     if (auto refusal = check_cookie_use(request)) return refusal;
   if (found.access == Access::kLogin)
     if (auto refusal = admit_all(*proof_.caller)) return refusal;
-  return std::nullopt;
+  return parser_.has_body() ? admit_body(*proof_.caller) : std::nullopt;
 }
 
 std::optional<Refusal> Connection::refusal_of_size(std::uint64_t size) const {
@@ -289,7 +289,7 @@ void Connection::on_head() {
   head_seen_ = true;
   since_ = now();
   const Request& request = parser_.request();
-  if (request.method == "OPTIONS" && hall_.login.needed() &&
+  if (request.method == "OPTIONS" && hall_.login.needed() && !parser_.has_body() &&
       request.headers.count("access-control-request-method") != 0) {
     // A browser asks before it lets a page of another host send its own headers. The page still needs the secret.
     refusal_ = Refusal{204,

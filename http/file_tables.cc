@@ -1,6 +1,8 @@
 // See file_tables.h.
 #include "http/file_tables.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <functional>
@@ -22,6 +24,7 @@ using Row = std::vector<std::string>;
 using Take = std::function<Status(std::string_view)>;  // the next part of the text
 
 constexpr std::size_t kTextMax = std::size_t{48} << 20;  // of one request to the leader
+constexpr int kInstructionsBetweenLooks = 200;
 constexpr int kRowsTogether = 200;
 constexpr std::size_t kWrittenTogether = std::size_t{1} << 20;
 
@@ -31,6 +34,10 @@ struct Close {
 using Handle = std::unique_ptr<sqlite3, Close>;
 
 base::Error error_of(sqlite3* db) {
+  if (sqlite3_errcode(db) == SQLITE_INTERRUPT)
+    return base::make_error(
+        Code::kTimeout,
+        "to read the SQLite file took longer than `db_timeout`, or `time_ms` of the user; nothing was changed");
   if (sqlite3_errcode(db) == SQLITE_FULL)
     return base::make_error(Code::kFull,
                             "the disk of this node has no room for the copy; make room, or ask another node");
@@ -40,12 +47,17 @@ base::Error error_of(sqlite3* db) {
   return error;
 }
 
-Result<Handle> open(const std::string& path) {
+Result<Handle> open(const PlainFile& plain) {
   sqlite3* raw = nullptr;
-  const int rc = sqlite3_open_v2(path.c_str(), &raw, SQLITE_OPEN_READWRITE, "unix");
+  const int rc = sqlite3_open_v2(plain.path.c_str(), &raw, SQLITE_OPEN_READWRITE, "unix");
   Handle db(raw);
   if (rc != SQLITE_OK) return error_of(raw);
-  sqlite3_db_config(raw, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 0, nullptr);  // somebody else has made it
+  sqlite3_progress_handler(
+      raw, kInstructionsBetweenLooks, [](void* it) { return static_cast<const PlainFile*>(it)->given_up() ? 1 : 0; },
+      const_cast<PlainFile*>(&plain));
+  // Somebody else has made it. Without views it can call only functions whose result follows from their arguments. TRUSTED_SCHEMA = 0 would go
+  // too far: in Debian's SQLite it forbids an index on json_extract().
+  sqlite3_db_config(raw, SQLITE_DBCONFIG_ENABLE_VIEW, 0, nullptr);
   sqlite3_db_config(raw, SQLITE_DBCONFIG_DEFENSIVE, 1, nullptr);
   return db;
 }
@@ -193,8 +205,8 @@ Status dump_counts(sqlite3* db, const Choice& choice, const Take& take) {
 
 }  // namespace
 
-Result<std::string> tables_of_file(const std::string& path) {
-  HQL_ASSIGN(db, open(path));
+Result<std::string> tables_of_file(const PlainFile& plain) {
+  HQL_ASSIGN(db, open(plain));
   Json tables = Json::array();
   HQL_TRY(each_row(
       db.get(),
@@ -213,13 +225,13 @@ Result<std::string> tables_of_file(const std::string& path) {
   return Json::object({{"tables", std::move(tables)}}).dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
 }
 
-Result<std::string> dump_of_file(const std::string& path, const std::string& names) {
+Result<std::string> dump_of_file(const PlainFile& plain, const std::string& names) {
   const Json wanted = Json::parse(names, nullptr, false);
   if (!wanted.is_array() ||
       !std::all_of(wanted.begin(), wanted.end(), [](const Json& each) { return each.is_string(); }))
     return base::make_error(Code::kArgument,
                             "`tables` must be a JSON list of names, such as [\"product\"]; nothing was changed");
-  HQL_ASSIGN(db, open(path));
+  HQL_ASSIGN(db, open(plain));
   std::string out;
   const Take take = [&out](std::string_view text) -> Status {
     out += text;
@@ -247,13 +259,13 @@ Result<std::string> dump_of_file(const std::string& path, const std::string& nam
   return out;
 }
 
-Status dump_to_file(const std::string& path, const std::string& names, const std::string& text_path) {
+Status dump_to_file(const PlainFile& plain, const std::string& names, const std::string& text_path) {
   constexpr int kListsTables = 3037000;  // says which tables belong to a virtual one
   if (sqlite3_libversion_number() < kListsTables)
     return base::make_error(Code::kRefused, "to write a dump needs SQLite 3.37 or newer, and this node has " +
                                                 std::string(sqlite3_libversion()) +
                                                 "; take the SQLite file and run `sqlite3 FILE .dump`");
-  HQL_ASSIGN(db, open(path));
+  HQL_ASSIGN(db, open(plain));
   HQL_ASSIGN(choice, Choice::of(db.get(), names));
   HQL_ASSIGN(file, base::posix_env().open(text_path, base::OpenMode::kCreate));
   TextFile text(std::move(file));
@@ -278,14 +290,23 @@ Status dump_to_file(const std::string& path, const std::string& names, const std
   return text.flush();
 }
 
-Status vacuum_to_file(const std::string& path, const std::string& new_path) {
-  HQL_ASSIGN(db, open(path));
+Status vacuum_to_file(const PlainFile& plain, const std::string& new_path) {
+  HQL_ASSIGN(db, open(plain));
   return each_row(db.get(), "VACUUM INTO ?1", new_path, [](const Row&) { return base::ok(); });
 }
 
-Status check_sent_file(const std::string& path) {
-  HQL_ASSIGN(db, open(path));
-  // Constraints and indexes are not looked at: they may call functions of the application.
+Status check_sent_file(const PlainFile& plain) {
+  HQL_ASSIGN(db, open(plain));
+  // SQLite reads zeros where the last page is cut off.
+  HQL_TRY(each_row(db.get(), "PRAGMA page_size", "", [&](const Row& row) -> Status {
+    struct stat file {};
+    if (::stat(plain.path.c_str(), &file) == 0 && file.st_size % std::atoll(row[0].c_str()) == 0) return {};
+    return base::make_error(Code::kSql, "the SQLite file is cut off: it ends inside a page; nothing was changed");
+  }));
+  // Constraints and the order of indexes are not looked at. So any collation can stand for one that only the application has.
+  sqlite3_collation_needed(db.get(), nullptr, [](void*, sqlite3* of, int encoding, const char* name) {
+    sqlite3_create_collation(of, name, encoding, nullptr, [](void*, int, const void*, int, const void*) { return 0; });
+  });
   sqlite3_exec(db.get(), "PRAGMA ignore_check_constraints = ON", nullptr, nullptr, nullptr);
   Status sound;
   Status ran = each_row(db.get(), "PRAGMA quick_check(1)", "", [&](const Row& row) {
@@ -293,7 +314,7 @@ Status check_sent_file(const std::string& path) {
       sound = base::make_error(Code::kSql, "the SQLite file is damaged: " + row[0] + "; nothing was changed");
     return base::ok();
   });
-  // SQLITE_ERROR: it needs a function or collation that only the application has. That is no damage.
+  // SQLITE_ERROR: it needs a function that only the application has. That is no damage.
   if (!ran && ran.error().sqlite_code != SQLITE_ERROR) return ran;
   return sound;
 }

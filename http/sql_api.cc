@@ -9,7 +9,6 @@
 #include <atomic>
 #include <utility>
 
-#include "exec/base64.h"
 #include "exec/submit.h"
 #include "http/caller.h"
 #include "http/reply.h"
@@ -18,7 +17,6 @@
 #include "http/sql_output.h"
 #include "http/sql_results.h"
 #include "http/sql_text.h"
-#include "net/crypto.h"
 
 namespace http {
 namespace {
@@ -28,14 +26,6 @@ constexpr std::size_t kWrittenOnLoop = 64 << 10;  // bytes of results
 constexpr base::Micros kTimeoutMax = base::Micros{24} * 3600 * base::kSecond;
 
 Layout layout_of(const SqlOptions& options) { return options.pretty ? Layout::kPretty : Layout::kCompact; }
-
-// Two users may choose the same key, and neither sees the other's answer. A digest, so that no user name is too long.
-base::Result<std::string> once_of(const Caller& caller, const std::string& key) {
-  if (key.empty())
-    return base::make_error(base::Code::kArgument, "the header Idempotency-Key is empty; nothing was applied");
-  HQL_ASSIGN(digest, net::sha256(base::view_of(caller.user().name + '\0' + key)));
-  return "http " + exec::base64(digest);
-}
 
 // What all statements of a write may take together; 0: what the leader says.
 base::Micros time_for_all(const SqlOptions& options, base::Micros standard) {
@@ -153,11 +143,9 @@ void SqlApi::execute(const Shared& call) {
   request.foreign_keys = options.foreign_keys ? 1 : 0;
   request.own_database = options.own_database;
   request.column_names = options.column_names;
-  if (const auto key = call->request.headers.find("idempotency-key"); key != call->request.headers.end()) {
-    const auto once = once_of(*call->request.caller, key->second);
-    if (!once) return send_error(*call->answer, once.error());
-    request.once = *once;
-  }
+  const auto once = once_of(call->request);
+  if (!once) return send_error(*call->answer, once.error());
+  request.once = *once;
   request.timeout_ms = static_cast<std::uint32_t>(
       time_for_all(options, node_.config().statement_timeout_ms * base::kMillisecond) / base::kMillisecond);
   request.statements = std::move(call->statements);

@@ -14,7 +14,6 @@
 #include "exec/request.h"
 #include "exec/submit.h"
 #include "http/caller.h"
-#include "http/file_tables.h"
 #include "http/gzip.h"
 #include "http/reply.h"
 #include "http/sql_results.h"
@@ -122,6 +121,14 @@ const std::string& SqlFiles::database_of(const SqlOptions& options) const {
   return options.database.empty() ? node_.config().filename_db : options.database;
 }
 
+PlainFile SqlFiles::plain_file(const Call& call, const std::string& path) const {
+  base::Micros end = INT64_MAX;
+  for (const base::Micros limit :
+       {call.options.db_timeout, base::Micros{call.request.caller->limits().time_ms} * base::kMillisecond})
+    if (limit > 0) end = std::min(end, node_.now() + limit);
+  return {path, [this, end, answer = call.answer] { return answer->gone() || node_.now() > end; }};
+}
+
 void SqlFiles::backup(const Shared& call) {
   const auto copy = make_copy(*call);
   if (!copy) return send_error(*call->answer, copy.error());
@@ -142,8 +149,8 @@ base::Result<std::unique_ptr<CopyFile>> SqlFiles::make_copy(const Call& call) {
     return pages.error();
   if (format != "sql" && !call.request.has("vacuum")) return file;
   auto made = std::make_unique<CopyFile>(node_.config().data_dir);
-  HQL_TRY(format == "sql" ? dump_to_file(file->path(), tables, made->path())
-                          : vacuum_to_file(file->path(), made->path()));
+  const PlainFile plain = plain_file(call, file->path());
+  HQL_TRY(format == "sql" ? dump_to_file(plain, tables, made->path()) : vacuum_to_file(plain, made->path()));
   return made;
 }
 
@@ -165,6 +172,8 @@ void SqlFiles::load(const Shared& call) {
   if (!upload || upload->size() == 0) return load_text(call);
   const auto path = upload->finish();
   if (!path) return send_error(*call->answer, path.error());
+  if (const auto sound = check_sent_file(plain_file(*call, *path)); !sound)
+    return send_error(*call->answer, sound.error());
   if (call->request.has("tables")) return load_tables(call, *path);
   if (const auto loaded = load_file(*call, *path); !loaded) return send_error(*call->answer, loaded.error());
   SqlOutput output(call->answer, call->options.pretty ? Layout::kPretty : Layout::kCompact);
@@ -174,7 +183,10 @@ void SqlFiles::load(const Shared& call) {
 base::Status SqlFiles::load_file(const Call& call, const std::string& path) {
   HQL_TRY(
       base::SpareRoom(base::posix_env(), node_.config().data_dir).want(kCopiesOfImport * call.request.upload->size()));
-  HQL_TRY(check_sent_file(path));
+  if (replaces(call.request) && call.request.headers.count("idempotency-key") != 0)
+    return base::make_error(
+        base::Code::kArgument,
+        "Idempotency-Key cannot make `replace` safe to repeat; send it without, and only once; nothing was changed");
   const auto tables = replaces(call.request) ? exec::OldTables::kReplace : exec::OldTables::kRefuse;
   const auto pages = exec::import_file(path, call.database, node_.config().node_id, tables);
   if (pages) return {};
@@ -187,10 +199,10 @@ base::Status SqlFiles::load_file(const Call& call, const std::string& path) {
 void SqlFiles::load_tables(const Shared& call, const std::string& path) {
   const std::string wanted = call->request.parameter("tables");
   if (wanted.empty()) {
-    const auto tables = tables_of_file(path);
+    const auto tables = tables_of_file(plain_file(*call, path));
     return tables ? call->answer->send(200, kJson, *tables) : send_error(*call->answer, tables.error());
   }
-  auto text = dump_of_file(path, wanted);
+  auto text = dump_of_file(plain_file(*call, path), wanted);
   if (!text) return send_error(*call->answer, text.error());
   call->request.body = std::move(*text);
   load_text(call);
@@ -203,7 +215,10 @@ void SqlFiles::load_text(const Shared& call) {
   if (replaces(call->request))
     return send_error(*call->answer, 400,
                       "`replace` needs a whole SQLite file, not SQL text or `tables`; nothing was changed");
+  const auto once = once_of(call->request);
+  if (!once) return send_error(*call->answer, once.error());
   exec::Request request;
+  request.once = *once;
   request.kind = exec::RequestKind::kDump;
   request.own_database = call->request.caller->confined();
   request.statements.push_back({std::move(call->request.body), {}});

@@ -9,6 +9,7 @@
 #include "base/lane.h"
 #include "exec/scratch.h"
 #include "http/copy_file.h"
+#include "http/file_tables.h"
 #include "http/routes.h"
 #include "http/sql_options.h"
 #include "http/sql_readers.h"
@@ -37,6 +38,8 @@ class SqlFiles {
 
   void begin(Request request, std::shared_ptr<Answer> answer, Step then);
   [[nodiscard]] const std::string& database_of(const SqlOptions& options) const;
+  // The file `path`, for as long as the client of `call` waits and may.
+  [[nodiscard]] PlainFile plain_file(const Call& call, const std::string& path) const;
   void backup(const Shared& call);
   // The copy in the form that the parameters ask for.
   base::Result<std::unique_ptr<CopyFile>> make_copy(const Call& call);

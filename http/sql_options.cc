@@ -1,7 +1,10 @@
 // See sql_options.h.
 #include "http/sql_options.h"
 
+#include "exec/base64.h"
+#include "http/caller.h"
 #include "http/duration.h"
+#include "net/crypto.h"
 #include "pages/tx.h"
 
 namespace http {
@@ -59,6 +62,16 @@ base::Result<SqlOptions> sql_options(const Request& request, bool learner) {
   HQL_ASSIGN(db_timeout, duration(request, "db_timeout"));
   options.db_timeout = db_timeout;
   return options;
+}
+
+// Two users may choose the same key, and neither sees the other's answer. A digest, so that no user name is too long.
+base::Result<std::string> once_of(const Request& request) {
+  const auto key = request.headers.find("idempotency-key");
+  if (key == request.headers.end()) return std::string();
+  if (key->second.empty())
+    return base::make_error(base::Code::kArgument, "the header Idempotency-Key is empty; nothing was applied");
+  HQL_ASSIGN(digest, net::sha256(base::view_of(request.caller->user().name + '\0' + key->second)));
+  return "http " + exec::base64(digest);
 }
 
 }  // namespace http

@@ -33,5 +33,7 @@ struct SqlOptions {
 
 // `learner`: this node does not vote; "auto" reads its own data then, as in rqlite. kArgument: names the parameter.
 base::Result<SqlOptions> sql_options(const Request& request, bool learner);
+// exec::Request::once for the header Idempotency-Key; "" without one. kArgument: it is empty.
+base::Result<std::string> once_of(const Request& request);
 
 }  // namespace http

@@ -22,6 +22,7 @@ def file_of(workspace, script):
     """The bytes of a SQLite file that `script` has made."""
     path = os.path.join(workspace.path, "made.db")
     db = sqlite3.connect(path)
+    db.create_collation("own", lambda one, other: (one < other) - (one > other))
     db.executescript("PRAGMA synchronous = OFF;" + script)
     db.close()
     with open(path, "rb") as file:
@@ -73,12 +74,20 @@ def uploads_that_fail(workspace):
     server, port = cluster.servers[0], api_port(cluster, 1)
     server.execute("CREATE TABLE kept(v)")
     whole = file_of(workspace, "CREATE TABLE t(v); INSERT INTO t VALUES (randomblob(200000))")
-    for body, words in [(whole[:100000], b"malformed"), (whole[:8192] + bytes(len(whole) - 8192), b"damaged"), (HEAD, b"cannot be read"),
+    collated = file_of(workspace, "CREATE TABLE t(v); CREATE TABLE u(v COLLATE own UNIQUE)")
+    for body, words in [(whole[:8192], b"malformed"), (whole[:-3], b"cut off"), (HEAD, b"the SQLite file"),
+                        (whole[:8192] + bytes(len(whole) - 8192), b"damaged"),
+                        (collated[:4096] + 4096 * b"\xff" + collated[8192:], b"the SQLite file"),
                         (gzip.compress(b"SELECT 1"), b"gunzip"), (b"CREATE TABLE t(v)", b"needs a whole SQLite file"),
+                        (file_of(workspace, "PRAGMA encoding = 'UTF-16le'; CREATE TABLE t(v)"), b"PRAGMA encoding"),
                         (file_of(workspace, "PRAGMA page_size = 1024; CREATE TABLE t(v)"), b"PRAGMA page_size = 4096")]:
         status, said = ask(port, "/db/load?replace", body)
         assert status == 400 and words in said, (words, status, said)
     assert ask(port, "/db/load?replace=false", whole)[0] == 409
+    slow = file_of(workspace, """CREATE TABLE t(a, b AS (a) NOT NULL);
+        WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) INSERT INTO t SELECT i FROM n;
+        PRAGMA writable_schema = ON; UPDATE sqlite_master SET sql = 'CREATE TABLE t(a, b AS (length(hex(zeroblob(1000000 + a)))) NOT NULL)'""")
+    assert ask(port, "/db/load?replace&db_timeout=100ms", slow)[0] == 504
     with begin_upload(port, 1 << 30, b"CREATE TABLE t(v); -- and much more") as client:
         said = client.makefile("rb").read()
         assert said.startswith(b"HTTP/1.1 413") and b"sqlite3 new.db" in said, said
@@ -95,16 +104,38 @@ def uploads_that_fail(workspace):
     cluster.stop()
 
 
+def unusual_files(workspace):
+    cluster = Cluster(workspace, 1).start().wait_healthy()
+    port = api_port(cluster, 1)
+    for n, script in enumerate(["CREATE TABLE u(v); CREATE INDEX i ON u(json_extract(v, '$.x')); CREATE VIEW w AS SELECT * FROM u",
+                                "CREATE TABLE u(v COLLATE own PRIMARY KEY, w COLLATE own UNIQUE) WITHOUT ROWID; "
+                                "INSERT INTO u VALUES ('a', 'a'), ('b', 'b')",
+                                "PRAGMA encoding = 'UTF-16be'", "PRAGMA page_size = 512"]):
+        file = file_of(workspace, script + "; CREATE TABLE t AS SELECT 'text'")
+        for path in (f"/db/{n}.db/load", f"/db/{n}.db/load?replace"):
+            assert ask(port, path, file) == (200, b'{"results":[]}'), script
+            assert Api(port).results(f"/db/{n}.db/query", "SELECT * FROM t")[0]["values"] == [["text"]]
+    assert ask(port, "/db/0.db/backup?vacuum")[0] == ask(port, "/db/0.db/backup?fmt=sql")[0] == 200
+    for path, body, status in 2 * [("load", "INSERT INTO t VALUES (2)", 200)] + [("load?replace", file, 400)]:
+        connection = Api(port).connection
+        connection.request("POST", "/db/3.db/" + path, body, {"Idempotency-Key": "one"})
+        assert connection.getresponse().status == status
+    assert Api(port).results("/db/3.db/query", "SELECT count(*) FROM t")[0]["values"] == [[2]]
+    cluster.stop()
+
+
 def only_who_may(workspace):
     users = os.path.join(workspace.path, "users.json")
     with open(os.open(users, os.O_WRONLY | os.O_CREAT, 0o600), "w", encoding="utf-8") as file:
-        json.dump([{"username": "reader", "password": "pw", "perms": ["query"]},
+        json.dump([{"username": "reader", "password": "pw", "perms": ["query"]}, {"username": "*", "perms": ["status"]},
                    {"username": "small", "password": "pw", "perms": ["load"], "limits": {"bytes": 1000}}], file)
     cluster = Cluster(workspace, 1, f'api_users_file = "{users}"\n').start().wait_healthy()
     for login, status in (("nobody:pw", b"401"), ("reader:pw", b"413"), ("small:pw", b"413")):
         with begin_upload(api_port(cluster, 1), 1 << 30, HEAD, f"Authorization: Bearer {login}\r\n") as client:
             assert client.makefile("rb").read().split()[1] == status, login
             assert not copies_in(cluster.servers[0])
+    with begin_upload(api_port(cluster, 1), 1 << 20, HEAD) as client:  # is refused before its body is there
+        assert client.makefile("rb").read().split()[1] == b"401"
     connection = Api(api_port(cluster, 1)).connection
     connection.putrequest("POST", "/db/load")
     connection.putheader("Authorization", "Bearer small:pw")
@@ -181,4 +212,4 @@ def small_disk(workspace):
         disk.unmount()
 
 
-main(large_file, uploads_that_fail, only_who_may, three_nodes, forms_of_copies, small_disk)
+main(large_file, uploads_that_fail, unusual_files, only_who_may, three_nodes, forms_of_copies, small_disk)

@@ -448,6 +448,15 @@ TEST_F(ServerTest, Strangers_WhoTakeAllConnections_GiveWay) {
   EXPECT_EQ(status_of_answer(Client(server_->address()).read_to_end()), 503);
 }
 
+TEST_F(ServerTest, Stranger_WithAPreflight_MaySendNoBody) {
+  serve("sesame");
+  Client client(server_->address());
+  client.send(
+      "OPTIONS /echo HTTP/1.1\r\nHost: localhost\r\nAccess-Control-Request-Method: POST\r\nContent-Length: "
+      "1000000\r\n\r\n");
+  EXPECT_EQ(status_of_answer(client.read_to_end()), 401);
+}
+
 TEST_F(ServerTest, Stranger_WhoHoldsTooMuch_IsClosed) {
   Limits limits;
   limits.strangers_max = 20000;
