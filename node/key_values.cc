@@ -91,7 +91,9 @@ std::uint64_t KeyValues::milliseconds() {
 std::optional<kv::Status> KeyValues::status() {
   const base::MutexLock lock(mutex_);
   if (!begun_) return {};
-  return core_->status();
+  kv::Status status = core_->status();
+  if (status.unsaved) *status.unsaved += saving_;
+  return status;
 }
 
 // --- loop lane ---------------------------------------------------------------------------------------------------------------
@@ -222,24 +224,27 @@ void KeyValues::loaded(const base::Status& result) {
 }
 
 void KeyValues::save() {
-  if (file_ == nullptr || saving_ || site_.now() < save_at_) return;
+  if (file_ == nullptr || site_.now() < save_at_) return;
   kv::Changes changes;
   {
     const base::MutexLock lock(mutex_);
-    if (!begun_ || core_->store().changes() == 0) return;
+    if (!begun_ || saving_ != 0) return;
+    saving_ = core_->store().changes();
+    if (saving_ == 0) return;
     changes = core_->take_changes();
   }
-  saving_ = true;
   save_at_ = site_.now() + kSaveEvery;
   file_->write(std::move(changes), [this](const base::Status& result) {
     site_.post([this, result] {
-      saving_ = false;
+      {
+        const base::MutexLock lock(mutex_);
+        saving_ = 0;
+        if (!result) core_->keep_changes(true);
+      }
       if (result) return;
       save_at_ = site_.now() + kSaveAgain;
       site_.events.error("the file of the key/value store cannot be written; it is tried again: " +
                          result.error().message);
-      const base::MutexLock lock(mutex_);
-      core_->keep_changes(true);
     });
   });
 }

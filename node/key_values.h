@@ -77,7 +77,7 @@ class KeyValues {
   bool loading_ = false;
   std::size_t left_out_ GUARDED_BY(mutex_) = 0;  // of the file, for lack of memory
   std::vector<Work> waiting_;                    // until it is loaded
-  bool saving_ = false;
+  std::size_t saving_ GUARDED_BY(mutex_) = 0;    // changes that are being written
   base::Micros save_at_ = 0;
 };
 
