@@ -158,16 +158,17 @@ base::Status Caches::store(const Position& at, const std::string& name, const st
   const std::uint64_t size = bytes_of(*entry);
   const SharedEntry old = current(name, key);
   const std::uint64_t freed = old ? bytes_of(*old) : 0;
-  const std::uint64_t alone = limits_.bytes_each == 0 ? limits_.bytes : std::min(limits_.bytes, limits_.bytes_each);
-  const bool full = !limits_.evict && (bytes_ - freed + size > limits_.bytes ||
-                                       (limits_.bytes_each != 0 && cache->bytes - freed + size > limits_.bytes_each));
+  // Eviction can make room for every entry that fits by itself.
+  const bool over_all = (limits_.evict ? 0 : bytes_ - freed) + size > limits_.bytes;
+  const bool over_each =
+      limits_.bytes_each != 0 && (limits_.evict ? 0 : cache->bytes - freed) + size > limits_.bytes_each;
   const bool answers = is_answers(name);
-  if (!answers && (size > alone || full))
+  if (!answers && (over_all || over_each))
     return base::make_error(
-        base::Code::kFull,
-        "cache " + name + " is full: " + std::to_string(cache->bytes) + " bytes in it, " + std::to_string(bytes_) +
-            " in all, the entry has " + std::to_string(size) +
-            "; nothing was stored; remove entries, raise cache_size_max, or set cache_full = \"evict\"");
+        base::Code::kFull, "cache " + name + " is full: " + std::to_string(cache->bytes) + " bytes in it, " +
+                               std::to_string(bytes_) + " in all, the entry has " + std::to_string(size) +
+                               "; nothing was stored; raise " + (over_each ? "cache_size_each_max" : "cache_size_max") +
+                               (limits_.evict ? "" : ", remove entries, or set cache_full = \"evict\""));
   if (old) unlink(*cache, old);
   link(*cache, entry);
   table_.put(entry);

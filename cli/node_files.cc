@@ -1,11 +1,14 @@
-// Prints and checks id, meta and .sums (cli/node_files.h).
+// Prints and checks id, meta, the shared state and .sums (cli/node_files.h).
 #include "cli/node_files.h"
 
 #include <array>
 #include <vector>
 
+#include "cache/saved.h"
+#include "cache/state.h"
 #include "node/identity.h"
 #include "node/meta.h"
+#include "node/shared_file.h"
 #include "pages/sums.h"
 
 namespace cli {
@@ -40,6 +43,16 @@ base::Result<std::array<base::Result<node::MetaSlot>, kMetaSlots>> read_meta(bas
   const base::ByteView all = bytes;
   return std::array<base::Result<node::MetaSlot>, kMetaSlots>{node::decode_meta_slot(all.first(node::kMetaSlotSize)),
                                                               node::decode_meta_slot(all.subspan(node::kMetaSlotSize))};
+}
+
+// The file of the shared state that the newest slot names; "": none. A node reads no other file of that folder.
+std::string shared_path(const std::string& data_dir,
+                        const std::array<base::Result<node::MetaSlot>, kMetaSlots>& slots) {
+  const node::MetaSlot* newest = nullptr;
+  for (const auto& slot : slots)
+    if (slot && (newest == nullptr || slot->generation > newest->generation)) newest = &*slot;
+  if (newest == nullptr || !newest->meta.catalogue.shared) return "";
+  return node::SharedFile::path(data_dir, newest->meta.catalogue.shared);
 }
 
 base::Result<pages::SumsFile::Loaded> read_sums(base::Env& env, const std::string& path) {
@@ -101,6 +114,9 @@ base::Status dump_node_files(base::Env& env, const std::string& data_dir, const 
       else
         line("meta slot " + std::to_string(i) + " " + base::to_string(slot.error()));
     }
+    if (const std::string path = shared_path(data_dir, *slots); !path.empty())
+      if (const auto dumped = cache::dump_file(env, path, line); !dumped)
+        line("shared state " + base::to_string(dumped.error()));
   } else {
     line("meta " + base::to_string(slots.error()));
   }
@@ -127,6 +143,11 @@ base::Status verify_node_files(base::Env& env, const std::string& data_dir, cons
     if (!slot && slot.error().code == base::Code::kNewerFormat) return named(meta, slot.error());
   if (!(*slots)[0] && !(*slots)[1]) return named(meta, (*slots)[0].error());
   line(meta + ": ok");
+  if (const std::string path = shared_path(data_dir, *slots); !path.empty()) {
+    cache::State state;
+    HQL_TRY(cache::read_file(env, path, state));
+    line(path + ": ok");
+  }
   const std::string dir = data_dir + "/db/";
   HQL_ASSIGN(files, sums_files(env, data_dir));
   for (const std::string& name : files) {

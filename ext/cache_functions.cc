@@ -55,11 +55,29 @@ Result<Name> changed_name_of(Caller& caller, const Arguments& arguments) {
   return std::move(name);
 }
 
+// The put may fill a miss that found no room, or may bring a new value. If it cannot be stored, the key is removed: that leaves no
+// old value in either case. In a transaction it is never stored, because a new value must not outlive a ROLLBACK.
+Result<Value> put_in_doubt(Caller& caller, cache::Put put, base::Index oldest) {
+  put.seen = oldest;
+  HQL_TRY(cache::check(put));
+  if (!joins(caller.db())) {
+    auto stored = caller.apply(put);
+    if (!stored || *stored == Value(std::int64_t{1})) return stored;
+  }
+  HQL_TRY(caller.apply(cache::Remove{put.cache, put.key}));
+  return Value(std::int64_t{0});
+}
+
 // A put that fills a miss acts at once: a transaction that only reads does not become one that writes by it. But after
 // the connection has written, its value may be what it wrote, which is newer than any miss.
 Result<Value> put(Caller& caller, cache::Put put) {
   const base::Index seen = caller.misses().take(put.cache, put.key, now());
   const bool writes = joins(caller.db()) && sqlite3_txn_state(caller.db(), nullptr) == SQLITE_TXN_WRITE;
+  if (!seen && !writes) {
+    const Misses::Overflow overflow = caller.misses().overflow(now());
+    if (overflow.oldest && !caller.wrote_since(overflow.newest))
+      return put_in_doubt(caller, std::move(put), overflow.oldest);
+  }
   if (!seen || writes || caller.wrote_since(seen)) return apply_or_join(caller, put);
   put.seen = seen;
   return caller.apply(put);

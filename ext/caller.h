@@ -1,5 +1,5 @@
 // Caller: what the extension keeps for one connection of the host: who it is to the node (for locks and topics), the shared
-// state that it reads, and the keys that it has looked up in vain. All functions of the connection share it as their user data.
+// state that it reads, and the keys that it has looked up in vain. All functions of the connection share it in their user data.
 // SQLite destroys it inside sqlite3_close(): then the connection's locks are free, and it listens no more. Thread of the connection.
 #pragma once
 
@@ -20,11 +20,17 @@
 namespace ext {
 
 class OwnedNode;
+struct SqlFunction;
 
 class Caller {
  public:
+  // The user data of one function of one connection.
+  struct Use {
+    Caller* caller;
+    const SqlFunction* function;
+  };
   // The caller of a running function.
-  static Caller& of(sqlite3_context* context) { return *static_cast<Caller*>(sqlite3_user_data(context)); }
+  static Caller& of(sqlite3_context* context) { return *static_cast<Use*>(sqlite3_user_data(context))->caller; }
   // One user more; release() is for one less, and the last one destroys the caller.
   static Caller* make(sqlite3* db) { return new Caller(db); }
   Caller* share();

@@ -171,10 +171,23 @@ bool called_by_a_write(sqlite3* db) {
   return false;
 }
 
+bool in_transaction_of_main(sqlite3* db) {
+  return sqlite3_get_autocommit(db) == 0 && sqlite3_db_readonly(db, "main") == 0 && vfs::connection_info(db).managed;
+}
+
 base::Status add(sqlite3* db, Addition addition) {
   if (!joins(db))
     return base::make_error(base::Code::kMisuse,
                             "there is no open transaction of a replicated database; call it between BEGIN and COMMIT");
+  if (sqlite3_get_autocommit(db) != 0)
+    return base::make_error(base::Code::kMisuse,
+                            "a statement that writes has not ended, and could not take it back if it fails; call it by "
+                            "a SELECT of its own, with both between BEGIN and COMMIT");
+  // The hidden table belongs to the main database.
+  if (!in_transaction_of_main(db))
+    return base::make_error(base::Code::kMisuse,
+                            "it cannot join the transaction of an attached database; open the replicated database as "
+                            "the main one, or call it after COMMIT");
   // If an INSERT of one row fails, SQLite has no statement journal to undo what a function did meanwhile.
   if (called_by_a_write(db))
     return base::make_error(base::Code::kMisuse,
@@ -199,7 +212,7 @@ base::Status add(sqlite3* db, Addition addition) {
 }  // namespace
 
 bool joins(sqlite3* db) {
-  return sqlite3_get_autocommit(db) == 0 && sqlite3_db_readonly(db, "main") == 0 && vfs::connection_info(db).managed;
+  return in_transaction_of_main(db) || (sqlite3_txn_state(db, nullptr) == SQLITE_TXN_WRITE && vfs::writes_to_any(db));
 }
 
 base::Status join(sqlite3* db, cache::Command command) { return add(db, {std::move(command)}); }

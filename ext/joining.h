@@ -15,6 +15,7 @@ namespace ext {
 // Whether the connection is in a transaction (BEGIN or SAVEPOINT) of a replicated database that it has opened for
 // writing. Then changes join it, and have no answer yet. On a node that may not write, join() fails as an INSERT does:
 // a change that acted at once there would stay when the transaction fails.
+// Also true while the connection writes to a replicated database without BEGIN, or to an attached one. join() refuses then.
 bool joins(sqlite3* db);
 // Adds a command to the transaction, which becomes a write transaction by that. cache::may_join() must allow it.
 // kSql with SQLite's code, as for an INSERT: busy, not the leader, doomed, ...

@@ -1,6 +1,9 @@
 // See misses.h.
 #include "ext/misses.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "base/bytes.h"
 #include "base/checksum.h"
 
@@ -11,22 +14,42 @@ std::uint64_t hash_of(std::string_view cache, std::string_view key) {
   return base::xxh3(base::view_of(key), base::xxh3(base::view_of(cache)));
 }
 
+void widen(Misses::Overflow& range, const Misses::Overflow& by) {
+  range.oldest = range.oldest ? std::min(range.oldest, by.oldest) : by.oldest;
+  range.newest = std::max(range.newest, by.newest);
+}
+
 }  // namespace
 
 void Misses::add(std::string_view cache, std::string_view key, base::Index seen, base::Micros now) {
-  if (slots_.empty()) slots_.resize(kSlotCount);
+  if (now - current_.begin > kKept) {
+    previous_ = std::exchange(current_, Period());
+    current_.begin = now;
+  }
   const std::uint64_t hash = hash_of(cache, key);
-  slots_[hash % kSlotCount] = {hash, seen, now};
+  previous_.keys.erase(hash);
+  if (current_.keys.size() < kKeysMax || current_.keys.contains(hash)) {
+    current_.keys[hash] = {seen, now};
+    return;
+  }
+  widen(current_.overflow, {seen, seen});
+  current_.overflow_at = now;
 }
 
 base::Index Misses::take(std::string_view cache, std::string_view key, base::Micros now) {
-  if (slots_.empty()) return {};
+  if (current_.keys.empty() && previous_.keys.empty()) return {};
   const std::uint64_t hash = hash_of(cache, key);
-  Slot& slot = slots_[hash % kSlotCount];
-  if (slot.hash != hash) return {};
-  const Slot found = slot;
-  slot = {};
-  return now - found.at <= kKept ? found.seen : base::Index{};
+  for (Period* const period : {&current_, &previous_})
+    if (const auto found = period->keys.extract(hash))
+      return now - found.mapped().at <= kKept ? found.mapped().seen : base::Index{};
+  return {};
+}
+
+Misses::Overflow Misses::overflow(base::Micros now) const {
+  Overflow all;
+  for (const Period* const period : {&current_, &previous_})
+    if (period->overflow.oldest && now - period->overflow_at <= kKept) widen(all, period->overflow);
+  return all;
 }
 
 }  // namespace ext

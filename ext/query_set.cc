@@ -7,10 +7,12 @@
 #include <optional>
 #include <string>
 
+#include "exec/confine.h"
 #include "exec/json.h"
 #include "exec/statements.h"
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
+#include "vfs/boundary.h"
 #include "vfs/read_level.h"
 #include "vfs/shim.h"
 
@@ -38,6 +40,7 @@ struct Table {
 };
 struct Cursor {
   sqlite3_vtab_cursor base{};
+  bool denied = false;  // by the authorizer of `db`
   std::unique_ptr<sqlite3, CloseDatabase> db;
   std::unique_ptr<sqlite3_stmt, EndStatement> statement;  // ends before its connection
   exec::Statement source;                                 // its parameters are bound
@@ -89,7 +92,40 @@ Status fetch(const Table& table, Cursor& cursor, exec::Statement source) {
   return {};
 }
 
+// The statement may do what it may in a process without a node.
+int authorize_query(void* cursor, int action, const char* one, const char* two, const char*, const char*) noexcept {
+  return vfs::boundary(SQLITE_DENY, [&] {
+    if (exec::refusal(exec::Confined::kReading, exec::Sees::kNode, action, one, two).empty()) return SQLITE_OK;
+    static_cast<Cursor*>(cursor)->denied = true;
+    return SQLITE_DENY;
+  });
+}
+
+Status prepare_query(Cursor& cursor) {
+  sqlite3* const db = cursor.db.get();
+  cursor.denied = false;
+  sqlite3_set_authorizer(db, authorize_query, &cursor);
+  sqlite3_stmt* statement = nullptr;
+  const char* tail = nullptr;
+  if (sqlite3_prepare_v2(db, cursor.source.sql.c_str(), -1, &statement, &tail) != SQLITE_OK) {
+    if (!cursor.denied) return error_of(db);
+    return base::make_error(Code::kRefused, std::string("hql_query() only reads its database (") + sqlite3_errmsg(db) +
+                                                "); run this as a statement of your own");
+  }
+  cursor.statement.reset(statement);
+  if (statement == nullptr || sqlite3_stmt_readonly(statement) == 0)
+    return base::make_error(Code::kArgument, "hql_query() only reads; write with plain SQL or hql_execute()");
+  sqlite3_stmt* second = nullptr;  // a comment after the statement is allowed
+  const bool more = sqlite3_prepare_v2(db, tail, -1, &second, nullptr) != SQLITE_OK || second != nullptr;
+  sqlite3_finalize(second);
+  if (more)
+    return base::make_error(Code::kArgument, "hql_query(): one statement expected, more follow at \"" +
+                                                 std::string(tail).substr(0, 40) + "\"");
+  return exec::bind_all(statement, cursor.source);
+}
+
 Status open(const Table& table, Cursor& cursor) {
+  HQL_TRY(refuse_full_text(table.db, "hql_query", "'.'hql_query'"));  // content=hql_query
   if (cursor.arguments[0].empty())
     return base::make_error(Code::kArgument, "hql_query(sql[, parameters[, level]]): the statement is missing");
   if (uses_remote(table.db)) {
@@ -111,15 +147,7 @@ Status open(const Table& table, Cursor& cursor) {
   if (opened != SQLITE_OK) return error_of(raw);
   HQL_ASSIGN(source, parse(cursor));
   cursor.source = std::move(source);
-  sqlite3_stmt* statement = nullptr;
-  if (sqlite3_prepare_v2(raw, cursor.source.sql.c_str(), -1, &statement, nullptr) != SQLITE_OK) return error_of(raw);
-  cursor.statement.reset(statement);
-  if (statement == nullptr || sqlite3_stmt_readonly(statement) == 0)
-    return base::make_error(Code::kArgument, "hql_query() only reads; write with plain SQL or hql_execute()");
-  for (std::size_t i = 0; i < cursor.source.params.size(); ++i)
-    if (exec::bind_value(statement, static_cast<int>(i) + 1, cursor.source.params[i]) != SQLITE_OK)
-      return error_of(raw);
-  return {};
+  return prepare_query(cursor);
 }
 
 int step(sqlite3_vtab_cursor* raw) {
@@ -141,6 +169,8 @@ int step(sqlite3_vtab_cursor* raw) {
 
 int x_connect(sqlite3* db, void*, int, const char* const*, sqlite3_vtab** out, char**) noexcept {
   if (const int rc = sqlite3_declare_vtab(db, kSchema); rc != SQLITE_OK) return rc;
+  // A view or a trigger of a foreign file must not run SQL on the cluster's database.
+  if (const int rc = sqlite3_vtab_config(db, SQLITE_VTAB_DIRECTONLY); rc != SQLITE_OK) return rc;
   auto* const table = new (std::nothrow) Table{{}, db};
   if (table == nullptr) return SQLITE_NOMEM;
   *out = &table->base;

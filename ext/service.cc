@@ -11,6 +11,7 @@
 #include "ext/kv_call.h"
 #include "ext/shared_service.h"
 #include "node/key_values.h"
+#include "node/member_order.h"
 
 namespace ext {
 namespace {
@@ -53,6 +54,42 @@ void execute(const Service& service, Call call, base::Micros deadline, Answered 
                  if (!reply) return done(reply.error());
                  done(encode(Executed{reply->committed.index, reply->rows_lost, std::move(reply->body)}));
                });
+}
+
+// Refuses an order that would count as fulfilled only because of a mistake in it. An order that is repeated passes.
+base::Status check_order(const node::MemberOrder& order, const raft::Configuration& now) {
+  const raft::MemberInfo* known = nullptr;
+  for (const auto* const list : {&now.voters, &now.learners})
+    for (const raft::MemberInfo& info : *list) {
+      if (info.member.id != order.id) continue;
+      if (info.raft_addr == order.raft_addr && info.api_addr == order.api_addr) return {};
+      known = &info;
+    }
+  const std::string who = "node " + std::to_string(order.id.value);
+  if (order.act == node::MemberAct::kAdd && known != nullptr)
+    return base::make_error(base::Code::kMisuse,
+                            who + " is a member already, at \"" + known->raft_addr + " " + known->api_addr +
+                                "\"; to move it, change its own entry of `nodes` and restart it; nothing was changed");
+  if (order.act == node::MemberAct::kRemove && known == nullptr &&
+      std::find(now.removed.begin(), now.removed.end(), order.id) == now.removed.end())
+    return base::make_error(base::Code::kNotFound, who + " is no member; hql_members lists them");
+  return {};
+}
+
+// This node may be behind, so it looks again before it refuses. The barrier brings the latest members, and wait_healthy() makes
+// raft_status() show them.
+void order_member(node::Node& node, const node::MemberOrder& order, base::Micros deadline,
+                  const std::function<void(base::Status)>& done) {
+  if (check_order(order, node.raft_status().configuration)) return node.change_member(order, deadline, done);
+  const auto look_again = [&node, order, deadline, done](const base::Status& healthy) {
+    const base::Status checked = healthy ? check_order(order, node.raft_status().configuration) : healthy;
+    if (!checked) return done(checked);
+    node.change_member(order, deadline, done);
+  };
+  node.barrier(deadline, [&node, deadline, done, look_again](const Result<base::Index>& index) {
+    if (!index) return done(index.error());
+    node.wait_healthy(deadline, look_again);
+  });
 }
 
 }  // namespace
@@ -104,7 +141,7 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
     case Op::kMember: {
       auto order = node::decode_member_order(call->request);
       if (!order) return done(order.error());
-      return node.change_member(std::move(*order), deadline, plain(std::move(done)));
+      return order_member(node, *order, deadline, plain(std::move(done)));
     }
     case Op::kRaft:
       return done(text_bytes(raft_json(node.raft_status())));

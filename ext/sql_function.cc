@@ -1,6 +1,8 @@
 // See sql_function.h.
 #include "ext/sql_function.h"
 
+#include <cstring>
+
 #include "cache/command.h"
 #include "vfs/shim.h"
 
@@ -54,6 +56,17 @@ void give_value(sqlite3_context* context, const base::Value& value) {
   } else {
     sqlite3_result_null(context);
   }
+}
+
+base::Status refuse_full_text(sqlite3* db, const std::string& name, const std::string& spelling) {
+  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
+    const char* const sql = sqlite3_stmt_busy(at) != 0 ? sqlite3_sql(at) : nullptr;
+    if (sql != nullptr && ::strcasestr(sql, spelling.c_str()) != nullptr)
+      return base::make_error(
+          base::Code::kRefused,
+          "a full-text table may not use " + name + "(); in a statement of your own, write the name without quotes");
+  }
+  return {};
 }
 
 base::Error Arguments::wrong(int position, const char* name, const std::string& text) const {

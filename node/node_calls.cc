@@ -68,6 +68,7 @@ void NodeImpl::paced(RateLimit& rate, Micros deadline, base::Task begin,
   const Micros wait = rate.take(now());
   if (wait == 0) return begin();
   if (now() + wait < deadline) return site_.post_after(wait, std::move(begin));
+  rate.give_back();
   const char* const key = &rate == &cache_rate_ ? "rate_limit_cache_rps" : "rate_limit_db_rps";
   refuse(base::make_error(Code::kBusy, std::string("more writes wait than ") + key +
                                            " of this node lets through in time; not applied; try again later"));

@@ -20,6 +20,8 @@ class RateLimit {
     next_ = std::max(next_, now - ahead_) + interval_;
     return std::max<base::Micros>(0, next_ - now);
   }
+  // The holder of the last place does not use it.
+  void give_back() { next_ -= interval_; }
 
  private:
   base::Micros interval_;

@@ -104,6 +104,8 @@ bool writes_to(void* db, const std::string& name) {
   return writer != nullptr && writer->name == name;
 }
 
+bool writes_to_any(void* db) { return writer_of(static_cast<sqlite3*>(db), nullptr) != nullptr; }
+
 ConnectionInfo connection_info(void* db) {
   ConnectionInfo info;
   const ShimConnection* const connection = connection_of(static_cast<sqlite3*>(db), "main");

@@ -88,6 +88,8 @@ base::Index snapshot_of(void* db);
 // Whether the handle has an open write transaction on the replicated database `name`,
 // as main or attached. `db` is a sqlite3*; the caller is inside a call of it.
 bool writes_to(void* db, const std::string& name);
+// The same for any replicated database.
+bool writes_to_any(void* db);
 // hql_consistency(): how fresh the reads of the main database are (vfs/read_level.h), from the next transaction on. `level` empty: as it is.
 // Returns the level. `db` is a sqlite3*; the caller is inside a call of it. kArgument: no level, or the main database is not replicated.
 base::Result<std::string> set_read_level(void* db, const std::string& level);

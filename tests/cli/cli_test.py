@@ -147,9 +147,9 @@ def status_exec_and_shell(workspace):
         done = run("shell", "-c", config, stdin="SELECT hql_execute('INSERT INTO t(name) VALUES (?1)', 'd');\nSELECT name FROM t WHERE id = 4;\n"
                    "SELECT json_extract(hql_status(), '$.node_id');\nSELECT count(*) FROM hql_members;\n")
         assert done.stdout == "1\nd\n1\n1\n" and not done.stderr, done
-        done = run("shell", "-c", config, "hiqlite.db", "INSERT INTO t(name) VALUES ('no')", code=8)  # sqlite3's own
-        hint = "hiqlite: HQL_REFUSED: this shell only reads the node's file; write with SELECT hql_execute("
-        assert "readonly" in done.stderr and done.stderr.startswith(hint) and done.stderr.count("hiqlite: ") == 1, done
+        done = run("shell", "-c", config, "hiqlite.db", "BEGIN; INSERT INTO t(name) VALUES ('plain'); COMMIT")
+        assert not done.stdout and not done.stderr, done
+        assert run("exec", "-c", config, "SELECT name FROM t WHERE id = 5").stdout == "plain\n"
         assert "HQL_NOT_FOUND" in run("shell", "-c", config, "nothing.db", code=1).stderr
         # What is written goes to the database that is shown.
         done = run("shell", "-c", config, "second.db", stdin="SELECT hql_execute('INSERT INTO x VALUES (7)');\nSELECT y FROM x;\n")
@@ -162,6 +162,9 @@ def status_exec_and_shell(workspace):
         assert "HQL_REFUSED: hql_try_lock()" in run("exec", "-c", config, "INSERT INTO t(id) SELECT hql_try_lock('a')", code=1).stderr
         server.stop()
         assert not os.path.exists(workspace.path + "/data/node.json") and text_of(workspace.path + "/data/lock") == lock
+        # Without a node the shell only reads.
+        assert run("shell", "-c", config, "second.db", "SELECT y FROM x").stdout == "7\n"
+        assert "readonly" in run("shell", "-c", config, "second.db", "DELETE FROM x", code=8).stderr  # sqlite3's own
     finally:
         server.kill()
 
@@ -202,6 +205,32 @@ def unusual_paths(workspace):
         server.kill()
 
 
+def id_from_the_host_name(workspace):
+    config = config_of(workspace, 'node_id_from = "k8s"')
+    assert re.search(r"^node_id .* 3$", run("check-config", "-c", config, HOSTNAME="my-db-2").stdout, re.M)
+    for name in ("db", "db-", "db-2x", "db-65535"):
+        assert f'HOSTNAME is "{name}"' in run("check-config", "-c", config, code=3, HOSTNAME=name).stderr
+
+
+def file_of_the_shared_state(workspace):
+    server = serving(workspace)
+    try:
+        server.run("status", "--wait", "healthy")
+        server.run("exec", "SELECT hql_counter_add('n', 5), hql_cache_put('c', 1, 2), hql_snapshot()")
+        server.stop()
+    finally:
+        server.kill()
+    dumped = run("dump", server.data_dir).stdout
+    assert "\n  counter n value=5\n" in dumped and "\n  cache c entries=1 " in dumped, dumped
+    path = re.search(r"^shared state (.*) index=", dumped, re.M).group(1)
+    assert f"{path}: ok" in run("verify", server.data_dir).stdout
+    flip(path, os.path.getsize(path) // 2)
+    assert path in run("verify", server.data_dir, code=4).stderr
+    assert "shared state hiqlite: HQL_CORRUPT" in run("dump", server.data_dir).stdout
+    os.remove(path)
+    assert path in run("verify", server.data_dir, code=4).stderr
+
+
 def dump_and_verify(workspace):
     server = serving(workspace, "wal_size = 65536")
     config = server.config
@@ -212,7 +241,8 @@ def dump_and_verify(workspace):
             server.execute("INSERT INTO t(body) VALUES (randomblob(30000))")
     finally:  # no clean stop, which would make room in the log
         server.kill()
-    whole = "".join(f"{workspace.path}/data/{name}: ok\n" for name in ("id", "meta", "db/hiqlite.db.sums", "log"))
+    shared = re.findall(r"^shared state .*/(shared/\w+) index=", run("dump", "-c", config).stdout, re.M)  # if it had the time to write one
+    whole = "".join(f"{workspace.path}/data/{name}: ok\n" for name in ("id", "meta", *shared, "db/hiqlite.db.sums", "log"))
     assert run("verify", "-c", config).stdout == whole
     assert run("verify", workspace.path + "/data").stdout == whole
     assert run("verify", workspace.path + "/data/log").stdout == f"{workspace.path}/data/log: ok\n", "a log alone"
@@ -393,4 +423,5 @@ def rebuilt_database(workspace):
 
 if __name__ == "__main__":
     main(help_of_each_command, usage_errors, nothing_runs, status_exec_and_shell, configuration_as_json, unusual_paths, dump_and_verify,
+         id_from_the_host_name, file_of_the_shared_state,
          generated_configuration, generated_beside_others, data_dir_beside_its_file, rebuilt_database)

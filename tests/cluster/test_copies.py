@@ -6,6 +6,7 @@ import threading
 
 sys.path.insert(0, os.path.dirname(__file__))
 from harness import EXTENSION, STEADY, Cluster, main, read_plain, scaled, sqlite_shell, wait_until  # noqa: E402
+from hosts import Python  # noqa: E402
 
 SHORT_LOGS = STEADY + 'log_keep = "1MiB"\nwal_size = "256KiB"\nwal_file_max = "1MiB"\n'
 
@@ -79,6 +80,44 @@ def away_longer_than_the_log_and_wiped(workspace):
         cluster.kill()
 
 
+def readers_stay_open_while_a_copy_is_installed(workspace):
+    """Ours and a plain one: each keeps its snapshot, and sees the copy in its next transaction."""
+    cluster = Cluster(workspace, 3, SHORT_LOGS).start().wait_healthy()
+    leader, victim = cluster.leader(), cluster.followers()[0]
+    ours, plain = readers = [Python(workspace.path, errors=workspace.path + "/errors") for _ in range(2)]
+    writer = None
+    try:
+        leader.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
+        cluster.wait_equal()
+        ours.ask("SELECT hql_start(?)", victim.config)
+        ours.open("db", "file:hiqlite.db?vfs=hiqlite")
+        plain.open("db", f"file:{victim.file()}?mode=ro")
+        for reader in readers:
+            reader.ask("BEGIN", on="db")
+            assert reader.ask("SELECT count(*) FROM t", on="db") == [[0]]
+        victim.pause()
+        writer = Writer(cluster, leader)
+        writer.until(1400)  # 70 entries: at most 64 are on their way to the victim
+        had = leader.status()["commit_index"]
+        wait_until(lambda: floor_of(leader) > had, "the leader's log to forget")
+        rows = writer.stop()
+        victim.go_on()
+        wait_until(lambda: any("the log goes on" in text for text in copies_of(victim)), "the copy")
+        ours.ask("SELECT hql_barrier()")
+        for reader in readers:
+            reader.ask("PRAGMA shrink_memory", on="db")
+            assert reader.ask("SELECT count(*) FROM t", on="db") == [[0]]
+            reader.ask("COMMIT", on="db")
+            assert reader.ask("SELECT count(*) FROM t", on="db") == [[rows]]
+            assert reader.ask("PRAGMA integrity_check", on="db") == [["ok"]]
+    finally:
+        if writer:
+            writer.ended = True
+        for reader in readers:
+            reader.kill()
+        cluster.kill()
+
+
 def damaged_database_is_mended(workspace):
     cluster = Cluster(workspace, 3, SHORT_LOGS).start().wait_healthy()
     writer = Writer(cluster)
@@ -118,4 +157,5 @@ def disk_changes_bytes_under_a_running_node(workspace):
 
 
 if __name__ == "__main__":
-    sys.exit(main(away_longer_than_the_log_and_wiped, damaged_database_is_mended, disk_changes_bytes_under_a_running_node))
+    sys.exit(main(away_longer_than_the_log_and_wiped, readers_stay_open_while_a_copy_is_installed, damaged_database_is_mended,
+                  disk_changes_bytes_under_a_running_node))

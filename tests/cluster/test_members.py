@@ -109,6 +109,9 @@ def a_node_asks_for_a_place(workspace):
         assert "is the only voter" in ask_fails(first, "SELECT hql_member_remove(1)")
         assert ask(first, "SELECT hql_member_promote(7)") == ["1"]
         assert ask(first, "SELECT hql_member_remove(2)") == ["1"]
+        assert ask(voter, "SELECT hql_member_remove(2), hql_member_add(7, '{}', '{}')".format(*voter.own)) == ["1|1"], "repeated orders"
+        assert "node 77 is no member" in ask_fails(voter, "SELECT hql_member_remove(77)")
+        assert "is a member already" in ask_fails(first, "SELECT hql_member_add(7, '127.0.0.1:1', '127.0.0.1:2')")
         learner.stop()
         shutil.rmtree(learner.data_dir)
         learner.start(command=("join", address))

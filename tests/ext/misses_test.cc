@@ -35,10 +35,19 @@ TEST(Misses, Write_ForgetsAll) {
   EXPECT_FALSE(misses.take("prices", "7", 100));
 }
 
-TEST(Misses, ManyKeys_TheLastOnesAreKnown) {
+TEST(Misses, ManyKeys_NoneIsLost) {
   Misses misses;
-  for (int key = 0; key < 100'000; ++key) misses.add("prices", std::to_string(key), kSeen, 0);
-  EXPECT_EQ(misses.take("prices", "99999", 0), kSeen);
+  for (std::size_t key = 0; key < Misses::kKeysMax; ++key) misses.add("prices", std::to_string(key), kSeen, 100);
+  EXPECT_FALSE(misses.overflow(100).oldest);
+  misses.add("prices", "one more", base::Index{9}, 100);
+  misses.add("prices", "two more", base::Index{8}, 100);
+  const base::Micros later = 100 + Misses::kKept;
+  misses.add("prices", "of the next period", kSeen, later);
+  for (std::size_t key = 0; key < Misses::kKeysMax; ++key)
+    ASSERT_EQ(misses.take("prices", std::to_string(key), later), kSeen);
+  EXPECT_EQ(misses.overflow(later).oldest, base::Index{8});
+  EXPECT_EQ(misses.overflow(later).newest, base::Index{9});
+  EXPECT_FALSE(misses.overflow(later + 1).oldest);
 }
 
 }  // namespace
