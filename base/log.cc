@@ -9,6 +9,7 @@
 #include <atomic>
 #include <cerrno>
 #include <cstdio>
+#include <nlohmann/json.hpp>
 #include <system_error>
 
 #include "base/forked_mutex.h"
@@ -24,6 +25,7 @@ constexpr char kLevelLetters[] = "DIWE";
 constexpr std::size_t kLineSizeMax = 8192;
 
 std::atomic<Level> g_level{Level::kWarn};
+std::atomic<LogFormat> g_format{LogFormat::kText};
 
 // Hashes of the texts that tell_once() has printed; 0 is a free place.
 constexpr std::size_t kToldMax = 64;
@@ -72,6 +74,17 @@ void append_clean(std::string& line, std::string_view text) {
   }
 }
 
+std::string line_of(Level level, const std::string& text) {
+  const std::string when = time_text(posix_env().wall_clock());
+  std::string clean;
+  append_clean(clean, text);
+  if (g_format == LogFormat::kText)
+    return when + ' ' + kLevelLetters[static_cast<std::size_t>(level)] + ' ' + clean + '\n';
+  const nlohmann::ordered_json json = {
+      {"time", when}, {"level", level_name(level)}, {"pid", ::getpid()}, {"message", clean}};
+  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + '\n';
+}
+
 void write_line(int fd, const std::string& line) {
   std::size_t done = 0;
   while (done < line.size()) {
@@ -98,6 +111,8 @@ std::optional<Level> parse_level(std::string_view name) {
 
 void set_level(Level level) { g_level.store(level, std::memory_order_relaxed); }
 Level level() { return g_level.load(std::memory_order_relaxed); }
+
+void set_log_format(LogFormat format) { g_format = format; }
 
 void set_sink(Sink sink) {
   State& log = state();
@@ -132,12 +147,7 @@ Status set_sink_file(const std::string& path) {
 
 void log(Level level, const std::string& text) {
   if (!log_enabled(level) || level >= Level::kOff) return;
-  std::string line = time_text(posix_env().wall_clock());
-  line += ' ';
-  line += kLevelLetters[static_cast<std::size_t>(level)];
-  line += ' ';
-  append_clean(line, text);
-  line += '\n';
+  const std::string line = line_of(level, text);
   State& log = state();
   const MutexLock lock(log.mutex);
   if (log.sink) {
@@ -149,6 +159,7 @@ void log(Level level, const std::string& text) {
 
 void tell_once(const std::string& text) {
   if (!log_enabled(Level::kWarn) || !first_time(text)) return;
+  if (g_format == LogFormat::kJson) return write_line(STDERR_FILENO, line_of(Level::kWarn, text));
   std::string line;
   append_clean(line, text);
   line += '\n';

@@ -27,6 +27,10 @@ void set_level(Level level);
 // Ask this before building a text that is costly to make.
 [[nodiscard]] inline bool log_enabled(Level wanted) { return wanted >= level(); }
 
+// kJson, for programs that collect logs: {"time":"2026-11-21T03:52:10.123456Z","level":"warn","pid":71,"message":"raft: ..."}
+enum class LogFormat : std::uint8_t { kText, kJson };
+void set_log_format(LogFormat format);
+
 // Sets where lines go. A sink function runs on the logging thread
 // under the log's mutex, so it must not log and must not block.
 using Sink = std::function<void(Level level, const std::string& text)>;

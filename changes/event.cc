@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "backup/moment.h"
+#include "base/sqlite.h"
 #include "exec/json.h"
 
 namespace changes {
@@ -89,6 +90,10 @@ void add_schema(Event& event, const std::vector<SchemaObject>& before, const std
     item.json += '}';
     add_item(event, event.schema, std::move(item));
   }
+}
+
+bool TableOrder::operator()(const std::string& one, const std::string& other) const {
+  return sqlite3_stricmp(one.c_str(), other.c_str()) < 0;
 }
 
 bool concerns(const Event& event, const TableNames& tables) {

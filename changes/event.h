@@ -35,7 +35,11 @@ void add_row(Event& event, const RowChange& change);
 // What users have created, altered and dropped.
 void add_schema(Event& event, const std::vector<SchemaObject>& before, const std::vector<SchemaObject>& after);
 
-using TableNames = std::set<std::string>;  // empty: all
+// For SQLite, "Orders" and "orders" are one table.
+struct TableOrder {
+  bool operator()(const std::string& one, const std::string& other) const;
+};
+using TableNames = std::set<std::string, TableOrder>;  // empty: all
 bool concerns(const Event& event, const TableNames& tables);
 // One line of JSON, with what concerns these tables.
 std::string to_json(const Event& event, const std::string& database, const TableNames& tables);

@@ -108,7 +108,16 @@ void Feeds::handle(const http::Request& request, const std::shared_ptr<http::Ans
   if (request.method == "HEAD") return answer->send(200, "text/event-stream", "");
   const auto from = position_of(request);
   if (!from) return http::send_error(*answer, 400, from.error().message);
-  listen(database, std::make_shared<EventStream>(answer, database, names_in(request.parameter("tables")), *from));
+  const auto stream = std::make_shared<EventStream>(answer, database, names_in(request.parameter("tables")), *from);
+  if (!*from || **from <= node_.applied()) return listen(database, stream);
+  // Either this node is behind, or the position is one of another log: after a restore, the cluster counts anew.
+  node_.barrier(node_.now() + node_.commit_timeout(), [this, database, stream](const base::Result<base::Index>& last) {
+    if (!last) return stream->end(last.error(), {});
+    if (*stream->from() <= *last) return listen(database, stream);
+    stream->end(base::make_error(Code::kNotFound, "the log of this cluster has no entry " +
+                                                      std::to_string(stream->from()->value) + " yet"),
+                *last);
+  });
 }
 
 void Feeds::listen(const std::string& database, const SharedConsumer& consumer) {

@@ -89,9 +89,9 @@ std::int64_t limit_in(const char* path) {
 // What this process may use at most.
 std::int64_t memory_of_process() {
   std::int64_t memory = std::int64_t{::sysconf(_SC_PHYS_PAGES)} * ::sysconf(_SC_PAGESIZE);
-  rlimit space{};
-  if (::getrlimit(RLIMIT_AS, &space) == 0 && space.rlim_cur != RLIM_INFINITY)
-    memory = std::min(memory, static_cast<std::int64_t>(space.rlim_cur));
+  for (const auto kind : {RLIMIT_AS, RLIMIT_DATA})
+    if (rlimit space{}; ::getrlimit(kind, &space) == 0 && space.rlim_cur != RLIM_INFINITY)
+      memory = std::min(memory, static_cast<std::int64_t>(space.rlim_cur));
   for (const char* const path : {"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"})
     if (const std::int64_t limit = limit_in(path); limit > 0) memory = std::min(memory, limit);
   return memory;

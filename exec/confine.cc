@@ -85,7 +85,7 @@ std::string refused_function(Confined how, Sees sees, const std::string& where, 
     return std::string(name) + "() is not possible in " + where;
   if (sqlite3_strnicmp(name, "hql_", 4) != 0) return "";
   if (sees == Sees::kDatabase && sqlite3_stricmp(name, "hql_version") != 0) return only_its_databases(name);
-  if (how == Confined::kReading)
+  if (how == Confined::kReading || sees == Sees::kNodeToRead)
     return is_in(kLooking, name) ? "" : std::string(name) + "() is not possible in " + where + ", which only reads";
   if (how == Confined::kStream) {
     if (is_in(kLooking, name) || is_in(kJoining, name) || sqlite3_stricmp(name, "hql_fence") == 0) return "";

@@ -15,6 +15,7 @@ enum class Confined : std::uint8_t {
 
 enum class Sees : std::uint8_t {
   kNode,
+  kNodeToRead,  // for a user who may not write: caches, counters and topics cannot be changed
   kDatabase,  // for a user of some databases only: nothing that belongs to all of them, such as caches, locks and hql_databases
 };
 

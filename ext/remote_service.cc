@@ -10,6 +10,7 @@
 #include "exec/json.h"
 #include "exec/rows.h"
 #include "exec/statements.h"
+#include "http/caller.h"
 #include "http/reply.h"
 #include "http/upgrade.h"
 #include "net/request_stream.h"
@@ -234,6 +235,9 @@ void add_remote_routes(http::Routes& routes, const Service& service, http::SqlRe
                      http::error_body(
                          "this path is for processes without a node: SELECT hql_remote('https://...'); it speaks " +
                          std::string(http::kServiceProtocol)));
+               if (request.caller->limits() != http::UserLimits{})
+                 return http::send_error(*answer, 403,
+                                         "this user has `limits`, which hql_remote() cannot keep; take a user without");
                const auto line = std::make_shared<RemoteCaller>(service, readers, answer);
                answer->upgrade(http::kServiceProtocol, line);
              });

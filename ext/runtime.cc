@@ -272,6 +272,12 @@ Result<base::NodeId> use_in_child(const std::optional<std::string>& given) {
   return used;
 }
 
+bool is_attached_to(const node::Config& config) {
+  Table& all = table();
+  const base::MutexLock lock(all.mutex);
+  return all.attached_id == config.node_id && same_directory(all.attached, config.data_dir);
+}
+
 Status join_parents_node() {
   Table& all = table();
   {
@@ -288,9 +294,14 @@ Result<base::NodeId> start_node(const std::optional<std::string>& given) {
   if (vfs::inherits_files()) return use_in_child(given);
   HQL_ASSIGN(config, find_config(given));
   if (const auto level = base::parse_level(config.log_level)) base::set_level(*level);
+  base::set_log_format(config.log_format == "json" ? base::LogFormat::kJson : base::LogFormat::kText);
   warn_of_readable_secrets(config);
   hook_process();
   std::optional<Home> home = home_of(given, config);
+  if (is_attached_to(config)) {  // it never becomes the owner (ARCHITECTURE 9)
+    HQL_TRY(find_new_owner(home->data_dir, home->config, base::posix_env().now() + kOwnerMax));
+    return config.node_id;
+  }
   Table& all = table();
   {
     base::MutexLock lock(all.mutex);

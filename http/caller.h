@@ -30,6 +30,8 @@ class Caller {
   [[nodiscard]] bool owns() const { return may(Permission::kAll) && !confined(); }
   // A user of some databases only. Its SQL sees nothing of what belongs to all: caches, counters, the sets about the node.
   [[nodiscard]] bool confined() const { return !user_.databases.empty(); }
+  // Whose share of the node's threads this request takes. Null for who owns the node: all of them may be taken.
+  [[nodiscard]] const Account* sharer() const { return owns() ? nullptr : account_.get(); }
 
  private:
   const User user_;

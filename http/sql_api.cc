@@ -106,7 +106,7 @@ void SqlApi::take(Request request, std::shared_ptr<Answer> answer, Step then) {
   call->database = call->options.database.empty() ? node_.config().filename_db : call->options.database;
   call->request = std::move(request);
   call->answer = std::move(answer);
-  if (then != &SqlApi::execute && readers_.full())
+  if (then != &SqlApi::execute && readers_.full(call->request.caller->sharer()))
     return send_refusal(
         *call->answer,
         {503, "too many reads wait on this node; ask another one, or try again later", {{"Retry-After", "1"}}});
@@ -129,7 +129,8 @@ void SqlApi::parse(const Shared& call, Step then) {
 }
 
 void SqlApi::on_reader(const Shared& call, SqlReaders::Work work) {
-  if (!readers_.run(std::move(work))) send_error(*call->answer, 503, "the node is stopping; ask another one");
+  if (!readers_.run(std::move(work), call->request.caller->sharer()))
+    send_error(*call->answer, 503, "the node is stopping; ask another one");
 }
 
 void SqlApi::execute(const Shared& call) {

@@ -16,15 +16,25 @@ constexpr std::size_t kWaitingMax = 1000;  // requests; each holds its statement
 
 }  // namespace
 
-bool SqlReaders::full() {
+bool SqlReaders::full(const Account* user) {
   const base::MutexLock lock(mutex_);
-  return waiting_.size() >= kWaitingMax;
+  if (waiting_.size() >= kWaitingMax) return true;
+  const auto its = [user](const Waiting& each) { return each.user == user; };
+  return user != nullptr &&
+         std::cmp_greater_equal(std::count_if(waiting_.begin(), waiting_.end(), its), kWaitingMax / 2);
 }
 
-bool SqlReaders::run(Work work) {
+bool SqlReaders::has_its_share(const Account* user) const {
+  const auto its = [user](const auto& reader) { return reader->user == user; };
+  return user != nullptr &&
+         std::cmp_greater_equal(std::count_if(readers_.begin(), readers_.end(), its), kReadersMax / 2);
+}
+
+bool SqlReaders::run(Work work, const Account* user) {
   const base::MutexLock lock(mutex_);
   if (stopping_) return false;
-  waiting_.push_back(std::move(work));
+  waiting_.push_back({std::move(work), user});
+  if (has_its_share(user)) return true;  // one of its threads takes it
   Reader* free = nullptr;
   for (const auto& reader : readers_)
     if (!reader->busy) free = reader.get();
@@ -45,13 +55,17 @@ void SqlReaders::serve(Reader& reader) {
     Work work;
     {
       const base::MutexLock lock(mutex_);
-      if (waiting_.empty()) {
+      reader.user = nullptr;
+      auto next = waiting_.begin();
+      while (next != waiting_.end() && has_its_share(next->user)) ++next;
+      if (next == waiting_.end()) {
         reader.busy = false;
         one_ended_.notify_all();
         return;
       }
-      work = std::move(waiting_.front());
-      waiting_.pop_front();
+      work = std::move(next->work);
+      reader.user = next->user;
+      waiting_.erase(next);
     }
     try {
       work(*reader.connections);
@@ -67,7 +81,7 @@ bool SqlReaders::any_busy() const {
 
 bool SqlReaders::stop(base::Micros deadline) {
   std::vector<std::unique_ptr<Reader>> readers;
-  std::deque<Work> dropped;
+  std::deque<Waiting> dropped;
   {
     const base::MutexLock lock(mutex_);
     stopping_ = true;

@@ -38,6 +38,7 @@ struct UserLimits {
   std::uint64_t rows = 0;      // that one answer may have
   std::uint64_t bytes = 0;     // that the body of one request, and one answer, may have
   std::uint32_t time_ms = 0;   // that the statements of one request may take
+  bool operator==(const UserLimits&) const = default;
 };
 
 struct User {

@@ -71,6 +71,18 @@ std::string join_texts(const std::vector<std::string>& texts) {
 }
 std::string hidden(const std::string& secret_text) { return secret_text.empty() ? "" : "***"; }
 
+// A password may stand before the host, and a token anywhere behind it.
+std::string without_secrets(const std::string& url) {
+  if (url.empty()) return url;
+  const std::size_t begin = url.find("//") + 2;
+  const std::size_t end = std::min(url.find_first_of("/?#", begin), url.size());
+  const std::size_t login = url.rfind('@');
+  if (login != std::string::npos && login > end) return url.substr(0, begin) + "***";
+  const std::string host =
+      login == std::string::npos ? url.substr(begin, end - begin) : "***" + url.substr(login, end - login);
+  return url.substr(0, begin) + host + (end < url.size() ? "/***" : "");
+}
+
 template <bool Config::*Member>
 Status set_flag(const Context& at, const Raw& raw, Config& config) {
   return set_bool(at, raw, config.*Member);
@@ -376,9 +388,9 @@ const Key kKeys[] = {
        HQL_TRY(set_text(at, raw, c.webhook_url));
        const std::string& url = c.webhook_url;
        if (url.empty() || url.starts_with("http://") || url.starts_with("https://")) return {};
-       return at.error("\"" + c.webhook_url + "\": expected an address that begins with http:// or https://");
+       return at.error("expected an address that begins with http:// or https://");
      },
-     [](const Config& c) { return c.webhook_url; }},
+     [](const Config& c) { return without_secrets(c.webhook_url); }},
     {"webhook_db", "the database whose changes are posted; empty: filename_db",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.webhook_db); },
      [](const Config& c) { return c.webhook_db; }},
@@ -395,6 +407,13 @@ const Key kKeys[] = {
        return {};
      },
      [](const Config& c) { return c.log_level; }},
+    {"log_format", "text, or json: one object on each line, with time, level, pid and message",
+     [](const Context& at, const Raw& raw, Config& c) -> Status {
+       HQL_ASSIGN(value, one_of(at, raw, {"text", "json"}));
+       c.log_format = value;
+       return {};
+     },
+     [](const Config& c) { return c.log_format; }},
 };
 
 const Key* find_key(const std::string& name) {

@@ -95,6 +95,7 @@ struct Config {
   std::vector<std::string> webhook_tables;  // empty: all
   std::string webhook_secret;
   std::string log_level = "warn";    // error | warn | info | debug
+  std::string log_format = "text";   // text | json
   std::string source;                // file name for messages, or "(defaults)"
   std::set<std::string> overridden;  // keys that HQL_<KEY> of the environment gave
   // Secrets that are neither in `source` nor in HQL_<KEY>: the key, and where it is ("/run/credentials/x/secret_api").

@@ -39,9 +39,11 @@ function remember(script) {
 
 const is_number = (value) => typeof value === 'number' || /^-?\d{16,}$/.test(value);
 
+const text_of = (value) => (Array.isArray(value) ? `x'${value.map((byte) => byte.toString(16).padStart(2, '0')).join('')}'` : String(value ?? ''));
+
 function cell(value) {
   if (value === null) return h('td', {class: 'null'}, 'NULL');
-  const text = String(value);
+  const text = text_of(value);
   if (text.length <= TEXT_SHOWN) return h('td', {class: is_number(value) ? 'integer' : 'text'}, text);
   // A click shows all of a long text.
   const short = text.slice(0, TEXT_SHOWN) + '…';
@@ -58,11 +60,20 @@ function cell(value) {
   );
 }
 
-// Saves all rows as a file.
-function save_csv(result) {
-  const field = (value) => (/[",\r\n]/.test(value ?? '') ? `"${String(value).replaceAll('"', '""')}"` : (value ?? ''));
-  const lines = [result.columns, ...result.values].map((row) => row.map(field).join(',') + '\r\n');
-  save(new Blob(lines, {type: 'text/csv'}), 'result.csv');
+function lines_of(result, separator) {
+  const field = (text) => (/[",\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text);
+  return [result.columns, ...result.values].map((row) => row.map(text_of).map(field).join(separator) + '\r\n');
+}
+
+const save_csv = (result) => save(new Blob(lines_of(result, ','), {type: 'text/csv'}), 'result.csv');
+
+function copy_button(result) {
+  const copy = ({currentTarget: self}) =>
+    navigator.clipboard.writeText(lines_of(result, '\t').join('')).then(
+      () => say(self, 'Copied'),
+      () => say(self, 'Not allowed'),
+    );
+  return h('button', {class: 'small copy', title: 'Copy these rows, for a spreadsheet', onclick: copy}, 'Copy');
 }
 
 function outcome(result) {
@@ -86,6 +97,7 @@ function show(statement, result) {
         outcome(result),
         result.time && h('small', {}, duration(result.time * 1000)),
         rows.length > 0 && h('button', {class: 'small', title: 'Save these rows as a file', onclick: () => save_csv(result)}, 'CSV'),
+        rows.length > 0 && navigator.clipboard && copy_button(result), // browsers allow it with https:// and on localhost
       ),
     ),
     result.columns &&
@@ -256,6 +268,7 @@ export class ConsoleView {
         {
           ...LEVELS[this.level.value][1],
           timings: '',
+          blob_array: '',
           ...(this.together.checked ? {transaction: ''} : {}),
           ...(this.foreign.checked ? {foreign_keys: ''} : {}),
         },

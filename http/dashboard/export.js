@@ -4,7 +4,7 @@ import {form} from './dialogs.js';
 import {h} from './dom.js';
 import {sql} from './sql.js';
 import {may} from './state.js';
-import {decoded, encoded, jsonOf, name} from './values.js';
+import {decoded, encoded, jsonOf, literal, name, typed} from './values.js';
 
 export function save(content, filename) {
   const address = URL.createObjectURL(content);
@@ -12,15 +12,17 @@ export function save(content, filename) {
   setTimeout(() => URL.revokeObjectURL(address), 60_000);
 }
 
-// An empty field is NULL, "" is an empty text; bytes are hexadecimal digits.
+// An empty field is NULL, "" is an empty text; bytes are x'00ff'. A text that looks like something else is in quotes.
 function csv_of(value) {
   if (value.type === 'null') return '';
-  return value.type === 'text' && /^$|^\s|\s$|[",;\t\r\n]/.test(value.text) ? `"${value.text.replaceAll('"', '""')}"` : value.text;
+  if (value.type !== 'text') return literal(value);
+  const ambiguous = typed(value.text).type !== 'text' || /^$|^\s|\s$|^x'|[",;\t\r\n]/.test(value.text);
+  return ambiguous ? `"${value.text.replaceAll('"', '""')}"` : value.text;
 }
 const csv_line = (values) => values.map(csv_of).join(',') + '\r\n';
 
 function json_line(columns, values) {
-  const each = (value, i) => `${JSON.stringify(columns[i])}:${value.type === 'blob' ? JSON.stringify(value.text) : jsonOf(value)}`;
+  const each = (value, i) => `${JSON.stringify(columns[i])}:${value.type === 'blob' ? JSON.stringify({$hex: value.text}) : jsonOf(value)}`;
   return `{${values.map(each).join(',')}}`;
 }
 

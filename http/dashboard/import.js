@@ -8,6 +8,7 @@ import {join, sql} from './sql.js';
 import {NULL, jsonOf, name, text, typed} from './values.js';
 
 const SIZE_MAX = 16 << 20; // bytes of a file
+const NO_BYTES = 'This file has a blob, which cannot be imported from CSV or JSON. Export as SQLite, and take "Import a SQLite file".';
 
 // Rows of {text, quoted}. The separator is the one that the first line has most of.
 function cells_of(csv) {
@@ -23,7 +24,7 @@ function cells_of(csv) {
     row.push({text: quoted === undefined ? plain : quoted.replaceAll('""', '"'), quoted: quoted !== undefined});
     if (end === separator && cell.lastIndex < csv.length) continue;
     if (end === separator) row.push({text: '', quoted: false});
-    if (row.length > 1 || row[0].text !== '' || row[0].quoted) rows.push(row);
+    if (row.length > 1 || row[0].text !== '' || row[0].quoted || rows[0]?.length === 1) rows.push(row); // in one column, an empty line is NULL
     row = [];
   }
   return rows;
@@ -38,7 +39,9 @@ function from_csv(content, types) {
   const columns = (head || []).map((cell) => cell.text.trim());
   const value = (cell, i) => {
     if (cell.text === '' && !cell.quoted) return NULL;
-    return types.get(columns[i].toLowerCase()) || cell.quoted ? text(cell.text) : typed(cell.text); // a column with a type converts texts itself
+    if (!cell.quoted && /^x'[0-9a-f]*'$/i.test(cell.text)) throw new Error(NO_BYTES);
+    const converts = !/^$|blob|^any$/i.test(types.get(columns[i].toLowerCase()) || ''); // the column makes numbers of texts by itself
+    return converts || cell.quoted ? text(cell.text) : typed(cell.text);
   };
   const odd = rows.findIndex((row) => row.length !== columns.length);
   if (odd >= 0) throw new Error(`Row ${odd + 1} has ${plural(rows[odd].length, 'value')}, and the first line names ${columns.length}.`);
@@ -50,6 +53,7 @@ function from_json(content) {
   const list = parse(content);
   if (!Array.isArray(list) || list.some((each) => each === null || typeof each !== 'object' || Array.isArray(each)))
     throw new Error('A JSON file must have a list of objects: [{"name": "lamp", "price": 12}, ...].');
+  if (list.some((row) => Object.values(row).some((value) => value?.$hex !== undefined))) throw new Error(NO_BYTES);
   const columns = [...new Set(list.flatMap(Object.keys))];
   // SQLite reads the file itself, so that no digit is lost.
   return {columns, paths: columns.map((column) => `$."${column}"`), count: list.length, json: content, start: JSON.stringify(list.slice(0, SHOWN))};

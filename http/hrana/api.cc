@@ -119,7 +119,6 @@ void Api::begin(Request request, std::shared_ptr<Answer> answer, const std::stri
   call->wishes.database = options->database.empty() ? node_.config().filename_db : options->database;
   call->wishes.level = level_of(*options);
   call->wishes.time_max = options->db_timeout;
-  call->wishes.caller = request.caller;
   call->json = std::move(request.body);
   call->request = std::move(request);
   if (call->json.size() <= kParsedOnLoop) return parse(call);
@@ -133,7 +132,6 @@ std::optional<Refusal> Api::may_run(Call& call) {
   for (const StreamRequest& request : call.body.requests) statements += request.steps.size();
   if (auto refusal = admit(call.request, Permission::kQuery, call.wishes.database, statements)) return refusal;
   const Caller& caller = *call.request.caller;
-  call.wishes.only_reads = !caller.may(Permission::kExecute, call.wishes.database);
   if (const base::Micros most = base::Micros{caller.limits().time_ms} * base::kMillisecond; most != 0)
     call.wishes.time_max = call.wishes.time_max == 0 ? most : std::min(call.wishes.time_max, most);
   return std::nullopt;
@@ -145,8 +143,9 @@ void Api::parse(const Shared& call) {
   if (!body) return send_trouble(*call->answer, body.error());
   call->body = std::move(*body);
   if (const auto refusal = may_run(*call)) return send_refusal(*call->answer, *refusal);
-  call->wishes.creates =
-      !call->wishes.only_reads && (call->wishes.database == node_.config().filename_db || writes(call->body));
+  const Caller& caller = *call->request.caller;
+  const bool may_write = caller.may(Permission::kExecute, call->wishes.database);
+  call->wishes.creates = may_write && (call->wishes.database == node_.config().filename_db || writes(call->body));
   const bool is_one =
       call->body.requests.size() == 1 && call->body.requests.front().kind == StreamRequest::Kind::kBatch;
   if (call->action == "v3/cursor" && !is_one)
@@ -154,9 +153,14 @@ void Api::parse(const Shared& call) {
   if (Statement* const write = single_write(call->body); write != nullptr && call->action != "v3/cursor") {
     const bool ends = call->body.requests.size() > 1 || call->action == "v1/execute";
     // A stream counts the rows, and says why somebody may not write.
-    const bool is_free = !call->wishes.only_reads && call->request.caller->limits().rows == 0;
+    const bool is_free = may_write && caller.limits().rows == 0 && caller.limits().bytes == 0;
     if (ends && is_free) return execute(call, *write);
   }
+  if (call->request.headers.count("idempotency-key") != 0)
+    return send_trouble(*call->answer,
+                        base::make_error(base::Code::kArgument,
+                                         "Idempotency-Key cannot be kept for a request that needs a stream; nothing "
+                                         "was applied; send it to /db/execute, or without the header"));
   if (!call->body.baton.empty() || call->wishes.creates || node_.database_id(call->wishes.database)) return run(call);
   // Another node may have created it a moment ago.
   node_.barrier(node_.now() + node_.commit_timeout(), [this, call](const base::Result<base::Index>& index) {
@@ -166,7 +170,10 @@ void Api::parse(const Shared& call) {
 }
 
 void Api::execute(const Shared& call, Statement& write) {
+  const auto once = once_of(call->request);
+  if (!once) return send_trouble(*call->answer, once.error());
   exec::Request request;
+  request.once = *once;
   request.kind = exec::RequestKind::kEach;
   request.foreign_keys = 1;
   request.own_database = call->request.caller->confined();
@@ -190,8 +197,9 @@ void Api::execute(const Shared& call, Statement& write) {
 }
 
 void Api::run(const Shared& call) {
-  const base::Status taken = streams_.run(
-      call->body.baton, [this, call](Stream& stream, const std::string& baton) { return serve(*call, stream, baton); });
+  const base::Status taken =
+      streams_.run(call->body.baton, call->request.caller->sharer(),
+                   [this, call](Stream& stream, const std::string& baton) { return serve(*call, stream, baton); });
   if (taken) return;
   if (taken.error().code == base::Code::kNotFound) return send_expired(*call->answer, taken.error());
   send_trouble(*call->answer, taken.error());
@@ -204,6 +212,7 @@ base::Task Api::serve(Call& call, Stream& stream, const std::string& baton) {
   if (!stream.is_open())
     if (const auto opened = stream.open(call.wishes); !opened)
       return [answer, why = opened.error()] { send_trouble(*answer, why); };
+  stream.begin_request(call.request.caller);
   std::vector<StreamRequest>& requests = call.body.requests;
   if (call.action == "v3/cursor") {
     const auto output = std::make_shared<SqlOutput>(answer, Layout::kCompact, "application/x-ndjson");

@@ -33,39 +33,37 @@ class NoRows final : public exec::ResultSink {
   void failed(const std::string&) override {}
 };
 
-// Counts rows for the account of the user, and ends a statement that returns more than he may have at once.
+// Counts rows for the account of the user, and ends a statement when the answer has all that this user may get at once.
 class Rows final : public exec::ResultSink {
  public:
-  // `caller` null: there are no limits.
-  Rows(exec::ResultSink& next, const Caller* caller)
-      : next_(next), caller_(caller), most_(caller != nullptr ? caller->limits().rows : 0) {}
-  ~Rows() override {
-    if (caller_ != nullptr) caller_->account().add_rows(count_);
-  }
+  Rows(exec::ResultSink& next, const Caller& caller, Stream::Given& given)
+      : next_(next), caller_(caller), given_(given), rows_before_(given.rows) {}
+  ~Rows() override { caller_.account().add_rows(given_.rows - rows_before_); }
   Rows(const Rows&) = delete;
   Rows& operator=(const Rows&) = delete;
   void columns(const std::vector<exec::Column>& columns) override { next_.columns(columns); }
   bool row(const std::vector<exec::Cell>& cells) override {
-    if (over()) return false;
-    ++count_;
-    return !over() && next_.row(cells);
+    const UserLimits& limits = caller_.limits();
+    for (const exec::Cell& cell : cells) given_.bytes += sizeof cell.integer + cell.text.size();
+    if (limits.rows != 0 && given_.rows >= limits.rows) over_ = std::to_string(limits.rows) + " rows (`rows`)";
+    if (limits.bytes != 0 && given_.bytes > limits.bytes) over_ = std::to_string(limits.bytes) + " bytes (`bytes`)";
+    if (!over_.empty()) return false;
+    ++given_.rows;
+    return next_.row(cells);
   }
   void done(const exec::Done& done) override {
-    if (!over()) next_.done(done);
+    if (over_.empty()) next_.done(done);
   }
   void failed(const std::string& message) override { next_.failed(message); }
-  [[nodiscard]] bool over() const { return most_ != 0 && count_ > most_; }
-  [[nodiscard]] base::Error too_many() const {
-    return base::make_error(
-        base::Code::kTooLarge,
-        "more than " + std::to_string(most_) + " rows: the limit of this user (`rows`); ask for fewer with LIMIT");
-  }
+  // The limit that was met; "": none.
+  [[nodiscard]] const std::string& over() const { return over_; }
 
  private:
   exec::ResultSink& next_;
-  const Caller* const caller_;
-  const std::uint64_t most_;
-  std::uint64_t count_ = 0;
+  const Caller& caller_;
+  Stream::Given& given_;
+  const std::uint64_t rows_before_;
+  std::string over_;
 };
 
 }  // namespace
@@ -105,10 +103,26 @@ base::Status Stream::open(const Wishes& wishes) {
                             "no database \"" + wishes.database + "\"; a first statement that writes creates it");
   HQL_TRY(connect(wishes.database));
   wishes_ = wishes;
-  const Caller* const caller = wishes_.caller.get();
-  connection_->show(caller != nullptr && caller->confined() ? exec::Sees::kDatabase : exec::Sees::kNode);
   is_open_ = true;
   return {};
+}
+
+void Stream::begin_request(std::shared_ptr<const Caller> caller) {
+  caller_ = std::move(caller);
+  given_ = {};
+  const base::Micros most = base::Micros{caller_->limits().time_ms} * base::kMillisecond;
+  request_end_ = most == 0 ? 0 : node_.now() + most;
+}
+
+bool Stream::only_reads() const { return only_reads_ || !caller_->may(Permission::kExecute, wishes_.database); }
+
+void Stream::begin_turn(const Answer& client) {
+  connection_->show(caller_->confined() ? exec::Sees::kDatabase
+                    : only_reads()      ? exec::Sees::kNodeToRead
+                                        : exec::Sees::kNode);
+  base::Micros limit = wishes_.time_max;
+  if (request_end_ != 0) limit = std::clamp<base::Micros>(request_end_ - node_.now(), 1, limit > 0 ? limit : INT64_MAX);
+  connection_->begin_turn(client, limit);
 }
 
 void Stream::close() {
@@ -164,7 +178,7 @@ void Stream::choose_level(std::string_view sql) {
 }
 
 base::Status Stream::step(sqlite3_stmt* statement, const exec::Statement& source, exec::ResultSink& sink) {
-  if ((only_reads_ || wishes_.only_reads) && sqlite3_stmt_readonly(statement) == 0) {
+  if (only_reads() && sqlite3_stmt_readonly(statement) == 0) {
     const char* const why =
         only_reads_ ? "the transaction began as one that only reads" : "this user may only read (permission `execute`)";
     base::Error error = base::make_error(base::Code::kSql, why);
@@ -172,9 +186,13 @@ base::Status Stream::step(sqlite3_stmt* statement, const exec::Statement& source
     return error;
   }
   HQL_TRY(exec::bind_all(statement, source));
-  Rows rows(sink, wishes_.caller.get());
-  const base::Status ran = connection_->step(statement, rows);
-  return rows.over() ? rows.too_many() : ran;
+  Rows rows(sink, *caller_, given_);
+  base::Status ran = connection_->step(statement, rows);
+  const bool reads = sqlite3_stmt_readonly(statement) != 0;
+  if (rows.over().empty() || (!reads && !ran)) return ran;
+  return base::make_error(base::Code::kTooLarge, "an answer to this user may have " + rows.over() +
+                                                     (reads ? "; ask for less, with LIMIT"
+                                                            : "; the statement has done its work, do not repeat it"));
 }
 
 // `sql` begins with the statement that `work` compiles and runs.
@@ -182,7 +200,7 @@ base::Status Stream::take_turn(std::string_view sql, const Answer& client, const
   HQL_TRY(leave_aborted(sql));
   choose_level(sql);
   const bool was_open = in_transaction();
-  connection_->begin_turn(client, wishes_.time_max);
+  begin_turn(client);
   const base::Status ran = work();
   connection_->end_turn();
   if (!in_transaction()) only_reads_ = false;
@@ -199,8 +217,8 @@ base::Status Stream::take_turn(std::string_view sql, const Answer& client, const
 base::Status Stream::run(Statement& statement, const Answer& client, exec::ResultSink& sink) {
   HQL_TRY(find_sql(statement));
   exec::Statement source = std::move(statement.source);
-  const bool only_reads = has(words_after("BEGIN", source.sql), "READONLY");  // libSQL has that; SQLite has not
-  if (only_reads) source.sql = "BEGIN";
+  const bool begins_reading = has(words_after("BEGIN", source.sql), "READONLY");  // libSQL has that; SQLite has not
+  if (begins_reading) source.sql = "BEGIN";
   base::Status status = take_turn(source.sql, client, [&]() -> base::Status {
     HQL_ASSIGN(compiled, connection_->prepare(source.sql));
     if (!compiled) return base::make_error(base::Code::kArgument, "the SQL text has no statement");
@@ -210,7 +228,7 @@ base::Status Stream::run(Statement& statement, const Answer& client, exec::Resul
     sink.failed(status.error().message);
     return status;
   }
-  only_reads_ = only_reads_ || only_reads;
+  only_reads_ = only_reads_ || begins_reading;
   return {};
 }
 
@@ -231,7 +249,7 @@ base::Status Stream::run_script(Statement& statement, const Answer& client) {
 
 base::Result<SqlConnection::Handle> Stream::compile(Statement& statement, const Answer& client) {
   HQL_TRY(find_sql(statement));
-  connection_->begin_turn(client, wishes_.time_max);
+  begin_turn(client);
   auto compiled = connection_->prepare(statement.source.sql);
   connection_->end_turn();
   if (compiled && !*compiled) return base::make_error(base::Code::kArgument, "the SQL text has no statement");

@@ -28,21 +28,27 @@ namespace http::hrana {
 inline constexpr base::Micros kWriterPatience = 15 * base::kSecond;
 
 struct Wishes {
-  std::string database;                  // not empty
-  bool creates = false;                  // the database, when there is none
-  std::string level = "local";           // how fresh reads are, as for hql_consistency()
-  base::Micros time_max = 0;             // for each statement; 0: statement_timeout_ms
-  bool only_reads = false;               // the user may not write
-  std::shared_ptr<const Caller> caller;  // who opens the stream, shared with the request; null: no limits
+  std::string database;         // not empty
+  bool creates = false;         // the database, when there is none
+  std::string level = "local";  // how fresh reads are, as for hql_consistency()
+  base::Micros time_max = 0;    // for each statement; 0: statement_timeout_ms
 };
 
 class Stream {
  public:
+  // In the answer to the present request.
+  struct Given {
+    std::uint64_t rows = 0;
+    std::uint64_t bytes = 0;
+  };
+
   // Both must outlive this object. `stopping` ends every statement.
   Stream(node::Node& node, const std::atomic<bool>& stopping) : node_(node), stopping_(stopping) {}
 
   // Begins for a client. kNotFound: no such database. Others: SQLite's and the node's.
   base::Status open(const Wishes& wishes);
+  // Before the work for each HTTP request: the permissions and limits of `caller` count for it, as they are now.
+  void begin_request(std::shared_ptr<const Caller> caller);
   // The client has ended, or is given up: its transaction is rolled back. The connection stays for the next one if nothing of this one is left on it.
   void close();
   // Closes the connection too.
@@ -66,6 +72,8 @@ class Stream {
   base::Status connect(const std::string& database);
   base::Status find_sql(Statement& statement) const;
   base::Status leave_aborted(std::string_view sql);
+  [[nodiscard]] bool only_reads() const;
+  void begin_turn(const Answer& client);
   void choose_level(std::string_view sql);
   base::Status take_turn(std::string_view sql, const Answer& client, const std::function<base::Status()>& work);
   base::Status step(sqlite3_stmt* statement, const exec::Statement& source, exec::ResultSink& sink);
@@ -76,6 +84,9 @@ class Stream {
   std::string connected_to_;                      // the database
   std::optional<base::DatabaseId> connected_id_;  // another one of the same name is another database
   Wishes wishes_;
+  std::shared_ptr<const Caller> caller_;  // shared with the present request
+  Given given_;
+  base::Micros request_end_ = 0;  // 0: the user has no limit
   bool is_open_ = false;
   bool only_reads_ = false;  // the transaction began with BEGIN READONLY
   // An error has ended the transaction. What follows until ROLLBACK belongs to it, and must not run outside of it.

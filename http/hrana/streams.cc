@@ -37,18 +37,24 @@ base::Result<Streams::Place*> Streams::find(const std::string& baton) {
                               " s, or the node was restarted; what it had not committed was rolled back, run it again");
 }
 
+bool Streams::has_its_share(const Account* user) const {
+  const auto its = [user](const auto& place) { return place->is_held_by(user); };
+  return user != nullptr && std::cmp_greater_equal(std::count_if(places_.begin(), places_.end(), its), kStreamsMax / 2);
+}
+
 // The one that was used last: its connection is open. Else a new one; else one that only stands idle.
-Streams::Place* Streams::free_place() {
+Streams::Place* Streams::free_place(const Account* user) {
+  const bool only_its_own = has_its_share(user);
   Place* free = nullptr;
   Place* idle = nullptr;
   for (const auto& place : places_) {
-    if (place->requests > 0) continue;
+    if (place->requests > 0 || (only_its_own && !place->is_held_by(user))) continue;
     if (place->secret.empty() && (free == nullptr || place->idle_since > free->idle_since)) free = place.get();
     if (!place->secret.empty() && !place->in_transaction && (idle == nullptr || place->idle_since < idle->idle_since))
       idle = place.get();
   }
   if (free != nullptr) return free;
-  if (places_.size() >= kStreamsMax) return idle;
+  if (only_its_own || places_.size() >= kStreamsMax) return idle;
   auto place = std::make_unique<Place>(node_, stopping_);
   place->number = places_.size() + 1;
   place->lane = base::ThreadLane::start("hql-http-stream");
@@ -66,20 +72,24 @@ base::Status Streams::give(Place& place, Work work, Begins begins) {
   return {};
 }
 
-base::Status Streams::run(const std::string& baton, Work work) {
+base::Status Streams::run(const std::string& baton, const Account* user, Work work) {
   const base::MutexLock lock(mutex_);
   if (stopping_) return base::make_error(base::Code::kStopped, "the node is stopping; ask another one");
   if (!baton.empty()) {
     HQL_ASSIGN(place, find(baton));
     return give(*place, std::move(work), Begins::kNo);
   }
-  if (Place* const place = free_place(); place != nullptr) return give(*place, std::move(work), Begins::kYes);
-  if (waiting_.size() >= kWaitingMax)
-    return base::make_error(base::Code::kBusy, "all " + std::to_string(kStreamsMax) +
-                                                   " streams of this node are busy, and " +
-                                                   std::to_string(kWaitingMax) +
+  if (Place* const place = free_place(user); place != nullptr) {
+    place->user = user;
+    return give(*place, std::move(work), Begins::kYes);
+  }
+  const auto its =
+      std::count_if(waiting_.begin(), waiting_.end(), [user](const Waiting& each) { return each.user == user; });
+  if (waiting_.size() >= kWaitingMax || (user != nullptr && std::cmp_greater_equal(its, kWaitingMax / 2)))
+    return base::make_error(base::Code::kBusy, "the streams of this node are busy, and " +
+                                                   std::to_string(waiting_.size()) +
                                                    " requests wait for one; nothing was applied, try again later");
-  waiting_.push_back(std::move(work));
+  waiting_.push_back({std::move(work), user});
   return {};
 }
 
@@ -118,9 +128,12 @@ void Streams::ended(Place& place) {
 }
 
 void Streams::serve_waiting(Place& place) {
-  if (stopping_ || waiting_.empty()) return;
-  Work work = std::move(waiting_.front());
-  waiting_.pop_front();
+  auto next = waiting_.begin();
+  while (next != waiting_.end() && !place.is_held_by(next->user) && has_its_share(next->user)) ++next;
+  if (stopping_ || next == waiting_.end()) return;
+  Work work = std::move(next->work);
+  place.user = next->user;
+  waiting_.erase(next);
   static_cast<void>(
       give(place, std::move(work), Begins::kYes));  // without random numbers, the client is told to come again
 }
@@ -150,7 +163,7 @@ bool Streams::any_busy() const {
 
 bool Streams::stop(base::Micros deadline) {
   std::vector<std::unique_ptr<Place>> places;
-  std::deque<Work> dropped;
+  std::deque<Waiting> dropped;
   {
     const base::MutexLock lock(mutex_);
     stopping_ = true;

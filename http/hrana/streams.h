@@ -43,8 +43,8 @@ class Streams {
   Streams& operator=(const Streams&) = delete;
 
   // Any thread; never waits. `baton` empty: on a closed stream, as soon as there is one. Errors: kNotFound: there is no stream with this baton any
-  // more; kBusy: too many wait; kStopped.
-  base::Status run(const std::string& baton, Work work);
+  // more; kBusy: too many wait; kStopped. `user`: Caller::sharer(); one gets half of the streams and of the queue at most.
+  base::Status run(const std::string& baton, const Account* user, Work work);
   // Ends what runs, rolls back, closes the connections and joins the threads. Idempotent. False: as for SqlReaders::stop().
   bool stop(base::Micros deadline);
 
@@ -56,15 +56,23 @@ class Streams {
     Stream stream;  // on the lane
     // Under the mutex:
     std::size_t number = 0;
-    std::string secret;           // of its next baton; empty: free
-    std::size_t requests = 0;     // that have not ended
-    bool in_transaction = false;  // after the last request
+    std::string secret;             // of its next baton; empty: free
+    const Account* user = nullptr;  // who has it, or had it last
+    std::size_t requests = 0;       // that have not ended
+    bool in_transaction = false;    // after the last request
     base::Micros idle_since = 0;
     bool watched = false;  // a timer is set
+    [[nodiscard]] bool is_held_by(const Account* who) const { return user == who && (requests > 0 || !secret.empty()); }
   };
 
+  struct Waiting {
+    Work work;
+    const Account* user;
+  };
+
+  [[nodiscard]] bool has_its_share(const Account* user) const REQUIRES(mutex_);
   base::Result<Place*> find(const std::string& baton) REQUIRES(mutex_);
-  Place* free_place() REQUIRES(mutex_);
+  Place* free_place(const Account* user) REQUIRES(mutex_);
   base::Status give(Place& place, Work work, Begins begins) REQUIRES(mutex_);
   void serve_waiting(Place& place) REQUIRES(mutex_);
   void serve(Place& place, const Work& work, const std::string& baton, Begins begins);
@@ -79,7 +87,7 @@ class Streams {
   base::Mutex mutex_;
   base::CondVar one_ended_;
   std::vector<std::unique_ptr<Place>> places_ GUARDED_BY(mutex_);
-  std::deque<Work> waiting_ GUARDED_BY(mutex_);
+  std::deque<Waiting> waiting_ GUARDED_BY(mutex_);
 };
 
 }  // namespace http::hrana

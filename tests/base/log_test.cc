@@ -59,6 +59,17 @@ TEST_F(LogTest, File_HostileText_OneCleanLine) {
   EXPECT_EQ(text.find('\n', end + 1), text.size() - 1);
 }
 
+TEST_F(LogTest, Json_HostileText_OneObject) {
+  testing::internal::CaptureStderr();
+  set_log_format(LogFormat::kJson);
+  log_warn("said \"a\n\\\xff");
+  set_log_format(LogFormat::kText);
+  const std::string line = testing::internal::GetCapturedStderr();
+  EXPECT_TRUE(line.starts_with("{\"time\":\"2")) << line;
+  EXPECT_NE(line.find("Z\",\"level\":\"warn\",\"pid\":"), std::string::npos) << line;
+  EXPECT_TRUE(line.ends_with(",\"message\":\"said \\\"a \\\\\xef\xbf\xbd\"}\n")) << line;
+}
+
 TEST_F(LogTest, ToldToPeople_EachTextOnceAndNotWithoutEnd) {
   testing::internal::CaptureStderr();
   set_level(Level::kError);

@@ -184,7 +184,7 @@ def positions(workspace):
 
     # A browser sends the header by itself when it connects again; `from` goes before it.
     assert next(follow(address, first, f"?from={begin}"))[0] == begin
-    again = follow(address, begin, "?tables=other")
+    again = follow(address, begin, "?tables=Other")
     next(again)
     assert next(again)[1]["changes"] == [{"table": "other", "op": "insert", "rowid": 1, "after": {"x": 1}}]
     many = execute(f"INSERT INTO t SELECT i, hex(randomblob(30)), i FROM ({numbers(2, 30000)})")
@@ -199,8 +199,9 @@ def positions(workspace):
     position, event = next(stream)
     assert position == altered and event["schema"][0]["after"] == "CREATE TABLE other(x, y DEFAULT 5)", event
 
-    status, text = ask(address, "/changes?from=1")
-    assert status == 410 and json.loads(text)["from"] >= altered, text
+    for unknown in (1, 10**9):
+        status, text = ask(address, f"/changes?from={unknown}")
+        assert status == 410 and altered <= json.loads(text)["from"] < 10**9, text
     server.stop()
     said = [event for _, event in stream if event]
     assert "STOPPED" in said[-1]["error"], said

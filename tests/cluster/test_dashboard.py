@@ -116,6 +116,10 @@ def import_rows(page, server, folder):
     choose("id,nobody\r\n1,2\r\n")
     page.wait("dialog [role=status]", 'no column "nobody"')
     page.click("dialog [type=button]")
+    for content, words in (("id,name\n1,x'00ff'\n", "has a blob"), ("name\none\n\nthree\n", "3 rows")):
+        choose(content)
+        page.wait("dialog [role=status]", words)
+        page.click("dialog [type=button]")
     choose("id,name\n3001,first\n7,again\n7,again\n")
     page.wait("dialog [role=status]", "3 rows in rows.csv")
     page.click("dialog .main")

@@ -1,8 +1,11 @@
 """Users of the HTTP API (docs/HTTP.md, "Users"): permissions, limits, what they see of each other, secrets in files, and writes that are repeated."""
 import base64
+import http.client
 import json
 import os
+import select
 import socket
+import struct
 import subprocess
 import sys
 import threading
@@ -24,6 +27,13 @@ def sql(address, path, headers, *statements):
     status, text = ask(address, path, "POST", json.dumps(statements), headers)
     said = json.loads(text)
     return status, said.get("results", said.get("error"))
+
+
+def pipeline(address, headers, *statements):
+    """(status, what the answer says), by libSQL's protocol."""
+    requests = [{"type": "execute", "stmt": {"sql": text}} for text in statements] + [{"type": "close"}]
+    status, text = ask(address, "/v3/pipeline", "POST", json.dumps({"requests": requests}), headers)
+    return status, json.loads(text)
 
 
 def with_users(workspace, users, extra=""):
@@ -98,7 +108,7 @@ def streams(address):
         return (status, json.loads(answer)["results"][0]) if status == 200 else (status, {})
     assert run("bob", "bob's own", "UPDATE t SET name = name")[1]["type"] == "ok"
     assert run("reader", "r", "SELECT count(*) FROM t")[1]["type"] == "ok"
-    for write in ("DELETE FROM t", "WITH x AS (SELECT 1) DELETE FROM t", "DROP TABLE t"):
+    for write in ("DELETE FROM t", "WITH x AS (SELECT 1) DELETE FROM t", "DROP TABLE t", "SELECT hql_cache_clear()", "SELECT hql_notify('t', 1)"):
         refused = run("reader", "r", write)[1]
         assert refused["type"] == "error" and "only read" in refused["error"]["message"], refused
     assert run("writer", "w", "SELECT 1")[0] == 403 and run("bob", "wrong", "SELECT 1")[0] == 401
@@ -174,6 +184,45 @@ def limits(workspace):
     server.stop()
 
 
+def limits_of_streams(workspace):
+    server, address, _ = with_users(workspace, [{"username": "few", "password": "f", "perms": ["all"], "limits": {"rows": 3, "bytes": 3000}}])
+
+    def errors(*statements):
+        return [each.get("error", {}).get("message") for each in pipeline(address, basic("few", "f"), *statements)[1]["results"]]
+    assert not any(errors("CREATE TABLE t(v)", "INSERT INTO t VALUES (1), (2)"))
+    first, second, _ = errors("SELECT v FROM t", "UPDATE t SET v = v + 10 RETURNING v")
+    assert first is None and "3 rows" in second and "do not repeat it" in second, second
+    assert "3000 bytes" in errors("SELECT zeroblob(5000)")[0]
+    assert ask(address, "/hiqlite", headers={**basic("few", "f"), "Upgrade": "hiqlite/1"})[0] == 403
+    once = {**OWNER, "Idempotency-Key": "one"}
+    assert [pipeline(address, once, *count * ["INSERT INTO t VALUES (100)"])[0] for count in (1, 1, 2)] == [200, 200, 400]
+    assert sql(address, "/db/query", OWNER, "SELECT sum(v) FROM t")[1][0]["values"] == [[123]]
+    server.stop()
+
+
+def greedy_neighbour(workspace):
+    """One user keeps every thread and stream that it can get, by answers that it does not read. Another one is served all the same."""
+    server, address, _ = with_users(workspace, [{"username": name, "password": "p", "perms": ["query"]} for name in ("greedy", "other")])
+    sql(address, "/db/execute", OWNER, "CREATE TABLE t(v)")
+    endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT zeroblob(10000) FROM n"
+    for path, body, share in (("/db/query", [endless], 16), ("/v3/cursor", {"batch": {"steps": [{"stmt": {"sql": endless}}]}}, 64)):
+        clients = [http.client.HTTPConnection(address, timeout=PATIENCE) for _ in range(2 * share + 5)]
+        for client in clients:
+            client.request("POST", path + "?db_timeout=10m", json.dumps(body), basic("greedy", "p"))
+
+        def answered(all_of=clients):
+            return len(select.select([client.sock for client in all_of], [], [], 0)[0])
+        wait_until(lambda: answered() >= share, "the user to have its share")
+        assert sql(address, "/db/query", basic("other", "p"), "SELECT 7")[1][0]["values"] == [[7]]
+        assert pipeline(address, basic("other", "p"), "SELECT 7")[1]["results"][0]["type"] == "ok"
+        assert answered() == share
+        for client in clients:
+            client.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # a reset: nobody waits for the answer
+            client.close()
+    assert pipeline(address, basic("greedy", "p"), "SELECT 7")[1]["results"][0]["type"] == "ok"
+    server.stop()
+
+
 def secrets(workspace):
     """They may be in a file, a variable or a credential of systemd. No error quotes one."""
     def check(text, name="node.toml", **environment):
@@ -189,6 +238,8 @@ def secrets(workspace):
     for given in (f'secret_api = "{SECRET}"', f'x.toml\n{SECRET}'):
         done = subprocess.run([BIN, "check-config", "-c", given], capture_output=True, text=True, env=host_environment(), check=False)
         assert done.returncode == 3 and SECRET not in done.stderr, done
+
+    assert "https://***@example.org/***" in check(f'webhook_url = "https://me:{SECRET}@example.org/in?token={SECRET}"').stdout
 
     kept = os.path.join(workspace.path, "secrets.toml")
     with open(kept, "w", encoding="utf-8") as file:
@@ -251,4 +302,4 @@ def repeated_writes(workspace):
 
 
 if __name__ == "__main__":
-    main(limits, secrets, repeated_writes, permissions)
+    main(limits, limits_of_streams, greedy_neighbour, secrets, repeated_writes, permissions)

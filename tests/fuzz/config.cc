@@ -103,6 +103,7 @@ std::string write(const node::Config& config, const char* equals, const char* se
       {"webhook_db", node::toml_string(config.webhook_db)},
       {"webhook_tables", list(config.webhook_tables)},
       {"webhook_secret", node::toml_string(config.webhook_secret)},
+      {"log_format", node::toml_string(config.log_format)},
       {"log_level", node::toml_string(config.log_level)}};
   FUZZ_REQUIRE(rows.size() == node::describe(config).size());  // a new key: write it here too
   std::string out;
