@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <tuple>
 
 namespace backup {
 namespace {
@@ -40,7 +41,35 @@ Result<Manifest> read_manifest(base::Env& env, Store& store, const std::string& 
   return manifest;
 }
 
-// Of each cluster, up to its oldest backup that is left; all of it when none is left.
+// The ids of the backups that stay. The id tells the age of a backup. `made` does not: it is the time of the last write before it.
+Result<std::set<std::string>> ids_to_keep(Store& store, const std::vector<Manifest>& backups, base::Micros before) {
+  const std::string first_young = backup_id(before, {});
+  std::set<std::string> kept;
+  std::map<std::uint64_t, const Manifest*> newest_old;  // by cluster
+  for (const Manifest& each : backups) {
+    if (each.id >= first_young) {
+      kept.insert(each.id);
+      continue;
+    }
+    const Manifest*& old = newest_old[each.cluster];
+    if (old == nullptr || std::tie(each.catalogue.at.index, each.id) > std::tie(old->catalogue.at.index, old->id))
+      old = &each;
+  }
+  for (const auto& [cluster, old] : newest_old) {
+    const base::Index index = old->catalogue.at.index;
+    HQL_ASSIGN(log, list_log(store, cluster));
+    const bool is_base =
+        std::any_of(log.begin(), log.end(), [&](const LogObject& piece) { return piece.last > index; });
+    bool replaced = false;
+    for (const Manifest& each : backups)
+      if (each.cluster == cluster && each.id >= first_young && each.catalogue.at.index >= index)
+        replaced = replaced || !is_base || each.made <= before;
+    if (!replaced) kept.insert(old->id);
+  }
+  return kept;
+}
+
+// Of each cluster, up to its oldest backup that is left.
 Status remove_log(Store& store, const std::vector<Manifest>& backups, const std::set<std::string>& kept) {
   std::map<std::uint64_t, base::Index> needed;  // after this entry
   for (const Manifest& each : backups) {
@@ -112,10 +141,10 @@ Result<int> remove_old(base::Env& env, Store& store, const std::string& folder, 
   if (!unreadable.id.empty())
     return base::make_error(Code::kIo, unreadable.why + "; no old backup was removed; if it stays so, remove that one");
   if (backups.empty()) return 0;
-  std::set<std::string> kept;
+  HQL_ASSIGN(kept, ids_to_keep(store, backups, before));
   std::set<std::string> old;
   for (const Manifest& each : backups)
-    (each.id == backups.back().id || each.made >= before ? kept : old).insert(each.id);
+    if (kept.count(each.id) == 0) old.insert(each.id);
   for (const std::string& id : old) HQL_TRY(store.remove(manifest_key(id)));  // from here on it is no backup
   const std::string unfinished = backup_id(env.wall_clock() - kUnfinishedMax, {});
   HQL_ASSIGN(objects, store.list(kBackups));

@@ -27,8 +27,9 @@ base::Result<std::vector<LogObject>> list_log(Store& store, std::uint64_t cluste
 
 // Removes a backup, its manifest first.
 base::Status remove_backup(Store& store, const std::string& id);
-// Removes backups that were made before `before` (wall clock), but never the newest one; what backups that were not completed left two days ago or
-// earlier, since another node may be at work on a newer one; and the log that no backup needs any more. Returns how many backups went.
+// Removes backups that were made before `before` (wall clock), but never the newest one of a cluster, nor the one from which the stored log leads to
+// that time. Removes what backups that were not completed left two days ago or earlier, since another node may be at work on a newer one. Removes
+// the log that no backup needs any more. Returns how many backups went.
 base::Result<int> remove_old(base::Env& env, Store& store, const std::string& folder, base::Micros before);
 
 }  // namespace backup

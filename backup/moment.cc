@@ -38,7 +38,8 @@ base::Result<base::Micros> parse_time(const std::string& text) {
   int day = 0;
   int used = 0;
   if (std::sscanf(text.c_str(), "%4d-%2d-%2d%n", &year, &month, &day, &used) != 3 || used != 10) return wrong;
-  if (year < 1970 || month < 1 || month > 12 || day < 1 || day > 31) return wrong;
+  if (year < 1970 || month < 1 || month > 12 || day < 1) return wrong;
+  if (days_of(year, month, day) >= days_of(year, month + 1, 1)) return wrong;
   base::Micros time = days_of(year, month, day) * 86400 * base::kSecond;
   const char* rest = text.c_str() + used;
   if (*rest == '\0') return time;
@@ -51,7 +52,8 @@ base::Result<base::Micros> parse_time(const std::string& text) {
     if (std::sscanf(rest + 1, "%lf%n", &second, &used) != 1) return wrong;
     rest += 1 + used;
   }
-  if (hour > 23 || minute > 59 || second < 0 || second >= 61) return wrong;
+  if (hour < 0 || hour > 23 || minute < 0 || minute > 59 || std::isnan(second) || second < 0 || second >= 61)
+    return wrong;
   const auto span = [](int hours, int minutes) { return (base::Micros{hours} * 60 + minutes) * 60 * base::kSecond; };
   time += span(hour, minute) + std::llround(second * static_cast<double>(base::kSecond));
   const std::string zone = rest;

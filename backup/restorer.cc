@@ -47,7 +47,7 @@ std::vector<LogObject> chain_of(const std::vector<LogObject>& log, Index from) {
 // The last entry that there was, as far as is known. Without any stored log, backups are all that is wanted.
 Index last_known(const std::vector<LogObject>& log, const std::vector<Manifest>& backups, std::uint64_t cluster,
                  const RestoreWish& wish) {
-  Index last = wish.moment.time && wish.cluster == cluster ? wish.committed : Index();
+  Index last = wish.cluster == cluster ? wish.committed : Index();
   for (const LogObject& piece : log) last = std::max(last, piece.last);
   for (const Manifest& each : backups)
     if (!log.empty() && each.cluster == cluster) last = std::max(last, each.catalogue.at.index);
@@ -98,12 +98,17 @@ base::Error gap(const Store& store, Index have, const Moment& moment) {
   return base::make_error(Code::kNotFound, store.name() + " has the log only up to entry " +
                                                std::to_string(have.value) + " without a gap, which is before " +
                                                text_of(moment) + "; restore an earlier moment, or --index " +
-                                               std::to_string(have.value));
+                                               std::to_string(have.value) +
+                                               "; if each node has a folder of its own, look in that of the leader");
 }
 
 }  // namespace
 
 Result<RestorePlan> plan_restore(base::Env& env, Store& store, const std::string& folder, const RestoreWish& wish) {
+  const Moment& moment = wish.moment;
+  if ((moment.time && moment.index) || (!wish.id.empty() && (moment.time || moment.index)))
+    return base::make_error(Code::kArgument,
+                            "give only one of id, time and index: each says by itself what is restored");
   if (!wish.id.empty()) {
     HQL_ASSIGN(backup, find_backup(env, store, folder, wish.id));
     return RestorePlan{std::move(backup), {}, false};

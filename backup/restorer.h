@@ -19,7 +19,7 @@ struct RestoreWish {
   std::string id;        // a backup, and nothing later; "": the best one for `moment`
   Moment moment;         // with no id
   std::string database;  // only this one is wanted; "": all
-  // With a moment: the log of this cluster is known to have this entry, so a store that ends before it lacks something.
+  // The log of this cluster is known to have this entry, so a store that ends before it lacks something.
   std::uint64_t cluster = 0;
   base::Index committed;
   std::function<void(const std::string&)> progress;  // for people
@@ -39,6 +39,7 @@ struct Restored {
 };
 
 // What a restore would take. kNotFound: there is no backup before the moment, or the log has a gap; the text says from where to where.
+// kArgument: the wish has more than one of id, time and index.
 base::Result<RestorePlan> plan_restore(base::Env& env, Store& store, const std::string& folder,
                                        const RestoreWish& wish);
 // Leaves plain SQLite files in `folder`, which is emptied first. kCorrupt, kConfig (the key is not known), kFull, kIo.

@@ -4,6 +4,7 @@
 #include <sqlite3.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -22,9 +23,12 @@ using Json = nlohmann::ordered_json;
 
 constexpr long kBackupMs = 12L * 3600 * 1000;
 
+bool is_server(const node::Config& config, const std::string& from) {
+  return from == "s3" || (from.empty() && !config.s3_url.empty());
+}
+
 Result<std::unique_ptr<backup::Store>> store_of(const node::Config& config, const std::string& from) {
-  const bool server = from == "s3" || (from.empty() && !config.s3_url.empty());
-  if (server)
+  if (is_server(config, from))
     return backup::open_s3(base::posix_env(), {config.s3_url, config.s3_bucket, config.s3_region, config.s3_path_style,
                                                config.s3_key, config.s3_secret});
   std::string folder = config.backup_dir.empty() ? config.data_dir + "/backup" : config.backup_dir;
@@ -68,11 +72,16 @@ base::Status check_with_sqlite(const std::string& path) {
 }
 
 // What a restore would do.
-base::Status explain(backup::Store& store, const std::string& folder, const backup::RestoreWish& wish) {
+base::Status explain(backup::Store& store, const backup::Keys& keys, const std::string& folder,
+                     const backup::RestoreWish& wish) {
   HQL_ASSIGN(plan, backup::plan_restore(base::posix_env(), store, folder, wish));
+  const auto& rows = plan.backup.catalogue.rows;
+  // Only the log can tell whether the database was created after the backup.
+  if (std::none_of(rows.begin(), rows.end(), [&](const auto& row) { return row.name == wish.database; }))
+    HQL_TRY(backup::restore(base::posix_env(), store, keys, folder, wish));
   std::printf("from      %s\nbackup    %s, of %s\n", store.name().c_str(), plan.backup.id.c_str(),
               backup::time_text(plan.backup.made).c_str());
-  for (const node::CatalogueRow& row : plan.backup.catalogue.rows)
+  for (const node::CatalogueRow& row : rows)
     std::printf("database  %s, %llu bytes\n", row.name.c_str(),
                 static_cast<unsigned long long>(row.size) * row.page_size);
   if (!plan.log.empty())
@@ -82,8 +91,22 @@ base::Status explain(backup::Store& store, const std::string& folder, const back
   return {};
 }
 
+// SQLite would apply the journal of an earlier database of this name to the restored one.
+base::Status refuse_journals(const std::string& out) {
+  for (const char* const suffix : {"-wal", "-journal"}) {
+    const std::string path = out + suffix;
+    HQL_ASSIGN(there, base::posix_env().exists(path));
+    if (there)
+      return base::make_error(Code::kExists, "\"" + path +
+                                                 "\" is left of another database, and would damage the restored one; "
+                                                 "move it away, or give another name with -o");
+  }
+  return {};
+}
+
 base::Status restore(const Parsed& parsed, const node::Config& config, const std::string& out) {
   base::Env& env = base::posix_env();
+  if (!parsed.has("dry-run")) HQL_TRY(refuse_journals(out));
   HQL_ASSIGN(wish, wish_of(parsed, config));
   HQL_ASSIGN(store, store_of(config, parsed.get("from")));
   HQL_ASSIGN(keys, backup::Keys::parse(config.enc_keys, config.enc_key_active));
@@ -91,7 +114,7 @@ base::Status restore(const Parsed& parsed, const node::Config& config, const std
   HQL_TRY(env.make_dir(folder));
   base::Status done = base::ok();
   if (parsed.has("dry-run")) {
-    done = explain(*store, folder, wish);
+    done = explain(*store, keys, folder, wish);
   } else {
     const auto restored = backup::restore(env, *store, keys, folder, wish);
     done = restored ? base::ok() : base::Status(restored.error());
@@ -102,6 +125,11 @@ base::Status restore(const Parsed& parsed, const node::Config& config, const std
                   backup::time_text(restored->time).c_str(),
                   static_cast<unsigned long long>(restored->catalogue.at.index.value));
   }
+  if (done && !config.embedded() && !is_server(config, parsed.get("from")) && wish.id.empty() && !wish.moment.index)
+    std::fprintf(
+        stderr,
+        "warning: unless all nodes share the %s, another node may have a later state; look at the last leader too\n",
+        store->name().c_str());
   static_cast<void>(backup::empty_folder(env, folder));
   static_cast<void>(env.remove(folder));
   return done;

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "backup/settings.h"
 #include "base/fault.h"
 #include "base/posix_env.h"
 #include "cli/command.h"
@@ -85,6 +86,7 @@ int run_check_config(const Parsed& parsed) {
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   if (const auto files = ext::Certificates::load(*config); !files) return report(files.error());
+  if (const auto settings = backup::check_settings(*config); !settings) return report(settings.error());
   for (const auto& row : node::describe(*config))
     std::printf("%-30s %-12s %s\n", row.key.c_str(), row.origin.c_str(), row.value.c_str());
   return kOk;

@@ -61,10 +61,33 @@ Result<std::vector<Migration>> in_order(std::vector<Migration> all) {
   return all;
 }
 
+Result<std::unique_ptr<sqlite3, Close>> open_database(const std::string& database,
+                                                      const std::optional<base::NodeId>& node, int flags) {
+  const std::string uri = "file:" + database + "?vfs=hiqlite" + (node ? "&node=" + std::to_string(node->value) : "");
+  sqlite3* raw = nullptr;
+  vfs::set_last_error({});
+  const int rc = sqlite3_open_v2(uri.c_str(), &raw, flags | SQLITE_OPEN_URI, "hiqlite");
+  std::unique_ptr<sqlite3, Close> db(raw);
+  if (rc != SQLITE_OK)
+    return vfs::last_error().message.empty() ? base::make_error(Code::kSql, sqlite3_errstr(rc)) : vfs::last_error();
+  sqlite3_extended_result_codes(raw, 1);
+  sqlite3_busy_timeout(raw, kBusyMs);
+  return db;
+}
+
+// Of the value of a PRAGMA.
+bool is_on(const char* value) {
+  constexpr std::array kOn = {"1", "on", "true", "yes"};
+  return std::any_of(kOn.begin(), kOn.end(), [&](const char* word) { return sqlite3_stricmp(value, word) == 0; });
+}
+
 // One connection, while it migrates.
 class Migrating {
  public:
-  explicit Migrating(sqlite3* db) : db_(db) {}
+  Migrating(sqlite3* db, sqlite3* caller) : db_(db) {
+    sqlite3_db_config(caller, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &foreign_keys_);
+    sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, foreign_keys_, nullptr);
+  }
 
   Status run(const std::string& sql, const std::string& what) {
     vfs::set_last_error({});
@@ -100,15 +123,11 @@ class Migrating {
                                   "\"); give it back its text, and put the change into a new migration");
     }
     find.reset();
-    bool refused = false;
-    sqlite3_set_authorizer(db_, refuse_transactions, &refused);
+    sqlite3_set_authorizer(db_, authorize, this);
     const Status ran = run(migration.sql, title(migration));
     sqlite3_set_authorizer(db_, nullptr, nullptr);
-    if (refused)
-      return base::make_error(
-          Code::kArgument,
-          title(migration) +
-              ": leave BEGIN, COMMIT and ROLLBACK out, each migration is one transaction; nothing of it was applied");
+    if (refused_ != nullptr)
+      return base::make_error(Code::kArgument, title(migration) + ": " + refused_ + "; nothing of it was applied");
     if (!ran) return ran.error();
     HQL_ASSIGN(note, prepare("INSERT INTO _migrations (id, name, ts, hash) VALUES (?1, ?2, CAST(strftime('%s', 'now') "
                              "AS INTEGER), ?3)"));
@@ -119,11 +138,16 @@ class Migrating {
     return true;
   }
 
-  // A COMMIT in the middle would leave a half.
-  static int refuse_transactions(void* refused, int action, const char*, const char*, const char*, const char*) {
-    if (action != SQLITE_TRANSACTION) return SQLITE_OK;
-    *static_cast<bool*>(refused) = true;
-    return SQLITE_DENY;
+  static int authorize(void* raw, int action, const char* name, const char* value, const char*, const char*) {
+    auto& self = *static_cast<Migrating*>(raw);
+    // A COMMIT in the middle would leave a half.
+    if (action == SQLITE_TRANSACTION)
+      self.refused_ = "leave BEGIN, COMMIT and ROLLBACK out, each migration is one transaction";
+    // SQLite ignores this PRAGMA in a transaction. A script that then rebuilds a table would delete the rows that refer to it.
+    if (action == SQLITE_PRAGMA && self.foreign_keys_ != 0 && value != nullptr &&
+        sqlite3_stricmp(name, "foreign_keys") == 0 && !is_on(value))
+      self.refused_ = "a migration cannot turn foreign keys off; run PRAGMA foreign_keys = OFF before hql_migrate()";
+    return self.refused_ != nullptr ? SQLITE_DENY : SQLITE_OK;
   }
 
   Result<Compiled> prepare(const char* sql) {
@@ -143,6 +167,8 @@ class Migrating {
   }
 
   sqlite3* const db_;
+  int foreign_keys_ = 0;
+  const char* refused_ = nullptr;  // why authorize() has ended the script
 };
 
 }  // namespace
@@ -184,20 +210,11 @@ Result<std::vector<Migration>> migrations_of_json(const std::string& text) {
   return in_order(std::move(all));
 }
 
-Result<int> migrate(const std::string& database, const std::optional<base::NodeId>& node,
+Result<int> migrate(sqlite3* caller, const std::string& database, const std::optional<base::NodeId>& node,
                     const std::vector<Migration>& migrations) {
-  const std::string uri = "file:" + database + "?vfs=hiqlite" + (node ? "&node=" + std::to_string(node->value) : "");
-  sqlite3* raw = nullptr;
-  vfs::set_last_error({});
-  const int rc =
-      sqlite3_open_v2(uri.c_str(), &raw, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI, "hiqlite");
-  const std::unique_ptr<sqlite3, Close> db(raw);
-  if (rc != SQLITE_OK)
-    return vfs::last_error().message.empty() ? base::make_error(Code::kSql, sqlite3_errstr(rc)) : vfs::last_error();
-  sqlite3_extended_result_codes(raw, 1);
-  sqlite3_busy_timeout(raw, kBusyMs);
+  HQL_ASSIGN(db, open_database(database, node, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE));
   int applied = 0;
-  Migrating migrating(raw);
+  Migrating migrating(db.get(), caller);
   for (const Migration& migration : migrations) {
     HQL_ASSIGN(now, migrating.apply(migration));
     applied += now ? 1 : 0;
@@ -218,6 +235,13 @@ Result<std::string> applied_migrations(sqlite3* db) {
                     {"hash", text_of(statement, 2)},
                     {"applied_at", sqlite3_column_int64(statement, 3)}});
   return rows.dump(-1, ' ', false, Json::error_handler_t::replace);
+}
+
+Result<std::string> applied_migrations(const std::string& database, const std::optional<base::NodeId>& node) {
+  const auto db = open_database(database, node, SQLITE_OPEN_READWRITE);
+  if (db) return applied_migrations(db->get());
+  if (db.error().code == Code::kNotFound) return std::string("[]");
+  return db.error();
 }
 
 }  // namespace exec

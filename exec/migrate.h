@@ -26,10 +26,13 @@ base::Result<std::vector<Migration>> migrations_of_json(const std::string& text)
 // Applies those that the database does not have yet, each in one transaction that also notes it in the table `_migrations`. Several nodes may do
 // this at the same time: the first does the work, the others wait and see it done. Returns how many this call applied.
 // kRefused: one that was applied has another text now. kSql names the migration; it left nothing.
-base::Result<int> migrate(const std::string& database, const std::optional<base::NodeId>& node,
+// They run on a connection of their own, with the `PRAGMA foreign_keys` of `caller`.
+base::Result<int> migrate(sqlite3* caller, const std::string& database, const std::optional<base::NodeId>& node,
                           const std::vector<Migration>& migrations);
 
 // What `db` has in its main database, as a JSON array of id, name, hash and applied_at (seconds since 1970).
 base::Result<std::string> applied_migrations(sqlite3* db);
+// The same of a database of the cluster. One that does not exist has none.
+base::Result<std::string> applied_migrations(const std::string& database, const std::optional<base::NodeId>& node);
 
 }  // namespace exec

@@ -99,7 +99,7 @@ void ApiServer::start(const Service& service, http::PeerLine* line, base::Lane& 
                                    return status_json(node.status(), node.config(), address_, backups.status(),
                                                       node.key_values().status());
                                  },
-                                 *vitals_});
+                                 *vitals_, [&backups = service.backups] { return backups.health(); }});
   vitals_->add_routes(routes);
   listeners_ = std::make_unique<http::Listeners>(node);
   listeners_->add_routes(routes);

@@ -22,12 +22,25 @@ Status give_answer(sqlite3_context* context, Op op, const std::string& text) {
   return {};
 }
 
-// hql_backup() -> id
+// "": the options name none.
+base::Result<std::string> target_in(const std::string& options) {
+  const Json json = Json::parse(options, nullptr, false);
+  if (json.is_object() && json.empty()) return std::string();
+  if (json.size() == 1 && json.contains("target") && json["target"].is_string())
+    return json["target"].get<std::string>();
+  return base::make_error(
+      Code::kArgument, "hql_backup(): expected the options {\"target\":\"local\"} or {\"target\":\"s3\"}: " + options);
+}
+
+// hql_backup([options]) -> id
 void fn_backup(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
   guarded(context, [&]() -> Status {
     const Arguments arguments("hql_backup", count, values);
-    HQL_TRY(arguments.expect(0, 0, "hql_backup()"));
-    return give_answer(context, Op::kBackup, "");
+    HQL_TRY(arguments.expect(0, 1, "hql_backup([options])"));
+    if (!arguments.has(0)) return give_answer(context, Op::kBackup, "");
+    HQL_ASSIGN(options, arguments.text(0, "options"));
+    HQL_ASSIGN(target, target_in(options));
+    return give_answer(context, Op::kBackup, target);
   });
 }
 

@@ -10,9 +10,12 @@
 #include "backup/maker.h"
 #include "backup/packed_check.h"
 #include "backup/restorer.h"
+#include "backup/settings.h"
 #include "base/checksum.h"
 #include "base/log.h"
 #include "base/posix_env.h"
+#include "cache/answers.h"
+#include "cache/state.h"
 #include "exec/copy.h"
 #include "vfs/names.h"
 
@@ -53,6 +56,29 @@ void clear(const std::string& folder) {
     if (env.list(path)) static_cast<void>(backup::empty_folder(env, path));
     static_cast<void>(env.remove(path));
   }
+}
+
+// Such a cluster may have lost its disks. A backup of it would be the latest one, and hide those that have the data.
+bool has_no_data(node::Node& node) {
+  if (!node.status().databases.empty()) return false;
+  const auto is_ours = [](const cache::SharedEntry& entry) {
+    return entry->cache == cache::kAnswers || (entry->cache.empty() && entry->key.starts_with("hiqlite:"));
+  };
+  const auto shared = node.shared();
+  for (std::size_t number = 0; number < cache::Table::kShardCount; ++number) {
+    const auto shard = shared->table().shard(number);
+    if (shard && !std::all_of(shard->begin(), shard->end(), is_ours)) return false;
+  }
+  return true;
+}
+
+// Of a position in Backups::stores().
+const char* target_name(std::size_t position) { return position == 0 ? "local" : "s3"; }
+
+Status check_target(const node::Config& config, const std::string& target) {
+  if (target.empty() || target == "local" || (target == "s3" && !config.s3_url.empty())) return {};
+  return base::make_error(Code::kArgument,
+                          "target \"" + target + "\": expected local, or s3 when the configuration has s3_url");
 }
 
 // What hql_restore(id, options) wants.
@@ -108,6 +134,7 @@ Result<std::unique_ptr<Backups>> Backups::make(node::Node& node, base::Lane& loo
                                                base::ThreadLane::FailureHandler on_failure) {
   std::unique_ptr<Backups> made(new Backups(node, loop, std::move(on_failure)));
   const node::Config& config = node.config();
+  HQL_TRY(backup::check_settings(config));
   HQL_ASSIGN(keys, backup::Keys::parse(config.enc_keys, config.enc_key_active));
   made->keys_ = keys;
   for (const char* const left : {"past", "backup-work", "restore-work", "begin-work"}) clear(made->room(left));
@@ -123,6 +150,7 @@ Result<std::unique_ptr<Backups>> Backups::make(node::Node& node, base::Lane& loo
     made->first_.emplace(node, made->keys_, made->stopping_,
                          ClusterRestore::Hooks{store, [all = made.get()](const std::string& what) { all->say(what); }});
     made->first_->begin();
+    made->restoring_ = true;
   }
   if (config.backup_cron.empty()) return made;
   HQL_ASSIGN(cron, backup::Cron::parse(config.backup_cron));
@@ -179,9 +207,9 @@ Result<Bytes> Backups::run(const Call& call) {
   };
   switch (call.op) {
     case Op::kBackup:
-      return text(make_one());
+      return text(make_one(call.text));
     case Op::kBackups:
-      return text(list());
+      return text(list(call.text));
     case Op::kRestore:
       return text(restore(call.text));
     case Op::kVerifyBackup:
@@ -192,11 +220,18 @@ Result<Bytes> Backups::run(const Call& call) {
   }
 }
 
-Result<std::string> Backups::make_one() {
-  HQL_ASSIGN(all, stores());
+Result<std::string> Backups::make_one(const std::string& target) {
+  HQL_TRY(check_target(node_.config(), target));
+  const auto opened = stores();
+  if (!opened) {
+    failed("backup", opened.error());
+    return opened.error();
+  }
+  const Stores& all = *opened;
   backup::MakerParams params{
       room("backup-work"), keys_, {}, exec::check_file, [this](const std::string& what) { say(what); }};
-  for (const auto& store : all) params.stores.push_back(store.get());
+  for (std::size_t i = 0; i < all.size(); ++i)
+    if (target.empty() || target == target_name(i)) params.stores.push_back(all[i].get());
   backup::Source source(node_, stopping_);
   const auto made = backup::make_backup(env_, source, params);
   if (!made) {
@@ -209,7 +244,10 @@ Result<std::string> Backups::make_one() {
   {
     const base::MutexLock lock(mutex_);
     last_ = id;
-    error_.clear();
+    if (made->stores.size() == all.size()) {
+      last_at_ = env_.wall_clock();
+      error_.clear();
+    }
   }
   for (const auto& store : all)
     if (std::count(made->stores.begin(), made->stores.end(), store.get()) != 0)
@@ -227,15 +265,17 @@ void Backups::remove_old(backup::Store& store, bool is_local) {
   if (!removed) failed("removing old backups", removed.error());
 }
 
-Result<std::string> Backups::list() {
+Result<std::string> Backups::list(const std::string& target) {
+  HQL_TRY(check_target(node_.config(), target));
   HQL_ASSIGN(all, stores());
   Json rows = Json::array();
   for (std::size_t i = 0; i < all.size(); ++i) {
+    if (!target.empty() && target != target_name(i)) continue;
     backup::Unreadable unreadable;
     HQL_ASSIGN(found, backup::list_backups(env_, *all[i], room("backup-work"), &unreadable));
     for (const backup::Manifest& each : found)
       rows.push_back({{"id", each.id},
-                      {"target", i == 0 ? "local" : "s3"},
+                      {"target", target_name(i)},
                       {"time", backup::time_text(each.made)},
                       {"index", each.catalogue.at.index.value},
                       {"node", each.node.value},
@@ -294,7 +334,7 @@ Status Backups::wait_until_stored(backup::Store& store, const std::string& folde
     if (std::any_of(log.begin(), log.end(), reaches)) break;
     ::poll(nullptr, 0, kLookMs);
   }
-  return {};  // else a restore to a moment says what is missing
+  return {};  // else the restore says what is missing
 }
 
 Result<std::string> Backups::past(const std::string& name, const std::string& at) {
@@ -391,6 +431,7 @@ void Backups::begin_cluster() {
   say("");
   if (!done || !*done) return;
   first_.reset();
+  restoring_ = false;
   const base::MutexLock lock(mutex_);
   if (error_.starts_with(kRestoring)) error_.clear();
 }
@@ -404,6 +445,7 @@ void Backups::look_at_clock() {
   }
   if (!turn_ || now < turn_->at) return;
   const Turn turn = *std::exchange(turn_, std::nullopt);
+  if (has_no_data(node_)) return;
   const auto make = [this] { serve({.op = Op::kBackup}, [](const Result<Bytes>&) {}); };
   if (turn.at == turn.due) return make();
   serve({.op = Op::kBackups}, [make, since = backup::backup_id(turn.due, {})](const Result<Bytes>& known) {
@@ -451,7 +493,7 @@ void Backups::ship() {
 // A stored log is of use only after a backup. Nobody may have asked for one yet, or the log has a gap.
 void Backups::begin_log(backup::Source& source) {
   const base::Micros now = base::posix_env().now();
-  if (now < look_at_) return;
+  if (now < look_at_ || has_no_data(node_)) return;
   look_at_ = now + kTurn;
   for (const auto& shipper : shippers_) {
     const auto lacks = shipper->lacks_backup(source);
@@ -476,6 +518,13 @@ void Backups::failed(const std::string& what, const base::Error& why) {
   }
   base::log_warn("backup: " + text);
   node_.note("error", text);
+}
+
+http::BackupHealth Backups::health() const {
+  const base::MutexLock lock(mutex_);
+  http::BackupHealth health{restoring_, !error_.empty(), last_at_, {}};
+  if (stored_) health.log_lag = base::posix_env().now() - stored_at_;
+  return health;
 }
 
 std::string Backups::status() const {

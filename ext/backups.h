@@ -19,6 +19,7 @@
 #include "ext/call.h"
 #include "ext/cluster_restore.h"
 #include "ext/service.h"
+#include "http/backup_health.h"
 #include "node/node.h"
 
 namespace ext {
@@ -41,6 +42,7 @@ class Backups {
   base::Result<std::string> past(const std::string& name, const std::string& at);
   // JSON: what runs, the last backup, and how far the log is stored.
   [[nodiscard]] std::string status() const;
+  [[nodiscard]] http::BackupHealth health() const;
 
  private:
   Backups(node::Node& node, base::Lane& loop, base::ThreadLane::FailureHandler on_failure);
@@ -51,8 +53,9 @@ class Backups {
   [[nodiscard]] std::string room(const std::string& what) const { return node_.config().data_dir + "/" + what; }
 
   base::Result<base::Bytes> run(const Call& call);
-  base::Result<std::string> make_one();
-  base::Result<std::string> list();
+  // `target`: "local" or "s3"; "": all stores.
+  base::Result<std::string> make_one(const std::string& target);
+  base::Result<std::string> list(const std::string& target);
   base::Result<std::string> restore(const std::string& wish);
   base::Status wait_until_stored(backup::Store& store, const std::string& folder, backup::RestoreWish& wish);
   base::Result<std::string> verify(const std::string& id);
@@ -75,12 +78,14 @@ class Backups {
   backup::Keys keys_;
   std::optional<backup::Cron> cron_;
   std::atomic<bool> stopping_{false};
+  std::atomic<bool> restoring_{false};  // there is first_
 
   mutable base::Mutex mutex_;
   std::unique_ptr<base::ThreadLane> work_lane_ GUARDED_BY(mutex_);
   std::unique_ptr<base::ThreadLane> log_lane_ GUARDED_BY(mutex_);
   std::string running_ GUARDED_BY(mutex_);
-  std::string last_ GUARDED_BY(mutex_);  // id
+  std::string last_ GUARDED_BY(mutex_);          // id
+  base::Micros last_at_ GUARDED_BY(mutex_) = 0;  // http::BackupHealth
   std::string error_ GUARDED_BY(mutex_);
   base::Index stored_ GUARDED_BY(mutex_);  // the log, up to here
   base::Micros stored_at_ GUARDED_BY(mutex_) = 0;

@@ -50,8 +50,8 @@ constexpr unsigned kArguments[] = {
     0,                                             // kNewOrigin
     0,                                             // kEndWrite
     kText | kNumber | kWait,                       // kExpectWrite
-    0,                                             // kBackup
-    0,                                             // kBackups
+    kText,                                         // kBackup
+    kText,                                         // kBackups
     kText,                                         // kRestore
     kText,                                         // kVerifyBackup
     kText,                                         // kDeleteBackup

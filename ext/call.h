@@ -57,8 +57,8 @@ enum class Op : std::uint8_t {
   kEndWrite = 39,        // -> (nothing)
   kExpectWrite = 40,     // text: database, number: its id, wait -> number: 1 when nobody else may write for a moment
   // ext/backups.h
-  kBackup = 41,        // -> text: its id
-  kBackups = 42,       // -> JSON array
+  kBackup = 41,        // text: target or "" -> text: its id
+  kBackups = 42,       // text: target or "" -> JSON array
   kRestore = 43,       // text: JSON with what and as what -> JSON
   kVerifyBackup = 44,  // text: id -> text: what was checked
   kDeleteBackup = 45,  // text: id -> (nothing)

@@ -3,6 +3,7 @@
 
 #include "backup/answer.h"
 #include "backup/maker.h"
+#include "backup/settings.h"
 #include "base/posix_env.h"
 #include "exec/copy.h"
 #include "node/door.h"
@@ -20,11 +21,6 @@ constexpr base::Micros kAnswerMax = 30 * base::kSecond;
 constexpr std::size_t kAtOnce = 256;  // commands on their way
 
 std::string done_name(std::int64_t attempt) { return "hiqlite:restored:" + std::to_string(attempt); }
-
-// The text behind `prefix`.
-std::optional<std::string> after(const std::string& text, const std::string& prefix) {
-  return text.starts_with(prefix) ? std::optional(text.substr(prefix.size())) : std::nullopt;
-}
 
 }  // namespace
 
@@ -109,12 +105,18 @@ Result<std::int64_t> ClusterRestore::add(const std::string& counter, std::int64_
 Status ClusterRestore::write_databases() {
   const node::Config& config = node_.config();
   const backup::WorkFolder work(config.data_dir + "/begin-work");
-  if (const auto file = after(config.backup_restore, "file:")) {
+  HQL_ASSIGN(setting, backup::restore_setting(config));
+  if (!setting.file.empty()) {
     hooks_.say("writing " + config.filename_db);
-    const auto pages = exec::import_file(*file, config.filename_db, config.node_id);
+    const auto pages = exec::import_file(setting.file, config.filename_db, config.node_id);
     return pages ? base::ok() : Status(pages.error());
   }
-  HQL_ASSIGN(restored, fetch(config.backup_restore, work.path()));
+  backup::RestoreWish wish;
+  wish.id = setting.id;
+  wish.moment = setting.moment;
+  wish.progress = hooks_.say;
+  HQL_ASSIGN(store, hooks_.store(setting.local));
+  HQL_ASSIGN(restored, backup::restore(base::posix_env(), *store, keys_, work.path(), wish));
   for (const auto& [name, path] : restored.files) {
     HQL_TRY(is_newest());
     hooks_.say("writing " + name);
@@ -127,26 +129,6 @@ Status ClusterRestore::write_databases() {
   node_.note("backup", "the cluster begins with " + std::to_string(restored.files.size()) +
                            " databases as they were at " + backup::time_text(restored.time));
   return {};
-}
-
-Result<backup::Restored> ClusterRestore::fetch(const std::string& text, const std::string& folder) {
-  backup::RestoreWish wish;
-  wish.progress = hooks_.say;
-  const auto local = after(text, "local:");
-  const auto server = after(text, "s3:");
-  if (local || server) {
-    wish.id = local ? *local : *server;
-    if (wish.id == "latest") wish.id.clear();
-  } else if (const auto time = after(text, "time:")) {
-    HQL_ASSIGN(moment, backup::parse_time(*time));
-    wish.moment.time = moment;
-  } else if (text != "latest") {
-    return base::make_error(Code::kConfig,
-                            "backup_restore: \"" + text +
-                                "\": expected latest, s3:<id>, local:<id>, time:<2026-12-01T10:00:00Z> or file:<path>");
-  }
-  HQL_ASSIGN(store, hooks_.store(local.has_value()));
-  return backup::restore(base::posix_env(), *store, keys_, folder, wish);
 }
 
 // Caches and counters. Locks and listeners belonged to connections that are gone.

@@ -46,7 +46,6 @@ class ClusterRestore {
   base::Result<cache::Applied> apply(cache::Command command);
   base::Status write_databases();
   base::Status write_shared(const cache::State& shared);
-  base::Result<backup::Restored> fetch(const std::string& wish, const std::string& folder);
 
   node::Node& node_;
   const backup::Keys& keys_;

@@ -52,7 +52,7 @@ void fn_migrate(sqlite3_context* context, int count, sqlite3_value** values) noe
     if (database.empty())
       return base::make_error(base::Code::kArgument,
                               "hql_migrate(): which database? Open it first: file:app.db?vfs=hiqlite");
-    HQL_ASSIGN(applied, exec::migrate(database, node, migrations));
+    HQL_ASSIGN(applied, exec::migrate(db, database, node, migrations));
     sqlite3_result_int(context, applied);
     return {};
   });

@@ -33,6 +33,15 @@ struct Set {
   const char* missing = nullptr;  // the first argument is a text that must be given; what to say without it
 };
 
+// A connection without a file shows filename_db, which is what hql_migrate() changes there.
+base::Result<std::string> migrations_of(sqlite3* db) {
+  const char* const file = sqlite3_db_filename(db, "main");
+  const std::string database = file == nullptr || *file == '\0' ? defaults_of(db).database : "";
+  if (database.empty()) return exec::applied_migrations(db);
+  HQL_ASSIGN(node, node_of(db));
+  return exec::applied_migrations(database, node);
+}
+
 const std::vector<Set>& all_sets() {
   static const auto* const sets = new std::vector<Set>{
       {"hql_members",
@@ -43,8 +52,7 @@ const std::vector<Set>& all_sets() {
        "members"},
       {"hql_databases",
        "CREATE TABLE x(id INTEGER, name TEXT, path TEXT, applied_index INTEGER, base_index INTEGER, digest TEXT, "
-       "page_count INTEGER, "
-       "state TEXT, writer TEXT, apply_blocked_by TEXT)",
+       "page_count INTEGER, state TEXT, writer TEXT, apply_blocked_by TEXT)",
        {"id", "name", "path", "applied_index", "base_index", "digest", "page_count", "state", "writer",
         "apply_blocked_by"},
        Op::kDatabases,
@@ -87,12 +95,11 @@ const std::vector<Set>& all_sets() {
        Op::kLocks},
       {"hql_backups",
        "CREATE TABLE x(id TEXT, target TEXT, time TEXT, \"index\" INTEGER, node INTEGER, databases INTEGER, bytes "
-       "INTEGER, "
-       "key TEXT)",
+       "INTEGER, key TEXT, only_target TEXT HIDDEN)",
        {"id", "target", "time", "index", "node", "databases", "bytes", "key"},
        Op::kBackups,
        nullptr,
-       0,
+       1,
        kSlowMs},
       {"hql_migrations",
        "CREATE TABLE x(id INTEGER, name TEXT, hash TEXT, applied_at INTEGER)",
@@ -101,7 +108,7 @@ const std::vector<Set>& all_sets() {
        nullptr,
        0,
        kQuickMs,
-       exec::applied_migrations},
+       migrations_of},
       {"hql_topics", "CREATE TABLE x(topic TEXT, last_number INTEGER)", {"topic", "last_number"}, Op::kTopics},
   };
   return *sets;
@@ -209,6 +216,8 @@ base::Status fetch(const Table& table, Cursor& cursor) {
   if (set.missing != nullptr) {
     request.text = text_of(first);
     if (request.text.empty()) return base::make_error(base::Code::kArgument, set.missing);
+  } else if (set.op == Op::kBackups) {
+    request.text = text_of(first);
   } else if (first != nullptr) {
     request.number = static_cast<std::uint64_t>(std::max<sqlite3_int64>(0, sqlite3_value_int64(first)));
   }

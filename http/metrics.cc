@@ -254,9 +254,19 @@ void add_process(Page& page) {
   page.add(processor_seconds());
 }
 
+void add_backups(Page& page, const BackupHealth& backups) {
+  page.gauge("backup_failing", "1: the last backup, storing the log or backup_restore has failed on this node.");
+  page.count(backups.failing ? 1 : 0);
+  page.gauge("backup_last_success_timestamp_seconds", "When this node last made a backup; 0: not since it started.");
+  page.add(static_cast<double>(backups.last_at) / base::kSecond);
+  if (!backups.log_lag) return;
+  page.gauge("backup_log_lag_seconds", "How long ago all of the log was stored.");
+  page.add(static_cast<double>(*backups.log_lag) / base::kSecond);
+}
+
 }  // namespace
 
-std::string metrics_text(node::Node& node, const Server& server) {
+std::string metrics_text(node::Node& node, const Server& server, const BackupHealth& backups) {
   const node::NodeStatus status = node.status();
   Page page;
   add_node(page, status);
@@ -264,6 +274,7 @@ std::string metrics_text(node::Node& node, const Server& server) {
   add_databases(page, status);
   add_shared(page, node);
   add_key_values(page, node);
+  add_backups(page, backups);
   add_http(page, server);
   add_users(page, server);
   add_process(page);

@@ -3,11 +3,12 @@
 
 #include <string>
 
+#include "http/backup_health.h"
 #include "http/server.h"
 #include "node/node.h"
 
 namespace http {
 
-std::string metrics_text(node::Node& node, const Server& server);
+std::string metrics_text(node::Node& node, const Server& server, const BackupHealth& backups);
 
 }  // namespace http

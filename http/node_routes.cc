@@ -51,12 +51,28 @@ void health(const Request& request, Answer& answer, const node::NodeStatus& stat
   send_json(request, answer, good ? 200 : 503, json);
 }
 
+void ready(const NodeView& view, const Request& request, const SharedAnswer& answer) {
+  const node::NodeStatus status = view.node.status();
+  const BackupHealth backups = view.backups();
+  if (status.state != "healthy" || !backups.restoring)
+    return health(request, *answer, status, status.state == "healthy");
+  // The error itself names folders and servers, and this answer is public.
+  const char* const why =
+      backups.failing
+          ? "backup_restore has failed: `backup.error` in the status says why"
+          : "the databases are being restored from a backup: `backup` in the leader's status says how far it is";
+  send_json(request, *answer, 503,
+            {{"status", "unavailable"}, {"state", "restoring"}, {"leader", status.role == "leader"}, {"error", why}});
+}
+
 // rqlite's text: a line for each thing that is well, and one for the first that is not.
-void readyz(node::Node& node, const Request& request, const SharedAnswer& answer) {
+void readyz(const NodeView& view, const Request& request, const SharedAnswer& answer) {
+  node::Node& node = view.node;
   if (request.has("noleader")) return answer->send(200, kText, "[+]node ok");
   const node::NodeStatus status = node.status();
   if (!knows_leader(status)) return answer->send(503, kText, "[+]node ok\n[+]leader does not exist");
-  if (status.state != "healthy") return answer->send(503, kText, "[+]node ok\n[+]leader ok\n[+]store not ready");
+  if (status.state != "healthy" || view.backups().restoring)
+    return answer->send(503, kText, "[+]node ok\n[+]leader ok\n[+]store not ready");
   const std::string good = "[+]node ok\n[+]leader ok\n[+]store ok";
   if (!request.has("sync")) return answer->send(200, kText, good);
   node.barrier(node.now() + duration_of(request, "timeout", kTimeout),
@@ -183,7 +199,7 @@ Json part_of(Json json, const std::string& key) {
 void metrics(const NodeView& view, const Request& request, const SharedAnswer& answer) {
   if (request.caller->confined())
     return send_error(*answer, 403, "metrics are about all databases, and this user has `databases` of its own");
-  answer->send(200, "text/plain; version=0.0.4; charset=utf-8", metrics_text(view.node, view.server));
+  answer->send(200, "text/plain; version=0.0.4; charset=utf-8", metrics_text(view.node, view.server, view.backups()));
 }
 
 Json user_json(const Caller& caller) {
@@ -254,13 +270,8 @@ void add_node_routes(Routes& routes, const NodeView& view) {
     const node::NodeStatus status = of.node.status();
     health(request, *answer, status, knows_leader(status));
   });
-  open("/ready", [](const NodeView& of, const Request& request, const SharedAnswer& answer) {
-    const node::NodeStatus status = of.node.status();
-    health(request, *answer, status, status.state == "healthy");
-  });
-  open("/readyz", [](const NodeView& of, const Request& request, const SharedAnswer& answer) {
-    readyz(of.node, request, answer);
-  });
+  open("/ready", ready);
+  open("/readyz", readyz);
   for (const char* path : {"/status", "/debug/vars"})  // rqlite's shell asks for both
     add("GET", path, Permission::kStatus, [](const NodeView& of, const Request& request, const SharedAnswer& answer) {
       status_of(of, request, *answer);

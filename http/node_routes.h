@@ -5,6 +5,7 @@
 #include <functional>
 #include <string>
 
+#include "http/backup_health.h"
 #include "http/routes.h"
 #include "http/server.h"
 #include "http/vitals.h"
@@ -18,6 +19,7 @@ struct NodeView {
   const Server& server;
   std::function<std::string()> status;  // what hql_status() says; any thread
   const Vitals& vitals;
+  std::function<BackupHealth()> backups;  // any thread
 };
 
 void add_node_routes(Routes& routes, const NodeView& view);

@@ -62,7 +62,10 @@ base::Result<OpenRequest> parse_parameters(OpenRequest request, const Lookup& lo
     HQL_ASSIGN(number, parse_number("timeout_ms", *timeout));
     request.timeout = static_cast<base::Micros>(number) * base::kMillisecond;
   }
-  request.at = lookup("at").value_or("");
+  if (const auto at = lookup("at")) {
+    if (at->empty()) return bad_value("at", *at, "a time such as 2026-12-01T10:00:00Z");
+    request.at = *at;
+  }
   if (const auto level = lookup("consistency")) {
     const auto parsed = parse_read_level(*level);
     if (!parsed) return bad_value("consistency", *level, "local, bounded:<ms> such as bounded:500, or linearizable");

@@ -28,11 +28,12 @@ class Catalog : public testing::Test {
     std::ofstream(folder_ + "/new") << text;
     ASSERT_TRUE(store_->put(key, folder_ + "/new"));
   }
-  // Returns the id of a backup that was made so many hours ago.
-  std::string backup(std::uint64_t cluster, int hours, std::uint64_t index) {
+  // Returns the id of a backup that was made so many hours ago, `idle_hours` after the last write.
+  std::string backup(std::uint64_t cluster, int hours, std::uint64_t index, int idle_hours = 0) {
     Manifest manifest;
     manifest.made = base::posix_env().wall_clock() - hours * kHour;
     manifest.id = backup_id(manifest.made, base::Index(index));
+    manifest.made -= idle_hours * kHour;
     manifest.cluster = cluster;
     manifest.catalogue.at = {base::Term(1), base::Index(index)};
     put(shared_key(manifest.id));
@@ -57,7 +58,8 @@ class Catalog : public testing::Test {
 };
 
 TEST_F(Catalog, OldOnesGo) {
-  backup(1, 200, 10);
+  backup(1, 300, 5);
+  const std::string lost = backup(1, 200, 10);
   const std::string kept = backup(2, 50, 20);
   const std::string newest = backup(2, 1, 40);
   log(1, 11, 30);
@@ -70,13 +72,43 @@ TEST_F(Catalog, OldOnesGo) {
   put(shared_key(crashed));
   put(shared_key(crashed) + ".part");
   EXPECT_EQ(*remove_older(100), 1);
-  EXPECT_EQ(list_backups(base::posix_env(), *store_, folder_ + "/work")->size(), 2);
+  EXPECT_EQ(list_backups(base::posix_env(), *store_, folder_ + "/work")->size(), 3);
   EXPECT_EQ(count(kBackups + running), 1);
   EXPECT_EQ(count(kBackups + crashed), 0);
-  EXPECT_EQ(count(log_prefix(1)), 0) << "its cluster has no backup any more";
+  EXPECT_EQ(count(log_prefix(1)), 1);
   EXPECT_EQ(count(log_prefix(2)), 1);
   EXPECT_EQ(*remove_older(0), 1);
   EXPECT_EQ(count(kBackups + newest), 2) << "the newest one stays";
+  EXPECT_EQ(count(kBackups + lost), 2) << "also that of another cluster";
+}
+
+TEST_F(Catalog, IdleBeforeBackup_AgeIsThatOfTheBackup) {
+  backup(1, 100, 10);
+  const std::string young = backup(1, 2, 10, 98);
+  log(1, 11, 20);
+  backup(1, 1, 20);
+  EXPECT_EQ(*remove_older(72), 1);
+  EXPECT_EQ(plan(71)->backup.id, young);
+}
+
+TEST_F(Catalog, LogLeadsIntoKeptDays_ItsBackupStays) {
+  backup(1, 200, 5);
+  const std::string first = backup(1, 100, 10);
+  log(1, 11, 20);
+  backup(1, 1, 20);
+  EXPECT_EQ(*remove_older(72), 1);
+  EXPECT_EQ(plan(71)->backup.id, first);
+  EXPECT_EQ(plan(71)->last(), base::Index(20));
+}
+
+// The folder of a former leader.
+TEST_F(Catalog, LatestBehindCommitted_IsGap) {
+  backup(1, 1, 10);
+  log(1, 11, 20);
+  RestoreWish wish;
+  wish.cluster = 1;
+  wish.committed = base::Index(21);
+  EXPECT_TRUE(plan_restore(base::posix_env(), *store_, folder_ + "/work", wish)->gap);
 }
 
 TEST_F(Catalog, GapBeforeLaterBackup) {

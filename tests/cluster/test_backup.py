@@ -12,6 +12,7 @@ import time
 sys.path.insert(0, os.path.dirname(__file__))
 from harness import Cluster, Server, main, read_plain, wait_until  # noqa: E402
 from hosts import Python, Refused  # noqa: E402
+from test_http import ask as ask_http, single  # noqa: E402
 
 ACCOUNTS = 50
 NUMBERS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {})"
@@ -90,6 +91,7 @@ def backup_under_load(workspace):
     finally:
         ended.set()
         writer.join()
+    assert "may have a later state" in follower.run("restore", "-o", path + ".latest").stderr
     listed = json.loads(follower.run("backup", "--list", "--json").stdout)
     assert len(listed) == 3 and all(row["node"] == follower.node_id and row["target"] == "local" for row in listed), listed
     cluster.stop()
@@ -99,6 +101,7 @@ def any_second(workspace):
     """A table that was dropped by mistake comes back as it was just before. A gap in the stored log is refused by name."""
     server = one_node(workspace, "n", backup_continuous=True).start()
     server.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v TEXT)")
+    wait_until(lambda: server.status()["backup"]["last"], "the automatic backup")
     server.run("backup")
     moments = []
     for number in range(5):
@@ -129,6 +132,11 @@ def any_second(workspace):
         raise AssertionError("the past was changed")
     except Refused as refusal:
         assert "readonly" in refusal.text, refusal.text
+    try:
+        program.open("now", "file:hiqlite.db?vfs=hiqlite&at=")
+        raise AssertionError("an empty time opened the database of now")
+    except Refused as refusal:
+        assert "a time such as" in refusal.last, refusal
     assert program.end() == 0
     server.start()
 
@@ -197,6 +205,50 @@ def whole_cluster(workspace):
     cluster.start(HQL_BACKUP_RESTORE="latest").wait_healthy()
     assert server.execute("SELECT count(*) FROM t").stdout.strip() == "2"
     cluster.stop()
+
+
+def lost_disk(workspace):
+    """A node starts empty by mistake, then with a wrong backup_restore. Neither hides the backup that has the data."""
+    server, address = single(workspace, 'backup_continuous = true\nbackup_dir = "kept"\n')
+    server.start().execute("CREATE TABLE t AS SELECT 'kept' AS v")
+    server.run("backup")
+    metrics = dict(line.rsplit(" ", 1) for line in ask_http(address, "/metrics")[1].splitlines())
+    assert float(metrics["hiqlite_backup_last_success_timestamp_seconds"]) > 0
+    server.stop()
+    shutil.rmtree(server.data_dir)
+    stored(server.start())  # an automatic backup would now be in the queue before the list
+    assert all(row["databases"] == 1 for row in json.loads(server.run("backup", "--list", "--json").stdout))
+    server.stop()
+    server.start(HQL_BACKUP_RESTORE="local:typo")
+    wait_until(lambda: "backup_restore has failed" in ask_http(address, "/ready")[1], "the reason in /ready")
+    assert ask_http(address, "/ready")[0] == ask_http(address, "/readyz")[0] == 503
+    assert "\nhiqlite_backup_failing 1\n" in ask_http(address, "/metrics")[1]
+    server.stop()
+    server.start(HQL_BACKUP_RESTORE="latest")
+    wait_until(lambda: ask_http(address, "/ready")[0] == 200, "the restore")
+    assert restored(server, "SELECT v FROM t") == "kept"
+    server.stop()
+
+
+def wrong_wishes(workspace):
+    """What cannot be done as it was asked for is refused."""
+    server = one_node(workspace, "n").start()
+    server.execute("CREATE TABLE t(a)")
+    name = server.run("exec", "SELECT hql_backup(?)", '{"target":"local"}').stdout.strip()
+    assert server.run("exec", "SELECT id FROM hql_backups('local')").stdout.strip() == name
+    for sql, word in (("hql_backup(json_object('target', 's3'))", "s3_url"), ("hql_backup(json_object('to', 's3'))", "expected the options"),
+                      ("* FROM hql_backups('tape')", "expected local"), (f"hql_restore('{name}', json_object('index', 1))", "only one of")):
+        assert word in server.run("exec", "SELECT " + sql, check=False).stderr, sql
+    server.stop()
+    assert "only one of" in refused(server, "--id", name, "--time", "2020-01-01")
+    assert 'no database "nope"' in refused(server, "--dry-run", "--db", "nope")
+    for suffix in ("-wal", "-journal"):
+        out = os.path.join(workspace.path, suffix[1:] + ".db")
+        with open(out + suffix, "wb"):
+            assert out + suffix in server.run("restore", "-o", out, check=False).stderr and not os.path.exists(out)
+    for key, value in (("backup_cron", "x"), ("backup_restore", "bogus"), ("backup_restore", "s3:" + name), ("enc_keys", ["x"])):
+        done = one_node(workspace, "wrong", **{key: value}).run("check-config", check=False)
+        assert done.returncode != 0 and key in done.stderr, (key, done.stderr)
 
 
 def changed_keys(workspace):
@@ -269,4 +321,4 @@ def month_of_nights(workspace):
         assert read_plain(restore(server, name + ".db", "--id", name), "SELECT count(*) FROM t") == [str(made[name])]
 
 
-main(backup_under_load, any_second, log_alone, whole_cluster, changed_keys, month_of_nights, by_the_clock)
+main(backup_under_load, any_second, log_alone, whole_cluster, lost_disk, wrong_wishes, changed_keys, month_of_nights, by_the_clock)

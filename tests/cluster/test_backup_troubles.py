@@ -123,6 +123,9 @@ def keys_that_expire(workspace):
     server.start()
     name = server.run("backup").stdout.strip()
     assert [target for each, target in backups(server) if each == name] == ["local", "s3"], backups(server)
+    name = server.run("exec", "SELECT hql_backup(json_object('target', 's3'))").stdout.strip()
+    assert [target for each, target in backups(server) if each == name] == ["s3"], backups(server)
+    assert server.run("exec", "SELECT DISTINCT target FROM hql_backups('s3')").stdout.strip() == "s3"
     server.stop()
 
 
@@ -173,7 +176,7 @@ def thousands_of_objects(workspace):
     gone = time.monotonic()
     print(f"{count} backups, {MANY} objects: listed in {listed - began:.1f} s, the newest found in {found - listed:.1f} s, "
           f"old ones gone in {gone - found:.1f} s")
-    assert len([row for row in backups(server) if row[1] == "s3"]) <= 12, "those of the last day"
+    assert len([row for row in backups(server) if row[1] == "s3"]) == 2, "those of the last day"
     assert s3.ask("GET", f"full/2020{MANY - 1:04}T000000000Z-1/shared.zst")[0] == 404
     server.stop()
 

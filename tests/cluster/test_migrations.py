@@ -6,7 +6,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
 from harness import BIN, PATIENCE, Cluster, host_environment, main  # noqa: E402
-from hosts import Python  # noqa: E402
+from hosts import Python, Refused  # noqa: E402
 
 INIT = "CREATE TABLE users(id INTEGER PRIMARY KEY, name TEXT);\nINSERT INTO users(name) VALUES ('root');\n"
 
@@ -62,4 +62,27 @@ def inside_a_program(workspace):
     assert program.end() == 0
 
 
-main(several_nodes_at_once, inside_a_program)
+def foreign_keys(workspace):
+    """The caller's setting counts. A connection in memory migrates filename_db, and shows its migrations."""
+    program = Python(workspace.path)
+    program.ask("SELECT hql_start(?)", json.dumps({"data_dir": workspace.path + "/data"}))
+    assert program.ask("SELECT id FROM hql_migrations") == [] and program.ask("SELECT name FROM hql_databases") == []
+    scripts = json.dumps([
+        {"id": 1, "sql": "CREATE TABLE p(i INTEGER PRIMARY KEY); CREATE TABLE c(i REFERENCES p ON DELETE CASCADE);"
+                         "INSERT INTO p VALUES (1), (2); INSERT INTO c VALUES (1), (2); DELETE FROM p WHERE i = 1"},
+        {"id": 2, "sql": "PRAGMA foreign_keys = OFF; DROP TABLE p; PRAGMA foreign_keys = ON"}])
+    program.ask("PRAGMA foreign_keys = ON")
+    try:
+        program.ask("SELECT hql_migrate(?)", scripts)
+        raise AssertionError("the script ran with foreign keys, which it had turned off")
+    except Refused as refusal:
+        assert "before hql_migrate()" in refusal.text, refusal
+    program.ask("PRAGMA foreign_keys = OFF")
+    assert program.ask("SELECT hql_migrate(?)", scripts) == [[1]]
+    assert program.ask("SELECT id FROM hql_migrations") == [[1], [2]]
+    program.open("app", "file:hiqlite.db?vfs=hiqlite")
+    assert program.ask("SELECT i FROM c", on="app") == [[2]]
+    assert program.end() == 0
+
+
+main(several_nodes_at_once, inside_a_program, foreign_keys)

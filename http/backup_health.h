@@ -1,0 +1,17 @@
+// What /ready and /metrics tell about the backups of this node (ext/backups.h). Value type.
+#pragma once
+
+#include <optional>
+
+#include "base/ids.h"
+
+namespace http {
+
+struct BackupHealth {
+  bool restoring = false;    // `backup_restore` keeps clients out
+  bool failing = false;      // hql_status() has the error
+  base::Micros last_at = 0;  // wall clock of the last backup that reached all stores; 0: none since the start
+  std::optional<base::Micros> log_lag;  // on the node that stores the log
+};
+
+}  // namespace http
