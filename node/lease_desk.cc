@@ -84,6 +84,15 @@ void LeaseDesk::gone(Member member) {
   }
 }
 
+// The holder is not told again. If it has missed the call, the refusal of its next proposal tells it.
+void LeaseDesk::silent(Member member) {
+  for (auto& [db, cell] : cells_) {
+    if (cell.holder != member || cell.queue.empty()) continue;
+    end_lease(db, cell);
+    grant_next(db, cell);
+  }
+}
+
 bool LeaseDesk::holds(DatabaseId db, Member member, base::LeaseId lease) const {
   const auto it = cells_.find(db);
   return it != cells_.end() && it->second.holder == member && it->second.lease == lease;

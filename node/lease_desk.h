@@ -45,6 +45,8 @@ class LeaseDesk {
   void give_back(base::DatabaseId db, base::Member member, base::LeaseId lease);
   // Not connected any more: its leases are free.
   void gone(base::Member member);
+  // Still connected, but it does not answer: those of its leases end that were called back.
+  void silent(base::Member member);
 
   enum class Take : std::uint8_t {
     kNew,     // to be proposed; the lease is not given on until it is decided

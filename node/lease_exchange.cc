@@ -15,6 +15,8 @@ using Kind = LeaseWord::Kind;
 
 constexpr base::Micros kRepeatAfter = 2 * base::kSecond;     // an unanswered transaction is sent again within its term
 constexpr base::Micros kQueueFull = 5 * base::kMillisecond;  // the connection takes no more: try again after this time
+// A holder may be silent for an election timeout and this time. A busy machine should not cost it an open transaction.
+constexpr base::Micros kSilenceGrace = 2 * base::kSecond;
 
 base::Error lease_ended() {
   return base::make_error(Code::kLeaseLost, "the write lease ended before the commit; the transaction was not applied");
@@ -219,6 +221,7 @@ void LeaseExchange::leader_changed() {
   const bool leads = target && target->leader == site_.self.id;
   if (desk_.active() || !driver_.core().is_leader()) desk_.deactivate();
   leader_ = target;
+  inactive_since_.clear();
   databases_.leases().lose_all();
   if (target && PLANTED_BUG("absent_too_early")) databases_.reached_term(target->term);
   if (leads) {
@@ -251,9 +254,26 @@ void LeaseExchange::decided(const Decision& decision) {
   if (const Member member = peers_.find(decision.origin.incarnation)) driver_.announce_commit(member);
 }
 
+// The connection of a node that stands still ends much later than writers want to wait.
+void LeaseExchange::look_for_silent_holders() {
+  const raft::Status status = driver_.core().status();
+  const base::Micros now = site_.now();
+  for (const raft::PeerStatus& peer : status.peers) {
+    if (peer.recent_active || peer.member == site_.self) {
+      inactive_since_.erase(peer.member.id);
+      continue;
+    }
+    const base::Micros since = inactive_since_.try_emplace(peer.member.id, now).first->second;
+    if (now - since >= kSilenceGrace) desk_.silent(peer.member);
+  }
+}
+
 void LeaseExchange::tick() {
   leader_changed();
-  if (desk_.active()) desk_.tick(site_.now());
+  if (desk_.active()) {
+    look_for_silent_holders();
+    desk_.tick(site_.now());
+  }
   ask();
   for (auto& [key, sent] : sent_)
     if (key.part == Origins::kWhole && site_.now() - sent.at >= kRepeatAfter) sent.gone = false;

@@ -54,6 +54,7 @@ class LeaseExchange {
   };
   LeaseDesk::Hooks desk_hooks();
   void serve();
+  void look_for_silent_holders();
   void tell(base::Member member, const LeaseWord& word);
   void take_word(base::Member from, const LeaseWord& word);
   void send();
@@ -69,6 +70,7 @@ class LeaseExchange {
   LeaseDesk desk_;
   std::optional<Forwards::Target> leader_;  // whose leases are valid here
   base::Index serves_after_;  // while this node leads: the first lease waits for the decision of this entry
+  std::map<base::NodeId, base::Micros> inactive_since_;  // while this node leads: the members that Raft misses
   std::map<Origins::Key, Sent> sent_;
   bool sending_ = false;  // again, when the connection takes more
 };

@@ -74,6 +74,30 @@ TEST(StuckWriter, OpenOnTheLeaderBeyondItsLimit_TheOthersWriteAndItDoesNot) {
   }
 }
 
+// The leader hears nothing of the holder of the lease, and their connection stays.
+TEST(StuckWriter, SilentHolder_LosesOnlyALeaseThatIsWanted) {
+  for (const bool wanted : {false, true}) {
+    Cluster cluster({.seed = 19});
+    begin(cluster);
+    const NodeId leader = cluster.leader();
+    const NodeId holder = next_of(leader);
+    const std::uint64_t open = leave_open(cluster, holder, 5 * kSecond);
+    cluster.run_for(kSecond);
+    cluster.network().clog(holder, leader, 8 * kSecond);
+    if (wanted) {
+      const std::uint64_t other = cluster.write(leader, 20 * kSecond);
+      ASSERT_TRUE(cluster.run_until([&] { return cluster.op(other) == OpState::kAcked; }, 4 * kSecond))
+          << cluster.dump();
+      EXPECT_TRUE(cluster.network().connected(holder, leader));
+    }
+    end(cluster);
+    EXPECT_EQ(cluster.op(open), wanted ? OpState::kRefused : OpState::kAcked) << cluster.dump();
+    const std::uint64_t next = cluster.local_write(holder, 20 * kSecond);
+    end(cluster);
+    EXPECT_EQ(cluster.op(next), OpState::kAcked) << cluster.dump();
+  }
+}
+
 TEST(StuckWriter, NobodyWaits_TheLimitDoesNotCount) {
   Cluster cluster({.seed = 20, .transaction_timeout_ms = 2000});
   begin(cluster);
