@@ -2,6 +2,8 @@
 #include "ext/attached_owner.h"
 
 #include <algorithm>
+#include <charconv>
+#include <nlohmann/json.hpp>
 #include <utility>
 
 #include "base/posix_env.h"
@@ -137,9 +139,23 @@ class Line final : public vfs::OwnerLine {
   std::unique_ptr<net::LocalClient> line_;
 };
 
+// The owner's commit_timeout_ms. The default, if it does not answer.
+Micros commit_timeout_of(const std::string& data_dir) {
+  const auto reply = ask(data_dir, {Op::kConfig}, 0);
+  const auto rows = reply ? nlohmann::json::parse(base::text_of(*reply), nullptr, false) : nlohmann::json::array();
+  int timeout_ms = node::Config().commit_timeout_ms;
+  for (const auto& row : rows) {
+    if (!row.is_object() || row.value("key", "") != "commit_timeout_ms") continue;
+    const std::string value = row.value("value", "");
+    std::from_chars(value.data(), value.data() + value.size(), timeout_ms);
+  }
+  return timeout_ms * base::kMillisecond;
+}
+
 class RealOwner final : public vfs::Owner {
  public:
-  RealOwner(std::string data_dir, std::string config) : data_dir_(std::move(data_dir)), config_(std::move(config)) {}
+  RealOwner(std::string data_dir, std::string config)
+      : data_dir_(std::move(data_dir)), config_(std::move(config)), commit_timeout_(commit_timeout_of(data_dir_)) {}
 
   std::unique_ptr<vfs::OwnerLine> line(const std::string& database) override {
     return std::make_unique<Line>(data_dir_, config_, database);
@@ -170,7 +186,7 @@ class RealOwner final : public vfs::Owner {
     HQL_TRY(ask_once({.op = Op::kCheckpoint, .text = database}, ms_until(deadline)));
     return {};
   }
-  Micros commit_timeout() override { return node::Config().commit_timeout_ms * base::kMillisecond; }
+  Micros commit_timeout() override { return commit_timeout_; }
 
  private:
   // Each of these questions may come twice. So one that the owner took with it is asked again.
@@ -187,6 +203,7 @@ class RealOwner final : public vfs::Owner {
 
   const std::string data_dir_;
   const std::string config_;
+  const Micros commit_timeout_;
 };
 
 }  // namespace

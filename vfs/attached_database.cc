@@ -29,6 +29,7 @@ void AttachedDatabase::detach(Connection& connection) {
   unlock_writer(connection);
   std::unique_ptr<OwnerLine> closed;  // outside the mutex
   const base::MutexLock lock(mutex_);
+  if (expected_ == &connection) expected_ = nullptr;
   const auto it = lines_.find(&connection);
   if (it == lines_.end()) return;
   closed = std::move(it->second);
@@ -44,6 +45,10 @@ base::Status AttachedDatabase::try_lock_writer(Connection& connection) {
       return base::make_error(base::Code::kBusy, "another transaction writes to " + params_.name);
     }
     taken_ = true;
+    // A reader on this thread cannot go on while the writer waits. So the writer takes its line, and with it the reservation.
+    const Connection* const reader = std::exchange(expected_, nullptr);
+    if (reader != nullptr && expected_thread_ == std::this_thread::get_id())
+      lines_.at(&connection).swap(lines_.at(reader));
     line = lines_.at(&connection).get();
   }
   auto& writer = static_cast<ShimConnection&>(connection);  // the shim has no other connections
@@ -65,11 +70,16 @@ base::Status AttachedDatabase::try_lock_writer(Connection& connection) {
 
 OwnerLine& AttachedDatabase::line_of(const Connection& connection) {
   const base::MutexLock lock(mutex_);
+  if (expected_ == &connection) expected_ = nullptr;
   return *lines_.at(&connection);
 }
 
 bool AttachedDatabase::expect_write(Connection& connection, base::Micros patience) {
-  return line_of(connection).expect_write(params_.id, patience);
+  if (!line_of(connection).expect_write(params_.id, patience)) return false;
+  const base::MutexLock lock(mutex_);
+  expected_ = &connection;
+  expected_thread_ = std::this_thread::get_id();
+  return true;
 }
 
 void AttachedDatabase::only_read(Connection& connection) { line_of(connection).only_read(); }

@@ -49,6 +49,7 @@ class AttachedDatabase final : public ShimDatabase {
   OwnerLine* writing_line();
 
  private:
+  // For use outside the mutex: no other connection can take this line then.
   OwnerLine& line_of(const Connection& connection);
   // The one write transaction that this process has open.
   struct Write {
@@ -66,6 +67,9 @@ class AttachedDatabase final : public ShimDatabase {
   const DatabaseParams params_;
   base::Mutex mutex_;
   std::map<const Connection*, std::unique_ptr<OwnerLine>> lines_ GUARDED_BY(mutex_);
+  // The reader for whose line the owner has reserved WRITER. That line is not in use.
+  const Connection* expected_ GUARDED_BY(mutex_) = nullptr;
+  std::thread::id expected_thread_ GUARDED_BY(mutex_);
   // Set and reset under the mutex; in between it belongs to the thread that writes.
   Write write_;
   bool taken_ GUARDED_BY(mutex_) = false;

@@ -37,6 +37,15 @@ bool reserve(ShimConnection& connection, base::Micros patience) {
   return turn.reserved && fetch_lease(connection, std::max(left, base::kMillisecond));
 }
 
+// SQLite counts this time as slept. The queue does not wait behind a reader of the same thread, so then all of it is spent at the owner.
+void pay_sleep(ShimConnection& connection, base::Micros sleep) {
+  const base::Micros end = base::posix_env().now() + sleep;
+  reserve(connection, sleep);
+  const base::Micros left = end - base::posix_env().now();
+  ReadTurn& turn = connection.read_turn;
+  if (!turn.reserved && left > 0) turn.reserved = fetch_lease(connection, left);
+}
+
 }  // namespace
 
 WalIndexBytes wal_index_header(const ShimConnection& connection) {
@@ -64,7 +73,7 @@ bool before_read(ShimConnection& connection) {
   if (sleep == 0 && !transaction) return true;
   const WalIndexBytes before = wal_index_header(connection);
   if (sleep != 0)
-    reserve(connection, sleep);
+    pay_sleep(connection, sleep);
   else if (turn.expected > 0 && !reserve(connection, kTurnWaitMax))
     expect(connection, 0);
   if (!transaction) return true;

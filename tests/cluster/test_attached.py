@@ -193,5 +193,48 @@ def owner_dies_before_the_commit(workspace):
         guest.kill()
 
 
+def start_again_after_the_owner_has_ended(workspace):
+    """A worker of PHP-FPM calls hql_start() in every request. It stays attached."""
+    config = '{"data_dir":"' + workspace.path + '/data"}'
+    owner = Python(workspace.path)
+    guest = Python(workspace.path, errors=os.path.join(workspace.path, "guest"), env=host_environment(HQL_BIN=BIN))
+    try:
+        for program in (owner, guest):
+            program.ask("SELECT hql_start(?)", config)
+        owner.kill()
+        assert guest.ask("SELECT hql_start(?)", config) == [[1]]
+        guest.open("app", URI)
+        guest.ask("CREATE TABLE t(v)", on="app")
+        assert guest.end() == 0
+    finally:
+        owner.kill()
+        guest.kill()
+
+
+def reader_and_writer_on_one_thread(workspace):
+    """WRITER is reserved for a reader that is expected to write. Another connection of its thread writes all the same."""
+    config = '{"data_dir":"' + workspace.path + '/data"}'
+    owner, guest = Python(workspace.path), Python(workspace.path)
+    try:
+        for program in (owner, guest):
+            program.ask("SELECT hql_start(?)", config)
+        guest.open("app", URI)
+        for sql in ("CREATE TABLE t(v)", "BEGIN", "INSERT INTO t VALUES (0)", "COMMIT"):
+            guest.ask(sql, on="app")
+        for number, begin in enumerate(("BEGIN", "BEGIN IMMEDIATE")):
+            guest.open("reader", URI)
+            guest.ask("BEGIN", on="reader")
+            assert guest.ask("SELECT v FROM t", on="reader") == [[number]]
+            for sql in (begin, "UPDATE t SET v = v + 1", "COMMIT"):
+                guest.ask(sql, on="app")
+            assert guest.ask("SELECT v FROM t", on="reader") == [[number]]
+            guest.ask("COMMIT", on="reader")
+        assert guest.ask("UPDATE t SET v = v + 1 RETURNING v", on="reader") == [[3]]
+    finally:
+        guest.kill()
+        owner.kill()
+
+
 if __name__ == "__main__":
-    main(workers_of_one_node, killed_in_a_write_transaction, owner_dies_before_the_commit)
+    main(workers_of_one_node, killed_in_a_write_transaction, owner_dies_before_the_commit, start_again_after_the_owner_has_ended,
+         reader_and_writer_on_one_thread)
