@@ -1,5 +1,5 @@
 // exec: statements that call hql_* functions. The leader refuses them in the SQL that it runs for others. So they run
-// in this process, over the node's own file, as in `hiqlite shell`.
+// in this process, over the node's own file.
 // This file includes sqlite3.h; it may, because this program is a host (cli/serve.cc).
 #include <sqlite3.h>
 #include <strings.h>

@@ -1,5 +1,6 @@
-// hiqlite shell: runs the stock sqlite3 on this node's own file, read-only.
-// The hql_* functions are sent to the process that owns the node.
+// hiqlite shell: runs the stock sqlite3 as a process that is attached to the node (ARCHITECTURE 9).
+// For another user, and while the node does not answer, it opens the node's file read-only.
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cstdio>
@@ -23,6 +24,14 @@ std::string dot_quoted(const std::string& text) {
   std::string out = "\"";
   for (const char c : text) out += c == '"' || c == '\\' ? std::string("\\") + c : std::string(1, c);
   return out + "\"";
+}
+
+// Only the node's own user writes to its files.
+bool can_write(const node::Config& config, const std::string& name) {
+  constexpr long kAnswerMs = 1000;
+  struct stat info {};
+  if (::stat(config.data_dir.c_str(), &info) != 0 || info.st_uid != ::geteuid()) return false;
+  return ask(config, {.op = ext::Op::kDatabase, .text = name}, kAnswerMs).has_value();
 }
 
 }  // namespace
@@ -49,17 +58,23 @@ int run_shell(const Parsed& parsed) {
     return report(base::make_error(base::Code::kNotFound,
                                    "database \"" + name + "\": " + file + ": " + std::strerror(errno) +
                                        "; create it with `hiqlite exec --db " + name + " \"CREATE TABLE ...\"`"));
-  std::vector<std::string> words = {
-      "sqlite3",
-      "-cmd",
-      ".load " + dot_quoted(extension_path()),
-      "-cmd",
-      ".output /dev/null",
-      "-cmd",
-      "SELECT hql_remote(" + quoted("unix:" + data_dir) + ", '{\"explain_writes\":true}');",
-      "-cmd",
-      ".output",
-      read_only_uri(file)};
+  std::vector<std::string> words = {"sqlite3"};
+  const auto type = [&words](const std::string& line) { words.insert(words.end(), {"-cmd", line}); };
+  const std::string address = quoted("unix:" + data_dir);
+  const bool writes = can_write(*config, name);
+  type(".load " + dot_quoted(extension_path()));
+  type(".output /dev/null");
+  if (writes) {
+    type(".bail on");  // if the node has just gone, the open would start another one
+    type("SELECT hql_remote(" + address + ");");
+    type(".open file:" + name + "?vfs=hiqlite&mode=rw");
+    type("SELECT hql_consistency('local');");  // fails if the open did: sqlite3 would go on with a database in memory
+    type(".bail off");
+  } else {
+    type("SELECT hql_remote(" + address + ", '{\"explain_writes\":true}');");
+  }
+  type(".output");
+  words.push_back(writes ? ":memory:" : read_only_uri(file));
   if (parsed.words.size() > 1) words.push_back(parsed.words[1]);
   std::vector<char*> argv;
   argv.reserve(words.size() + 1);

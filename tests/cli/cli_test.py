@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-from harness import BIN, PATIENCE, Server, host_environment, main  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, Server, host_environment, main, sqlite_shell  # noqa: E402
 
 COMMANDS = ["serve", "join", "status", "exec", "shell", "dump", "verify", "generate-config", "hash-password", "check-config", "bootstrap",
             "rebuild", "proxy", "fault-points", "version"]
@@ -150,6 +150,10 @@ def status_exec_and_shell(workspace):
         done = run("shell", "-c", config, "hiqlite.db", "BEGIN; INSERT INTO t(name) VALUES ('plain'); COMMIT")
         assert not done.stdout and not done.stderr, done
         assert run("exec", "-c", config, "SELECT name FROM t WHERE id = 5").stdout == "plain\n"
+        # What the shell does for another user.
+        done = sqlite_shell(f".open --readonly {workspace.path}/data/db/hiqlite.db\n.load {EXTENSION}\n"
+                            f"SELECT hql_remote('unix:{workspace.path}/data', '{{\"explain_writes\":true}}');\nDELETE FROM t;\n")
+        assert done.stderr.startswith("hiqlite: HQL_REFUSED: this shell only reads") and done.stderr.count("hiqlite: ") == 1, done
         assert "HQL_NOT_FOUND" in run("shell", "-c", config, "nothing.db", code=1).stderr
         # What is written goes to the database that is shown.
         done = run("shell", "-c", config, "second.db", stdin="SELECT hql_execute('INSERT INTO x VALUES (7)');\nSELECT y FROM x;\n")

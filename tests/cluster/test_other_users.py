@@ -91,6 +91,7 @@ def files_are_private(workspace):
 def group_reads(workspace):
     """A plain reader with a `-shm` that it may only read, through commits, restarts of the WAL and of the node."""
     server = single(workspace, 'data_group = "nogroup"\n')
+    program = program_for_all(workspace)
     umask = os.umask(0o077)
     try:
         server.start()
@@ -109,6 +110,8 @@ def group_reads(workspace):
                 server.stop()
                 server.start()
         assert "readonly" in as_other("sqlite3", server.file(), "DELETE FROM t", env=dict(os.environ)).stderr
+        shell = as_other(program, "shell", "-c", json.dumps({"data_dir": server.data_dir}), "hiqlite.db", "SELECT count(*) FROM t; DELETE FROM t")
+        assert shell.stdout == "6\n" and "readonly" in shell.stderr, shell
         assert as_other("ls", server.data_dir).returncode != 0
         for name in ("meta", "lock", "sock", "log", "db/hiqlite.db.sums"):
             assert as_other("test", "-r", os.path.join(server.data_dir, name)).returncode == 1, name

@@ -50,6 +50,7 @@ def levels(workspace):
             program.end()
         wait_until(lambda: reader.ask("SELECT hql_leader()") == [[None]], "the leader to be gone")
         assert reader.ask("SELECT n FROM t", on="app") == [[-1]]
+        assert cluster.servers[1].run("shell", "app.db", "SELECT n FROM t").stdout == "-1\n"
         assert reader.ask("SELECT n FROM t", on="sure") == [[-1]], "within the bound"
         reader.ask("SELECT hql_consistency('linearizable')", on="sure")
         try:
