@@ -6,7 +6,8 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
-from harness import EXTENSION, PATIENCE, Cluster, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
+from harness import EXTENSION, PATIENCE, STEADY, Cluster, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
+from hosts import Python  # noqa: E402
 
 ACCOUNTS = 5
 START = 1000  # on each account
@@ -16,13 +17,13 @@ START = 1000  # on each account
 WRITER = r"""
 import os, random, sqlite3, sys
 extension, config, name = sys.argv[1:4]
-accounts = int(sys.argv[4])
+accounts, databases = int(sys.argv[4]), sys.argv[5:]
 boot = sqlite3.connect(":memory:", isolation_level=None)
 boot.enable_load_extension(True)
 boot.load_extension(extension)
 boot.execute("SELECT hql_start(?)", (config,)).fetchall()
 boot.execute("SELECT hql_wait_healthy(60000)").fetchall()
-db = sqlite3.connect("file:app.db?vfs=hiqlite", uri=True, isolation_level=None, timeout=30)
+connections = [(each, sqlite3.connect(f"file:{each}?vfs=hiqlite", uri=True, isolation_level=None, timeout=30)) for each in databases]
 
 def say(text):
     os.write(1, (text + "\n").encode())
@@ -31,7 +32,7 @@ def insert(id):
     db.execute("INSERT INTO t VALUES (?)", (id,))
 
 def forward(id):
-    boot.execute("SELECT hql_execute_opts('{\"db\":\"app.db\",\"timeout_ms\":30000}', 'INSERT INTO t VALUES (?1)', ?)", (id,)).fetchall()
+    boot.execute("SELECT hql_execute_opts(json_object('db', ?, 'timeout_ms', 30000), 'INSERT INTO t VALUES (?1)', ?)", (database, id)).fetchall()
 
 def move(id):
     a, b = random.sample(range(accounts), 2)
@@ -46,6 +47,7 @@ say("ready")
 for number, line in enumerate(sys.stdin):
     id = f"{name}-{line.strip()}"
     how = [insert, move, forward][number % 3]
+    database, db = connections[number % len(connections)]
     while True:
         try:
             how(id)
@@ -65,10 +67,10 @@ for number, line in enumerate(sys.stdin):
 
 
 class Writer:
-    def __init__(self, cluster, node, boot):
+    def __init__(self, cluster, node, boot, databases=("app.db",)):
         self.errors = open(os.path.join(cluster.dir, f"writer{node}-{boot}.err"), "w+", encoding="utf-8")
         self.node, self.name, self.acknowledged, self.unknown = node, f"{node}.{boot}", set(), set()
-        self.process = subprocess.Popen(["/usr/bin/python3", "-c", WRITER, EXTENSION, cluster.config(node), self.name, str(ACCOUNTS)],
+        self.process = subprocess.Popen(["/usr/bin/python3", "-c", WRITER, EXTENSION, cluster.config(node), self.name, str(ACCOUNTS), *databases],
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.errors, text=True, bufsize=1,
                                         env=host_environment())
 
@@ -108,16 +110,20 @@ class Writer:
         assert self.process.wait(timeout=4 * PATIENCE) == 0, self.tail()
 
 
-def check(cluster, writers):
+def check(cluster, writers, databases=("app.db",)):
     """On every node: each acknowledged row once, no row twice, and no money made or lost."""
     acknowledged = set().union(*(writer.acknowledged for writer in writers))
-    cluster.wait_equal("app.db")
+    for database in databases:
+        cluster.wait_equal(database)
     for server in cluster.servers:
-        rows = read_plain(server.file("app.db"), "SELECT id FROM t")
+        rows = []
+        for database in databases:
+            money, *ids = read_plain(server.file(database), "SELECT sum(money) FROM account; SELECT id FROM t")
+            assert money == str(ACCOUNTS * START)
+            rows += ids
         assert len(rows) == len(set(rows)), "a transaction was applied twice"
         missing = acknowledged - set(rows)
         assert not missing, f"{len(missing)} acknowledged rows are gone: {sorted(missing)[:5]}"
-        assert read_plain(server.file("app.db"), "SELECT sum(money) FROM account") == [str(ACCOUNTS * START)]
     return len(acknowledged)
 
 
@@ -183,5 +189,62 @@ def three_programs_write_while_leaders_change(workspace):
     cluster.stop()
 
 
+def five_nodes_write_to_ten_databases(workspace):
+    """A program is attached to each node. Each writes to every database in all three ways."""
+    cluster = Cluster(workspace, 5, STEADY).start().wait_healthy()
+    databases = [f"app{number}.db" for number in range(10)]
+    numbers = range(scaled(30, 3000, 30000))
+    writers = []
+    try:
+        leader = cluster.leader()
+        accounts = ", ".join(f"({account}, {START})" for account in range(ACCOUNTS))
+        for database in databases:
+            leader.execute("CREATE TABLE t(id TEXT)", db=database)
+            leader.execute(f"CREATE TABLE account AS SELECT column1 AS id, column2 AS money FROM (VALUES {accounts})", db=database)
+        for server in cluster.servers:
+            server.run("exec", "SELECT hql_barrier()")
+            writers.append(Writer(cluster, server.node_id, 1, databases))
+        for writer in writers:
+            writer.ready()
+        for first in numbers[::30]:  # in portions, so that no pipe gets full
+            for writer in writers:
+                writer.begin(numbers[first:first + 30])
+            for writer in writers:
+                writer.end(numbers[first:first + 30])
+        for writer in writers:
+            writer.stop()
+            assert writer.acknowledged
+        print(f"{check(cluster, writers, databases)} acknowledged transactions")
+    finally:
+        for writer in writers:
+            writer.process.kill()
+        cluster.kill()
+
+
+def only_writer_on_a_follower_is_never_busy(workspace):
+    """BEGIN; SELECT; INSERT; COMMIT without a busy timeout, and nothing is tried again."""
+    cluster = Cluster(workspace, 3, STEADY)
+    program = Python(workspace.path)
+    try:
+        for server in cluster.servers[:2]:
+            server.start()
+        program.ask("SELECT hql_start(?)", cluster.config(3))
+        program.ask("SELECT hql_wait_healthy(60000)")
+        if program.ask("SELECT hql_leader()") == [[3]]:
+            cluster.servers[2].run("status", "--wait", "redundant")
+            program.ask("SELECT hql_transfer_leader(1)")
+        program.open("app", "file:app.db?vfs=hiqlite")
+        program.ask("CREATE TABLE t(n)", on="app")
+        program.ask("PRAGMA busy_timeout = 0", on="app")
+        for number in range(scaled(100, 3000, 30000)):
+            program.ask("BEGIN", on="app")
+            assert program.ask("SELECT count(*) FROM t", on="app") == [[number]]
+            program.ask("INSERT INTO t VALUES (?)", number, on="app")
+            program.ask("COMMIT", on="app")
+    finally:
+        program.kill()
+        cluster.kill()
+
+
 if __name__ == "__main__":
-    main(three_programs_write_while_leaders_change)
+    main(three_programs_write_while_leaders_change, five_nodes_write_to_ten_databases, only_writer_on_a_follower_is_never_busy)
