@@ -6,7 +6,7 @@ import re
 import shutil
 import subprocess
 
-from harness import PATIENCE, wait_until
+from harness import PATIENCE, free_ports, wait_until
 from hosts import skip
 
 
@@ -18,7 +18,8 @@ class Browser:
         for name in ("chromium", "chromedriver"):
             if shutil.which(name) is None:
                 skip(f"{name} is not installed (Debian: chromium chromium-driver)", "chromium")
-        self.driver = subprocess.Popen(["chromedriver", "--port=0"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
+        # With port 0 it takes one that is free for IPv6, and ends if somebody has the same one for IPv4.
+        self.driver = subprocess.Popen(["chromedriver", f"--port={free_ports(1)}"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
         for line in self.driver.stdout:
             if match := re.search(r"started successfully on port (\d+)", line):
                 break

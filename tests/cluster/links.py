@@ -8,6 +8,8 @@ import socket
 import struct
 import threading
 
+from harness import free_ports
+
 GREETING = 8 + 120  # frame header and greeting; the id of the dialler is at byte 16 of the greeting
 
 
@@ -15,14 +17,11 @@ class Links:
     def __init__(self, cluster):
         """Before the nodes start: changes their configurations."""
         self.cut_pairs, self.open, self.lock, self.doors = set(), [], threading.Lock(), []
-        for server in cluster.servers:
+        for behind, server in enumerate(cluster.servers, free_ports(len(cluster.servers))):
             with open(server.config, encoding="utf-8") as file:
                 text = file.read()
             address = re.search(rf'"{server.node_id} 127\.0\.0\.1:(\d+) ', text)
             door = socket.create_server(("127.0.0.1", int(address[1])))
-            with socket.socket() as free:
-                free.bind(("127.0.0.1", 0))
-                behind = free.getsockname()[1]
             with open(server.config, "w", encoding="utf-8") as file:
                 file.write(f'listen_addr_raft = "127.0.0.1:{behind}"\n' + text)
             self.doors.append(door)

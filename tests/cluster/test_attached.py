@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
-from harness import BIN, EXTENSION, PATIENCE, Cluster, host_environment, main, read_plain, scaled, sqlite_shell, wait_until  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, host_environment, main, read_plain, scaled, sqlite_shell, wait_until  # noqa: E402
 from hosts import Python, Refused  # noqa: E402
 
 URI = "file:app.db?vfs=hiqlite"
@@ -21,8 +21,9 @@ assert boot.execute("SELECT hql_start(?)", (config,)).fetchone() == (1,)
 db = sqlite3.connect("file:app.db?vfs=hiqlite", uri=True, isolation_level=None, timeout=60)
 db.execute("CREATE TABLE IF NOT EXISTS t(id TEXT, n INTEGER)")
 os.write(1, b"ready\n")
-sys.stdin.readline()
 for number in range(int(count)):
+    if number in (0, int(count) // 4 * 2 - 1, int(count) - 1):  # however quick it is, some work is left for each owner
+        sys.stdin.readline()
     while True:
         try:
             db.execute("BEGIN")
@@ -105,10 +106,14 @@ def workers_of_one_node(workspace):
             worker.take(count // 4)
         workers[0].kill()
         for worker in workers[1:]:
+            worker.go()
+        for worker in workers[1:]:
             worker.take(count // 4)
         started = wait_until(owner, "the next owner")
         assert started not in [worker.process.pid for worker in workers], "a process of its own has taken the node over"
         os.kill(started, signal.SIGKILL)
+        for worker in workers[1:]:
+            worker.go()
         for worker in workers[1:]:
             worker.end()
         last = wait_until(owner, "an owner")
@@ -124,7 +129,7 @@ def workers_of_one_node(workspace):
 
 def killed_in_a_write_transaction(workspace):
     """Nothing of it is left, and the others write. A process that stands still in one keeps the database until its limit."""
-    cluster = Cluster(workspace, 3, 'transaction_timeout_ms = 1000\n').start()
+    cluster = Cluster(workspace, 3, STEADY + 'transaction_timeout_ms = 1000\n').start()
     programs = []
     try:
         cluster.wait_healthy()

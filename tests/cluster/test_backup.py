@@ -1,5 +1,6 @@
 """Backups that restore: under load, to any moment, with changed keys, and a whole cluster that is lost (docs/BACKUP.md)."""
 import base64
+import datetime
 import glob
 import json
 import os
@@ -7,10 +8,9 @@ import shutil
 import sqlite3
 import sys
 import threading
-import time
 
 sys.path.insert(0, os.path.dirname(__file__))
-from harness import Cluster, Server, main, read_plain, wait_until  # noqa: E402
+from harness import STEADY, Cluster, Server, main, read_plain, wait_until  # noqa: E402
 from hosts import Python, Refused  # noqa: E402
 from test_http import ask as ask_http, single  # noqa: E402
 
@@ -108,7 +108,7 @@ def any_second(workspace):
         server.execute(f"INSERT INTO t VALUES ({number}, hex(randomblob(100)))")
         stored(server)
         moments.append(server.status()["commit_index"])
-    before = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime()) + f".{time.time_ns() // 1000 % 1000000:06d}Z"
+    before = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
     # A large transaction goes through the log in parts.
     server.execute(f"INSERT INTO t {NUMBERS.format(700)} SELECT i + 100, hex(randomblob(3000)) FROM n")
     large = server.status()["commit_index"]
@@ -286,18 +286,24 @@ def changed_keys(workspace):
 
 def by_the_clock(workspace):
     """backup_cron makes backups by itself, on one node; old ones go, the newest stays."""
-    cluster = Cluster(workspace, 3, 'backup_cron = "* * * * * *"\n').start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY + 'backup_cron = "* * * * * *"\n').start().wait_healthy()
     cluster.leader().execute("CREATE TABLE t(a)")
     worker = min(cluster.followers(), key=lambda server: server.node_id)
-    rows = wait_until(lambda: json.loads(worker.run("backup", "--list", "--json").stdout), "a backup")
-    assert rows[0]["node"] == worker.node_id, rows
+
+    def backups(server):
+        return json.loads(server.run("backup", "--list", "--json").stdout)
+    # Until the nodes knew each other and their leader, any of them could take itself for the one.
+    wait_until(lambda: all(member["reachable"] for server in cluster.servers for member in server.status()["members"]), "all links")
+    before = {server: len(backups(server)) for server in cluster.servers}
+    wait_until(lambda: len(backups(worker)) >= before[worker] + 2, "two more backups")
+    assert backups(worker)[-1]["node"] == worker.node_id, backups(worker)
     for server in cluster.servers:
         if server is not worker:
-            assert not os.path.exists(os.path.join(server.data_dir, "backup", "full")), server.node_id
+            assert len(backups(server)) == before[server], server.node_id
     # A learner comes first: no commit waits for it.
     learner = max(cluster.followers(), key=lambda server: server.node_id)
     cluster.leader().run("exec", f"SELECT hql_member_demote({learner.node_id})")
-    wait_until(lambda: json.loads(learner.run("backup", "--list", "--json").stdout), "a backup of the learner")
+    wait_until(lambda: len(backups(learner)) > before[learner], "a backup of the learner")
     cluster.stop()
 
 

@@ -9,6 +9,7 @@ import os
 import random
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.dirname(__file__))
 from harness import Cluster, main, scaled, wait_until  # noqa: E402
@@ -66,6 +67,11 @@ def follow(address, position=None, query=""):
                 data = ""
     finally:
         connection.close()
+
+
+def next_event(stream):
+    """Passes over the positions that a quiet stream sends."""
+    return next((position, event) for position, event in stream if event)
 
 
 class Follower(threading.Thread):
@@ -139,6 +145,7 @@ def other_node_after_the_leader_was_killed(workspace):
     cluster = Cluster(workspace, 3, "election_timeout_ms = 500\nheartbeat_ms = 50\n").start().wait_healthy()
     addresses = {server: api(server) for server in cluster.servers}
     assert ask(addresses[cluster.servers[0]], "/db/execute", "POST", json.dumps([TABLE]))[0] == 200
+    cluster.wait_equal()
     follower = Follower(lambda: [addresses[server] for server in cluster.servers if server.alive()], seed=7)
     follower.start()
     assert follower.ready.wait(30)
@@ -177,26 +184,25 @@ def positions(workspace):
     assert nothing is None
     first = execute("INSERT INTO t VALUES (1, 'a', 2)")
     execute("INSERT INTO other VALUES (1)")
-    position, event = next(stream)
+    position, event = next_event(stream)
     assert position == first == event["index"] and event["db"] == "hiqlite.db"
     assert event["changes"] == [{"table": "t", "op": "insert", "rowid": 1, "after": {"id": 1, "name": "a", "size": 2.0}}]
-    assert next(stream)[1]["changes"][0]["table"] == "other"
+    assert next_event(stream)[1]["changes"][0]["table"] == "other"
 
     # A browser sends the header by itself when it connects again; `from` goes before it.
     assert next(follow(address, first, f"?from={begin}"))[0] == begin
     again = follow(address, begin, "?tables=Other")
-    next(again)
-    assert next(again)[1]["changes"] == [{"table": "other", "op": "insert", "rowid": 1, "after": {"x": 1}}]
+    assert next_event(again)[1]["changes"] == [{"table": "other", "op": "insert", "rowid": 1, "after": {"x": 1}}]
     many = execute(f"INSERT INTO t SELECT i, hex(randomblob(30)), i FROM ({numbers(2, 30000)})")
     copy, parts = Copy(), 0
     while copy.index < many:
-        position, event = next(stream)
+        position, event = next_event(stream)
         parts += 1
         copy.apply(event)
         assert event.get("more", False) == (copy.index < many)
     assert parts > 2 and len(copy.rows) == 30000
     altered = execute("ALTER TABLE other ADD COLUMN y DEFAULT 5")
-    position, event = next(stream)
+    position, event = next_event(stream)
     assert position == altered and event["schema"][0]["after"] == "CREATE TABLE other(x, y DEFAULT 5)", event
 
     for unknown in (1, 10**9):
@@ -217,13 +223,17 @@ def slow_client(workspace):
     position, _ = next(slow)
     next(quick)
     fill = f"INSERT OR REPLACE INTO t SELECT i, hex(randomblob(50000)), 0 FROM ({numbers(1, 50)})"
-    for _ in range(12):  # 5 MB each, and as much before it
-        assert "error" not in ask(address, "/db/execute", "POST", json.dumps([fill]))[1]
-    last = position_of(address)
-    while copy.index < last:
-        _, event = next(quick)
-        if event:
-            copy.apply(event)
+
+    def write_all():
+        for _ in range(12):  # 5 MB each, and as much before it
+            assert "error" not in ask(address, "/db/execute", "POST", json.dumps([fill]))[1]
+        return position_of(address)
+    with ThreadPoolExecutor() as pool:  # the quick one reads meanwhile, or it would be a slow one too
+        last = pool.submit(write_all)
+        while not last.done() or copy.index < last.result():
+            _, event = next(quick)
+            if event:
+                copy.apply(event)
     assert copy.rows == rows_of(address)
     heard = [(position, event) for position, event in slow if event]
     assert "too slowly" in heard[-1][1]["error"], heard[-1]

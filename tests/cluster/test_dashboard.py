@@ -8,7 +8,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
 from browser import ENTER, Browser  # noqa: E402
-from harness import BUILD, Cluster, main, wait_until  # noqa: E402
+from harness import BUILD, STEADY, Cluster, main, wait_until  # noqa: E402
 from hosts import skip  # noqa: E402
 from test_http import SECRET, api, single  # noqa: E402
 
@@ -327,7 +327,7 @@ def reader(workspace):
 
 def every_node(workspace):
     """One node shows all: version, disk and lag of each, their last hour; and its login counts at the others."""
-    cluster = Cluster(workspace, 3, f'secret_api = "{SECRET}"\n').start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY + f'secret_api = "{SECRET}"\n').start().wait_healthy()
     own, other = cluster.followers()
     with Browser() as page:
         page.open(f"http://{api(own)}/dashboard/")
@@ -361,7 +361,7 @@ def every_node(workspace):
 
 
 def three_nodes(workspace):
-    cluster = Cluster(workspace, 3, "election_timeout_ms = 1000\nheartbeat_ms = 100\n").start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     first = cluster.leader()
     own, other = cluster.followers()
     with Browser() as page:

@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
-from harness import BIN, BUILD, EXTENSION, PATIENCE, Cluster, Server, free_ports, host_environment, main, scaled, wait_until  # noqa: E402
+from harness import BIN, BUILD, EXTENSION, PATIENCE, STEADY, Cluster, Server, free_ports, host_environment, main, scaled, wait_until  # noqa: E402
 from hosts import install, skip  # noqa: E402
 
 SECRET = "0123456789abcdefghijklmnop"
@@ -99,7 +99,7 @@ def one_node(workspace):
 
 def three_nodes(workspace):
     """Health follows the majority; whoever is asked knows the leader; leadership moves by a request."""
-    cluster = Cluster(workspace, 3, "election_timeout_ms = 400\nheartbeat_ms = 40\n").start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     addresses = {server: api(server) for server in cluster.servers}
 
     def leader_seen_by(server):

@@ -114,7 +114,7 @@ def expect_fenced(ask, *words):
 
 def holder_that_was_stopped_is_fenced(workspace):
     """SIGSTOP for longer than its session: others get its lock, and it does not know."""
-    with Programs(workspace, STEADY + "session_timeout_ms = 1000\n") as programs:
+    with Programs(workspace, STEADY + "session_timeout_ms = 5000\n") as programs:
         leader = programs.leader()
         holder, other = (node for node in programs.nodes.values() if node is not leader)
         insert = "SELECT hql_execute_opts(json_object('fence', json_array('job', ?)), 'INSERT INTO t(who) VALUES (?1)', ?)"

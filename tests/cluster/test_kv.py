@@ -176,7 +176,8 @@ def members_under_load(workspace):
         for writer in writers:
             writer.end()
         print(f"{sum(len(writer.acknowledged) for writer in writers)} keys, {sum(len(writer.refused) for writer in writers)} refused", flush=True)
-        kept = {server.node_id: store(server)["entries"] for server in cluster.servers}
+        stores = {server.node_id: store(server) for server in cluster.servers}
+        kept = {node: each["entries"] - each["hints"] for node, each in stores.items()}  # what has moved away stays for half a minute
         assert kept[4] > kept[1] > kept[5], f"each has its share: {kept}"
         for server in cluster.servers:
             python = client(workspace, server)
@@ -218,11 +219,12 @@ def siblings(workspace):
         wait_until(lambda: one(third, "SELECT hql_kv_get('cart')") in ("bread, milk", "bread, eggs"), "one of them in the memory of the third node")
         # The reader brings them together, and replaces what it has seen.
         wait_until(lambda: accepted(third, "SELECT hql_kv_put('cart', 'bread, eggs, milk', (SELECT json_object('replaces', "
-                                    "json_group_array(version), 'w', 3) FROM hql_kv_siblings('cart')))"), "every link to be there again")
+                                    "json_group_array(version), 'w', 3) FROM hql_kv_siblings('cart')))"), "the links of the third node")
         for python in clients:
             assert python.ask("SELECT value FROM hql_kv_siblings('cart')") == [["bread, eggs, milk"]]
             assert one(python, "SELECT hql_kv_get('cart')") == "bread, eggs, milk"
             assert python.ask("SELECT key FROM hql_kv_scan('cart')") == [["cart"]]
+        wait_until(lambda: accepted(first, "SELECT hql_kv_put('x', 2, '{\"w\":3}')"), "the links of the first node")
         one(first, "SELECT hql_kv_del('cart', (SELECT json_object('replaces', json_group_array(version), 'w', 3) FROM hql_kv_siblings('cart')))")
         assert versions(second) == [] and one(second, "SELECT hql_kv_get('cart')") is None
         assert "hql_kv_siblings()" in refused(first, "SELECT hql_kv_put('cart', 1, '{\"replaces\":[7]}')")

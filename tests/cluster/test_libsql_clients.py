@@ -228,7 +228,7 @@ def clients(workspace):
     libsql, libsql_client = python()
     cluster = Cluster(workspace, 3, f'election_timeout_ms = 300\nheartbeat_ms = 50\nsecret_api = "{SECRET}"\n').start().wait_healthy()
     leader = cluster.leader()
-    urls = [f"http://127.0.0.1:{api_port(cluster, server.node_id)}" for server in cluster.followers()]
+    urls = [f"http://127.0.0.1:{api_port(cluster, server.node_id)}" for server in cluster.servers if server is not leader]
     js = JavaScript(workspace, urls[0])
     javascript(js)
     database = libsql.connect(urls[1], auth_token=SECRET)

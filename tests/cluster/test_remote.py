@@ -9,7 +9,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.dirname(__file__))
-from harness import BIN, EXTENSION, PATIENCE, Cluster, Server, free_ports, host_environment, main, wait_until  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, free_ports, host_environment, main, wait_until  # noqa: E402
 from hosts import Driver, Python, Refused  # noqa: E402
 from test_rqlite_clients import api_port, javascript, pyrqlite  # noqa: E402
 from test_tls import Authority  # noqa: E402
@@ -94,7 +94,7 @@ def every_family(python, other):
 
 def functions(workspace):
     """Every family of functions from processes that have no file of a node; a lock is free when its process is killed."""
-    cluster = Cluster(workspace, 3, QUICK + f'secret_api = "{SECRET}"\n').start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY + f'secret_api = "{SECRET}"\n').start().wait_healthy()
     python, other = process(workspace, addresses(cluster)), process(workspace, addresses(cluster, first=2))
     every_family(python, other)
     assert one(other, "SELECT hql_lock('mine') > 0") == 1
@@ -360,7 +360,7 @@ class Proxy:
 
 def proxy(workspace):
     """Clients that know one address: rqlite's, and processes without a node. The node behind it dies, and they go on."""
-    cluster = Cluster(workspace, 3, QUICK).start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     front = Proxy(addresses(cluster)).wait(3)
     leader = cluster.leader()
     wait_until(lambda: [node["leader"] for node in front.nodes()] == [server is leader for server in cluster.servers], "the proxy to know the leader")
@@ -373,7 +373,8 @@ def proxy(workspace):
     for n in range(20):
         if n == 10:
             leader.kill()
-            wait_until(lambda: any(node["leader"] and node["ready"] for node in front.nodes()), "the next leader")
+            wait_until(lambda: [server.alive() for server, node in zip(cluster.servers, front.nodes()) if node["leader"]] == [True],
+                       "the next leader")
             python.close()
             python = pyrqlite().connect(host="127.0.0.1", port=front.port)
             cursor = python.cursor()
@@ -407,7 +408,7 @@ def proxy_tls(workspace):
     """TLS on both sides of the proxy. Clients that do not read cost it little, and --any spreads them over the nodes."""
     authority = Authority(workspace.path)
     authority.issue("front")
-    cluster = Cluster(workspace, 3, QUICK + f'tls_auto_certificates = true\nsecret_api = "{SECRET}"\n').start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY + f'tls_auto_certificates = true\nsecret_api = "{SECRET}"\n').start().wait_healthy()
     where = addresses(cluster, "https")
     unsafe = Proxy(where)
     wait_until(lambda: all("certificate" in node["error"] for node in unsafe.nodes()), "the certificates of the nodes to be refused")
@@ -417,6 +418,7 @@ def proxy_tls(workspace):
     assert [node["connections"] for node in plain.nodes()] == [1, 1, 1], plain.nodes()
     assert one(lines[0], "SELECT hql_execute('CREATE TABLE t AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 200) "
                          "SELECT randomblob(100000) AS x FROM n')") == 0
+    cluster.wait_equal()
     before = memory_of(plain.process)
     sleepers = []
     for _ in range(20):  # each could have 27 MB
@@ -435,6 +437,7 @@ def proxy_tls(workspace):
     front = Proxy(where, "--danger-tls-no-verify", "--cert", authority.folder + "/front.pem", "--key", authority.folder + "/front.key")
     secured = process(workspace)
     wait_until(lambda: secured.ask("SELECT hql_remote(?, ?)", front.url, json.dumps({"secret": SECRET, "ca": authority.ca})) == [[1]], "the proxy")
+    one(secured, "SELECT hql_barrier()")  # it may be at another node than the one that has counted
     assert one(secured, "SELECT hql_counter_get('n')") == 1
     front.process.kill()
     cluster.stop()

@@ -131,7 +131,7 @@ def listeners_hear_all_in_order(workspace):
     cluster = Cluster(workspace, 3).start().wait_healthy()
     try:
         leader = cluster.leader()
-        followers = cluster.followers()
+        followers = [server for server in cluster.servers if server is not leader]
         listeners = [client(workspace, server) for server in (*followers, followers[0])]
         for listener in listeners:
             one(listener, "SELECT hql_listen('news')")

@@ -112,6 +112,7 @@ def node_by_node(workspace):
         for server in cluster.servers:
             operate(server, "status", "--wait", "healthy")
         cluster.leader().execute("CREATE TABLE t(name TEXT, number INTEGER, PRIMARY KEY(name, number)) WITHOUT ROWID")
+        cluster.wait_equal()
         applications = [Application(server, folder) for server, folder in folders.items()]
         for server, folder in folders.items():
             for application in applications:
@@ -130,6 +131,7 @@ def node_by_node(workspace):
         for application in applications:
             application.process.kill()
             application.join()
+        cluster.servers[0].execute("CREATE TABLE last(x)")  # it comes after the commits that they had on their way
         operate(cluster.servers[0], "status", "--wait", "redundant")
         operate(cluster.servers[0], "backup")
         copy = os.path.join(workspace.path, "before.db")

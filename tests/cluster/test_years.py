@@ -1,5 +1,6 @@
 """A cluster that runs for years, in minutes: small budgets, so that each is used up many times. All nodes are restarted in turn under load; one stays
 away, somebody reads for hours, one database is idle and another one stops again and again. Log, -wal and memory stay inside their budgets."""
+import contextlib
 import glob
 import os
 import sqlite3
@@ -89,7 +90,11 @@ def resident(server):
 
 
 def log_bytes(server):
-    return sum(os.path.getsize(path) for path in glob.glob(os.path.join(server.data_dir, "log", "*")))
+    total = 0
+    for path in glob.glob(os.path.join(server.data_dir, "log", "*")):
+        with contextlib.suppress(FileNotFoundError):  # the node has just removed it
+            total += os.path.getsize(path)
+    return total
 
 
 def years_in_minutes(workspace):
