@@ -106,7 +106,7 @@ def no_end(workspace):
         cluster.start().wait_healthy()
         leader, follower = cluster.leader(), cluster.followers()[0]
         follower.execute("CREATE TABLE t(x)")
-        error = Request(follower, ENDLESS, 4000).error()
+        error = Request(follower, ENDLESS, 10000).error()  # the leader has the last tenth of it for its answer
         assert "cannot be interrupted" in error and "not applied" in error, error
         assert follower.execute("INSERT INTO t VALUES (1)", timeout_ms=60000).stdout == "1\n"
         wait_until(lambda: leader.tail(1000).count("hiqlite: ready") == 2, "the node to begin anew")
