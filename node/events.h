@@ -18,6 +18,7 @@ class Events {
   explicit Events(base::Env& env) : env_(env) {}
 
   void add(std::string kind, std::string text) {
+    if (base::log_enabled(base::Level::kInfo) && kind != "error") base::log_info(kind + ": " + text);
     base::MutexLock lock(mutex_);
     events_.push_back({++sequence_, env_.wall_clock(), std::move(kind), std::move(text)});
     if (events_.size() > kKeptMax) events_.pop_front();

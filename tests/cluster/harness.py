@@ -133,7 +133,7 @@ class Server:
                     raise AssertionError(f"node {self.node_id} did not start: {self.tail()}")
         return self
 
-    def tail(self, lines=30):
+    def tail(self, lines=60):
         try:
             with open(self.log_path, errors="replace") as log:
                 return "".join(log.readlines()[-lines:])
