@@ -14,6 +14,7 @@ import sys
 
 LIMITS = ["-timeout=20", "-rss_limit_mb=2048", "-malloc_limit_mb=100"]
 FOUND = 77  # libFuzzer's exit status after a crash
+CANARY_SEARCHES = 20
 
 
 def fail(text, output):
@@ -33,6 +34,19 @@ def accepted_count(output):
     if not counts:
         fail("the fuzzer did not come to its end", output)
     return int(counts[-1][0]), int(counts[-1][1])
+
+
+def find_canary(search, runs):
+    """A seed does not repeat a search: libFuzzer also learns from compared addresses, which differ from run to run. And one search in several goes
+    astray for a long time. So there are many short ones."""
+    for seed in range(1, CANARY_SEARCHES + 1):
+        status, output = run([*search, f"-runs={runs}", f"-seed={seed}"])
+        if status == FOUND and "canary found" in output:
+            print(f"found in search {seed}")
+            return
+        if status != 0:
+            fail(f"exit status {status}, and not for the planted bug", output)
+    fail(f"{CANARY_SEARCHES} searches of {runs} inputs did not find the planted bug: the fuzzer would not find a real one either", output)
 
 
 def main():
@@ -61,12 +75,11 @@ def main():
 
     # No corpus folder is named, so nothing is written to one. A planted bug has to be found, not replayed.
     seeds = valid if options.canary else inputs
-    status, output = run([*common, f"-runs={options.runs + len(seeds)}", "-seed=1", f"-max_len={options.length}",
-                          "-seed_inputs=" + ",".join(seeds)])
+    search = [*common, f"-max_len={options.length}", "-seed_inputs=" + ",".join(seeds)]
     if options.canary:
-        if status != FOUND or "canary found" not in output:
-            fail(f"{options.runs} inputs did not find the planted bug: the fuzzer would not find a real one either", output)
+        find_canary(search, options.runs)
         return
+    status, output = run([*search, f"-runs={options.runs + len(seeds)}", "-seed=1"])
     if status != 0:
         fail(f"exit status {status}; the input is {findings}*", output)
     good, all_inputs = accepted_count(output)
