@@ -36,4 +36,5 @@ if(TARGET hql_node)
   add_test(NAME sim_seeds_years COMMAND sim --seed 1 --seeds ${seeds_of_each_mode} --log-keep 2000 --spares 2 --rot)
   add_test(NAME sim_seeds_rot COMMAND sim --seed 1 --seeds ${seeds_of_each_mode} --rot)
   set_tests_properties(sim_seeds sim_seeds_copies sim_seeds_interval sim_seeds_rot sim_seeds_years PROPERTIES TIMEOUT 900 LABELS unit PROCESSORS 2)
+  set_tests_properties(sim_seeds_years PROPERTIES COST 50)  # the longest: it would run alone at the end
 endif()
