@@ -180,12 +180,12 @@ void KeyValues::abandon(const base::Error& why) {
   {
     const base::MutexLock lock(mutex_);
     ended_ = why;
+    saving_ = 0;  // the last changes do not wait for a write that is under way
   }
   loading_ = false;
   if (!waiting_.empty()) begin();
   for (const Work& work : std::exchange(waiting_, {})) run_now(work);
   run_now([](kv::Core&) {});
-  saving_ = false;
   save_at_ = 0;
   save();
 }
