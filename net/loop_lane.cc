@@ -3,8 +3,11 @@
 
 #include <sched.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 
 #include "base/check.h"
 #include "base/posix_env.h"
@@ -23,6 +26,11 @@ constexpr std::uint64_t kResolverWaitMs = 1000;  // how long stop() waits for a 
 thread_local const void* t_current_loop = nullptr;
 
 base::Micros now() { return base::posix_env().now(); }
+
+void silence(uv_poll_t* bell, int, int) {
+  eventfd_t rings = 0;
+  ::eventfd_read(*static_cast<const int*>(bell->data), &rings);
+}
 
 // A helping thread acts as the lane for a while. It has the lane's signal mask meanwhile.
 class AsTheLane {
@@ -51,10 +59,14 @@ base::Result<std::unique_ptr<LoopLane>> LoopLane::start(const std::string& name,
     return base::make_error(base::Code::kInternal, std::string("cannot make an event loop: ") + uv_strerror(rc));
   }
   h.loop.data = lane.get();
-  if (const int rc = uv_async_init(&h.loop, &h.async, [](uv_async_t*) {}); rc != 0) {
+  h.bell_fd = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+  if (const int rc = h.bell_fd < 0 ? -errno : uv_poll_init(&h.loop, &h.bell, h.bell_fd); rc != 0) {
+    if (h.bell_fd >= 0) ::close(h.bell_fd);
     CHECK(uv_loop_close(&h.loop) == 0);
     return base::make_error(base::Code::kInternal, std::string("cannot make an event loop: ") + uv_strerror(rc));
   }
+  h.bell.data = &h.bell_fd;
+  CHECK(uv_poll_start(&h.bell, UV_READABLE, silence) == 0);
   CHECK(uv_timer_init(&h.loop, &h.timer) == 0);
 
   int rc = 0;
@@ -99,7 +111,7 @@ bool LoopLane::enqueue(Posted posted) {
 }
 
 void LoopLane::wake() {
-  uv_async_send(&handles_->async);
+  ::eventfd_write(handles_->bell_fd, 1);
   waking_.fetch_sub(1, std::memory_order_release);
 }
 
@@ -279,9 +291,10 @@ int LoopLane::wait_ms() {
 
 // Leaves only the timer on the loop, unreferenced. It ends the run when a name look-up hangs.
 void LoopLane::begin_close() {
-  while (waking_.load(std::memory_order_acquire) != 0) sched_yield();  // another thread is inside uv_async_send
+  while (waking_.load(std::memory_order_acquire) != 0) sched_yield();  // another thread is ringing the bell
   Handles& h = *handles_;
-  uv_close(reinterpret_cast<uv_handle_t*>(&h.async), nullptr);
+  uv_close(reinterpret_cast<uv_handle_t*>(&h.bell), nullptr);
+  ::close(h.bell_fd);
   uv_timer_start(
       &h.timer, [](uv_timer_t* handle) { uv_stop(handle->loop); }, kResolverWaitMs, 0);
   uv_unref(reinterpret_cast<uv_handle_t*>(&h.timer));
@@ -298,7 +311,7 @@ void LoopLane::stop() {
   }
   const base::MutexLock lock(join_mutex_);
   if (first) {
-    if (!joined_) uv_async_send(&handles_->async);
+    if (!joined_) ::eventfd_write(handles_->bell_fd, 1);
     waking_.fetch_sub(1, std::memory_order_release);
   }
   if (joined_) return;

@@ -91,7 +91,10 @@ class LoopLane final : public base::Lane {
   // that cannot be cancelled. If a look-up hangs at stop(), these are left behind for it.
   struct Handles {
     uv_loop_t loop{};
-    uv_async_t async{};
+    // Wakes the lane's thread. No uv_async_t: up to libuv 1.44 the woken thread spins until the one that woke it has run on, which takes long
+    // when all processors are busy.
+    int bell_fd = -1;  // an eventfd
+    uv_poll_t bell{};
     uv_timer_t timer{};  // limits how long stop() waits for a look-up
   };
   struct Posted {
@@ -133,7 +136,7 @@ class LoopLane final : public base::Lane {
   bool stopping_ GUARDED_BY(mutex_) = false;
   // True: some thread looks at the queue before the lane's thread waits, so a post need not wake that thread.
   bool attended_ GUARDED_BY(mutex_) = true;
-  std::atomic<int> waking_{0};  // threads that have decided to wake the lane and have not yet called uv_async_send
+  std::atomic<int> waking_{0};  // threads that have decided to wake the lane and have not yet rung the bell
 
   // Held during a turn. Never taken while mutex_ is held. Everything below belongs to its holder.
   base::Mutex turn_;
