@@ -2,6 +2,7 @@
 //
 // - A turn of the loop takes a few connections only, and a stranger beyond kStrangersPerSecond is cut off before anything is computed for it.
 // - Those from the hosts of our peers have slots of their own. The others share theirs, and one host gets only some of them.
+// - Strangers on the host of a peer can keep that peer out if they forge greetings, or if the nodes speak TLS.
 // - A peer that comes from a new host during a flood may not get in. This node then dials it, as always when it hears nothing (dialling.cc).
 #include <errno.h>
 #include <sys/socket.h>
@@ -16,7 +17,8 @@
 namespace net {
 namespace {
 
-constexpr int kAcceptsMax = 64;  // in one turn of the loop
+// In one turn of the loop. Half of the slots, so that the next turn reads a connection before it has to give way.
+constexpr int kAcceptsMax = kGreetingMax / 2;
 constexpr std::uint64_t kStrangersPerSecond = 200;
 constexpr std::size_t kGreetingEachMax = 16;                           // of one host
 constexpr base::Micros kNoDescriptorPause = 100 * base::kMillisecond;  // the process has none left
@@ -113,22 +115,23 @@ bool TcpTransport::Impl::may_greet_stranger() {
   return ++strangers_.greeted <= kStrangersPerSecond;
 }
 
-// The oldest gives way.
+// The oldest of its kind gives way.
 void TcpTransport::Impl::make_slot(const Greeter& to) {
-  const auto same_host = [&](const Greeter& each) { return each.stranger && each.host == to.host; };
-  const auto same_kind = [&](const Greeter& each) { return each.stranger == to.stranger; };
-  const auto count = [&](const auto& which) {
-    return static_cast<std::size_t>(std::count_if(greeting_.begin(), greeting_.end(), which));
+  const auto keep = [&](std::size_t count, const auto& which) {
+    while (static_cast<std::size_t>(std::count_if(greeting_.begin(), greeting_.end(), which)) > count) {
+      const auto oldest = std::find_if(greeting_.begin(), greeting_.end(), which);
+      oldest->connection->close();
+      greeting_.erase(oldest);
+    }
   };
-  auto oldest = greeting_.end();
-  if (to.stranger && count(same_host) >= kGreetingEachMax) {
-    oldest = std::find_if(greeting_.begin(), greeting_.end(), same_host);
-  } else if (count(same_kind) >= kGreetingMax) {
-    oldest = std::find_if(greeting_.begin(), greeting_.end(), same_kind);
+  if (to.stranger) {
+    keep(kGreetingEachMax - 1, [&](const Greeter& each) { return each.stranger && each.host == to.host; });
+    keep(kGreetingMax - 1, [](const Greeter& each) { return each.stranger; });
+  } else {
+    // A peer greets at once, but its proof takes round trips. Silent connections must not push it out meanwhile.
+    keep(kGreetingMax - 1, [](const Greeter& each) { return !each.stranger && !each.connection->peer().from; });
+    keep(kGreetingMax, [](const Greeter& each) { return !each.stranger && each.connection->peer().from; });
   }
-  if (oldest == greeting_.end()) return;
-  oldest->connection->close();
-  greeting_.erase(oldest);
 }
 
 // They are counted, and told once in a while. Their errors are nothing that an operator could repair.

@@ -40,7 +40,8 @@ inline constexpr std::size_t kReasonsMax = 8;
 inline constexpr base::Micros kReportAgainTime = 60 * base::kSecond;
 // Refused connections that the peer has not closed yet. If there are more, the oldest is closed.
 inline constexpr std::size_t kLingeringMax = 64;
-// Accepted connections that have not proved who they are: of strangers, and as many from the hosts of peers. If there are more, the oldest is closed.
+// Accepted connections that have not proved who they are: of strangers; from the hosts of peers as many before their greeting, and as many
+// after it. If there are more, the oldest is closed.
 inline constexpr std::size_t kGreetingMax = 64;
 inline constexpr std::size_t kGuestsMax = 64;
 // A peer whose id is not known yet has a number from here on.
