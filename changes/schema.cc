@@ -94,10 +94,14 @@ base::Value default_value(const std::string& type, const std::string& text) {
   auto scratch = open_plain("file::memory:");
   if (!scratch) return {};
   sqlite3* const db = scratch->get();
-  const std::string table = "CREATE TABLE t(c " + type + " DEFAULT (" + text + "))";
+  // Both texts are those of a client. A type may be any text, so it is quoted. By ALTER TABLE, no function of the default is ever called.
+  std::string quoted;
+  for (const char letter : type) quoted.append(letter == '"' ? 2 : 1, letter);
+  const std::string column =
+      "ALTER TABLE t ADD c " + (type.empty() ? "" : '"' + quoted + '"') + " DEFAULT (" + text + "\n)";
   base::Value value;
-  if (sqlite3_exec(db, table.c_str(), nullptr, nullptr, nullptr) != SQLITE_OK ||
-      sqlite3_exec(db, "INSERT INTO t DEFAULT VALUES", nullptr, nullptr, nullptr) != SQLITE_OK ||
+  if (sqlite3_exec(db, "CREATE TABLE t AS SELECT 1", nullptr, nullptr, nullptr) != SQLITE_OK ||
+      !for_rows(db, column.c_str(), "", [](sqlite3_stmt*) {}) ||
       !for_rows(db, "SELECT c FROM t", "", [&](sqlite3_stmt* row) { value = exec::value_at(row, 0); }))
     return {};
   return value;

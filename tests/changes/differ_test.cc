@@ -362,6 +362,14 @@ TEST(Differ, AddedColumn_HasItsDefaultAndChangesNoRow) {
   EXPECT_EQ(world.copy().at("t").begin()->second.at("price"), Value(5.0));
 }
 
+TEST(Differ, TypeOfAColumn_IsNotRunAsSql) {
+  World world("");
+  world.run("CREATE TABLE t(id INTEGER PRIMARY KEY, v); INSERT INTO t(v) VALUES ('a')");
+  world.run("ALTER TABLE t ADD COLUMN c \"INT); INSERT INTO t VALUES (6); --\" DEFAULT '5'");
+  EXPECT_EQ(world.follow(), 1U);
+  EXPECT_EQ(world.copy().at("t").begin()->second.at("c"), Value(std::int64_t{5}));
+}
+
 TEST(Differ, TablesOfSqliteAndOfModules_AreLeftOut) {
   World world("");
   world.run(
