@@ -3,8 +3,8 @@
 
 usage: bench/neighbour.py [BUILD_DIR]      BUILD_DIR: default build/release
 """
+import functools
 import os
-import resource
 import sys
 
 REPO = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -14,36 +14,46 @@ def main():
     os.environ["HQL_BUILD"] = os.path.abspath(sys.argv[1] if len(sys.argv) > 1 else os.path.join(REPO, "build", "release"))
     os.environ.setdefault("TMPDIR", "/var/tmp")  # a disk, where /tmp may be memory
     sys.path.insert(0, os.path.join(REPO, "tests", "cluster"))
-    from harness import STEADY, Cluster, Workspace, wait_until
+    from harness import Workspace, wait_until
     from test_hostile_statements import ENDLESS, MEMORY_BOMB
+    from test_hostile_users import Client, at_once, shared, starts_of
+    from test_http import api, ask
+    from test_users import basic
     from writes import Writes
-    resource.setrlimit(resource.RLIMIT_AS, (3 << 30, resource.getrlimit(resource.RLIMIT_AS)[1]))  # none takes the memory of this machine
     workspace = Workspace("bench-neighbour")
-    cluster, failed = Cluster(workspace, 3, STEADY), True
+    cluster, failed = shared(workspace, 3, "statement_timeout_ms = 5000", ["--data=unlimited"]), True
     try:
-        cluster.start().wait_healthy()
         follower = cluster.followers()[0]
         follower.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
-        follower.execute("CREATE TABLE t(x)", db="strangers.db")
         writes = Writes(workspace.path, follower)
         writes.start()
 
-        def strangers(sql, times, timeout_ms):
-            for _ in range(times):
-                done = follower.execute(sql, db="strangers.db", timeout_ms=timeout_ms, check=False)
-            print("  strangers are told:", (done.stdout + done.stderr).strip().split("\n")[0][:110])
+        def strangers(send, sql, together=1, rounds=1):
+            """At the leader; until it is back, if it begins anew."""
+            if cluster.leader() is follower:  # the writer's own node has to stay
+                assert ask(api(follower), "/leader", "POST", headers=basic("admin", "admin"))[0] == 200
+            leader = cluster.leader()
+            client, starts = Client(leader, "writer"), starts_of(leader)
+            for _ in range(rounds):
+                said = at_once(together * [lambda: send(client, sql)])[0]
+            print("  strangers are told:", said.strip()[:130])
+            if sql is ENDLESS:
+                wait_until(lambda: starts_of(leader) > starts, "the node to begin anew", patience=120)
+                cluster.wait_healthy()
 
-        for name, sql, times, timeout_ms in (
-                ("nobody else", "SELECT 1", 100, 5000),
-                ("long reads", "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) SELECT count(*) FROM n", 3, 2000),
-                ("large results", "SELECT hex(zeroblob(30000000))", 3, 20000),
-                ("all memory", MEMORY_BOMB, 2, 20000),
-                ("a function that never ends", ENDLESS, 1, 4000)):
+        long_read = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) SELECT count(*) FROM n"
+        for name, *how in (
+                ("nothing harmful", Client.execute, "SELECT 1", 1, 2000),
+                ("16 long reads", Client.query, long_read, 16),
+                ("large results", Client.execute, "SELECT hex(zeroblob(15000000))", 1, 5),
+                ("a function that never ends, a write", Client.execute, ENDLESS),
+                ("a function that never ends, 16 reads", Client.query, ENDLESS, 16),
+                ("all memory, a write", Client.execute, MEMORY_BOMB, 1, 2),
+                ("all memory, 4 reads", Client.query, MEMORY_BOMB, 4)):
             print(name)
-            writes.during(lambda: strangers(sql, times, timeout_ms))  # pylint: disable=cell-var-from-loop
+            writes.during(functools.partial(strangers, *how))
         writes.ended = True
         writes.join()
-        wait_until(lambda: all(server.alive() for server in cluster.servers), "all nodes")
         failed = False
     finally:
         cluster.kill()

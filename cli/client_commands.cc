@@ -127,6 +127,13 @@ bool confirmed(const Parsed& parsed) {
   return answer == "yes";
 }
 
+void print_unending(const char* what, const Json& statement) {
+  const std::string user = statement.value("user", "");
+  std::printf("%s: %s%s, %lld s past its limit: %s\n", what, shown(statement["database"]).c_str(),
+              user.empty() ? "" : (", user " + user).c_str(), statement.value("over_ms", 0LL) / 1000,
+              shown(statement["sql"]).c_str());
+}
+
 void print_status(const Json& status) {
   std::printf("node %s: %s, %s, term %s, leader %s\n", shown(status["node_id"]).c_str(), shown(status["state"]).c_str(),
               shown(status["role"]).c_str(), shown(status["term"]).c_str(), shown(status["leader_id"]).c_str());
@@ -140,6 +147,8 @@ void print_status(const Json& status) {
     std::printf("%s on %s\n", status.value("api_tls", false) ? "HTTPS" : "HTTP", shown(status["api_addr"]).c_str());
   if (!shown(status["api_error"]).empty()) std::printf("HTTP: %s\n", shown(status["api_error"]).c_str());
   print_quorum(status);
+  if (const Json blocked = status.value("blocked", Json()); !blocked.is_null()) print_unending("blocked", blocked);
+  for (const Json& runaway : status.value("runaways", Json::array())) print_unending("runaway", runaway);
   if (!shown(status["last_error"]).empty()) std::printf("last error: %s\n", shown(status["last_error"]).c_str());
   std::printf("\n");
   print_rows(status["members"], {"id", "role", "raft_addr", "reachable", "match_index"});

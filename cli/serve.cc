@@ -18,7 +18,10 @@
 
 #include "base/posix_env.h"
 #include "cli/client_memory.h"
+#include "cli/client_stack.h"
 #include "cli/command.h"
+#include "cli/free_memory.h"
+#include "cli/restart.h"
 #include "ext/mark.h"
 
 namespace cli {
@@ -90,16 +93,20 @@ void announce(const nlohmann::json& status, long ready_fd) {
 }
 
 // A process that uses a node starts another owner for it when the first one has gone (ext/new_owner.h). That one ends with its users.
-// Returns whether the process should begin anew: a statement that cannot be interrupted keeps others from writing.
-bool wait_for_the_end(sqlite3* db, const sigset_t& signals, const std::string& data_dir, bool while_used) {
+// Returns whether the process should begin anew (cli/restart.h).
+bool wait_for_the_end(sqlite3* db, const sigset_t& signals, const node::Config& config, bool while_used) {
+  const base::Micros patience = 2 * base::Micros{config.statement_timeout_ms} * base::kMillisecond;
+  FreeMemory memory;
   constexpr int kUnusedMax = 10;  // s
   const timespec second{1, 0};
   for (int unused = 0; unused < kUnusedMax;) {
     if (::sigtimedwait(&signals, nullptr, &second) > 0) return false;
-    unused = while_used && !ext::is_marked(data_dir, ext::kUsers) ? unused + 1 : 0;
+    unused = while_used && !ext::is_marked(config.data_dir, ext::kUsers) ? unused + 1 : 0;
     int failed = kOk;
-    auto status = nlohmann::json::parse(query(db, "SELECT hql_status()", "", failed), nullptr, false);
-    if (status.is_object() && !status["blocked"].is_null()) return true;
+    const auto status = nlohmann::json::parse(query(db, "SELECT hql_status()", "", failed), nullptr, false);
+    if (restart_is_due(status, patience, base::posix_env().wall_clock())) return true;
+    memory.tick();
+    note_sign_of_life();
   }
   return false;
 }
@@ -204,8 +211,7 @@ int run_serve(const Parsed& parsed) {
   announce(status, ready_fd);
 
   const bool alone = status.value("members", nlohmann::json::array()).size() <= 1;
-  const bool anew =
-      wait_for_the_end(db, signals, status.value("data_dir", std::string()), alone && parsed.has("while-used"));
+  const bool anew = wait_for_the_end(db, signals, *config, alone && parsed.has("while-used"));
   tell_system("STOPPING=1");
   query(db, anew ? "SELECT hql_stop(1000)" : "SELECT hql_stop()", "", failed);
   if (anew) begin_anew();

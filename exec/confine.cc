@@ -2,8 +2,9 @@
 #include "exec/confine.h"
 
 #include <span>
+#include <utility>
 
-#include "base/sqlite.h"
+#include "exec/sql_outline.h"
 
 namespace exec {
 namespace {
@@ -40,6 +41,11 @@ constexpr const char* kLooking[] = {"hql_cache_get", "hql_cache_ttl", "hql_count
 // Virtual tables of SQLite that show more than the database holds: the statements of other callers with their values, and raw pages, in which
 // deleted rows are. The second one can also be written to.
 constexpr const char* kRevealing[] = {"sqlite_stmt", "sqlite_dbpage"};
+
+// fts3_tokenizer() takes the address of code as a value. The node would call that address.
+constexpr const char* kForeignCode[] = {"load_extension", "fts3_tokenizer"};
+
+thread_local const Confinement* t_confinement = nullptr;
 
 bool is_in(std::span<const char* const> names, const char* name) {
   for (const char* const each : names)
@@ -80,9 +86,7 @@ std::string refused_table(Confined how, Sees sees, const char* name) {
 }
 
 std::string refused_function(Confined how, Sees sees, const std::string& where, const char* name) {
-  // fts3_tokenizer() takes the address of code as a value. The node would call that address.
-  if (is_in(std::span<const char* const>((const char* const[]){"load_extension", "fts3_tokenizer"}), name))
-    return std::string(name) + "() is not possible in " + where;
+  if (is_in(kForeignCode, name)) return std::string(name) + "() is not possible in " + where;
   if (sqlite3_strnicmp(name, "hql_", 4) != 0) return "";
   if (sees == Sees::kDatabase && sqlite3_stricmp(name, "hql_version") != 0) return only_its_databases(name);
   if (how == Confined::kReading || sees == Sees::kNodeToRead)
@@ -128,6 +132,48 @@ std::string refusal(Confined how, Sees sees, int action, const char* one, const 
     default:
       return "";
   }
+}
+
+Confinement::Confinement(Confined how, Sees sees)
+    : how_(how), sees_(sees), outer_(std::exchange(t_confinement, this)) {}
+Confinement::~Confinement() { t_confinement = outer_; }
+
+std::string Confinement::refusal_of_call(const char* function) {
+  return t_confinement == nullptr
+             ? ""
+             : refusal(t_confinement->how_, t_confinement->sees_, SQLITE_FUNCTION, nullptr, function);
+}
+
+base::Status refuse_acting_checks(std::string_view sql) {
+  for (const std::string& name : calls_in_checks(sql))
+    if (!refused_function(Confined::kReading, Sees::kDatabase, "", name.c_str()).empty())
+      return base::make_error(
+          base::Code::kRefused,
+          outline_of(name) +
+              "() is not possible in a CHECK: it would run for everybody who writes that table; nothing was changed");
+  return {};
+}
+
+base::Status refuse_harmful_schema(sqlite3_stmt* statement, Sees sees) {
+  const std::string_view sql = statement != nullptr ? sqlite3_sql(statement) : "";
+  const bool alters = begins_with_word(sql, "ALTER");
+  if (sees == Sees::kDatabase && sql.size() > kDefinitionMax && (alters || begins_with_word(sql, "CREATE")))
+    return base::make_error(base::Code::kTooLarge, "CREATE and ALTER of this user may have 64 KiB, and this one has " +
+                                                       std::to_string(sql.size()) + " bytes; nothing was changed");
+  return alters ? refuse_acting_checks(sql) : base::ok();
+}
+
+bool disarm(sqlite3* db) {
+  const auto fail = [](sqlite3_context* context, int, sqlite3_value**) {
+    sqlite3_result_error(context,
+                         "load_extension() and fts3_tokenizer() are not possible in SQL that comes from elsewhere", -1);
+  };
+  for (const char* const name : kForeignCode)
+    for (const int arguments : {1, 2})
+      if (sqlite3_create_function(db, name, arguments, SQLITE_UTF8 | SQLITE_DIRECTONLY, nullptr, fail, nullptr,
+                                  nullptr) != SQLITE_OK)
+        return false;
+  return true;
 }
 
 }  // namespace exec

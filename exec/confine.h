@@ -4,6 +4,10 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
+
+#include "base/result.h"
+#include "base/sqlite.h"
 
 namespace exec {
 
@@ -21,5 +25,34 @@ enum class Sees : std::uint8_t {
 
 // Why SQLite's authorizer must deny this action (SQLITE_READ and so on, with its first two arguments); "": it may be.
 std::string refusal(Confined how, Sees sees, int action, const char* one, const char* two);
+
+// SQLite does not ask the authorizer about the functions in a DEFAULT, nor in a CHECK that ALTER TABLE adds. So functions are checked again when they
+// are called. Within its life, this thread runs confined SQL.
+class Confinement {
+ public:
+  Confinement(Confined how, Sees sees);
+  ~Confinement();
+  Confinement(const Confinement&) = delete;
+  Confinement& operator=(const Confinement&) = delete;
+
+  // Why this thread must not call that SQL function now; "": it may.
+  static std::string refusal_of_call(const char* function);
+
+ private:
+  const Confined how_;
+  const Sees sees_;
+  const Confinement* const outer_;
+};
+
+// A CHECK calls its functions on every connection that writes the table, also on one that is not confined, and SQLITE_DIRECTONLY does not stop it.
+// kRefused: this CREATE TABLE or ALTER TABLE has a CHECK that calls a function of the node, or foreign code.
+base::Status refuse_acting_checks(std::string_view sql);
+// The same for any compiled statement, of which the authorizer has seen all but that. And kTooLarge for a definition that is longer than
+// kDefinitionMax, of a user of some databases only: every connection of every node parses it, without a limit of time or depth.
+base::Status refuse_harmful_schema(sqlite3_stmt* statement, Sees sees);
+inline constexpr std::size_t kDefinitionMax = std::size_t{64} << 10;
+
+// Replaces SQLite's functions that load or call foreign code by ones that fail. False: no memory; do not run confined SQL on `db`.
+[[nodiscard]] bool disarm(sqlite3* db);
 
 }  // namespace exec

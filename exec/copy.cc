@@ -148,6 +148,9 @@ Result<std::int64_t> export_file(const std::string& name, const std::string& pat
 
 Status check_file(const std::string& path, const std::string& name) {
   HQL_ASSIGN(db, open(path, SQLITE_OPEN_READWRITE, "unix"));
+  // A CHECK may call any function (exec/confine.h), and a row that fails one is no damage of the file.
+  if (sqlite3_exec(db.get(), "PRAGMA ignore_check_constraints = ON", nullptr, nullptr, nullptr) != SQLITE_OK)
+    return error_of(db.get(), path);
   sqlite3_stmt* statement = nullptr;
   int rc = sqlite3_prepare_v2(db.get(), "PRAGMA integrity_check(1)", -1, &statement, nullptr);
   if (rc == SQLITE_OK) rc = sqlite3_step(statement);

@@ -11,12 +11,10 @@
 // request that did it keeps its error, and the others run again.
 #include "exec/executor.h"
 
-#include <pthread.h>
 #include <sys/resource.h>
 
 #include <algorithm>
 #include <atomic>
-#include <ctime>
 #include <map>
 
 #include "base/fault.h"
@@ -25,7 +23,9 @@
 #include "base/sqlite.h"
 #include "exec/jail.h"
 #include "exec/request.h"
+#include "exec/sql_outline.h"
 #include "exec/statements.h"
+#include "exec/thread_clock.h"
 #include "vfs/shim.h"
 
 namespace exec {
@@ -38,6 +38,7 @@ using node::ExecuteResult;
 // The longest value, row or statement. SQLite's own limit is a gigabyte each: with
 // it, one statement of a client could use up the memory of one leader after another.
 constexpr int kValueSizeMax = 256 << 20;
+constexpr std::size_t kAnswersMax = std::size_t{32} << 20;  // of a batch; then its requests run one by one
 
 // One request of the batch that is running.
 struct Job {
@@ -49,7 +50,6 @@ struct Job {
 };
 
 constexpr base::Micros kReactMax = 50 * base::kMillisecond;  // of a statement whose time is over
-constexpr std::size_t kShownMax = 100;                       // characters of a statement
 
 // Counts the statements that run.
 class Busy {
@@ -135,11 +135,11 @@ class SqlExecutor final : public node::Executor {
   std::optional<Overdue> overdue(base::Micros now) override {
     const base::MutexLock lock(mutex_);
     if (!running_ || now <= running_->until + kReactMax) return std::nullopt;
-    const base::Micros used = processor_time(running_->clock);
+    const base::Micros used = running_->clock.used();
     if (!running_->used_at_limit) running_->used_at_limit = used;
     const std::vector<Statement>& statements = running_->what->statements;
-    return Overdue{running_->place, statements.empty() ? "" : statements.front().sql.substr(0, kShownMax),
-                   running_->until, used - *running_->used_at_limit};
+    return Overdue{running_->place, statements.empty() ? "" : outline_of(statements.front().sql), running_->until,
+                   used - *running_->used_at_limit};
   }
 
  private:
@@ -147,19 +147,9 @@ class SqlExecutor final : public node::Executor {
     std::size_t place = 0;
     const Request* what = nullptr;
     base::Micros until = 0;
-    clockid_t clock = {};  // processor time of the lane's thread
+    ThreadClock clock = {};  // of the lane
     std::optional<base::Micros> used_at_limit = {};
   };
-  static clockid_t clock_of_this_thread() {
-    clockid_t clock = {};
-    CHECK(pthread_getcpuclockid(pthread_self(), &clock) == 0);
-    return clock;
-  }
-  static base::Micros processor_time(clockid_t clock) {
-    timespec time{};
-    CHECK(clock_gettime(clock, &time) == 0);
-    return time.tv_sec * base::kSecond + time.tv_nsec / 1000;
-  }
   void set_running(std::optional<Running> running) {
     const base::MutexLock lock(mutex_);
     running_ = running;
@@ -218,8 +208,8 @@ base::Status SqlExecutor::open() {
   const std::string uri = "file:" + database_ + "?vfs=hiqlite&node=" + std::to_string(params_.node.value);
   const int rc =
       sqlite3_open_v2(uri.c_str(), &db_, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX, "hiqlite");
-  if (rc != SQLITE_OK) {
-    const base::Error error = vfs_error(rc);
+  if (rc != SQLITE_OK || !disarm(db_)) {
+    const base::Error error = vfs_error(rc != SQLITE_OK ? rc : SQLITE_NOMEM);
     sqlite3_close(db_);
     db_ = nullptr;
     return error;
@@ -330,7 +320,7 @@ void SqlExecutor::run_job(Job& job, std::size_t place) {
   if (fenced) {
     tell(Stage::kRuns, place, until);
     const BusyScope busy(*busy_);
-    set_running(Running{place, &request, until, clock_of_this_thread()});
+    set_running(Running{place, &request, until});
     // After an interrupt nothing may begin: the node may be waiting for the end of what runs (wait_for_end()).
     if (interrupted_.load())
       job.answer = base::make_error(base::Code::kInterrupted, "the batch was interrupted");
@@ -362,13 +352,17 @@ void SqlExecutor::run_job(Job& job, std::size_t place) {
 base::Status SqlExecutor::run_jobs(std::vector<Job>& jobs) {
   for (;;) {
     bool ended = false;
+    std::size_t answers_size = 0;
     for (Job& job : jobs) {
       if (job.settled) continue;
+      if (answers_size > kAnswersMax)
+        return base::make_error(base::Code::kTooLarge, "the answers of a batch are too large");
       const bool careful = job.careful;
       vfs::set_last_error({});
       run_job(job, static_cast<std::size_t>(&job - jobs.data()));
       if (!job.answer && vfs::last_error().code == base::Code::kLeaseLost) return vfs::last_error();
       if (!job.answer && vfs::last_error().code == base::Code::kTooLarge && jobs.size() > 1) return vfs::last_error();
+      if (job.answer) answers_size += job.answer->json.size();
       if (job.careful && !careful) run_->control("ROLLBACK");  // all run again, this one in a savepoint
       if (sqlite3_get_autocommit(db_) == 0) continue;
       job.settled = !job.careful || careful;  // this job has ended the transaction by itself

@@ -45,6 +45,13 @@ void append_text(std::string& out, std::string_view text) {
   out += Json(std::string(text)).dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
+std::string_view whole_characters(std::string_view text, std::size_t size_max) {
+  if (text.size() <= size_max) return text;
+  for (std::size_t end = size_max; end + 4 > size_max; --end)
+    if ((static_cast<unsigned char>(text[end]) & 0xc0) != 0x80) return text.substr(0, end);
+  return text.substr(0, size_max);  // no UTF-8
+}
+
 void append_value(std::string& out, const Value& value) {
   if (const auto* integer = std::get_if<std::int64_t>(&value)) {
     out += std::to_string(*integer);

@@ -53,6 +53,7 @@ class ResultWriter final : public ResultSink {
   bool row(const std::vector<Cell>& cells) override;
   void done(const Done& done) override;
   void failed(const std::string& message) override;
+  [[nodiscard]] std::size_t size() const { return out_.view().size(); }
   [[nodiscard]] std::string take() const { return std::string(base::text_of(out_.view())); }
 
  private:

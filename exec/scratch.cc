@@ -14,6 +14,9 @@ struct CloseDatabase {
   void operator()(sqlite3* each) const { sqlite3_close(each); }
 };
 
+// Only CREATE writes to an empty database. `sql` may have several statements.
+bool any_creates(const char* sql) { return sqlite3_strlike("%CREATE%", sql, 0) == 0; }
+
 }  // namespace
 
 Scratch::Scratch(vfs::Gate& gate, base::Lane& loop, base::ThreadLane::FailureHandler on_failure)
@@ -45,14 +48,17 @@ base::Result<bool> Scratch::examine(base::ByteView request, base::Micros deadlin
   const int opened = sqlite3_open_v2(":memory:", &raw, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, nullptr);
   const std::unique_ptr<sqlite3, CloseDatabase> database(raw);
   if (opened != SQLITE_OK) return base::make_error(base::Code::kInternal, "SQLite cannot open a database in memory");
+  // Nobody watches this thread, and a long statement can keep the compiler for ever.
+  sqlite3_limit(raw, SQLITE_LIMIT_SQL_LENGTH, static_cast<int>(kDefinitionMax));
   Statements statements(raw, gate_);
   for (const Statement& each : decoded.statements) {
     for (const char* at = each.sql.c_str(); *at != '\0';) {
       if (stopping_) return base::make_error(base::Code::kInterrupted, "the node is stopping; not applied");
       if (gate_.now() > deadline)
         return base::make_error(base::Code::kTimeout, "the deadline passed before the statement was run; not applied");
+      const char* const begin = at;
       const auto writes = statements.compile_next(at);
-      if (!writes) return false;  // it fails
+      if (!writes) return writes.error().sqlite_code == SQLITE_TOOBIG && any_creates(begin);
       if (*writes) return true;
     }
   }

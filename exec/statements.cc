@@ -22,6 +22,10 @@ constexpr std::size_t kCachedSqlMax = 8 << 10;
 constexpr std::size_t kRowsMax = base::kEntryPayloadMax / 2;  // JSON of one request; its answer must fit into one frame
 constexpr int kProgressInstructions = 4000;                   // reading the clock costs as much as about 50
 
+base::Error too_many_rows() {
+  return base::make_error(base::Code::kTooLarge, "the rows of one request are limited to 32 MiB of JSON");
+}
+
 // SQLite would stop reading at a zero byte and ignore the rest without an error.
 base::Status check_text(const std::string& sql) {
   const auto at = sql.find('\0');
@@ -105,10 +109,7 @@ base::Status bind_all(sqlite3_stmt* statement, const Statement& source) {
       if (place == 0 || static_cast<std::size_t>(place) > wanted) continue;  // one object may be for several statements
       bound[static_cast<std::size_t>(place)] = true;
     }
-    if (bind_value(statement, place, source.params[i]) == SQLITE_OK) continue;
-    base::Error error = base::make_error(base::Code::kSql, sqlite3_errmsg(sqlite3_db_handle(statement)));
-    error.sqlite_code = sqlite3_extended_errcode(sqlite3_db_handle(statement));
-    return error;
+    if (bind_value(statement, place, source.params[i]) != SQLITE_OK) return error_of(sqlite3_db_handle(statement));
   }
   for (std::size_t place = 1; place < bound.size(); ++place) {
     if (bound[place]) continue;
@@ -204,14 +205,11 @@ base::Status Statements::may_go_on() const {
 }
 
 base::Error Statements::sqlite_error() const {
-  base::Error error = base::make_error(base::Code::kSql, sqlite3_errmsg(db_));
-  error.sqlite_code = sqlite3_extended_errcode(db_);
+  base::Error error = error_of(db_);
   // For a denied function SQLite returns SQLITE_ERROR, otherwise SQLITE_AUTH. So check our own reason first.
   if (!denied_.empty()) return base::make_error(base::Code::kRefused, denied_);
   if ((error.sqlite_code & 0xff) == SQLITE_INTERRUPT && user_sql_)
     if (const base::Status why = may_go_on(); !why) return why.error();
-  if ((error.sqlite_code & 0xff) == SQLITE_NOMEM)
-    error.message += ": the statement needs more than the node can give it; not applied";
   return error;
 }
 
@@ -287,6 +285,8 @@ base::Result<sqlite3_stmt*> Statements::prepare(const std::string& sql) {
 
 base::Status Statements::step_all(sqlite3_stmt* statement, const Statement& source, const std::function<bool()>& on_row,
                                   Answer& answer) {
+  HQL_TRY(refuse_harmful_schema(statement, sees_));
+  if (on_row) HQL_TRY(check_columns(statement));
   HQL_TRY(bind_all(statement, source));
   const auto before = total_changes_of(db_);
   int rc = SQLITE_OK;
@@ -294,7 +294,7 @@ base::Status Statements::step_all(sqlite3_stmt* statement, const Statement& sour
     if (!on_row || on_row()) continue;
     sqlite3_reset(statement);
     sqlite3_clear_bindings(statement);
-    return base::make_error(base::Code::kTooLarge, "the rows of one request are limited to 32 MiB of JSON");
+    return too_many_rows();
   }
   base::Status status;
   if (rc != SQLITE_DONE) status = sqlite_error();
@@ -313,7 +313,10 @@ base::Status Statements::run_statement(sqlite3_stmt* statement, const Statement&
                                        Answer& answer) {
   if (rows == nullptr) return step_all(statement, source, {}, answer);
   std::string list = "[";
+  std::vector<Cell> cells;
   const auto add = [&] {
+    read_row(statement, cells);
+    if (json_size_of(cells) > kRowsMax) return false;
     if (list.size() > 1) list += ',';
     append_row(list, statement);
     return answer_size_ + list.size() <= kRowsMax;
@@ -365,6 +368,7 @@ base::Result<Answer> Statements::run(const Request& request, base::Micros deadli
   alone_ = request.kind != RequestKind::kBatch && request.kind != RequestKind::kDump && request.statements.size() == 1;
   leftovers_.begin();
   sees_ = request.own_database ? Sees::kDatabase : Sees::kNode;
+  const Confinement confinement(Confined::kForwarded, sees_);
   user_sql_ = true;
   auto answer = run_request(request);
   user_sql_ = false;  // our own SQL runs without the authorizer
@@ -420,6 +424,7 @@ base::Result<Answer> Statements::run_for_results(const Request& request) {
   if (several && !each) HQL_TRY(own("SAVEPOINT hql_statement"));
   for (const Statement& source : request.statements) {
     HQL_TRY(may_go_on());
+    if (results.size() > kRowsMax) return too_many_rows();  // of names and errors
     if (each) HQL_TRY(own("SAVEPOINT hql_statement"));
     Answer one;
     const base::Micros began = gate_.now();
@@ -464,7 +469,7 @@ base::Status Statements::run_one(const Statement& source, ColumnNames names, Res
   const auto add = [&] {
     describe();
     read_row(*statement, cells);
-    return results.row(cells);
+    return size_of(cells) <= kRowsMax && results.row(cells);
   };
   HQL_TRY(step_all(*statement, source, add, answer));
   describe();

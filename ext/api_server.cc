@@ -12,7 +12,6 @@
 #include "http/node_routes.h"
 #include "http/session_routes.h"
 #include "net/address.h"
-#include "node/key_values.h"
 
 namespace ext {
 namespace {
@@ -34,7 +33,8 @@ bool is_loopback(const net::Address& address) {
 
 }  // namespace
 
-ApiServer::ApiServer(node::Node& node, const node::Config& config, std::shared_ptr<net::TlsContext> tls) {
+ApiServer::ApiServer(node::Node& node, const node::Config& config, std::shared_ptr<net::TlsContext> tls)
+    : watch_(node) {
   const std::string wanted = wanted_address(config);
   if (!wanted.empty()) listen(node, config, wanted, std::move(tls));
   if (!address_.trouble.empty()) {
@@ -94,17 +94,13 @@ void ApiServer::start(const Service& service, http::PeerLine* line, base::Lane& 
   if (!server_) return;
   http::Routes routes;
   vitals_ = std::make_unique<http::Vitals>(node, *server_, line, maintenance);
-  http::add_node_routes(routes, {node, *server_,
-                                 [this, &node, &backups = service.backups] {
-                                   return status_json(node.status(), node.config(), address_, backups.status(),
-                                                      node.key_values().status());
-                                 },
-                                 *vitals_, [&backups = service.backups] { return backups.health(); }});
+  http::add_node_routes(routes, {node, *server_, [service] { return status_json(service); }, *vitals_,
+                                 [&backups = service.backups] { return backups.health(); }});
   vitals_->add_routes(routes);
   listeners_ = std::make_unique<http::Listeners>(node);
   listeners_->add_routes(routes);
   http::add_session_routes(routes, *server_);
-  sql_ = std::make_unique<http::SqlApi>(node, service.scratch);
+  sql_ = std::make_unique<http::SqlApi>(node, service.scratch, watch_);
   sql_->add_routes(routes);
   feeds_->add_routes(routes);
   http::add_dashboard_routes(routes);
@@ -112,6 +108,7 @@ void ApiServer::start(const Service& service, http::PeerLine* line, base::Lane& 
     vitals_->tick();
     listeners_->tick();
   });
+  server_->repeat(http::SqlWatch::kLookEvery, [this] { watch_.look(); });
   add_remote_routes(routes, service, sql_->readers());
   server_->start(std::move(routes));
 }

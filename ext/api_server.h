@@ -14,6 +14,7 @@
 #include "http/listeners.h"
 #include "http/server.h"
 #include "http/sql_api.h"
+#include "http/sql_watch.h"
 #include "http/vitals.h"
 #include "net/tls_context.h"
 #include "node/config.h"
@@ -27,6 +28,7 @@ class ApiServer {
   // `tls`: null for plain HTTP.
   ApiServer(node::Node& node, const node::Config& config, std::shared_ptr<net::TlsContext> tls);
   [[nodiscard]] const ApiAddress& address() const { return address_; }
+  [[nodiscard]] const http::SqlWatch& watch() const { return watch_; }
   // Accepts clients, and tells what has changed. What `service` refers to must outlive stop(). `line`: to the other nodes, or null; outlives stop().
   // `maintenance`: a lane that may wait for the disk; it must have stopped before this object goes.
   void start(const Service& service, http::PeerLine* line, base::Lane& maintenance);
@@ -39,6 +41,7 @@ class ApiServer {
   void listen(node::Node& node, const node::Config& config, std::string wanted, std::shared_ptr<net::TlsContext> tls);
 
   ApiAddress address_;
+  http::SqlWatch watch_;
   std::unique_ptr<http::SqlApi> sql_;
   std::unique_ptr<http::Listeners> listeners_;
   std::unique_ptr<http::Vitals> vitals_;  // uses the server

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "exec/confine.h"
 #include "ext/caller.h"
 #include "ext/joining.h"
 #include "ext/sql_function.h"
@@ -21,11 +22,13 @@ constexpr SqlFunction kFunctions[] = {
     {"hql_version", 0, SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS, fn_version},
 };
 
-// FTS4 calls the functions that a table names in compress= and uncompress=, with one argument.
-void call_if_direct(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
+void call_if_allowed(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
   guarded(context, [&]() -> base::Status {
     const SqlFunction& function = *static_cast<Caller::Use*>(sqlite3_user_data(context))->function;
-    if (count == 1)
+    if (const std::string why = exec::Confinement::refusal_of_call(function.name); !why.empty())
+      return base::make_error(base::Code::kRefused, why);
+    // FTS4 calls the functions that a table names in compress= and uncompress=, with one argument.
+    if (count == 1 && (function.flags & SQLITE_DIRECTONLY) != 0)
       HQL_TRY(refuse_full_text(sqlite3_context_db_handle(context), function.name,
                                std::string(",\"") + function.name + "\"("));
     function.call(context, count, values);
@@ -40,11 +43,10 @@ void end_use(void* raw) noexcept {
 
 base::Status register_group(sqlite3* db, Caller& caller, std::span<const SqlFunction> group) {
   for (const SqlFunction& function : group) {
-    const bool acts = (function.flags & SQLITE_DIRECTONLY) != 0;
     // SQLite calls end_use() when the function goes, and also when this fails.
     const int rc = sqlite3_create_function_v2(db, function.name, function.arguments, function.flags,
-                                              new Caller::Use{caller.share(), &function},
-                                              acts ? call_if_direct : function.call, nullptr, nullptr, end_use);
+                                              new Caller::Use{caller.share(), &function}, call_if_allowed, nullptr,
+                                              nullptr, end_use);
     if (rc != SQLITE_OK)
       return base::make_error(base::Code::kInternal,
                               "cannot register " + std::string(function.name) + ": " + sqlite3_errstr(rc));

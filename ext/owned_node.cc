@@ -88,7 +88,7 @@ class RealNode final : public OwnedNode {
   }
   bool answer(std::uint64_t asker, base::ByteView request, Answered done) override {
     return use([&](node::Node& node) {
-      serve({node, *scratch_, *writers_, *backups_, api_->address()}, asker, request, std::move(done));
+      serve({node, *scratch_, *writers_, *backups_, api_->address(), api_->watch()}, asker, request, std::move(done));
     });
   }
   base::NodeId id() const override { return id_; }
@@ -120,7 +120,9 @@ class RealNode final : public OwnedNode {
       if (node::Node* const node = failing_.load()) node->lane_failed(lane, what);
     };
   }
-  [[nodiscard]] Service service() const { return {*node_, *scratch_, *writers_, *backups_, api_->address()}; }
+  [[nodiscard]] Service service() const {
+    return {*node_, *scratch_, *writers_, *backups_, api_->address(), api_->watch()};
+  }
   Status listen(const node::Config& config);
   [[nodiscard]] exec::ExecutorParams executor_params();
   Status write_node_json();

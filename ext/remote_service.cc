@@ -72,24 +72,29 @@ class Rows final : public exec::ResultSink {
  public:
   explicit Rows(sqlite3_stmt* statement) : statement_(statement) {}
   void columns(const std::vector<exec::Column>&) override {}
-  bool row(const std::vector<exec::Cell>&) override {
+  bool row(const std::vector<exec::Cell>& cells) override {
+    too_large_ = exec::json_size_of(cells) > kRowsSizeMax;
+    if (too_large_) return false;
     exec::append_row(text_, statement_);
     text_ += '\n';
-    return text_.size() <= kRowsSizeMax;
+    too_large_ = text_.size() > kRowsSizeMax;
+    return !too_large_;
   }
   void done(const exec::Done&) override {}
   void failed(const std::string&) override {}
   [[nodiscard]] const std::string& text() const { return text_; }
+  [[nodiscard]] bool too_large() const { return too_large_; }
 
  private:
   sqlite3_stmt* const statement_;
   std::string text_;
+  bool too_large_ = false;
 };
 
 Result<Bytes> read(http::SqlConnections& connections, const Call& call, const exec::Statement& source,
-                   const http::Answer& client) {
+                   const std::string& user, const http::Answer& client) {
   HQL_ASSIGN(connection, connections.open(call.text));
-  connection->show(exec::Sees::kNode);
+  connection->serve(user, exec::Sees::kNode);
   connection->begin_turn(client, Micros{call.timeout_ms} * base::kMillisecond);
   const auto run = [&, used = connection]() -> Result<Bytes> {
     HQL_ASSIGN(statement, used->prepare(source.sql));
@@ -98,7 +103,7 @@ Result<Bytes> read(http::SqlConnections& connections, const Call& call, const ex
     HQL_TRY(exec::bind_all(statement.get(), source));
     Rows rows(statement.get());
     const Status ran = used->step(statement.get(), rows);
-    if (rows.text().size() > kRowsSizeMax)
+    if (rows.too_large())
       return base::make_error(Code::kTooLarge,
                               "the rows have more than 32 MiB as JSON; read them in parts, with LIMIT and a condition");
     if (!ran) return ran.error();
@@ -111,8 +116,9 @@ Result<Bytes> read(http::SqlConnections& connections, const Call& call, const ex
 
 class RemoteCaller final : public http::Upgraded, public std::enable_shared_from_this<RemoteCaller> {
  public:
-  RemoteCaller(const Service& service, http::SqlReaders& readers, std::shared_ptr<http::Answer> answer)
-      : service_(service), readers_(readers), answer_(std::move(answer)) {
+  RemoteCaller(const Service& service, http::SqlReaders& readers, std::string user,
+               std::shared_ptr<http::Answer> answer)
+      : service_(service), readers_(readers), user_(std::move(user)), answer_(std::move(answer)) {
     static std::atomic<std::uint64_t> last{0};
     asker_ = kOfAnotherHost | ++last;
   }
@@ -137,6 +143,7 @@ class RemoteCaller final : public http::Upgraded, public std::enable_shared_from
 
   const Service service_;
   http::SqlReaders& readers_;
+  const std::string user_;
   const std::shared_ptr<http::Answer> answer_;  // shared with the server
   std::uint64_t asker_ = 0;
   net::RequestStream input_;
@@ -201,7 +208,7 @@ void RemoteCaller::query(Call call, const Done& done) {
     if (!self) return;
     if (!fresh) return done(fresh.error());
     const bool taken = self->readers_.run([self, call, source, done](http::SqlConnections& connections) {
-      done(read(connections, call, source, *self->answer_));
+      done(read(connections, call, source, self->user_, *self->answer_));
       connections.tidy();
     });
     if (!taken) done(base::make_error(Code::kStopped, "the node is stopping"));
@@ -238,7 +245,7 @@ void add_remote_routes(http::Routes& routes, const Service& service, http::SqlRe
                if (request.caller->limits() != http::UserLimits{})
                  return http::send_error(*answer, 403,
                                          "this user has `limits`, which hql_remote() cannot keep; take a user without");
-               const auto line = std::make_shared<RemoteCaller>(service, readers, answer);
+               const auto line = std::make_shared<RemoteCaller>(service, readers, request.user, answer);
                answer->upgrade(http::kServiceProtocol, line);
              });
 }

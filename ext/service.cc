@@ -112,8 +112,7 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
   const base::Micros deadline = deadline_in(node, call->timeout_ms);
   switch (call->op) {
     case Op::kStatus:
-      return done(text_bytes(status_json(node.status(), node.config(), service.api, service.backups.status(),
-                                         node.key_values().status())));
+      return done(text_bytes(status_json(service)));
     case Op::kDatabases:
       return done(text_bytes(databases_json(node, base::DatabaseId(call->number))));
     case Op::kExecute:

@@ -16,6 +16,10 @@
 #include "kv/request.h"
 #include "node/node.h"
 
+namespace http {
+class SqlWatch;
+}
+
 namespace ext {
 
 class AttachedWriters;
@@ -37,6 +41,7 @@ struct Service {
   AttachedWriters& writers;
   Backups& backups;
   const ApiAddress& api;
+  const http::SqlWatch& watch;
 };
 
 // Runs one request. `asker` is who asks: its locks and topics end with it (node::Node::connection_closed()).
@@ -50,9 +55,7 @@ std::function<void(base::Status)> plain(Answered done);
 // The JSON texts that docs/SQL.md describes.
 // The databases behind `after`, some at a time.
 std::string databases_json(node::Node& node, base::DatabaseId after);
-// `backups`: JSON of Backups::status(). `store`: KeyValues::status().
-std::string status_json(const node::NodeStatus& status, const node::Config& config, const ApiAddress& api,
-                        const std::string& backups, const std::optional<kv::Status>& store);
+std::string status_json(const Service& service);
 std::string raft_json(const raft::Status& status);
 
 }  // namespace ext

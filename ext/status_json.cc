@@ -3,7 +3,10 @@
 
 #include <nlohmann/json.hpp>
 
+#include "ext/backups.h"
 #include "ext/service.h"
+#include "http/sql_watch.h"
+#include "node/key_values.h"
 
 namespace ext {
 namespace {
@@ -48,10 +51,25 @@ Json json_of(const kv::Status& store) {
   return json;
 }
 
+// Statements that cannot be interrupted: that of the executor, and those of HTTP clients.
+void add_unending(Json& json, std::optional<node::BlockedStatus> blocked, const http::SqlWatch& watch) {
+  for (const http::SqlWatch::Runaway& runaway : watch.runaways()) {
+    json["runaways"].push_back({{"database", runaway.database},
+                                {"user", runaway.user},
+                                {"sql", runaway.sql},
+                                {"over_ms", runaway.over / base::kMillisecond}});
+    if (runaway.blocks && !blocked) blocked = {runaway.database, runaway.sql, runaway.over};
+  }
+  if (blocked)
+    json["blocked"] = {
+        {"database", blocked->database}, {"sql", blocked->sql}, {"over_ms", blocked->over / base::kMillisecond}};
+}
+
 }  // namespace
 
-std::string status_json(const node::NodeStatus& status, const node::Config& config, const ApiAddress& api,
-                        const std::string& backups, const std::optional<kv::Status>& store) {
+std::string status_json(const Service& service) {
+  const node::NodeStatus status = service.node.status();
+  const node::Config& config = service.node.config();
   const node::NodeAddress* self = config.self();
   Json json = {
       {"version", HQL_VERSION},
@@ -65,8 +83,8 @@ std::string status_json(const node::NodeStatus& status, const node::Config& conf
       {"pid", static_cast<std::int64_t>(::getpid())},
       {"data_dir", config.data_dir},
       {"raft_addr", self != nullptr ? self->raft_addr : ""},
-      {"api_addr", api.address},
-      {"api_error", api.trouble},
+      {"api_addr", service.api.address},
+      {"api_error", service.api.trouble},
       {"raft_tls", config.raft_tls()},
       {"api_tls", config.api_tls()},
       {"log_sync", config.log_sync},
@@ -89,6 +107,7 @@ std::string status_json(const node::NodeStatus& status, const node::Config& conf
       {"backup", nullptr},
       {"database_count", status.database_count},
       {"blocked", nullptr},
+      {"runaways", Json::array()},
       {"kv", nullptr},
       {"databases", Json::array()},
   };
@@ -97,12 +116,9 @@ std::string status_json(const node::NodeStatus& status, const node::Config& conf
                        {"database", status.copying->database},
                        {"round", status.copying->round},
                        {"pages", status.copying->pages_moved}};
-  json["backup"] = Json::parse(backups, nullptr, false);
-  if (store) json["kv"] = json_of(*store);
-  if (status.blocked)
-    json["blocked"] = {{"database", status.blocked->database},
-                       {"sql", status.blocked->sql},
-                       {"over_ms", status.blocked->over / base::kMillisecond}};
+  json["backup"] = Json::parse(service.backups.status(), nullptr, false);
+  if (const auto store = service.node.key_values().status()) json["kv"] = json_of(*store);
+  add_unending(json, status.blocked, service.watch);
   for (const auto& member : status.members)
     json["members"].push_back({{"id", member.id.value},
                                {"incarnation", base::hex16(member.incarnation.value)},

@@ -8,10 +8,15 @@ namespace http {
 base::Micros Rate::take(std::uint32_t per_second, std::uint64_t count, base::Micros now) {
   if (per_second == 0) return 0;
   const base::Micros each = base::kSecond / per_second;
-  due_ = std::max(due_, now);
   if (const base::Micros wait = due_ - now - (base::kSecond - each); wait > 0) return wait;
-  due_ += static_cast<base::Micros>(count * static_cast<std::uint64_t>(base::kSecond) / per_second);
+  add(per_second, count, now);
   return 0;
+}
+
+void Rate::add(std::uint32_t per_second, std::uint64_t count, base::Micros now) {
+  if (per_second == 0) return;
+  due_ =
+      std::max(due_, now) + static_cast<base::Micros>(count * static_cast<std::uint64_t>(base::kSecond) / per_second);
 }
 
 Refusal Account::refuse(const std::string& what, base::Micros wait) {
@@ -45,6 +50,12 @@ std::optional<Refusal> Account::take_statements(const UserLimits& limits, std::s
     return refuse(std::to_string(limits.statements_per_s) + " statements in a second (`statements_per_s`)", wait);
   used_.statements += count;
   return std::nullopt;
+}
+
+void Account::add_statements(const UserLimits& limits, std::size_t count, base::Micros now) {
+  const base::MutexLock lock(mutex_);
+  statements_.add(limits.statements_per_s, count, now);
+  used_.statements += count;
 }
 
 void Account::add_rows(std::uint64_t count) {

@@ -22,6 +22,8 @@ class Rate {
  public:
   // 0: taken. Else how long to wait until something can be taken; nothing was. `per_second` 0: no limit.
   base::Micros take(std::uint32_t per_second, std::uint64_t count, base::Micros now);
+  // Takes them also when there is no room.
+  void add(std::uint32_t per_second, std::uint64_t count, base::Micros now);
 
  private:
   base::Micros due_ = 0;  // when everything that was taken is made up for
@@ -47,6 +49,8 @@ class Account {
   void end(base::Micros time);
   // Before any of them runs. 429: none may.
   std::optional<Refusal> take_statements(const UserLimits& limits, std::size_t count, base::Micros now);
+  // Of a request that has more than was known when it was let in. The next requests wait for them.
+  void add_statements(const UserLimits& limits, std::size_t count, base::Micros now);
   void add_rows(std::uint64_t count);
   void add_bytes(std::uint64_t count);
   void add_refused();

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/posix_env.h"
+#include "base/release.h"
 #include "http/origin.h"
 #include "http/reply.h"
 #include "http/upload.h"
@@ -94,6 +95,7 @@ void Connection::close_as(Closing how) {
   const bool answering = phase_ == Phase::kAnswering;
   if (answering) end_answer();
   release_body();
+  count_for(nullptr);
   phase_ = Phase::kClosed;
   hall_.connections.erase(shared_from_this());
   if (!self_) return;
@@ -201,13 +203,13 @@ void Connection::take_ahead() {
   take(rest);
   if (line_) {
     const std::string early(rest);
-    ahead_ = {};
+    base::release(ahead_);
     ahead_taken_ = 0;
     return feed_line(early);
   }
   ahead_taken_ = ahead_.size() - rest.size();
   if (rest.empty()) {
-    ahead_ = {};
+    base::release(ahead_);
     ahead_taken_ = 0;
   }
   if (client_ended_ && phase_ == Phase::kReading) return close();
@@ -260,7 +262,7 @@ std::optional<Refusal> Connection::refusal_of_head(const Routes::Found& found) {
   if (hall_.upgraded >= hall_.limits.upgraded_max && has_word(parser_.request(), "upgrade", kServiceProtocol))
     return Refusal{
         503, "as many processes without a node use this one as may; take another node", {{"Retry-After", "1"}}};
-  if (*hall_.unsent > hall_.limits.answers_max)
+  if (room().is_full())
     return Refusal{503,
                    "the clients of this server have not taken their answers, and it keeps no more; nothing was applied",
                    {{"Retry-After", "1"}}};
@@ -315,7 +317,13 @@ void Connection::judge_head() {
       return;
     }
     if (verdict.kind == Login::Verdict::Kind::kRefused) refusal_ = std::move(verdict.refusal);
-    if (!refusal_ && proof_.caller->user().name != kEverybody) hall_.strangers.remove(this);
+    const bool has_logged_in = !refusal_ && proof_.caller->user().name != kEverybody;
+    if (has_logged_in && !count_for(proof_.caller->sharer()))
+      return refuse({429,
+                     "this user has its share of the connections of this node; close some; nothing was applied",
+                     {{"Retry-After", "1"}}},
+                    false);
+    if (has_logged_in) hall_.strangers.remove(this);
   }
   if (!refusal_) refusal_ = refusal_of_head(found);
   if (refusal_ && parser_.has_body()) return refuse(*std::exchange(refusal_, {}), false);
@@ -340,17 +348,44 @@ std::optional<Refusal> Connection::feed_upload() {
   return refusal_of_size(request.upload->size());
 }
 
-// Counts the body that is being read. False: all requests together are too large. One alone may always have its own limit.
-bool Connection::count_body() {
-  const std::size_t size = parser_.request().body.size();
+// From now on this is a connection of `user`; null: of nobody. Between two bodies. False: that user has its share already.
+bool Connection::count_for(const Account* user) {
+  Held* const next = user != nullptr ? &hall_.held[user] : nullptr;
+  if (next == held_) return true;
+  if (next != nullptr && has_share(next->connections, hall_.held_connections, hall_.limits.connections_max))
+    return false;
+  if (held_ != nullptr) {
+    --held_->connections;
+    --hall_.held_connections;
+  }
+  held_ = next;
+  if (held_ != nullptr) {
+    ++held_->connections;
+    ++hall_.held_connections;
+  }
+  return true;
+}
+
+Outbox::Room Connection::room() const {
+  return {hall_.unsent, held_ != nullptr ? held_->unsent : nullptr, hall_.limits.answers_max};
+}
+
+void Connection::set_body_size(std::size_t size) {
   hall_.bodies_size += size - body_size_;
+  if (held_ != nullptr) held_->bodies_size += size - body_size_;
   body_size_ = size;
-  return hall_.bodies_size <= std::max(hall_.limits.bodies_max, hall_.limits.body_max);
+}
+
+// Counts the body that is being read. False: all requests together, or those of this user, are too large. One alone may always have its own limit.
+bool Connection::count_body() {
+  set_body_size(parser_.request().body.size());
+  const std::size_t its_others = held_ != nullptr ? held_->bodies_size - body_size_ : 0;
+  return hall_.bodies_size + its_others <= std::max(hall_.limits.bodies_max, hall_.limits.body_max);
 }
 
 // And what the request has of its user's limits.
 void Connection::release_body() {
-  hall_.bodies_size -= std::exchange(body_size_, 0);
+  set_body_size(0);
   if (const auto account = std::exchange(account_, nullptr)) account->end(whole_at_ != 0 ? now() - whole_at_ : 0);
 }
 
@@ -363,7 +398,7 @@ std::shared_ptr<ReplyWriter> Connection::begin_answer() {
       [weak = weak_from_this()] {
         if (const auto connection = weak.lock()) connection->guard([&] { connection->on_outbox(); });
       },
-      hall_.limits.unsent_max, hall_.unsent);
+      hall_.limits.unsent_max, room());
   ReplyForm form;
   form.head_only = parser_.request().method == "HEAD";
   form.http_1_1 = !head_seen_ || parser_.http_1_1();
@@ -506,8 +541,7 @@ void Connection::feed_line(std::string_view bytes) {
   if (bytes.empty() && !line_has_room()) return update_reading();
   const auto line = line_;
   line->receive(bytes);
-  hall_.bodies_size += line->held() - body_size_;
-  body_size_ = line->held();
+  set_body_size(line->held());
   if (hall_.bodies_size > std::max(hall_.limits.bodies_max, hall_.limits.body_max)) return close();
   update_reading();
 }
@@ -516,7 +550,7 @@ void Connection::feed_line(std::string_view bytes) {
 void Connection::farewell() {
   phase_ = Phase::kFarewell;
   since_ = now();
-  ahead_ = {};
+  base::release(ahead_);
   ahead_taken_ = 0;
   if (tls_) {
     tls_->finish();

@@ -15,6 +15,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -48,6 +49,13 @@ struct Counts {
   std::uint64_t gave_way = 0;  // strangers that were closed to make room
 };
 
+// What one user has of a server (http/share.h).
+struct Held {
+  std::size_t connections = 0;
+  std::size_t bodies_size = 0;
+  Outbox::Total unsent = std::make_shared<std::atomic<std::size_t>>(0);
+};
+
 // What the connections of one server share. On its loop.
 struct Hall {
   Hall(Limits all_limits, std::string secret, UsersFile users, Sessions sessions, std::string host)
@@ -65,7 +73,9 @@ struct Hall {
   std::shared_ptr<net::LoopLane> lane;  // shared with answers that outlive the server (http/outbox.h)
   std::set<std::shared_ptr<Connection>> connections;
   Strangers strangers;
-  std::size_t bodies_size = 0;  // of the requests that are read or answered now
+  std::map<const Account*, Held> held;  // by Caller::sharer(); none is ever removed
+  std::size_t held_connections = 0;     // of all these
+  std::size_t bodies_size = 0;          // of the requests that are read or answered now
   Outbox::Total unsent = std::make_shared<std::atomic<std::size_t>>(0);  // bytes of all answers
   std::size_t answering = 0;                                             // connections whose answer is on its way
   std::size_t upgraded = 0;                                              // those that speak another protocol
@@ -116,6 +126,9 @@ class Connection final : public std::enable_shared_from_this<Connection> {
   std::optional<Refusal> refusal_of_caller(const Routes::Found& found);
   [[nodiscard]] std::optional<Refusal> refusal_of_size(std::uint64_t size) const;
   std::optional<Refusal> feed_upload();
+  bool count_for(const Account* user);
+  [[nodiscard]] Outbox::Room room() const;
+  void set_body_size(std::size_t size);
   bool count_body();
   void release_body();
   void end_answer();
@@ -144,6 +157,7 @@ class Connection final : public std::enable_shared_from_this<Connection> {
   bool head_seen_ = false;     // of the request that is being read
   std::string address_;        // client_address()
   Login::Proof proof_;
+  Held* held_ = nullptr;  // of who has logged in last; null: nobody, or who owns the node
   const Handler* handler_ = nullptr;
   std::optional<Refusal> refusal_;  // of a request without a body: sent when the request is whole
   std::string ahead_;               // what the client has sent behind the request that is being answered

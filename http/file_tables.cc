@@ -12,6 +12,7 @@
 
 #include "base/posix_env.h"
 #include "base/sqlite.h"
+#include "exec/confine.h"
 
 namespace http {
 namespace {
@@ -29,7 +30,11 @@ constexpr int kRowsTogether = 200;
 constexpr std::size_t kWrittenTogether = std::size_t{1} << 20;
 
 struct Close {
-  void operator()(sqlite3* db) const { sqlite3_close_v2(db); }
+  std::unique_ptr<SqlWatch::Watched> watched;
+  void operator()(sqlite3* db) {
+    watched.reset();
+    sqlite3_close_v2(db);
+  }
 };
 using Handle = std::unique_ptr<sqlite3, Close>;
 
@@ -51,7 +56,8 @@ Result<Handle> open(const PlainFile& plain) {
   sqlite3* raw = nullptr;
   const int rc = sqlite3_open_v2(plain.path.c_str(), &raw, SQLITE_OPEN_READWRITE, "unix");
   Handle db(raw);
-  if (rc != SQLITE_OK) return error_of(raw);
+  if (rc != SQLITE_OK || !exec::disarm(raw)) return error_of(raw);
+  db.get_deleter().watched = plain.watch(raw);
   sqlite3_progress_handler(
       raw, kInstructionsBetweenLooks, [](void* it) { return static_cast<const PlainFile*>(it)->given_up() ? 1 : 0; },
       const_cast<PlainFile*>(&plain));
@@ -303,6 +309,8 @@ Status check_sent_file(const PlainFile& plain) {
     if (::stat(plain.path.c_str(), &file) == 0 && file.st_size % std::atoll(row[0].c_str()) == 0) return {};
     return base::make_error(Code::kSql, "the SQLite file is cut off: it ends inside a page; nothing was changed");
   }));
+  HQL_TRY(each_row(db.get(), "SELECT sql FROM sqlite_master", "",
+                   [](const Row& row) { return exec::refuse_acting_checks(row[0]); }));
   // Constraints and the order of indexes are not looked at. So any collation can stand for one that only the application has.
   sqlite3_collation_needed(db.get(), nullptr, [](void*, sqlite3* of, int encoding, const char* name) {
     sqlite3_create_collation(of, name, encoding, nullptr, [](void*, int, const void*, int, const void*) { return 0; });

@@ -3,9 +3,11 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 
 #include "base/result.h"
+#include "http/sql_watch.h"
 
 namespace http {
 
@@ -13,6 +15,8 @@ struct PlainFile {
   std::string path;
   // Is asked while SQLite works: the schema may have expressions that take hours. True ends each function below with kTimeout.
   std::function<bool()> given_up;
+  // Puts a connection to it under the eyes of the watch, for an expression that asks nobody.
+  std::function<std::unique_ptr<SqlWatch::Watched>(sqlite3*)> watch;
 };
 
 // {"tables": [{"name": "product", "rows": 12}]}. kSql: SQLite cannot read the file.

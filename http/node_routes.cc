@@ -222,6 +222,8 @@ Json account_json(const Account& account) {
 // What belongs to others is for those who may do everything: errors of the node may quote who has caused them.
 void hide_others(Json& json, const Caller& caller) {
   json["last_error"] = "";
+  json["blocked"] = nullptr;
+  json["runaways"] = Json::array();
   if (!caller.confined()) return;
   Json& databases = json["databases"];
   for (auto each = databases.begin(); each != databases.end();)

@@ -8,29 +8,66 @@
 
 namespace http {
 
-Outbox::Outbox(std::shared_ptr<base::Lane> lane, base::Task wake, std::size_t unsent_max, Total total)
-    : lane_(std::move(lane)), wake_(std::move(wake)), unsent_max_(unsent_max), total_(std::move(total)) {}
+void Outbox::Room::add(std::size_t size) const {
+  *of_all += size;
+  if (of_user) *of_user += size;
+}
+
+Outbox::Outbox(std::shared_ptr<base::Lane> lane, base::Task wake, std::size_t unsent_max, Room room)
+    : lane_(std::move(lane)), wake_(std::move(wake)), unsent_max_(unsent_max), room_(std::move(room)) {}
+
+void Outbox::keep(std::string bytes) {
+  const std::size_t size = bytes.size();
+  parts_.push_back(std::move(bytes));
+  parts_size_ += size;
+  unsent_ += size;
+  room_.add(size);
+  begun_ = true;
+}
 
 void Outbox::put(std::string bytes) {
   {
     const base::MutexLock lock(mutex_);
     if (gone_ || end_ != End::kOpen || bytes.empty()) return;
-    const std::size_t size = bytes.size();
-    parts_.push_back(std::move(bytes));
-    parts_size_ += size;
-    unsent_ += size;
-    *total_ += size;
+    keep(std::move(bytes));
     if (std::exchange(woken_, true)) return;
   }
   wake();
 }
 
-void Outbox::end(End how) noexcept {
+void Outbox::end(End how) noexcept { end_with({}, {}, how); }
+
+void Outbox::end_with(std::string head, std::string last, End how) {
   {
     const base::MutexLock lock(mutex_);
     if (gone_ || end_ != End::kOpen) return;
+    if (!head.empty()) keep(std::move(head));
+    if (!last.empty()) keep(std::move(last));
     end_ = how;
+    room_.remove(std::exchange(held_, 0));
     if (std::exchange(woken_, true)) return;
+  }
+  wake();
+}
+
+bool Outbox::hold(std::size_t more) {
+  constexpr std::size_t kAlwaysHeld = std::size_t{256} << 10;
+  if (more <= kAlwaysHeld) return true;
+  const base::MutexLock lock(mutex_);
+  if (gone_ || room_.is_full()) return false;
+  held_ += more;
+  room_.add(more);
+  return true;
+}
+
+void Outbox::give_up(std::string whole) {
+  {
+    const base::MutexLock lock(mutex_);
+    if (gone_ || end_ != End::kOpen) return;
+    end_ = begun_ ? End::kBroken : End::kClose;
+    if (!begun_) keep(std::move(whole));
+    gone_ = true;
+    changed_.notify_all();
   }
   wake();
 }
@@ -69,7 +106,7 @@ Outbox::Taken Outbox::take() {
 void Outbox::sent(std::size_t size) {
   const base::MutexLock lock(mutex_);
   unsent_ -= size;
-  *total_ -= size;
+  room_.remove(size);
   changed_.notify_all();
 }
 
@@ -77,7 +114,7 @@ void Outbox::abandon() {
   std::vector<std::string> dropped;
   const base::MutexLock lock(mutex_);
   gone_ = true;
-  *total_ -= std::exchange(unsent_, 0);
+  room_.remove(std::exchange(unsent_, 0) + std::exchange(held_, 0));
   dropped.swap(parts_);
   changed_.notify_all();
 }

@@ -20,6 +20,7 @@ namespace {
 
 // rqlite's clients look for it in every answer. It names the version of their API that is spoken here.
 constexpr char kVersion[] = "X-Rqlite-Version: v8.0.0-hiqlite." HQL_VERSION "\r\n";
+constexpr char kAnyOrigin[] = "Access-Control-Allow-Origin: *\r\n";
 
 const char* reason_of(int status) {
   switch (status) {
@@ -47,6 +48,10 @@ std::string date_now() {
                 kMonths[static_cast<std::size_t>(parts.tm_mon)], parts.tm_year + 1900, parts.tm_hour, parts.tm_min,
                 parts.tm_sec);
   return text.data();
+}
+
+std::string first_lines(int status) {
+  return "HTTP/1.1 " + std::to_string(status) + " " + reason_of(status) + "\r\nDate: " + date_now() + "\r\n" + kVersion;
 }
 
 // A line break in a header would begin another one.
@@ -82,11 +87,14 @@ ReplyWriter::~ReplyWriter() {
 }
 
 void ReplyWriter::begin(int status, const std::map<std::string, std::string>& headers) {
+  outbox_->put(make_head(status, headers));
+}
+
+std::string ReplyWriter::make_head(int status, const std::map<std::string, std::string>& headers) {
   CHECK(!begun_);
   begun_ = true;
   no_body_ = form_.head_only || status == 204 || status == 304;
-  std::string out =
-      "HTTP/1.1 " + std::to_string(status) + " " + reason_of(status) + "\r\nDate: " + date_now() + "\r\n" + kVersion;
+  std::string out = first_lines(status);
   bool has_length = status == 204 || status == 304;
   for (const auto& [name, value] : headers) {
     if (form_.own_login && same_name(name, "www-authenticate")) continue;
@@ -99,10 +107,10 @@ void ReplyWriter::begin(int status, const std::map<std::string, std::string>& he
   } else if (!has_length) {
     form_.keep_alive = false;
   }
-  if (form_.any_origin) out += "Access-Control-Allow-Origin: *\r\n";
+  if (form_.any_origin) out += kAnyOrigin;
   if (!form_.keep_alive) out += "Connection: close\r\n";
   if (form_.keep_alive && !form_.http_1_1) out += "Connection: keep-alive\r\n";
-  outbox_->put(out + "\r\n");
+  return out + "\r\n";
 }
 
 bool ReplyWriter::write(std::string_view part) {
@@ -126,20 +134,32 @@ void ReplyWriter::add(std::string_view part) {
   }
 }
 
-void ReplyWriter::end() {
+void ReplyWriter::end() { end_with({}, chunked_ ? "0\r\n\r\n" : ""); }
+
+void ReplyWriter::end_with(std::string head, std::string last) {
   CHECK(begun_ && !ended_);
+  if (no_body_) last.clear();
+  outbox_->end_with(std::move(head), std::move(last), form_.keep_alive ? Outbox::End::kKeep : Outbox::End::kClose);
   ended_ = true;
-  if (chunked_ && !no_body_) outbox_->put("0\r\n\r\n");
-  outbox_->end(form_.keep_alive ? Outbox::End::kKeep : Outbox::End::kClose);
 }
 
 void ReplyWriter::upgrade(const std::string& protocol, std::shared_ptr<Upgraded> line) {
   CHECK(!begun_);
   begun_ = true;
   form_.keep_alive = false;
+  speaks_http_ = false;
   upgraded_ = std::move(line);
   outbox_->put("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + one_line(protocol) +
                "\r\n\r\n");
+}
+
+// Uses nothing that the thread which answers may change.
+void ReplyWriter::give_up(int status, const std::string& why) const {
+  if (!speaks_http_) return;
+  const std::string body = refusal_body(why);
+  outbox_->give_up(first_lines(status) + (form_.any_origin ? kAnyOrigin : "") +
+                   "Content-Type: application/json\r\nConnection: close\r\nContent-Length: " +
+                   std::to_string(body.size()) + "\r\n\r\n" + (form_.head_only ? "" : body));
 }
 
 void ReplyWriter::send(int status, std::string_view content_type, std::string body) {
@@ -148,9 +168,7 @@ void ReplyWriter::send(int status, std::string_view content_type, std::string bo
 
 void ReplyWriter::send_with(int status, std::map<std::string, std::string> headers, std::string body) {
   if (status != 204 && status != 304) headers["Content-Length"] = std::to_string(body.size());
-  begin(status, headers);
-  if (!no_body_) outbox_->put(std::move(body));
-  end();
+  end_with(make_head(status, headers), std::move(body));
 }
 
 }  // namespace http

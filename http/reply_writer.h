@@ -41,15 +41,21 @@ class ReplyWriter final : public Answer {
   std::shared_ptr<Upgraded> take_upgraded() { return std::exchange(upgraded_, nullptr); }
   // Before begin(): the connection ends with this answer.
   void end_connection() { form_.keep_alive = false; }
+  [[nodiscard]] bool hold(std::size_t more) const override { return outbox_->hold(more); }
+  void give_up(int status, const std::string& why) const override;
   [[nodiscard]] bool gone() const override { return outbox_->gone(); }
 
  private:
+  std::string make_head(int status, const std::map<std::string, std::string>& headers);
+  void end_with(std::string head, std::string last);
+
   const std::shared_ptr<Outbox> outbox_;  // shared with the connection
   ReplyForm form_;
   bool begun_ = false;
   bool ended_ = false;
   bool chunked_ = false;
   bool no_body_ = false;
+  bool speaks_http_ = true;             // until upgrade()
   std::shared_ptr<Upgraded> upgraded_;  // until the connection takes it
 };
 

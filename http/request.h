@@ -52,6 +52,11 @@ class Answer {
   // Only inside the call of the handler, and instead of begin(): 101, and from then on the connection speaks `protocol` with `line`. write() then
   // sends bytes as they are, from any threads at once, and never waits. `line` may hold this answer.
   virtual void upgrade(const std::string& protocol, std::shared_ptr<Upgraded> line) = 0;
+  // The work for this request keeps `more` bytes in memory, until the answer ends. False: the server, or the share of this user, has no room.
+  [[nodiscard]] virtual bool hold(std::size_t /*more*/) const { return true; }
+  // For another thread than the one that answers, which does not come back. The client gets this error, or sees the answer break off if it has begun.
+  // From then on it counts as gone. Does nothing after upgrade(): that connection has other requests too.
+  virtual void give_up(int /*status*/, const std::string& /*why*/) const {}
   [[nodiscard]] virtual bool gone() const = 0;
 };
 

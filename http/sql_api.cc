@@ -9,6 +9,8 @@
 #include <atomic>
 #include <utility>
 
+#include "base/release.h"
+#include "exec/sql_outline.h"
 #include "exec/submit.h"
 #include "http/caller.h"
 #include "http/reply.h"
@@ -23,6 +25,7 @@ namespace {
 
 constexpr std::size_t kParsedOnLoop = 16 << 10;   // bytes of JSON: some ten microseconds
 constexpr std::size_t kWrittenOnLoop = 64 << 10;  // bytes of results
+constexpr std::size_t kCopiesOfReply = 2;         // as it came, and decoded
 constexpr base::Micros kTimeoutMax = base::Micros{24} * 3600 * base::kSecond;
 
 Layout layout_of(const SqlOptions& options) { return options.pretty ? Layout::kPretty : Layout::kCompact; }
@@ -48,14 +51,23 @@ bool other_node_may_help(base::Code code) {
   return code == base::Code::kNoQuorum || code == base::Code::kWaitingForNodes || code == base::Code::kStopped;
 }
 
-// Knows whether a statement has failed.
-class Failures final : public exec::ResultSink {
+class Summary final : public exec::ResultSink {
  public:
-  bool any = false;
-  void columns(const std::vector<exec::Column>&) override {}
-  bool row(const std::vector<exec::Cell>&) override { return true; }
+  bool has_failed = false;
+  std::size_t names_in_rows = 0;  // bytes, if each row has the names of its columns
+  void columns(const std::vector<exec::Column>& columns) override {
+    names_ = 0;
+    for (const exec::Column& column : columns) names_ += column.name.size();
+  }
+  bool row(const std::vector<exec::Cell>&) override {
+    names_in_rows += names_;
+    return true;
+  }
   void done(const exec::Done&) override {}
-  void failed(const std::string&) override { any = true; }
+  void failed(const std::string&) override { has_failed = true; }
+
+ private:
+  std::size_t names_ = 0;
 };
 
 }  // namespace
@@ -102,6 +114,7 @@ void SqlApi::take(Request request, std::shared_ptr<Answer> answer, Step then) {
   if (!options) return send_error(*answer, 400, options.error().message);
   call->options = std::move(*options);
   call->options.time_max = base::Micros{request.caller->limits().time_ms} * base::kMillisecond;
+  call->options.user = request.caller->user().name;
   call->options.own_database = request.caller->confined();
   call->database = call->options.database.empty() ? node_.config().filename_db : call->options.database;
   call->request = std::move(request);
@@ -123,8 +136,11 @@ void SqlApi::parse(const Shared& call, Step then) {
   }
   auto statements = statements_in(call->request.body);
   if (!statements) return send_error(*call->answer, 400, statements.error().message);
+  std::size_t parsed = 0;
+  for (const exec::Statement& statement : *statements) parsed += parsed_size(statement);
+  if (!call->answer->hold(parsed)) return send_error(*call->answer, no_room_for_request());
   call->statements = std::move(*statements);
-  call->request.body = {};
+  base::release(call->request.body);
   (this->*then)(call);
 }
 
@@ -135,9 +151,11 @@ void SqlApi::on_reader(const Shared& call, SqlReaders::Work work) {
 
 void SqlApi::execute(const Shared& call) {
   const SqlOptions& options = call->options;
-  if (const auto refusal = admit(call->request, Permission::kExecute, call->database, call->statements.size()))
+  std::size_t count = 0;  // a text may be a script
+  for (const exec::Statement& statement : call->statements) count += exec::count_statements(statement.sql);
+  if (const auto refusal = admit(call->request, Permission::kExecute, call->database, count))
     return send_refusal(*call->answer, *refusal);
-  if (call->statements.empty()) return answer_write(call, node::ExecuteReply{});
+  if (call->statements.empty()) return answer_write(call, node::ExecuteReply{}, SqlOutput::Flow::kNever);
   const base::Micros timeout = options.timeout > 0 ? options.timeout : node_.commit_timeout();
   exec::Request request;
   request.kind = options.transaction ? exec::RequestKind::kAll : exec::RequestKind::kEach;
@@ -153,14 +171,28 @@ void SqlApi::execute(const Shared& call) {
   call->statements.resize(request.statements.size());  // their number is still needed
   exec::submit(node_, scratch_, options.database, exec::encode(request), node_.now() + std::min(timeout, kTimeoutMax),
                [this, call](base::Result<node::ExecuteReply> reply) {
-                 const bool large = reply && reply->body.size() > kWrittenOnLoop;
-                 if (!large) return answer_write(call, reply);
+                 if (is_short(*call, reply)) return answer_write(call, reply, SqlOutput::Flow::kNever);
+                 if (reply && !call->answer->hold(kCopiesOfReply * reply->body.size())) reply = no_room_for_rows();
                  const auto kept = std::make_shared<base::Result<node::ExecuteReply>>(std::move(reply));
-                 on_reader(call, [this, call, kept](SqlConnections&) { answer_write(call, *kept); });
+                 // When the node is stopping, the client hears that the outcome is not known (~Answer).
+                 readers_.run(
+                     [this, call, kept](SqlConnections&) { answer_write(call, *kept, SqlOutput::Flow::kWaits); },
+                     call->request.caller->sharer());
                });
 }
 
-void SqlApi::answer_write(const Shared& call, const base::Result<node::ExecuteReply>& reply) {
+// Whether its JSON may be made on the loop of the node. An error is repeated for each statement, and with `associative` the names for each row.
+bool SqlApi::is_short(const Call& call, const base::Result<node::ExecuteReply>& reply) {
+  constexpr std::size_t kErrorMore = 100;  // bytes around its message
+  if (!reply) return call.statements.size() * (reply.error().message.size() + kErrorMore) <= kWrittenOnLoop;
+  if (reply->body.size() > kWrittenOnLoop) return false;
+  if (!call.options.associative) return true;
+  Summary summary;
+  const auto answer = exec::decode_answer(reply->body);
+  return !answer || !exec::read_results(answer->json, summary) || summary.names_in_rows <= kWrittenOnLoop;
+}
+
+void SqlApi::answer_write(const Shared& call, const base::Result<node::ExecuteReply>& reply, SqlOutput::Flow flow) {
   base::Status status = reply ? base::ok() : base::Status(reply.error());
   exec::Answer answer;
   if (reply && !reply->body.empty()) {
@@ -173,16 +205,16 @@ void SqlApi::answer_write(const Shared& call, const base::Result<node::ExecuteRe
   }
   if (!status && other_node_may_help(status.error().code))
     return send_error(*call->answer, 503, base::to_string(status.error()));
-  SqlOutput output(call->answer, layout_of(call->options));
+  SqlOutput output(call->answer, layout_of(call->options), flow);
   if (call->options.queue) {
-    Failures failures;
-    const bool good = status && exec::read_results(answer.json, failures) && !failures.any;
+    Summary summary;
+    const bool good = status && exec::read_results(answer.json, summary) && !summary.has_failed;
     if (good) {
       output.add("{\"results\":[],\"sequence_number\":" + std::to_string(next_sequence(node_.now())) + "}");
       return output.end();
     }
   }
-  SqlResults results(output, call->options, SqlResults::Flow::kNever);
+  SqlResults results(output, call->options);
   SqlMeter meter(results, output, *call->request.caller, call->database, SqlMeter::Work::kWrites);
   if (status) status = exec::read_results(answer.json, meter);
   // Every client looks for errors in the results, not all of them beside these.
@@ -210,11 +242,11 @@ void SqlApi::query(const Shared& call) {
 
 void SqlApi::read(const Shared& call, SqlConnections& connections) {
   const base::Index index = node_.applied();
-  SqlOutput output(call->answer, layout_of(call->options));
+  SqlOutput output(call->answer, layout_of(call->options), SqlOutput::Flow::kWaits);
   const auto connection = connections.open(call->options.database);
   if (!connection && other_node_may_help(connection.error().code))
     return send_error(*call->answer, 503, base::to_string(connection.error()));
-  SqlResults results(output, call->options, SqlResults::Flow::kWaits);
+  SqlResults results(output, call->options);
   SqlMeter meter(results, output, *call->request.caller, call->database, SqlMeter::Work::kReads);
   if (connection)
     (*connection)->read(call->statements, call->options, output, meter);
@@ -227,11 +259,15 @@ void SqlApi::read(const Shared& call, SqlConnections& connections) {
 void SqlApi::either(const Shared& call) {
   // A text that surely writes needs no look at the database.
   if (call->statements.empty() || surely_writes(call->statements.front().sql)) return execute(call);
+  // Nothing is compiled for who may do neither: query() refuses it.
+  const Caller& caller = *call->request.caller;
+  if (!caller.may(Permission::kQuery, call->database) && !caller.may(Permission::kExecute, call->database))
+    return query(call);
   on_reader(call, [this, call](SqlConnections& connections) {
     const auto connection = connections.open(call->options.database);
     // What cannot be compiled here may need a table that this node does not have yet: the leader knows.
-    if (connection && (*connection)->only_reads(call->statements, call->options)) return query(call);
-    execute(call);
+    if (connection && (*connection)->only_reads(call->statements, call->options, *call->answer)) return query(call);
+    if (!call->answer->gone()) execute(call);  // else it may have heard that nothing is applied
   });
 }
 

@@ -19,13 +19,13 @@ namespace http {
 
 class SqlApi {
  public:
-  // Both must outlive this object, and this object every answer of the node.
-  SqlApi(node::Node& node, exec::Scratch& scratch)
+  // All must outlive this object, and this object every answer of the node.
+  SqlApi(node::Node& node, exec::Scratch& scratch, SqlWatch& watch)
       : node_(node),
         scratch_(scratch),
-        readers_(node),
-        files_(node, scratch, readers_),
-        hrana_(node, scratch, readers_) {}
+        readers_(node, watch),
+        files_(node, scratch, readers_, watch),
+        hrana_(node, scratch, readers_, watch) {}
 
   // Once, before the server starts.
   void add_routes(Routes& routes);
@@ -56,7 +56,8 @@ class SqlApi {
   void query(const Shared& call);
   void either(const Shared& call);
   void read(const Shared& call, SqlConnections& connections);
-  void answer_write(const Shared& call, const base::Result<node::ExecuteReply>& reply);
+  static bool is_short(const Call& call, const base::Result<node::ExecuteReply>& reply);
+  void answer_write(const Shared& call, const base::Result<node::ExecuteReply>& reply, SqlOutput::Flow flow);
   void on_reader(const Shared& call, SqlReaders::Work work);
 
   node::Node& node_;

@@ -32,8 +32,7 @@ class Reader {
   bool string(std::string& it) {
     if (place_ == Place::kList) {
       current_ = {std::move(it), {}};
-      keep();
-      return true;
+      return keep();
     }
     if (place_ != Place::kStatement || has_sql_) return value(Value(std::move(it)));
     current_.sql = std::move(it);
@@ -87,8 +86,7 @@ class Reader {
     }
     if (!has_sql_) return wrong("an empty array");
     place_ = Place::kList;
-    keep();
-    return true;
+    return keep();
   }
   bool parse_error(std::size_t position, const std::string&, const nlohmann::detail::exception&) {
     trouble = "invalid JSON body, at byte " + std::to_string(position);
@@ -110,20 +108,26 @@ class Reader {
     }
     if ((place_ != Place::kStatement && place_ != Place::kNames) || !has_sql_) return wrong("a value");
     if (current_.params.size() >= exec::kParameterCountMax) return wrong("too many parameters");
+    if (++values_ > kValuesMax) {
+      trouble = "a request may hold at most " + std::to_string(kValuesMax) + " values; send several";
+      return false;
+    }
     if (place_ == Place::kNames) current_.names.resize(current_.params.size());
     if (place_ == Place::kNames || !current_.names.empty()) current_.names.push_back(name_);
     current_.params.push_back(std::move(it));
     return true;
   }
-  void keep() {
+  bool keep() {
     ++count_;
     if (current_.sql.find_first_not_of(" \t\r\n;") != std::string::npos) statements.push_back(std::move(current_));
+    return statements.size() <= exec::kStatementCountMax;
   }
 
   Place place_ = Place::kOutside;
   Place around_ = Place::kOutside;  // where the blob is
   bool has_sql_ = false;
   std::size_t count_ = 0;
+  std::size_t values_ = 0;
   std::string name_;
   exec::Statement current_;
   exec::Blob blob_;
@@ -133,11 +137,12 @@ class Reader {
 
 base::Result<std::vector<exec::Statement>> statements_in(const std::string& body) {
   Reader reader;
-  if (!Json::sax_parse(body, &reader))
-    return base::make_error(base::Code::kArgument, reader.trouble.empty() ? "invalid JSON body" : reader.trouble);
+  const bool parsed = Json::sax_parse(body, &reader);
   if (reader.statements.size() > exec::kStatementCountMax)
     return base::make_error(base::Code::kTooLarge,
                             "a request may hold at most " + std::to_string(exec::kStatementCountMax) + " statements");
+  if (!parsed)
+    return base::make_error(base::Code::kArgument, reader.trouble.empty() ? "invalid JSON body" : reader.trouble);
   return std::move(reader.statements);
 }
 

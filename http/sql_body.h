@@ -10,6 +10,13 @@
 
 namespace http {
 
+// Of all statements of one request. Two bytes of JSON become some forty in memory.
+inline constexpr std::size_t kValuesMax = 1'000'000;
+// About what a parsed statement takes beside its texts, in bytes.
+inline std::size_t parsed_size(const exec::Statement& statement) {
+  return sizeof statement + statement.params.capacity() * sizeof(exec::Value);
+}
+
 // Texts without SQL are left out, so there may be none. kArgument: says which statement is wrong, or where the JSON is.
 base::Result<std::vector<exec::Statement>> statements_in(const std::string& body);
 

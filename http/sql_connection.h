@@ -15,9 +15,20 @@
 #include "exec/results.h"
 #include "http/sql_options.h"
 #include "http/sql_output.h"
+#include "http/sql_watch.h"
 #include "node/node.h"
 
 namespace http {
+
+// What the connections of one group of threads have around them. All of it must outlive them.
+struct SqlSite {
+  node::Node& node;
+  SqlWatch& watch;
+  const std::atomic<bool>& stopping;  // ends every statement
+};
+
+// kTimeout, with the names of the limits.
+base::Error out_of_time();
 
 class SqlConnection {
  public:
@@ -26,9 +37,8 @@ class SqlConnection {
   };
   using Handle = std::unique_ptr<sqlite3_stmt, End>;
 
-  // `db` belongs to this object. `stopping` ends every statement. `how`: kReading or kStream.
-  SqlConnection(sqlite3* db, node::Node& node, const std::atomic<bool>& stopping,
-                exec::Confined how = exec::Confined::kReading);
+  // `db` belongs to this object. `database`: its name. `how`: kReading or kStream.
+  SqlConnection(sqlite3* db, std::string database, SqlSite site, exec::Confined how = exec::Confined::kReading);
   ~SqlConnection();
   SqlConnection(const SqlConnection&) = delete;
   SqlConnection& operator=(const SqlConnection&) = delete;
@@ -37,12 +47,12 @@ class SqlConnection {
   void read(const std::vector<exec::Statement>& statements, const SqlOptions& options, const SqlOutput& client,
             exec::ResultSink& sink);
   // Whether all of them only read. False also when one cannot be compiled here.
-  bool only_reads(const std::vector<exec::Statement>& statements, const SqlOptions& options);
+  bool only_reads(const std::vector<exec::Statement>& statements, const SqlOptions& options, const Answer& client);
   [[nodiscard]] sqlite3* db() const { return db_; }
 
   // --- for a caller that runs the statements itself ---
-  // What SQL sees from now on.
-  void show(exec::Sees sees) { sees_ = sees; }
+  // Whose SQL comes from now on, and what it sees.
+  void serve(const std::string& user, exec::Sees sees);
   // SQL of `client` is compiled and run from now on, for `limit` at most (0: statement_timeout_ms). Until end_turn().
   void begin_turn(const Answer& client, base::Micros limit);
   void end_turn();
@@ -56,31 +66,42 @@ class SqlConnection {
   // SQL of the client has set something that lasts: a pragma, a temporary table. So the next client should not get this connection.
   [[nodiscard]] bool has_traces() const { return has_traces_; }
   // An error of the database or of the node, after which the connection should not be used again.
-  [[nodiscard]] bool broken() const { return broken_; }
+  [[nodiscard]] bool broken() const { return broken_ || given_up_; }
 
  private:
   static int authorize(void* self, int action, const char* one, const char* two, const char* database,
                        const char* trigger) noexcept;
   static int progress(void* self) noexcept;
+  static int veto_commit(void* self) noexcept;
+  // Calls `work`, which compiles or runs `sql`, under the eyes of the watch.
+  template <class Work>
+  base::Status watched(const char* sql, const Work& work);
+  base::Status step_rows(sqlite3_stmt* statement, exec::ResultSink& sink, exec::ColumnNames names);
   base::Status run(const exec::Statement& source, exec::ResultSink& sink, exec::ColumnNames names);
   base::Error error();
 
   sqlite3* const db_;
-  node::Node& node_;
-  const std::atomic<bool>& stopping_;
+  const std::string database_;
+  const SqlSite site_;
   const exec::Confined how_;
-  exec::Sees sees_ = exec::Sees::kNode;  // what that client may see
-  const Answer* client_ = nullptr;       // of the statement that runs
-  base::Micros deadline_ = 0;            // of the statement that runs; 0: none
-  bool confined_ = false;                // SQL of a client is being prepared or run
+  std::string user_;
+  exec::Sees sees_ = exec::Sees::kNode;   // what that client may see
+  const Answer* client_ = nullptr;        // of the statement that runs
+  base::Micros deadline_ = 0;             // of the statement that runs; 0: none
+  SqlWatch::Watched* watched_ = nullptr;  // the statement that runs
+  bool confined_ = false;                 // SQL of a client is being prepared or run
+  bool ends_with_commit_ = false;  // if it has one. A SELECT goes on after that of a function, such as optimize()
+  bool commits_ = false;
+  bool has_written_ = false;  // in the open transaction
   bool has_traces_ = false;
+  bool given_up_ = false;  // it had a runaway, and runs nothing more
   bool broken_ = false;
   std::string denied_;  // why the authorizer refused
 };
 
 class SqlConnections {
  public:
-  SqlConnections(node::Node& node, const std::atomic<bool>& stopping) : node_(node), stopping_(stopping) {}
+  explicit SqlConnections(SqlSite site) : site_(site) {}
 
   // The connection to that database; "" is `filename_db`. kNotFound: there is none of that name. Where nothing was written yet, `filename_db`
   // is an empty database. Others: SQLite's and the node's.
@@ -90,8 +111,7 @@ class SqlConnections {
   void close();
 
  private:
-  node::Node& node_;
-  const std::atomic<bool>& stopping_;
+  const SqlSite site_;
   std::map<std::string, std::unique_ptr<SqlConnection>> open_;
 };
 

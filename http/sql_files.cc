@@ -65,8 +65,8 @@ void send_file(const Request& request, Answer& answer, const std::string& path) 
 
 }  // namespace
 
-SqlFiles::SqlFiles(node::Node& node, exec::Scratch& scratch, SqlReaders& readers)
-    : node_(node), scratch_(scratch), readers_(readers) {
+SqlFiles::SqlFiles(node::Node& node, exec::Scratch& scratch, SqlReaders& readers, SqlWatch& watch)
+    : node_(node), scratch_(scratch), readers_(readers), watch_(watch) {
   CopyFile::remove_all(node.config().data_dir);
 }
 
@@ -126,7 +126,12 @@ PlainFile SqlFiles::plain_file(const Call& call, const std::string& path) const 
   for (const base::Micros limit :
        {call.options.db_timeout, base::Micros{call.request.caller->limits().time_ms} * base::kMillisecond})
     if (limit > 0) end = std::min(end, node_.now() + limit);
-  return {path, [this, end, answer = call.answer] { return answer->gone() || node_.now() > end; }};
+  const auto watch = [this, end, &call](sqlite3* db) {
+    return std::make_unique<SqlWatch::Watched>(
+        watch_, SqlWatch::Statement{db, "(an expression in the schema of a file)", call.database,
+                                    call.request.caller->user().name, call.answer.get(), end});
+  };
+  return {path, [this, end, answer = call.answer] { return answer->gone() || node_.now() > end; }, watch};
 }
 
 void SqlFiles::backup(const Shared& call) {
@@ -174,10 +179,11 @@ void SqlFiles::load(const Shared& call) {
   if (!path) return send_error(*call->answer, path.error());
   if (const auto sound = check_sent_file(plain_file(*call, *path)); !sound)
     return send_error(*call->answer, sound.error());
+  if (call->answer->gone()) return;  // it may have heard that nothing is applied
   if (call->request.has("tables")) return load_tables(call, *path);
   if (const auto loaded = load_file(*call, *path); !loaded) return send_error(*call->answer, loaded.error());
-  SqlOutput output(call->answer, call->options.pretty ? Layout::kPretty : Layout::kCompact);
-  SqlResults(output, call->options, SqlResults::Flow::kNever).end(node_.applied(), 0);
+  SqlOutput output(call->answer, call->options.pretty ? Layout::kPretty : Layout::kCompact, SqlOutput::Flow::kNever);
+  SqlResults(output, call->options).end(node_.applied(), 0);
 }
 
 base::Status SqlFiles::load_file(const Call& call, const std::string& path) {
@@ -209,6 +215,7 @@ void SqlFiles::load_tables(const Shared& call, const std::string& path) {
 }
 
 void SqlFiles::load_text(const Shared& call) {
+  if (call->answer->gone()) return;  // as in load()
   if (call->request.body.starts_with(kGzipFile))
     return send_error(*call->answer, 400,
                       "the body is compressed; send what `gunzip` makes of it; nothing was changed");
@@ -227,8 +234,9 @@ void SqlFiles::load_text(const Shared& call) {
   exec::submit(node_, scratch_, call->database, exec::encode(request), node_.now() + timeout,
                [call](const base::Result<node::ExecuteReply>& reply) {
                  if (!reply && reply.error().code != base::Code::kSql) return send_error(*call->answer, reply.error());
-                 SqlOutput output(call->answer, call->options.pretty ? Layout::kPretty : Layout::kCompact);
-                 SqlResults results(output, call->options, SqlResults::Flow::kNever);
+                 SqlOutput output(call->answer, call->options.pretty ? Layout::kPretty : Layout::kCompact,
+                                  SqlOutput::Flow::kNever);
+                 SqlResults results(output, call->options);
                  const auto answer = reply ? exec::decode_answer(reply->body) : reply.error();
                  if (answer)
                    results.done({.rows_changed = answer->rows_changed, .last_rowid = answer->last_rowid});

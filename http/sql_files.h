@@ -20,7 +20,7 @@ namespace http {
 class SqlFiles {
  public:
   // All must outlive this object, and this object every answer of the node.
-  SqlFiles(node::Node& node, exec::Scratch& scratch, SqlReaders& readers);
+  SqlFiles(node::Node& node, exec::Scratch& scratch, SqlReaders& readers, SqlWatch& watch);
 
   void add_routes(Routes& routes);
   // For /db/<name>/backup and /db/<name>/load. False: `action` with this method is none of them.
@@ -53,6 +53,7 @@ class SqlFiles {
   node::Node& node_;
   exec::Scratch& scratch_;
   SqlReaders& readers_;
+  SqlWatch& watch_;
   std::shared_ptr<base::Lane> uploads_;  // shared with them; the first one starts it, on the loop of the server
 };
 

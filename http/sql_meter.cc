@@ -1,13 +1,16 @@
 // See sql_meter.h.
 #include "http/sql_meter.h"
 
+#include "exec/rows.h"
+
 namespace http {
 
 bool SqlMeter::row(const std::vector<exec::Cell>& cells) {
   if (!shows_rows_) return false;
   const UserLimits& limits = caller_.limits();
   if (limits.rows != 0 && rows_ >= limits.rows) over_ = std::to_string(limits.rows) + " rows (`rows`)";
-  if (limits.bytes != 0 && output_.size() >= limits.bytes) over_ = std::to_string(limits.bytes) + " bytes (`bytes`)";
+  if (limits.bytes != 0 && output_.size() + exec::json_size_of(cells) >= limits.bytes)
+    over_ = std::to_string(limits.bytes) + " bytes (`bytes`)";
   if (!over_.empty()) return false;
   ++rows_;
   return next_.row(cells);

@@ -28,6 +28,7 @@ struct SqlOptions {
   base::Micros db_timeout = 0;  // for each statement; 0: statement_timeout_ms
   // As the login says, not the client.
   base::Micros time_max = 0;  // for all statements together; 0: no limit
+  std::string user;           // who asks
   bool own_database = false;  // they see nothing of what belongs to all databases (exec/confine.h)
 };
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "http/share.h"
 
 namespace http {
 namespace {
@@ -18,23 +19,25 @@ constexpr std::size_t kWaitingMax = 1000;  // requests; each holds its statement
 
 bool SqlReaders::full(const Account* user) {
   const base::MutexLock lock(mutex_);
-  if (waiting_.size() >= kWaitingMax) return true;
-  const auto its = [user](const Waiting& each) { return each.user == user; };
-  return user != nullptr &&
-         std::cmp_greater_equal(std::count_if(waiting_.begin(), waiting_.end(), its), kWaitingMax / 2);
+  return has_share_of_queue(waiting_, user, kWaitingMax);
 }
 
 bool SqlReaders::has_its_share(const Account* user) const {
-  const auto its = [user](const auto& reader) { return reader->user == user; };
-  return user != nullptr &&
-         std::cmp_greater_equal(std::count_if(readers_.begin(), readers_.end(), its), kReadersMax / 2);
+  if (user == nullptr) return false;
+  std::size_t held = 0;
+  std::size_t used = 0;
+  for (const auto& reader : readers_) {
+    if (reader->user == user) ++held;
+    if (reader->user != nullptr) ++used;
+  }
+  return has_share(held, used, kReadersMax);
 }
 
 bool SqlReaders::run(Work work, const Account* user) {
   const base::MutexLock lock(mutex_);
   if (stopping_) return false;
   waiting_.push_back({std::move(work), user});
-  if (has_its_share(user)) return true;  // one of its threads takes it
+  if (has_its_share(user)) return true;  // a thread takes it when it is done
   Reader* free = nullptr;
   for (const auto& reader : readers_)
     if (!reader->busy) free = reader.get();
@@ -43,7 +46,7 @@ bool SqlReaders::run(Work work, const Account* user) {
     readers_.push_back(std::make_unique<Reader>());
     free = readers_.back().get();
     free->lane = base::ThreadLane::start("hql-http-sql");
-    free->connections = std::make_unique<SqlConnections>(node_, stopping_);
+    free->connections = std::make_unique<SqlConnections>(SqlSite{node_, watch_, stopping_});
   }
   free->busy = true;
   free->lane->post([this, free] { serve(*free); });
@@ -71,6 +74,7 @@ void SqlReaders::serve(Reader& reader) {
       work(*reader.connections);
     } catch (const std::exception& error) {  // no memory: the client sees its connection end, and the node goes on
       base::log_warn(std::string("http: a read ended early: ") + error.what());
+      reader.connections->close();
     }
   }
 }

@@ -1,6 +1,6 @@
 // SqlReaders: threads that read databases for HTTP clients, each with read-only connections of its own. They start when they are needed. A
 // client that takes its answer slowly keeps a thread for as long as the server lets it (http/limits.h, unread_time).
-// One user gets half of the threads and of the queue at most: a statement may never end, and the others must go on.
+// A user gets only its share of the threads and of the queue (http/share.h): a statement may never end, and the others must go on.
 #pragma once
 
 #include <atomic>
@@ -25,8 +25,8 @@ class SqlReaders {
  public:
   using Work = std::function<void(SqlConnections&)>;
 
-  // `node` must outlive this object.
-  explicit SqlReaders(node::Node& node) : node_(node) {}
+  // Both must outlive this object.
+  SqlReaders(node::Node& node, SqlWatch& watch) : node_(node), watch_(watch) {}
   ~SqlReaders() { stop(INT64_MAX); }
   SqlReaders(const SqlReaders&) = delete;
   SqlReaders& operator=(const SqlReaders&) = delete;
@@ -55,6 +55,7 @@ class SqlReaders {
   [[nodiscard]] bool any_busy() const REQUIRES(mutex_);
 
   node::Node& node_;
+  SqlWatch& watch_;
   std::atomic<bool> stopping_{false};
   base::Mutex mutex_;
   base::CondVar one_ended_;

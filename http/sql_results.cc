@@ -53,8 +53,7 @@ bool is_text(const std::string& type) {
 
 }  // namespace
 
-SqlResults::SqlResults(SqlOutput& output, const SqlOptions& options, Flow flow)
-    : output_(output), options_(options), flow_(flow) {
+SqlResults::SqlResults(SqlOutput& output, const SqlOptions& options) : output_(output), options_(options) {
   output_.add("{\"results\":[");
 }
 
@@ -94,61 +93,57 @@ void SqlResults::begin_rows(const std::vector<exec::Cell>* first) {
 }
 
 bool SqlResults::row(const std::vector<exec::Cell>& cells) {
-  text_.clear();
   if (!has_rows_) begin_rows(&cells);
-  if (has_rows_) text_ += ',';
+  if (has_rows_) output_.add(",");
   has_rows_ = true;
-  text_ += options_.associative ? '{' : '[';
+  output_.add(options_.associative ? "{" : "[");
   for (std::size_t i = 0; i < cells.size(); ++i) {
-    if (i > 0) text_ += ',';
+    if (i > 0) output_.add(",");
     if (options_.associative) {
-      append_text(text_, columns_[i].name);
-      text_ += ':';
+      output_.add_text(columns_[i].name);
+      output_.add(":");
     }
     add_value(cells[i], columns_[i]);
   }
-  text_ += options_.associative ? '}' : ']';
-  output_.add(text_);
-  return flow_ == Flow::kNever || output_.flow();
+  output_.add(options_.associative ? "}" : "]");
+  return output_.wanted();
 }
 
 void SqlResults::add_value(const exec::Cell& cell, const exec::Column& column) {
   switch (cell.type) {
     case SQLITE_INTEGER:
       if (column.type == "boolean") {
-        text_ += cell.integer > 0 ? "true" : "false";
+        output_.add(cell.integer > 0 ? "true" : "false");
       } else if (const std::string time = is_time(column.type) ? as_time(cell.integer) : ""; !time.empty()) {
-        append_text(text_, time);
+        output_.add_text(time);
       } else {
-        text_ += std::to_string(cell.integer);
+        output_.add(std::to_string(cell.integer));
       }
       return;
-    case SQLITE_FLOAT:
-      return append_real(text_, cell.real);
+    case SQLITE_FLOAT: {
+      std::string number;
+      append_real(number, cell.real);
+      return output_.add(number);
+    }
     case SQLITE_TEXT: {
       const std::string time = is_time(column.type) ? as_time(cell.text) : "";
-      return append_text(text_, time.empty() ? cell.text : std::string_view(time));
+      return output_.add_text(time.empty() ? cell.text : std::string_view(time));
     }
     case SQLITE_BLOB:
-      return is_text(column.type) ? append_text(text_, cell.text) : add_blob(cell.text);
+      return is_text(column.type) ? output_.add_text(cell.text) : add_blob(cell.text);
     default:
-      text_ += "null";
+      output_.add("null");
   }
 }
 
 void SqlResults::add_blob(std::string_view bytes) {
-  if (!options_.blob_array) {
-    text_ += '"';
-    text_ += exec::base64(base::view_of(bytes));
-    text_ += '"';
-    return;
+  if (!options_.blob_array) return output_.add_base64(bytes, SqlOutput::Padding::kWith);
+  output_.add("[");
+  for (std::size_t i = 0; i < bytes.size() && output_.wanted(); ++i) {
+    if (i > 0) output_.add(",");
+    output_.add(std::to_string(static_cast<unsigned char>(bytes[i])));
   }
-  text_ += '[';
-  for (std::size_t i = 0; i < bytes.size(); ++i) {
-    if (i > 0) text_ += ',';
-    text_ += std::to_string(static_cast<unsigned char>(bytes[i]));
-  }
-  text_ += ']';
+  output_.add("]");
 }
 
 void SqlResults::add_time(base::Micros time) {

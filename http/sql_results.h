@@ -1,7 +1,6 @@
 // SqlResults: what statements did, as the JSON that rqlite's clients read: {"results":[...]}. It writes while the rows come. One thread at a time.
 #pragma once
 
-#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -14,10 +13,8 @@ namespace http {
 
 class SqlResults final : public exec::ResultSink {
  public:
-  // kWaits: row() may wait for the client, so never on a loop.
-  enum class Flow : std::uint8_t { kWaits, kNever };
   // Both must outlive this object.
-  SqlResults(SqlOutput& output, const SqlOptions& options, Flow flow);
+  SqlResults(SqlOutput& output, const SqlOptions& options);
 
   void columns(const std::vector<exec::Column>& columns) override;
   bool row(const std::vector<exec::Cell>& cells) override;
@@ -35,12 +32,10 @@ class SqlResults final : public exec::ResultSink {
 
   SqlOutput& output_;
   const SqlOptions& options_;
-  const Flow flow_;
   std::vector<exec::Column> columns_;
   bool first_ = true;          // no result yet
   bool returns_rows_ = false;  // the current statement has columns
   bool has_rows_ = false;      // and at least one row
-  std::string text_;           // of the current row
 };
 
 }  // namespace http

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/posix_env.h"
+#include "base/release.h"
 #include "net/address.h"
 #include "net/descriptors.h"
 
@@ -208,7 +209,7 @@ void Connection::consume(base::ByteView bytes) {
     if (body_.size() < whole) break;
     end_of_frame(body_);
     if (body_.capacity() > kKeptBodyMax) {
-      body_ = {};
+      base::release(body_);
     } else {
       body_.clear();
     }

@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "base/release.h"
+
 namespace net {
 namespace {
 
@@ -27,7 +29,7 @@ RequestStream::Next RequestStream::next() {
 
 void RequestStream::tidy() {
   input_.erase(input_.begin(), input_.begin() + static_cast<std::ptrdiff_t>(std::exchange(taken_, 0)));
-  if (input_.empty() && input_.capacity() > kKeptMax) input_ = {};
+  if (input_.empty() && input_.capacity() > kKeptMax) base::release(input_);
 }
 
 base::Error too_large(std::size_t request_size) {

@@ -6,6 +6,8 @@
 #include <set>
 #include <utility>
 
+#include "base/release.h"
+
 namespace node {
 namespace {
 
@@ -131,7 +133,7 @@ void Execution::keep(const Origin& origin, Taken& taken) {
 void Execution::forget_body(Taken& taken) {
   kept_bytes_ -= taken.answer.body.size();
   kept_.erase(std::exchange(taken.kept, 0));
-  taken.answer.body = {};
+  base::release(taken.answer.body);
   if (taken.answer.committed != LogId{}) {
     taken.answer.verdict = ForwardVerdict::kNotYours;
     return;
@@ -148,13 +150,13 @@ void Execution::refuse(const Origin& origin, const Error& why) {
   answer(origin, std::move(reply));
 }
 
-void Execution::answer_result(const ExecuteResult& result, LogId committed, base::Index apply_through) {
+void Execution::answer_result(ExecuteResult result, LogId committed, base::Index apply_through) {
   ForwardReply reply;
   reply.verdict = result.body ? ForwardVerdict::kDone : ForwardVerdict::kFailed;
   reply.committed = committed;
   reply.apply_through = apply_through;
   if (result.body) {
-    reply.body = *result.body;
+    reply.body = std::move(*result.body);
   } else {
     reply.error = result.body.error();
   }
@@ -478,7 +480,8 @@ void Execution::settle(DatabaseId db, base::Term term, std::vector<Queued> batch
   const bool complete = result.results.size() == batch.size();
   const OutcomeKind kind = result.outcome.kind;
   if (kind == OutcomeKind::kCommitted && complete) {
-    for (const ExecuteResult& each : result.results) answer_result(each, result.outcome.id, result.outcome.id.index);
+    for (ExecuteResult& each : result.results)
+      answer_result(std::move(each), result.outcome.id, result.outcome.id.index);
   } else if (kind == OutcomeKind::kNotApplied && !result.changed && complete && result.outcome.error.message.empty()) {
     unchanged(db, std::move(batch), std::move(result));
   } else if (kind == OutcomeKind::kNotApplied) {
@@ -571,7 +574,7 @@ void Execution::settle_unchanged() {
   for (UnchangedBatch& batch : ready) {
     const Ledger::Database* database = hooks_.ledger().find(batch.db);
     if (database != nullptr && database->last.index <= batch.snapshot.index) {
-      for (const ExecuteResult& each : batch.results) answer_result(each, {}, batch.snapshot.index);
+      for (ExecuteResult& each : batch.results) answer_result(std::move(each), {}, batch.snapshot.index);
     } else {
       run_unchanged_again(std::move(batch), 0);
     }

@@ -134,7 +134,7 @@ class Execution {
   void run_unchanged_again(UnchangedBatch batch, base::Micros delay);
   void run_again(base::DatabaseId db, std::vector<Queued> batch, base::Micros delay);
   void answer(const base::Origin& origin, ForwardReply reply);
-  void answer_result(const ExecuteResult& result, base::LogId committed, base::Index apply_through);
+  void answer_result(ExecuteResult result, base::LogId committed, base::Index apply_through);
   void refuse(const base::Origin& origin, const base::Error& why);
   void keep(const base::Origin& origin, Taken& taken);
   void forget_body(Taken& taken);

@@ -10,12 +10,14 @@
 #include <utility>
 #include <vector>
 
+#include "base/release.h"
 #include "exec/submit.h"
 #include "http/caller.h"
 #include "http/hrana/requests.h"
 #include "http/hrana/results.h"
 #include "http/hrana/single_write.h"
 #include "http/reply.h"
+#include "http/sql_body.h"
 #include "http/sql_options.h"
 #include "http/sql_output.h"
 #include "http/sql_text.h"
@@ -70,6 +72,13 @@ std::string level_of(const SqlOptions& options) {
   return *options.age_max == 0 ? "linearizable" : "bounded:" + std::to_string(*options.age_max / base::kMillisecond);
 }
 
+std::size_t size_in_memory(const Body& body) {
+  std::size_t size = 0;
+  for (const StreamRequest& request : body.requests)
+    for (const Step& step : request.steps) size += sizeof step + parsed_size(step.statement.source);
+  return size;
+}
+
 bool writes(const Body& body) {
   for (const StreamRequest& request : body.requests)
     for (const Step& step : request.steps)
@@ -122,7 +131,7 @@ void Api::begin(Request request, std::shared_ptr<Answer> answer, const std::stri
   call->json = std::move(request.body);
   call->request = std::move(request);
   if (call->json.size() <= kParsedOnLoop) return parse(call);
-  if (!readers_.run([this, call](SqlConnections&) { parse(call); }))
+  if (!readers_.run([this, call](SqlConnections&) { parse(call); }, call->request.caller->sharer()))
     send_trouble(*call->answer, base::make_error(base::Code::kStopped, "the node is stopping; ask another one"));
 }
 
@@ -139,12 +148,15 @@ std::optional<Refusal> Api::may_run(Call& call) {
 
 void Api::parse(const Shared& call) {
   auto body = read_body(call->json);
-  call->json = {};
+  base::release(call->json);
   if (!body) return send_trouble(*call->answer, body.error());
+  if (!call->answer->hold(size_in_memory(*body))) return send_trouble(*call->answer, no_room_for_request());
   call->body = std::move(*body);
   if (const auto refusal = may_run(*call)) return send_refusal(*call->answer, *refusal);
   const Caller& caller = *call->request.caller;
   const bool may_write = caller.may(Permission::kExecute, call->wishes.database);
+  call->wishes.user = caller.user().name;
+  call->wishes.may_write = may_write;
   call->wishes.creates = may_write && (call->wishes.database == node_.config().filename_db || writes(call->body));
   const bool is_one =
       call->body.requests.size() == 1 && call->body.requests.front().kind == StreamRequest::Kind::kBatch;
@@ -180,7 +192,7 @@ void Api::execute(const Shared& call, Statement& write) {
   request.timeout_ms = static_cast<std::uint32_t>(call->wishes.time_max / base::kMillisecond);
   request.statements.push_back(std::move(write.source));
   const auto reply_to = [call, &write](const base::Result<node::ExecuteReply>& reply) {
-    const base::Result<std::string> result = result_of(write, reply);
+    const base::Result<std::string> result = result_of(write, reply, *call->answer);
     if (call->action != "v1/execute")
       return call->answer->send(
           200, kPlainJson, "{\"results\":[" + results_of(call->body, result) + "],\"baton\":null,\"base_url\":null}");
@@ -189,10 +201,11 @@ void Api::execute(const Shared& call, Statement& write) {
   };
   exec::submit(node_, scratch_, call->wishes.database, exec::encode(request),
                node_.now() + std::max(node_.commit_timeout(), kWriterPatience),
-               [this, reply_to](base::Result<node::ExecuteReply> reply) {
+               [this, call, reply_to](base::Result<node::ExecuteReply> reply) {
                  if (!reply || reply->body.size() <= kWrittenOnLoop) return reply_to(reply);
+                 if (!call->answer->hold(reply->body.size())) return reply_to(no_room_for_rows());
                  const auto kept = std::make_shared<base::Result<node::ExecuteReply>>(std::move(reply));
-                 readers_.run([reply_to, kept](SqlConnections&) { reply_to(*kept); });
+                 readers_.run([reply_to, kept](SqlConnections&) { reply_to(*kept); }, call->request.caller->sharer());
                });
 }
 
@@ -212,10 +225,12 @@ base::Task Api::serve(Call& call, Stream& stream, const std::string& baton) {
   if (!stream.is_open())
     if (const auto opened = stream.open(call.wishes); !opened)
       return [answer, why = opened.error()] { send_trouble(*answer, why); };
-  stream.begin_request(call.request.caller);
+  if (const auto begun = stream.begin_request(call.request.caller); !begun)
+    return [answer, why = begun.error()] { send_expired(*answer, why); };
   std::vector<StreamRequest>& requests = call.body.requests;
   if (call.action == "v3/cursor") {
-    const auto output = std::make_shared<SqlOutput>(answer, Layout::kCompact, "application/x-ndjson");
+    const auto output =
+        std::make_shared<SqlOutput>(answer, Layout::kCompact, SqlOutput::Flow::kWaits, "application/x-ndjson");
     output->add("{\"baton\":\"" + baton + "\",\"base_url\":null}\n");
     run_cursor(stream, requests.front().steps, *output);
     return [output] { output->end(); };
@@ -234,7 +249,7 @@ base::Task Api::serve(Call& call, Stream& stream, const std::string& baton) {
   }
   if (answer->gone()) stream.close();  // nobody has the baton
   out += "],\"baton\":" + (stream.is_open() ? "\"" + baton + "\"" : "null") + ",\"base_url\":null}";
-  return [answer, body = std::move(out)] { answer->send(200, kPlainJson, body); };
+  return [answer, body = std::move(out)]() mutable { answer->send(200, kPlainJson, std::move(body)); };
 }
 
 }  // namespace http::hrana

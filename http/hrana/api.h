@@ -21,8 +21,8 @@ namespace http::hrana {
 class Api {
  public:
   // All must outlive this object, and this object every answer of the node.
-  Api(node::Node& node, exec::Scratch& scratch, SqlReaders& readers)
-      : node_(node), scratch_(scratch), readers_(readers), streams_(node) {}
+  Api(node::Node& node, exec::Scratch& scratch, SqlReaders& readers, SqlWatch& watch)
+      : node_(node), scratch_(scratch), readers_(readers), streams_(node, watch) {}
 
   void add_routes(Routes& routes);
   // For the same paths behind /db/<name>. False: this is none of them.

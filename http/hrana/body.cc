@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "exec/base64.h"
+#include "http/sql_body.h"
 
 namespace http::hrana {
 namespace {
@@ -199,6 +200,8 @@ class Reader {
     if (place == Place::kStep) step_.condition.reset();
     if (place == Place::kBatch) steps_.clear();
     if (place == Place::kNamedValue) named_.emplace_back();
+    if ((place == Place::kValue || place == Place::kCondition) && ++value_count_ > kValuesMax)
+      return wrong("one more value or condition than " + std::to_string(kValuesMax));
     if (place == Place::kValue) written_ = {};
     if (place == Place::kCondition) {
       if (conditions_.size() >= kConditionDepthMax) return wrong("a condition that is so deep");
@@ -227,7 +230,7 @@ class Reader {
         return !named_.back().first.empty() || wrong("a value without a name");
       case Place::kStep:
         if (!has_sql_ && !step_.statement.sql_id) return wrong("a step without \"stmt\"");
-        if (steps_.size() >= exec::kStatementCountMax) return wrong("a batch of so many steps");
+        if (++step_count_ > exec::kStatementCountMax) return wrong("a batch of so many steps");
         steps_.push_back(std::exchange(step_, {}));
         return true;
       case Place::kBatch:
@@ -407,7 +410,9 @@ class Reader {
   }
 
   std::vector<Place> places_;
-  std::size_t ignored_ = 0;  // how deep we are in a member that is not known
+  std::size_t ignored_ = 0;     // how deep we are in a member that is not known
+  std::size_t step_count_ = 0;  // of all requests
+  std::size_t value_count_ = 0;
   std::string key_;
   std::optional<Kind> kind_;               // of the request
   std::vector<Step> steps_;                // of the batch, so far

@@ -14,6 +14,8 @@ namespace {
 using Kind = StreamRequest::Kind;
 using Rows = StatementResult::Rows;
 
+constexpr std::size_t kMuch = std::size_t{4} << 20;  // bytes of an answer
+
 // How a step of a batch went.
 enum class Went : std::uint8_t { kSkipped, kWell, kWrong };
 
@@ -40,14 +42,20 @@ bool holds(const Condition& condition, const std::vector<Went>& steps, const Str
 Rows rows_of(const Statement& statement) { return statement.wants_rows ? Rows::kWanted : Rows::kNotWanted; }
 
 base::Status run_statement(Stream& stream, Statement& statement, const Answer& client, std::string& out) {
-  StatementResult result(out, rows_of(statement));
+  StatementResult result(out, rows_of(statement), client);
   base::Status ran = stream.run(statement, client, result);
-  if (result.too_large())
-    return base::make_error(base::Code::kTooLarge,
-                            std::string("the rows of one request are limited to 32 MiB of JSON; ask for fewer") +
-                                (ran ? "; the statement itself has done its work" : ""));
+  if (!result.too_large().empty())
+    return base::make_error(base::Code::kTooLarge, result.too_large() + "; ask for fewer" +
+                                                       (ran ? "; the statement itself has done its work" : ""));
   if (ran) result.end(stream.index());
   return ran;
+}
+
+// Behind much else, an error has only the beginning of its message.
+std::string error_after(const std::string& before, base::Error error) {
+  constexpr std::size_t kShort = 160;
+  if (before.size() > kMuch) error.message.resize(exec::whole_characters(error.message, kShort).size());
+  return error_json(error);
 }
 
 void run_batch(Stream& stream, std::vector<Step>& steps, const Answer& client, std::string& out) {
@@ -63,7 +71,7 @@ void run_batch(Stream& stream, std::vector<Step>& steps, const Answer& client, s
     const bool runs = !step.condition || holds(*step.condition, went, stream);
     const base::Status ran = runs ? run_statement(stream, step.statement, client, out) : base::ok();
     if (!runs || !ran) out += "null";
-    errors += ran ? "null" : error_json(ran.error());
+    errors += ran ? "null" : error_after(errors, ran.error());
     went.push_back(!runs ? Went::kSkipped : ran ? Went::kWell : Went::kWrong);
   }
   out += R"(],"step_errors":[)" + errors + "]}";
@@ -118,6 +126,9 @@ base::Status run_request(Stream& stream, StreamRequest& request, const Answer& c
     case Kind::kSequence:
       return stream.run_script(request.steps.front().statement, client);
     case Kind::kDescribe: {
+      if (out.size() > kMuch)
+        return base::make_error(base::Code::kTooLarge,
+                                "the answer is long already; send \"describe\" in a request of its own");
       HQL_ASSIGN(compiled, stream.compile(request.steps.front().statement, client));
       describe(compiled.get(), out);
       return {};
@@ -147,7 +158,7 @@ void run_in_pipeline(Stream& stream, StreamRequest& request, const Answer& clien
     return;
   }
   out.resize(begin);
-  out += R"({"type":"error","error":)" + error_json(ran.error()) + "}";
+  out += R"({"type":"error","error":)" + error_after(out, ran.error()) + "}";
 }
 
 void run_cursor(Stream& stream, std::vector<Step>& steps, SqlOutput& output) {

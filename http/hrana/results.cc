@@ -1,11 +1,13 @@
 // See results.h.
 #include "http/hrana/results.h"
 
+#include <algorithm>
 #include <charconv>
 #include <cmath>
 
 #include "exec/base64.h"
 #include "exec/json.h"
+#include "exec/rows.h"
 
 namespace http::hrana {
 namespace {
@@ -93,25 +95,39 @@ std::string error_json(const base::Error& error) {
   return out + ",\"code\":\"" + code_name(code) + "\"}";
 }
 
+bool StatementResult::has_room_for(std::size_t more) {
+  constexpr std::size_t kStep = std::size_t{1} << 20;
+  if (!too_large_.empty()) return false;
+  const std::size_t size = std::max(held_, out_.size() + more);
+  const std::size_t steps = size / kStep - held_ / kStep;
+  held_ = size;
+  if (size > kResultsMax)
+    too_large_ = "the rows of one request are limited to 32 MiB of JSON";
+  else if (steps > 0 && !client_.hold(steps * kStep))
+    too_large_ = "too many large answers are under way to keep these rows";
+  if (!too_large_.empty()) out_.resize(begin_);
+  return too_large_.empty();
+}
+
 void StatementResult::columns(const std::vector<exec::Column>& columns) {
   out_ += '{';
   add_columns(out_, columns);
   out_ += ",\"rows\":[";
   has_columns_ = true;
+  has_room_for(0);
 }
 
 bool StatementResult::row(const std::vector<exec::Cell>& cells) {
   if (rows_ == Rows::kNotWanted) return true;
+  if (!has_room_for(exec::json_size_of(cells))) return false;
   if (has_rows_) out_ += ',';
   has_rows_ = true;
   add_row(out_, cells);
-  too_large_ = out_.size() > kResultsMax;
-  if (too_large_) out_.resize(begin_);
-  return !too_large_;
+  return has_room_for(0);
 }
 
 void StatementResult::done(const exec::Done& done) {
-  if (too_large_) return;
+  if (!too_large_.empty()) return;
   if (!has_columns_) out_ += R"({"cols":[],"rows":[)";
   out_ += "]," + numbers(done) + ",\"query_duration_ms\":";
   add_real(out_, static_cast<double>(done.time) / static_cast<double>(base::kMillisecond));
@@ -132,11 +148,25 @@ void CursorEntries::columns(const std::vector<exec::Column>& columns) {
 
 bool CursorEntries::row(const std::vector<exec::Cell>& cells) {
   if (rows_ == StatementResult::Rows::kNotWanted) return !output_.gone();
-  text_ = R"({"type":"row","row":)";
-  add_row(text_, cells);
-  text_ += "}\n";
-  output_.add(text_);
-  return output_.flow();
+  output_.add(R"({"type":"row","row":[)");
+  for (const exec::Cell& cell : cells) {
+    if (&cell != cells.data()) output_.add(",");
+    if (cell.type == SQLITE_TEXT) {
+      output_.add(R"({"type":"text","value":)");
+      output_.add_text(cell.text);
+      output_.add("}");
+    } else if (cell.type == SQLITE_BLOB) {
+      output_.add(R"({"type":"blob","base64":)");
+      output_.add_base64(cell.text, SqlOutput::Padding::kWithout);
+      output_.add("}");
+    } else {
+      text_.clear();
+      add_value(text_, cell);
+      output_.add(text_);
+    }
+  }
+  output_.add("]}\n");
+  return output_.wanted();
 }
 
 void CursorEntries::done(const exec::Done& done) {

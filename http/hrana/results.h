@@ -24,26 +24,32 @@ std::string error_json(const base::Error& error);
 class StatementResult final : public exec::ResultSink {
  public:
   enum class Rows : std::uint8_t { kWanted, kNotWanted };
-  // `out` must outlive this object.
-  StatementResult(std::string& out, Rows rows) : out_(out), begin_(out.size()), rows_(rows) {}
+  // `out` and `client` must outlive this object.
+  StatementResult(std::string& out, Rows rows, const Answer& client)
+      : out_(out), client_(client), begin_(out.size()), held_(out.size()), rows_(rows) {}
 
   void columns(const std::vector<exec::Column>& columns) override;
-  // False: `out` is longer than kResultsMax. What this statement wrote is gone then.
+  // False: too_large(). What this statement wrote is gone then.
   bool row(const std::vector<exec::Cell>& cells) override;
   void done(const exec::Done& done) override;
   // Takes everything back; the caller writes the error.
   void failed(const std::string& message) override;
   // After done(). `index`: of the log, that the result shows.
   void end(base::Index index);
-  [[nodiscard]] bool too_large() const { return too_large_; }
+  // Why there is no room for the result; "": there is.
+  [[nodiscard]] const std::string& too_large() const { return too_large_; }
 
  private:
+  bool has_room_for(std::size_t more);
+
   std::string& out_;
+  const Answer& client_;
   const std::size_t begin_;
+  std::size_t held_;  // the size of `out_` that client_ knows of
   const Rows rows_;
   bool has_columns_ = false;
   bool has_rows_ = false;
-  bool too_large_ = false;
+  std::string too_large_;
 };
 
 // One line for each entry: {"type":"step_begin",...}, {"type":"row",...}, {"type":"step_end",...}.
@@ -66,7 +72,7 @@ class CursorEntries final : public exec::ResultSink {
   const std::size_t step_;
   const StatementResult::Rows rows_;
   bool begun_ = false;
-  std::string text_;  // of the current row
+  std::string text_;  // of the current value
 };
 
 }  // namespace http::hrana

@@ -25,18 +25,19 @@ Statement* single_write(Body& body) {
   return changes_rows ? &statement : nullptr;
 }
 
-base::Result<std::string> result_of(const Statement& statement, const base::Result<node::ExecuteReply>& reply) {
+base::Result<std::string> result_of(const Statement& statement, const base::Result<node::ExecuteReply>& reply,
+                                    const Answer& client) {
   if (!reply) return reply.error();
   HQL_ASSIGN(answer, exec::decode_answer(reply->body));
   if (answer.json.empty())
     return base::make_error(base::Code::kCommitted,
                             "committed, but what it returned is not available: the leader that ran it has gone");
   std::string out;
-  StatementResult result(out,
-                         statement.wants_rows ? StatementResult::Rows::kWanted : StatementResult::Rows::kNotWanted);
+  StatementResult result(out, statement.wants_rows ? StatementResult::Rows::kWanted : StatementResult::Rows::kNotWanted,
+                         client);
   HQL_TRY(exec::read_results(answer.json, result));
-  if (result.too_large())
-    return base::make_error(base::Code::kCommitted, "committed, but its rows are longer than 32 MiB of JSON");
+  if (!result.too_large().empty())
+    return base::make_error(base::Code::kCommitted, "committed, but " + result.too_large());
   result.end(reply->committed.index);
   return out;
 }

@@ -6,6 +6,7 @@
 
 #include "base/result.h"
 #include "http/hrana/body.h"
+#include "http/request.h"
 #include "node/node.h"
 
 namespace http::hrana {
@@ -13,7 +14,8 @@ namespace http::hrana {
 // The statement, when `body` has only that, or that and what ends its stream: it surely changes rows. Else null.
 Statement* single_write(Body& body);
 // What `statement` did, as StatementResult writes it. Errors: the statement's own, and those of node::Node::execute().
-base::Result<std::string> result_of(const Statement& statement, const base::Result<node::ExecuteReply>& reply);
+base::Result<std::string> result_of(const Statement& statement, const base::Result<node::ExecuteReply>& reply,
+                                    const Answer& client);
 // The results of a pipeline for such a `body`.
 std::string results_of(const Body& body, const base::Result<std::string>& result);
 

@@ -5,6 +5,7 @@
 #include <cctype>
 #include <utility>
 
+#include "exec/sql_outline.h"
 #include "exec/statements.h"
 #include "http/sql_text.h"
 #include "vfs/shim.h"
@@ -13,6 +14,10 @@ namespace http::hrana {
 namespace {
 
 constexpr std::size_t kStoredMax = std::size_t{16} << 20;  // bytes of SQL; clients keep some dozens of texts
+constexpr std::size_t kStoredOfSharerMax = std::size_t{1} << 20;
+constexpr std::size_t kStoredCountMax = 10'000;
+// How long a transaction may be open, in limits of a statement. Meanwhile the WAL of its database can only grow.
+constexpr base::Micros kTransactionTimes = 10;
 
 // "BEGIN IMMEDIATE": how a short statement that begins with `word` goes on, in capital letters. "": it begins with something else.
 std::string words_after(const char* word, std::string_view sql) {
@@ -68,17 +73,23 @@ class Rows final : public exec::ResultSink {
 
 }  // namespace
 
-base::Status Stream::connect(const std::string& database) {
+base::Status Stream::connect(const Wishes& wishes) {
+  const std::string& database = wishes.database;
   if (vfs::sqlite_is_gone())
     return base::make_error(base::Code::kStopped, "the process of this node has shut SQLite down; restart it");
-  const auto id = node_.database_id(database);
-  if (connection_ && connected_to_ == database && connected_id_ == id) return {};
+  const auto id = site_.node.database_id(database);
+  const bool same =
+      wishes_.database == database && wishes_.user == wishes.user && wishes_.may_write == wishes.may_write;
+  if (connection_ && same && connected_id_ == id) return {};
   connection_.reset();
-  const std::string uri = "file:" + database + "?vfs=hiqlite&node=" + std::to_string(node_.config().node_id.value) +
+  const std::string uri = "file:" + database +
+                          "?vfs=hiqlite&node=" + std::to_string(site_.node.config().node_id.value) +
                           "&timeout_ms=" + std::to_string(kWriterPatience / base::kMillisecond);
   vfs::clear_last_error();
   sqlite3* db = nullptr;
-  const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX;
+  // A SELECT can write too: optimize() of a full-text table.
+  const int flags = (wishes.may_write ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY) |
+                    SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX;
   const int rc = sqlite3_open_v2(uri.c_str(), &db, flags, nullptr);
   if (rc != SQLITE_OK) {
     base::Error error = vfs::last_error();
@@ -91,37 +102,48 @@ base::Status Stream::connect(const std::string& database) {
   }
   // libSQL enforces them unless the client says no.
   sqlite3_exec(db, "PRAGMA foreign_keys = ON", nullptr, nullptr, nullptr);
-  connection_ = std::make_unique<SqlConnection>(db, node_, stopping_, exec::Confined::kStream);
-  connected_to_ = database;
-  connected_id_ = node_.database_id(database);
+  connection_ = std::make_unique<SqlConnection>(db, database, site_, exec::Confined::kStream);
+  connected_id_ = site_.node.database_id(database);
   return {};
 }
 
 base::Status Stream::open(const Wishes& wishes) {
-  if (!wishes.creates && !node_.database_id(wishes.database))
+  if (!wishes.creates && !site_.node.database_id(wishes.database))
     return base::make_error(base::Code::kNotFound,
                             "no database \"" + wishes.database + "\"; a first statement that writes creates it");
-  HQL_TRY(connect(wishes.database));
+  HQL_TRY(connect(wishes));
   wishes_ = wishes;
   is_open_ = true;
   return {};
 }
 
-void Stream::begin_request(std::shared_ptr<const Caller> caller) {
+base::Status Stream::begin_request(std::shared_ptr<const Caller> caller) {
   caller_ = std::move(caller);
   given_ = {};
   const base::Micros most = base::Micros{caller_->limits().time_ms} * base::kMillisecond;
-  request_end_ = most == 0 ? 0 : node_.now() + most;
+  request_end_ = most == 0 ? 0 : site_.node.now() + most;
+  const int statement_ms = site_.node.config().statement_timeout_ms;
+  if (caller_->owns() || !in_transaction() ||
+      site_.node.now() - transaction_since_ <= kTransactionTimes * statement_ms * base::kMillisecond)
+    return {};
+  close();
+  return base::make_error(base::Code::kTimeout,
+                          "the transaction was open for longer than " + std::to_string(kTransactionTimes) +
+                              " times statement_timeout_ms, and was rolled back; nothing of it was applied");
 }
+
+// Asked between statements: a short one ends before SQLite asks for the time.
+bool Stream::is_late() const { return request_end_ != 0 && site_.node.now() > request_end_; }
 
 bool Stream::only_reads() const { return only_reads_ || !caller_->may(Permission::kExecute, wishes_.database); }
 
 void Stream::begin_turn(const Answer& client) {
-  connection_->show(caller_->confined() ? exec::Sees::kDatabase
-                    : only_reads()      ? exec::Sees::kNodeToRead
-                                        : exec::Sees::kNode);
+  connection_->serve(caller_->user().name, caller_->confined() ? exec::Sees::kDatabase
+                                           : only_reads()      ? exec::Sees::kNodeToRead
+                                                               : exec::Sees::kNode);
   base::Micros limit = wishes_.time_max;
-  if (request_end_ != 0) limit = std::clamp<base::Micros>(request_end_ - node_.now(), 1, limit > 0 ? limit : INT64_MAX);
+  if (request_end_ != 0)
+    limit = std::clamp<base::Micros>(request_end_ - site_.node.now(), 1, limit > 0 ? limit : INT64_MAX);
   connection_->begin_turn(client, limit);
 }
 
@@ -130,6 +152,7 @@ void Stream::close() {
   stored_.clear();
   stored_size_ = 0;
   if (!connection_ || vfs::sqlite_is_gone()) return;
+  connection_->end_turn();  // an exception may have ended the last one
   if (sqlite3_get_autocommit(connection_->db()) == 0)
     sqlite3_exec(connection_->db(), "ROLLBACK", nullptr, nullptr, nullptr);
   sqlite3_set_last_insert_rowid(connection_->db(), 0);
@@ -143,14 +166,13 @@ void Stream::rest() {
 
 bool Stream::in_transaction() const { return is_open_ && (aborted_ || sqlite3_get_autocommit(connection_->db()) == 0); }
 
-base::Status Stream::find_sql(Statement& statement) const {
-  if (!statement.sql_id) return {};
+base::Result<const std::string*> Stream::sql_of(const Statement& statement) const {
+  if (!statement.sql_id) return &statement.source.sql;
   const auto found = stored_.find(*statement.sql_id);
   if (found == stored_.end())
     return base::make_error(base::Code::kArgument,
                             "this stream has no SQL with the number " + std::to_string(*statement.sql_id));
-  statement.source.sql = found->second;
-  return {};
+  return &found->second;
 }
 
 // After an error has ended the transaction: what still belongs to it fails, until the client ends it too.
@@ -197,9 +219,11 @@ base::Status Stream::step(sqlite3_stmt* statement, const exec::Statement& source
 
 // `sql` begins with the statement that `work` compiles and runs.
 base::Status Stream::take_turn(std::string_view sql, const Answer& client, const std::function<base::Status()>& work) {
+  if (is_late() && first_word(sql) != "ROLLBACK") return out_of_time();
   HQL_TRY(leave_aborted(sql));
   choose_level(sql);
   const bool was_open = in_transaction();
+  if (!was_open) transaction_since_ = site_.node.now();
   begin_turn(client);
   const base::Status ran = work();
   connection_->end_turn();
@@ -215,8 +239,9 @@ base::Status Stream::take_turn(std::string_view sql, const Answer& client, const
 }
 
 base::Status Stream::run(Statement& statement, const Answer& client, exec::ResultSink& sink) {
-  HQL_TRY(find_sql(statement));
+  HQL_ASSIGN(sql, sql_of(statement));
   exec::Statement source = std::move(statement.source);
+  if (statement.sql_id) source.sql = *sql;
   const bool begins_reading = has(words_after("BEGIN", source.sql), "READONLY");  // libSQL has that; SQLite has not
   if (begins_reading) source.sql = "BEGIN";
   base::Status status = take_turn(source.sql, client, [&]() -> base::Status {
@@ -233,10 +258,11 @@ base::Status Stream::run(Statement& statement, const Answer& client, exec::Resul
 }
 
 base::Status Stream::run_script(Statement& statement, const Answer& client) {
-  HQL_TRY(find_sql(statement));
-  const std::string& script = statement.source.sql;
+  HQL_ASSIGN(sql, sql_of(statement));
+  const std::string& script = *sql;
   if (script.find('\0') != std::string::npos)
     return base::make_error(base::Code::kArgument, "the SQL text has a zero byte: pass such a value as a parameter");
+  caller_->account().add_statements(caller_->limits(), exec::count_statements(script) - 1, site_.node.now());
   NoRows rows;
   for (const char* at = script.c_str(); *at != '\0';) {
     HQL_TRY(take_turn(at, client, [&]() -> base::Status {
@@ -248,9 +274,10 @@ base::Status Stream::run_script(Statement& statement, const Answer& client) {
 }
 
 base::Result<SqlConnection::Handle> Stream::compile(Statement& statement, const Answer& client) {
-  HQL_TRY(find_sql(statement));
+  if (is_late()) return out_of_time();
+  HQL_ASSIGN(sql, sql_of(statement));
   begin_turn(client);
-  auto compiled = connection_->prepare(statement.source.sql);
+  auto compiled = connection_->prepare(*sql);
   connection_->end_turn();
   if (compiled && !*compiled) return base::make_error(base::Code::kArgument, "the SQL text has no statement");
   return compiled;
@@ -262,9 +289,10 @@ base::Status Stream::store(Statement& statement) {
   if (stored_.count(id) != 0)
     return base::make_error(base::Code::kArgument,
                             "the stream has SQL with the number " + std::to_string(id) + " already");
-  if (stored_size_ + sql.size() > kStoredMax)
-    return base::make_error(base::Code::kTooLarge,
-                            "a stream keeps at most 16 MiB of SQL; send close_sql for what is done");
+  const std::size_t size_max = caller_->owns() ? kStoredMax : kStoredOfSharerMax;
+  if (stored_size_ + sql.size() > size_max || stored_.size() >= kStoredCountMax)
+    return base::make_error(base::Code::kTooLarge, "a stream keeps at most " + std::to_string(size_max >> 20) +
+                                                       " MiB of SQL, in 10000 texts; send close_sql for what is done");
   stored_size_ += sql.size();
   stored_.emplace(id, std::move(sql));
   return {};

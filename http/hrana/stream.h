@@ -2,7 +2,6 @@
 // So a client writes through any node as a program on that machine would. http/hrana/streams.h gives it a thread; all calls on that one.
 #pragma once
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -28,7 +27,9 @@ namespace http::hrana {
 inline constexpr base::Micros kWriterPatience = 15 * base::kSecond;
 
 struct Wishes {
-  std::string database;         // not empty
+  std::string database;  // not empty
+  std::string user;
+  bool may_write = false;
   bool creates = false;         // the database, when there is none
   std::string level = "local";  // how fresh reads are, as for hql_consistency()
   base::Micros time_max = 0;    // for each statement; 0: statement_timeout_ms
@@ -42,14 +43,14 @@ class Stream {
     std::uint64_t bytes = 0;
   };
 
-  // Both must outlive this object. `stopping` ends every statement.
-  Stream(node::Node& node, const std::atomic<bool>& stopping) : node_(node), stopping_(stopping) {}
+  explicit Stream(SqlSite site) : site_(site) {}
 
   // Begins for a client. kNotFound: no such database. Others: SQLite's and the node's.
   base::Status open(const Wishes& wishes);
   // Before the work for each HTTP request: the permissions and limits of `caller` count for it, as they are now.
-  void begin_request(std::shared_ptr<const Caller> caller);
-  // The client has ended, or is given up: its transaction is rolled back. The connection stays for the next one if nothing of this one is left on it.
+  // kTimeout: its transaction was open for too long, and the stream is closed.
+  base::Status begin_request(std::shared_ptr<const Caller> caller);
+  // The client has ended, or is given up: its transaction is rolled back. The connection stays for the same user if nothing is left on it.
   void close();
   // Closes the connection too.
   void rest();
@@ -58,7 +59,7 @@ class Stream {
   // The SQL of the client has not ended its transaction.
   [[nodiscard]] bool in_transaction() const;
   // Of the log: everything up to it can be read here.
-  [[nodiscard]] base::Index index() const { return node_.applied(); }
+  [[nodiscard]] base::Index index() const { return site_.node.applied(); }
   // --- requests, while it is open. `client` is the one who waits: without it, statements end early ---
   // Takes the SQL and the values out of `statement`.
   base::Status run(Statement& statement, const Answer& client, exec::ResultSink& sink);
@@ -69,24 +70,25 @@ class Stream {
   void forget(std::int32_t sql_id);
 
  private:
-  base::Status connect(const std::string& database);
-  base::Status find_sql(Statement& statement) const;
+  base::Status connect(const Wishes& wishes);
+  // Its own SQL, or the stored one that it names.
+  base::Result<const std::string*> sql_of(const Statement& statement) const;
   base::Status leave_aborted(std::string_view sql);
+  [[nodiscard]] bool is_late() const;
   [[nodiscard]] bool only_reads() const;
   void begin_turn(const Answer& client);
   void choose_level(std::string_view sql);
   base::Status take_turn(std::string_view sql, const Answer& client, const std::function<base::Status()>& work);
   base::Status step(sqlite3_stmt* statement, const exec::Statement& source, exec::ResultSink& sink);
 
-  node::Node& node_;
-  const std::atomic<bool>& stopping_;
+  const SqlSite site_;
   std::unique_ptr<SqlConnection> connection_;
-  std::string connected_to_;                      // the database
   std::optional<base::DatabaseId> connected_id_;  // another one of the same name is another database
   Wishes wishes_;
   std::shared_ptr<const Caller> caller_;  // shared with the present request
   Given given_;
-  base::Micros request_end_ = 0;  // 0: the user has no limit
+  base::Micros transaction_since_ = 0;  // the last statement that began outside of one
+  base::Micros request_end_ = 0;        // 0: the user has no limit
   bool is_open_ = false;
   bool only_reads_ = false;  // the transaction began with BEGIN READONLY
   // An error has ended the transaction. What follows until ROLLBACK belongs to it, and must not run outside of it.

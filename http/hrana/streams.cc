@@ -8,6 +8,7 @@
 
 #include "base/hex.h"
 #include "base/log.h"
+#include "http/share.h"
 #include "net/crypto.h"
 
 namespace http::hrana {
@@ -38,8 +39,14 @@ base::Result<Streams::Place*> Streams::find(const std::string& baton) {
 }
 
 bool Streams::has_its_share(const Account* user) const {
-  const auto its = [user](const auto& place) { return place->is_held_by(user); };
-  return user != nullptr && std::cmp_greater_equal(std::count_if(places_.begin(), places_.end(), its), kStreamsMax / 2);
+  if (user == nullptr) return false;
+  std::size_t held = 0;
+  std::size_t used = 0;  // not those of others that only stand idle: they give way
+  for (const auto& place : places_) {
+    if (place->is_held_by(user)) ++held;
+    if (place->is_held_by(user) || place->requests > 0 || place->in_transaction) ++used;
+  }
+  return has_share(held, used, kStreamsMax);
 }
 
 // The one that was used last: its connection is open. Else a new one; else one that only stands idle.
@@ -55,7 +62,7 @@ Streams::Place* Streams::free_place(const Account* user) {
   }
   if (free != nullptr) return free;
   if (only_its_own || places_.size() >= kStreamsMax) return idle;
-  auto place = std::make_unique<Place>(node_, stopping_);
+  auto place = std::make_unique<Place>(SqlSite{node_, watch_, stopping_});
   place->number = places_.size() + 1;
   place->lane = base::ThreadLane::start("hql-http-stream");
   places_.push_back(std::move(place));
@@ -83,9 +90,7 @@ base::Status Streams::run(const std::string& baton, const Account* user, Work wo
     place->user = user;
     return give(*place, std::move(work), Begins::kYes);
   }
-  const auto its =
-      std::count_if(waiting_.begin(), waiting_.end(), [user](const Waiting& each) { return each.user == user; });
-  if (waiting_.size() >= kWaitingMax || (user != nullptr && std::cmp_greater_equal(its, kWaitingMax / 2)))
+  if (has_share_of_queue(waiting_, user, kWaitingMax))
     return base::make_error(base::Code::kBusy, "the streams of this node are busy, and " +
                                                    std::to_string(waiting_.size()) +
                                                    " requests wait for one; nothing was applied, try again later");

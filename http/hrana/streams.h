@@ -36,14 +36,14 @@ class Streams {
   // Runs on the thread of the stream. `baton` is for the next request. What it returns is called when the stream may have that: it sends the answer.
   using Work = std::function<base::Task(Stream& stream, const std::string& baton)>;
 
-  // `node` must outlive this object.
-  explicit Streams(node::Node& node) : node_(node) {}
+  // Both must outlive this object.
+  Streams(node::Node& node, SqlWatch& watch) : node_(node), watch_(watch) {}
   ~Streams() { stop(INT64_MAX); }
   Streams(const Streams&) = delete;
   Streams& operator=(const Streams&) = delete;
 
   // Any thread; never waits. `baton` empty: on a closed stream, as soon as there is one. Errors: kNotFound: there is no stream with this baton any
-  // more; kBusy: too many wait; kStopped. `user`: Caller::sharer(); one gets half of the streams and of the queue at most.
+  // more; kBusy: too many wait; kStopped. `user`: Caller::sharer(); it gets its share of the streams and of the queue (http/share.h).
   base::Status run(const std::string& baton, const Account* user, Work work);
   // Ends what runs, rolls back, closes the connections and joins the threads. Idempotent. False: as for SqlReaders::stop().
   bool stop(base::Micros deadline);
@@ -51,7 +51,7 @@ class Streams {
  private:
   enum class Begins : std::uint8_t { kYes, kNo };  // a new client
   struct Place {
-    Place(node::Node& node, const std::atomic<bool>& stopping) : stream(node, stopping) {}
+    explicit Place(SqlSite site) : stream(site) {}
     std::unique_ptr<base::ThreadLane> lane;
     Stream stream;  // on the lane
     // Under the mutex:
@@ -79,10 +79,10 @@ class Streams {
   void ended(Place& place);
   // Whether it has stood idle for too long.
   void look(Place& place);
-
-  node::Node& node_;
   [[nodiscard]] bool any_busy() const REQUIRES(mutex_);
 
+  node::Node& node_;
+  SqlWatch& watch_;
   std::atomic<bool> stopping_{false};
   base::Mutex mutex_;
   base::CondVar one_ended_;

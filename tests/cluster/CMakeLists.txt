@@ -1,6 +1,6 @@
 # Real processes. Sanitized builds preload their runtime into the host programs and switch DEEPBIND off (docs/TESTING.md).
 foreach(name three_nodes same_name identity damage interval stuck_writer group_commit full_disk other_users first_reads replacing copies
-        members joining node rot years large large_copy many flood write_anywhere read_levels attached fork busy http users rqlite_clients libsql_clients tickets frameworks dashboard hostile_statements random_sql backup backup_s3 migrations tls openapi remote upgrade changes)
+        members joining node rot years large large_copy many flood write_anywhere read_levels attached fork busy http users rqlite_clients libsql_clients tickets frameworks dashboard hostile_statements hostile_users random_sql backup backup_s3 migrations tls openapi remote upgrade changes)
   hql_python_test(cluster_${name} SCRIPT test_${name}.py LABELS cluster TIMEOUT 900)
 endforeach()
 hql_python_test(cluster_backup_troubles SCRIPT test_backup_troubles.py LABELS cluster TIMEOUT 900
@@ -13,6 +13,9 @@ hql_python_test(cluster_http_small_disk SCRIPT test_http_files.py LABELS cluster
 foreach(name session hosts exits errors stop_under_calls one_process processes good_guest shared_state function_rules kv)
   hql_python_test(cluster_${name} SCRIPT test_${name}.py LABELS cluster memory TIMEOUT 900)
 endforeach()
+add_executable(flooder flooder.c)
+target_link_libraries(flooder PRIVATE hql_flags)
+set_tests_properties(cluster_flood cluster_hostile_users PROPERTIES PROCESSORS 2)
 # Writers on every node all the time, and the longest: they begin early.
 set_tests_properties(cluster_three_nodes PROPERTIES PROCESSORS 2)
 set_tests_properties(cluster_three_nodes cluster_identity cluster_exits cluster_damage PROPERTIES COST 100)

@@ -1,21 +1,30 @@
-"""Links between the nodes of a cluster that a test can cut, one pair at a time.
+"""Links between the nodes of a cluster that a test can delay, and cut one pair at a time.
 
 Each node is reached through a door of its own: a proxy at the address that the configuration names, while the node listens beside it. The first
 bytes of a connection say which node dials (docs/FORMATS.md, "Wire"), so the door knows which link it is.
 """
+import queue
 import re
 import socket
 import struct
 import threading
+import time
 
 from harness import free_ports
 
 GREETING = 8 + 120  # frame header and greeting; the id of the dialler is at byte 16 of the greeting
 
 
+def sleep_until(moment):
+    time.sleep(max(0, moment - time.monotonic()))  # tidy: allow(sleep) the delay of a link
+
+
 class Links:
-    def __init__(self, cluster):
-        """Before the nodes start: changes their configurations."""
+    def __init__(self, cluster, delay_s=0):
+        """Before the nodes start: changes their configurations. `delay_s` is for each way."""
+        self.delay_s = delay_s
+        self.ports = []  # where the nodes listen
+        self.greeting = None  # the last one that passed
         self.cut_pairs, self.open, self.lock, self.doors = set(), [], threading.Lock(), []
         for behind, server in enumerate(cluster.servers, free_ports(len(cluster.servers))):
             with open(server.config, encoding="utf-8") as file:
@@ -24,6 +33,7 @@ class Links:
             door = socket.create_server(("127.0.0.1", int(address[1])))
             with open(server.config, "w", encoding="utf-8") as file:
                 file.write(f'listen_addr_raft = "127.0.0.1:{behind}"\n' + text)
+            self.ports.append(behind)
             self.doors.append(door)
             threading.Thread(target=self.serve, args=(door, server.node_id, behind), daemon=True).start()
 
@@ -43,11 +53,14 @@ class Links:
                 if not more:
                     return outside.close()
                 greeting += more
+            self.greeting = greeting
+            sleep_until(time.monotonic() + 3 * self.delay_s)  # SYN, its answer, and the greeting
             pair = frozenset((node, struct.unpack_from("<Q", greeting, 8 + 16)[0]))
+            inside = socket.create_connection(("127.0.0.1", behind))  # not under the lock: a flooded port may take seconds
             with self.lock:
                 if pair in self.cut_pairs:
+                    inside.close()
                     return outside.close()
-                inside = socket.create_connection(("127.0.0.1", behind))
                 self.open.append((pair, outside, inside))
             inside.sendall(greeting)
         except OSError:
@@ -56,10 +69,22 @@ class Links:
             threading.Thread(target=self.copy, args=(one, other), daemon=True).start()
         return None
 
-    @staticmethod
-    def copy(one, other):
+    def copy(self, one, other):
+        on_the_way = queue.SimpleQueue()
+        threading.Thread(target=self.deliver, args=(on_the_way, one, other), daemon=True).start()
         try:
             while data := one.recv(65536):
+                on_the_way.put((time.monotonic() + self.delay_s, data))
+        except OSError:
+            pass
+        on_the_way.put(None)
+
+    @staticmethod
+    def deliver(on_the_way, one, other):
+        try:
+            other.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            for due, data in iter(on_the_way.get, None):
+                sleep_until(due)
                 other.sendall(data)
         except OSError:
             pass

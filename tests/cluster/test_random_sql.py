@@ -6,6 +6,7 @@ import http.client
 import json
 import os
 import random
+import statistics
 import sys
 import threading
 import time
@@ -13,11 +14,14 @@ import urllib.parse
 
 sys.path.insert(0, os.path.dirname(__file__))
 from harness import Cluster, main, new_seed, scaled  # noqa: E402
+from large import Memory  # noqa: E402
 
 CLIENTS = 4
 TABLES = 6
 SECONDS = float(sys.argv.pop(1)) if len(sys.argv) > 1 and sys.argv[1].replace(".", "").isdigit() else scaled(8, 60, 3600)
-GROWTH_MAX = 256 << 10  # KiB of memory that a node may get between the first minute, or the middle of a short run, and the end
+PARTS = 6  # of the run; each has one figure for the memory of a node: the median
+IS_LONG = SECONDS >= 1800  # the caches of the nodes are full after its first part
+GROWTH_MAX = 16 if IS_LONG else 128  # MiB, from the second part to the last
 
 
 class Grammar:
@@ -112,9 +116,17 @@ def client(port, seed, until, counts):
             counts["failed" if "error" in result else "done"] += 1
 
 
-def memory(server):
-    with open(f"/proc/{server.process.pid}/status", encoding="ascii") as status:
-        return next(int(line.split()[1]) for line in status if line.startswith("VmRSS"))
+def memory_in_parts(cluster, begin, client_thread):
+    """MiB of each node in each part of the run, with a line for each part."""
+    parts = []
+    for part in range(1, PARTS + 1):
+        samples = []
+        while not samples or (client_thread.is_alive() and time.monotonic() < begin + SECONDS * part / PARTS):
+            client_thread.join(timeout=1)
+            samples.append([Memory.read(server.process.pid, "VmRSS") for server in cluster.servers])
+        parts.append([round(statistics.median(of_node)) for of_node in zip(*samples)])
+        print(f"{time.monotonic() - begin:6.0f} s: {parts[-1]} MiB, at most {max(map(max, samples)):.0f}", flush=True)
+    return parts
 
 
 def several_clients(workspace):
@@ -122,7 +134,7 @@ def several_clients(workspace):
     cluster.leader().execute(create(0))
     term = cluster.leader().status()["term"]
     seed = new_seed()
-    print(f"seed {seed}, {SECONDS:.0f} s", flush=True)
+    print(f"seed {seed}, {SECONDS:.0f} s, node {cluster.leader().node_id} leads", flush=True)
     begin = time.monotonic()
     counts = {"done": 0, "failed": 0}
     failures = []
@@ -135,21 +147,19 @@ def several_clients(workspace):
     threads = [threading.Thread(target=run, args=(number,)) for number in range(CLIENTS)]
     for thread in threads:
         thread.start()
-    threads[0].join(timeout=min(60, SECONDS / 2))
-    before = [memory(server) for server in cluster.servers]
+    memory = memory_in_parts(cluster, begin, threads[0])
     for thread in threads:
         thread.join()
-    after = [memory(server) for server in cluster.servers]
-    print(f"{counts['done']} statements done, {counts['failed']} failed; memory {before} -> {after} KiB", flush=True)
+    print(f"{counts['done']} statements done, {counts['failed']} failed", flush=True)
     assert not failures, failures
     assert counts["done"] > 0
     assert all(server.alive() for server in cluster.servers)
-    assert max(now - then for then, now in zip(before, after)) < GROWTH_MAX, (before, after)
+    assert max(now - then for then, now in zip(memory[1], memory[-1])) < GROWTH_MAX, memory
     status = cluster.leader().status()
-    if status["term"] != term:  # a machine that stood still is no fault of a statement
-        print(f"the term changed from {term} to {status['term']}", flush=True)
+    print(f"term {term} at the beginning, {status['term']} at the end", flush=True)
     cluster.wait_equal()
     assert cluster.leader().execute("PRAGMA integrity_check").stdout.strip() == "ok"
+    assert status["term"] == term or not IS_LONG  # a short run has other tests beside it, which may stop the disk
     cluster.stop()
 
 

@@ -161,6 +161,8 @@ def limits(workspace):
     assert "HQL_TIMEOUT" in sql(address, "/db/query", basic("few", "f"), endless)[1][0]["error"]
     assert sql(address, "/db/execute", basic("few", "f"), "SELECT " + " " * 10000 + "1")[0] == 413
 
+    # A request that is answered runs no more.
+    assert {sql(address, "/db/query", basic("few", "f"), "SELECT 1 WHERE 0")[0] for _ in range(1000)} == {200}
     # One request is on its way for as long as its body is not there.
     host, port = address.split(":")
     with socket.create_connection((host, int(port)), timeout=PATIENCE) as held:

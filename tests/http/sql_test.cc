@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "exec/json.h"
 #include "http/sql_body.h"
 #include "http/sql_options.h"
 #include "http/sql_results.h"
@@ -106,12 +107,29 @@ class Kept final : public Answer {
   std::string& body_;
 };
 
+TEST(SqlOutput, LongValues_AreTheSameInPiecesAsWhole) {
+  std::string value;
+  for (int i = 0; i < 20000; ++i) value += "\xf0\x9f\x98\x80\"\xc3\xa9\xe2\x82\xac\x80";
+  for (std::size_t skipped = 0; skipped < 11; ++skipped) {  // a piece ends at each byte of these characters
+    const std::string_view text = std::string_view(value).substr(skipped);
+    std::string body;
+    SqlOutput output(std::make_shared<Kept>(body), Layout::kCompact, SqlOutput::Flow::kWaits);
+    output.add_text(text);
+    EXPECT_FALSE(body.empty());
+    output.add_base64(text, SqlOutput::Padding::kWith);
+    output.end();
+    std::string whole;
+    exec::append_text(whole, text);
+    EXPECT_TRUE(body == whole + '"' + exec::base64(base::view_of(text)) + '"') << skipped;
+  }
+}
+
 TEST(SqlResults, Pretty_ChangesOnlyTheSpaceBetween) {
   const auto written = [](Layout layout) {
     std::string body;
-    SqlOutput output(std::make_shared<Kept>(body), layout);
+    SqlOutput output(std::make_shared<Kept>(body), layout, SqlOutput::Flow::kWaits);
     const SqlOptions options{.associative = true};
-    SqlResults results(output, options, SqlResults::Flow::kWaits);
+    SqlResults results(output, options);
     results.done({});
     results.columns({{"a\"{", "boolean"}, {"b", ""}});
     for (int i = 0; i < 3000; ++i)
