@@ -2,9 +2,8 @@
 #include "cli/free_memory.h"
 
 #include <malloc.h>
-#include <unistd.h>
 
-#include <cstdio>
+#include "http/process.h"
 
 namespace cli {
 namespace {
@@ -14,15 +13,6 @@ constexpr int kKeptMax =
 // To give back stops other threads for a moment, so it is rare.
 constexpr int kTicksWhenGrown = 5;
 constexpr int kTicksOtherwise = 60;
-
-std::int64_t resident_bytes() {
-  long long pages = 0;
-  if (std::FILE* const file = std::fopen("/proc/self/statm", "re")) {
-    if (std::fscanf(file, "%*s %lld", &pages) != 1) pages = 0;
-    std::fclose(file);
-  }
-  return pages * ::sysconf(_SC_PAGESIZE);
-}
 
 }  // namespace
 
@@ -35,10 +25,10 @@ FreeMemory::FreeMemory() {
 
 void FreeMemory::tick() {
   if (++ticks_ < kTicksWhenGrown) return;
-  if (ticks_ < kTicksOtherwise && resident_bytes() < resident_ + resident_ / 8) return;
+  if (ticks_ < kTicksOtherwise && http::resident_bytes() < resident_ + resident_ / 8) return;
   ::malloc_trim(0);
   ticks_ = 0;
-  resident_ = resident_bytes();
+  resident_ = http::resident_bytes();
 }
 
 }  // namespace cli

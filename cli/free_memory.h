@@ -13,8 +13,8 @@ class FreeMemory {
   void tick();
 
  private:
-  int ticks_ = 0;              // since it last gave back
-  std::int64_t resident_ = 0;  // bytes of the process after that
+  int ticks_ = 0;               // since it last gave back
+  std::uint64_t resident_ = 0;  // bytes of the process after that
 };
 
 }  // namespace cli

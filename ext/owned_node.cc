@@ -87,9 +87,7 @@ class RealNode final : public OwnedNode {
     return true;
   }
   bool answer(std::uint64_t asker, base::ByteView request, Answered done) override {
-    return use([&](node::Node& node) {
-      serve({node, *scratch_, *writers_, *backups_, api_->address(), api_->watch()}, asker, request, std::move(done));
-    });
+    return use([&](node::Node&) { serve(service(), asker, request, std::move(done)); });
   }
   base::NodeId id() const override { return id_; }
   const std::string& data_dir() const override { return data_dir_; }

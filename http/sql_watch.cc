@@ -19,9 +19,8 @@ constexpr base::Micros kBlocksAfter = 2 * base::kSecond;
 constexpr int kRunawayStatus = 400;
 constexpr char kRunawayError[] =
     "hiqlite: HQL_TIMEOUT: a statement ran longer than its limit (db_timeout, statement_timeout_ms, or `time_ms` of "
-    "the "
-    "user), and cannot be interrupted where it is. It is not applied, nor is its transaction or what follows it; what "
-    "was committed before it stays. Give its functions shorter values";
+    "the user), and cannot be interrupted where it is. It is not applied, nor is its transaction or what follows it; "
+    "what was committed before it stays. Give its functions shorter values";
 
 }  // namespace
 
