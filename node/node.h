@@ -92,6 +92,7 @@ struct NodeStatus {
   std::size_t voters_needed = 0;
   std::size_t survives = 0;           // so many more voters may be lost, and a majority that has everything is left
   bool redundant = false;             // every configured node is a voter, is up and has caught up
+  bool alone = false;                 // no other node is configured, and none has ever been a member
   std::optional<CopyStatus> copying;  // databases are being taken from another node
   std::optional<BlockedStatus> blocked;
 };
@@ -127,7 +128,11 @@ struct Delivery {
 
 class KeyValues;
 
-enum class Force : std::uint8_t { kExplain, kDo };
+enum class Force : std::uint8_t {
+  kExplain,
+  kDo,
+  kFirstStartOnly,  // kDo where no data can be left behind, and the answer is ""; elsewhere kExplain
+};
 
 // What a backup begins with: everything up to `catalogue.at`. The rest is in the log.
 struct BackupRecord {
