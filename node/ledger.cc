@@ -11,6 +11,7 @@ namespace {
 
 // Payloads of an open chain that are kept in memory. Later parts are read again from the log when the chain is published.
 constexpr std::uint64_t kChainBytesKeptMax = std::uint64_t{8} << 20;
+constexpr int kEntryVersion = 1;  // the newest that pages/tx.cc reads
 
 void make_void(Decision& decision, std::string reason) {
   decision.effect = Effect::kVoid;
@@ -20,7 +21,30 @@ void make_void(Decision& decision, std::string reason) {
 
 std::string text(base::LogId id) { return std::to_string(id.index.value) + "@" + std::to_string(id.term.value); }
 
+// Empty: this program knows everything in the payload.
+std::string unknown_in(base::ByteView payload) {
+  if (payload.empty() || (payload.size() == 1 && payload[0] == kFormedEntry)) return {};
+  if (payload[0] == cache::kBatchEntry) return cache::decode_batch(payload) ? "" : "a command";
+  const auto type = pages::entry_type(payload);
+  if (!type) return "type " + std::to_string(std::to_integer<int>(payload[0]));
+  if (payload.size() > 1 && std::to_integer<int>(payload[1]) > kEntryVersion)
+    return "version " + std::to_string(std::to_integer<int>(payload[1]));
+  if (*type != pages::EntryType::kTx) return {};
+  const auto header = pages::decode_tx_header(payload);
+  return !header || cache::decode_joined(header->joined) ? "" : "a command";
+}
+
 }  // namespace
+
+base::Status check_known(const base::Entry& entry) {
+  if (entry.kind != base::EntryKind::kData || !entry.payload) return base::ok();
+  const std::string unknown = unknown_in(*entry.payload);
+  if (unknown.empty()) return base::ok();
+  const std::string name = entry.id.index ? "log entry " + std::to_string(entry.id.index.value) : "the proposed entry";
+  return base::make_error(
+      base::Code::kNewerFormat,
+      name + " has " + unknown + " that this version does not know; it was not applied: use the version that wrote it");
+}
 
 Ledger::Ledger(const Catalogue& catalogue, std::shared_ptr<cache::State> shared)
     : shared_(std::move(shared)),

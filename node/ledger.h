@@ -61,6 +61,10 @@ struct Decision {
   std::vector<cache::SharedMessage> messages;
 };
 
+// kNewerFormat: the entry has a type, a version or a command that this program does not know. Other nodes may know it and apply it, so it must not
+// be decided here: whoever calls Ledger::decide() asks this first, and stops.
+base::Status check_known(const base::Entry& entry);
+
 class Ledger {
  public:
   struct Chain {
@@ -86,7 +90,7 @@ class Ledger {
   Ledger(const Catalogue& catalogue, std::shared_ptr<cache::State> shared);
 
   // The next committed entry; its index is at().index + 1. `entry.payload` must be there for kData.
-  // An entry that cannot be decoded is void: every node holds the same bytes (its checksum was right).
+  // A malformed entry of a known type and version is void: every node holds the same bytes (its checksum was right).
   Decision decide(const base::Entry& entry);
 
   [[nodiscard]] base::LogId at() const { return at_; }

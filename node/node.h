@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/env.h"
+#include "base/format.h"
 #include "base/lane.h"
 #include "base/transport.h"
 #include "cache/state.h"
@@ -30,6 +31,7 @@ struct Parts {
   base::Lane* log = nullptr;
   base::Lane* apply = nullptr;
   base::Lane* maintenance = nullptr;
+  base::Format format = base::kFormatKnown;  // the newest that the node understands; tests mix releases with it
 };
 
 struct MemberStatus {
@@ -40,6 +42,7 @@ struct MemberStatus {
   std::string api_addr;
   bool reachable = false;
   base::Index match;
+  base::Format format = 0;  // the newest that it understands; 0: it is not reachable
 };
 
 struct DatabaseStatus {
@@ -95,6 +98,8 @@ struct NodeStatus {
   bool alone = false;                 // no other node is configured, and none has ever been a member
   std::optional<CopyStatus> copying;  // databases are being taken from another node
   std::optional<BlockedStatus> blocked;
+  base::Format format = base::kFormatKnown;         // the newest that this node understands
+  base::Format cluster_format = base::kFormatBase;  // what the cluster uses
 };
 
 struct Event {  // hql_events

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/format.h"
 #include "base/ids.h"
 #include "base/result.h"
 
@@ -31,6 +32,7 @@ struct Configuration {
   std::vector<base::Member> outgoing;  // the old voters during a joint change, else empty
   std::vector<MemberInfo> learners;
   std::vector<base::NodeId> removed;  // by the operator, the latest last: not let in again without being asked for
+  base::Format format = base::kFormatBase;  // what the cluster uses once this is committed; it never falls
   auto operator<=>(const Configuration&) const = default;
 
   [[nodiscard]] bool joint() const { return !outgoing.empty(); }

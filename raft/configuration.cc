@@ -7,6 +7,7 @@
 //   | removed count u32  | removed: id u64 ...
 //   | weight count u32   | weights: id u64, incarnation u64, weight u8 ...
 //
+// The version is the format of the cluster (base/format.h).
 // Nothing is written of the weights (of the store without a leader) when every member has the usual one, 100.
 // `stays` (a learner that does not become a voter by itself) is 0 or 1, and 0 for a voter. The first three lists are strictly ascending by
 // member; there is at least one voter; nobody is voter and learner at once.
@@ -21,7 +22,6 @@ namespace raft {
 
 namespace {
 
-constexpr std::uint8_t kConfigurationVersion = 1;
 constexpr std::size_t kAddressMax = 255;  // bytes: a DNS name and a port
 constexpr std::size_t kMemberSize = 16;
 
@@ -121,7 +121,7 @@ std::vector<base::Member> Configuration::all() const {
 
 base::Bytes encode(const Configuration& configuration) {
   base::Writer out;
-  out.u8(kConfigurationVersion);
+  out.u8(base::version_of(configuration.format));
   out.u8(0);
   out.u16(0);
   put(out, configuration.voters);
@@ -137,7 +137,8 @@ base::Bytes encode(const Configuration& configuration) {
 base::Result<Configuration> decode_configuration(base::ByteView bytes) {
   base::Reader in(bytes);
   Configuration configuration;
-  if (in.u8() != kConfigurationVersion) in.fail();
+  configuration.format = base::format_of(in.u8());
+  if (configuration.format == 0) in.fail();
   if (in.u8() != 0) in.fail();
   if (in.u16() != 0) in.fail();
   configuration.voters = get_infos(in);

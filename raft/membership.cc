@@ -26,7 +26,7 @@ base::Error misuse(std::string message) { return base::make_error(base::Code::kM
 
 // Why this cannot be a configuration, or nullptr if it can.
 const char* fault(const Configuration& wanted) {
-  const auto& [voters, outgoing, learners, removed] = wanted;
+  const auto& [voters, outgoing, learners, removed, format] = wanted;
   if (!outgoing.empty()) return "a change begins with members that leave";
   if (std::max({voters.size(), learners.size(), removed.size()}) > kMembersMax)
     return "more members than a cluster has";
@@ -49,6 +49,7 @@ base::Result<LogId> Core::State::change_configuration(Configuration wanted) {
   std::sort(wanted.voters.begin(), wanted.voters.end());
   std::sort(wanted.learners.begin(), wanted.learners.end());
   if (const char* what = fault(wanted)) return misuse(what);
+  if (wanted.format < configuration().format) return misuse("the format of a cluster never falls");
   for (const MemberInfo& info : wanted.voters)
     if (!configuration().contains(info.member))
       return misuse("node " + std::to_string(info.member.id.value) + " must be a learner before it votes");
@@ -63,7 +64,8 @@ void Core::State::take_over(MemberInfo self) {
   CHECK(self.member == options.self);
   become_follower(hard.term.next(), {});
   hard.voted_for = options.self;
-  const base::SharedBytes payload = base::share(encode(Configuration{{std::move(self)}, {}, {}, {}}));
+  const base::SharedBytes payload =
+      base::share(encode(Configuration{{std::move(self)}, {}, {}, {}, configuration().format}));
   append({{hard.term, log.last().index.next()}, base::EntryKind::kConfig, payload, log.last_time()}, payload->size());
   campaign(false);
 }
