@@ -15,16 +15,29 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 set(HQL_SANITIZE "" CACHE STRING "address | thread | (empty)")
 option(HQL_FUZZ "build the fuzzers (clang)" OFF)
-option(HQL_TOGETHER "compile several files of a folder as one: half the time from nothing" OFF)
+option(HQL_TESTS "build the tests and benchmarks; they need GoogleTest" ON)
+option(HQL_TOGETHER "unity build: compile several files of a folder as one" OFF)
+set(HQL_TOGETHER_KB 400 CACHE STRING "the most source code in one unit; less makes a rebuild shorter, and a build from nothing longer")
 set(HQL_FOLDERS "" CACHE STRING "build only these folders (all when empty)")
 
-# ccache takes what is compiled with a precompiled header only with this sloppiness (nothing here uses __TIME__), and finds out what a file
-# includes from the compiler's own list, instead of running the preprocessor before it.
+find_program(HQL_PYTHON python3 HINTS /usr/bin REQUIRED)
+
+# Checkouts in different folders share one compiler cache: ccache makes every path below the checkout relative (BASEDIR, NOHASHDIR). So no
+# flag and no generated file may contain an absolute path of the checkout. ccache takes what is compiled with a precompiled header only with
+# this sloppiness (nothing here uses __TIME__). DEPEND: it reads the compiler's list of includes instead of running the preprocessor.
 find_program(CCACHE ccache)
 if(CCACHE)
-  set(launcher env CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_DEPEND=1 ${CCACHE})
+  set(launcher env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
+      CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
   set(CMAKE_C_COMPILER_LAUNCHER ${launcher})
   set(CMAKE_CXX_COMPILER_LAUNCHER ${launcher})
+endif()
+# File names in messages and debug information are relative to the checkout.
+file(RELATIVE_PATH source_from_build ${CMAKE_BINARY_DIR} ${CMAKE_SOURCE_DIR})
+string(REGEX REPLACE "/$" "" source_from_build "${source_from_build}")
+add_compile_options(-ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
+if(source_from_build)
+  add_compile_options(-ffile-prefix-map=${source_from_build}/=)
 endif()
 
 find_package(PkgConfig REQUIRED)
@@ -37,7 +50,9 @@ pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
 pkg_check_modules(CURL REQUIRED libcurl)
 pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3)
-find_package(GTest REQUIRED)
+if(HQL_TESTS)
+  find_package(GTest REQUIRED)
+endif()
 # The archive, not the shared library: users need no package more.
 find_library(HTTP_PARSER libhttp_parser.a REQUIRED)
 add_library(hql_http_parser INTERFACE)
@@ -49,7 +64,7 @@ target_include_directories(hql_flags INTERFACE ${CMAKE_SOURCE_DIR})
 target_compile_options(hql_flags INTERFACE -fPIC -Wall -Wextra -Wconversion -Wshadow -Wno-missing-field-initializers
                        $<$<COMPILE_LANGUAGE:CXX>:-Wnon-virtual-dtor> -fno-omit-frame-pointer)
 set(is_test $<BOOL:$<TARGET_PROPERTY:HQL_TEST_CODE>>)
-target_compile_options(hql_flags INTERFACE $<${is_test}:-O1>)  # a quarter of their time to compile; they call optimized code
+target_compile_options(hql_flags INTERFACE $<${is_test}:-O0>)  # a third of the time to compile; they call optimized code
 target_link_libraries(hql_flags INTERFACE Threads::Threads)
 target_link_options(hql_flags INTERFACE -fuse-ld=lld)
 target_compile_definitions(hql_flags INTERFACE HQL_VERSION="${PROJECT_VERSION}" _GNU_SOURCE)
@@ -88,33 +103,30 @@ set(HQL_PLANTED cache/caches.cc cache/locks.cc node/catchup.cc node/command_batc
     node/stuck_writers.cc node/upkeep.cc raft/replication.cc)
 list(TRANSFORM HQL_PLANTED PREPEND ${CMAKE_SOURCE_DIR}/)
 
-# Files of one target whose own names differ are compiled as one (HQL_TOGETHER): their headers are read once.
+# Unity build (HQL_TOGETHER): files of one target whose own names differ are compiled as one unit. Their headers are then read once, and
+# their templates compiled once. CMake's own unity files have absolute paths, which would keep checkouts from sharing a compiler cache.
 function(hql_together target)
   if(NOT HQL_TOGETHER)
     return()
   endif()
-  get_target_property(files ${target} SOURCES)
+  get_target_property(others ${target} SOURCES)
+  set(files ${others})
   list(FILTER files INCLUDE REGEX "\\.cc$")
+  list(FILTER others EXCLUDE REGEX "\\.cc$")
   foreach(file ${files})
     cmake_path(ABSOLUTE_PATH file NORMALIZE)
-    if(NOT file IN_LIST HQL_PLANTED)
+    if(file IN_LIST HQL_PLANTED)
+      list(APPEND planted ${file})
+    else()
       list(APPEND sources ${file})
     endif()
   endforeach()
-  execute_process(COMMAND python3 ${CMAKE_SOURCE_DIR}/scripts/together.py ${sources}
-    OUTPUT_VARIABLE groups OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
-  string(REPLACE "\n" ";" groups "${groups}")
-  set(number 0)
-  foreach(group ${groups})
-    string(REPLACE " " ";" group "${group}")
-    list(LENGTH group size)
-    if(size GREATER 1)
-      math(EXPR number "${number} + 1")
-      set_source_files_properties(${group} PROPERTIES UNITY_GROUP ${number})
-    endif()
-  endforeach()
-  set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${sources})  # a new name may part them
+  execute_process(COMMAND ${HQL_PYTHON} -B ${CMAKE_SOURCE_DIR}/scripts/together.py ${CMAKE_CURRENT_BINARY_DIR}/${target}_unit ${HQL_TOGETHER_KB}
+    ${sources} -- ${planted} OUTPUT_VARIABLE units OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+  string(REPLACE "\n" ";" units "${units}")
+  list(APPEND units ${others})
+  set_target_properties(${target} PROPERTIES SOURCES "${units}")
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${sources} ${planted})  # a new name may part them
 endfunction()
 
 # hql_library(<name> SOURCES a.cc ... DEPS base ... [LIBS ...]): the target hql_<name>. TEST: it is test code.
@@ -191,10 +203,14 @@ endfunction()
 
 enable_testing()
 add_custom_target(unit_tests)
-foreach(folder base raft wal pages cache kv net vfs node exec http backup changes ext cli bench
-        tests/support tests/base tests/raft tests/wal tests/pages tests/cache tests/kv tests/net tests/vfs tests/node tests/exec tests/http
-        tests/backup tests/changes
-        tests/sim tests/ext tests/cli tests/hosts tests/packages tests/cluster tests/power tests/fuzz tests/house tests/acceptance)
+set(folders base raft wal pages cache kv net vfs node exec http backup changes ext cli)
+if(HQL_TESTS)
+  list(APPEND folders bench
+       tests/support tests/base tests/raft tests/wal tests/pages tests/cache tests/kv tests/net tests/vfs tests/node tests/exec tests/http
+       tests/backup tests/changes
+       tests/sim tests/ext tests/cli tests/hosts tests/packages tests/cluster tests/compat tests/power tests/fuzz tests/house tests/acceptance)
+endif()
+foreach(folder ${folders})
   if(EXISTS ${CMAKE_SOURCE_DIR}/${folder}/CMakeLists.txt)
     if(HQL_FOLDERS STREQUAL "" OR folder IN_LIST HQL_FOLDERS)
       add_subdirectory(${folder})

@@ -2,7 +2,7 @@
 file(GLOB dashboard CONFIGURE_DEPENDS dashboard/*)
 list(APPEND dashboard ${CMAKE_SOURCE_DIR}/docs/openapi.yaml)  # served as /openapi.yaml
 set(dashboard_source ${CMAKE_CURRENT_BINARY_DIR}/dashboard_files.cc)
-add_custom_command(OUTPUT ${dashboard_source} COMMAND python3 ${CMAKE_SOURCE_DIR}/scripts/embed.py ${dashboard_source} ${dashboard}
+add_custom_command(OUTPUT ${dashboard_source} COMMAND ${HQL_PYTHON} ${CMAKE_SOURCE_DIR}/scripts/embed.py ${dashboard_source} ${dashboard}
   DEPENDS ${CMAKE_SOURCE_DIR}/scripts/embed.py ${dashboard} VERBATIM)
 add_library(hql_dashboard STATIC ${dashboard_source})
 target_link_libraries(hql_dashboard PUBLIC hql_flags)

@@ -12,6 +12,7 @@
 #include <string>
 
 #include "base/bytes.h"
+#include "tests/support/checkout.h"
 
 namespace testing_base {
 
@@ -35,7 +36,7 @@ inline base::Bytes bytes_from(const std::string& text) {
 }
 
 inline std::string golden_path(const std::string& name) {
-  std::string path = HQL_GOLDEN_DIR "/";
+  std::string path = test_support::in_checkout(HQL_GOLDEN_DIR "/");
   path += name;
   path += ".hex";
   return path;

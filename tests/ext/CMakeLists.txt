@@ -4,7 +4,7 @@ hql_test(ext
   SOURCES golden_test.cc joined_list_test.cc joining_random_test.cc joining_test.cc lifecycle_test.cc misses_test.cc owned_node_test.cc
     single_copy_test.cc ../vfs/sqlite_setup.cc
   DEPS shim_world ext LIBS PkgConfig::SQLITE)
-target_compile_definitions(test_ext PRIVATE HQL_GOLDEN_DIR="${CMAKE_CURRENT_SOURCE_DIR}/golden")
+target_compile_definitions(test_ext PRIVATE HQL_GOLDEN_DIR="tests/ext/golden")
 
 add_executable(fake_host fake_host.c)
 set_target_properties(fake_host PROPERTIES ENABLE_EXPORTS ON)

@@ -5,10 +5,11 @@ if(NOT HQL_FUZZ)
 endif()
 
 # fuzz_code(<folder> SOURCES a.cc ... DEPS base ...): files of <folder>, instrumented, as the target fuzz_<folder>.
+# APART: each file stays an object of its own. Some of them use SQLite, which most targets do not have.
 set(FUZZ_SANITIZE -fsanitize=address,undefined -fno-sanitize-recover=undefined)
-set(FUZZ_IGNORE -fsanitize-ignorelist=${CMAKE_CURRENT_SOURCE_DIR}/ignore.txt)
+set(FUZZ_IGNORE -fsanitize-ignorelist=${source_from_build}/tests/fuzz/ignore.txt)
 function(fuzz_code folder)
-  cmake_parse_arguments(ARG "" "" "SOURCES;DEPS;LIBS" ${ARGN})
+  cmake_parse_arguments(ARG "APART" "" "SOURCES;DEPS;LIBS" ${ARGN})
   list(TRANSFORM ARG_SOURCES PREPEND ${CMAKE_SOURCE_DIR}/${folder}/)
   string(REPLACE "/" "_" name ${folder})
   add_library(fuzz_${name} STATIC EXCLUDE_FROM_ALL ${ARG_SOURCES})
@@ -17,7 +18,9 @@ function(fuzz_code folder)
   foreach(dep ${ARG_DEPS})
     target_link_libraries(fuzz_${name} PUBLIC fuzz_${dep})
   endforeach()
-  hql_together(fuzz_${name})
+  if(NOT ARG_APART)
+    hql_together(fuzz_${name})
+  endif()
 endfunction()
 
 fuzz_code(base SOURCES bytes.cc check.cc checksum.cc code.cc env.cc error_bytes.cc fault.cc log.cc posix_env.cc result.cc thread_lane.cc value.cc)
@@ -26,19 +29,17 @@ fuzz_code(pages SOURCES body.cc name.cc patch.cc sums.cc sums_file.cc tx.cc DEPS
 fuzz_code(wal SOURCES batch.cc dump.cc format.cc log.cc open.cc recovery.cc replay.cc segment.cc DEPS base)
 fuzz_code(net SOURCES address.cc connection.cc connection_tls.cc crypto.cc descriptors.cc handshake.cc local_wire.cc loop_lane.cc request_stream.cc tls_errors.cc tls_stream.cc wire.cc
           DEPS base LIBS PkgConfig::UV PkgConfig::SSL)
-set_source_files_properties(${CMAKE_SOURCE_DIR}/node/config_text.cc PROPERTIES COMPILE_OPTIONS ${FUZZ_IGNORE})
 fuzz_code(node SOURCES config.cc config_text.cc config_value.cc data_dir.cc hello.cc identity.cc meta.cc DEPS cache raft wal pages base)
+target_compile_options(fuzz_node PRIVATE ${FUZZ_IGNORE})
 fuzz_code(cache SOURCES caches.cc command.cc counters.cc locks.cc removals.cc saved.cc state.cc table.cc topics.cc DEPS base LIBS PkgConfig::ZSTD)
 fuzz_code(kv SOURCES clock.cc comparison.cc core.cc message.cc placement.cc requests.cc store.cc DEPS base)
-fuzz_code(exec SOURCES base64.cc json.cc request.cc results.cc DEPS base)
+fuzz_code(exec APART SOURCES base64.cc json.cc request.cc results.cc DEPS base)
 fuzz_code(http SOURCES sql_body.cc users.cc hrana/body.cc DEPS exec)
 fuzz_code(tests/wal SOURCES disk_env.cc DEPS base)
 add_library(fuzz_disk ALIAS fuzz_tests_wal)
 fuzz_code(tests/sim SOURCES sim_disk.cc sim_env.cc sim_file.cc DEPS base)
 add_library(fuzz_sim ALIAS fuzz_tests_sim)
-fuzz_code(vfs SOURCES names.cc read_level_name.cc sqlite_api.cc DEPS pages base)
-# Some of their files use SQLite, which most targets do not have: each file stays an object of its own.
-set_target_properties(fuzz_exec fuzz_vfs PROPERTIES UNITY_BUILD OFF)
+fuzz_code(vfs APART SOURCES names.cc read_level_name.cc sqlite_api.cc DEPS pages base)
 
 # Between the targets and libFuzzer, without and with the planted bugs.
 foreach(suffix "" _canary)

@@ -1,2 +1,2 @@
 hql_test(kv SOURCES core_test.cc message_test.cc world.cc DEPS kv base)
-target_compile_definitions(test_kv PRIVATE HQL_GOLDEN_DIR="${CMAKE_CURRENT_SOURCE_DIR}/golden")
+target_compile_definitions(test_kv PRIVATE HQL_GOLDEN_DIR="tests/kv/golden")

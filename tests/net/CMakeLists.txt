@@ -1,4 +1,4 @@
 hql_test(net
   SOURCES attack_test.cc golden_test.cc handshake_test.cc local_test.cc loop_lane_test.cc tcp_transport_test.cc tls_test.cc wire_test.cc
   DEPS net base)
-target_compile_definitions(test_net PRIVATE HQL_GOLDEN_DIR="${CMAKE_CURRENT_SOURCE_DIR}/golden")
+target_compile_definitions(test_net PRIVATE HQL_GOLDEN_DIR="tests/net/golden")

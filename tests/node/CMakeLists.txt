@@ -6,4 +6,4 @@ hql_test(node
     lease_desk_test.cc lease_test.cc ledger_test.cc lives_test.cc lock_keeper_test.cc membership_test.cc meta_test.cc shared_limits_test.cc sim_test.cc stuck_writer_test.cc transfer_test.cc
     writes_test.cc ../wal/disk_env.cc
   DEPS simcluster node base)
-target_compile_definitions(test_node PRIVATE HQL_GOLDEN_DIR="${CMAKE_CURRENT_SOURCE_DIR}/golden")
+target_compile_definitions(test_node PRIVATE HQL_GOLDEN_DIR="tests/node/golden")

@@ -29,6 +29,7 @@
 #include <sstream>
 
 #include "cluster.h"
+#include "tests/support/checkout.h"
 
 namespace raft_test {
 namespace {
@@ -490,7 +491,7 @@ TEST_P(TranscriptFile, Played_GivesTheOutputInTheFile) {
 
 std::vector<std::filesystem::path> transcripts() {
   std::vector<std::filesystem::path> files;
-  for (const auto& each : std::filesystem::directory_iterator(HQL_TRANSCRIPTS))
+  for (const auto& each : std::filesystem::directory_iterator(test_support::in_checkout("tests/raft/transcripts")))
     if (each.path().extension() == ".txt") files.push_back(each.path());
   std::sort(files.begin(), files.end());
   return files;

@@ -19,6 +19,7 @@ if(TARGET hql_node)
   add_executable(sim_planted planted_main.cc ${HQL_PLANTED})
   target_compile_definitions(sim_planted PRIVATE HQL_PLANTED_BUGS)
   target_link_libraries(sim_planted PRIVATE hql_flags hql_simcluster)
+  hql_together(sim_planted)
   add_test(NAME sim_planted COMMAND sim_planted)
   set_tests_properties(sim_planted PROPERTIES TIMEOUT 900 LABELS simulator PROCESSORS 2)
   # A seed is the same run in every build. With a sanitizer a tenth of them is enough to find memory faults.

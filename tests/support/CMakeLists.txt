@@ -1,5 +1,6 @@
 # What tests of several folders share.
-add_library(hql_support STATIC scale.cc)
+add_library(hql_support STATIC checkout.cc scale.cc)
+set_source_files_properties(checkout.cc PROPERTIES COMPILE_DEFINITIONS HQL_CHECKOUT="${CMAKE_SOURCE_DIR}" SKIP_PRECOMPILE_HEADERS ON)
 target_link_libraries(hql_support PUBLIC hql_flags GTest::gtest)
 set_target_properties(hql_support PROPERTIES HQL_TEST_CODE ON)
 hql_common_headers(hql_support hql_support <gtest/gtest.h>)

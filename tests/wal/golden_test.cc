@@ -3,12 +3,13 @@
 #include <fstream>
 #include <sstream>
 
+#include "tests/support/checkout.h"
 #include "tests/wal/fixture.h"
 
 namespace wal_test {
 namespace {
 
-constexpr char kGolden[] = HQL_GOLDEN_DIR "/log-v1.txt";
+const std::string kGolden = test_support::in_checkout(HQL_GOLDEN_DIR "/log-v1.txt");
 
 // Rows of 16 bytes that are not all zero: "path offset: hex".
 std::string to_text(const std::map<std::string, Bytes>& files) {
