@@ -11,7 +11,7 @@ import sys
 import tempfile
 import time
 
-BUILD = os.path.abspath(os.environ.get("HQL_BUILD", "build/release"))
+BUILD = os.path.abspath(os.environ.pop("HQL_BUILD", "build/release"))
 LISTENER = """
 import http.client, sys
 client = http.client.HTTPConnection(sys.argv[1])

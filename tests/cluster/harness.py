@@ -15,6 +15,9 @@ import tempfile
 import threading
 import time
 
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "house"))
+from product_environment import product_environment  # noqa: E402
+
 BUILD = os.environ.get("HQL_BUILD") or sys.exit("HQL_BUILD must name the build directory, e.g. build/dev")
 BIN = os.path.join(BUILD, "bin", "hiqlite")
 EXTENSION = os.path.join(BUILD, "lib", "libhiqlite")
@@ -38,7 +41,7 @@ def new_seed():
 
 def host_environment(**extra):
     """The environment of a host program that loads the extension; sanitized builds need their runtime first and no DEEPBIND."""
-    env = dict(os.environ, **extra)
+    env = dict(product_environment(), **extra)
     env.pop("HQL_CONFIG", None)
     runtime = os.environ.get("HQL_SANITIZER_RUNTIME", "")
     if runtime:

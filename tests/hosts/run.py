@@ -21,6 +21,7 @@ from packages import install, npm_words  # noqa: E402
 BUILD = os.path.abspath(os.environ.setdefault("HQL_BUILD", os.path.join(ROOT, "build", "release")))
 sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
 from hosts import skip  # noqa: E402
+from product_environment import product_environment  # noqa: E402
 
 CACHE = os.path.abspath(os.environ.get("HQL_HOSTS_CACHE") or os.path.join(
     os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "hiqlite-hosts"))
@@ -204,7 +205,7 @@ def run_once(words, folder, rows):
     if words[-1].endswith(".sql"):  # the shell reads what a person types
         with open(words.pop(), encoding="utf-8") as file:
             given = file.read()
-    environment = {key: value for key, value in os.environ.items() if key != "HQL_CONFIG"}
+    environment = product_environment()
     try:
         done = subprocess.run(words, cwd=folder, input=given or "", capture_output=True, text=True, timeout=PATIENCE_S, env=environment, check=False)
     except subprocess.TimeoutExpired:

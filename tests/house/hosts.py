@@ -6,6 +6,8 @@ HQL_BUILD, HQL_SANITIZE ('' | address | thread), HQL_SANITIZER_RUNTIME (what to 
 import os
 import subprocess
 
+from product_environment import product_environment
+
 BUILD_DIR = os.path.abspath(os.environ["HQL_BUILD"])
 LIB_DIR = os.path.join(BUILD_DIR, "lib")
 BIN_DIR = os.path.join(BUILD_DIR, "bin")
@@ -19,7 +21,7 @@ TIMEOUT_S = 120
 def environment(**extra):
     """The environment for a host that loads the extension. Sanitizers need their runtime first and no DEEPBIND; what the host itself
     leaks is not ours, so leaks are checked in the statically linked test binaries instead."""
-    env = {key: value for key, value in os.environ.items() if key not in ("LD_PRELOAD", "HQL_CONFIG")}
+    env = {key: value for key, value in product_environment().items() if key != "LD_PRELOAD"}
     if SANITIZE:
         env["LD_PRELOAD"] = os.environ["HQL_SANITIZER_RUNTIME"]
         env["HQL_NO_DEEPBIND"] = "1"
