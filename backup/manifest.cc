@@ -6,13 +6,14 @@
 #include <nlohmann/json.hpp>
 
 #include "backup/moment.h"
+#include "base/json.h"
 
 namespace backup {
 namespace {
 
 using base::Code;
+using base::Json;
 using base::Result;
-using Json = nlohmann::ordered_json;
 
 constexpr int kVersion = 1;
 
@@ -54,11 +55,13 @@ std::string to_json(const Manifest& manifest) {
                                  {"digest", base::hex16(row.digest)},
                                  {"last_index", row.last.index.value},
                                  {"last_term", row.last.term.value}});
-  return json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
+  return base::dump_json_indented(json, 2) + "\n";
 }
 
 Result<Manifest> parse_manifest(const std::string& text, const std::string& where) {
-  const Json json = Json::parse(text, nullptr, false);
+  const auto read = base::read_json(text, where);
+  if (!read) return base::make_error(Code::kCorrupt, read.error().message);
+  const Json& json = *read;
   const base::Error damaged = base::make_error(Code::kCorrupt, where + " is no manifest of a backup");
   if (!json.is_object() || !json.contains("format") || !json["format"].is_number_integer()) return damaged;
   if (json["format"] != kVersion)
@@ -93,7 +96,7 @@ Result<Manifest> parse_manifest(const std::string& text, const std::string& wher
       all.rows.push_back(row);
     }
     return manifest;
-  } catch (const nlohmann::json::exception&) {
+  } catch (const Json::exception&) {
     return damaged;
   }
 }

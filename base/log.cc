@@ -9,10 +9,10 @@
 #include <atomic>
 #include <cerrno>
 #include <cstdio>
-#include <nlohmann/json.hpp>
 #include <system_error>
 
 #include "base/forked_mutex.h"
+#include "base/json.h"
 #include "base/mutex.h"
 #include "base/posix_env.h"
 
@@ -80,9 +80,8 @@ std::string line_of(Level level, const std::string& text) {
   append_clean(clean, text);
   if (g_format == LogFormat::kText)
     return when + ' ' + kLevelLetters[static_cast<std::size_t>(level)] + ' ' + clean + '\n';
-  const nlohmann::ordered_json json = {
-      {"time", when}, {"level", level_name(level)}, {"pid", ::getpid()}, {"message", clean}};
-  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + '\n';
+  return "{\"time\":" + json_string(when) + ",\"level\":" + json_string(level_name(level)) +
+         ",\"pid\":" + std::to_string(::getpid()) + ",\"message\":" + json_string(clean) + "}\n";
 }
 
 void write_line(int fd, const std::string& line) {

@@ -1,8 +1,7 @@
 // See event_stream.h.
 #include "changes/event_stream.h"
 
-#include <nlohmann/json.hpp>
-
+#include "base/json.h"
 #include "http/reply.h"
 
 namespace changes {
@@ -35,17 +34,14 @@ void EventStream::idle(base::Index position) { answer_->add(":\n" + position_tex
 void EventStream::end(const base::Error& why, base::Index oldest) {
   if (!begun_ && why.code == base::Code::kNotFound && oldest) return send_too_old(*answer_, why.message, oldest);
   if (!begun_) return http::send_error(*answer_, why);
-  const nlohmann::ordered_json json = {{"error", base::to_string(why)}};
-  answer_->add("event: end\ndata: " + json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) +
-               "\n\n");
+  answer_->add("event: end\ndata: {\"error\":" + base::json_string(base::to_string(why)) + "}\n\n");
   answer_->end();
 }
 
 void send_too_old(http::Answer& answer, const std::string& why, base::Index oldest) {
-  const nlohmann::ordered_json json = {
-      {"error", why + "; note `from` of this answer, read the tables again, and then ask for the changes from there"},
-      {"from", oldest.value}};
-  answer.send(410, http::kJson, json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n");
+  const std::string error = base::json_string(
+      why + "; note `from` of this answer, read the tables again, and then ask for the changes from there");
+  answer.send(410, http::kJson, "{\"error\":" + error + ",\"from\":" + std::to_string(oldest.value) + "}\n");
 }
 
 }  // namespace changes

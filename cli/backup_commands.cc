@@ -11,6 +11,7 @@
 
 #include "backup/maker.h"
 #include "backup/restorer.h"
+#include "base/json.h"
 #include "base/posix_env.h"
 #include "cli/command.h"
 
@@ -18,8 +19,8 @@ namespace cli {
 namespace {
 
 using base::Code;
+using base::Json;
 using base::Result;
-using Json = nlohmann::ordered_json;
 
 constexpr long kBackupMs = 12L * 3600 * 1000;
 
@@ -155,7 +156,9 @@ int run_backup(const Parsed& parsed) {
   if (!lists || parsed.has("json")) {
     std::printf("%s\n", text.c_str());
   } else {
-    print_backups(Json::parse(text, nullptr, false));
+    const auto rows = base::read_json(text, "the list of backups");
+    if (!rows) return report(rows.error());
+    print_backups(*rows);
   }
   return kOk;
 }

@@ -7,17 +7,19 @@
 #include <iostream>
 #include <nlohmann/json.hpp>
 
+#include "base/json.h"
 #include "base/posix_env.h"
 #include "cli/command.h"
 #include "ext/call.h"
+#include "ext/status_reply.h"
 #include "net/local_client.h"
 
 namespace cli {
 namespace {
 
 using base::Bytes;
+using base::Json;
 using base::Result;
-using Json = nlohmann::ordered_json;
 
 constexpr long kDefaultTimeoutMs = 10'000;
 constexpr long kGraceMs = 5'000;
@@ -46,13 +48,10 @@ Result<Bytes> wait_healthy(const node::Config& config, const Deadline& deadline)
   }
 }
 
-std::string shown(const Json& value) { return value.is_string() ? value.get<std::string>() : value.dump(); }
+std::string shown(const Json& value) { return value.is_string() ? value.get<std::string>() : base::dump_json(value); }
 
-Result<Json> ask_status(const node::Config& config, long timeout_ms) {
-  HQL_ASSIGN(reply, ask(config, {ext::Op::kStatus}, timeout_ms));
-  Json status = Json::parse(base::text_of(reply), nullptr, false);
-  if (!status.is_object()) return base::make_error(base::Code::kProtocol, "the node's status is not a JSON object");
-  return status;
+ext::AskNode asker(const node::Config& config, long timeout_ms) {
+  return [&config, timeout_ms](const ext::Call& call) { return ask(config, call, timeout_ms); };
 }
 
 // Says, for people, why the next node should not be restarted or wiped yet.
@@ -70,7 +69,7 @@ std::string not_redundant(const Json& status) {
 base::Status wait_redundant(const node::Config& config, const Deadline& deadline) {
   for (;;) {
     if (const auto healthy = wait_healthy(config, deadline); !healthy) return healthy.error();
-    HQL_ASSIGN(status, ask_status(config, deadline.left_ms()));
+    HQL_ASSIGN(status, ext::brief_status(asker(config, deadline.left_ms())));
     if (status.value("redundant", false)) return base::ok();
     if (deadline.left_ms() == 0)
       return base::make_error(base::Code::kTimeout, "the cluster is not redundant yet: " + not_redundant(status));
@@ -155,7 +154,7 @@ void print_status(const Json& status) {
   std::printf("\n");
   print_rows(status["databases"], {"id", "name", "applied_index", "digest", "page_count", "state"});
   if (const auto count = status.value("database_count", std::size_t{0}); count > status["databases"].size())
-    std::printf("... of %zu databases; SELECT * FROM hql_databases has all\n", count);
+    std::printf("... of %zu databases; --json and SELECT * FROM hql_databases have all\n", count);
 }
 
 }  // namespace
@@ -180,7 +179,8 @@ int run_status(const Parsed& parsed) {
       return report(redundant.error());
     }
   }
-  const auto reply = ask_status(*config, timeout);
+  const bool wants_all = parsed.has("field") ? parsed.get("field") == "databases" : parsed.has("json");
+  const auto reply = (wants_all ? ext::full_status : ext::brief_status)(asker(*config, timeout));
   if (!reply) return report(reply.error());
   const Json& status = *reply;
   if (parsed.has("field")) {
@@ -192,7 +192,7 @@ int run_status(const Parsed& parsed) {
     }
     std::printf("%s\n", shown(status[name]).c_str());
   } else if (parsed.has("json")) {
-    std::printf("%s\n", status.dump(2, ' ', false, Json::error_handler_t::replace).c_str());
+    std::printf("%s\n", base::dump_json_indented(status, 2).c_str());
   } else {
     print_status(status);
   }

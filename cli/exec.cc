@@ -9,8 +9,8 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
-#include <nlohmann/json.hpp>
 
+#include "base/json_scan.h"
 #include "cli/command.h"
 #include "exec/base64.h"
 #include "exec/request.h"
@@ -18,8 +18,6 @@
 
 namespace cli {
 namespace {
-
-using Json = nlohmann::json;
 
 std::string text_of(double value) {
   char text[64];
@@ -78,19 +76,18 @@ bool returns_no_rows(const std::string& sql) {
 
 // Prints the rows of one statement as the sqlite3 shell does in its modes list and csv. Input: the answer to a
 // kTransaction, [{"rows_changed":N, ..., "rows":[{column: value, ...}, ...]}].
-class RowPrinter final : public nlohmann::json_sax<Json> {
+class RowPrinter final : public base::JsonHandler {
  public:
   RowPrinter(bool csv, bool header) : csv_(csv), header_(header) {}
   [[nodiscard]] bool has_rows() const { return has_rows_; }  // also true when there were no rows to print
 
   bool null() override { return cell("", true); }
   bool boolean(bool value) override { return cell(value ? "1" : "0"); }
-  bool number_integer(number_integer_t value) override { return cell(std::to_string(value)); }
-  bool number_unsigned(number_unsigned_t value) override { return cell(std::to_string(value)); }
-  bool number_float(number_float_t value, const string_t&) override { return cell(cli::text_of(value)); }
-  bool string(string_t& value) override { return cell(depth_ == kBlob ? bytes_of(value) : value); }
-  bool binary(binary_t&) override { return false; }
-  bool start_object(std::size_t) override {
+  bool number_integer(std::int64_t value) override { return cell(std::to_string(value)); }
+  bool number_unsigned(std::uint64_t value) override { return cell(std::to_string(value)); }
+  bool number_float(double value) override { return cell(cli::text_of(value)); }
+  bool string(std::string& value) override { return cell(depth_ == kBlob ? bytes_of(value) : value); }
+  bool start_object() override {
     ++depth_;
     return true;
   }
@@ -98,7 +95,7 @@ class RowPrinter final : public nlohmann::json_sax<Json> {
     if (depth_-- == kRow) end_row();
     return true;
   }
-  bool start_array(std::size_t) override {
+  bool start_array() override {
     if (++depth_ == kRows) has_rows_ = true;
     return true;
   }
@@ -106,11 +103,10 @@ class RowPrinter final : public nlohmann::json_sax<Json> {
     --depth_;
     return true;
   }
-  bool key(string_t& name) override {
+  bool key(std::string& name) override {
     if (depth_ == kRow && header_) append(names_, name, false);
     return true;
   }
-  bool parse_error(std::size_t, const std::string&, const nlohmann::detail::exception&) override { return false; }
 
  private:
   enum Depth : int { kRows = 3, kRow = 4, kBlob = 5 };
@@ -168,7 +164,7 @@ int print(const Parsed& parsed, const std::string& json, std::int64_t changed = 
     return kOk;
   }
   RowPrinter printer(parsed.has("csv"), parsed.has("header"));
-  if (!json.empty() && !Json::sax_parse(json, &printer))
+  if (!json.empty() && !base::scan_json(json, "rows", printer))
     return report(base::make_error(base::Code::kProtocol, "the rows in the node's answer are no JSON"));
   if (!printer.has_rows()) std::printf("%lld\n", static_cast<long long>(changed));
   return kOk;

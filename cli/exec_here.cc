@@ -7,15 +7,13 @@
 
 #include <cstring>
 #include <memory>
-#include <nlohmann/json.hpp>
 
+#include "base/json.h"
 #include "cli/command.h"
 #include "exec/base64.h"
 
 namespace cli {
 namespace {
-
-using Json = nlohmann::json;
 
 struct Close {
   void operator()(sqlite3* db) const { sqlite3_close(db); }
@@ -80,28 +78,30 @@ void bind(sqlite3_stmt* statement, int position, const exec::Value& value) {
   }
 }
 
-Json cell(sqlite3_stmt* statement, int column) {
+// As JSON.
+std::string cell(sqlite3_stmt* statement, int column) {
   const auto size = static_cast<std::size_t>(sqlite3_column_bytes(statement, column));
   switch (sqlite3_column_type(statement, column)) {
     case SQLITE_INTEGER:
-      return sqlite3_column_int64(statement, column);
+      return std::to_string(sqlite3_column_int64(statement, column));
     case SQLITE_FLOAT:
-      return sqlite3_column_double(statement, column);
+      return base::json_number(sqlite3_column_double(statement, column));
     case SQLITE_TEXT:
-      return std::string(reinterpret_cast<const char*>(sqlite3_column_text(statement, column)), size);
+      return base::json_string({reinterpret_cast<const char*>(sqlite3_column_text(statement, column)), size});
     case SQLITE_BLOB:
-      return {{"$blob", exec::base64({static_cast<const std::byte*>(sqlite3_column_blob(statement, column)), size})}};
+      return "{\"$blob\":\"" +
+             exec::base64({static_cast<const std::byte*>(sqlite3_column_blob(statement, column)), size}) + "\"}";
     default:
-      return nullptr;
+      return "null";
   }
 }
 
 // As text, because several columns may have one name.
 std::string row(sqlite3_stmt* statement) {
-  const auto text = [](const Json& json) { return json.dump(-1, ' ', false, Json::error_handler_t::replace); };
   std::string out = "{";
   for (int column = 0; column < sqlite3_column_count(statement); ++column)
-    out += (column > 0 ? "," : "") + text(sqlite3_column_name(statement, column)) + ":" + text(cell(statement, column));
+    out += (column > 0 ? "," : "") + base::json_string(sqlite3_column_name(statement, column)) + ":" +
+           cell(statement, column);
   return out + "}";
 }
 

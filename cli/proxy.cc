@@ -8,6 +8,7 @@
 #include <future>
 #include <nlohmann/json.hpp>
 
+#include "base/json.h"
 #include "base/log.h"
 #include "base/posix_env.h"
 #include "cli/command.h"
@@ -79,16 +80,16 @@ void Proxy::look() {
 }
 
 std::string Proxy::status() const {
-  nlohmann::ordered_json nodes = nlohmann::ordered_json::array();
+  base::Json nodes = base::Json::array();
   for (const auto& node : nodes_.all())
     nodes.push_back({{"address", scheme_ + net::to_string(node->address)},
                      {"ready", node->ready},
                      {"leader", node->leader},
                      {"connections", node->connections},
                      {"error", node->trouble}});
-  const nlohmann::ordered_json all = {
+  const base::Json all = {
       {"version", HQL_VERSION}, {"listen", address_}, {"connections", hall_.clients.size()}, {"nodes", nodes}};
-  return all.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
+  return base::dump_json(all) + "\n";
 }
 
 void Proxy::stop() {
@@ -146,10 +147,10 @@ int run_proxy(const Parsed& parsed) {
   if (parsed.words.empty())
     return usage_error(*parsed.command, "the addresses of the nodes are missing: https://host1:8200,host2:8200");
   if (parsed.has("cert") != parsed.has("key")) return usage_error(*parsed.command, "--cert and --key belong together");
-  nlohmann::json options = nlohmann::json::object();
+  base::Json options = base::Json::object();
   if (parsed.has("ca")) options["ca"] = parsed.get("ca");
   if (parsed.has("danger-tls-no-verify")) options["danger_tls_no_verify"] = true;
-  const auto settings = ext::read_remote(parsed.words[0], options.dump());
+  const auto settings = ext::read_remote(parsed.words[0], base::dump_json(options));
   if (!settings) return report(settings.error());
   // Two descriptors for each client. The soft limit is for old programs that use select().
   rlimit descriptors{};

@@ -2,13 +2,12 @@
 // nodes at once. So the nodes take turns by the clock, and each one waits while the cluster cannot do without it.
 #pragma once
 
-#include <nlohmann/json_fwd.hpp>
-
 #include "base/ids.h"
+#include "base/json.h"
 
 namespace cli {
 
 // To be asked each second. `status`: of hql_status(). `patience`: how long a runaway that only reads may go on past its limit.
-[[nodiscard]] bool restart_is_due(const nlohmann::json& status, base::Micros patience, base::Micros wall_clock);
+[[nodiscard]] bool restart_is_due(const base::Json& status, base::Micros patience, base::Micros wall_clock);
 
 }  // namespace cli

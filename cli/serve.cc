@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "base/json.h"
 #include "base/posix_env.h"
 #include "cli/client_memory.h"
 #include "cli/client_stack.h"
@@ -74,12 +75,12 @@ void tell_system(const std::string& text) {
   ::close(fd);
 }
 
-void announce(const nlohmann::json& status, long ready_fd) {
+void announce(const base::Json& status, long ready_fd) {
   const auto text = [&](const char* key) { return status.value(key, std::string()); };
   // With port 0 the system chose the port. node.json has the real one.
   std::string raft_addr = text("raft_addr");
   if (const auto file = base::read_file(base::posix_env(), text("data_dir") + "/node.json", 1 << 16)) {
-    const auto json = nlohmann::json::parse(base::text_of(*file), nullptr, false);
+    const auto json = base::read_json_or_discard(base::text_of(*file));
     if (json.is_object()) raft_addr = json.value("raft_addr", raft_addr);
   }
   const std::string line = "hiqlite: ready node=" + std::to_string(status.value("node_id", 0)) + " raft=" + raft_addr +
@@ -103,7 +104,7 @@ bool wait_for_the_end(sqlite3* db, const sigset_t& signals, const node::Config& 
     if (::sigtimedwait(&signals, nullptr, &second) > 0) return false;
     unused = while_used && !ext::is_marked(config.data_dir, ext::kUsers) ? unused + 1 : 0;
     int failed = kOk;
-    const auto status = nlohmann::json::parse(query(db, "SELECT hql_status()", "", failed), nullptr, false);
+    const auto status = base::read_json_or_discard(query(db, "SELECT hql_status('brief')", "", failed));
     if (restart_is_due(status, patience, base::posix_env().wall_clock())) return true;
     memory.tick();
     note_sign_of_life();
@@ -198,7 +199,7 @@ int run_serve(const Parsed& parsed) {
   // follows the same rules, and load_config() has put --data-dir into the environment.
   query(db, parsed.has("config") ? "SELECT hql_start(?1)" : "SELECT hql_start()", parsed.get("config"), failed);
   if (failed != kOk) return failed;
-  const auto status = nlohmann::json::parse(query(db, "SELECT hql_status()", "", failed), nullptr, false);
+  const auto status = base::read_json_or_discard(query(db, "SELECT hql_status('brief')", "", failed));
   if (failed != kOk || !status.is_object()) return failed != kOk ? failed : int{kFailed};
   if (const int owner = status.value("pid", 0); owner != ::getpid()) {  // hql_start() has only attached to it
     if (!parsed.has("while-used") && takes_the_place_of(owner, signals)) begin_anew();
@@ -210,7 +211,7 @@ int run_serve(const Parsed& parsed) {
   if (!parsed.has("while-used")) static_cast<void>(mark.set());
   announce(status, ready_fd);
 
-  const bool alone = status.value("members", nlohmann::json::array()).size() <= 1;
+  const bool alone = status.value("members", base::Json::array()).size() <= 1;
   const bool anew = wait_for_the_end(db, signals, *config, alone && parsed.has("while-used"));
   tell_system("STOPPING=1");
   query(db, anew ? "SELECT hql_stop(1000)" : "SELECT hql_stop()", "", failed);

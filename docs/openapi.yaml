@@ -50,7 +50,7 @@ paths:
   /status:
     get: &status
       tags: [node]
-      summary: What hql_status() says
+      summary: What hql_status('brief') says
       parameters:
         - {name: key, in: query, schema: {type: string}, example: store.leader, description: one part of it}
       responses:
@@ -60,6 +60,15 @@ paths:
     get:
       <<: *status
       summary: Another name of /status
+  /databases:
+    get:
+      tags: [node]
+      summary: The names of all databases that the caller reaches
+      responses:
+        '200':
+          description: In the order of their creation
+          content: {application/json: {schema: {type: object, required: [databases], properties: {databases: {type: array, items: {type: string}}}}}}
+        default: {$ref: '#/components/responses/Error'}
   /nodes:
     get:
       tags: [node]

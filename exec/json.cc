@@ -1,14 +1,16 @@
-// JSON in and out, with nlohmann/json for the syntax.
+// See json.h.
 #include "exec/json.h"
 
 #include <algorithm>
 #include <cmath>
 #include <nlohmann/json.hpp>
 
+#include "base/json.h"
+
 namespace exec {
 namespace {
 
-using Json = nlohmann::json;
+using base::Json;
 
 base::Error argument(const std::string& text) { return base::make_error(base::Code::kArgument, text); }
 
@@ -16,7 +18,7 @@ base::Result<Value> value_of(const Json& json, const std::string& where) {
   if (json.is_null()) return Value(std::monostate{});
   if (json.is_boolean()) return Value(std::int64_t{json.get<bool>() ? 1 : 0});
   if (json.is_number_unsigned() && json.get<std::uint64_t>() > 0x7fffffffffffffffULL)
-    return argument(where + ": " + json.dump() + " does not fit a 64-bit integer");
+    return argument(where + ": " + base::dump_json(json) + " does not fit a 64-bit integer");
   if (json.is_number_integer()) return Value(json.get<std::int64_t>());
   if (json.is_number()) return Value(json.get<double>());
   if (json.is_string()) return Value(json.get<std::string>());
@@ -42,7 +44,7 @@ void append_text(std::string& out, std::string_view text) {
     out += '"';
     return;
   }
-  out += Json(std::string(text)).dump(-1, ' ', false, Json::error_handler_t::replace);
+  out += base::json_string(text);
 }
 
 std::string_view whole_characters(std::string_view text, std::size_t size_max) {
@@ -56,7 +58,7 @@ void append_value(std::string& out, const Value& value) {
   if (const auto* integer = std::get_if<std::int64_t>(&value)) {
     out += std::to_string(*integer);
   } else if (const auto* real = std::get_if<double>(&value); real != nullptr && std::isfinite(*real)) {
-    out += Json(*real).dump();
+    out += base::json_number(*real);
   } else if (const auto* text = std::get_if<std::string>(&value)) {
     append_text(out, *text);
   } else if (const auto* blob = std::get_if<Blob>(&value)) {
@@ -78,11 +80,9 @@ void append_row(std::string& out, sqlite3_stmt* statement) {
       case SQLITE_INTEGER:
         out += std::to_string(sqlite3_column_int64(statement, i));
         break;
-      case SQLITE_FLOAT: {
-        const double value = sqlite3_column_double(statement, i);
-        out += std::isfinite(value) ? Json(value).dump() : "null";
+      case SQLITE_FLOAT:
+        out += base::json_number(sqlite3_column_double(statement, i));
         break;
-      }
       case SQLITE_TEXT: {
         const auto* text = reinterpret_cast<const char*>(sqlite3_column_text(statement, i));
         append_text(out, {text, static_cast<std::size_t>(sqlite3_column_bytes(statement, i))});
@@ -102,7 +102,7 @@ void append_row(std::string& out, sqlite3_stmt* statement) {
 }
 
 base::Result<std::vector<Statement>> statements_of_json(const std::string& text) {
-  const Json json = Json::parse(text, nullptr, false);
+  HQL_ASSIGN(json, base::read_json(text, "hql_txn(): argument 1 (statements)"));
   if (!json.is_array() || json.empty())
     return argument("expected a JSON array of statements, [[\"INSERT ...\", param, ...], ...], got " +
                     text.substr(0, 60));
@@ -125,6 +125,19 @@ base::Result<std::vector<Statement>> statements_of_json(const std::string& text)
     statements.push_back(std::move(statement));
   }
   return statements;
+}
+
+base::Result<std::vector<Value>> parameters_of_json(const std::string& text, const std::string& what) {
+  HQL_ASSIGN(json, base::read_json(text, what));
+  if (!json.is_array())
+    return argument(what + ": \"" + std::string(whole_characters(text, 200)) +
+                    "\" is no JSON array, such as '[7, \"text\"]'");
+  std::vector<Value> parameters;
+  for (const Json& item : json) {
+    HQL_ASSIGN(value, value_of(item, "statement [0] parameter " + std::to_string(parameters.size() + 1)));
+    parameters.push_back(std::move(value));
+  }
+  return parameters;
 }
 
 }  // namespace exec

@@ -21,5 +21,7 @@ std::string_view whole_characters(std::string_view text, std::size_t size_max);
 void append_value(std::string& out, const Value& value);
 // For hql_txn: makes statements of `[["sql", p, ...], ...]` or `["sql", ...]`. kArgument names the wrong element.
 base::Result<std::vector<Statement>> statements_of_json(const std::string& text);
+// For hql_query: makes values of `[p, ...]`. kArgument; `what` names the argument that holds the text.
+base::Result<std::vector<Value>> parameters_of_json(const std::string& text, const std::string& what);
 
 }  // namespace exec

@@ -11,6 +11,7 @@
 #include <span>
 
 #include "base/hex.h"
+#include "base/json.h"
 #include "base/posix_env.h"
 #include "vfs/shim.h"
 
@@ -18,9 +19,9 @@ namespace exec {
 namespace {
 
 using base::Code;
+using base::Json;
 using base::Result;
 using base::Status;
-using Json = nlohmann::ordered_json;
 
 constexpr std::size_t kScriptMax = std::size_t{64} << 20;
 constexpr int kBusyMs = 60'000;  // another node may be at work on a long one
@@ -196,9 +197,10 @@ Result<std::vector<Migration>> migrations_in(const std::string& folder) {
 }
 
 Result<std::vector<Migration>> migrations_of_json(const std::string& text) {
-  const Json json = Json::parse(text, nullptr, false);
+  HQL_ASSIGN(json, base::read_json(text, "hql_migrate()"));
+  if (!json.is_array()) json = Json::array({nullptr});  // reported below, like a wrong element
   std::vector<Migration> all;
-  for (const Json& one : json.is_array() ? json : Json::array({nullptr})) {
+  for (const Json& one : json) {
     const bool whole = one.is_object() && one.contains("id") && one["id"].is_number_integer() && one.contains("sql") &&
                        one["sql"].is_string();
     if (!whole)
@@ -227,14 +229,14 @@ Result<std::string> applied_migrations(sqlite3* db) {
   Json rows = Json::array();
   if (sqlite3_prepare_v2(db, "SELECT id, name, hash, ts FROM main._migrations ORDER BY id", -1, &statement, nullptr) !=
       SQLITE_OK)
-    return rows.dump();
+    return base::dump_json(rows);
   const Compiled compiled(statement);
   while (sqlite3_step(statement) == SQLITE_ROW)
     rows.push_back({{"id", sqlite3_column_int64(statement, 0)},
                     {"name", text_of(statement, 1)},
                     {"hash", text_of(statement, 2)},
                     {"applied_at", sqlite3_column_int64(statement, 3)}});
-  return rows.dump(-1, ' ', false, Json::error_handler_t::replace);
+  return base::dump_json(rows);
 }
 
 Result<std::string> applied_migrations(const std::string& database, const std::optional<base::NodeId>& node) {

@@ -7,7 +7,7 @@ hql_library(ext
           joined_list.cc joining.cc kv_call.cc kv_put.cc kv_functions.cc kv_set.cc lifecycle.cc lock_functions.cc mark.cc member_functions.cc
           message_functions.cc misses.cc new_owner.cc node_functions.cc owned_node.cc planned.cc query_set.cc remote.cc remote_service.cc
           runtime.cc secrets.cc service.cc sets.cc shared_service.cc single_copy.cc sql_function.cc start_room.cc
-          status_json.cc tickets.cc write_functions.cc
+          status_json.cc status_reply.cc tickets.cc write_functions.cc
   DEPS changes backup http exec node net vfs wal raft pages cache base)
 
 # The core. The sanitizers' runtimes leave symbols for the program

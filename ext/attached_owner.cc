@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "base/json.h"
 #include "base/posix_env.h"
 #include "ext/ask.h"
 #include "ext/attached_call.h"
@@ -142,7 +143,7 @@ class Line final : public vfs::OwnerLine {
 // The owner's commit_timeout_ms. The default, if it does not answer.
 Micros commit_timeout_of(const std::string& data_dir) {
   const auto reply = ask(data_dir, {Op::kConfig}, 0);
-  const auto rows = reply ? nlohmann::json::parse(base::text_of(*reply), nullptr, false) : nlohmann::json::array();
+  const auto rows = reply ? base::read_json_or_discard(base::text_of(*reply)) : base::Json::array();
   int timeout_ms = node::Config().commit_timeout_ms;
   for (const auto& row : rows) {
     if (!row.is_object() || row.value("key", "") != "commit_timeout_ms") continue;

@@ -1,6 +1,7 @@
 // hql_backup and its family (docs/SQL.md, "Backups"). The node does the work (ext/backups.h).
 #include <nlohmann/json.hpp>
 
+#include "base/json.h"
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
 
@@ -8,8 +9,8 @@ namespace ext {
 namespace {
 
 using base::Code;
+using base::Json;
 using base::Status;
-using Json = nlohmann::json;
 
 constexpr std::uint32_t kLongMs = 12U * 3600 * 1000;  // a large database over a slow line
 
@@ -24,7 +25,7 @@ Status give_answer(sqlite3_context* context, Op op, const std::string& text) {
 
 // "": the options name none.
 base::Result<std::string> target_in(const std::string& options) {
-  const Json json = Json::parse(options, nullptr, false);
+  HQL_ASSIGN(json, base::read_json(options, "hql_backup(): argument 1 (options)"));
   if (json.is_object() && json.empty()) return std::string();
   if (json.size() == 1 && json.contains("target") && json["target"].is_string())
     return json["target"].get<std::string>();
@@ -52,7 +53,8 @@ void fn_restore(sqlite3_context* context, int count, sqlite3_value** values) noe
     Json wish = Json::object();
     if (arguments.has(1)) {
       HQL_ASSIGN(options, arguments.text(1, "options"));
-      wish = Json::parse(options, nullptr, false);
+      HQL_ASSIGN(given, base::read_json(options, "hql_restore(): argument 2 (options)"));
+      wish = std::move(given);
       if (!wish.is_object())
         return base::make_error(
             Code::kArgument,
@@ -62,7 +64,7 @@ void fn_restore(sqlite3_context* context, int count, sqlite3_value** values) noe
       HQL_ASSIGN(id, arguments.text(0, "id"));
       wish["id"] = id;
     }
-    return give_answer(context, Op::kRestore, wish.dump(-1, ' ', false, Json::error_handler_t::replace));
+    return give_answer(context, Op::kRestore, base::dump_json(wish));
   });
 }
 

@@ -12,6 +12,7 @@
 #include "backup/restorer.h"
 #include "backup/settings.h"
 #include "base/checksum.h"
+#include "base/json.h"
 #include "base/log.h"
 #include "base/posix_env.h"
 #include "cache/answers.h"
@@ -24,9 +25,9 @@ namespace {
 
 using base::Bytes;
 using base::Code;
+using base::Json;
 using base::Result;
 using base::Status;
-using Json = nlohmann::ordered_json;
 
 constexpr base::Micros kTick = base::kSecond;
 constexpr base::Micros kTurn = 600 * base::kSecond;  // so long the next node waits for a backup of the one before it
@@ -37,7 +38,6 @@ constexpr base::Micros kStoredMax = 10 * base::kSecond;
 constexpr int kLookMs = 200;
 constexpr base::Micros kDay = base::Micros{24} * 3600 * base::kSecond;
 
-std::string dump(const Json& json) { return json.dump(-1, ' ', false, Json::error_handler_t::replace); }
 Bytes text_bytes(const std::string& text) { return base::copy_of(base::view_of(text)); }
 
 backup::S3Place place_of(const node::Config& config, const std::atomic<bool>& stopping) {
@@ -95,13 +95,13 @@ base::Error unknown_option(const std::string& key, const std::string& given) {
 }
 
 Result<Wish> parse_wish(const std::string& text, const std::string& filename_db) {
-  const Json json = Json::parse(text, nullptr, false);
+  HQL_ASSIGN(json, base::read_json(text, "hql_restore(): the options"));
   if (!json.is_object())
     return base::make_error(Code::kArgument, "hql_restore(): the options are no JSON object: " + text);
   Wish wish;
   wish.restore.database = filename_db;
   for (const auto& [key, value] : json.items()) {
-    const std::string given = value.is_string() ? value.get<std::string>() : value.dump();
+    const std::string given = value.is_string() ? value.get<std::string>() : base::dump_json(value);
     if (key == "id") {
       wish.restore.id = given;
     } else if (key == "db") {
@@ -284,7 +284,7 @@ Result<std::string> Backups::list(const std::string& target) {
                       {"key", each.key}});
     if (!unreadable.id.empty()) base::log_warn("backup: " + unreadable.why);
   }
-  return dump(rows);
+  return base::dump_json(rows);
 }
 
 Result<std::string> Backups::restore(const std::string& text) {
@@ -304,10 +304,10 @@ Result<std::string> Backups::restore(const std::string& text) {
   HQL_ASSIGN(pages, exec::import_file(restored.files.front().second, wish.as, node_.config().node_id));
   node_.note("backup",
              "restored " + wish.restore.database + " of " + backup::time_text(restored.time) + " as " + wish.as);
-  return dump({{"db", wish.as},
-               {"time", backup::time_text(restored.time)},
-               {"index", restored.catalogue.at.index.value},
-               {"pages", pages}});
+  return base::dump_json({{"db", wish.as},
+                          {"time", backup::time_text(restored.time)},
+                          {"index", restored.catalogue.at.index.value},
+                          {"pages", pages}});
 }
 
 // The log of the last second may be on its way to the store. What is wanted must not lack it silently.
@@ -385,7 +385,7 @@ Result<std::string> Backups::verify(const std::string& id) {
     checked.push_back({{"target", store->name()}, {"databases", restored.files.size()}});
   }
   if (checked.empty()) return missing;
-  return dump(checked);
+  return base::dump_json(checked);
 }
 
 Status Backups::remove(const std::string& id) {
@@ -449,7 +449,7 @@ void Backups::look_at_clock() {
   const auto make = [this] { serve({.op = Op::kBackup}, [](const Result<Bytes>&) {}); };
   if (turn.at == turn.due) return make();
   serve({.op = Op::kBackups}, [make, since = backup::backup_id(turn.due, {})](const Result<Bytes>& known) {
-    const Json rows = known ? Json::parse(base::text_of(*known), nullptr, false) : Json::array();
+    const Json rows = known ? base::read_json_or_discard(base::text_of(*known)) : Json::array();
     const auto is_new = [&](const Json& row) { return row.value("id", "") >= since; };
     if (std::none_of(rows.begin(), rows.end(), is_new)) make();
   });
@@ -538,7 +538,7 @@ std::string Backups::status() const {
     json["log_index"] = stored_.value;
     json["log_lag_ms"] = (base::posix_env().now() - stored_at_) / base::kMillisecond;
   }
-  return dump(json);
+  return base::dump_json(json);
 }
 
 }  // namespace ext

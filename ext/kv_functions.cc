@@ -4,6 +4,7 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
+#include "base/json.h"
 #include "base/posix_env.h"
 #include "ext/caller.h"
 #include "ext/kv_call.h"
@@ -34,7 +35,7 @@ Result<std::string> key_of(const Arguments& arguments) {
 // --- options -----------------------------------------------------------------------------------------------------------------
 
 // The siblings in the option "replaces". Nothing: this is no list of them.
-std::optional<std::vector<std::string>> versions_of(const nlohmann::json& value) {
+std::optional<std::vector<std::string>> versions_of(const base::Json& value) {
   std::vector<std::string> versions;
   if (!value.is_array() || value.size() > kReplacesMax) return {};
   for (const auto& item : value) {
@@ -57,7 +58,7 @@ Result<KvRequest> options_of(const Arguments& arguments, int position, const cha
     return base::make_error(Code::kArgument, std::string(function) + ": options " + text + ": " + why +
                                                  "; expected a JSON object with some of: " + names);
   };
-  const auto json = nlohmann::json::parse(text, nullptr, false);
+  HQL_ASSIGN(json, base::read_json(text, std::string(function) + ": options"));
   if (!json.is_object()) return wrong("no JSON object");
   for (const auto& item : json.items()) {
     const std::string& name = item.key();

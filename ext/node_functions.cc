@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/json.h"
 #include "exec/jailed.h"
 #include "ext/answers.h"
 #include "ext/explain_writes.h"
@@ -11,14 +12,15 @@
 #include "ext/lifecycle.h"
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
+#include "ext/status_reply.h"
 #include "vfs/shim.h"
 
 namespace ext {
 namespace {
 
 using base::Code;
+using base::Json;
 using base::Status;
-using Json = nlohmann::ordered_json;
 
 constexpr std::uint32_t kHealthyMs = 30'000;
 constexpr std::uint32_t kQuickMs = 5'000;
@@ -33,12 +35,11 @@ Status give_number(sqlite3_context* context, const Call& request, std::uint32_t 
   return {};
 }
 
-base::Result<Json> status_of(sqlite3* db) {
-  HQL_ASSIGN(reply, call(db, {Op::kStatus}, kQuickMs));
-  Json json = Json::parse(base::text_of(reply), nullptr, false);
-  if (!json.is_object()) return base::make_error(Code::kProtocol, "the node's status is not a JSON object");
-  return json;
+AskNode asker(sqlite3* db) {
+  return [db](const Call& request) { return call(db, request, kQuickMs); };
 }
+
+base::Result<Json> status_of(sqlite3* db) { return brief_status(asker(db)); }
 
 // hql_start([toml path or JSON]) -> node id
 void fn_start(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
@@ -80,13 +81,19 @@ void fn_wait_healthy(sqlite3_context* context, int count, sqlite3_value** values
   });
 }
 
-// hql_status() -> JSON; "managed" is the database of this connection, or null
-void fn_status(sqlite3_context* context, int, sqlite3_value**) noexcept {
+// hql_status(['brief']) -> JSON; "managed" is the database of this connection, or null
+void fn_status(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
   guarded(context, [&]() -> Status {
-    HQL_ASSIGN(json, status_of(db_of(context)));
+    if (count == 1) {
+      HQL_ASSIGN(form, Arguments("hql_status", count, values).text(0, "form"));
+      if (form != "brief")
+        return base::make_error(Code::kArgument,
+                                "hql_status(): argument 1 (form): \"" + form + "\": expected 'brief', or no argument");
+    }
+    HQL_ASSIGN(json, (count == 1 ? brief_status : full_status)(asker(db_of(context))));
     const auto info = vfs::connection_info(db_of(context));
     if (info.managed) json["managed"] = info.name;
-    give_text(context, json.dump(-1, ' ', false, Json::error_handler_t::replace));
+    give_text(context, base::dump_json(json));
     return {};
   });
 }
@@ -122,10 +129,10 @@ void fn_debug(sqlite3_context* context, int, sqlite3_value**) noexcept {
                  {"managed", info.managed ? Json(info.name) : Json(nullptr)},
                  {"holds_writer", info.holds_writer},
                  {"last_commit_index", info.last_commit.index.value}};
-    const auto status = status_of(db_of(context));
+    const auto status = full_status(asker(db_of(context)));
     if (status) json["status"] = *status;
     if (!status) json["status_error"] = base::to_string(status.error());
-    give_text(context, json.dump(-1, ' ', false, Json::error_handler_t::replace));
+    give_text(context, base::dump_json(json));
     return {};
   });
 }
@@ -269,9 +276,11 @@ void fn_remote(sqlite3_context* context, int count, sqlite3_value** values) noex
     Json options;
     if (arguments.has(1)) {
       HQL_ASSIGN(text, arguments.text(1, "options"));
-      options = Json::parse(text, nullptr, false);
+      HQL_ASSIGN(given, base::read_json(text, "hql_remote(): options"));
+      options = std::move(given);
       if (options != explains && options != runs)
-        return base::make_error(Code::kArgument, "hql_remote(): options " + text + ": known is " + explains.dump());
+        return base::make_error(Code::kArgument,
+                                "hql_remote(): options " + text + ": known is " + base::dump_json(explains));
     }
     if (!address.starts_with("unix:"))
       return base::make_error(Code::kArgument,
@@ -303,6 +312,7 @@ constexpr SqlFunction kFunctions[] = {
     {"hql_stop", -1, kActs, fn_stop},
     {"hql_wait_healthy", -1, kActs, fn_wait_healthy},
     {"hql_status", 0, kReads, fn_status},
+    {"hql_status", 1, kReads, fn_status},
     {"hql_debug", 0, kReads, fn_debug},
     {"hql_is_leader", 0, kReads, fn_is_leader},
     {"hql_leader", 0, kReads, fn_leader},

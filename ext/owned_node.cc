@@ -13,6 +13,7 @@
 #include <optional>
 
 #include "base/fault.h"
+#include "base/json.h"
 #include "base/lane.h"
 #include "base/log.h"
 #include "base/mutex.h"
@@ -187,14 +188,14 @@ Status RealNode::listen(const node::Config& config) {
 }
 
 Status RealNode::write_node_json() {
-  const nlohmann::ordered_json json = {{"node_id", id_.value},
-                                       {"pid", static_cast<std::int64_t>(::getpid())},
-                                       {"version", HQL_VERSION},
-                                       {"raft_addr", transport_ ? transport_->address() : ""},
-                                       {"api_addr", api_->address().address},
-                                       {"incarnation", base::hex16(node_->self().incarnation.value)}};
+  const base::Json json = {{"node_id", id_.value},
+                           {"pid", static_cast<std::int64_t>(::getpid())},
+                           {"version", HQL_VERSION},
+                           {"raft_addr", transport_ ? transport_->address() : ""},
+                           {"api_addr", api_->address().address},
+                           {"incarnation", base::hex16(node_->self().incarnation.value)}};
   // An address is shown as it was configured, even if it is not valid UTF-8.
-  const std::string text = json.dump(2, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
+  const std::string text = base::dump_json_indented(json, 2) + "\n";
   return base::write_file_atomic(base::posix_env(), data_dir(), "node.json", base::view_of(text));
 }
 

@@ -3,7 +3,6 @@
 // all rows at once. SQL threads.
 #include <cstring>
 #include <memory>
-#include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
 
@@ -68,13 +67,9 @@ base::Error error_of(sqlite3* db) {
 // The parameters are a JSON array. A blob in it is {"$blob":"base64"}.
 base::Result<exec::Statement> parse(const Cursor& cursor) {
   const std::string& parameters = cursor.arguments[kParameters - kSql];
-  auto list = nlohmann::json::parse(parameters.empty() ? "[]" : parameters, nullptr, false);
-  if (!list.is_array())
-    return base::make_error(Code::kArgument, "hql_query(): argument 2 (parameters): \"" + parameters +
-                                                 "\" is no JSON array, such as '[7, \"text\"]'");
-  list.insert(list.begin(), cursor.arguments[0]);
-  HQL_ASSIGN(statements, exec::statements_of_json(nlohmann::json::array({list}).dump()));
-  return std::move(statements.front());
+  HQL_ASSIGN(values,
+             exec::parameters_of_json(parameters.empty() ? "[]" : parameters, "hql_query(): argument 2 (parameters)"));
+  return exec::Statement{cursor.arguments[0], std::move(values)};
 }
 
 Status fetch(const Table& table, Cursor& cursor, exec::Statement source) {

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "base/json.h"
 #include "base/posix_env.h"
 #include "exec/base64.h"
 #include "ext/ask.h"
@@ -75,7 +76,7 @@ Status read_addresses(const std::string& text, RemoteSettings& settings) {
 }
 
 Status read_options(const std::string& text, RemoteSettings& settings) {
-  const auto json = nlohmann::json::parse(text, nullptr, false);
+  HQL_ASSIGN(json, base::read_json(text, "the options"));
   if (!json.is_object()) return wrong("the options are no JSON object");
   std::string secret;
   std::string user;
@@ -120,8 +121,9 @@ Status read_options(const std::string& text, RemoteSettings& settings) {
 std::string reason_in(net::ClientSocket& socket, const std::string& head) {
   std::string body;
   static_cast<void>(socket.read_to("}\n", kReasonMax, body, now() + base::kSecond));
-  const auto json = nlohmann::json::parse(body, nullptr, false);
-  const bool ours = head.find("application/json") != std::string::npos && json.is_object() && json["error"].is_string();
+  const auto json = base::read_json_or_discard(body);
+  const bool ours =
+      head.find("application/json") != std::string::npos && json.contains("error") && json["error"].is_string();
   return ours ? json["error"].get<std::string>() : "";
 }
 

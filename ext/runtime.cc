@@ -15,6 +15,7 @@
 #include <system_error>
 #include <vector>
 
+#include "base/json.h"
 #include "base/lane.h"
 #include "base/log.h"
 #include "base/mutex.h"
@@ -215,7 +216,7 @@ Result<Owned> start_owned(node::Config config) {
 // The node that another process runs on a data directory, and the directory's real path. kNotStarted: there is none.
 Result<std::pair<base::NodeId, std::string>> node_behind(const std::string& data_dir) {
   HQL_ASSIGN(reply, ask(data_dir, {Op::kStatus}, 0));
-  const auto status = nlohmann::json::parse(base::text_of(reply), nullptr, false);
+  HQL_ASSIGN(status, base::read_json(base::text_of(reply), data_dir + "/sock"));
   if (!status.is_object()) return base::make_error(Code::kProtocol, data_dir + "/sock: the answer is no status");
   return std::pair(base::NodeId(status.value("node_id", std::uint64_t{0})), status.value("data_dir", data_dir));
 }
@@ -226,12 +227,15 @@ std::string config_text(const std::optional<std::string>& given, const node::Con
   std::string file = real != nullptr ? real : "";
   ::free(real);
   if (!file.empty()) return file;
-  auto json = nlohmann::json::parse(given.value_or("{}"), nullptr, false);
+  auto json = base::read_json_or_discard(given.value_or("{}"));
   if (!json.is_object()) return {};
   try {
-    json["data_dir"] = std::filesystem::absolute(config.data_dir).lexically_normal().string();
-    return json.dump();
-  } catch (const std::exception&) {  // the current directory is gone, or a path is no UTF-8
+    const std::string data_dir = std::filesystem::absolute(config.data_dir).lexically_normal().string();
+    json["data_dir"] = data_dir;
+    const std::string text = base::dump_json(json);
+    // JSON cannot hold a path that is not UTF-8. The text would name another directory.
+    return base::read_json_or_discard(text)["data_dir"] == data_dir ? text : "";
+  } catch (const std::exception&) {  // the current directory is gone
     return {};
   }
 }

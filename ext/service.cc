@@ -5,6 +5,7 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "base/json.h"
 #include "exec/submit.h"
 #include "ext/attached_writers.h"
 #include "ext/backups.h"
@@ -32,20 +33,20 @@ std::function<void(Result<T>)> numbered(Answered done) {
 }
 
 std::string events_json(const std::vector<node::Event>& events) {
-  nlohmann::ordered_json rows = nlohmann::ordered_json::array();
+  base::Json rows = base::Json::array();
   for (const auto& event : events)
     rows.push_back({{"sequence", event.sequence},
                     {"time_ms", event.wall_time / 1000},
                     {"kind", event.kind},
                     {"text", event.text}});
-  return rows.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
+  return base::dump_json(rows);
 }
 
 std::string config_json(const node::Config& config) {
-  nlohmann::ordered_json rows = nlohmann::ordered_json::array();
+  base::Json rows = base::Json::array();
   for (const auto& row : node::describe(config))
     rows.push_back({{"key", row.key}, {"value", row.value}, {"origin", row.origin}, {"description", row.description}});
-  return rows.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
+  return base::dump_json(rows);
 }
 
 void execute(const Service& service, Call call, base::Micros deadline, Answered done) {

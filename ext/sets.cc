@@ -6,6 +6,7 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "base/json.h"
 #include "exec/migrate.h"
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
@@ -13,7 +14,7 @@
 namespace ext {
 namespace {
 
-using Json = nlohmann::ordered_json;
+using base::Json;
 
 constexpr std::uint32_t kQuickMs = 5'000;
 constexpr std::uint32_t kSlowMs = 600'000;  // a server far away is asked
@@ -230,7 +231,7 @@ base::Status fetch(const Table& table, Cursor& cursor) {
     HQL_ASSIGN(reply, call(table.db, request, set.timeout_ms));
     answer = base::text_of(reply);
   }
-  Json json = Json::parse(answer, nullptr, false);
+  HQL_ASSIGN(json, base::read_json(answer, set.name));
   cursor.next = json.is_object() ? json.value("next", std::uint64_t{0}) : 0;
   if (set.array != nullptr && json.is_object()) json = std::move(json[set.array]);
   cursor.rows = json.is_array() ? std::move(json) : Json::array({json});
@@ -296,7 +297,7 @@ int x_column(sqlite3_vtab_cursor* raw, sqlite3_context* context, int column) noe
     } else if (found->is_string()) {
       give_text(context, found->get<std::string>());
     } else {
-      give_text(context, found->dump(-1, ' ', false, Json::error_handler_t::replace));
+      give_text(context, base::dump_json(*found));
     }
     return SQLITE_OK;
   } catch (...) {

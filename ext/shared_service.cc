@@ -5,6 +5,7 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "base/json.h"
 #include "cache/answers.h"
 #include "exec/json.h"
 
@@ -12,16 +13,16 @@ namespace ext {
 namespace {
 
 using base::Bytes;
+using base::Json;
 using base::Micros;
 using base::Result;
 using base::Value;
-using Json = nlohmann::ordered_json;
 
 // Rows of one answer. The loop lane makes the answers for other processes, and must not be busy with one for long.
 constexpr std::size_t kRowsMax = 1000;
 
 Bytes bytes_of(const std::string& text) { return base::copy_of(base::view_of(text)); }
-Bytes bytes_of(const Json& json) { return bytes_of(json.dump(-1, ' ', false, Json::error_handler_t::replace)); }
+Bytes bytes_of(const Json& json) { return bytes_of(base::dump_json(json)); }
 
 // The time that is left for something that expires at `at`, in ms. NULL: it does not expire.
 Json left_ms(node::Node& node, Micros at) {

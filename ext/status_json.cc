@@ -3,6 +3,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/json.h"
 #include "ext/backups.h"
 #include "ext/service.h"
 #include "http/sql_watch.h"
@@ -11,9 +12,7 @@
 namespace ext {
 namespace {
 
-using Json = nlohmann::ordered_json;
-
-std::string dump(const Json& json) { return json.dump(-1, ' ', false, Json::error_handler_t::replace); }
+using base::Json;
 
 Json id_or_null(base::NodeId id) { return id ? Json(id.value) : Json(nullptr); }
 
@@ -116,7 +115,7 @@ std::string status_json(const Service& service) {
                        {"database", status.copying->database},
                        {"round", status.copying->round},
                        {"pages", status.copying->pages_moved}};
-  json["backup"] = Json::parse(service.backups.status(), nullptr, false);
+  json["backup"] = base::read_json_or_discard(service.backups.status());
   if (const auto store = service.node.key_values().status()) json["kv"] = json_of(*store);
   add_unending(json, status.blocked, service.watch);
   for (const auto& member : status.members)
@@ -129,7 +128,7 @@ std::string status_json(const Service& service) {
                                {"match_index", member.match.value}});
   for (const auto id : status.missing) json["missing"].push_back(id.value);
   for (const auto& database : status.databases) json["databases"].push_back(row_of(database));
-  return dump(json);
+  return base::dump_json(json);
 }
 
 std::string databases_json(node::Node& node, base::DatabaseId after) {
@@ -137,7 +136,7 @@ std::string databases_json(node::Node& node, base::DatabaseId after) {
   const std::vector<node::DatabaseStatus> databases = node.databases(after, kRowsMax);
   Json json = {{"rows", Json::array()}, {"next", databases.size() < kRowsMax ? 0 : databases.back().id.value}};
   for (const node::DatabaseStatus& database : databases) json["rows"].push_back(row_of(database));
-  return dump(json);
+  return base::dump_json(json);
 }
 
 std::string raft_json(const raft::Status& status) {
@@ -162,7 +161,7 @@ std::string raft_json(const raft::Status& status) {
                              {"durable_index", peer.durable.value},
                              {"state", peer.state},
                              {"recent_active", peer.recent_active}});
-  return dump(json);
+  return base::dump_json(json);
 }
 
 }  // namespace ext

@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 
+#include "base/json.h"
 #include "exec/json.h"
 #include "exec/request.h"
 #include "ext/answers.h"
@@ -32,7 +33,7 @@ struct Options {
 };
 
 // ["job", 17]: the key of a lock, and its token.
-std::optional<cache::Fence> fence_of(const nlohmann::json& value) {
+std::optional<cache::Fence> fence_of(const base::Json& value) {
   if (!value.is_array() || value.size() != 2 || !value[0].is_string() || !value[1].is_number_integer()) return {};
   const cache::Fence fence{value[0].get<std::string>(), value[1].get<std::uint64_t>()};
   const bool good = !fence.key.empty() && fence.key.size() <= cache::kKeySizeMax && value[1].get<std::int64_t>() > 0;
@@ -40,7 +41,7 @@ std::optional<cache::Fence> fence_of(const nlohmann::json& value) {
 }
 
 Result<Options> options_of(const std::string& text) {
-  const auto json = nlohmann::json::parse(text, nullptr, false);
+  HQL_ASSIGN(json, base::read_json(text, "options"));
   const auto wrong = [&](const std::string& what) {
     return base::make_error(Code::kArgument, "options " + text.substr(0, 80) + ": " + what);
   };

@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 #include <vector>
 
+#include "base/json.h"
 #include "base/posix_env.h"
 #include "base/sqlite.h"
 #include "exec/confine.h"
@@ -18,9 +19,9 @@ namespace http {
 namespace {
 
 using base::Code;
+using base::Json;
 using base::Result;
 using base::Status;
-using Json = nlohmann::ordered_json;
 using Row = std::vector<std::string>;
 using Take = std::function<Status(std::string_view)>;  // the next part of the text
 
@@ -228,11 +229,11 @@ Result<std::string> tables_of_file(const PlainFile& plain) {
                        table["rows"] = std::strtoull(row[0].c_str(), nullptr, 10);
                        return base::ok();
                      }));
-  return Json::object({{"tables", std::move(tables)}}).dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+  return base::dump_json(Json::object({{"tables", std::move(tables)}})) + "\n";
 }
 
 Result<std::string> dump_of_file(const PlainFile& plain, const std::string& names) {
-  const Json wanted = Json::parse(names, nullptr, false);
+  HQL_ASSIGN(wanted, base::read_json(names, "`tables`"));
   if (!wanted.is_array() ||
       !std::all_of(wanted.begin(), wanted.end(), [](const Json& each) { return each.is_string(); }))
     return base::make_error(Code::kArgument,

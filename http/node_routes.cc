@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "base/json.h"
 #include "base/posix_env.h"
 #include "http/caller.h"
 #include "http/duration.h"
@@ -16,7 +17,7 @@
 namespace http {
 namespace {
 
-using Json = nlohmann::ordered_json;
+using base::Json;
 using SharedAnswer = std::shared_ptr<Answer>;
 
 constexpr base::Micros kTimeout = 10 * base::kSecond;  // without the parameter `timeout`
@@ -24,7 +25,7 @@ constexpr char kText[] = "text/plain; charset=utf-8";
 
 void send_json(const Request& request, Answer& answer, int status, const Json& json) {
   answer.send(status, kJson,
-              json.dump(request.has("pretty") ? 4 : -1, ' ', false, Json::error_handler_t::replace) + "\n");
+              (request.has("pretty") ? base::dump_json_indented(json, 4) : base::dump_json(json)) + "\n");
 }
 
 // Why the node cannot serve, for people; "": it can. Public, so it names no address.
@@ -125,15 +126,17 @@ void leader(const NodeView& view, const Request& request, Answer& answer) {
 }
 
 // Of a body {"id": "2"} or {"id": 2}; 0: it is something else.
-base::NodeId id_in(const std::string& text) {
-  const Json body = Json::parse(text, nullptr, false);
+base::Result<base::NodeId> id_in(const std::string& text) {
+  HQL_ASSIGN(body, base::read_json(text, "body"));
   const Json id = body.is_object() ? body.value("id", Json()) : Json();
   if (id.is_string()) return base::NodeId(std::strtoull(id.get<std::string>().c_str(), nullptr, 10));
   return base::NodeId(id.is_number_unsigned() ? id.get<std::uint64_t>() : 0);
 }
 
 void remove_member(const NodeView& view, const Request& request, const SharedAnswer& answer) {
-  const base::NodeId id = id_in(request.body);
+  const auto given = id_in(request.body);
+  if (!given) return send_error(*answer, 400, given.error().message + "; nothing was changed");
+  const base::NodeId id = *given;
   if (!id) return send_error(*answer, 400, "the body must be {\"id\": \"<number of a node>\"}; nothing was changed");
   const base::Micros deadline = view.node.now() + duration_of(request, "timeout", kTimeout);
   view.node.change_member({node::MemberAct::kRemove, id, "", "", false}, deadline, [answer](const base::Status& done) {
@@ -153,7 +156,9 @@ void snapshot(const NodeView& view, const Request&, const SharedAnswer& answer) 
 void hand_over(const NodeView& view, const Request& request, const SharedAnswer& answer) {
   base::NodeId to;
   if (!request.body.empty()) {
-    to = id_in(request.body);
+    const auto given = id_in(request.body);
+    if (!given) return send_error(*answer, 400, given.error().message + "; nothing was changed");
+    to = *given;
     if (!to)
       return send_error(*answer, 400,
                         "the body must be empty, or {\"id\": \"<number of a node>\"}; nothing was changed");
@@ -233,7 +238,7 @@ void hide_others(Json& json, const Caller& caller) {
 void status_of(const NodeView& view, const Request& request, Answer& answer) {
   const Caller& caller = *request.caller;
   const bool owner = caller.owns();
-  Json json = Json::parse(view.status(), nullptr, false);
+  Json json = base::read_json_or_discard(view.status());
   if (!owner) hide_others(json, caller);
   for (Json& member : json["members"]) view.vitals.describe(base::NodeId(member.value("id", std::uint64_t{0})), member);
   json["store"] = rqlite_store(view.node.status());
@@ -247,6 +252,18 @@ void status_of(const NodeView& view, const Request& request, Answer& answer) {
                   {"users", std::move(users)},
                   {"users_error", owner ? login.users().trouble() : ""}};
   send_json(request, answer, 200, part_of(std::move(json), request.parameter("key")));
+}
+
+// The names of all databases that the caller reaches. /status lists only a hundred, because clients poll it.
+void database_names(const NodeView& view, const Request& request, const SharedAnswer& answer) {
+  constexpr std::size_t kPageMax = 1000;  // rows that are copied under one lock
+  Json names = Json::array();
+  for (auto page = view.node.databases({}, kPageMax); !page.empty();
+       page = view.node.databases(page.back().id, kPageMax))
+    for (const node::DatabaseStatus& database : page)
+      if (database.image.state != pages::ImageState::kDropped && request.caller->user().reaches(database.name))
+        names.push_back(database.name);
+  send_json(request, *answer, 200, Json::object({{"databases", std::move(names)}}));
 }
 
 }  // namespace
@@ -282,6 +299,7 @@ void add_node_routes(Routes& routes, const NodeView& view) {
       [](const NodeView& of, const Request& request, const SharedAnswer& answer) { nodes(of, request, *answer); });
   add("GET", "/leader", Permission::kStatus,
       [](const NodeView& of, const Request& request, const SharedAnswer& answer) { leader(of, request, *answer); });
+  add("GET", "/databases", Permission::kStatus, database_names);
   add("GET", "/metrics", Permission::kStatus, metrics);
   add("POST", "/leader", Permission::kLeaderOps, hand_over);
   add("POST", "/snapshot", Permission::kSnapshot, snapshot);

@@ -17,7 +17,7 @@ namespace http {
 struct NodeView {
   node::Node& node;
   const Server& server;
-  std::function<std::string()> status;  // what hql_status() says; any thread
+  std::function<std::string()> status;  // what hql_status('brief') says; any thread
   const Vitals& vitals;
   std::function<BackupHealth()> backups;  // any thread
 };

@@ -1,19 +1,17 @@
 // JSON answers; see http/reply.h.
 #include "http/reply.h"
 
-#include <nlohmann/json.hpp>
 #include <utility>
+
+#include "base/json.h"
 
 namespace http {
 
-std::string error_body(const std::string& why) {
-  const nlohmann::json json = {{"error", why}};
-  return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
-}
+std::string error_body(const std::string& why) { return "{\"error\":" + base::json_string(why) + "}\n"; }
 
 std::string refusal_body(const std::string& why) {
-  const nlohmann::json json = {{"error", why}, {"message", why}};
-  return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
+  const std::string text = base::json_string(why);
+  return "{\"error\":" + text + ",\"message\":" + text + "}\n";
 }
 
 void send_error(Answer& answer, int status, const std::string& why) { answer.send(status, kJson, error_body(why)); }

@@ -1,35 +1,35 @@
-// Reads the body without a tree of it in memory: the parser calls Reader for each part. Only this file of the SQL API includes the JSON library.
+// Reads the body without a tree of it in memory: the parser calls Reader for each part.
 #include "http/sql_body.h"
 
 #include <cstdint>
-#include <nlohmann/json.hpp>
 #include <utility>
+
+#include "base/json_scan.h"
 
 namespace http {
 namespace {
 
-using Json = nlohmann::json;
 using exec::Value;
 
 // Where it is: outside, in the list of statements, in one statement, in its object of names, in a blob.
 enum class Place : std::uint8_t { kOutside, kList, kStatement, kNames, kBlob };
 
-// The functions are those of nlohmann::json_sax; false ends the parsing.
-class Reader {
+// The functions are those of base::JsonHandler; false ends the parsing.
+class Reader final : public base::JsonHandler {
  public:
   std::vector<exec::Statement> statements;
   std::string trouble;
 
-  bool null() { return value(Value(std::monostate{})); }
-  bool boolean(bool it) { return value(Value(std::int64_t{it ? 1 : 0})); }
-  bool number_integer(Json::number_integer_t it) { return value(Value(std::int64_t{it})); }
-  bool number_unsigned(Json::number_unsigned_t it) {
+  bool null() override { return value(Value(std::monostate{})); }
+  bool boolean(bool it) override { return value(Value(std::int64_t{it ? 1 : 0})); }
+  bool number_integer(std::int64_t it) override { return value(Value(it)); }
+  bool number_unsigned(std::uint64_t it) override {
     // As in rqlite, a number that no 64-bit integer holds becomes a REAL.
     if (it > INT64_MAX) return value(Value(static_cast<double>(it)));
     return value(Value(static_cast<std::int64_t>(it)));
   }
-  bool number_float(Json::number_float_t it, const std::string&) { return value(Value(it)); }
-  bool string(std::string& it) {
+  bool number_float(double it) override { return value(Value(it)); }
+  bool string(std::string& it) override {
     if (place_ == Place::kList) {
       current_ = {std::move(it), {}};
       return keep();
@@ -39,22 +39,21 @@ class Reader {
     has_sql_ = true;
     return true;
   }
-  bool binary(Json::binary_t&) { return wrong("binary data"); }
-  bool start_object(std::size_t) {
+  bool start_object() override {
     if (place_ != Place::kStatement || !has_sql_) return wrong("an object");
     place_ = Place::kNames;
     return true;
   }
-  bool key(std::string& it) {
+  bool key(std::string& it) override {
     name_ = std::move(it);
     return true;
   }
-  bool end_object() {
+  bool end_object() override {
     place_ = Place::kStatement;
     name_.clear();
     return true;
   }
-  bool start_array(std::size_t) {
+  bool start_array() override {
     switch (place_) {
       case Place::kOutside:
         place_ = Place::kList;
@@ -75,7 +74,7 @@ class Reader {
     }
     return false;
   }
-  bool end_array() {
+  bool end_array() override {
     if (place_ == Place::kBlob) {
       place_ = around_;
       return value(Value(std::move(blob_)));
@@ -87,10 +86,6 @@ class Reader {
     if (!has_sql_) return wrong("an empty array");
     place_ = Place::kList;
     return keep();
-  }
-  bool parse_error(std::size_t position, const std::string&, const nlohmann::detail::exception&) {
-    trouble = "invalid JSON body, at byte " + std::to_string(position);
-    return false;
   }
 
  private:
@@ -137,12 +132,12 @@ class Reader {
 
 base::Result<std::vector<exec::Statement>> statements_in(const std::string& body) {
   Reader reader;
-  const bool parsed = Json::sax_parse(body, &reader);
+  const base::Status parsed = base::scan_json(body, "body", reader);
   if (reader.statements.size() > exec::kStatementCountMax)
     return base::make_error(base::Code::kTooLarge,
                             "a request may hold at most " + std::to_string(exec::kStatementCountMax) + " statements");
   if (!parsed)
-    return base::make_error(base::Code::kArgument, reader.trouble.empty() ? "invalid JSON body" : reader.trouble);
+    return base::make_error(base::Code::kArgument, reader.trouble.empty() ? parsed.error().message : reader.trouble);
   return std::move(reader.statements);
 }
 

@@ -9,10 +9,12 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "base/json.h"
+
 namespace http {
 namespace {
 
-using Json = nlohmann::json;
+using base::Json;
 
 constexpr std::array<const char*, 13> kNames = {"all",      "execute",    "query", "load", "backup",
                                                 "snapshot", "status",     "ready", "join", "join-read-only",
@@ -156,7 +158,9 @@ bool User::reaches(const std::string& database) const {
 }
 
 base::Result<Users> parse_users(const std::string& text, const std::string& source) {
-  const Json list = Json::parse(text, nullptr, /*allow_exceptions=*/false);
+  const auto read = base::read_json(text, source);
+  if (!read) return base::make_error(base::Code::kConfig, read.error().message);
+  const Json& list = *read;
   const Place at{source, "the file"};
   if (list.is_discarded()) return at.error("it is not valid JSON");
   if (!list.is_array()) return at.error("expected is a JSON array of users, as rqlite's -auth has it");

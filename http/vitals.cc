@@ -9,6 +9,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "base/json.h"
 #include "base/posix_env.h"
 #include "http/caller.h"
 #include "http/connection.h"
@@ -18,7 +19,7 @@
 namespace http {
 namespace {
 
-using Json = nlohmann::ordered_json;
+using base::Json;
 
 constexpr std::size_t kLagMs = 2;
 constexpr std::size_t kLagEntries = 3;
@@ -117,7 +118,7 @@ std::string Vitals::own_word(const node::NodeStatus& status, base::Micros now) {
     for (const node::MemberStatus& member : status.members)
       if (member.match)  // a new leader has not heard of it yet
         word["behind"][std::to_string(member.id.value)] = less(status.commit_index.value, member.match.value);
-  return word.dump();
+  return base::dump_json(word);
 }
 
 // From another node, so anything may be in it (R18).
@@ -127,7 +128,7 @@ void Vitals::hear(base::NodeId from, const std::string& text) {
   told.here = true;
   if (told.word == text) return;
   told.word = text;
-  const Json word = Json::parse(text, nullptr, false);
+  const Json word = base::read_json_or_discard(text);
   if (!word.is_object()) return;
   told.version = value_of(word, "version", std::string());
   told.disk_used = value_of(word, "disk_used", std::uint64_t{0});
@@ -197,10 +198,10 @@ void Vitals::history(const Request& request, Answer& answer) const {
   if (found == nodes_.end())
     return send_error(answer, 404, "nothing was heard of node \"" + wanted + "\" in the last hour");
   const std::string after = request.parameter("after");
-  answer.send(200, kJson,
-              "{\"node\":" + std::to_string(id.value) + ",\"names\":" + Json(kSeries).dump() + ",\"points\":" +
-                  found->second.history.json(after.empty() ? INT64_MIN : std::strtoll(after.c_str(), nullptr, 10)) +
-                  "}\n");
+  answer.send(
+      200, kJson,
+      "{\"node\":" + std::to_string(id.value) + ",\"names\":" + base::dump_json(Json(kSeries)) + ",\"points\":" +
+          found->second.history.json(after.empty() ? INT64_MIN : std::strtoll(after.c_str(), nullptr, 10)) + "}\n");
 }
 
 void Vitals::add_routes(Routes& routes) {

@@ -8,9 +8,9 @@
 #include <deque>
 #include <map>
 #include <memory>
-#include <nlohmann/json_fwd.hpp>
 #include <string>
 
+#include "base/json.h"
 #include "base/lane.h"
 #include "http/answer_times.h"
 #include "http/disk_use.h"
@@ -34,7 +34,7 @@ class Vitals {
   void tick();
   void add_routes(Routes& routes);
   // Adds to an entry of `members` in /status what that node says of itself.
-  void describe(base::NodeId id, nlohmann::ordered_json& member) const;
+  void describe(base::NodeId id, base::Json& member) const;
 
  private:
   // How old the node's data is, as a look at everything that was acknowledged tells.

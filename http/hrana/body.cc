@@ -2,16 +2,15 @@
 #include "http/hrana/body.h"
 
 #include <charconv>
-#include <nlohmann/json.hpp>
 #include <utility>
 
+#include "base/json_scan.h"
 #include "exec/base64.h"
 #include "http/sql_body.h"
 
 namespace http::hrana {
 namespace {
 
-using Json = nlohmann::json;
 using exec::Value;
 using Kind = StreamRequest::Kind;
 
@@ -124,34 +123,29 @@ std::optional<Value> value_of(Written written) {
   return Value(std::move(*text));
 }
 
-// The functions without a comment are those of nlohmann::json_sax; false ends the parsing.
-class Reader {
+// The functions without a comment are those of base::JsonHandler; false ends the parsing.
+class Reader final : public base::JsonHandler {
  public:
   Body body;
   std::string trouble;
 
-  bool null() { return ignored_ > 0 || (!places_.empty() && !is_array(places_.back())) || wrong("null"); }
-  bool boolean(bool it) { return scalar(Value(std::int64_t{it ? 1 : 0})); }
-  bool number_integer(Json::number_integer_t it) { return scalar(Value(std::int64_t{it})); }
-  bool number_unsigned(Json::number_unsigned_t it) {
+  bool null() override { return ignored_ > 0 || (!places_.empty() && !is_array(places_.back())) || wrong("null"); }
+  bool boolean(bool it) override { return scalar(Value(std::int64_t{it ? 1 : 0})); }
+  bool number_integer(std::int64_t it) override { return scalar(Value(it)); }
+  bool number_unsigned(std::uint64_t it) override {
     if (it > INT64_MAX) return scalar(Value(static_cast<double>(it)));
     return scalar(Value(static_cast<std::int64_t>(it)));
   }
-  bool number_float(Json::number_float_t it, const std::string&) { return scalar(Value(it)); }
-  bool string(std::string& it) { return scalar(Value(std::move(it))); }
-  bool binary(Json::binary_t&) { return wrong("binary data"); }
-  bool key(std::string& it) {
+  bool number_float(double it) override { return scalar(Value(it)); }
+  bool string(std::string& it) override { return scalar(Value(std::move(it))); }
+  bool key(std::string& it) override {
     if (ignored_ == 0) key_ = std::move(it);
     return true;
   }
-  bool start_object(std::size_t) { return open('{'); }
-  bool start_array(std::size_t) { return open('['); }
-  bool end_object() { return close(); }
-  bool end_array() { return close(); }
-  bool parse_error(std::size_t position, const std::string&, const nlohmann::detail::exception&) {
-    trouble = "invalid JSON body, at byte " + std::to_string(position);
-    return false;
-  }
+  bool start_object() override { return open('{'); }
+  bool start_array() override { return open('['); }
+  bool end_object() override { return close(); }
+  bool end_array() override { return close(); }
 
  private:
   struct OpenCondition {
@@ -433,8 +427,8 @@ std::string_view name_of(StreamRequest::Kind kind) {
 
 base::Result<Body> read_body(const std::string& json) {
   Reader reader;
-  if (!Json::sax_parse(json, &reader))
-    return base::make_error(base::Code::kArgument, reader.trouble.empty() ? "invalid JSON body" : reader.trouble);
+  if (const base::Status parsed = base::scan_json(json, "body", reader); !parsed)
+    return base::make_error(base::Code::kArgument, reader.trouble.empty() ? parsed.error().message : reader.trouble);
   if (reader.body.requests.empty())
     return base::make_error(base::Code::kArgument, "the body has no \"requests\"; docs/HTTP.md has an example");
   return std::move(reader.body);

@@ -4,6 +4,7 @@ import os
 import sqlite3
 import sys
 import threading
+import urllib.request
 
 sys.path.insert(0, os.path.dirname(__file__))
 from harness import STEADY, Cluster, main, scaled, wait_until  # noqa: E402
@@ -88,6 +89,28 @@ def refused_write(server, number):
         db.close()
 
 
+def check_lists(server, names):
+    """The full forms list every database once. The brief forms list a hundred, and count all."""
+    def http(path):
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{status['api_addr']}{path}") as answer:
+            return json.load(answer)
+
+    status = server.status()
+    host = Python(os.path.dirname(server.data_dir))
+    try:
+        host.ask("SELECT hql_remote(?)", "unix:" + server.data_dir)
+        full, brief = map(json.loads, host.ask("SELECT hql_status(), hql_status('brief')")[0])
+    finally:
+        host.kill()
+    for listed in status["databases"], full["databases"], json.loads(server.run("status", "--field", "databases").stdout):
+        assert sorted(each["name"] for each in listed) == sorted(names)
+        assert all(each.keys() == brief["databases"][0].keys() for each in listed)
+    assert sorted(http("/databases")["databases"]) == sorted(names)
+    for each in brief, http("/status"):
+        assert (each["database_count"], len(each["databases"])) == (len(names), 100)
+    assert status["database_count"] == full["database_count"] == len(names) and list(full) == list(brief)
+
+
 def one_node(workspace):
     count = scaled(120, 3000, 10000)
     expected = {number: 1 for number in range(count)}
@@ -95,8 +118,7 @@ def one_node(workspace):
     server = cluster.servers[0]
     cluster.start(**LOW).wait_healthy()
     in_parallel(server, make, list(expected))
-    status = server.status()
-    assert status["database_count"] == count and len(status["databases"]) == min(count, 100), status
+    check_lists(server, [name(number) for number in expected])
     wait_until(lambda: usage(server)[1] < 60, "the threads of databases without work to end")
     assert usage(server)[0] < DESCRIPTORS
     check_rows(server, expected)

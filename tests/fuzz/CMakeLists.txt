@@ -23,7 +23,8 @@ function(fuzz_code folder)
   endif()
 endfunction()
 
-fuzz_code(base SOURCES bytes.cc check.cc checksum.cc code.cc env.cc error_bytes.cc fault.cc log.cc posix_env.cc result.cc thread_lane.cc value.cc)
+fuzz_code(base SOURCES bytes.cc check.cc checksum.cc code.cc env.cc error_bytes.cc fault.cc json.cc log.cc posix_env.cc result.cc
+          thread_lane.cc value.cc)
 fuzz_code(raft SOURCES configuration.cc hard_state.cc message.cc DEPS base)
 fuzz_code(pages SOURCES body.cc name.cc patch.cc sums.cc sums_file.cc tx.cc DEPS base LIBS PkgConfig::LZ4)
 fuzz_code(wal SOURCES batch.cc dump.cc format.cc log.cc open.cc recovery.cc replay.cc segment.cc DEPS base)
@@ -74,6 +75,7 @@ function(fuzz_target name)
   set_tests_properties(fuzz_${name} fuzz_${name}_canary PROPERTIES LABELS fuzz TIMEOUT 600)
 endfunction()
 
+fuzz_target(base_json SOURCES base_json.cc RUNS 10000 CANARY_RUNS 50000 LENGTH 1024)
 fuzz_target(pages_entry SOURCES pages_entry.cc DEPS pages RUNS 20000 CANARY_RUNS 50000 LENGTH 2048)
 fuzz_target(pages_patch SOURCES pages_patch.cc DEPS pages RUNS 10000 CANARY_RUNS 50000 LENGTH 1024)
 fuzz_target(raft_codec SOURCES raft_codec.cc DEPS raft RUNS 30000 CANARY_RUNS 500000 LENGTH 1024)

@@ -16,6 +16,7 @@ bool names_the_place(const std::string& message) {
   if (message.rfind("fuzz.toml", 0) != 0 && message.rfind("environment: HQL_", 0) != 0) return false;
   if (message.find("unknown key \"") != std::string::npos || message.find("not a JSON object") != std::string::npos)
     return true;
+  if (message.find("the JSON is nested deeper") != std::string::npos) return true;
   const std::string place = "fuzz.toml:";
   if (message.size() > place.size() && message[place.size()] >= '0' && message[place.size()] <= '9')
     return true;  // line:column

@@ -62,6 +62,11 @@ class Tidy(unittest.TestCase):
                 ("signal", "signal(SIGPIPE, SIG_IGN);"),
                 ("atexit", "atexit(stop);"),
                 ("atfork", "pthread_atfork(a, b, c);"),
+                ("json", "auto tree = Json::parse(text, nullptr, false);"),
+                ("json", "base::Json::sax_parse(text, &reader);"),
+                ("json", 'auto tree = R"([1])"_json;'),
+                ("json", "nlohmann::json tree;"),
+                ("json", "return tree.dump(2);"),
                 ("cxx20", 'std::format("x");')]:
             self.assert_rule(rule, "net/a.cc" if rule == "atfork" else "vfs/a.cc", "int ok;", line)
 
@@ -95,6 +100,11 @@ class Tidy(unittest.TestCase):
         self.assert_clean("node/a.cc", '#include "raft/core.h"', '#include "vfs/gate.h"')
         self.assert_clean("ext/a.cc", '#include "node/node.h"', "#include <unistd.h>")
         self.assert_clean("tests/raft/a.cc", '#include "raft/core.h"', '#include "wal/log.h"')
+
+    def test_Include_OfJsonLibrary_OnlyInSources(self):
+        self.assert_rule("json", "ext/a.h", "#pragma once", "#include <nlohmann/json.hpp>")
+        self.assert_rule("json", "ext/a.cc", "#include <rapidjson/document.h>")
+        self.assert_clean("ext/a.cc", "#include <nlohmann/json.hpp>", "auto text = base::dump_json(base::read_json_or_discard(status_json()));")
 
     def test_Include_OfSqlite_OnlyThroughBase(self):
         self.assert_rule("sqlite", "vfs/a.cc", "#include <sqlite3.h>")

@@ -1,0 +1,38 @@
+// Parses JSON without building a tree: the parser calls a handler for each part. For HTTP bodies and result rows, which can be large.
+// Any thread. Nothing recurses. base/json.cc implements it, with the same parser as base/json.h.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+
+namespace base {
+
+// docs/SQL.md, "Limits of JSON". A handler limits what it keeps.
+inline constexpr std::size_t kJsonScanDepthMax = 256;  // 64 nested libSQL conditions take two levels each
+inline constexpr std::size_t kJsonScanSizeMax = std::size_t{1} << 30;  // the largest http_body_max
+
+// Each function returns false to stop the parser. A handler may move from the strings.
+class JsonHandler {
+ public:
+  virtual ~JsonHandler() = default;
+  virtual bool null() = 0;
+  virtual bool boolean(bool value) = 0;
+  virtual bool number_integer(std::int64_t value) = 0;  // only numbers with a minus sign
+  virtual bool number_unsigned(std::uint64_t value) = 0;
+  virtual bool number_float(double value) = 0;
+  virtual bool string(std::string& value) = 0;
+  virtual bool start_object() = 0;
+  virtual bool key(std::string& name) = 0;
+  virtual bool end_object() = 0;
+  virtual bool start_array() = 0;
+  virtual bool end_array() = 0;
+};
+
+// kArgument: the text is not JSON ("invalid JSON <what>, at byte 7"), it is over a limit, or the handler has stopped the parser.
+Status scan_json(std::string_view text, std::string_view what, JsonHandler& handler);
+
+}  // namespace base

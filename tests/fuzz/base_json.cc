@@ -1,0 +1,54 @@
+// Fuzz target: the JSON reader (base/json.h). Within the limits it accepts what the library's own tree builder accepts,
+// and builds the same tree. Beyond the limit of depth it refuses.
+//
+// input: levels u8 | text; the text is put inside that many arrays, and read with and without them
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <string>
+
+#include "base/json.h"
+#include "tests/fuzz/fuzz.h"
+
+namespace {
+
+using base::Json;
+
+void check(const std::string& text) {
+  std::size_t depth = 0;
+  const auto note_depth = [&depth](int around, Json::parse_event_t event, Json&) {
+    if (event == Json::parse_event_t::array_start || event == Json::parse_event_t::object_start)
+      depth = std::max(depth, static_cast<std::size_t>(around) + 1);
+    return true;
+  };
+  const Json expected = Json::parse(text, note_depth, false);
+  const auto read = base::read_json(text, "input");
+  FUZZ_REQUIRE(read.has_value() == (depth <= base::kJsonDepthMax));
+  if (!read) {
+    FUZZ_REQUIRE(read.error().code == base::Code::kArgument);
+    return FUZZ_REQUIRE(read.error().message.starts_with("input: the JSON is nested deeper"));
+  }
+  FUZZ_REQUIRE(read->is_discarded() == expected.is_discarded());
+  if (read->is_discarded()) return;
+  fuzz::accepted();
+  FUZZ_REQUIRE(base::dump_json(*read) == base::dump_json(expected));
+  FUZZ_REQUIRE(base::read_json_or_discard(base::dump_json(*read)) == *read);
+  FUZZ_CANARY(depth == 7);
+}
+
+}  // namespace
+
+void fuzz::run(base::ByteView input) {
+  Input in(input);
+  const std::size_t levels = in.u8();
+  const std::string text(base::text_of(in.rest()));
+  check(text);
+  check(std::string(levels, '[') + text + std::string(levels, ']'));
+}
+
+std::vector<fuzz::Seed> fuzz::seeds() {
+  const auto text = [](std::uint8_t levels, std::string_view json) { return chosen(levels, base::view_of(json)); };
+  return {{"valid-values", text(0, R"([null, true, -5, 18446744073709551615, 1.5e3, "text \u00e9"])")},
+          {"valid-name-twice", text(1, R"({"b": 1, "a": {"c": []}, "b": [2]})")},
+          {"valid-deepest", text(63, "{}")},
+          {"too-deep", text(64, "[")}};
+}
