@@ -4,6 +4,7 @@
 #include <zstd.h>
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
 
 #include "base/checksum.h"
@@ -125,6 +126,15 @@ base::Status each_entry(BlockReader& blocks, base::Reader first, Take take) {
   return in.at_end() ? base::ok() : base::Status(blocks.corrupt());
 }
 
+// Version 1 has no checksum of its header, and one flipped bit makes a 3 or a 5 of its number. So a later version has
+// one behind the header. Without it, only a number that no flipped bit explains counts as a version.
+bool is_newer(base::ByteView header) {
+  const std::uint32_t version = base::load_u32(&header[4]);
+  if (version <= kVersion || version > UINT8_MAX) return false;
+  return base::load_u32(&header[kHeaderSize]) == base::crc32c(header.first(kHeaderSize)) ||
+         !std::has_single_bit(version ^ kVersion);
+}
+
 struct OpenFile {
   std::unique_ptr<base::File> file;
   Index index;
@@ -132,11 +142,13 @@ struct OpenFile {
 
 base::Result<OpenFile> open_file(base::Env& env, const std::string& path) {
   HQL_ASSIGN(file, env.open(path, base::OpenMode::kReadOnly));
-  std::byte header[kHeaderSize];
+  std::byte header[kHeaderSize + 4] = {};
   HQL_ASSIGN(size, file->read(0, header));
-  if (size < sizeof header || base::load_u32(header) != kMagic)
+  if (size < kHeaderSize || base::load_u32(header) != kMagic)
     return base::make_error(base::Code::kCorrupt, path + ": no file of the shared state");
   const std::uint32_t version = base::load_u32(header + 4);
+  if (version != kVersion && !is_newer(header))
+    return base::make_error(base::Code::kCorrupt, path + ": its header is damaged");
   if (version != kVersion)
     return base::make_error(base::Code::kNewerFormat, path + ": format version " + std::to_string(version) +
                                                           ", this program knows " + std::to_string(kVersion));
@@ -180,6 +192,11 @@ base::Status write_file(base::Env& env, const std::string& path, const Saved& sa
   }
   HQL_TRY(env.rename(temporary, path));
   return env.sync_dir(parent_of(path));
+}
+
+base::Status check_header(base::Env& env, const std::string& path) {
+  HQL_TRY(open_file(env, path));
+  return base::ok();
 }
 
 base::Result<Index> read_file(base::Env& env, const std::string& path, State& state) {

@@ -31,6 +31,8 @@ base::Status write_file(base::Env& env, const std::string& path, const Saved& sa
 // Loads the file into an empty state. Returns the index at which it was saved.
 // kNotFound, kCorrupt (names the place), kNewerFormat, kIo. Hostile input (R18).
 base::Result<Index> read_file(base::Env& env, const std::string& path, State& state);
+// Reads only the header. Errors: those of read_file().
+base::Status check_header(base::Env& env, const std::string& path);
 // For `hiqlite dump`: one line for each cache, counter, lock and topic in the file.
 base::Status dump_file(base::Env& env, const std::string& path, const std::function<void(const std::string&)>& line);
 

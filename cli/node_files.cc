@@ -6,6 +6,7 @@
 
 #include "cache/saved.h"
 #include "cache/state.h"
+#include "node/format1.h"
 #include "node/identity.h"
 #include "node/meta.h"
 #include "node/shared_file.h"
@@ -36,13 +37,23 @@ base::Result<node::Identity> read_identity(base::Env& env, const std::string& pa
   return node::decode_identity(bytes);
 }
 
-// Each slot, or the reason why it does not count.
-base::Result<std::array<base::Result<node::MetaSlot>, kMetaSlots>> read_meta(base::Env& env, const std::string& path) {
+// Each slot, or the reason why it does not count. Prints a line when the file is of format 1.
+base::Result<std::array<base::Result<node::MetaSlot>, kMetaSlots>> read_meta(base::Env& env, const std::string& path,
+                                                                             const Line& line) {
   HQL_ASSIGN(bytes, base::read_file(env, path, kMetaSlots * node::kMetaSlotSize));
   bytes.resize(kMetaSlots * node::kMetaSlotSize);
   const base::ByteView all = bytes;
-  return std::array<base::Result<node::MetaSlot>, kMetaSlots>{node::decode_meta_slot(all.first(node::kMetaSlotSize)),
-                                                              node::decode_meta_slot(all.subspan(node::kMetaSlotSize))};
+  const auto slots_by = [all](auto decode) {
+    return std::array<base::Result<node::MetaSlot>, kMetaSlots>{decode(all.first(node::kMetaSlotSize)),
+                                                                decode(all.subspan(node::kMetaSlotSize))};
+  };
+  auto slots = slots_by(node::decode_meta_slot);
+  for (const auto& slot : slots)
+    if (slot || slot.error().code == base::Code::kNewerFormat) return slots;
+  auto older = slots_by(node::decode_format1_meta_slot);
+  if (!older[0] && !older[1]) return slots;
+  line(path + ": format 1; the next start of the node migrates this data directory");
+  return older;
 }
 
 // The file of the shared state that the newest slot names; "": none. A node reads no other file of that folder.
@@ -107,7 +118,7 @@ base::Status dump_node_files(base::Env& env, const std::string& data_dir, const 
          " incarnation=" + base::hex16(identity->incarnation.value));
   else
     line("id " + base::to_string(identity.error()));
-  if (const auto slots = read_meta(env, data_dir + "/meta")) {
+  if (const auto slots = read_meta(env, data_dir + "/meta", line)) {
     for (std::size_t i = 0; i < kMetaSlots; ++i) {
       if (const auto& slot = (*slots)[i]; slot)
         dump_slot(i, *slot, line);
@@ -137,7 +148,7 @@ base::Status verify_node_files(base::Env& env, const std::string& data_dir, cons
   if (const auto identity = read_identity(env, id); !identity) return named(id, identity.error());
   line(id + ": ok");
   const std::string meta = data_dir + "/meta";
-  const auto slots = read_meta(env, meta);
+  const auto slots = read_meta(env, meta, line);
   if (!slots) return named(meta, slots.error());
   for (const auto& slot : *slots)
     if (!slot && slot.error().code == base::Code::kNewerFormat) return named(meta, slot.error());
@@ -152,7 +163,8 @@ base::Status verify_node_files(base::Env& env, const std::string& data_dir, cons
   HQL_ASSIGN(files, sums_files(env, data_dir));
   for (const std::string& name : files) {
     const std::string path = dir + name;
-    if (const auto loaded = read_sums(env, path); !loaded) return named(path, loaded.error());
+    if (const auto loaded = read_sums(env, path); !loaded)
+      return loaded.error().code == base::Code::kNewerFormat ? loaded.error() : named(path, loaded.error());
     line(path + ": ok");
   }
   return base::ok();

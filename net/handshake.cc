@@ -22,6 +22,9 @@ HandshakeFailure noise(std::string text) {
 
 constexpr char kEncryptAll[] =
     ": set `tls_auto_certificates` (or `tls_raft_cert`) on all nodes, and `tls_raft_optional` until all have it";
+// Only the release of format 1 sends a cluster tag that differs from that of its successors.
+constexpr char kUpgradeAll[] =
+    "; or just one of the two nodes has been upgraded from format 1, and they cannot work together: upgrade all nodes";
 
 base::ByteView secret_bytes(std::string_view secret) { return base::view_of(secret.empty() ? kPublicSecret : secret); }
 
@@ -90,6 +93,7 @@ std::optional<HandshakeFailure> Handshake::on_frame(const FrameHeader& header, b
     std::string text = message->text;
     if (message->refusal == Refusal::kVersion)
       text += " (the peer speaks version " + std::to_string(message->version) + ")";
+    if (message->refusal == Refusal::kClusterTag && !text.ends_with(kUpgradeAll)) text += kUpgradeAll;
     return HandshakeFailure{message->refusal, "refused by the peer: " + text, HandshakeFailure::Tell::kNobody};
   }
   switch (state_) {
@@ -135,8 +139,8 @@ std::optional<HandshakeFailure> Handshake::check_greeting(base::ByteView payload
                                          std::to_string(self_.id.value) + "; compare `nodes`");
   }
   if (!equal_secret(peer_.cluster_tag, own_.cluster_tag)) {
-    return fail(Refusal::kClusterTag, "node " + std::to_string(peer_.from.value) +
-                                          " belongs to another cluster; compare `nodes` and `data_dir`");
+    return fail(Refusal::kClusterTag,
+                "node " + std::to_string(peer_.from.value) + " belongs to another cluster" + kUpgradeAll);
   }
   return {};
 }

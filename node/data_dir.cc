@@ -6,6 +6,7 @@
 #include "base/planted_bug.h"
 #include "cache/saved.h"
 #include "node/identity.h"
+#include "node/migration.h"
 #include "node/shared_file.h"
 
 namespace node {
@@ -164,6 +165,7 @@ Result<DataDir> open_data_dir(base::Env& env, const Config& config) {
   HQL_TRY(env.make_dir(dir));
   const auto id_read = read_id(env, dir);
   if (!id_read) return with_advice(dir, id_read.error());
+  if (const Status migrated = migrate_data_dir(env, config); !migrated) return with_advice(dir, migrated.error());
   const std::optional<Identity>& id = *id_read;
   std::unique_ptr<MetaFile> meta_file;
   if (auto opened = MetaFile::open(env, dir)) {

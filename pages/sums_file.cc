@@ -11,6 +11,9 @@
 //          80             88            96                  104
 //          | closed.inode | closed.size | closed.changed_ns | crc32c of bytes 0..103 |
 //
+// A slot of format 1 has no `closed`: its checksum is at 80, and zeros follow. It is read, never written.
+// A later version keeps magic, version and the checksum at 104 in their places.
+//
 // Checksums tell a torn write from a complete one. A checksum block has no checksum of its own: if one of its entries
 // is wrong, only the hash block of that entry counts as unknown, and its pages are hashed again.
 #include <algorithm>
@@ -28,6 +31,7 @@ constexpr std::uint32_t kGroupBlocks = 512;
 constexpr std::uint64_t kMagic = 0x31534d55534c5148ULL;  // "HQLSUMS1"
 constexpr std::uint32_t kVersion = 1;
 constexpr std::size_t kSlotSize = 108;
+constexpr std::size_t kFormat1SlotSize = 84;
 
 std::uint64_t checksum_block_at(std::uint32_t group) {
   return (2 + std::uint64_t{group} * (kGroupBlocks + 1)) * kBlockSize;
@@ -64,10 +68,27 @@ base::Bytes encode_slot(const SumsRecord& record) {
   return out.take();
 }
 
+bool ends_in_checksum(base::ByteView bytes) {
+  return base::load_u32(&bytes[bytes.size() - 4]) == base::crc32c(bytes.first(bytes.size() - 4));
+}
+
+// The version in an intact slot; 0 for any other block.
+std::uint32_t slot_version(base::ByteView block) {
+  const bool intact = base::load_u64(block.data()) == kMagic && ends_in_checksum(block.first(kSlotSize));
+  return intact ? base::load_u32(&block[8]) : 0;
+}
+
+bool is_format1_slot(base::ByteView block) {
+  const base::ByteView rest = block.subspan(kFormat1SlotSize, kSlotSize - kFormat1SlotSize);
+  return ends_in_checksum(block.first(kFormat1SlotSize)) &&
+         std::all_of(rest.begin(), rest.end(), [](std::byte each) { return each == std::byte{0}; });
+}
+
 // Returns false when the slot is not valid.
 bool decode_slot(base::ByteView bytes, SumsRecord& record) {
   if (bytes.size() < kSlotSize) return false;
-  if (base::load_u32(&bytes[kSlotSize - 4]) != base::crc32c(bytes.first(kSlotSize - 4))) return false;
+  const bool format1 = is_format1_slot(bytes);
+  if (!format1 && !ends_in_checksum(bytes.first(kSlotSize))) return false;
   base::Reader in(bytes.first(kSlotSize));
   if (in.u64() != kMagic) return false;
   if (in.u32() != kVersion) return false;
@@ -84,6 +105,7 @@ bool decode_slot(base::ByteView bytes, SumsRecord& record) {
   record.closed.inode = in.u64();
   record.closed.size = in.u64();
   record.closed.changed_ns = in.u64();
+  if (format1) record.closed = {};
   return in.ok() && valid_page_size(record.page_size);
 }
 
@@ -103,6 +125,9 @@ base::Result<std::unique_ptr<SumsFile>> SumsFile::open(base::Env& env, const std
   sums->file_ = std::move(file);
   for (std::uint64_t slot = 0; slot < 2; ++slot) {
     HQL_ASSIGN(bytes, read_block(*sums->file_, slot * kBlockSize));
+    if (const std::uint32_t version = slot_version(bytes); version > kVersion)
+      return base::make_error(base::Code::kNewerFormat, path + ": format version " + std::to_string(version) +
+                                                            ", this program knows " + std::to_string(kVersion));
     SumsRecord record;
     if (decode_slot(bytes, record) && record.generation > sums->record_.generation) sums->record_ = record;
   }

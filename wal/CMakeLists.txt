@@ -1,1 +1,1 @@
-hql_library(wal SOURCES batch.cc dump.cc format.cc log.cc open.cc recovery.cc replay.cc segment.cc DEPS base)
+hql_library(wal SOURCES batch.cc dump.cc format.cc format1.cc log.cc migration.cc open.cc recovery.cc replay.cc segment.cc DEPS base)

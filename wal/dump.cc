@@ -1,6 +1,7 @@
 // dump and verify: print and check a log directory, for people and for scripts. Read-only. They continue after damage.
 #include <algorithm>
 
+#include "wal/format1.h"
 #include "wal/recovery.h"
 
 namespace wal {
@@ -88,7 +89,7 @@ void dump_record(const Record& record, const Line& line) {
 }
 
 // Prints the batches of one segment, and one line for each run of blocks without a batch.
-base::Status dump_batches(base::File& file, const SegmentHeader& segment, const Line& line) {
+base::Status dump_batches(base::File& file, const SegmentHeader& segment, const Layout& layout, const Line& line) {
   HQL_ASSIGN(size, file.size());
   WindowReader reader(file);
   std::uint64_t bad_from = 0;
@@ -98,7 +99,7 @@ base::Status dump_batches(base::File& file, const SegmentHeader& segment, const 
   };
   for (std::uint64_t offset = kDataStart; offset < size;) {
     HQL_ASSIGN(block, reader.view(offset, kBlockSize));
-    const auto header = decode_batch_header(block);
+    const auto header = layout.batch_header(block);
     if (!header || !is_at(*header, segment, offset)) {
       if (bad_from == 0) bad_from = offset;
       offset += kBlockSize;
@@ -107,7 +108,7 @@ base::Status dump_batches(base::File& file, const SegmentHeader& segment, const 
     end_of_bad(offset, " bytes without a batch: damage, if the next batch is counted");
     const std::uint64_t length = align_up(header->length, kBlockSize);
     HQL_ASSIGN(batch, reader.view(offset, length));
-    const auto records = decode_records(*header, batch);
+    const auto records = decode_records(*header, batch, layout);
     line("  offset=" + std::to_string(offset) + " batch lsn=" + std::to_string(header->lsn.value) +
          " durable_through=" + std::to_string(header->durable_through.value) +
          " length=" + std::to_string(header->length) + " flags=" + flags_text(header->flags) +
@@ -123,7 +124,7 @@ base::Status dump_batches(base::File& file, const SegmentHeader& segment, const 
   return base::ok();
 }
 
-base::Status dump_segment(base::Env& env, const std::string& path, const Line& line) {
+base::Status dump_segment(base::Env& env, const std::string& path, const Layout& layout, const Line& line) {
   HQL_ASSIGN(file, env.open(path, base::OpenMode::kReadOnly));
   HQL_ASSIGN(size, file->size());
   line("segment " + path + " bytes=" + std::to_string(size));
@@ -131,7 +132,7 @@ base::Status dump_segment(base::Env& env, const std::string& path, const Line& l
   for (std::uint64_t offset = 0; offset < kDataStart; offset += kBlockSize) {
     Bytes block(kBlockSize);
     HQL_ASSIGN(count, file->read(offset, block));
-    auto decoded = decode_segment_header(ByteView(block).first(count));
+    auto decoded = layout.segment_header(ByteView(block).first(count));
     if (!decoded) {
       line("  offset=" + std::to_string(offset) + " BAD: " + decoded.error().message);
     } else if (!header) {
@@ -140,13 +141,16 @@ base::Status dump_segment(base::Env& env, const std::string& path, const Line& l
   }
   if (!header) return base::ok();
   dump_header(*header, line);
-  return dump_batches(*file, *header, line);
+  return dump_batches(*file, *header, layout, line);
 }
 
 }  // namespace
 
 base::Status dump(base::Env& env, const std::string& dir, const Line& line) {
   HQL_ASSIGN(names, env.list(dir));
+  HQL_ASSIGN(format1, is_format1_log(env, dir));
+  const Layout& layout = format1 ? kFormat1Layout : kLayout;
+  if (format1) line("log format=1");
   bool any = false;
   const std::string prefix = dir + "/";
   for (const std::string& name : names) {
@@ -156,10 +160,10 @@ base::Status dump(base::Env& env, const std::string& dir, const Line& line) {
       continue;
     }
     any = true;
-    HQL_TRY(dump_segment(env, path, line));
+    HQL_TRY(dump_segment(env, path, layout, line));
   }
   if (!any) return base::make_error(base::Code::kNotFound, dir + " holds no log segment");
-  HQL_ASSIGN(recovery, recover(env, dir, {}, RecoverMode::kReadOnly));
+  HQL_ASSIGN(recovery, recover(env, dir, {}, RecoverMode::kReadOnly, layout));
   for (const std::string& remark : recovery.remarks) line("remark " + remark);
   const LogState& state = recovery.state;
   line("log floor=" + id_text(state.floor) + " last=" + id_text(state.index.last()) +
@@ -170,7 +174,9 @@ base::Status dump(base::Env& env, const std::string& dir, const Line& line) {
 }
 
 base::Status verify(base::Env& env, const std::string& dir) {
-  HQL_ASSIGN(recovery, recover(env, dir, {}, RecoverMode::kReadOnly));
+  HQL_ASSIGN(format1, is_format1_log(env, dir));
+  const Layout& layout = format1 ? kFormat1Layout : kLayout;
+  HQL_ASSIGN(recovery, recover(env, dir, {}, RecoverMode::kReadOnly, layout));
   const auto corrupt = [](const std::string& text) { return base::make_error(base::Code::kCorrupt, text); };
   if (recovery.damage) return corrupt(recovery.damage->where);
   if (!recovery.remarks.empty()) return corrupt(recovery.remarks.front());
@@ -179,7 +185,7 @@ base::Status verify(base::Env& env, const std::string& dir) {
   SegmentStore store(env, dir, kSegmentSizeMin, 0);
   const EntryIndex& index = recovery.state.index;
   for (Index at = index.first_index(); at <= index.last_index(); at = at.next()) {
-    HQL_ASSIGN(entry, read_entry(store, recovery.segments, at, index.at(at)));
+    HQL_ASSIGN(entry, read_entry(store, recovery.segments, at, index.at(at), layout));
     if (entry.id.index != at) return corrupt("entry " + std::to_string(at.value) + " is not where the index says");
   }
   return base::ok();

@@ -11,6 +11,7 @@ namespace wal {
 namespace {
 
 constexpr std::size_t kHardStateAt = 152;  // in the segment header
+constexpr std::size_t kFormat1MarkAt = 640;
 
 bool in_range(LogId id) { return id.term.value <= kNumberMax && id.index.value <= kNumberMax; }
 
@@ -75,6 +76,14 @@ Bytes encode(const SegmentHeader& header) {
   return block;
 }
 
+bool is_format1_header(ByteView block) {
+  if (block.size() < kBlockSize) return false;
+  const std::byte* at = block.data();
+  return base::load_u32(at + 4) == kSegmentMagic && base::load_u32(at + 8) == 1 &&
+         base::load_u64(at + kFormat1MarkAt) != 0 &&
+         base::load_u32(at) == base::crc32c(block.subspan(4, kBlockSize - 4));
+}
+
 base::Result<SegmentHeader> decode_segment_header(ByteView block) {
   const auto corrupt = [](const char* why) { return base::make_error(base::Code::kCorrupt, why); };
   if (block.size() < kBlockSize) return corrupt("segment header is cut short");
@@ -89,6 +98,7 @@ base::Result<SegmentHeader> decode_segment_header(ByteView block) {
                                                           std::to_string(kFormatVersion) +
                                                           ", the one this program knows");
   }
+  if (is_format1_header(block)) return corrupt("segment header is of format 1");
   SegmentHeader header;
   header.segment_size = base::load_u64(at + 16);
   header.sequence = base::load_u64(at + 24);
@@ -211,14 +221,14 @@ std::optional<Record> decode_record(ByteView bytes, std::uint32_t seed) {
   return record;
 }
 
-std::optional<std::vector<Record>> decode_records(const BatchHeader& header, ByteView batch) {
+std::optional<std::vector<Record>> decode_records(const BatchHeader& header, ByteView batch, const Layout& layout) {
   if (batch.size() < header.length) return std::nullopt;
   const std::uint32_t seed = record_seed(header.salt);
-  ByteView rest = batch.first(header.length).subspan(kBatchHeaderSize);
+  ByteView rest = batch.first(header.length).subspan(layout.batch_header_size);
   std::vector<Record> records;
   std::uint32_t chain = 0;
   while (!rest.empty()) {
-    const auto record = decode_record(rest, seed);
+    const auto record = layout.record(rest, seed);
     if (!record || record->size > rest.size()) return std::nullopt;
     chain = base::crc32c(rest.first(4), chain);
     rest = rest.subspan(record->size);

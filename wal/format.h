@@ -29,6 +29,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/entry.h"
@@ -126,7 +127,7 @@ struct RecordHeader {
 
 // One block.
 Bytes encode(const SegmentHeader& header);
-// Errors: kCorrupt (not a segment header, or rotten), kNewerFormat (a version this program does not know).
+// Errors: kCorrupt (not a segment header, rotten, or of format 1), kNewerFormat (a version this program does not know).
 base::Result<SegmentHeader> decode_segment_header(ByteView block);
 
 // Writes kBatchHeaderSize bytes at `at` and returns the header's crc.
@@ -150,10 +151,26 @@ struct Record {
 };
 std::optional<Record> decode_record(ByteView bytes, std::uint32_t seed);
 
+// How the bytes of one on-disk format are read. Recovery and dump read both formats through this; only format 2 is written.
+struct Layout {
+  std::size_t batch_header_size;
+  std::size_t record_header_size;
+  base::Result<SegmentHeader> (*segment_header)(ByteView block);
+  std::optional<BatchHeader> (*batch_header)(ByteView bytes);
+  std::optional<Record> (*record)(ByteView bytes, std::uint32_t seed);
+};
+inline constexpr Layout kLayout{kBatchHeaderSize, kRecordHeaderSize, decode_segment_header, decode_batch_header,
+                                decode_record};
+
 // Reads the records of a batch and checks them and the chain.
 // `batch` is `length` bytes, beginning with the batch header.
 // Nothing when any part is wrong: a batch counts as a whole or not at all.
-std::optional<std::vector<Record>> decode_records(const BatchHeader& header, ByteView batch);
+std::optional<std::vector<Record>> decode_records(const BatchHeader& header, ByteView batch,
+                                                  const Layout& layout = kLayout);
+
+// Whether `block` is an intact segment header of format 1 (wal/format1.h). Both formats say version 1.
+// In format 1 the u64 at offset 640 is at least 1. In format 2 everything from offset 408 on is zero.
+bool is_format1_header(ByteView block);
 
 // Makes "0000000000000001.seg" from 1, and back. Nothing for other names.
 std::string segment_name(std::uint64_t sequence);

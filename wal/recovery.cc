@@ -44,12 +44,12 @@ base::Status check_identity(const Identity& found, const Identity& expected, con
 
 class Scanner {
  public:
-  Scanner(base::Env& env, std::string dir, const Identity& expected, RecoverMode mode)
-      : env_(env), dir_(std::move(dir)), expected_(expected), mode_(mode) {}
+  Scanner(base::Env& env, std::string dir, const Identity& expected, RecoverMode mode, const Layout& layout)
+      : env_(env), dir_(std::move(dir)), expected_(expected), mode_(mode), layout_(layout) {}
 
   base::Result<Recovery> run() {
     HQL_TRY(load());
-    Replay replay(out_.segments);
+    Replay replay(out_.segments, layout_);
     for (std::size_t i = 0; i < out_.segments.size(); ++i) {
       const bool last = i + 1 == out_.segments.size();
       const Lsn limit = last ? Lsn{} : out_.segments[i + 1].header.first_lsn;
@@ -108,7 +108,7 @@ class Scanner {
     std::optional<SegmentHeader> header;
     std::string reason;
     for (std::uint64_t offset = 0; offset < kDataStart; offset += kBlockSize) {
-      auto decoded = decode_segment_header(ByteView(blocks).subspan(std::min<std::size_t>(offset, count)));
+      auto decoded = layout_.segment_header(ByteView(blocks).subspan(std::min<std::size_t>(offset, count)));
       if (decoded) {
         if (!header) header = std::move(*decoded);
         continue;
@@ -146,8 +146,8 @@ class Scanner {
     WindowReader reader(file);
     std::optional<SegmentHeader> best;
     for (std::uint64_t offset = kDataStart; offset < size; offset += kBlockSize) {
-      HQL_ASSIGN(block, reader.view(offset, kBatchHeaderSize));
-      const auto header = decode_batch_header(block);
+      HQL_ASSIGN(block, reader.view(offset, layout_.batch_header_size));
+      const auto header = layout_.batch_header(block);
       if (!header || std::uint64_t{header->block} * kBlockSize != offset) continue;
       if (best && best->sequence >= header->sequence) continue;
       best.emplace();
@@ -172,9 +172,9 @@ class Scanner {
     std::vector<Found> found;
     const std::uint64_t start = offset;
     HQL_ASSIGN(size, segment.file->size());
-    for (; offset + kBatchHeaderSize <= size; offset += kBlockSize) {
-      HQL_ASSIGN(block, reader.view(offset, kBatchHeaderSize));
-      const auto header = decode_batch_header(block);
+    for (; offset + layout_.batch_header_size <= size; offset += kBlockSize) {
+      HQL_ASSIGN(block, reader.view(offset, layout_.batch_header_size));
+      const auto header = layout_.batch_header(block);
       if (!header || !is_at(*header, segment.header, offset) || header->lsn <= after) continue;
       if (limit && header->lsn >= limit) continue;
       // Each batch between takes at least one block. A header that comes
@@ -241,14 +241,14 @@ class Scanner {
   base::Result<Taken> take(Replay& replay, WindowReader& reader, const Segment& segment, std::uint64_t offset,
                            std::optional<std::uint32_t> previous_crc) {
     Taken taken;
-    HQL_ASSIGN(front, reader.view(offset, kBatchHeaderSize));
-    const auto header = decode_batch_header(front);
+    HQL_ASSIGN(front, reader.view(offset, layout_.batch_header_size));
+    const auto header = layout_.batch_header(front);
     if (!header || !is_at(*header, segment.header, offset) || header->lsn != replay.expected()) return taken;
     if (previous_crc && header->previous_crc != *previous_crc) return taken;
     taken.header = header;
     const std::uint64_t size = align_up(header->length, kBlockSize);
     HQL_ASSIGN(batch, reader.view(offset, size));
-    const auto records = decode_records(*header, batch);
+    const auto records = decode_records(*header, batch, layout_);
     if (!records) return taken;
     const ByteView padding = batch.subspan(header->length);
     if (std::any_of(padding.begin(), padding.end(), [](std::byte b) { return b != std::byte{0}; })) {
@@ -269,7 +269,7 @@ class Scanner {
     for (const Found& later : found) {
       if (!(later.header.flags & kFlagEcho)) continue;
       HQL_ASSIGN(batch, reader.view(later.offset, later.header.length));
-      if (const auto records = decode_records(later.header, batch)) replay.salvage(*records);
+      if (const auto records = decode_records(later.header, batch, layout_)) replay.salvage(*records);
     }
     return base::ok();
   }
@@ -289,6 +289,7 @@ class Scanner {
   const std::string dir_;
   const Identity expected_;
   const RecoverMode mode_;
+  const Layout& layout_;
   Recovery out_;
   std::vector<Unreadable> unreadable_;
   std::vector<std::uint64_t> guessed_;  // sequences
@@ -297,12 +298,13 @@ class Scanner {
 
 }  // namespace
 
-base::Result<Recovery> recover(base::Env& env, const std::string& dir, const Identity& expected, RecoverMode mode) {
-  return Scanner(env, dir, expected, mode).run();
+base::Result<Recovery> recover(base::Env& env, const std::string& dir, const Identity& expected, RecoverMode mode,
+                               const Layout& layout) {
+  return Scanner(env, dir, expected, mode, layout).run();
 }
 
-base::Result<base::Entry> read_entry(SegmentStore& store, std::vector<Segment>& segments, Index index,
-                                     const Slot& slot) {
+base::Result<base::Entry> read_entry(SegmentStore& store, std::vector<Segment>& segments, Index index, const Slot& slot,
+                                     const Layout& layout) {
   const auto found = std::find_if(segments.begin(), segments.end(),
                                   [&](const Segment& segment) { return segment.header.sequence == slot.sequence; });
   CHECK(found != segments.end());
@@ -320,9 +322,9 @@ base::Result<base::Entry> read_entry(SegmentStore& store, std::vector<Segment>& 
     };
     // The first read gives the length of the record. For a whole entry it was enough, because its size is known.
     const std::size_t rest = slot.size - payload.size();
-    record_bytes.resize(kRecordHeaderSize + std::min(rest, kBatchSizeMax));
+    record_bytes.resize(layout.record_header_size + std::min(rest, kBatchSizeMax));
     HQL_ASSIGN(count, file->read(offset, record_bytes));
-    const auto record = decode_record(ByteView(record_bytes).first(count), record_seed(segment.header.salt));
+    const auto record = layout.record(ByteView(record_bytes).first(count), record_seed(segment.header.salt));
     if (!record) return corrupt();
     const RecordHeader& header = record->header;
     const RecordType wanted = first ? (header.length == slot.size ? RecordType::kEntry : RecordType::kFirst)
@@ -335,7 +337,7 @@ base::Result<base::Entry> read_entry(SegmentStore& store, std::vector<Segment>& 
     if (payload.size() == slot.size) break;
     // The next fragment is the first record of the next batch. Skip an echo.
     offset = align_up(offset + record->size, kBlockSize);
-    std::byte head[kBatchHeaderSize];
+    Bytes head(layout.batch_header_size);
     while (true) {
       if (offset >= segments[at].end) {
         if (++at == segments.size()) return corrupt();
@@ -344,7 +346,7 @@ base::Result<base::Entry> read_entry(SegmentStore& store, std::vector<Segment>& 
       }
       HQL_ASSIGN(next_file, store.file(segments[at]));
       HQL_ASSIGN(head_count, next_file->read(offset, head));
-      const auto next = decode_batch_header(ByteView(head, head_count));
+      const auto next = layout.batch_header(ByteView(head).first(head_count));
       if (!next || !is_at(*next, segments[at].header, offset)) {
         return base::make_error(base::Code::kCorrupt,
                                 at_offset(segments[at].path, offset) + ": batch header is unreadable");
@@ -352,7 +354,7 @@ base::Result<base::Entry> read_entry(SegmentStore& store, std::vector<Segment>& 
       if (!(next->flags & kFlagEcho)) break;
       offset += align_up(next->length, kBlockSize);
     }
-    offset += kBatchHeaderSize;
+    offset += layout.batch_header_size;
   }
   base::Entry entry;
   entry.id = {slot.term, index};

@@ -47,10 +47,11 @@ struct Recovery {
 // Errors: kNotFound (no segment at all), kCorrupt (none is readable), kNewerFormat, kIo,
 // kMisuse (the log of another node, or of another incarnation
 // than `expected`; checked only when `expected` names a node).
-base::Result<Recovery> recover(base::Env& env, const std::string& dir, const Identity& expected, RecoverMode mode);
+base::Result<Recovery> recover(base::Env& env, const std::string& dir, const Identity& expected, RecoverMode mode,
+                               const Layout& layout = kLayout);
 
 // Reads the entry at `slot`, fragments included, and checks it. Errors: kCorrupt naming the place, kIo.
-base::Result<base::Entry> read_entry(SegmentStore& store, std::vector<Segment>& segments, Index index,
-                                     const Slot& slot);
+base::Result<base::Entry> read_entry(SegmentStore& store, std::vector<Segment>& segments, Index index, const Slot& slot,
+                                     const Layout& layout = kLayout);
 
 }  // namespace wal

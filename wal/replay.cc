@@ -19,7 +19,8 @@ bool ends_at(EntryIndex& index, LogId last) {
 
 }  // namespace
 
-Replay::Replay(const std::vector<Segment>& segments) {
+Replay::Replay(const std::vector<Segment>& segments, const Layout& layout)
+    : record_header_size_(layout.record_header_size) {
   for (const Segment& segment : segments) {
     const SegmentHeader& header = segment.header;
     if (header.settled_from) settled_.push_back({header.settled_from, header.first_lsn, header.sequence});
@@ -149,7 +150,7 @@ void Replay::batch(const BatchHeader& header, const std::vector<Record>& records
   for (const Record& record : records) {
     Pending pending{record.header, header.sequence, 0, header.lsn, {}};
     pending.offset = static_cast<std::uint32_t>(
-        offset + static_cast<std::size_t>(record.payload.data() - bytes.data()) - kRecordHeaderSize);
+        offset + static_cast<std::size_t>(record.payload.data() - bytes.data()) - record_header_size_);
     if (record.header.type == RecordType::kHardState) pending.hard_state = base::copy_of(record.payload);
     pending_.push_back(std::move(pending));
   }

@@ -21,7 +21,7 @@ namespace wal {
 class Replay {
  public:
   // `segments`: all of them, by sequence. Their headers tell which gaps an earlier start found and dealt with.
-  explicit Replay(const std::vector<Segment>& segments);
+  Replay(const std::vector<Segment>& segments, const Layout& layout);
 
   // The lsn that must come next.
   [[nodiscard]] Lsn expected() const { return expected_; }
@@ -71,6 +71,7 @@ class Replay {
   [[nodiscard]] bool is_void(const SegmentHeader& header) const;
   LogId settle();
 
+  const std::size_t record_header_size_;
   LogState state_;
   EntryIndex before_gap_;
   Lsn lost_from_;       // not 0: the log is lost from here on; `before_gap_` is the state before

@@ -1,7 +1,7 @@
 // Fuzz target: the file of page hashes (pages/sums_file.cc). A file of any bytes opens to no record, a record, or is refused; a hash block whose
 // checksum is wrong is named; what is written afterwards is what the next open finds.
 //
-// input: page size u8 (512 << size % 8) | mode u8 (1: slots get their checksum, 2: their page size, 4: blocks get their checksums)
+// input: page size u8 (512 << size % 8) | mode u8 (1: slots get their checksum, 2: their page size, 4: blocks get their checksums, 8: format 1)
 //        | slot 0, slot 1: 104 bytes each | length u16 | bytes from block 2 on, each standing for 16 equal ones
 #include "pages/sums.h"
 #include "tests/fuzz/fuzz.h"
@@ -13,6 +13,7 @@ using base::Bytes;
 
 constexpr std::size_t kBlock = 4096;
 constexpr std::size_t kSlotBytes = 104;
+constexpr std::size_t kFormat1SlotBytes = 80;
 constexpr char kPath[] = "app.db.sums";
 
 Bytes make_file(fuzz::Input& in, std::uint32_t page_size) {
@@ -24,6 +25,10 @@ Bytes make_file(fuzz::Input& in, std::uint32_t page_size) {
     std::copy(bytes.begin(), bytes.end(), at);
     if (mode & 2) base::store_u32(at + 12, page_size);
     if (mode & 1) base::store_u32(at + kSlotBytes, base::crc32c({at, kSlotBytes}));
+    if (mode & 8) {
+      std::fill(at + kFormat1SlotBytes, at + kSlotBytes + 4, std::byte{0});
+      base::store_u32(at + kFormat1SlotBytes, base::crc32c({at, kFormat1SlotBytes}));
+    }
   }
   const base::ByteView pattern = in.bytes(in.u16());
   for (const std::byte each : pattern) file.insert(file.end(), 16, each);
@@ -51,6 +56,7 @@ void fuzz::run(base::ByteView input) {
   wal_test::DiskEnv env(1);
   env.put(kPath, make_file(in, page_size));
   auto file = pages::SumsFile::open(env, kPath);
+  if (!file && file.error().code == base::Code::kNewerFormat) return;
   FUZZ_REQUIRE_OK(file);
   auto loaded = (*file)->load(page_size);
   if (!loaded) {
