@@ -123,8 +123,9 @@ std::string refusal(Confined how, Sees sees, int action, const char* one, const 
     case SQLITE_SAVEPOINT:
       if (how == Confined::kStream) return "";
       return "BEGIN, COMMIT, ROLLBACK and SAVEPOINT are not possible in " + where +
-             (how == Confined::kForwarded ? ": use hql_txn or hql_batch, or \"transaction\" over HTTP, which are atomic"
-                                          : ": use the parameter \"transaction\"");
+             (how == Confined::kForwarded
+                  ? " of one statement: send the whole transaction in one request, such as hql_txn or hql_batch"
+                  : ": use the parameter \"transaction\"");
     case SQLITE_PRAGMA:
       return refused_pragma(how, where, one, two);
     case SQLITE_FUNCTION:

@@ -9,6 +9,7 @@
 // some, the batch runs again, with a savepoint for that request.
 // OR ROLLBACK and RAISE(ROLLBACK) end the whole transaction. The
 // request that did it keeps its error, and the others run again.
+// BEGIN, COMMIT and ROLLBACK of a request are savepoints inside its own (exec/transaction.h).
 #include "exec/executor.h"
 
 #include <sys/resource.h>
@@ -26,6 +27,7 @@
 #include "exec/sql_outline.h"
 #include "exec/statements.h"
 #include "exec/thread_clock.h"
+#include "exec/transaction.h"
 #include "vfs/shim.h"
 
 namespace exec {
@@ -50,6 +52,14 @@ struct Job {
 };
 
 constexpr base::Micros kReactMax = 50 * base::kMillisecond;  // of a statement whose time is over
+
+// Whether the request can fail after one of its statements is done. A text of kEach or kAll may be a script.
+bool may_have_several(const Request& request) {
+  if (request.statements.size() > 1 || request.kind == RequestKind::kBatch || request.kind == RequestKind::kDump)
+    return true;
+  return (request.kind == RequestKind::kEach || request.kind == RequestKind::kAll) &&
+         request.statements.front().sql.find(';') != std::string::npos;
+}
 
 // Counts the statements that run.
 class Busy {
@@ -303,9 +313,8 @@ void SqlExecutor::run_job(Job& job, std::size_t place) {
   sqlite3_db_config(db_, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &enforced);
   if (enforced != request.foreign_keys)
     sqlite3_db_config(db_, SQLITE_DBCONFIG_ENABLE_FKEY, int{request.foreign_keys}, &enforced);
-  const bool savepoint = job.careful || request.statements.size() > 1 || request.kind == RequestKind::kBatch ||
-                         request.kind == RequestKind::kDump || request.foreign_keys == 1 || request.fence ||
-                         !request.once.empty();
+  const bool savepoint =
+      job.careful || may_have_several(request) || request.foreign_keys == 1 || request.fence || !request.once.empty();
   if (savepoint && run_->control("SAVEPOINT hql_request") != SQLITE_OK) {
     job.answer = run_->sqlite_error();
     return;

@@ -63,8 +63,11 @@ void Leftovers::begin() {
   sqlite3_set_last_insert_rowid(db_, 0);
   total_before_ = total_changes_of(db_);
   created_ = false;
-  // SQLite sets this flag while it compiles the pragma, so compile it again here. Not earlier: that would also delete
-  // the count of violations of the last request. A commit resets the flag by itself.
+  end_deferral();  // not earlier: the executor needs the count of violations of the last request
+}
+
+// SQLite sets this flag while it compiles the pragma, so compile it again here. A real commit resets the flag by itself.
+void Leftovers::end_deferral() {
   if (std::exchange(deferred_, false)) sqlite3_exec(db_, "PRAGMA defer_foreign_keys = OFF", nullptr, nullptr, nullptr);
 }
 

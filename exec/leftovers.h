@@ -28,6 +28,8 @@ class Leftovers {
   // an object (temporary or not), or one that sets defer_foreign_keys.
   void note_creation() { created_ = true; }
   void note_deferred() { deferred_ = true; }
+  // Switches defer_foreign_keys off, as the end of a transaction does. That also deletes the count of violations.
+  void end_deferral();
   // Call it when the request has ended, still inside its transaction.
   // Drops its temporary objects and returns how many there were.
   // kSql: roll the request back; that removes them.

@@ -33,7 +33,7 @@ enum class RequestKind : std::uint8_t {
   // For the HTTP API. The answer has the results of exec/results.h. A request of one statement fails as kExecute does.
   kEach = 5,  // several statements; one that fails changes nothing, and the others count
   kAll = 6,   // several statements, all or none; the results end with the one that failed
-  kDump = 7,  // as kBatch, for the output of `.dump`: its BEGIN, COMMIT and PRAGMA foreign_keys have no effect
+  kDump = 7,  // as kBatch, for the output of `.dump`: PRAGMA foreign_keys has no effect, ROLLBACK is an error
 };
 
 // How the columns of results are named: "id", or "product.id". An expression has no table.

@@ -88,6 +88,30 @@ bool begins_with_word(std::string_view sql, std::string_view word) {
   return is_word(token, word);
 }
 
+std::string first_words(std::string_view sql, std::size_t count) {
+  constexpr std::size_t kWordMax = 32;  // longer than every keyword and pragma
+  std::string_view token = take_token(sql);
+  while (token == ";") token = take_token(sql);
+  std::string words;
+  while (count > 0 && !token.empty() && token != ";") {
+    if (!words.empty()) words += ' ';
+    words += token.substr(0, kWordMax);
+    if (--count > 0) token = take_token(sql);
+  }
+  for (char& letter : words)
+    if (letter >= 'a' && letter <= 'z') letter = static_cast<char>(letter - 'a' + 'A');
+  return words;
+}
+
+bool has_transaction_control(std::string_view sql) {
+  for (std::string_view before = ";", token; !(token = take_token(sql)).empty(); before = token) {
+    if (before != ";") continue;
+    for (const std::string_view word : {"BEGIN", "COMMIT", "ROLLBACK", "SAVEPOINT", "RELEASE"})
+      if (is_word(token, word)) return true;
+  }
+  return false;
+}
+
 std::vector<std::string> calls_in_checks(std::string_view sql) {
   std::string text(sql);
   for (char& letter : text) {

@@ -7,6 +7,7 @@
 
 #include "exec/json.h"
 #include "exec/rows.h"
+#include "exec/sql_outline.h"
 #include "exec/text_functions.h"
 #include "vfs/gate.h"
 #include "vfs/shim.h"
@@ -26,6 +27,12 @@ base::Error too_many_rows() {
   return base::make_error(base::Code::kTooLarge, "the rows of one request are limited to 32 MiB of JSON");
 }
 
+base::Error left_open() {
+  return base::make_error(base::Code::kRefused,
+                          "the request ends inside a transaction: its COMMIT or RELEASE is missing or has failed, or "
+                          "the text is cut off; send a whole transaction in one request; nothing was changed");
+}
+
 // SQLite would stop reading at a zero byte and ignore the rest without an error.
 base::Status check_text(const std::string& sql) {
   const auto at = sql.find('\0');
@@ -42,8 +49,7 @@ bool only_space(const char* text) {
 
 // Behind the statement at `text` if a dump has it only for the shell that reads it; else null.
 const char* behind_frame(const char* text) {
-  constexpr const char* kFrames[] = {"BEGIN TRANSACTION;", "BEGIN;", "COMMIT;", "PRAGMA foreign_keys=OFF;",
-                                     "PRAGMA foreign_keys=ON;"};
+  constexpr const char* kFrames[] = {"PRAGMA foreign_keys=OFF;", "PRAGMA foreign_keys=ON;"};
   text += std::strspn(text, " \t\r\n;");
   for (const char* const frame : kFrames) {
     const auto size = static_cast<int>(std::strlen(frame));
@@ -120,15 +126,16 @@ base::Status bind_all(sqlite3_stmt* statement, const Statement& source) {
   return {};
 }
 
-Statements::Statements(sqlite3* db, vfs::Gate& gate) : db_(db), gate_(gate), leftovers_(db) {
+Statements::Statements(sqlite3* db, vfs::Gate& gate) : db_(db), gate_(gate), leftovers_(db), transaction_(db) {
   sqlite3_set_authorizer(db_, authorize, this);
   sqlite3_progress_handler(db_, kProgressInstructions, progress, this);
   replace_text_functions(db_, progress, this);
 }
 
 Statements::~Statements() {
+  sqlite3_finalize(probe_);
   sqlite3_finalize(uncached_);
-  for (auto& [sql, cached] : cache_) sqlite3_finalize(cached.statement);
+  clear_cache();
   for (auto& [sql, statement] : control_) sqlite3_finalize(statement);
   sqlite3_set_authorizer(db_, nullptr, nullptr);
   sqlite3_progress_handler(db_, 0, nullptr, nullptr);
@@ -151,6 +158,10 @@ int Statements::authorize(void* self, int action, const char* one, const char* t
                           const char* trigger) noexcept {
   auto& statements = *static_cast<Statements*>(self);
   if (!statements.user_sql_) return SQLITE_OK;
+  if (statements.compiling_ && (action == SQLITE_TRANSACTION || action == SQLITE_SAVEPOINT)) {
+    statements.asked_ = control_of(action, one, two);
+    return SQLITE_IGNORE;
+  }
   const auto deny = [&](std::string reason) {
     statements.denied_ = std::move(reason);
     return SQLITE_DENY;
@@ -223,11 +234,40 @@ int Statements::control(const char* sql) {
   return sqlite3_reset(statement);
 }
 
+// Cached statements go when the schema has changed: SQLite does not compile an EXPLAIN again, and `triggers` of Cached may be wrong now.
+// Inside a transaction the probe takes no lock and reads only page 1.
+base::Status Statements::refresh_schema() {
+  user_sql_ = false;
+  int rc = SQLITE_OK;
+  if (probe_ == nullptr) rc = sqlite3_prepare_v3(db_, kSchemaProbe, -1, SQLITE_PREPARE_PERSISTENT, &probe_, nullptr);
+  if (rc == SQLITE_OK) {
+    sqlite3_step(probe_);
+    rc = sqlite3_reset(probe_);
+  }
+  user_sql_ = true;
+  if (rc != SQLITE_OK) return error_of(db_);
+  if (sqlite3_stmt_status(probe_, SQLITE_STMTSTATUS_REPREPARE, 1) != 0) clear_cache();
+  return {};
+}
+
+void Statements::clear_cache() {
+  for (auto& [sql, cached] : cache_) sqlite3_finalize(cached.statement);
+  cache_.clear();
+  order_.clear();
+}
+
+int Statements::compile(const char* sql, unsigned flags, sqlite3_stmt** statement, const char** tail) {
+  compiling_ = true;
+  const int rc = sqlite3_prepare_v3(db_, sql, -1, flags, statement, tail);
+  compiling_ = false;
+  return rc;
+}
+
 base::Result<bool> Statements::compile_next(const char*& sql) {
   denied_.clear();
   user_sql_ = true;  // some pragmas act while they are compiled
   sqlite3_stmt* statement = nullptr;
-  const int rc = sqlite3_prepare_v2(db_, sql, -1, &statement, &sql);
+  const int rc = compile(sql, 0, &statement, &sql);
   user_sql_ = false;
   if (rc != SQLITE_OK) return sqlite_error();
   const bool writes = statement != nullptr && sqlite3_stmt_readonly(statement) == 0;
@@ -237,6 +277,9 @@ base::Result<bool> Statements::compile_next(const char*& sql) {
 
 base::Result<sqlite3_stmt*> Statements::prepare(const std::string& sql) {
   denied_.clear();
+  asked_.reset();
+  several_ = false;
+  HQL_TRY(refresh_schema());
   // What was compiled for a user who sees all is not for one who sees less.
   std::string marked;
   const std::string& key = sees_ == Sees::kDatabase ? (marked = '\x01' + sql) : sql;
@@ -250,14 +293,11 @@ base::Result<sqlite3_stmt*> Statements::prepare(const std::string& sql) {
   const bool keep = sql.size() <= kCachedSqlMax;
   sqlite3_stmt* statement = nullptr;
   const char* tail = nullptr;
-  if (sqlite3_prepare_v3(db_, sql.c_str(), static_cast<int>(sql.size() + 1), keep ? SQLITE_PREPARE_PERSISTENT : 0,
-                         &statement, &tail) != SQLITE_OK)
-    return sqlite_error();
+  if (compile(sql.c_str(), keep ? SQLITE_PREPARE_PERSISTENT : 0, &statement, &tail) != SQLITE_OK) return sqlite_error();
   if (statement == nullptr) return base::make_error(base::Code::kArgument, "the SQL text holds no statement");
-  several_ = false;
   if (!only_space(tail)) {
     sqlite3_stmt* second = nullptr;  // a comment after the statement is allowed
-    const int rc = sqlite3_prepare_v3(db_, tail, -1, 0, &second, nullptr);
+    const int rc = compile(tail, 0, &second, nullptr);
     const bool more = rc != SQLITE_OK || second != nullptr;
     sqlite3_finalize(second);
     if (more) {
@@ -268,7 +308,7 @@ base::Result<sqlite3_stmt*> Statements::prepare(const std::string& sql) {
                                                          "\": use hql_batch or hql_txn");
     }
   }
-  if (!keep) {
+  if (!keep || asked_) {
     sqlite3_finalize(std::exchange(uncached_, statement));
     return statement;
   }
@@ -288,6 +328,7 @@ base::Status Statements::step_all(sqlite3_stmt* statement, const Statement& sour
   HQL_TRY(refuse_harmful_schema(statement, sees_));
   if (on_row) HQL_TRY(check_columns(statement));
   HQL_TRY(bind_all(statement, source));
+  if (asked_) return run_control(*asked_, statement, answer);
   const auto before = total_changes_of(db_);
   int rc = SQLITE_OK;
   while ((rc = sqlite3_step(statement)) == SQLITE_ROW) {
@@ -309,6 +350,21 @@ base::Status Statements::step_all(sqlite3_stmt* statement, const Statement& sour
   return status;
 }
 
+base::Status Statements::run_control(const Control& control, sqlite3_stmt* statement, Answer& answer) {
+  if (text_ != Text::kScript) text_ = Text::kControl;
+  if ((alone_ && text_ == Text::kControl) || sqlite3_stmt_isexplain(statement) != 0)
+    return base::make_error(base::Code::kRefused,
+                            refusal(Confined::kForwarded, sees_, SQLITE_TRANSACTION, nullptr, nullptr));
+  // The client's savepoints outlive this text, so they cannot be inside the savepoint of the text.
+  if (std::exchange(guarded_, false)) HQL_TRY(own("RELEASE hql_statement"));
+  user_sql_ = false;
+  base::Status applied = transaction_.apply(control);
+  if (applied && !transaction_.is_open()) leftovers_.end_deferral();
+  user_sql_ = true;
+  answer.last_rowid = sqlite3_last_insert_rowid(db_);
+  return applied;
+}
+
 base::Status Statements::run_statement(sqlite3_stmt* statement, const Statement& source, std::string* rows,
                                        Answer& answer) {
   if (rows == nullptr) return step_all(statement, source, {}, answer);
@@ -328,6 +384,8 @@ base::Status Statements::run_statement(sqlite3_stmt* statement, const Statement&
 
 base::Status Statements::run_script(const std::string& script, RequestKind kind, Answer& answer) {
   HQL_TRY(check_text(script));
+  HQL_TRY(refresh_schema());
+  text_ = Text::kScript;
   const char* at = script.c_str();
   answer.json = "[";
   while (!only_space(at)) {
@@ -339,9 +397,8 @@ base::Status Statements::run_script(const std::string& script, RequestKind kind,
     answer_size_ = answer.json.size();
     sqlite3_stmt* statement = nullptr;
     denied_.clear();
-    const char* tail = nullptr;
-    if (sqlite3_prepare_v3(db_, at, -1, 0, &statement, &tail) != SQLITE_OK) return sqlite_error();
-    at = tail;
+    asked_.reset();
+    if (compile(at, 0, &statement, &at) != SQLITE_OK) return sqlite_error();
     if (statement == nullptr) continue;  // a comment
     Answer one;
     std::string rows;
@@ -349,6 +406,10 @@ base::Status Statements::run_script(const std::string& script, RequestKind kind,
     auto status = run_statement(statement, {}, returns ? &rows : nullptr, one);
     sqlite3_finalize(statement);
     if (!status) return status;
+    if (kind == RequestKind::kDump && asked_ && asked_->verb == Control::Verb::kRollback)
+      return base::make_error(base::Code::kRefused,
+                              "the text has a ROLLBACK, as a dump has that failed while it was written; make the dump "
+                              "again; nothing was changed");
     if (answer.json.size() > 1) answer.json += ',';
     answer.json +=
         "{\"rows_changed\":" + std::to_string(one.rows_changed) + ",\"last_rowid\":" + std::to_string(one.last_rowid);
@@ -364,13 +425,16 @@ base::Status Statements::run_script(const std::string& script, RequestKind kind,
 base::Result<Answer> Statements::run(const Request& request, base::Micros deadline) {
   deadline_ = deadline;
   answer_size_ = 0;
-  triggers_ = false;
+  triggers_ = guarded_ = compiling_ = false;
+  text_ = Text::kStatement;
+  transaction_.forget();
   alone_ = request.kind != RequestKind::kBatch && request.kind != RequestKind::kDump && request.statements.size() == 1;
   leftovers_.begin();
   sees_ = request.own_database ? Sees::kDatabase : Sees::kNode;
   const Confinement confinement(Confined::kForwarded, sees_);
   user_sql_ = true;
   auto answer = run_request(request);
+  if (answer && transaction_.is_open()) answer = left_open();
   user_sql_ = false;  // our own SQL runs without the authorizer
   sees_ = Sees::kNode;
   sqlite3_finalize(std::exchange(uncached_, nullptr));
@@ -426,25 +490,28 @@ base::Result<Answer> Statements::run_for_results(const Request& request) {
     HQL_TRY(may_go_on());
     if (results.size() > kRowsMax) return too_many_rows();  // of names and errors
     if (each) HQL_TRY(own("SAVEPOINT hql_statement"));
+    guarded_ = each;
+    text_ = Text::kStatement;
     Answer one;
     const base::Micros began = gate_.now();
     base::Status status = run_one(source, request.column_names, results, one);
-    if (status && each && deferred_violations()) status = violated_foreign_key();
+    if (status && each && !transaction_.is_open() && deferred_violations()) status = violated_foreign_key();
     if (status) {
       answer.rows_changed += one.rows_changed;
       answer.last_rowid = one.last_rowid;
       results.done({one.rows_changed, one.last_rowid, gate_.now() - began});
-    } else if (!several || concerns_all(status.error())) {
+    } else if (!several || concerns_all(status.error()) || (each && !fails_alone(source, status.error()))) {
       return status.error();
     } else {
       results.failed(base::to_string(status.error()));
-      HQL_TRY(own("ROLLBACK TO hql_statement"));
+      if (guarded_ || !each) HQL_TRY(own("ROLLBACK TO hql_statement"));
       if (!each) {
+        transaction_.forget();
         answer = {};
         break;
       }
     }
-    if (each) HQL_TRY(own("RELEASE hql_statement"));
+    if (guarded_) HQL_TRY(own("RELEASE hql_statement"));
   }
   if (several && !each) HQL_TRY(own("RELEASE hql_statement"));
   answer.json = results.take();
@@ -505,17 +572,12 @@ bool Statements::concerns_all(const base::Error& error) const {
   }
 }
 
-bool Statements::deferred_violations() const {
-  int now = 0;
-  int high = 0;
-  sqlite3_db_status(db_, SQLITE_DBSTATUS_DEFERRED_FKS, &now, &high, 0);
-  return now > 0;
-}
-
-base::Error violated_foreign_key() {
-  base::Error error = base::make_error(base::Code::kSql, "FOREIGN KEY constraint failed");
-  error.sqlite_code = SQLITE_CONSTRAINT_FOREIGNKEY;
-  return error;
+// kEach: whether the request can go on after this error of a text, with the result that SQLite would have. It cannot when the text has
+// skipped or run transaction control among other statements, or when it is a script that ran half in the client's transaction.
+bool Statements::fails_alone(const Statement& source, const base::Error& error) const {
+  if (text_ == Text::kControl) return error.code == base::Code::kSql;
+  if (text_ == Text::kScript && (!guarded_ || transaction_.is_open())) return false;
+  return !has_transaction_control(source.sql);
 }
 
 }  // namespace exec

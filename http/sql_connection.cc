@@ -138,6 +138,18 @@ void SqlConnection::end_turn() {
   deadline_ = 0;
 }
 
+base::Status SqlConnection::refresh_schema() {
+  // The probe would give a deferred transaction its snapshot, and its first write could then not wait for another writer. When a table is
+  // not found, SQLite checks the schema too, and keeps no lock (schemaIsValid() in prepare.c).
+  const bool deferred = sqlite3_get_autocommit(db_) == 0 && sqlite3_txn_state(db_, "main") == SQLITE_TXN_NONE;
+  const char* const sql = deferred ? "SELECT 1 FROM main.sqlite_hql_absent" : exec::kSchemaProbe;
+  denied_.clear();
+  vfs::clear_last_error();
+  const int rc = sqlite3_exec(db_, sql, nullptr, nullptr, nullptr);
+  if (rc == SQLITE_OK || (deferred && rc == SQLITE_ERROR && !vfs::has_last_error())) return {};
+  return error();
+}
+
 base::Result<SqlConnection::Handle> SqlConnection::next(const char*& sql) {
   denied_.clear();
   vfs::clear_last_error();
@@ -244,23 +256,25 @@ base::Result<SqlConnection*> SqlConnections::open(std::string database) {
     return base::make_error(base::Code::kStopped, "the process of this node has shut SQLite down; restart it");
   if (database.empty()) database = site_.node.config().filename_db;
   HQL_TRY(pages::valid_database_name(database));
-  const bool exists = site_.node.database_id(database).has_value();
-  if (!exists && database != site_.node.config().filename_db)
+  const auto id = site_.node.database_id(database);
+  if (!id && database != site_.node.config().filename_db)
     return base::make_error(base::Code::kNotFound, "no database \"" + database + "\"; the first write creates one");
+  Open& place = open_[database];
+  if (place.connection && place.id == id && !place.connection->broken() && place.connection->refresh_schema())
+    return place.connection.get();
   const std::string uri =
-      exists ? "file:" + database + "?vfs=hiqlite&mode=ro&node=" + std::to_string(site_.node.config().node_id.value)
-             : "file::memory:?vfs=unix";
-  auto& place = open_[uri];
-  if (place && !place->broken()) return place.get();
+      id ? "file:" + database + "?vfs=hiqlite&mode=ro&node=" + std::to_string(site_.node.config().node_id.value)
+         : "file::memory:?vfs=unix";
+  place.connection.reset();
   vfs::clear_last_error();
   sqlite3* raw = nullptr;
   const int rc =
       sqlite3_open_v2(uri.c_str(), &raw, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX, nullptr);
   if (rc == SQLITE_OK) {
-    place = std::make_unique<SqlConnection>(raw, database, site_);
-    return place.get();
+    place = {id, std::make_unique<SqlConnection>(raw, database, site_)};
+    return place.connection.get();
   }
-  open_.erase(uri);
+  open_.erase(database);
   base::Error error = vfs::last_error();
   if (error.message.empty()) {
     error = base::make_error(base::Code::kSql, raw != nullptr ? sqlite3_errmsg(raw) : "out of memory");
@@ -272,7 +286,8 @@ base::Result<SqlConnection*> SqlConnections::open(std::string database) {
 
 void SqlConnections::tidy() {
   for (auto each = open_.begin(); each != open_.end();)
-    each = each->second->broken() || open_.size() > kOpenMax ? open_.erase(each) : std::next(each);
+    each = !each->second.connection || each->second.connection->broken() || open_.size() > kOpenMax ? open_.erase(each)
+                                                                                                    : std::next(each);
 }
 
 void SqlConnections::close() { open_.clear(); }

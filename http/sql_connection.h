@@ -5,6 +5,7 @@
 #include <atomic>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -56,6 +57,8 @@ class SqlConnection {
   // SQL of `client` is compiled and run from now on, for `limit` at most (0: statement_timeout_ms). Until end_turn().
   void begin_turn(const Answer& client, base::Micros limit);
   void end_turn();
+  // Makes the connection see the schema that a read would see now. It leaves a transaction as it is.
+  base::Status refresh_schema();
   // Compiles the next statement at `sql` and moves `sql` behind it. Null: there were only spaces and comments.
   base::Result<Handle> next(const char*& sql);
   // The same for a text that may have only one.
@@ -103,16 +106,20 @@ class SqlConnections {
  public:
   explicit SqlConnections(SqlSite site) : site_(site) {}
 
-  // The connection to that database; "" is `filename_db`. kNotFound: there is none of that name. Where nothing was written yet, `filename_db`
-  // is an empty database. Others: SQLite's and the node's.
+  // The connection to that database, with its current schema; "" is `filename_db`. kNotFound: there is none of that name.
+  // Where nothing was written yet, `filename_db` is an empty database. Others: SQLite's and the node's.
   base::Result<SqlConnection*> open(std::string database);
   // Closes those that should not be used again.
   void tidy();
   void close();
 
  private:
+  struct Open {
+    std::optional<base::DatabaseId> id;  // a database that was dropped and created again has another one
+    std::unique_ptr<SqlConnection> connection;
+  };
   const SqlSite site_;
-  std::map<std::string, std::unique_ptr<SqlConnection>> open_;
+  std::map<std::string, Open> open_;  // by name
 };
 
 }  // namespace http

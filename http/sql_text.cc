@@ -1,24 +1,28 @@
 // See sql_text.h.
 #include "http/sql_text.h"
 
-#include <algorithm>
-#include <cctype>
+#include <string>
+
+#include "exec/sql_outline.h"
 
 namespace http {
 
-std::string first_word(std::string_view sql) {
-  std::string word;
-  for (const char letter : sql.substr(std::min(sql.size(), sql.find_first_not_of(" \t\r\n(")))) {
-    if (std::isalpha(static_cast<unsigned char>(letter)) == 0 || word.size() > 7) break;
-    word += static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
-  }
-  return word;
+bool surely_changes_rows(std::string_view sql) {
+  const std::string word = exec::first_words(sql, 1);
+  return word == "INSERT" || word == "UPDATE" || word == "DELETE" || word == "REPLACE";
 }
 
 bool surely_writes(std::string_view sql) {
-  const std::string word = first_word(sql);
-  return word == "INSERT" || word == "UPDATE" || word == "DELETE" || word == "REPLACE" || word == "CREATE" ||
-         word == "DROP" || word == "ALTER";
+  const std::string word = exec::first_words(sql, 1);
+  return word == "CREATE" || word == "DROP" || word == "ALTER" || surely_changes_rows(sql);
+}
+
+bool describes_schema(std::string_view sql) {
+  if (!exec::begins_with_word(sql, "PRAGMA")) return exec::begins_with_word(sql, "EXPLAIN");
+  const std::string words = exec::first_words(sql, 4);  // PRAGMA main . index_list
+  for (const char* const part : {"TABLE_", "INDEX_", "FOREIGN_KEY_"})
+    if (words.find(part) != std::string::npos) return true;
+  return false;
 }
 
 }  // namespace http

@@ -1,14 +1,15 @@
-// What the first word of an SQL text tells, for decisions that may be wrong: only SQLite knows. Any thread.
+// What the first words of an SQL text tell, for decisions that may be wrong: only SQLite knows. Any thread.
 #pragma once
 
-#include <string>
 #include <string_view>
 
 namespace http {
 
-// The first word in capital letters, without comments before it: at most 8 letters. "": the text begins with something else.
-std::string first_word(std::string_view sql);
-// True: the text writes. False: it may all the same, behind a comment or WITH.
+// True: the text is an INSERT, UPDATE, DELETE or REPLACE. False: it may be one all the same, behind WITH.
+bool surely_changes_rows(std::string_view sql);
+// The same, or a CREATE, DROP or ALTER.
 bool surely_writes(std::string_view sql);
+// Whether its result describes the schema, although SQLite does not check that the schema is current: EXPLAIN and some pragmas.
+bool describes_schema(std::string_view sql);
 
 }  // namespace http

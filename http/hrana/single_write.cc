@@ -20,9 +20,7 @@ Statement* single_write(Body& body) {
     if (kind != (is_last ? Kind::kClose : Kind::kGetAutocommit)) return nullptr;
   }
   Statement& statement = first.steps.front().statement;
-  const std::string word = first_word(statement.source.sql);
-  const bool changes_rows = word == "INSERT" || word == "UPDATE" || word == "DELETE" || word == "REPLACE";
-  return changes_rows ? &statement : nullptr;
+  return surely_changes_rows(statement.source.sql) ? &statement : nullptr;
 }
 
 base::Result<std::string> result_of(const Statement& statement, const base::Result<node::ExecuteReply>& reply,

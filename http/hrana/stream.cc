@@ -2,7 +2,6 @@
 #include "http/hrana/stream.h"
 
 #include <algorithm>
-#include <cctype>
 #include <utility>
 
 #include "exec/sql_outline.h"
@@ -19,13 +18,10 @@ constexpr std::size_t kStoredCountMax = 10'000;
 // How long a transaction may be open, in limits of a statement. Meanwhile the WAL of its database can only grow.
 constexpr base::Micros kTransactionTimes = 10;
 
-// "BEGIN IMMEDIATE": how a short statement that begins with `word` goes on, in capital letters. "": it begins with something else.
+// The first words of a statement that begins with `word`, such as "BEGIN IMMEDIATE". "": it begins with something else.
 std::string words_after(const char* word, std::string_view sql) {
-  constexpr std::size_t kWordsMax = 64;
-  if (first_word(sql) != word) return "";
-  std::string words(sql.substr(0, std::min(sql.find(';'), kWordsMax)));
-  for (char& letter : words) letter = static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
-  return words;
+  constexpr std::size_t kWords = 4;  // ROLLBACK TRANSACTION name TO
+  return exec::begins_with_word(sql, word) ? exec::first_words(sql, kWords) + " " : "";
 }
 
 bool has(const std::string& words, const char* word) { return words.find(word) != std::string::npos; }
@@ -178,7 +174,7 @@ base::Result<const std::string*> Stream::sql_of(const Statement& statement) cons
 // After an error has ended the transaction: what still belongs to it fails, until the client ends it too.
 base::Status Stream::leave_aborted(std::string_view sql) {
   if (!aborted_) return {};
-  const std::string word = first_word(sql);
+  const std::string word = exec::first_words(sql, 1);
   const bool commits = word == "COMMIT" || word == "END";
   const bool rolls_back = word == "ROLLBACK" && !has(words_after("ROLLBACK", sql), " TO ");
   aborted_ = !commits && !rolls_back && word != "BEGIN";
@@ -192,11 +188,32 @@ base::Status Stream::leave_aborted(std::string_view sql) {
   return error;
 }
 
-// A write is computed on the newest state anyway, so it need not wait for fresh data first.
+// A write is computed on the newest state anyway, so it need not wait for fresh data first. DDL must wait: with IF EXISTS or IF NOT EXISTS
+// it may only read.
 void Stream::choose_level(std::string_view sql) {
   const std::string begin = words_after("BEGIN", sql);
-  const bool writes = surely_writes(sql) || has(begin, "IMMEDIATE") || has(begin, "EXCLUSIVE");
+  const bool writes = surely_changes_rows(sql) || has(begin, " IMMEDIATE ") || has(begin, " EXCLUSIVE ");
   static_cast<void>(vfs::set_read_level(connection_->db(), writes ? "local" : wishes_.level));
+}
+
+// The schema gets as fresh as reads are, also when `sql` writes.
+base::Status Stream::refresh_schema(std::string_view sql) {
+  choose_level("");
+  base::Status refreshed = connection_->refresh_schema();
+  choose_level(sql);
+  return refreshed;
+}
+
+// A statement that compiles with an old schema is compiled again when it runs. So the schema is refreshed only where that does not help:
+// a refresh costs a read of its own, and perhaps a question to the leader.
+base::Result<SqlConnection::Handle> Stream::compile_current(std::string_view sql, const Compile& compile) {
+  if (!describes_schema(sql)) {
+    auto compiled = compile();
+    if (compiled || compiled.error().code != base::Code::kSql || compiled.error().sqlite_code != SQLITE_ERROR)
+      return compiled;
+  }
+  HQL_TRY(refresh_schema(sql));
+  return compile();
 }
 
 base::Status Stream::step(sqlite3_stmt* statement, const exec::Statement& source, exec::ResultSink& sink) {
@@ -219,7 +236,8 @@ base::Status Stream::step(sqlite3_stmt* statement, const exec::Statement& source
 
 // `sql` begins with the statement that `work` compiles and runs.
 base::Status Stream::take_turn(std::string_view sql, const Answer& client, const std::function<base::Status()>& work) {
-  if (is_late() && first_word(sql) != "ROLLBACK") return out_of_time();
+  if (is_late() && !exec::begins_with_word(sql, "ROLLBACK")) return out_of_time();
+  const bool was_aborted = aborted_;
   HQL_TRY(leave_aborted(sql));
   choose_level(sql);
   const bool was_open = in_transaction();
@@ -233,8 +251,10 @@ base::Status Stream::take_turn(std::string_view sql, const Answer& client, const
   const bool is_busy = error.code == base::Code::kSql && (error.sqlite_code & 0xff) == SQLITE_BUSY;
   // SQLite has only "database is locked" for it.
   if (is_busy) error.message += ": another transaction writes; nothing of this one was applied, run it again";
-  const std::string word = first_word(sql);
-  aborted_ = was_open && !in_transaction() && word != "COMMIT" && word != "END" && word != "ROLLBACK";
+  // A ROLLBACK or BEGIN that has failed does not end the aborted transaction.
+  if (was_aborted && in_transaction()) sqlite3_exec(connection_->db(), "ROLLBACK", nullptr, nullptr, nullptr);
+  const std::string word = exec::first_words(sql, 1);
+  aborted_ = was_aborted || (was_open && !in_transaction() && word != "COMMIT" && word != "END" && word != "ROLLBACK");
   return error;
 }
 
@@ -242,10 +262,12 @@ base::Status Stream::run(Statement& statement, const Answer& client, exec::Resul
   HQL_ASSIGN(sql, sql_of(statement));
   exec::Statement source = std::move(statement.source);
   if (statement.sql_id) source.sql = *sql;
-  const bool begins_reading = has(words_after("BEGIN", source.sql), "READONLY");  // libSQL has that; SQLite has not
+  // libSQL has that; SQLite has not.
+  const bool begins_reading =
+      has(words_after("BEGIN", source.sql), " READONLY ") && exec::count_statements(source.sql) == 1;
   if (begins_reading) source.sql = "BEGIN";
   base::Status status = take_turn(source.sql, client, [&]() -> base::Status {
-    HQL_ASSIGN(compiled, connection_->prepare(source.sql));
+    HQL_ASSIGN(compiled, compile_current(source.sql, [&] { return connection_->prepare(source.sql); }));
     if (!compiled) return base::make_error(base::Code::kArgument, "the SQL text has no statement");
     return step(compiled.get(), source, sink);
   });
@@ -265,8 +287,13 @@ base::Status Stream::run_script(Statement& statement, const Answer& client) {
   caller_->account().add_statements(caller_->limits(), exec::count_statements(script) - 1, site_.node.now());
   NoRows rows;
   for (const char* at = script.c_str(); *at != '\0';) {
-    HQL_TRY(take_turn(at, client, [&]() -> base::Status {
-      HQL_ASSIGN(compiled, connection_->next(at));
+    const std::string_view rest(at, script.c_str() + script.size());
+    const auto next = [&] {
+      at = rest.data();
+      return connection_->next(at);
+    };
+    HQL_TRY(take_turn(rest, client, [&]() -> base::Status {
+      HQL_ASSIGN(compiled, compile_current(rest, next));
       return compiled ? step(compiled.get(), {}, rows) : base::ok();
     }));
   }
@@ -276,6 +303,7 @@ base::Status Stream::run_script(Statement& statement, const Answer& client) {
 base::Result<SqlConnection::Handle> Stream::compile(Statement& statement, const Answer& client) {
   if (is_late()) return out_of_time();
   HQL_ASSIGN(sql, sql_of(statement));
+  HQL_TRY(refresh_schema(*sql));
   begin_turn(client);
   auto compiled = connection_->prepare(*sql);
   connection_->end_turn();

@@ -78,6 +78,9 @@ class Stream {
   [[nodiscard]] bool only_reads() const;
   void begin_turn(const Answer& client);
   void choose_level(std::string_view sql);
+  base::Status refresh_schema(std::string_view sql);
+  using Compile = std::function<base::Result<SqlConnection::Handle>()>;
+  base::Result<SqlConnection::Handle> compile_current(std::string_view sql, const Compile& compile);
   base::Status take_turn(std::string_view sql, const Answer& client, const std::function<base::Status()>& work);
   base::Status step(sqlite3_stmt* statement, const exec::Statement& source, exec::ResultSink& sink);
 

@@ -19,6 +19,19 @@ TEST(SqlOutline, Count_IgnoresWhatIsQuotedOrEmpty) {
   EXPECT_EQ(count_statements("SELECT 1;SELECT 2; SELECT 3"), 3u);
 }
 
+TEST(SqlOutline, FirstWords_SkipCommentsAndEndWithTheStatement) {
+  EXPECT_EQ(first_words("; -- BEGIN\n rollback/* x */\tTo\n\"a b\" more", 3), "ROLLBACK TO \"A B\"");
+  EXPECT_EQ(first_words("begin; readonly", 4), "BEGIN");
+  EXPECT_EQ(first_words("/* nothing", 1), "");
+}
+
+TEST(SqlOutline, TransactionControl_IsFoundOnlyWhereAStatementBegins) {
+  EXPECT_TRUE(has_transaction_control("/**/begin"));
+  EXPECT_TRUE(has_transaction_control("DELETE FROM t; -- x\n Release a"));
+  EXPECT_FALSE(has_transaction_control("INSERT OR ROLLBACK INTO t VALUES ('; COMMIT') /* ; BEGIN */"));
+  EXPECT_FALSE(has_transaction_control("CREATE TRIGGER r AFTER INSERT ON t BEGIN SELECT RAISE(ROLLBACK, 'x'); END"));
+}
+
 TEST(SqlOutline, Checks_AreFoundInEverySpelling) {
   const char* const sql =
       "; /**/\xef\xbb\xbf"
