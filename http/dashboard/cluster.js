@@ -81,7 +81,7 @@ async function hand_over(id) {
   const done = await confirm(
     `Make node ${id} the leader?`,
     'Writes wait for a moment and then go on by themselves. Nothing is lost.',
-    'Hand over',
+    `Hand over to node ${id}`,
     {
       answer: () => ask('leader', {body: JSON.stringify({id: String(id)}), timeout: 15000}),
     },
@@ -93,7 +93,7 @@ async function remove(id) {
   const done = await confirm(
     `Remove node ${id} from the cluster?`,
     'It stops taking part and keeps its files. A new node joins with: hiqlite join HOST:PORT -c node.toml',
-    'Remove',
+    `Remove node ${id}`,
     {
       grave: true,
       answer: () => ask('remove', {method: 'DELETE', body: JSON.stringify({id: String(id)}), timeout: 30000}),
@@ -153,8 +153,8 @@ class Line {
     this.version = h('td');
     this.link = h('a');
     this.peer = h('td', {class: 'mono'});
-    this.lead = h('button', {class: 'small', onclick: () => hand_over(id)}, 'Make leader');
-    this.remove = h('button', {class: 'small', onclick: () => remove(id)}, 'Remove');
+    this.lead = h('button', {class: 'small', onclick: () => hand_over(id)}, `Make ${id} leader`);
+    this.remove = h('button', {class: 'small', onclick: () => remove(id)}, `Remove ${id}`);
     this.element = h(
       'tr',
       {},

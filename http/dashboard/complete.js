@@ -21,6 +21,7 @@ export class Completion {
 
   // The names of a database. A change of its tables is seen when the view is opened again.
   async learn(database) {
+    this.database = database;
     this.words = KEYWORDS;
     try {
       const [tables, columns] = await read(
@@ -28,6 +29,7 @@ export class Completion {
         sql`SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' LIMIT 2000`,
         sql`SELECT DISTINCT c.name FROM sqlite_schema s, pragma_table_info(s.name) c WHERE s.type IN ('table', 'view') LIMIT 5000`,
       );
+      if (database !== this.database) return; // the user has chosen another one meanwhile
       this.words = [...tables.flat().map(written), ...columns.flat().map(written), ...KEYWORDS];
     } catch {
       /* the keywords are enough */

@@ -1,8 +1,9 @@
 // The view "SQL": runs what is typed, on one database, and shows what each statement did.
 import {run} from './api.js';
 import {Completion} from './complete.js';
+import {DatabaseChoice} from './database_choice.js';
 import {confirm} from './dialogs.js';
-import {count, duration, h, plural, say} from './dom.js';
+import {count, duration, h, plural, say, target} from './dom.js';
 import {save} from './export.js';
 import {plan_of} from './plan.js';
 import {danger, split} from './sql.js';
@@ -130,6 +131,12 @@ function show(statement, result) {
   );
 }
 
+// What the console starts on: the database that this tab had before a reload, or else the largest that the status lists.
+function first_database() {
+  const largest = state.status.databases.reduce((most, each) => (each.page_count > (most?.page_count ?? -1) ? each : most), null);
+  return sessionStorage.getItem(DATABASE) || largest?.name || 'hiqlite.db';
+}
+
 export class ConsoleView {
   constructor() {
     this.input = h('textarea', {
@@ -147,13 +154,7 @@ export class ConsoleView {
       },
     });
     this.complete = new Completion(this.input);
-    this.database = h('select', {
-      'aria-label': 'Database',
-      onchange: () => {
-        sessionStorage.setItem(DATABASE, this.database.value);
-        this.complete.learn(this.database.value);
-      },
-    });
+    this.database = new DatabaseChoice({'aria-label': 'Database'}, () => this.note_choice());
     this.level = h(
       'select',
       {'aria-label': 'How fresh reads are'},
@@ -179,8 +180,8 @@ export class ConsoleView {
           'div',
           {class: 'tools'},
           this.button,
+          h('label', {}, 'in ', this.database.element),
           h('button', {title: 'How SQLite will find the rows. Nothing runs.', onclick: () => this.explain()}, 'Plan'),
-          h('label', {}, 'in ', this.database),
           h('label', {}, 'reads see ', this.level),
           h('label', {title: 'If one statement fails, nothing is changed.'}, this.together, 'all or nothing'),
           h('label', {title: 'As PRAGMA foreign_keys = ON'}, this.foreign, 'foreign keys'),
@@ -194,21 +195,20 @@ export class ConsoleView {
   }
 
   open() {
-    this.update();
-    this.complete.learn(this.database.value);
+    this.database.choose(this.database.name || first_database());
+    this.note_choice();
     this.input.focus();
   }
 
+  note_choice() {
+    sessionStorage.setItem(DATABASE, this.database.name);
+    this.complete.learn(this.database.name);
+  }
+
   update() {
-    say(this.limit, may('execute') ? '' : 'You may read here, and not write.');
-    const databases = state.status?.databases || [];
-    const names = databases.map(({name}) => name).sort();
-    if (names.length === 0) names.push('hiqlite.db');
-    if (this.names === names.join()) return;
-    this.names = names.join();
-    const largest = databases.reduce((most, each) => (each.page_count > (most?.page_count || 0) ? each : most), null);
-    const before = sessionStorage.getItem(DATABASE) || largest?.name;
-    this.database.replaceChildren(...names.map((name) => h('option', {selected: name === before}, name)));
+    const creates = state.databases.has(this.database.name) ? '' : `A write creates ${this.database.name}.`;
+    say(this.limit, may('execute') ? creates : 'You may read here, and not write.');
+    this.database.update();
   }
 
   show_history() {
@@ -241,29 +241,36 @@ export class ConsoleView {
   }
 
   async explain() {
+    const database = this.database.name;
+    const asked = (this.asked = {});
     const plans = this.statements().map((statement) =>
-      plan_of(this.database.value, statement).catch((failure) => h('p', {class: 'error', role: 'alert'}, failure.message)),
+      plan_of(database, statement).catch((failure) => h('p', {class: 'error', role: 'alert'}, failure.message)),
     );
-    this.results.replaceChildren(...(await Promise.all(plans)));
-    say(this.note, '');
+    const shown = await Promise.all(plans);
+    if (asked !== this.asked) return; // a late plan must not hide what was asked for after it
+    this.results.replaceChildren(...shown);
+    say(this.note, `${database}: nothing was run`);
   }
 
   async run() {
+    const database = this.database.name;
     const statements = this.statements();
     if (statements.length === 0 || this.button.disabled) return;
     for (const statement of statements) {
       const why = danger(statement);
-      if (why && !(await confirm('Run this?', `This statement ${why}`, 'Run', {code: statement, grave: true}))) return;
+      const options = {code: statement, grave: true, target: target('in', database)};
+      if (why && !(await confirm('Run this?', `This statement ${why}`, 'Run', options))) return;
     }
     remember(this.input.value.trim());
     this.show_history();
     this.button.disabled = true;
-    say(this.note, 'Running…');
+    this.asked = null;
+    say(this.note, `${database}: running…`);
     const began = performance.now();
     try {
       const results = await run(
         'request',
-        this.database.value,
+        database,
         statements.map((sql) => ({sql})),
         {
           ...LEVELS[this.level.value][1],
@@ -276,9 +283,9 @@ export class ConsoleView {
       this.results.replaceChildren(...results.map((result, i) => show(statements[i] || '', result)));
       const failed = results.some((result) => result.error);
       const whole = this.together.checked && statements.length > 1 ? 'Nothing was changed, because one statement failed. ' : '';
-      say(this.note, `${failed ? whole : ''}${plural(statements.length, 'statement')} in ${duration(performance.now() - began)}`);
+      say(this.note, `${database}: ${failed ? whole : ''}${plural(statements.length, 'statement')} in ${duration(performance.now() - began)}`);
     } catch (failure) {
-      say(this.note, '');
+      say(this.note, `${database}: the request failed`);
       this.results.replaceChildren(h('p', {class: 'error', role: 'alert'}, failure.message));
     }
     this.button.disabled = false;

@@ -1,8 +1,9 @@
 // The view "Data": databases, their tables, and the rows or the structure of one of them. Its address is #/data/<database>/<table>/<part>.
+import {DatabaseChoice} from './database_choice.js';
 import {h, plural} from './dom.js';
 import {Grid} from './grid.js';
 import {import_file} from './import_file.js';
-import {look, may, state} from './state.js';
+import {may, state} from './state.js';
 import {structure_of, tables_of} from './table.js';
 
 const link = (...parts) => '#/data/' + parts.map(encodeURIComponent).join('/');
@@ -94,89 +95,98 @@ function nothing(title, text, more) {
 
 export class DataView {
   constructor() {
+    this.database = new DatabaseChoice({id: 'database'}, (name) => {
+      location.hash = link(name);
+    });
+    this.tables = h('nav', {'aria-label': 'Tables'});
+    this.count = h('p', {class: 'soft'});
+    this.aside = h('aside', {}, h('label', {for: 'database'}, 'Database'), this.database.element, this.tables, this.count);
+    this.main = h('div', {class: 'content'});
     this.element = h('div', {class: 'data'});
-    this.shown = null;
   }
 
-  // The status lists a hundred. Any other one is opened by its address.
-  databases() {
-    const listed = state.status?.databases || [];
-    const names = listed.filter((database) => database.state !== 'dropped').map(({name}) => name);
-    const named = this.place?.[0];
-    if (named && !names.includes(named) && state.status.database_count > listed.length) names.push(named);
-    return names.sort();
-  }
-
-  async open(database = '', table = '', part = 'rows') {
-    this.place = [database, table, part];
-    const all = this.databases();
+  // What the address leaves open is chosen once, and written into the address. What it names is never replaced by something else.
+  async open(named = '', table = '', part = 'rows') {
+    const [first = ''] = state.databases;
+    const database = named || this.database.name || first;
     const asked = (this.asked = {});
+    this.address = location.hash;
     this.grid = null;
-    this.shown = all.join();
-    if (all.length === 0) return this.element.replaceChildren(nothing('No database yet', 'The first write makes one.', this.import_button('')));
-    const chosen = all.includes(database) ? database : all[0];
+    this.exists = state.databases.has(database);
+    this.settle(database, table, part);
+    if (!database) return this.element.replaceChildren(nothing('No database yet', 'The first write makes one.', this.import_button('')));
+    this.show_database(database);
+    if (!this.exists) return this.main.replaceChildren(nothing(`There is no database ${database}`, 'It was dropped, or is not created yet.'));
+    // The buttons of the last table go at once: they would act on what the address no longer names.
+    this.main.replaceChildren(h('p', {class: 'soft'}, 'Loading…'));
     try {
-      const tables = await tables_of(chosen);
-      const found = tables.find((each) => each.name === table) || tables[0];
-      const {content, grid = null} = found
-        ? await this.content(chosen, found, part)
-        : {content: nothing(`${chosen} has no tables`, 'CREATE TABLE makes the first.')};
+      const tables = await tables_of(database);
       if (asked !== this.asked) return; // another one was opened meanwhile
+      const chosen = table || tables[0]?.name || '';
+      this.settle(database, chosen, part);
+      this.show_tables(database, tables, chosen);
+      const {content, grid = null} = chosen
+        ? await this.content(database, chosen, part)
+        : {content: [nothing(`${database} has no tables`, 'CREATE TABLE makes the first.')]};
+      if (asked !== this.asked) return;
       this.grid = grid;
       this.applied = null;
-      this.database = chosen;
-      this.element.replaceChildren(this.side(all, chosen, tables, found), h('div', {class: 'content'}, content));
-      this.element.querySelector('aside [aria-current]')?.scrollIntoView({block: 'nearest', inline: 'center'});
+      this.main.replaceChildren(...content);
     } catch (failure) {
-      if (asked === this.asked)
-        this.element.replaceChildren(this.side(all, chosen, []), h('p', {class: 'error', role: 'alert'}, failure.message));
+      if (asked === this.asked) this.main.replaceChildren(h('p', {class: 'error', role: 'alert'}, failure.message));
     }
+  }
+
+  close() {
+    this.asked = null;
+  }
+
+  // A reload shows the same.
+  settle(database, table, part) {
+    this.place = [database, table, part];
+    if (!database || this.is_left()) return;
+    history.replaceState(null, '', link(...this.place.slice(0, !table ? 1 : part === 'rows' ? 2 : 3)));
+    this.address = location.hash;
+  }
+
+  // The user has changed the address, and the event that says so is still to come.
+  is_left() {
+    return location.hash !== this.address;
   }
 
   import_button(database) {
     const take = async () => {
       const taken = await import_file(database);
       if (!taken) return;
-      await look(); // a new database is in the list then
-      location.hash = link(...taken);
-      this.open(...taken);
+      if (location.hash === link(...taken)) this.open(...taken);
+      else location.hash = link(...taken);
     };
     return may('load') && h('button', {class: 'small', onclick: take}, 'Import a SQLite file');
   }
 
-  side(databases, chosen, tables, found) {
-    return h(
-      'aside',
-      {},
-      h('label', {for: 'database'}, 'Database'),
-      h(
-        'select',
-        {
-          id: 'database',
-          onchange: (event) => {
-            location.hash = link(event.target.value);
-          },
-        },
-        databases.map((each) => h('option', {selected: each === chosen}, each)),
-      ),
-      h(
-        'nav',
-        {'aria-label': 'Tables'},
-        tables.map((table) =>
-          h(
-            'a',
-            {href: link(chosen, table.name), title: table.name, 'aria-current': table === found && 'page'},
-            table.name,
-            table.type === 'view' && h('small', {}, 'view'),
-          ),
-        ),
-      ),
-      h('p', {class: 'soft'}, plural(tables.length, 'table')),
-      this.import_button(chosen),
-    );
+  show_database(database) {
+    if (this.listed !== database || !this.exists) {
+      this.tables.replaceChildren();
+      this.count.replaceChildren();
+    }
+    this.database.choose(database);
+    this.aside.querySelector('button')?.remove();
+    this.aside.append(this.import_button(this.exists ? database : '') || '');
+    if (this.element.firstChild !== this.aside) this.element.replaceChildren(this.aside, this.main);
   }
 
-  async content(database, {name}, part) {
+  show_tables(database, tables, chosen) {
+    this.listed = database;
+    this.tables.replaceChildren(
+      ...tables.map(({name, type}) =>
+        h('a', {href: link(database, name), title: name, 'aria-current': name === chosen && 'page'}, name, type === 'view' && h('small', {}, 'view')),
+      ),
+    );
+    this.count.replaceChildren(plural(tables.length, 'table'));
+    this.tables.querySelector('[aria-current]')?.scrollIntoView({block: 'nearest', inline: 'center'});
+  }
+
+  async content(database, name, part) {
     const table = await structure_of(database, name);
     const tab = (to, title) => h('a', {href: link(database, name, to), 'aria-current': part === to && 'page'}, title);
     const head = h(
@@ -192,9 +202,12 @@ export class DataView {
   }
 
   update() {
-    if (this.place && this.shown !== this.databases().join()) return void this.open(...this.place);
+    if (this.is_left()) return;
+    const [database] = this.place;
+    if (database ? this.exists !== state.databases.has(database) : state.databases.size > 0) return void this.open(...this.place);
+    if (database) this.database.update();
     // Somebody has written to this database: the button to load it again gets a mark.
-    const applied = state.status?.databases.find(({name}) => name === this.database)?.applied_index;
+    const applied = state.status?.databases.find(({name}) => name === database)?.applied_index;
     if (this.grid && this.applied !== null && applied > this.applied) this.grid.refresh.classList.add('news');
     this.applied = applied ?? null;
   }

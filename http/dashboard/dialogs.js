@@ -2,8 +2,8 @@
 import {h} from './dom.js';
 
 // Shows a form; resolves to what `answer()` gives when the form is sent, or to null when it is left. `answer` may throw an Error: it is shown, and
-// the form stays.
-export function form({title, body, action, grave = false, answer = () => true}) {
+// the form stays. `target` (dom.js) stands beside the button.
+export function form({title, body, action, target, grave = false, answer = () => true}) {
   return new Promise((resolve) => {
     const error = h('p', {class: 'error', role: 'alert', hidden: true});
     const send = h('button', {class: grave ? 'grave' : 'main'}, action);
@@ -32,7 +32,7 @@ export function form({title, body, action, grave = false, answer = () => true}) 
         h('h2', {id: 'dialog-title'}, title),
         body,
         error,
-        h('div', {class: 'buttons'}, h('button', {type: 'button', onclick: () => dialog.close()}, 'Cancel'), send),
+        h('div', {class: 'buttons'}, h('button', {type: 'button', onclick: () => dialog.close()}, 'Cancel'), send, target),
       ),
     );
     dialog.addEventListener('close', () => {

@@ -15,6 +15,9 @@ export const h = (name, attributes = {}, ...children) => fill(document.createEle
 export const svg = (name, attributes = {}, ...children) =>
   fill(document.createElementNS('http://www.w3.org/2000/svg', name), attributes, children);
 
+// Names what a button acts on, beside that button: target('in', 'shop.db').
+export const target = (preposition, name) => h('span', {class: 'target'}, `${preposition} `, h('strong', {}, name));
+
 // Changes the text only when it differs, so that a screen reader does not read it again.
 export function say(element, text) {
   if (element.textContent !== text) element.textContent = text;

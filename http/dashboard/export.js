@@ -1,7 +1,7 @@
 // Rows as a file for other programs, or the whole database as SQLite has it.
 import {ask, read} from './api.js';
 import {form} from './dialogs.js';
-import {h} from './dom.js';
+import {h, target} from './dom.js';
 import {sql} from './sql.js';
 import {may} from './state.js';
 import {decoded, encoded, jsonOf, literal, name, typed} from './values.js';
@@ -64,6 +64,7 @@ export function export_rows(database, table, rest) {
   return form({
     title: `Export ${table.name}`,
     action: 'Save',
+    target: target('from', database),
     body: [
       h('div', {class: 'field'}, h('label', {for: 'format'}, 'Format'), format),
       h('p', {class: 'soft'}, 'These rows: all that pass the filters, in the order that you see.'),

@@ -1,6 +1,6 @@
 // The rows of one table: a page of them at a time, sorted and filtered by the node.
 import {read} from './api.js';
-import {bytes, count, h, say} from './dom.js';
+import {bytes, count, h, say, target} from './dom.js';
 import {export_rows} from './export.js';
 import {import_rows} from './import.js';
 import {delete_rows, edit_cell, insert_row} from './rows.js';
@@ -58,6 +58,7 @@ export class Grid {
         changes && h('button', {class: 'import', onclick: () => this.after(import_rows(database, table))}, 'Import'),
         h('button', {class: 'export', onclick: () => this.export_rows()}, 'Export'),
         this.remove,
+        target('in', database),
         this.refresh,
         h('div', {class: 'pager'}, this.range, this.back, this.next),
       ),
@@ -275,12 +276,14 @@ export class Grid {
     const {row, column} = cell.dataset;
     const what = this.table.columns[column];
     if (what.generated) return this.fail(`${what.name} is computed from other columns.`);
+    const asked = (this.editing = {});
+    const wanted = () => asked === this.editing && this.element.isConnected && !document.querySelector('dialog');
     try {
-      await this.after(edit_cell(this.database, this.table, what, this.keys[row]));
+      await this.after(edit_cell(this.database, this.table, what, this.keys[row], wanted));
     } catch (failure) {
       this.fail(failure.message);
     }
-    this.focus(row, column);
+    if (asked === this.editing) this.focus(row, column);
   }
 
   fail(message) {

@@ -1,7 +1,7 @@
 // Rows from a file: CSV with the names of the columns in its first line, or JSON as a list of objects. All of them or none, in one statement.
 import {parse} from './api.js';
 import {form} from './dialogs.js';
-import {bytes, h, plural, say} from './dom.js';
+import {bytes, h, plural, say, target} from './dom.js';
 import {is_sqlite} from './import_file.js';
 import {change, preview} from './rows.js';
 import {join, sql} from './sql.js';
@@ -83,6 +83,7 @@ export function import_rows(database, table) {
     )}\nFROM json_each(${text(json)})`;
   async function choose(file) {
     const content = await rows_of(file, table);
+    if (file !== input.files[0]) return null; // another file was chosen meanwhile
     say(found, `${plural(content.count, 'row')} in ${file.name}. All of them are inserted, or none.`);
     say(shown, statement(content, content.start).preview + (content.count > SHOWN ? ' -- and so on' : ''));
     return statement(content, content.json);
@@ -93,17 +94,21 @@ export function import_rows(database, table) {
     accept: '.csv,.tsv,.txt,.json',
     onchange: () => {
       say(shown, '');
-      chosen = input.files[0] ? choose(input.files[0]) : null;
-      chosen?.catch((failure) => say(found, failure.message));
+      const [file] = input.files;
+      chosen = file ? choose(file) : null;
+      chosen?.catch((failure) => file === input.files[0] && say(found, failure.message));
     },
   });
   return form({
     title: `Import into ${table.name}`,
     action: 'Import',
+    target: target('into', database),
     body: [h('div', {class: 'field'}, h('label', {for: 'file'}, 'File'), input), found, shown],
     async answer() {
       if (!chosen) throw new Error('Choose a file first.');
-      return (await change(database, await chosen)) > 0;
+      const insert = await chosen;
+      if (!insert) throw new Error('Another file was chosen meanwhile. Nothing was imported.');
+      return (await change(database, insert)) > 0;
     },
   });
 }

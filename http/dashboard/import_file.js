@@ -1,7 +1,8 @@
 // A SQLite file: all of it as a new database, or some of its tables into one that is there.
 import {ask, get} from './api.js';
 import {form} from './dialogs.js';
-import {bytes, h, plural, say} from './dom.js';
+import {bytes, h, plural, say, target} from './dom.js';
+import {look} from './state.js';
 
 const HEAD = 'SQLite format 3\0';
 const TIMEOUT = 600_000; // ms
@@ -19,7 +20,8 @@ async function tables_in(file) {
 // Where the data is now: [database, table]; null when nothing was imported.
 export function import_file(database) {
   const found = h('p', {class: 'soft', role: 'status'}, 'A database that another program has written, such as shop.db.');
-  const name = h('input', {id: 'name', autocomplete: 'off', spellcheck: 'false'});
+  const name = h('input', {id: 'name', autocomplete: 'off', spellcheck: 'false', oninput: () => show()});
+  const destination = h('span');
   const into = h(
     'select',
     {id: 'into', onchange: () => show()},
@@ -37,14 +39,17 @@ export function import_file(database) {
   const show = () => {
     rest.querySelector('.new').hidden = into.value !== '';
     tables.hidden = into.value === '';
+    destination.replaceChildren(rest.hidden ? '' : target('into', into.value || name.value));
   };
   let file = null;
   async function choose(chosen) {
     file = null;
     rest.hidden = true;
+    show();
     say(found, 'Reading…');
     try {
       const all = await tables_in(chosen);
+      if (chosen !== input.files[0]) return; // another file was chosen meanwhile
       say(found, `${plural(all.length, 'table')} in ${chosen.name}, ${bytes(chosen.size)}.`);
       name.value = chosen.name.replace(/\.(sqlite3?|db3?)$/i, '').replace(/[^\w.-]+/g, '_') + '.db';
       tables.replaceChildren(
@@ -56,22 +61,26 @@ export function import_file(database) {
       rest.hidden = false;
       show();
     } catch (failure) {
-      say(found, failure.message);
+      if (chosen === input.files[0]) say(found, failure.message);
     }
   }
   const input = h('input', {id: 'file', type: 'file', accept: '.db,.db3,.sqlite,.sqlite3', onchange: () => input.files[0] && choose(input.files[0])});
   return form({
     title: 'Import a SQLite file',
     action: 'Import',
+    target: destination,
     body: [h('div', {class: 'field'}, h('label', {for: 'file'}, 'File'), input), found, rest],
     async answer() {
       if (!file) throw new Error('Choose a SQLite file first.');
       const wanted = [...tables.querySelectorAll('input:checked')].map((box) => box.value);
       if (into.value && wanted.length === 0) throw new Error('Choose a table.');
+      if (!into.value && !name.value) throw new Error('Give the new database a name.'); // the node would take its default database
+      const place = into.value ? [into.value, wanted[0]] : [name.value];
       const answer = await load(file, into.value ? {db: into.value, tables: JSON.stringify(wanted)} : {db: name.value});
       const failed = JSON.parse(answer).results?.find((result) => result.error);
       if (failed) throw new Error(`${failed.error}. Nothing was imported.`);
-      return into.value ? [into.value, wanted[0]] : [name.value];
+      await look(); // a new database is in the list then
+      return place;
     },
   });
 }

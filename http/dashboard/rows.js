@@ -1,7 +1,7 @@
 // Changes of rows: each is shown as SQL before it runs, in one transaction, with foreign keys checked.
 import {read, run} from './api.js';
 import {form} from './dialogs.js';
-import {h, plural, say} from './dom.js';
+import {h, plural, say, target} from './dom.js';
 import {join, sql} from './sql.js';
 import {NULL, decoded, encoded, name, text, trouble, typed} from './values.js';
 
@@ -25,10 +25,11 @@ export async function change(database, statement) {
 
 export const preview = () => h('pre', {class: 'code', tabindex: 0, role: 'group', 'aria-label': 'The SQL that will run'});
 
-// Changes one value, unless somebody else has changed it since it was read.
-export async function edit_cell(database, table, column, key) {
-  const target = name(column.name);
-  const [rows] = await read(database, sql`SELECT ${encoded(target, true)} FROM ${name(table.name)} WHERE ${row_is(table, key)}`);
+// Changes one value, unless somebody else has changed it since it was read. `still_wanted()`: false if the user has moved on while it was read.
+export async function edit_cell(database, table, column, key, still_wanted) {
+  const field = name(column.name);
+  const [rows] = await read(database, sql`SELECT ${encoded(field, true)} FROM ${name(table.name)} WHERE ${row_is(table, key)}`);
+  if (!still_wanted()) return null;
   if (rows.length === 0) throw new Error('This row is not there any more.');
   const old = decoded(rows[0][0], true);
   if (old.size > EDIT_MAX) throw new Error(`This value has ${old.size} bytes: too many to edit here.`);
@@ -56,7 +57,7 @@ export async function edit_cell(database, table, column, key) {
     Object.entries(TYPES).map(([value, title]) => h('option', {value, selected: value === old.type}, title)),
   );
   const wanted = () => (type.value === 'null' ? NULL : {type: type.value, text: type.value === 'text' ? input.value : input.value.trim()});
-  const statement = () => sql`UPDATE ${name(table.name)} SET ${target} = ${wanted()}\nWHERE ${row_is(table, key)} AND ${target} IS ${old}`;
+  const statement = () => sql`UPDATE ${name(table.name)} SET ${field} = ${wanted()}\nWHERE ${row_is(table, key)} AND ${field} IS ${old}`;
   const show = () => {
     input.disabled = type.value === 'null';
     say(shown, statement().preview);
@@ -76,6 +77,7 @@ export async function edit_cell(database, table, column, key) {
   return form({
     title: `${column.name} of row ${key_text(key)}`,
     action: 'Save',
+    target: target('in', database),
     body: [
       h(
         'div',
@@ -134,6 +136,7 @@ export function insert_row(database, table) {
   return form({
     title: `New row in ${table.name}`,
     action: 'Insert',
+    target: target('into', database),
     body: [
       h(
         'div',
@@ -162,6 +165,7 @@ export function delete_rows(database, table, keys) {
   return form({
     title: `Delete ${plural(keys.length, 'row')} of ${table.name}?`,
     action: 'Delete',
+    target: target('from', database),
     grave: true,
     body: [h('pre', {class: 'code', tabindex: 0, role: 'group', 'aria-label': 'The SQL that will run'}, statement.preview)],
     answer: () => change(database, statement).then(() => true),

@@ -4,9 +4,11 @@ import {get, stay_logged_in} from './api.js';
 const EVERY = 400; // ms; an election takes about a second, and should be seen
 const SAMPLE = 1000; // ms that a speed is taken from
 const TIMEOUT = 4000;
+const NAMES_EVERY = 10_000; // ms; the names of more than a hundred databases are fetched this often, and when their count changes
 
 export const state = {
   status: null, // of /status, the last that came
+  databases: new Set(), // all names, sorted; another Set whenever they change
   speed: {transactions: 0, busy: false}, // of the last second
   silent_since: 0, // ms; 0: the node answers
   gone_since: new Map(), // node id -> when it was first seen unreachable
@@ -41,10 +43,28 @@ function note_speed({transactions, commit_index}) {
   state.speed = {before: {now, transactions, commit_index}, transactions: rate, busy: before ? commit_index > before.commit_index : false};
 }
 
+let fetched = null; // {names, count, time} of /databases
+
+// The status lists only the first hundred.
+async function names_of({databases, database_count: count}) {
+  if (count <= databases.length) {
+    fetched = null;
+    return databases.filter((database) => database.state !== 'dropped').map(({name}) => name);
+  }
+  if (fetched?.count !== count || Date.now() - fetched.time > NAMES_EVERY)
+    fetched = {names: (await get('databases', {timeout: TIMEOUT})).databases, count, time: Date.now()};
+  return fetched.names;
+}
+
+function note_databases(names) {
+  if (names.length !== state.databases.size || !names.every((name) => state.databases.has(name))) state.databases = new Set([...names].sort());
+}
+
 // False: the node wants a login.
 export async function look() {
   try {
     const status = await get('status', {timeout: TIMEOUT});
+    note_databases(await names_of(status));
     note_speed(status);
     stay_logged_in();
     state.status = status;
@@ -61,6 +81,7 @@ export async function look() {
 // Looks again and again, until the node wants a login.
 export async function follow(callback) {
   told = callback;
+  fetched = null; // another user reaches other databases
   const mine = ++followers; // after a login, one that was there before ends
   while (mine === followers && (await look())) await new Promise((resolve) => setTimeout(resolve, EVERY));
 }

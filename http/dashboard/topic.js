@@ -1,6 +1,6 @@
 // One topic: its messages as they come, and a message sent by hand. Its address is #/topic/<name>.
 import {get, run} from './api.js';
-import {count, h, plural, say} from './dom.js';
+import {count, h, plural, say, target} from './dom.js';
 import {confined, may, state} from './state.js';
 import {text} from './values.js';
 
@@ -40,12 +40,14 @@ export class TopicView {
     this.body = h('tbody');
     this.input = h('input', {id: 'message', autocomplete: 'off', placeholder: 'a message'});
     this.error = h('p', {class: 'error', role: 'alert', hidden: true});
+    this.target = h('span', {class: 'target'});
     this.form = h(
       'form',
       {class: 'line-form card', onsubmit: (event) => this.send(event)},
       h('label', {for: 'message', class: 'hidden'}, 'Message'),
       this.input,
       h('button', {class: 'main'}, 'Send'),
+      this.target,
     );
     const head = ['Number', 'Time', 'Payload'].map((title) => h('th', {scope: 'col'}, title));
     this.element = h(
@@ -62,6 +64,7 @@ export class TopicView {
     if (this.name === name && this.listening) return;
     this.name = name;
     say(this.title, `Topic ${name}`);
+    this.target.replaceChildren(target('to', name));
     this.body.replaceChildren();
     this.error.hidden = true;
     this.listen((this.listening = {name, last: 0}));
@@ -117,13 +120,15 @@ export class TopicView {
   async send(event) {
     event.preventDefault();
     this.error.hidden = true;
+    const {name} = this;
+    const message = this.input.value;
     try {
       const database = state.status.databases[0]?.name;
-      const [result] = await run('execute', database, [{sql: 'SELECT hql_notify(?, ?)', values: [text(this.name), text(this.input.value)]}]);
+      const [result] = await run('execute', database, [{sql: 'SELECT hql_notify(?, ?)', values: [text(name), text(message)]}]);
       if (result.error) throw new Error(result.error);
-      this.input.value = '';
+      if (name === this.name && message === this.input.value) this.input.value = '';
     } catch (failure) {
-      say(this.error, failure.message);
+      say(this.error, `Topic ${name}: ${failure.message}`);
       this.error.hidden = false;
     }
   }

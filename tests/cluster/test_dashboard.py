@@ -27,6 +27,14 @@ def fetch(address, path, **headers):
     return answer.status, dict(answer.getheaders()), body
 
 
+def post(address, path, body):
+    client = http.client.HTTPConnection(address)
+    client.request("POST", path, body, {"Content-Type": "application/json"})
+    answer = client.getresponse().read()
+    client.close()
+    return answer
+
+
 def check_files(address):
     """They need no login, are compressed, and are sent once."""
     assert fetch(address, "/")[1]["Location"] == "/dashboard/"
@@ -287,6 +295,125 @@ def one_node(workspace):
     server.stop()
 
 
+# Holds back the page's requests for one database while `window.held` is a list.
+HOLD = """const [database] = arguments; window.held = []; window.real_fetch ||= window.fetch;
+    window.fetch = async (path, options) => {
+      if (window.held && path.includes('db=' + database)) await new Promise((go) => window.held.push(go));
+      return window.real_fetch(path, options); }"""
+RELEASE = "const all = window.held; window.held = null; all.forEach((go) => go())"
+
+
+def chosen(page):
+    return page.run("return document.querySelector('#database, [aria-label=Database]').value")
+
+
+def create(server, database, rows):
+    server.execute(f"CREATE TABLE t AS WITH RECURSIVE n(a) AS (SELECT 1 UNION ALL SELECT a + 1 FROM n WHERE a < {rows}) SELECT a FROM n", db=database)
+
+
+def row_count(server, database):
+    return int(server.execute("SELECT count(*) FROM t", db=database).stdout)
+
+
+def drop(server, database):
+    server.run("exec", f"SELECT hql_drop_database('{database}')")
+
+
+def console_target(page, server):
+    page.click("a[href='#/sql']")
+    page.type("#sql", "DELETE FROM t WHERE a = 1")
+    create(server, "prod.db", 5000)  # larger, and before test.db in the list
+    page.wait(".editor select", "prod.db")
+    page.click(".editor .main")
+    page.wait(".outcome [role=status]", "test.db: 1 statement")
+    assert (row_count(server, "test.db"), row_count(server, "prod.db")) == (2, 5000)
+    page.ask("POST", "/refresh", {})
+    page.wait(".editor select", "prod.db")
+    assert chosen(page) == "test.db"
+
+    # No entry moves in a list that may be open.
+    options = "return [...document.querySelector('[aria-label=Database]').options].map((each) => each.value)"
+    page.run("document.querySelector('[aria-label=Database]').focus()")
+    create(server, "first.db", 3)
+    page.wait(".editor select", "first.db")
+    assert page.run(options) == ["prod.db", "test.db", "first.db"]
+
+    # The database goes while the console asks.
+    page.type("#sql", "DELETE FROM t")
+    page.click(".editor .main")
+    page.wait("dialog .target", "in test.db")
+    drop(server, "test.db")
+    page.wait(".editor select", "test.db (does not exist)")
+    assert chosen(page) == "test.db" and page.run(options) == ["first.db", "prod.db", "test.db"]
+    page.click("dialog .grave")
+    page.wait(".results .error")
+    assert (row_count(server, "first.db"), row_count(server, "prod.db")) == (3, 5000)
+
+
+def data_target(page, server):
+    page.click("a[href='#/data']")
+    page.wait(".tools .target", "in first.db")
+    page.click("tbody .choice input")
+    create(server, "a.db", 7)  # the first of the list now
+    page.wait("#database", "a.db")
+    page.click(".tools .grave")  # the row is still chosen
+    page.wait("dialog .target", "from first.db")
+    page.click("dialog .grave")
+    page.wait(".pager", "of 2")
+    assert (row_count(server, "first.db"), row_count(server, "a.db")) == (2, 7)
+    server.execute("CREATE TABLE another(a)", db="first.db")  # the first table now
+    page.ask("POST", "/refresh", {})
+    page.wait(".pager", "of 2")
+    assert (chosen(page), page.text(".content h1")) == ("first.db", "t")
+    for button, text in (".tools .main", "into first.db"), (".tools .import", "into first.db"), (".tools .export", "from first.db"):
+        page.click(button)
+        page.wait("dialog .target", text)
+        page.click("dialog [type=button]")
+        page.wait_gone("dialog")
+
+    # While another database loads, no button of the last one is left. Late answers change nothing.
+    page.run(HOLD, "prod.db")
+    page.run("location.hash = '#/data/prod.db'")
+    page.wait(".content", "Loading")
+    assert chosen(page) == "prod.db" and page.text(".content button") == ""
+    page.run("location.hash = '#/data/a.db'")
+    page.wait(".pager", "of 7")
+    page.run(RELEASE)
+    page.run(HOLD, "a.db")
+    page.press("td[data-column='0']", ENTER)
+    page.run("location.hash = '#/data/first.db/t'")
+    page.wait(".pager", "of 2")
+    page.run(RELEASE)
+
+    server.execute("DROP TABLE t", db="first.db")
+    page.click("aside nav a[href$='/another']")
+    page.wait(".content h1", "another")
+    page.ask("POST", "/back", {})
+    page.wait(".content .error", "There is no table t")
+    assert page.text("dialog") == ""
+    drop(server, "first.db")
+    page.wait(".content h1", "There is no database first.db")
+    assert chosen(page) == "first.db"
+
+
+def targets(workspace):
+    """Only the user changes the database or table of a view, whatever other clients do. It stands beside the button that acts."""
+    server, address = single(workspace, "")
+    server.start()
+    server.run("status", "--wait", "healthy")
+    create(server, "test.db", 3)
+    with Browser() as page:
+        page.open(f"http://{address}/dashboard/")
+        page.wait(".verdict", "Healthy")
+        console_target(page, server)
+        data_target(page, server)
+        for number in range(101):  # the status lists a hundred
+            assert b"error" not in post(address, f"/db/execute?db=tenant{number}.db", '["CREATE TABLE t(a)"]')
+        page.wait("#database", "tenant100.db")
+        assert chosen(page) == "first.db"
+    server.stop()
+
+
 def reader(workspace):
     """A user who may not write sees everything and finds no buttons for it. A new password ends the session."""
     def users(password):
@@ -438,4 +565,4 @@ def everybody(workspace):
 
 
 if __name__ == "__main__":
-    main(one_node, reader, every_node, three_nodes, everybody)
+    main(one_node, targets, reader, every_node, three_nodes, everybody)
