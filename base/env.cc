@@ -1,6 +1,8 @@
 // Whole-file helpers over any Env (base/env.h). Callers: config, identity and meta files. Any thread.
 #include "base/env.h"
 
+#include "base/log.h"
+
 namespace base {
 namespace {
 
@@ -27,12 +29,16 @@ Status write_file_atomic(Env& env, const std::string& dir, const std::string& na
   return env.sync_dir(dir);
 }
 
+// Everything that is set aside passes here, so that each file gets its warning.
 Result<std::vector<Rename>> set_aside(Env& env, const std::string& dir, std::vector<Rename> names) {
   std::vector<Rename> done;
   for (Rename& each : names) {
-    const Status renamed = env.rename(dir + "/" + each.from, dir + "/" + each.to);
+    const std::string from = dir + "/" + each.from;
+    const std::string to = dir + "/" + each.to;
+    const Status renamed = env.rename(from, to);
     if (!renamed && renamed.error().code == Code::kNotFound) continue;
     if (!renamed) return renamed.error();
+    log_warn(std::string(from).append(" was set aside as ").append(to));
     done.push_back(std::move(each));
   }
   HQL_TRY(env.sync_dir(dir));

@@ -206,17 +206,21 @@ int run_bootstrap(const Parsed& parsed) {
         "nodes form their cluster by themselves once all of them run; --force does without the missing ones");
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
-  const auto plan = ask(*config, {.op = ext::Op::kBootstrap, .number = 0}, kDefaultTimeoutMs);
+  // Without --yes the node decides: at a first start it begins at once and has nothing to explain.
+  const std::uint64_t first_step = parsed.has("yes") ? 0 : 2;
+  const auto plan = ask(*config, {.op = ext::Op::kBootstrap, .number = first_step}, kDefaultTimeoutMs);
   if (!plan) return report(plan.error());
-  std::printf("%s\n", std::string(base::text_of(*plan)).c_str());
-  std::fflush(stdout);
-  if (!confirmed(parsed)) return kUsage;
-  const auto begun = ask(*config, {.op = ext::Op::kBootstrap, .number = 1}, kDefaultTimeoutMs);
-  if (!begun) return report(begun.error());
+  if (!plan->empty()) {
+    std::printf("%s\n", std::string(base::text_of(*plan)).c_str());
+    std::fflush(stdout);
+    if (!confirmed(parsed)) return kUsage;
+    const auto begun = ask(*config, {.op = ext::Op::kBootstrap, .number = 1}, kDefaultTimeoutMs);
+    if (!begun) return report(begun.error());
+  }
   // The node has begun. It may still not become healthy, when other nodes refuse.
   const auto healthy = wait_healthy(*config, Deadline(kDefaultTimeoutMs));
   if (!healthy) return report(healthy.error());
-  std::printf("done: this node takes writes\n");
+  std::puts(plan->empty() ? "cluster formed" : "done: this node takes writes");
   return kOk;
 }
 

@@ -93,7 +93,8 @@ void announce(const base::Json& status, long ready_fd) {
     std::perror("hiqlite: --ready-fd");
 }
 
-// A process that uses a node starts another owner for it when the first one has gone (ext/new_owner.h). That one ends with its users.
+// A process that uses a node starts another owner for it when the first one has gone (ext/new_owner.h). That one ends with its users,
+// unless the node has or had peers. The node is asked each time, because members can be added while it runs.
 // Returns whether the process should begin anew (cli/restart.h).
 bool wait_for_the_end(sqlite3* db, const sigset_t& signals, const node::Config& config, bool while_used) {
   const base::Micros patience = 2 * base::Micros{config.statement_timeout_ms} * base::kMillisecond;
@@ -102,9 +103,10 @@ bool wait_for_the_end(sqlite3* db, const sigset_t& signals, const node::Config& 
   const timespec second{1, 0};
   for (int unused = 0; unused < kUnusedMax;) {
     if (::sigtimedwait(&signals, nullptr, &second) > 0) return false;
-    unused = while_used && !ext::is_marked(config.data_dir, ext::kUsers) ? unused + 1 : 0;
     int failed = kOk;
     const auto status = base::read_json_or_discard(query(db, "SELECT hql_status('brief')", "", failed));
+    const bool may_end = while_used && status.is_object() && status.value("alone", false);
+    unused = may_end && !ext::is_marked(config.data_dir, ext::kUsers) ? unused + 1 : 0;
     if (restart_is_due(status, patience, base::posix_env().wall_clock())) return true;
     memory.tick();
     note_sign_of_life();
@@ -211,8 +213,7 @@ int run_serve(const Parsed& parsed) {
   if (!parsed.has("while-used")) static_cast<void>(mark.set());
   announce(status, ready_fd);
 
-  const bool alone = status.value("members", base::Json::array()).size() <= 1;
-  const bool anew = wait_for_the_end(db, signals, *config, alone && parsed.has("while-used"));
+  const bool anew = wait_for_the_end(db, signals, *config, parsed.has("while-used"));
   tell_system("STOPPING=1");
   query(db, anew ? "SELECT hql_stop(1000)" : "SELECT hql_stop()", "", failed);
   if (anew) begin_anew();

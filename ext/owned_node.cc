@@ -206,10 +206,10 @@ void RealNode::open_kv_file(const node::Config& config) {
     kv_file_ = std::make_unique<exec::KvFile>(folder, failure_of("hql-kv"));
     return node_->key_values().keep_in(*kv_file_);
   }
-  const std::string aside = folder + ".aside-" + base::hex16(base::posix_env().random());
-  const Status renamed = base::posix_env().rename(folder, aside);
-  if (renamed) node_->note("kv", "kv_file is false: " + folder + " was set aside as " + aside);
-  if (!renamed && renamed.error().code != base::Code::kNotFound) base::log_warn(renamed.error().message);
+  const std::string suffix = ".aside-" + base::hex16(base::posix_env().random());
+  const auto renamed = base::set_aside(base::posix_env(), data_dir(), {{"kv", "kv" + suffix}});
+  if (!renamed) return base::log_warn(renamed.error().message);
+  if (!renamed->empty()) node_->note("kv", "kv_file is false: " + folder + " was set aside as " + folder + suffix);
 }
 
 // Other processes of this machine.

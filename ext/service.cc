@@ -93,6 +93,11 @@ void order_member(node::Node& node, const node::MemberOrder& order, base::Micros
   });
 }
 
+node::Force force_of(std::uint64_t number) {
+  if (number == 1) return node::Force::kDo;
+  return number == 2 ? node::Force::kFirstStartOnly : node::Force::kExplain;
+}
+
 }  // namespace
 
 base::Micros deadline_in(node::Node& node, std::uint32_t time_ms) {
@@ -133,11 +138,10 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
     case Op::kCompact:
       return node.compact(call->number, numbered<base::Index>(std::move(done)));
     case Op::kBootstrap:
-      return node.force_bootstrap(call->number == 1 ? node::Force::kDo : node::Force::kExplain,
-                                  [done = std::move(done)](const Result<std::string>& plan) {
-                                    if (!plan) return done(plan.error());
-                                    done(text_bytes(*plan));
-                                  });
+      return node.force_bootstrap(force_of(call->number), [done = std::move(done)](const Result<std::string>& plan) {
+        if (!plan) return done(plan.error());
+        done(text_bytes(*plan));
+      });
     case Op::kMember: {
       auto order = node::decode_member_order(call->request);
       if (!order) return done(order.error());

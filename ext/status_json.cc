@@ -102,6 +102,7 @@ std::string status_json(const Service& service) {
       {"quorum", {{"voters", status.voters}, {"reachable", status.voters_reachable}, {"needed", status.voters_needed}}},
       {"survives", status.survives},
       {"redundant", status.redundant},
+      {"alone", status.alone},
       {"copying", nullptr},
       {"backup", nullptr},
       {"database_count", status.database_count},

@@ -32,6 +32,8 @@ void send_json(const Request& request, Answer& answer, int status, const Json& j
 std::string trouble_of(const node::NodeStatus& status) {
   if (status.state == "healthy") return "";
   if (status.state == "starting") return "the node is starting";
+  if (status.state == "waiting_for_nodes" && !status.last_error.empty())
+    return "the cluster is not formed yet: `last_error` in the status says why";
   if (status.state == "waiting_for_nodes") return "the cluster is not formed yet: nodes are missing";
   if (status.state == "copying") return "the node is taking its databases from another one";
   if (status.state == "no_quorum") return "there is no leader, or no majority of the nodes is connected";

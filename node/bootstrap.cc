@@ -88,7 +88,7 @@ void Bootstrap::send_state(NodeId to) {
   message.kind = BootstrapKind::kState;
   message.cluster = cluster_;
   message.promise = promise_;
-  message.committed = committed_;
+  message.committed = belongs() ? committed_ : static_cast<bool>(held());
   send(to, std::move(message));
 }
 
@@ -108,6 +108,13 @@ std::vector<NodeId> Bootstrap::missing() const {
   std::vector<NodeId> out;
   for (const raft::MemberInfo& node : options_.nodes)
     if (node.member.id != options_.self.id && peers_.count(node.member.id) == 0) out.push_back(node.member.id);
+  return out;
+}
+
+std::vector<NodeId> Bootstrap::holders() const {
+  std::vector<NodeId> out;
+  for (const auto& [id, peer] : peers_)
+    if (!peer.cluster && peer.committed) out.push_back(id);
   return out;
 }
 
@@ -189,10 +196,15 @@ void Bootstrap::tick() {
   const auto follows = [this](const auto& asked) { return static_cast<bool>(peers_.at(asked.first).cluster); };
   if (round_ && round_->lifts && std::any_of(round_->asked.begin(), round_->asked.end(), follows))
     give_up("one of those who were asked follows a cluster already");
+  if (!may_form()) {
+    forced_ = Without::kNothing;  // the operator did not know of the data
+    if (round_ && !round_->lifts) give_up("a node holds data");
+  }
   if (round_) {
     BootstrapMessage message;
     message.kind = BootstrapKind::kPrepare;
     message.ballot = round_->ballot;
+    message.committed = round_->lifts || forced_ == Without::kMissingNodesAndHeldData;
     for (const auto& [id, member] : round_->asked)
       if (round_->promised.count(id) == 0) send(id, message);
     return;
@@ -201,8 +213,8 @@ void Bootstrap::tick() {
   if (!round_) start_round();
 }
 
-void Bootstrap::force() {
-  forced_ = true;
+void Bootstrap::force(Without without) {
+  forced_ = std::max(forced_, without);
   if (!round_ && !belongs() && !taking_ && !promising_) start_round();
 }
 
@@ -220,7 +232,8 @@ void Bootstrap::taken_over(const Ballot& ballot) {
 }
 
 void Bootstrap::start_round() {
-  if (!forced_ && (!lowest() || !missing().empty())) return;
+  if (!may_form()) return;
+  if (forced_ == Without::kNothing && (!lowest() || !missing().empty())) return;
   for (const auto& [id, peer] : peers_)
     if (peer.cluster) return;  // it will invite us, or hand us the first entry
   Round round;
@@ -327,7 +340,7 @@ void Bootstrap::step(Member from, const BootstrapMessage& message) {
 
 void Bootstrap::on_prepare(const Peer& from, const BootstrapMessage& message) {
   const NodeId to = from.member.id;
-  if (belongs() || taking_) {
+  if (belongs() || taking_ || (held() && !message.committed)) {
     send_state(to);
     return;
   }

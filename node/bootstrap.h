@@ -8,6 +8,9 @@
 //
 // A promise keeps its giver out of clusters with a lower ballot until its holder says that its round is over. A holder that was wiped says
 // nothing any more: its successor, the next incarnation of the lowest id, asks for higher promises in its place, and lifts those.
+//
+// An empty node may hold data that it cannot use (node/held_data.h). It begins no round and gives no promise, unless the operator has confirmed
+// that round. So no empty cluster forms over the data, whatever version the other nodes run. It still joins a cluster that exists.
 #pragma once
 
 #include <cstdint>
@@ -20,6 +23,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/result.h"
+#include "node/held_data.h"
 #include "node/meta.h"
 #include "raft/config.h"
 
@@ -40,7 +44,8 @@ struct BootstrapMessage {
   Ballot ballot;
   Ballot promise;
   Ballot cluster;
-  bool committed = false;  // the cluster has committed an entry
+  // The cluster has committed an entry. kState without a cluster: the sender holds data. kPrepare: a node that holds data may promise.
+  bool committed = false;
   std::optional<raft::Configuration> configuration;
 };
 base::Bytes encode(const BootstrapMessage& message);
@@ -57,7 +62,10 @@ class Bootstrap {
     Ballot cluster;                            // {}: empty
     std::optional<raft::Configuration> first;  // the first entry, when this node belongs
     bool joins = false;                        // never begins a cluster of its own, unless forced
+    HeldData held;
   };
+  // What the operator has agreed to do without.
+  enum class Without : std::uint8_t { kNothing, kMissingNodes, kMissingNodesAndHeldData };
   struct Send {
     base::NodeId to;
     BootstrapMessage message;
@@ -85,7 +93,7 @@ class Bootstrap {
   void first_durable();
   void entry_held();     // a joining node holds its first entry
   void set_committed();  // this cluster has committed an entry, as seen here
-  void force();          // the operator: do without the nodes that are not connected
+  void force(Without without = Without::kMissingNodes);
   // The operator: this node goes on without the majority of its cluster. First the ballot of the cluster that it makes of it, to be written to
   // the meta file, then taken_over().
   [[nodiscard]] Ballot takeover_ballot() const;
@@ -100,6 +108,11 @@ class Bootstrap {
   [[nodiscard]] bool knows_cluster() const;
   // Configured nodes that are not connected.
   [[nodiscard]] std::vector<base::NodeId> missing() const;
+  [[nodiscard]] const HeldData& held() const { return options_.held; }
+  // Connected nodes that belong to no cluster and hold data.
+  [[nodiscard]] std::vector<base::NodeId> holders() const;
+  // This node belongs to no cluster, and a new one would leave data behind: its own, or that of a connected node.
+  [[nodiscard]] bool guards_data() const { return !belongs() && (held() || !holders().empty()); }
 
  private:
   struct Peer {
@@ -126,6 +139,7 @@ class Bootstrap {
   void send_over(const Peer& peer);
   void finish_round();
   [[nodiscard]] bool lowest() const;
+  [[nodiscard]] bool may_form() const { return forced_ == Without::kMissingNodesAndHeldData || !guards_data(); }
   [[nodiscard]] bool may_follow(const Ballot& cluster, bool committed) const;
   void on_prepare(const Peer& from, const BootstrapMessage& message);
   void on_promise(const Peer& from, const BootstrapMessage& message);
@@ -143,7 +157,7 @@ class Bootstrap {
   Ballot admitted_;  // by name; a later promise cancels it
   Ballot found_;     // a cluster that exists, for kOver
   bool committed_ = false;
-  bool forced_ = false;
+  Without forced_ = Without::kNothing;
   std::uint64_t highest_number_ = 0;  // seen anywhere
   std::optional<Round> round_;
   std::map<base::NodeId, Peer> peers_;

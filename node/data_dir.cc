@@ -2,6 +2,7 @@
 #include "node/data_dir.h"
 
 #include <optional>
+#include <string_view>
 
 #include "base/planted_bug.h"
 #include "cache/saved.h"
@@ -79,6 +80,27 @@ void notice_lost_end(const Meta& meta, wal::Opened& opened) {
   opened.damage = {"its end (entry " + std::to_string(last.value + 1) + " is missing)", meta.catalogue.at};
 }
 
+// Damage or a cut-off file has left no entry, and nothing says how long the log was. With such a log the node would pass for a new one, and the
+// next database of the same name would replace its files. Only a copy from another node has databases before it has a log.
+bool lost_whole_log(const Meta& meta, const wal::Opened& opened, bool databases_there) {
+  const wal::Recovered& log = opened.recovered;
+  if (!log.entries.empty() || log.floor.index || meta.catalogue.at.index || meta.copied) return false;
+  if (opened.damage && opened.damage->last_known.index) return false;
+  return meta.cluster && (databases_there || opened.damage);
+}
+
+// Why the life cannot go on with this log, or "".
+std::string log_trouble(base::Env& env, const std::string& dir, const Meta& meta, const wal::Opened& opened,
+                        bool databases_there) {
+  if (opened.created) return "the log is missing";
+  if (lost_whole_log(meta, opened, databases_there))
+    return opened.damage ? "the log is damaged at " + opened.damage->where + ", and no entry is left"
+                         : "the log has lost all its entries";
+  if (lacks_shared_state(env, dir, meta, opened.recovered))
+    return "the file of caches, counters, locks and topics is damaged, and the log no longer makes them again";
+  return "";
+}
+
 // Renames what is there out of the way. The suffix is fresh, so nothing older is overwritten.
 Status set_aside(base::Env& env, const std::string& dir, std::vector<std::string>& notes) {
   const std::string suffix = ".aside-" + base::hex16(nonzero_random(env));
@@ -131,10 +153,40 @@ Status finish_birth(base::Env& env, const DataDir& data_dir) {
   return base::write_file_atomic(env, data_dir.path, "id", id);
 }
 
+Status count_boot(DataDir& data_dir) {
+  data_dir.meta.boot += 1;
+  notice_lost_end(data_dir.meta, data_dir.opened);
+  return data_dir.meta_file->write(data_dir.meta);
+}
+
+Status make_database_folder(base::Env& env, const std::string& dir) {
+  HQL_TRY(env.make_dir(dir + "/db"));
+  return env.sync_dir(dir);
+}
+
 bool unused(const wal::Opened& opened) {
   if (opened.damage) return false;
   const wal::Recovered& log = opened.recovered;
   return log.entries.empty() && log.hard_state.empty() && log.floor == base::LogId{};
+}
+
+// Whether the files of a life that cannot go on may hold what somebody has stored. `log_unused`: the log is missing, or never had an entry.
+Result<bool> may_hold_data(base::Env& env, const std::string& dir, bool log_unused) {
+  for (const char* const folder : {"/db", "/shared", "/kv"}) {
+    HQL_ASSIGN(there, has_files(env, dir + folder));
+    if (there) return true;
+  }
+  return !log_unused;
+}
+
+// The end-of-life file comes first. After a crash it makes the next start finish the job, and set aside it keeps the reason (node/held_data.h).
+Status give_up_life(base::Env& env, const Config& config, const std::optional<Meta>& meta, const std::string& reason,
+                    bool log_unused) {
+  HQL_ASSIGN(holds_data, may_hold_data(env, config.data_dir, log_unused));
+  if (!holds_data) return base::ok();
+  if (config.embedded() && !(meta && meta->others))
+    return base::make_error(Code::kCorrupt, config.data_dir + ": " + reason + "; " + start_anew(config.data_dir));
+  return end_life(env, config.data_dir, reason);
 }
 
 // The reason why what is there is not one life, or "".
@@ -157,7 +209,7 @@ std::string start_anew(const std::string& dir) {
 }
 
 Status end_life(base::Env& env, const std::string& dir, const std::string& reason) {
-  return base::write_file_atomic(env, dir, kEndOfLife, base::view_of(reason));
+  return base::write_file_atomic(env, dir, kEndOfLife, base::view_of(std::string_view(reason).substr(0, kIdFileMax)));
 }
 
 Result<DataDir> open_data_dir(base::Env& env, const Config& config) {
@@ -176,6 +228,7 @@ Result<DataDir> open_data_dir(base::Env& env, const Config& config) {
   const std::optional<Meta> meta = meta_file ? meta_file->loaded() : std::nullopt;
   HQL_ASSIGN(log_there, has_files(env, dir + "/log"));
   HQL_ASSIGN(databases_there, has_files(env, dir + "/db"));
+  HQL_ASSIGN(shared_there, has_files(env, dir + "/shared"));
 
   const base::NodeId found = id ? id->node : meta ? meta->node : base::NodeId{};
   if (found && found != config.node_id)
@@ -185,50 +238,35 @@ Result<DataDir> open_data_dir(base::Env& env, const Config& config) {
 
   std::vector<std::string> notes;
   // Nothing, or what a crash during the very first start left: no id file, and a log (if any) that holds nothing.
-  const bool unborn = !id && !databases_there && (!meta || meta->boot == 1);
+  const bool unborn = !id && !databases_there && !shared_there && (!meta || meta->boot == 1);
   HQL_ASSIGN(ended, end_of_life(env, dir));
   const bool fresh = unborn && !log_there && ended.empty();
   if (!fresh) {
     std::string reason = !ended.empty() ? ended : unborn && meta ? "" : mismatch(id, meta, log_there);
     if (reason.empty()) {
       auto opened = open_log(env, config, *meta);
-      if (opened && unborn && unused(*opened)) {
-        DataDir out;
-        out.path = dir;
-        out.meta = *meta;
-        out.meta_file = std::move(meta_file);
-        out.opened = std::move(*opened);
-        HQL_TRY(finish_birth(env, out));
-        HQL_TRY(env.make_dir(dir + "/db"));
-        HQL_TRY(env.sync_dir(dir));
-        return out;
-      }
-      if (opened && unborn) {
-        reason = "the id file is missing";
-      } else if (opened && opened->created) {
-        reason = "the log is missing";
-      } else if (opened && lacks_shared_state(env, dir, *meta, opened->recovered)) {
-        reason = "the file of caches, counters, locks and topics is damaged, and the log no longer makes them again";
-      } else if (opened) {
-        DataDir out;
-        out.path = dir;
-        out.meta = *meta;
-        out.meta.boot += 1;
-        notice_lost_end(*meta, *opened);
-        HQL_TRY(meta_file->write(out.meta));
-        out.meta_file = std::move(meta_file);
-        out.opened = std::move(*opened);
-        HQL_TRY(env.make_dir(dir + "/db"));
-        HQL_TRY(env.sync_dir(dir));
-        return out;
-      } else if (opened.error().code == Code::kMisuse || opened.error().code == Code::kCorrupt) {
-        reason = opened.error().message;
-      } else {
+      if (!opened && opened.error().code != Code::kMisuse && opened.error().code != Code::kCorrupt)
         return with_advice(dir, opened.error());
+      if (!opened) {
+        reason = opened.error().message;
+      } else if (unborn) {
+        reason = unused(*opened) ? "" : "the id file is missing";
+      } else {
+        reason = log_trouble(env, dir, *meta, *opened, databases_there);
+      }
+      if (opened && reason.empty()) {
+        DataDir out;
+        out.path = dir;
+        out.meta = *meta;
+        out.meta_file = std::move(meta_file);
+        out.opened = std::move(*opened);
+        HQL_TRY(unborn ? finish_birth(env, out) : count_boot(out));
+        HQL_TRY(make_database_folder(env, dir));
+        return out;
       }
     }
-    if (config.embedded() && !(meta && meta->others) && databases_there)
-      return base::make_error(Code::kCorrupt, dir + ": " + reason + "; " + start_anew(dir));
+    if (ended.empty())
+      HQL_TRY(give_up_life(env, config, meta, reason, !log_there || (unborn && meta && !meta->cluster)));
     meta_file.reset();
     notes.push_back("a new incarnation begins: " + reason);
     HQL_TRY(set_aside(env, dir, notes));
@@ -236,8 +274,7 @@ Result<DataDir> open_data_dir(base::Env& env, const Config& config) {
   meta_file.reset();
   HQL_ASSIGN(out, begin_life(env, config, std::move(notes)));
   HQL_TRY(finish_birth(env, out));
-  HQL_TRY(env.make_dir(dir + "/db"));
-  HQL_TRY(env.sync_dir(dir));
+  HQL_TRY(make_database_folder(env, dir));
   return std::move(out);
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/env.h"
 #include "node/config.h"
+#include "node/held_data.h"
 #include "node/meta.h"
 #include "wal/log.h"
 
@@ -19,11 +20,12 @@ struct DataDir {
   Meta meta;  // boot already counted and durable
   wal::Opened opened;
   std::vector<std::string> notes;  // what was set aside and why; for the event list
+  HeldData held;                   // filled by Node::open()
 };
 
 // The incarnation is one only when the id file, the meta file and the log say the same; otherwise a new one begins with an empty log and
-// the old files are renamed to <name>.aside-<incarnation>, never deleted. On an embedded node that would present an empty database as
-// the whole truth, so there it is an error instead. kConfig (the directory is of another node id), kCorrupt, kIo, kFull, kPermission.
+// the old files are renamed to <name>.aside-<incarnation>, never deleted. An embedded node with data has nobody to get it back from,
+// so there it is an error instead. kConfig (the directory is of another node id), kCorrupt, kIo, kFull, kPermission.
 base::Result<DataDir> open_data_dir(base::Env& env, const Config& config);
 
 // What helps a node without others whose log is damaged or gone, as the end of a message: its databases are plain SQLite files. Not

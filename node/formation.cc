@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/log.h"
 #include "base/random.h"
 #include "node/recovery.h"
 
@@ -32,8 +33,9 @@ base::Entry first_entry(const raft::Configuration& configuration) {
 
 }  // namespace
 
-Bootstrap::Options bootstrap_options(const Site& site, const Meta& meta, const wal::Recovered& log) {
+Bootstrap::Options bootstrap_options(const Site& site, const Meta& meta, const wal::Recovered& log, HeldData held) {
   Bootstrap::Options options;
+  options.held = std::move(held);
   options.self = site.self;
   for (const NodeAddress& address : site.config.nodes)
     options.nodes.push_back({{address.id, {}}, address.raft_addr, address.api_addr});
@@ -46,6 +48,23 @@ Bootstrap::Options bootstrap_options(const Site& site, const Meta& meta, const w
     if (auto first = raft::decode_configuration(base::view_of(log.entries.front().payload)))
       options.first = std::move(*first);
   return options;
+}
+
+std::string waits_for_data(const Site& site, const Bootstrap& bootstrap) {
+  if (!bootstrap.guards_data()) return {};
+  const HeldData& held = bootstrap.held();
+  std::string who;
+  for (const base::NodeId id : bootstrap.holders()) who += (who.empty() ? "" : ", ") + site.node_name(id);
+  const std::string cause = held ? "this node holds data that it cannot use: " + held.what
+                                 : "data that cannot be used is held by " + who + ", whose status says why";
+  if (bootstrap.knows_cluster())
+    return cause +
+           ". This node joins the cluster of the others when that has a leader; try again. If its majority is lost for "
+           "good, run `hiqlite bootstrap --force` on a node that still belongs to it";
+  return cause +
+         ". No empty cluster is formed over it. Start the nodes that can read their data, and this node joins them. "
+         "If there is none, " +
+         recovery_steps(held ? held.databases : "<data_dir>/db.aside-<suffix>");
 }
 
 Status form_alone(const Config& config, MetaFile& file, Meta& meta, wal::Opened& opened) {
@@ -121,6 +140,15 @@ void Formation::run() {
     }
   }
   running_ = false;
+  warn_of_waiting();
+}
+
+void Formation::warn_of_waiting() {
+  std::string why = waits_for_data(site_, bootstrap_);
+  if (why.empty() || why == warned_) return;
+  site_.events.add("bootstrap", why);
+  base::log_warn("node: " + why);
+  warned_ = std::move(why);
 }
 
 raft::HardState Formation::known_hard_state() const {
@@ -137,9 +165,9 @@ void Formation::take_first(const Bootstrap::Actions::First& first) {
   raft::HardState hard = known_hard_state();
   hard.term = std::max(hard.term, base::Term{1});
   meta_.change(
-      [&first](Meta& meta) {
+      [this, &first](Meta& meta) {
         meta.cluster = first.cluster;
-        meta.others = true;
+        meta.others = meta.others || !site_.config.embedded();
       },
       [this, entry, hard] { write_first(entry, hard); });
 }

@@ -35,6 +35,7 @@ class Formation {
   void check_joined();
 
  private:
+  void warn_of_waiting();
   void take_first(const Bootstrap::Actions::First& first);
   void write_first(const base::Entry& entry, const raft::HardState& hard);
   void first_written(const base::Entry& entry, const raft::HardState& hard);
@@ -53,10 +54,14 @@ class Formation {
   wal::Opened& opened_;
   std::optional<raft::Restored> restored_;
   bool running_ = false;
+  std::string warned_;  // the last reason to wait that went to the log
 };
 
 // What the first start of this node knows at its beginning. `log`: as recovery found it.
-Bootstrap::Options bootstrap_options(const Site& site, const Meta& meta, const wal::Recovered& log);
+Bootstrap::Options bootstrap_options(const Site& site, const Meta& meta, const wal::Recovered& log, HeldData held);
+
+// Why this node forms no cluster although it belongs to none, with the remedy, for people. "" unless Bootstrap::guards_data().
+std::string waits_for_data(const Site& site, const Bootstrap& bootstrap);
 
 // A node without others is its own cluster at once: writes the first entry, which names it alone. Blocking, before the lanes run.
 base::Status form_alone(const Config& config, MetaFile& file, Meta& meta, wal::Opened& opened);

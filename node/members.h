@@ -53,6 +53,8 @@ class Members {
   void check_contradicted();
   // Durably: the next start is a new incarnation with an empty log (R10). Nothing is acknowledged any more meanwhile.
   void end_this_life(Phase phase, base::Code code, const std::string& reason);
+  // No other node is configured, and none has ever been a member.
+  [[nodiscard]] bool alone() const { return site_.config.embedded() && !meta_.get().others; }
 
  private:
   // Asked for by the operator, and not connected yet.

@@ -24,6 +24,8 @@ base::Result<std::unique_ptr<Node>> Node::open(Parts parts, Config config) {
   if (data_dir.opened.damage && config.embedded() && !data_dir.meta.others)
     return base::make_error(
         Code::kCorrupt, "the log is damaged at " + data_dir.opened.damage->where + "; " + start_anew(config.data_dir));
+  HQL_ASSIGN(held, find_held_data(*parts.env, config.data_dir, data_dir.opened.recovered));
+  data_dir.held = std::move(held);
   return std::unique_ptr<Node>(std::make_unique<NodeImpl>(parts, std::move(config), std::move(data_dir)));
 }
 
@@ -35,7 +37,7 @@ NodeImpl::NodeImpl(Parts parts, Config config, DataDir data_dir)
   for (const std::string& note : data_dir_.notes) site_.events.add("identity", note);
   if (data_dir_.opened.damage)
     site_.events.error("the log is damaged at " + data_dir_.opened.damage->where +
-                       "; what is lost is fetched from the other nodes");
+                       "; what is lost is fetched from the other nodes. " + if_all_logs_are_damaged());
   if (site_.config.sync_interval() > 0)
     site_.events.add("config",
                      "log_sync=" + site_.config.log_sync + ": acknowledged means " + site_.config.acknowledged_means());
@@ -50,12 +52,16 @@ Status NodeImpl::attach(pages::ImageFactory& images, ExecutorFactory& executors,
   const auto holds_entry = [&log = opened.recovered] {
     return !log.entries.empty() || log.floor.index > base::Index{};
   };
-  if (!holds_entry() && site_.config.embedded()) HQL_TRY(form_alone(site_.config, *data_dir_.meta_file, meta, opened));
+  if (!holds_entry() && site_.config.embedded() && !data_dir_.held && !opened.damage)
+    HQL_TRY(form_alone(site_.config, *data_dir_.meta_file, meta, opened));
   HQL_TRY(begin_copied_log(meta, opened));
   // R12: a log of which damage has left nothing is not an empty one. Its node belongs, and follows, and is no voter before its log is as long again.
   const bool emptied = opened.damage && opened.damage->last_known.index > base::Index{} && meta.cluster;
   const bool belongs = holds_entry() || emptied;
   if (!belongs) meta.cluster = {};  // a vote, a promise or an intention is not membership (ARCHITECTURE 6.2)
+  if (belongs && data_dir_.held)
+    base::log_warn("node: data that this node does not use is kept in " + data_dir_.held.what +
+                   "; remove it when you no longer need it, or see docs/RECOVERY.md");
   rooms_ = std::make_unique<Rooms>(site_, *this, data_dir_, std::move(meta),
                                    Rooms::Outside{images, executors, transport}, driver_hooks());
   return recover(images, belongs);

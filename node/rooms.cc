@@ -10,7 +10,7 @@ Rooms::Rooms(Site& site, Hub& hub, DataDir& dir, Meta known, const Outside& outs
       driver(*site.parts.env, *site.parts.loop, *site.parts.log, *dir.opened.log, site.config.sync_interval(),
              std::move(hooks)),
       meta(site, hub, driver, *dir.meta_file, std::move(known)),
-      bootstrap(bootstrap_options(site, meta.get(), dir.opened.recovered)),
+      bootstrap(bootstrap_options(site, meta.get(), dir.opened.recovered, dir.held)),
       peers(site, driver, bootstrap, outside.transport),
       members(site, hub, driver, bootstrap, meta, peers),
       formation(site, hub, driver, meta, bootstrap, peers, members, dir.opened),

@@ -4,6 +4,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/formation.h"
+#include "node/held_data.h"
+
 namespace node {
 namespace {
 
@@ -60,11 +63,18 @@ StatusBoard::StatusBoard(Site& site, Driver& driver, const DiskRoom& room, const
 
 Error StatusBoard::unavailable() const {
   if (const base::Status may = site_.life.may_serve(); !may) return may.error();
+  if (bootstrap_.guards_data()) {
+    const std::string enter = bootstrap_.knows_cluster() ? how_to_enter() : "";
+    return base::make_error(Code::kWaitingForNodes, waits_for_data(site_, bootstrap_) + enter);
+  }
+  const bool damaged = driver_.has_core() && !driver_.core().status().may_vote;
+  const std::string damage =
+      damaged ? ". The log of this node is damaged, so it cannot lead. " + if_all_logs_are_damaged() : "";
   if (!bootstrap_.belongs() || !databases_.ledger().formed())
-    return base::make_error(Code::kWaitingForNodes, not_formed());
+    return base::make_error(Code::kWaitingForNodes, not_formed() + damage);
   const Quorum votes = peers_.quorum();
   const char* const next = votes.reachable < votes.needed ? "start what is missing" : "one is being elected, try again";
-  return base::make_error(Code::kNoQuorum, "no leader: " + peers_.text(votes) + "; not applied; " + next);
+  return base::make_error(Code::kNoQuorum, "no leader: " + peers_.text(votes) + "; not applied; " + next + damage);
 }
 
 // Why this node takes no part in a cluster yet. One whose data was lost is empty too, but its cluster is not at its first start.
@@ -173,6 +183,9 @@ void StatusBoard::refresh() {
   std::erase_if(next.missing, [this](NodeId id) { return members_.was_removed(id); });
   next.cluster_id = cluster_id(bootstrap_.cluster());
   next.last_error = site_.events.last_error();
+  if (bootstrap_.guards_data())
+    next.last_error = waits_for_data(site_, bootstrap_) + (next.last_error.empty() ? "" : ". Also: ") + next.last_error;
+  next.alone = members_.alone();
   next.role = "follower";
   next.log_bytes = log_.bytes();
   if (const auto copy = catchup_.progress())

@@ -28,23 +28,38 @@ base::Error refused(const std::string& why) { return base::make_error(Code::kMis
 void Takeover::force(Force how, const std::function<void(Result<std::string>)>& done) {
   const bool belongs = bootstrap_.belongs();
   const Result<std::string> what = belongs ? plan() : first_start_plan();
-  if (!what || how == Force::kExplain) return done(what);
+  // Decided in the same turn as the action. A node that holds data and connects later refuses the unconfirmed round itself.
+  const bool needs_confirmation = belongs || bootstrap_.guards_data();
+  if (!what || how == Force::kExplain || (how == Force::kFirstStartOnly && needs_confirmation)) return done(what);
   site_.events.add("bootstrap", "forced by the operator");
   if (belongs) return take_over([what, done] { done(what); });
-  bootstrap_.force();
+  using Without = Bootstrap::Without;
+  bootstrap_.force(how == Force::kDo ? Without::kMissingNodesAndHeldData : Without::kMissingNodes);
   formation_.run();
-  done(what);
+  done(how == Force::kDo ? *what : std::string());
 }
 
 Result<std::string> Takeover::first_start_plan() const {
   if (!site_.life.may_serve()) return hub_.unavailable();
+  if (bootstrap_.knows_cluster() && bootstrap_.held())
+    return refused(
+        "this node cannot use its data, but there is a cluster that it joins: run this on a node that belongs to it. "
+        "If there is none any more, restart the nodes that wait, and run this again");
   if (bootstrap_.knows_cluster())
     return refused(
         "this node has no data, but there is a cluster that it joins: run this on a node with its data. Is there none "
         "any more, start all nodes with an empty data_dir");
   std::string who;
   for (const base::NodeId id : bootstrap_.missing()) who += (who.empty() ? "" : ", ") + site_.node_name(id);
-  return "This node has no data. It forms a new cluster with the nodes that it reaches" +
+  std::string data = bootstrap_.held() ? bootstrap_.held().what : "";
+  for (const base::NodeId id : bootstrap_.holders()) data += (data.empty() ? "on " : ", on ") + site_.node_name(id);
+  const std::string state =
+      data.empty()
+          ? "This node has no data. It forms a new cluster"
+          : "There is data that cannot be used: " + data +
+                ".\nIt stays on the disks, but the new cluster is EMPTY until you import it with hql_import().\n"
+                "This node forms a new cluster";
+  return state + " with the nodes that it reaches" +
          (who.empty() ? std::string(": all of them.")
                       : ", without " + who + ". These must have no data of another cluster; they join when they come.");
 }

@@ -265,7 +265,7 @@ def unreadable_log_is_set_aside(workspace):
         cluster.wait_equal()
         assert ids(victim) == list(range(1, ROWS + 1))
         aside = sorted(name.split(".")[0] for name in os.listdir(victim.data_dir) if ".aside-" in name)
-        assert aside == ["db", "id", "log", "meta"], aside
+        assert aside == ["db", "end-of-life", "id", "log", "meta"], aside
         cluster.stop()
     finally:
         cluster.kill()

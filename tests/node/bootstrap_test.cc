@@ -36,6 +36,7 @@ class World {
     std::unique_ptr<Bootstrap> core;
     std::deque<std::function<void()>> disk;  // completions on their way
     bool following = false;                  // a joiner whose core runs
+    HeldData held;                           // durable
   };
 
   void wipe(NodeId id) {
@@ -43,6 +44,12 @@ class World {
     Node& node = at_[id];
     node = Node();
     node.self = {id, Incarnation{++last_incarnation_}};
+    boot(id);
+  }
+  // The node cannot read its files: a new incarnation, which still has them.
+  void set_aside(NodeId id) {
+    wipe(id);
+    at_[id].held = {"old files", "db.aside"};
     boot(id);
   }
   // A second process with the id of `of`, with a data directory of its own, in the place `id`.
@@ -178,6 +185,7 @@ class World {
     return true;
   }
   Bootstrap& core(int id) { return *at_.at(NodeId(static_cast<std::uint64_t>(id))).core; }
+  Member member(int id) const { return at_.at(NodeId(static_cast<std::uint64_t>(id))).self; }
   const std::vector<raft::MemberInfo>& nodes() const { return nodes_; }
   const std::set<Ballot>& committed() const { return committed_; }
 
@@ -201,6 +209,7 @@ class World {
     options.promise = node.promise;
     options.cluster = node.cluster;
     options.first = node.first;
+    options.held = node.held;
     node.following = false;
     node.core = std::make_unique<Bootstrap>(std::move(options));
     if (node.cluster && committed_.count(node.cluster) != 0 && has_majority(node.cluster)) node.core->set_committed();
@@ -267,6 +276,65 @@ TEST(Bootstrap, OneMissing_ForcedFormsWithoutIt) {
   EXPECT_TRUE(world.core(1).belongs());
   EXPECT_TRUE(world.core(2).belongs());
   world.connect_all();
+  world.settle();
+  EXPECT_TRUE(world.one_cluster());
+}
+
+// Bit n of `holders` is node n + 1.
+void hold_data(World& world, int holders) {
+  for (int node = 1; node <= 3; ++node)
+    if ((holders >> (node - 1) & 1) != 0) world.set_aside(id(node));
+  world.connect_all();
+}
+
+TEST(Bootstrap, AnyNodeHoldsData_OnlyAConfirmedForceForms) {
+  for (int holders = 1; holders < 8; ++holders) {
+    for (int forced = 1; forced <= 3; ++forced) {
+      SCOPED_TRACE("holders " + std::to_string(holders) + ", forced on " + std::to_string(forced));
+      World world(3);
+      hold_data(world, holders);
+      world.core(forced).force();  // before it has heard who holds data
+      world.settle();
+      for (int node = 1; node <= 3; ++node) EXPECT_TRUE(world.core(node).guards_data());
+      // The unconfirmed force does not wait for a moment in which the data is out of sight.
+      for (int other = 1; other <= 3; ++other) world.disconnect(id(forced), id(other));
+      world.settle();
+      EXPECT_FALSE(world.core(forced).belongs());
+      world.connect_all();
+      world.core(forced).force(Bootstrap::Without::kMissingNodesAndHeldData);
+      world.settle();
+      EXPECT_TRUE(world.one_cluster());
+    }
+  }
+}
+
+TEST(Bootstrap, HoldersForcedAtOnce_FormOneCluster) {
+  World world(3);
+  hold_data(world, 7);
+  for (int node = 1; node <= 3; ++node) world.core(node).force(Bootstrap::Without::kMissingNodesAndHeldData);
+  world.settle();
+  EXPECT_TRUE(world.one_cluster());
+}
+
+// The lowest id may run a version that does not know of held data: it asks for promises whatever the others say.
+TEST(Bootstrap, HolderAskedWithoutConfirmation_PromisesNothing) {
+  World world(3);
+  hold_data(world, 2);
+  BootstrapMessage prepare;
+  prepare.kind = BootstrapKind::kPrepare;
+  prepare.ballot = {1, world.member(1).incarnation};
+  world.core(2).step(world.member(1), prepare);
+  EXPECT_FALSE(world.core(2).take_actions().persist_promise);
+  prepare.committed = true;
+  world.core(2).step(world.member(1), prepare);
+  EXPECT_TRUE(world.core(2).take_actions().persist_promise);
+}
+
+TEST(Bootstrap, Holder_JoinsALivingCluster) {
+  World world(3);
+  world.connect_all();
+  world.settle();
+  hold_data(world, 1);
   world.settle();
   EXPECT_TRUE(world.one_cluster());
 }

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/checksum.h"
+#include "base/fault.h"
 #include "base/posix_env.h"
 #include "tests/base/temp_dir.h"
 
@@ -152,6 +153,65 @@ TEST_F(DataDirTest, EndedLife_NextStartBeginsANewOneAndKeepsTheOldAside) {
   const auto third = live(config_in(dir_, 3));
   ASSERT_TRUE(third.has_value());
   EXPECT_EQ(second->incarnation, third->incarnation);
+}
+
+// Counters, caches and locks may be in the log alone.
+TEST_F(DataDirTest, EmbeddedNodeWithALogButNoDatabases_IsRefused) {
+  ASSERT_TRUE(live(config_in(dir_, 1)).has_value());
+  std::filesystem::remove(dir_ + "/meta");
+  const auto again = live(config_in(dir_, 1));
+  ASSERT_FALSE(again.has_value());
+  EXPECT_EQ(again.error().code, base::Code::kCorrupt);
+  EXPECT_EQ(count_aside(dir_), 0u);
+}
+
+HeldData held_after_start(const Config& config) {
+  const auto opened = open_data_dir(base::posix_env(), config);
+  if (!opened) ADD_FAILURE() << opened.error().message;
+  const auto held =
+      find_held_data(base::posix_env(), config.data_dir, opened ? opened->opened.recovered : wal::Recovered());
+  EXPECT_TRUE(held.has_value());
+  return held ? *held : HeldData();
+}
+
+TEST_F(DataDirTest, FirstStart_HoldsNoData) {
+  for (int start = 0; start < 2; ++start) EXPECT_FALSE(held_after_start(config_in(dir_, 3)));
+}
+
+// Each mix of lost parts, and a failure at each rename of the start that sets the rest aside.
+TEST_F(DataDirTest, AnyPartsLostAndSettingAsideInterrupted_DataIsStillHeld) {
+  const std::vector<std::string> parts = {"id", "meta", "log"};
+  for (unsigned lost = 1; lost < 8; ++lost) {
+    for (int rename = 1; rename <= 9; ++rename) {
+      const Config config = config_in(dir_ + std::to_string(lost) + "-" + std::to_string(rename), 3);
+      SCOPED_TRACE(config.data_dir);
+      ASSERT_TRUE(live(config).has_value());
+      ASSERT_TRUE(base::write_file_atomic(base::posix_env(), config.data_dir + "/db", "app.db", {}).has_value());
+      for (unsigned part = 0; part < parts.size(); ++part)
+        if ((lost >> part & 1U) != 0) std::filesystem::remove_all(config.data_dir + "/" + parts[part]);
+      ASSERT_TRUE(base::arm_faults("env.rename:eio:" + std::to_string(rename)).has_value());
+      const bool started = open_data_dir(base::posix_env(), config).has_value();
+      base::disarm_faults();
+      EXPECT_FALSE(started);
+      const HeldData held = held_after_start(config);
+      EXPECT_NE(held.what.find("missing"), std::string::npos) << held.what;
+      EXPECT_FALSE(std::filesystem::exists(config.data_dir + "/db/app.db"));
+    }
+  }
+}
+
+// A valid log without entries, as a file that was cut off leaves it. The next database of the same name would replace app.db.
+TEST_F(DataDirTest, DatabasesBesideAnEmptyLog_AreSetAside) {
+  {
+    auto opened = open_data_dir(base::posix_env(), config_in(dir_, 3));
+    ASSERT_TRUE(opened.has_value());
+    opened->meta.cluster = {1, opened->meta.incarnation};
+    ASSERT_TRUE(opened->meta_file->write(opened->meta).has_value());
+  }
+  ASSERT_TRUE(base::write_file_atomic(base::posix_env(), dir_ + "/db", "app.db", {}).has_value());
+  const HeldData held = held_after_start(config_in(dir_, 3));
+  EXPECT_NE(held.what.find("lost all its entries"), std::string::npos) << held.what;
+  EXPECT_TRUE(std::filesystem::exists(held.databases + "/app.db")) << held.databases;
 }
 
 TEST_F(DataDirTest, OfAnotherNode_IsRefused) {
