@@ -28,6 +28,7 @@ nav:
       - SQL: docs/SQL.md
       - HTTP: docs/HTTP.md
       - Errors: docs/ERRORS.md
+      - Recovery: docs/RECOVERY.md
       - Dashboard: docs/DASHBOARD.md
       - Backups: docs/BACKUP.md
   - Coming from:
