@@ -8,7 +8,7 @@ import threading
 import urllib.error
 import urllib.request
 
-from harness import EXTENSION, PATIENCE, Cluster, host_environment, main, wait_until
+from harness import BUILD, EXTENSION, PATIENCE, Cluster, host_environment, main, wait_until
 
 STACK = (512 if os.environ.get("HQL_SANITIZE") else 128) << 10  # bytes; musl gives a thread 128 KiB
 TOO_DEEP = "the JSON is nested deeper than the limit of 64 levels"
@@ -78,7 +78,8 @@ def host():
 
 
 def small_stack(workspace):
-    done = subprocess.run([sys.executable, "-B", os.path.abspath(__file__), "--host"], cwd=workspace.path, env=host_environment(),
+    env = host_environment(HQL_BUILD=BUILD, HQL_SANITIZE=os.environ.get("HQL_SANITIZE", ""))  # the host imports the harness too
+    done = subprocess.run([sys.executable, "-B", os.path.abspath(__file__), "--host"], cwd=workspace.path, env=env,
                           capture_output=True, text=True, timeout=4 * PATIENCE)
     assert (done.returncode, done.stdout) == (0, "passed\n"), (done.returncode, done.stderr[-3000:])
 
