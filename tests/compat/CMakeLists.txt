@@ -1,2 +1,8 @@
 # Data directories and backups that earlier releases wrote (golden/, made by write_fixtures.py).
 hql_python_test(compat_stored_data SCRIPT test_stored_data.py LABELS cluster)
+
+foreach(fixture format1-one-stopped format1-three-stopped)
+  file(ARCHIVE_EXTRACT INPUT ${CMAKE_CURRENT_SOURCE_DIR}/golden/${fixture}.tar.xz DESTINATION ${CMAKE_CURRENT_BINARY_DIR}/${fixture})
+endforeach()
+hql_test(compat SOURCES migration_test.cc DEPS simseams node base)
+target_compile_definitions(test_compat PRIVATE HQL_FIXTURES_DIR="${CMAKE_CURRENT_BINARY_DIR}")

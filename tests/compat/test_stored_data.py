@@ -2,6 +2,7 @@
 
 The judge is the stock sqlite3 shell. It runs the acknowledged statements on a plain database, and compares that with the files of each node.
 """
+import functools
 import glob
 import hashlib
 import json
@@ -13,7 +14,7 @@ import sys
 import tarfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-from harness import BIN, PATIENCE, free_ports, host_environment, main, read_plain, sqlite_shell, wait_until  # noqa: E402
+from harness import BIN, PATIENCE, free_ports, host_environment, main, sqlite_shell, wait_until  # noqa: E402
 from write_fixtures import GOLDEN, call, write_nodes  # noqa: E402
 
 CONTENT = ".sha3sum --schema"
@@ -34,11 +35,17 @@ def nodes_of(folder, name):
     return write_nodes(folder, count, free_ports(count), more="kv_file = true\nelection_timeout_ms = 500\nheartbeat_ms = 50\n"), expected
 
 
-def assert_content(path, statements):
-    judged = sqlite_shell("".join(f"{sql};\n" for sql in statements) + CONTENT + "\n", "-bail")
+@functools.cache
+def content_after(script):
+    judged = sqlite_shell(f"{script}{CONTENT}\n", "-bail")
     assert judged.returncode == 0 and judged.stdout, judged.stderr
-    assert read_plain(path, CONTENT) == judged.stdout.splitlines(), f"{path} has not the content of the acknowledged statements"
-    assert read_plain(path, "PRAGMA integrity_check") == ["ok"]
+    return judged.stdout
+
+
+def assert_content(path, statements):
+    found = sqlite_shell(f".timeout {WAIT_MS}\nPRAGMA integrity_check;\n{CONTENT}\n", "-bail", f"file:{path}?mode=ro")
+    expected = "ok\n" + content_after("".join(f"{sql};\n" for sql in statements))
+    assert found.stdout == expected, f"{path} has not the content of the acknowledged statements: {found.stdout} {found.stderr}"
 
 
 def assert_whole(servers, expected):
@@ -47,15 +54,14 @@ def assert_whole(servers, expected):
         server.run("status", "--wait", "healthy", "--timeout", WAIT_MS)
     index = max(wait_until(server.status, "a status")["commit_index"] for server in servers)
     for server in servers:
-        call(server, f"SELECT hql_wait_index({index}, {WAIT_MS})")
+        queries = {f"SELECT hql_wait_index({index}, {WAIT_MS}) > 0": "1", **expected["queries"]}
+        assert call(server, ";".join(queries)) == list(queries.values())
         rows = wait_until(server.status, f"the status of node {server.node_id}")["databases"]
         assert {row["name"]: row["state"] for row in rows} == dict.fromkeys(expected["databases"], "ok"), rows
         for name, statements in expected["databases"].items():
             assert_content(server.file(name), statements)
         assert not os.path.exists(server.file("dropped.db"))
         assert glob.glob(os.path.join(server.data_dir, "**", "*aside*"), recursive=True) == []
-        for sql, row in expected["queries"].items():
-            assert call(server, sql) == [row], sql
 
 
 def write(server, expected):
