@@ -24,6 +24,7 @@ Status Replay::apply(const Entry& entry) {
     return base::make_error(Code::kCorrupt, "entry " + std::to_string(entry.id.index.value) +
                                                 " does not follow entry " + std::to_string(at.index.value) +
                                                 " of the log");
+  HQL_TRY(node::check_known(entry));
   const node::Decision decision = ledger_.decide(entry);
   if (decision.part && decision.effect == node::Effect::kNone) return keep_part(decision, entry);
   switch (decision.effect) {

@@ -72,6 +72,8 @@ std::string status_json(const Service& service) {
   const node::NodeAddress* self = config.self();
   Json json = {
       {"version", HQL_VERSION},
+      {"format", status.format},
+      {"cluster_format", status.cluster_format},
       {"state", status.state},
       {"node_id", status.node_id.value},
       {"incarnation", base::hex16(status.incarnation.value)},
@@ -126,7 +128,8 @@ std::string status_json(const Service& service) {
                                {"raft_addr", member.raft_addr},
                                {"api_addr", member.api_addr},
                                {"reachable", member.reachable},
-                               {"match_index", member.match.value}});
+                               {"match_index", member.match.value},
+                               {"format", member.format != 0 ? Json(member.format) : Json(nullptr)}});
   for (const auto id : status.missing) json["missing"].push_back(id.value);
   for (const auto& database : status.databases) json["databases"].push_back(row_of(database));
   return base::dump_json(json);

@@ -46,7 +46,7 @@ void PeerLine::on_down(base::NodeId peer) {
 }
 
 void PeerLine::on_frame(base::NodeId peer, base::Channel channel, base::ByteView frame) {
-  if (frame.size() < kHead || frame[0] != kVersion || frame[1] != kKind)
+  if (frame.size() <= kHead || frame[0] != kVersion || frame[1] != kKind || frame[kHead] == std::byte{0})
     return handler_->on_frame(peer, channel, frame);
   if (frame.size() > kHead + kSizeMax) return;
   const base::MutexLock lock(mutex_);

@@ -3,6 +3,8 @@
 //
 //   0             1             2
 //   | version u8 1 | kind u8 15 | the word ...      as the other frames between nodes (docs/FORMATS.md, "Envelope"), of no cluster
+//
+// A word is JSON. A frame of this kind with a zero byte there is the node's own (node/hello.h, kAnnouncement), and passes.
 #pragma once
 
 #include <map>

@@ -69,7 +69,7 @@ void CopyFetch::ask(CopyRequest request, OnBody on_body) {
 
 void CopyFetch::on_reply(const Peer& from, const Frame& frame) {
   auto reply = decode_copy_reply(frame.body);
-  if (!reply) return peers_.disconnect(from.member.id);
+  if (!reply) return peers_.reject(from.member.id, frame);
   if (!asked_ || from.member.id != source_ || reply->copy != copy_ || reply->number != asked_->request.number) return;
   const OnBody on_body = std::move(asked_->on_body);
   asked_.reset();

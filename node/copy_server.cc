@@ -48,7 +48,7 @@ Result<Bytes> compressed_pages(pages::PageView& view, const std::vector<pages::P
 void CopyServer::on_request(const Peer& from, const Frame& frame) {
   const base::Member to = from.member;
   const auto request = decode_copy_request(frame.body);
-  if (!request) return peers_.disconnect(to.id);
+  if (!request) return peers_.reject(to.id, frame);
   Copy& copy = copies_[to.id];
   if (copy.id != request->copy) copy = {request->copy, request->fixed, {}, {}, 0};
   copy.used_at = site_.now();

@@ -22,14 +22,14 @@ constexpr std::size_t kIdFileMax = 4096;
 constexpr const char* kEndOfLife = "end-of-life";  // why the next start begins a new incarnation
 
 // Empty: missing or damaged, which is the same thing here. A disk that cannot be read now, or a newer version's file, is neither.
-Result<std::optional<Identity>> read_id(base::Env& env, const std::string& dir) {
+Result<std::optional<Identity>> read_id(base::Env& env, const std::string& dir, base::Format known) {
   const auto bytes = base::read_file(env, dir + "/id", kIdFileMax);
   if (!bytes) {
     const Code code = bytes.error().code;
     if (code == Code::kNotFound || code == Code::kTooLarge) return std::optional<Identity>();
     return bytes.error();
   }
-  const auto identity = decode_identity(*bytes);
+  const auto identity = decode_identity_up_to(*bytes, known);
   if (!identity && identity.error().code == Code::kNewerFormat) return identity.error();
   return identity ? std::optional(*identity) : std::nullopt;
 }
@@ -212,10 +212,10 @@ Status end_life(base::Env& env, const std::string& dir, const std::string& reaso
   return base::write_file_atomic(env, dir, kEndOfLife, base::view_of(std::string_view(reason).substr(0, kIdFileMax)));
 }
 
-Result<DataDir> open_data_dir(base::Env& env, const Config& config) {
+Result<DataDir> open_data_dir(base::Env& env, const Config& config, base::Format known) {
   const std::string& dir = config.data_dir;
   HQL_TRY(env.make_dir(dir));
-  const auto id_read = read_id(env, dir);
+  const auto id_read = read_id(env, dir, known);
   if (!id_read) return with_advice(dir, id_read.error());
   if (const Status migrated = migrate_data_dir(env, config); !migrated) return with_advice(dir, migrated.error());
   const std::optional<Identity>& id = *id_read;
@@ -258,6 +258,7 @@ Result<DataDir> open_data_dir(base::Env& env, const Config& config) {
         DataDir out;
         out.path = dir;
         out.meta = *meta;
+        if (id) out.format = id->format;
         out.meta_file = std::move(meta_file);
         out.opened = std::move(*opened);
         HQL_TRY(unborn ? finish_birth(env, out) : count_boot(out));

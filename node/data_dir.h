@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/env.h"
+#include "base/format.h"
 #include "node/config.h"
 #include "node/held_data.h"
 #include "node/meta.h"
@@ -19,14 +20,16 @@ struct DataDir {
   std::unique_ptr<MetaFile> meta_file;
   Meta meta;  // boot already counted and durable
   wal::Opened opened;
-  std::vector<std::string> notes;  // what was set aside and why; for the event list
-  HeldData held;                   // filled by Node::open()
+  std::vector<std::string> notes;           // what was set aside and why; for the event list
+  HeldData held;                            // filled by Node::open()
+  base::Format format = base::kFormatBase;  // in the id file
 };
 
 // The incarnation is one only when the id file, the meta file and the log say the same; otherwise a new one begins with an empty log and
 // the old files are renamed to <name>.aside-<incarnation>, never deleted. An embedded node with data has nobody to get it back from,
 // so there it is an error instead. kConfig (the directory is of another node id), kCorrupt, kIo, kFull, kPermission.
-base::Result<DataDir> open_data_dir(base::Env& env, const Config& config);
+// kNewerFormat: the directory is of a format newer than `known`.
+base::Result<DataDir> open_data_dir(base::Env& env, const Config& config, base::Format known = base::kFormatKnown);
 
 // What helps a node without others whose log is damaged or gone, as the end of a message: its databases are plain SQLite files. Not
 // `hiqlite rebuild`, which makes a database again from the log.

@@ -178,6 +178,8 @@ Status Databases::append(const Proposal& proposal) {
   if (!proposal.term || proposal.term != active_term_)
     return base::make_error(Code::kNotLeader, "this node does not lead that term");
   if (!aborts) HQL_TRY(may_propose());
+  // Such an entry would stop every node that commits it.
+  HQL_TRY(check_known({{}, base::EntryKind::kData, proposal.payload}));
   const bool continues = aborts || proposal.parts_before > 0;
   const auto id = driver_.core().propose(base::EntryKind::kData, proposal.payload,
                                          continues ? raft::Proposal::kContinuesChain : raft::Proposal::kWhole);

@@ -38,7 +38,7 @@ base::Origin read_origin(Reader& in) {
 
 base::Bytes encode(const Hello& hello) {
   Writer out;
-  out.u8(kWireVersion);
+  out.u8(base::version_of(hello.format));
   out.u64(hello.incarnation.value);
   out.u64(hello.boot);
   write_ballot(out, hello.cluster);
@@ -56,12 +56,25 @@ base::Bytes encode(const Hello& hello) {
   return out.take();
 }
 
-Result<Hello> decode_hello(base::ByteView bytes) {
+std::string too_old(const std::string& node, base::Format known, base::Format used) {
+  return node + " understands formats up to " + std::to_string(known) + ", and the cluster uses format " +
+         std::to_string(used) + "; upgrade that node";
+}
+
+std::string explain_refusal(std::string text) {
+  if (text.find("refused by the peer: the peer speaks node protocol") != std::string::npos)
+    return text + "; it is too old for the format that the cluster uses: upgrade that node";
+  return text;
+}
+
+Result<Hello> decode_hello(base::ByteView bytes) { return decode_hello_up_to(bytes, base::kFormatKnown); }
+
+Result<Hello> decode_hello_up_to(base::ByteView bytes, base::Format known) {
   Reader in(bytes);
-  if (const auto version = in.u8(); version != kWireVersion)
-    return base::make_error(Code::kProtocol, "the peer speaks node protocol " + std::to_string(version) +
-                                                 ", this node " + std::to_string(kWireVersion));
   Hello hello;
+  hello.format = base::format_of(in.u8());
+  if (hello.format == 0) return malformed("hello");
+  if (hello.format > known) return base::make_error(Code::kProtocol, too_old("the refusing node", known, hello.format));
   hello.incarnation = base::Incarnation{in.u64()};
   hello.boot = in.u64();
   hello.cluster = read_ballot(in);
@@ -113,11 +126,27 @@ Result<Frame> parse_frame(base::ByteView bytes) {
   const std::uint8_t kind = in.u8();
   Frame frame;
   frame.cluster = in.u64();
-  if (!in.ok() || version != kWireVersion) return malformed("node");
-  if (kind < 1 || kind > static_cast<std::uint8_t>(FrameKind::kKeyValues)) return malformed("node");
+  if (!in.ok()) return malformed("node");
+  if (version != kWireVersion || kind < 1 || kind > static_cast<std::uint8_t>(FrameKind::kAnnouncement))
+    return base::make_error(
+        Code::kProtocol, "unknown frame of version " + std::to_string(version) + " and kind " + std::to_string(kind));
   frame.kind = static_cast<FrameKind>(kind);
   frame.body = in.raw(in.remaining());
   return frame;
+}
+
+base::SharedBytes make_announcement(base::Format known) {
+  Writer body;
+  body.u8(known);
+  return make_frame(FrameKind::kAnnouncement, 0, body.view());
+}
+
+// Later releases may say more after the first byte: they send this frame before they know who reads it.
+Result<base::Format> decode_announcement(const Frame& frame) {
+  Reader in(frame.body);
+  const base::Format known = in.u8();
+  if (!in.ok() || frame.cluster != 0 || known < base::kFormatBase) return malformed("announcement");
+  return known;
 }
 
 base::Bytes encode(const Forward& forward) {

@@ -3,8 +3,10 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "base/bytes.h"
+#include "base/format.h"
 #include "base/ids.h"
 #include "base/result.h"
 #include "node/config.h"
@@ -30,11 +32,18 @@ struct Hello {
   std::string raft_addr;  // where it can be reached; empty: it does not say
   std::string api_addr;
   std::uint8_t kv_weight = raft::kKvWeightUsual;
+  base::Format format = base::kFormatBase;  // that its cluster uses, as far as it knows
 };
 void write_origin(base::Writer& out, const base::Origin& origin);
 base::Origin read_origin(base::Reader& in);
 base::Bytes encode(const Hello& hello);
+// kProtocol: malformed, or of a format newer than `known`.
+base::Result<Hello> decode_hello_up_to(base::ByteView bytes, base::Format known);
 base::Result<Hello> decode_hello(base::ByteView bytes);
+// Why a node that understands formats up to `known` cannot take part in a cluster that uses `used`, and the fix.
+std::string too_old(const std::string& node, base::Format known, base::Format used);
+// Adds the cause and the fix to the text with which an earlier release has refused this node's hello. Other text stays as it is.
+std::string explain_refusal(std::string text);
 // Ids of the configured nodes, so that two configurations that differ are noticed at the first start.
 std::uint64_t nodes_hash(const Config& config);
 
@@ -52,7 +61,8 @@ enum class FrameKind : std::uint8_t {
   kLease = 11,  // node/lease_frames.h: who may write, and transactions for the leader's log
   kProposal = 12,
   kProposalRefusal = 13,
-  kKeyValues = 14,  // kv/message.h
+  kKeyValues = 14,     // kv/message.h
+  kAnnouncement = 15,  // of no cluster; with JSON in place of the cluster id it is for http/peer_line.h
 };
 
 struct Frame {
@@ -63,6 +73,11 @@ struct Frame {
 base::SharedBytes make_frame(FrameKind kind, std::uint64_t cluster, base::ByteView body);
 // kProtocol; hostile input (R18). The body is a view into `bytes`.
 base::Result<Frame> parse_frame(base::ByteView bytes);
+
+// The newest format that the sender understands. A node that has never heard of announcements ignores this frame.
+base::SharedBytes make_announcement(base::Format known);
+// kProtocol.
+base::Result<base::Format> decode_announcement(const Frame& frame);
 
 // An origin asks the leader to execute; R7. The leader may forget what it took of this origin below `lowest_pending`.
 struct Forward {

@@ -1,8 +1,9 @@
-// Identity: who a data directory belongs to (R10), and its file <data_dir>/id, written once in a life. Caller: node/data_dir.cc, before
-// the lanes run. docs/FORMATS.md, "Identity", draws the bytes.
+// Identity: who a data directory belongs to (R10), and its file <data_dir>/id, written once in a life and when the format rises. Callers:
+// node/data_dir.cc, node/meta_store.cc. docs/FORMATS.md, "Identity", draws the bytes.
 #pragma once
 
 #include "base/bytes.h"
+#include "base/format.h"
 #include "base/ids.h"
 #include "base/result.h"
 
@@ -11,9 +12,11 @@ namespace node {
 struct Identity {
   base::NodeId node;
   base::Incarnation incarnation;
+  base::Format format = base::kFormatBase;  // that the cluster uses
 };
 base::Bytes encode(const Identity& identity);
-// kCorrupt; kNewerFormat: a whole file of a later version. Hostile input (R18).
+// kCorrupt; kNewerFormat: a whole file of a format newer than `known`. Hostile input (R18).
+base::Result<Identity> decode_identity_up_to(base::ByteView bytes, base::Format known);
 base::Result<Identity> decode_identity(base::ByteView bytes);
 
 }  // namespace node

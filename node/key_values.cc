@@ -172,8 +172,7 @@ void KeyValues::on_frame(const Peer& from, const Frame& frame) {
     run_now([&](kv::Core& core) { core.receive(from.member.id, std::move(*decoded)); });
     return;
   }
-  site_.events.add("refused", site_.node_name(from.member.id) + ": " + decoded.error().message);
-  peers_.disconnect(from.member.id);
+  peers_.reject(from.member.id, decoded.error().message);
 }
 
 void KeyValues::abandon(const base::Error& why) {

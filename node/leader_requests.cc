@@ -354,11 +354,11 @@ void LeaderRequests::abandon(const Error& why) {
 void LeaderRequests::on_control(const Peer& from, const Frame& frame) {
   const base::Member member = from.member;
   const auto control = decode_control(frame.body);
-  if (!control) return peers_.disconnect(member.id);
+  if (!control) return peers_.reject(member.id, frame);
   if (!driver_.core().is_leader()) return;
   driver_.core().hurry(member);  // its caller waits for the entry
   const std::optional<Status> status = carry_out(*control);
-  if (!status) return peers_.disconnect(member.id);
+  if (!status) return peers_.reject(member.id, frame);
   if (*status || control->token == 0) return;
   peers_.send(member.id, base::Channel::kData, FrameKind::kControlReply,
               encode(ControlReply{control->token, status->error()}));
@@ -395,7 +395,7 @@ std::optional<Status> LeaderRequests::carry_out(const Control& control) {
 
 void LeaderRequests::on_control_reply(const Peer& from, const Frame& frame) {
   const auto reply = decode_control_reply(frame.body);
-  if (!reply) return peers_.disconnect(from.member.id);
+  if (!reply) return peers_.reject(from.member.id, frame);
   for (const auto& [key, asked] : asked_) {
     if (key.second != reply->token) continue;
     refused(key, reply->error);

@@ -58,7 +58,7 @@ void LeaseExchange::tell(Member member, const LeaseWord& word) {
 
 void LeaseExchange::on_word(const Peer& from, const Frame& frame) {
   const auto word = decode_lease_word(frame.body);
-  if (!word) return peers_.disconnect(from.member.id);
+  if (!word) return peers_.reject(from.member.id, frame);
   if (word->term == driver_.core().term()) take_word(from.member, *word);
 }
 
@@ -165,7 +165,7 @@ void LeaseExchange::send() {
 
 void LeaseExchange::on_refusal(const Peer& from, const Frame& frame) {
   const auto refusal = decode_proposal_refusal(frame.body);
-  if (!refusal) return peers_.disconnect(from.member.id);
+  if (!refusal) return peers_.reject(from.member.id, frame);
   const Origins::Key key{refusal->origin.sequence, refusal->part};
   const auto it = sent_.find(key);
   if (it == sent_.end() || it->second.proposal.origin != refusal->origin || it->second.proposal.term != refusal->term)
@@ -184,7 +184,7 @@ void LeaseExchange::on_refusal(const Peer& from, const Frame& frame) {
 void LeaseExchange::on_proposal(const Peer& from, const Frame& frame) {
   const auto proposal = decode_proposal(frame.body);
   const Member member = from.member;
-  if (!proposal || proposal->origin.incarnation != member.incarnation) return peers_.disconnect(member.id);
+  if (!proposal || proposal->origin.incarnation != member.incarnation) return peers_.reject(member.id, frame);
   // Without this leader's own answer the log decides.
   if (!desk_.active() || proposal->term != driver_.core().term()) return;
   driver_.core().hurry(member);

@@ -80,7 +80,8 @@ void Members::let_in() {
     connected.push_back({site_.self, own->raft_addr, own->api_addr, site_.config.learner_only,
                          static_cast<std::uint8_t>(site_.config.kv_weight)});
   for (const auto& [id, peer] : peers_.all()) {
-    if (!status.configuration.contains(peer.member) && !may_enter(peer)) continue;
+    const bool too_old = peer.format < status.configuration.format;
+    if (!status.configuration.contains(peer.member) && (too_old || !may_enter(peer))) continue;
     raft::MemberInfo info{peer.member, peer.hello.raft_addr, peer.hello.api_addr, peer.hello.learner_only,
                           peer.hello.kv_weight};
     if (const auto invited = invited_.find(id); invited != invited_.end())
@@ -215,7 +216,7 @@ void Members::on_superseded(const Peer& peer, const Frame& frame) {
   base::Reader in(frame.body);
   const Index index{in.u64()};
   const auto configuration = raft::decode_configuration(in.blob());
-  if (!in.at_end() || !configuration) return peers_.disconnect(peer.member.id);
+  if (!in.at_end() || !configuration) return peers_.reject(peer.member.id, frame);
   // Who says so knows that this node was a member, also when it left before the first entry came here. A newer configuration of its own says more.
   if (!configurations_.empty() && index < configurations_.back().first) return;
   if (!configuration->contains(peer.member) || !is_without(*configuration, site_.self)) return;

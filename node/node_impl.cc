@@ -20,7 +20,7 @@ constexpr Micros kApplicantTime = 5 * base::kSecond;
 }  // namespace
 
 base::Result<std::unique_ptr<Node>> Node::open(Parts parts, Config config) {
-  HQL_ASSIGN(data_dir, open_data_dir(*parts.env, config));
+  HQL_ASSIGN(data_dir, open_data_dir(*parts.env, config, parts.format));
   if (data_dir.opened.damage && config.embedded() && !data_dir.meta.others)
     return base::make_error(
         Code::kCorrupt, "the log is damaged at " + data_dir.opened.damage->where + "; " + start_anew(config.data_dir));
@@ -147,7 +147,7 @@ void NodeImpl::begin() {
   rooms_->formation.start();
   if (transport_ != nullptr) transport_->start(*this);
   site_.events.add("node", "started as " + site_.node_name(site_.self.id));
-  if (rooms_->members.end_if_superseded()) return;
+  if (!rooms_->formats.adopt() || rooms_->members.end_if_superseded()) return;
   rooms_->members.connect();
   rooms_->upkeep.start();
   last_tick_ = now();
@@ -209,6 +209,8 @@ void NodeImpl::tick_core() {
 void NodeImpl::check_members() {
   if (!rooms_->driver.has_core() || now() - members_checked_at_ < kMemberCheck) return;
   members_checked_at_ = now();
+  rooms_->formats.tick();
+  if (site_.life.over()) return;
   Members& members = rooms_->members;
   members.tell_superseded();
   members.connect();
@@ -228,9 +230,11 @@ void NodeImpl::on_committed(const base::Entry& entry) {
   Statements& statements = rooms_->statements;
   const bool configures = entry.kind == base::EntryKind::kConfig;
   if (configures) rooms_->members.committed(entry);
+  if (configures && !rooms_->formats.adopt()) return;
   // Decided before damage took it from the log (R12), and here again: only who the members were was not known any more.
   const base::LogId last = databases.ledger().at();
   if (entry.id.index <= last.index) return;
+  if (const Status known = check_known(entry); !known) return end(Phase::kPoisoned, known.error());
   if (entry.id.term > last.term) {
     databases.reached_term(entry.id.term);
     statements.reached_term(entry.id.term);

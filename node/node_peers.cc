@@ -11,8 +11,12 @@ using base::Status;
 Status NodeImpl::on_up(const base::PeerInfo& peer) {
   if (site_.life.over())
     return base::make_error(base::Code::kStopped, "node " + std::to_string(site_.self.id.value) + " has stopped");
-  const auto hello = decode_hello(peer.hello);
-  Status admitted = hello ? rooms_->peers.admit(peer, *hello) : Status(hello.error());
+  const auto hello = decode_hello_up_to(peer.hello, site_.parts.format);
+  const auto unreadable = [&] {  // the message is read on both sides
+    return base::make_error(hello.error().code, "node " + std::to_string(site_.self.id.value) + " refuses node " +
+                                                    std::to_string(peer.id.value) + ": " + hello.error().message);
+  };
+  Status admitted = hello ? rooms_->peers.admit(peer, *hello) : Status(unreadable());
   if (!admitted) {
     peer_trouble(admitted.error());
     return admitted;
@@ -24,6 +28,7 @@ Status NodeImpl::on_up(const base::PeerInfo& peer) {
   }
   const Member member{peer.id, peer.incarnation};
   rooms_->peers.add(member, *hello);
+  rooms_->peers.announce();
   rooms_->takeover.forget(peer.id);
   rooms_->bootstrap.peer_up(member, hello->cluster, hello->promise);
   rooms_->formation.run();
@@ -57,7 +62,7 @@ void NodeImpl::on_down(base::NodeId peer) {
 }
 
 void NodeImpl::peer_trouble(const base::Error& why) {
-  const std::string text = base::to_string(why);
+  const std::string text = explain_refusal(base::to_string(why));
   if (site_.life.over() || text == site_.events.last_error()) return;  // it comes again with every attempt
   site_.events.set_last_error(text);
   site_.events.add("refused", text);
@@ -69,13 +74,11 @@ void NodeImpl::on_frame(base::NodeId from, base::Channel, base::ByteView bytes) 
   if (known == rooms_->peers.all().end() || site_.life.over()) return;
   const Peer peer = known->second;  // it may be gone before this call ends
   const auto frame = parse_frame(bytes);
-  if (!frame) {
-    site_.events.add("refused", site_.node_name(from) + ": malformed frame");
-    return rooms_->peers.disconnect(from);
-  }
+  if (!frame) return rooms_->peers.reject(from, frame.error().message);
+  if (frame->kind == FrameKind::kAnnouncement) return rooms_->formats.on_announcement(peer, *frame);
   if (frame->kind == FrameKind::kBootstrap) {
     const auto message = decode_bootstrap(frame->body);
-    if (!message) return rooms_->peers.disconnect(from);
+    if (!message) return rooms_->peers.reject(from, *frame);
     rooms_->bootstrap.step(peer.member, *message);
     return rooms_->formation.run();
   }
@@ -110,13 +113,14 @@ void NodeImpl::on_frame(base::NodeId from, base::Channel, base::ByteView bytes) 
     case FrameKind::kKeyValues:
       return rooms_->key_values.on_frame(peer, *frame);
     case FrameKind::kBootstrap:
+    case FrameKind::kAnnouncement:
       return;
   }
 }
 
 void NodeImpl::on_raft(const Peer& from, const Frame& frame) {
   auto message = raft::decode_message(frame.body);
-  if (!message || message->from != from.member) return rooms_->peers.disconnect(from.member.id);
+  if (!message || message->from != from.member) return rooms_->peers.reject(from.member.id, frame);
   if (message->to != site_.self) return;
   // A node that holds no entry of the cluster has no voice in it.
   if (!rooms_->bootstrap.belongs() && std::holds_alternative<raft::VoteRequest>(message->body)) return;

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "base/log.h"
+
 namespace node {
 
 using base::Member;
@@ -13,6 +15,7 @@ Hello Peers::hello() const {
   Hello hello;
   hello.incarnation = site_.self.incarnation;
   hello.boot = site_.boot;
+  hello.format = meta_.format();
   hello.cluster = bootstrap_.cluster();
   hello.promise = bootstrap_.promise();
   if (driver_.has_core()) {
@@ -58,7 +61,7 @@ Status Peers::admit(const base::PeerInfo& peer, const Hello& hello) {
 }
 
 void Peers::add(Member member, const Hello& hello) {
-  peers_[member.id] = {member, hello};
+  peers_[member.id] = {member, hello, hello.format, site_.now()};  // it understands at least what it uses
   site_.events.add("peer", site_.node_name(member.id) + " connected");
 }
 
@@ -90,6 +93,31 @@ bool Peers::reachable(Member member) const {
   if (member == site_.self) return true;
   const auto peer = peers_.find(member.id);
   return peer != peers_.end() && peer->second.member == member;
+}
+
+base::Format Peers::format_of(Member member) const {
+  if (member == site_.self) return site_.parts.format;
+  return reachable(member) ? peers_.at(member.id).format : 0;
+}
+
+void Peers::announce() {
+  for (auto& [id, peer] : peers_)
+    if (!peer.told) peer.told = transport_->send(id, base::Channel::kControl, make_announcement(site_.parts.format));
+}
+
+void Peers::reject(NodeId id, const std::string& why) {
+  const std::string text =
+      site_.node_name(id) + " is disconnected: " + why + "; compare the versions of the nodes in hql_status()";
+  if (text != last_rejection_) {  // it may come again with every connection
+    last_rejection_ = text;
+    site_.events.add("refused", text);
+    base::log_warn("node: " + text);
+  }
+  disconnect(id);
+}
+
+void Peers::reject(NodeId id, const Frame& frame) {
+  reject(id, "its frame of kind " + std::to_string(static_cast<int>(frame.kind)) + " cannot be read");
 }
 
 Quorum Peers::quorum() const {

@@ -26,6 +26,7 @@ Status scan(wal::Log& log, Index from, Index to, const std::function<void(const 
     for (const Entry& entry : entries) {
       if (entry.id.index != next)
         return base::make_error(Code::kCorrupt, "the log returns another entry than " + std::to_string(next.value));
+      HQL_TRY(check_known(entry));
       each(entry);
       next = next.next();
     }

@@ -9,6 +9,7 @@
 #include "node/disk_room.h"
 #include "node/driver.h"
 #include "node/formation.h"
+#include "node/formats.h"
 #include "node/hub.h"
 #include "node/inboxes.h"
 #include "node/key_values.h"
@@ -48,6 +49,7 @@ struct Rooms {
   Bootstrap bootstrap;
   Peers peers;
   Members members;
+  Formats formats;
   Formation formation;
   Databases databases;
   Reads reads;

@@ -102,7 +102,7 @@ bool Statements::send(NodeId leader, Forward forward) {
 void Statements::on_forward(const Peer& from, const Frame& frame) {
   const Member to = from.member;
   auto forward = decode_forward(frame.body);
-  if (!forward || forward->origin.incarnation != to.incarnation) return peers_.disconnect(to.id);
+  if (!forward || forward->origin.incarnation != to.incarnation) return peers_.reject(to.id, frame);
   driver_.core().hurry(to);  // its caller waits for the entry
   take(std::move(*forward), [this, to](const ForwardReply& reply) {
     if (site_.life.over() || !peers_.reachable(to)) return;  // it asks again when it is back
@@ -115,7 +115,7 @@ void Statements::on_forward_reply(const Peer& from, const Frame& frame) {
   if (const auto reply = decode_forward_reply(frame.body)) {
     forwards_.on_reply(*reply);
   } else {
-    peers_.disconnect(from.member.id);
+    peers_.reject(from.member.id, frame);
   }
 }
 

@@ -148,7 +148,7 @@ std::vector<MemberStatus> StatusBoard::members(const raft::Status& raft) const {
   std::vector<MemberStatus> out;
   const auto add = [&](const raft::MemberInfo& info, const char* role) {
     MemberStatus member{info.member.id, info.member.incarnation,       role, info.raft_addr,
-                        info.api_addr,  peers_.reachable(info.member), {}};
+                        info.api_addr,  peers_.reachable(info.member), {},   peers_.format_of(info.member)};
     for (const raft::PeerStatus& progress : raft.peers)
       if (progress.member == info.member) member.match = progress.match;
     if (info.member == site_.self) member.match = raft.durable;
@@ -179,6 +179,8 @@ void StatusBoard::refresh() {
   next.node_id = site_.self.id;
   next.incarnation = site_.self.incarnation;
   next.state = state_word();
+  next.format = site_.parts.format;
+  next.cluster_format = peers_.cluster_format();
   next.missing = bootstrap_.missing();
   std::erase_if(next.missing, [this](NodeId id) { return members_.was_removed(id); });
   next.cluster_id = cluster_id(bootstrap_.cluster());

@@ -164,7 +164,7 @@ void Takeover::on_log_end(const Peer& from, const Frame& frame) {
   base::Reader in(frame.body);
   const base::LogId last = read_log_id(in);
   const std::uint8_t hears_leader = in.u8();
-  if (!in.at_end() || hears_leader > 1) return peers_.disconnect(from.member.id);
+  if (!in.at_end() || hears_leader > 1) return peers_.reject(from.member.id, frame);
   told_[from.member.id] = {last, hears_leader == 1, site_.now(), 0};
   if (hears_leader == 0 && driver_.core().leader()) tell_log_end(from.member.id);
 }

@@ -43,6 +43,9 @@ void check_frame(ByteView bytes) {
   fuzz::accepted();
   const auto again = node::make_frame(frame->kind, frame->cluster, frame->body);
   FUZZ_REQUIRE(std::equal(again->begin(), again->end(), bytes.begin(), bytes.end()));
+  if (frame->kind != node::FrameKind::kAnnouncement) return;
+  const auto format = node::decode_announcement(*frame);
+  FUZZ_REQUIRE(format ? *format >= base::kFormatBase : format.error().code == base::Code::kProtocol);
 }
 
 // An error's code travels as a number; one that is not known becomes another.

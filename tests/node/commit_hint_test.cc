@@ -26,7 +26,7 @@ Entry entry(std::uint64_t index, std::uint64_t term) {
     for (const Member member : {kLeader, kOther, kSelf}) configuration.voters.push_back({member, "host:1", "host:2"});
     return {{Term(term), Index(index)}, base::EntryKind::kConfig, base::share(raft::encode(configuration))};
   }
-  return {{Term(term), Index(index)}, base::EntryKind::kData, base::share(base::Bytes(1000, std::byte{7}))};
+  return {{Term(term), Index(index)}, base::EntryKind::kData, base::share(base::Bytes(1000, std::byte{1}))};
 }
 
 class CommitHint : public ::testing::Test {

@@ -124,6 +124,17 @@ TEST(Golden, Envelope_IsVersion1) {
                 });
 }
 
+TEST(Golden, Announcement_IsVersion1) {
+  expect_damage(check_golden("announcement_v1", *make_announcement(2)), Damage::kNoticed,
+                [](base::ByteView bytes) -> std::optional<base::Bytes> {
+                  const auto frame = parse_frame(bytes);
+                  if (!frame || frame->kind != FrameKind::kAnnouncement) return std::nullopt;
+                  const auto format = decode_announcement(*frame);
+                  if (!format) return std::nullopt;
+                  return *make_announcement(*format);
+                });
+}
+
 TEST(Golden, Forward_IsVersion1) {
   const Forward forward{base::Term{2}, kOrigin, 299, 10'000, "app.db", base::copy_of(base::view_of("request")), 1};
   const base::Bytes bytes = check_golden("forward_v1", encode(forward));

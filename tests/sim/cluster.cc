@@ -57,6 +57,8 @@ Tolerance tolerance_of(base::ByteView bytes) {
     case node::FrameKind::kSuperseded:
     case node::FrameKind::kLogEnd:
       return {.lost = true, .doubled = true, .overtaken = true, .belated = false};
+    case node::FrameKind::kAnnouncement:
+      return {};
     case node::FrameKind::kControl:
     case node::FrameKind::kControlReply:
       return {.lost = true, .doubled = false, .overtaken = true, .belated = false};
@@ -227,8 +229,12 @@ void Cluster::boot(Host& host) {
   Process& process = *host.process;
   process.env = host.disk->boot(&scheduler_.clock(id));
   SimLane& loop = scheduler_.lane(id, "loop");
-  node::Parts parts{process.env.get(), &loop, &scheduler_.lane(id, "log"), &scheduler_.lane(id, "apply"),
-                    &scheduler_.lane(id, "maintenance")};
+  node::Parts parts{process.env.get(),
+                    &loop,
+                    &scheduler_.lane(id, "log"),
+                    &scheduler_.lane(id, "apply"),
+                    &scheduler_.lane(id, "maintenance"),
+                    host.format};
   ImageParts image;
   image.env = process.env.get();
   image.loop = parts.loop;

@@ -72,6 +72,8 @@ class Cluster {
   void retire(base::NodeId id);
   // From its next start on it has another address, which its own file says and nobody else's.
   void move(base::NodeId id);
+  // From its next start on it runs a program that understands formats up to this one.
+  void install(base::NodeId id, base::Format format) { host(id).format = format; }
   [[nodiscard]] std::string address(base::NodeId id) const;
   // The operator asks node `by`.
   void change_member(base::NodeId by, const node::MemberOrder& order, base::Micros timeout);
@@ -163,6 +165,7 @@ class Cluster {
     bool in_use = true;
     base::Incarnation life;
     int moves = 0;
+    base::Format format = base::kFormatKnown;
     std::vector<node::NodeAddress> nodes;  // as its configuration file says
     bool starting = false;
     std::string error;
