@@ -6,3 +6,7 @@ foreach(fixture format1-one-stopped format1-three-stopped)
 endforeach()
 hql_test(compat SOURCES migration_test.cc DEPS simseams node base)
 target_compile_definitions(test_compat PRIVATE HQL_FIXTURES_DIR="${CMAKE_CURRENT_BINARY_DIR}")
+
+# What may only grow: the golden files of all formats, and the public surface.
+hql_python_test(compat_golden_files SCRIPT test_golden_files.py LABELS house)
+hql_python_test(compat_surface SCRIPT test_surface.py LABELS cluster)
