@@ -6,6 +6,8 @@
 #include <set>
 #include <tuple>
 
+#include "backup/own_keys.h"
+
 namespace backup {
 namespace {
 
@@ -15,12 +17,16 @@ using base::Status;
 
 constexpr std::size_t kManifestMax = std::size_t{64} << 20;
 constexpr base::Micros kUnfinishedMax = base::Micros{2} * 86400 * base::kSecond;
-constexpr std::string_view kManifestName = "/manifest.json";
 
 // The id in a key below kBackups.
 std::string id_in(const std::string& key) {
   const std::size_t begin = std::string_view(kBackups).size();
   return key.substr(begin, key.find('/', begin) - begin);
+}
+
+base::Error no_backup(const Store& store, const std::string& id) {
+  return base::make_error(Code::kNotFound,
+                          "there is no backup \"" + id + "\" in " + store.name() + "; hql_backups lists them");
 }
 
 Result<Manifest> read_manifest(base::Env& env, Store& store, const std::string& folder, const std::string& id) {
@@ -91,8 +97,8 @@ Result<std::vector<Manifest>> list_backups(base::Env& env, Store& store, const s
   HQL_ASSIGN(objects, store.list(kBackups));
   std::vector<Manifest> found;
   for (const Object& object : objects) {
-    if (!object.key.ends_with(kManifestName)) continue;
     const std::string id = id_in(object.key);
+    if (!is_backup_key(object.key) || object.key != manifest_key(id)) continue;
     auto manifest = read_manifest(env, store, folder, id);
     if (manifest) {
       found.push_back(std::move(*manifest));
@@ -109,15 +115,15 @@ Result<std::vector<Manifest>> list_backups(base::Env& env, Store& store, const s
 Result<Manifest> find_backup(base::Env& env, Store& store, const std::string& folder, const std::string& id) {
   auto manifest = read_manifest(env, store, folder, id);
   if (manifest || manifest.error().code != Code::kNotFound) return manifest;
-  return base::make_error(Code::kNotFound,
-                          "there is no backup \"" + id + "\" in " + store.name() + "; hql_backups lists them");
+  return no_backup(store, id);
 }
 
 Result<std::vector<LogObject>> list_log(Store& store, std::uint64_t cluster) {
   HQL_ASSIGN(objects, store.list(log_prefix(cluster)));
   std::vector<LogObject> found;
   for (const Object& object : objects)
-    if (auto parsed = parse_log_key(object.key)) {
+    if (auto parsed = parse_log_key(object.key);
+        parsed && object.key == log_key(cluster, parsed->first, parsed->last)) {
       parsed->bytes = object.bytes;
       found.push_back(std::move(*parsed));
     }
@@ -127,9 +133,16 @@ Result<std::vector<LogObject>> list_log(Store& store, std::uint64_t cluster) {
   return found;
 }
 
-Status remove_backup(Store& store, const std::string& id) {
-  HQL_TRY(store.remove(manifest_key(id)));
+Result<std::vector<Object>> list_objects(Store& store, const std::string& id) {
   HQL_ASSIGN(objects, store.list(kBackups + id + "/"));
+  std::erase_if(objects, [](const Object& object) { return !is_backup_key(object.key); });
+  return objects;
+}
+
+Status remove_backup(Store& store, const std::string& id) {
+  if (!is_backup_key(manifest_key(id))) return no_backup(store, id);
+  HQL_TRY(store.remove(manifest_key(id)));
+  HQL_ASSIGN(objects, list_objects(store, id));
   for (const Object& object : objects) HQL_TRY(store.remove(object.key));
   return {};
 }
@@ -148,9 +161,11 @@ Result<int> remove_old(base::Env& env, Store& store, const std::string& folder, 
   for (const std::string& id : old) HQL_TRY(store.remove(manifest_key(id)));  // from here on it is no backup
   const std::string unfinished = backup_id(env.wall_clock() - kUnfinishedMax, {});
   HQL_ASSIGN(objects, store.list(kBackups));
-  for (const Object& object : objects)
+  for (const Object& object : objects) {
+    if (!is_backup_key(object.key)) continue;
     if (const std::string id = id_in(object.key); old.count(id) != 0 || (kept.count(id) == 0 && id < unfinished))
       HQL_TRY(store.remove(object.key));
+  }
   HQL_TRY(remove_log(store, backups, kept));
   return static_cast<int>(old.size());
 }

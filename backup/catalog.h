@@ -25,7 +25,11 @@ base::Result<Manifest> find_backup(base::Env& env, Store& store, const std::stri
 // The pieces of the log of a cluster, by their first entry; the longest first where several begin there.
 base::Result<std::vector<LogObject>> list_log(Store& store, std::uint64_t cluster);
 
-// Removes a backup, its manifest first.
+// The objects of one backup, complete or not. Objects of others in the same place are left out.
+base::Result<std::vector<Object>> list_objects(Store& store, const std::string& id);
+
+// These two remove only keys of our own format (own_keys.h).
+// Removes a backup, its manifest first. kNotFound: `id` is no id of a backup.
 base::Status remove_backup(Store& store, const std::string& id);
 // Removes backups that were made before `before` (wall clock), but never the newest one of a cluster, nor the one from which the stored log leads to
 // that time. Removes what backups that were not completed left two days ago or earlier, since another node may be at work on a newer one. Removes

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "backup/file_copy.h"
+#include "backup/own_keys.h"
 #include "backup/store.h"
 
 namespace backup {
@@ -44,10 +45,11 @@ class FolderStore final : public Store {
   Status remove(const std::string& key) override {
     Status removed = env_.remove(path_ + "/" + key);
     if (!removed && removed.error().code != Code::kNotFound) return removed;
-    // A folder that is empty now goes too; one that is not stays, which is no error.
+    // A folder that is empty now goes too; one that is not stays, which is no error. With the slash, a link to a folder stays.
     for (std::size_t end = key.rfind('/'); end != std::string::npos && end > 0; end = key.rfind('/', end - 1)) {
-      const auto left = env_.list(path_ + "/" + key.substr(0, end));
-      if (!left || !left->empty() || !env_.remove(path_ + "/" + key.substr(0, end))) break;
+      const std::string folder = path_ + "/" + key.substr(0, end + 1);
+      const auto left = env_.list(folder);
+      if (!left || !left->empty() || !env_.remove(folder)) break;
     }
     return {};
   }
@@ -60,7 +62,7 @@ class FolderStore final : public Store {
   }
 
   // Adds what is in the folder `below`, which is "" or ends in '/'. Also what a crash has left unfinished: it has a key of its own, by which it
-  // can be removed.
+  // can be removed. Other people's files and folders are not opened: they may be unreadable, links or pipes.
   Status add(std::vector<Object>& found, const std::string& below, const std::string& prefix) {
     const auto names = env_.list(path_ + "/" + below);
     if (!names) return names.error().code == Code::kNotFound ? base::ok() : Status(names.error());
@@ -68,6 +70,7 @@ class FolderStore final : public Store {
       const std::string key = below + name;
       const std::size_t common = std::min(key.size(), prefix.size());
       if (key.compare(0, common, prefix, 0, common) != 0) continue;
+      if (!leads_to_own_key(key)) continue;
       if (env_.list(path_ + "/" + key)) {
         HQL_TRY(add(found, key + "/", prefix));
       } else if (key.size() >= prefix.size()) {

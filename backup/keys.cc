@@ -22,9 +22,11 @@ Result<Keys> Keys::parse(const std::vector<std::string>& given, const std::strin
     const std::string text = one.substr(slash + 1);
     const int read = sodium_base642bin(reinterpret_cast<unsigned char*>(key.data()), key.size(), text.data(),
                                        text.size(), "\n\r ", &size, nullptr, sodium_base64_VARIANT_ORIGINAL);
+    // Base64 has slashes too. When the name was forgotten, `id` is a part of the secret, so it is not quoted.
     if (read != 0 || size != key.size())
-      return base::make_error(Code::kConfig, "enc_keys: the key \"" + id +
-                                                 "\" is not 32 bytes in base64; `openssl rand -base64 32` makes one");
+      return base::make_error(
+          Code::kConfig, "enc_keys: key number " + std::to_string(keys.keys_.size() + 1) +
+                             " is not a name, a slash and 32 bytes in base64; `openssl rand -base64 32` makes one");
     if (!keys.keys_.emplace(id, key).second)
       return base::make_error(Code::kConfig, "enc_keys: there are two keys of the name \"" + id + "\"");
     if (keys.active_.empty()) keys.active_ = id;

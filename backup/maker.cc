@@ -4,12 +4,14 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <string_view>
 
 #include "backup/catalog.h"
 #include "backup/database_copy.h"
 #include "backup/packed.h"
 #include "backup/packed_check.h"
 #include "backup/replay.h"
+#include "base/file_names.h"
 #include "base/posix_env.h"
 #include "cache/saved.h"
 
@@ -21,6 +23,16 @@ using base::Result;
 using base::Status;
 
 constexpr int kPauseMs = 20;  // before the log is asked again for what is not there yet
+
+bool is_work_file(std::string_view name) {
+  for (const std::string_view known :
+       {"back", "found.json", "manifest.json", "manifest.json.tmp", "shared", "shared.tmp", "shared.zst", ".log",
+        ".shared", ".shared.zst", "former", "state", "state.tmp"})
+    if (name == known) return true;
+  // Replay::path(), and the files beside it.
+  const std::string_view database = base::without_suffix(name, {".zst", ".chain", "-wal", "-shm", "-journal"});
+  return database.starts_with('.') && base::is_decimal(database.substr(1));
+}
 
 class Maker {
  public:
@@ -162,7 +174,7 @@ class Maker {
     HQL_TRY(base::write_file_atomic(env_, params_.folder, "manifest.json", base::view_of(text)));
     return for_each_store(manifest.id, [&](Store& store) -> Status {
       // Somebody may have tidied up there meanwhile.
-      HQL_ASSIGN(objects, store.list(kBackups + manifest.id + "/"));
+      HQL_ASSIGN(objects, list_objects(store, manifest.id));
       if (objects.size() != objects_)
         return base::make_error(Code::kIo, store.name() + " has " + std::to_string(objects.size()) + " of the " +
                                                std::to_string(objects_) + " objects of backup " + manifest.id +
@@ -192,8 +204,14 @@ Status empty_folder(base::Env& env, const std::string& folder) {
   HQL_TRY(env.make_dir(folder));
   HQL_ASSIGN(names, env.list(folder));
   const std::string inside = folder + "/";
-  for (const std::string& name : names) HQL_TRY(env.remove(inside + name));
+  for (const std::string& name : names)
+    if (is_work_file(name)) HQL_TRY(env.remove(inside + name));
   return {};
+}
+
+void remove_work_folder(base::Env& env, const std::string& folder) {
+  if (!env.list(folder) || !empty_folder(env, folder)) return;
+  static_cast<void>(env.remove(folder + "/"));  // with the slash, a link to a folder stays
 }
 
 }  // namespace backup

@@ -37,8 +37,11 @@ struct Made {
 // failed; then no backup counts. Every file is written by `env`.
 base::Result<Made> make_backup(base::SpareRoom& env, Source& source, const MakerParams& params);
 
-// Removes all files of a folder, which may be missing.
+// Removes the work files of backups, restores and shadows (changes/) from a folder, and creates it when it is missing.
+// Files with other names stay: the data directory may be a folder of the user's.
 base::Status empty_folder(base::Env& env, const std::string& folder);
+// The same, and removes the folder if it is empty then. Best effort. Does nothing when `folder` is missing or no folder.
+void remove_work_folder(base::Env& env, const std::string& folder);
 
 // A folder for large files that nobody needs when the object ends.
 class WorkFolder {

@@ -178,8 +178,7 @@ Result<Restored> restore(base::Env& env, Store& store, const Keys& keys, const s
   restored.catalogue.at = replay.ledger().at();
   for (const auto& [id, database] : replay.ledger().databases()) {
     if (!wish.database.empty() && wish.database != database.name) continue;
-    const std::string path = folder + "/" + database.name;
-    HQL_TRY(env.rename(replay.path(id), path));
+    const std::string path = replay.path(id);  // a name that empty_folder() knows
     HQL_TRY(leave_wal_mode(env, path));
     restored.files.emplace_back(database.name, path);
   }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "backup/maker.h"
+#include "base/file_names.h"
 #include "base/log.h"
 #include "base/posix_env.h"
 #include "changes/event_stream.h"
@@ -58,9 +59,8 @@ Feeds::Feeds(node::Node& node)
   if (!left) return;
   const std::string inside = folder_ + "/";
   for (const std::string& name : *left) {
-    if (!name.starts_with(kFeed)) continue;
-    static_cast<void>(backup::empty_folder(env, inside + name));
-    static_cast<void>(env.remove(inside + name));
+    if (name.starts_with(kFeed) && base::is_decimal(name.substr(sizeof kFeed - 1)))
+      backup::remove_work_folder(env, inside + name);
   }
 }
 

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/posix_env.h"
 #include "cache/answers.h"
+#include "pages/tx.h"
 
 namespace changes {
 
@@ -145,8 +146,7 @@ void Followed::remove_others(const std::set<std::string>& names) {
   for (const std::string& name : *there) {
     if (names.count(name) != 0) continue;
     standbys_.erase(name);
-    static_cast<void>(backup::empty_folder(env, inside + name));
-    static_cast<void>(env.remove(inside + name));
+    if (pages::valid_database_name(name)) backup::remove_work_folder(env, inside + name);
   }
 }
 

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include <string_view>
 #include <utility>
 
 #include "backup/maker.h"
@@ -12,6 +13,7 @@
 #include "backup/restorer.h"
 #include "backup/settings.h"
 #include "base/checksum.h"
+#include "base/file_names.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "base/posix_env.h"
@@ -45,16 +47,22 @@ backup::S3Place place_of(const node::Config& config, const std::atomic<bool>& st
           config.s3_key, config.s3_secret, &stopping};
 }
 
-// Removes what a run that did not end by itself has left in a folder, and in those below it.
-void clear(const std::string& folder) {
+// A file of Backups::past(), "<database>-<hash of the time>.past".
+bool is_past_file(std::string_view name) {
+  const std::string_view stem = base::without_suffix(name, {vfs::kPastSuffix});
+  const std::size_t dash = stem.rfind('-');
+  return stem.size() < name.size() && dash != std::string_view::npos && base::is_hex16(stem.substr(dash + 1));
+}
+
+// Removes what Backups::past() has left in an earlier process: its files, and its work folders.
+void clear_past(const std::string& folder) {
   base::Env& env = base::posix_env();
   const auto names = env.list(folder);
   if (!names) return;
   const std::string inside = folder + "/";
   for (const std::string& name : *names) {
-    const std::string path = inside + name;
-    if (env.list(path)) static_cast<void>(backup::empty_folder(env, path));
-    static_cast<void>(env.remove(path));
+    if (base::is_hex16(name)) backup::remove_work_folder(env, inside + name);
+    if (is_past_file(base::without_journal_suffix(name))) static_cast<void>(env.remove(inside + name));
   }
 }
 
@@ -137,7 +145,9 @@ Result<std::unique_ptr<Backups>> Backups::make(node::Node& node, base::Lane& loo
   HQL_TRY(backup::check_settings(config));
   HQL_ASSIGN(keys, backup::Keys::parse(config.enc_keys, config.enc_key_active));
   made->keys_ = keys;
-  for (const char* const left : {"past", "backup-work", "restore-work", "begin-work"}) clear(made->room(left));
+  clear_past(made->room("past"));
+  for (const char* const left : {"backup-work", "restore-work", "begin-work"})
+    backup::remove_work_folder(base::posix_env(), made->room(left));
   if (!config.s3_url.empty()) {
     const auto server = backup::open_s3(made->env_, place_of(config, made->stopping_));
     if (!server) return server.error();
@@ -352,14 +362,14 @@ Result<std::string> Backups::past(const std::string& name, const std::string& at
   HQL_ASSIGN(all, stores());
   HQL_TRY(env.make_dir(folder));
   HQL_ASSIGN(known, env.list(folder));
+  std::erase_if(known, [](const std::string& each) { return !is_past_file(each); });
   if (known.size() >= kPastMax) static_cast<void>(env.remove(folder + "/" + known.front()));  // who reads it goes on
   const std::string work = folder + "/" + base::hex16(env.random());
   const Status stored = wait_until_stored(*all.back(), work, wish);
   const auto restored =
       stored ? backup::restore(env, *all.back(), keys_, work, wish) : Result<backup::Restored>(stored.error());
   const Status done = restored ? env.rename(restored->files.front().second, path) : Status(restored.error());
-  static_cast<void>(backup::empty_folder(env, work));
-  static_cast<void>(env.remove(work));
+  backup::remove_work_folder(env, work);
   if (!done) return done.error();
   return path;
 }

@@ -2,13 +2,20 @@
 #include "http/copy_file.h"
 
 #include <exception>
+#include <string_view>
 
+#include "base/file_names.h"
 #include "base/posix_env.h"
 
 namespace http {
 namespace {
 
 constexpr char kCopyPrefix[] = "http-copy-";
+
+bool is_copy(std::string_view name) {
+  const std::string_view prefix = kCopyPrefix;
+  return name.starts_with(prefix) && base::is_decimal(base::without_journal_suffix(name.substr(prefix.size())));
+}
 
 }  // namespace
 
@@ -28,7 +35,7 @@ void CopyFile::remove_all(const std::string& data_dir) {
   if (!names) return;
   const std::string folder = data_dir + "/";
   for (const std::string& name : *names)
-    if (name.starts_with(kCopyPrefix)) static_cast<void>(base::posix_env().remove(folder + name));
+    if (is_copy(name)) static_cast<void>(base::posix_env().remove(folder + name));
 }
 
 }  // namespace http

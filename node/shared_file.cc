@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/file_names.h"
 #include "base/log.h"
 
 namespace node {
@@ -86,7 +87,8 @@ void SharedFile::keep(std::vector<Index> indexes) {
     };
     const std::string prefix = folder + "/";
     for (const std::string& name : *names)
-      if (!kept(name)) static_cast<void>(env.remove(prefix + name));
+      if (base::is_hex16(base::without_suffix(name, {".tmp"})) && !kept(name))
+        static_cast<void>(env.remove(prefix + name));
   });
 }
 

@@ -2,9 +2,11 @@
 #include "wal/segment.h"
 
 #include <algorithm>
-#include <cstring>
+#include <cstdlib>
+#include <string_view>
 
 #include "base/fault.h"
+#include "base/file_names.h"
 
 namespace wal {
 
@@ -14,9 +16,10 @@ constexpr std::size_t kWindowSize = std::size_t{1} << 20;
 constexpr std::size_t kFillSlice = std::size_t{1} << 20;    // one call of prepare_slice()
 constexpr std::size_t kShortSize = std::size_t{256} << 10;  // first length of a segment that nobody prepared
 
-bool ends_with(const std::string& name, const char* suffix) {
-  const std::size_t size = std::strlen(suffix);
-  return name.size() > size && name.compare(name.size() - size, size, suffix) == 0;
+// A name of SegmentStore::next_name(), or the file with which the node probes a full disk (node/disk_room.cc).
+bool is_spare(const std::string& name) {
+  const std::string_view number = base::without_suffix(name, {".free", ".tmp"});
+  return (number.size() < name.size() && base::is_decimal(number)) || name == "room.tmp";
 }
 
 }  // namespace
@@ -40,8 +43,8 @@ SegmentStore::SegmentStore(base::Env& env, std::string dir, std::uint64_t segmen
 base::Status SegmentStore::adopt(const std::vector<std::string>& names) {
   base::MutexLock lock(mutex_);
   for (const std::string& name : names) {
-    const bool ready = ends_with(name, ".free");
-    if (!ready && !ends_with(name, ".tmp")) continue;
+    if (!is_spare(name)) continue;
+    const bool ready = name.ends_with(".free");
     const std::string path = dir_ + "/" + name;
     // New ready files need names that are not in use, so count on from the highest number.
     const std::uint64_t number = std::strtoull(name.c_str(), nullptr, 10);

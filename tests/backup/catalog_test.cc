@@ -125,8 +125,8 @@ TEST_F(Catalog, DamagedManifests) {
   put(manifest_key("20200101T000000000Z-1"), R"({"format":1,"id":"../../elsewhere"})");
   Manifest other;
   other.id = id;
-  put(manifest_key("copied"), to_json(other));
-  other.id = "large-pages";
+  put(manifest_key("20200102T000000000Z-1"), to_json(other));
+  other.id = "20200103T000000000Z-1";
   other.catalogue.rows = {{base::DatabaseId(3), base::Term(1), "app.db", 1U << 31U, {}, 0, 0}};
   put(manifest_key(other.id), to_json(other));
   Unreadable unreadable;
