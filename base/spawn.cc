@@ -1,15 +1,26 @@
 // See spawn.h.
 #include "base/spawn.h"
 
+#include <dlfcn.h>
 #include <spawn.h>
 #include <unistd.h>
 
 #include <csignal>
 #include <cstring>
 
-extern char** environ;
-
 namespace base {
+
+// A host such as Python has its own copy of the variable `environ`, and libc uses that one. The core is loaded with
+// RTLD_DEEPBIND, so its `environ` is libc's original, which stays null. Look the symbol up as the main program does.
+char* const* process_environment() {
+  static char** const* const variable = [] {
+    void* const program = ::dlopen(nullptr, RTLD_LAZY);
+    void* const symbol = program != nullptr ? ::dlsym(program, "__environ") : nullptr;
+    return symbol != nullptr ? static_cast<char***>(symbol) : &::environ;
+  }();
+  static char* const none = nullptr;
+  return *variable != nullptr ? *variable : &none;
+}
 
 Result<pid_t> spawn(const Spawn& what) {
   std::vector<std::string> words = what.words;
@@ -32,7 +43,7 @@ Result<pid_t> spawn(const Spawn& what) {
   if (what.in >= 0) ::posix_spawn_file_actions_adddup2(&files, what.in, STDIN_FILENO);
   if (what.out >= 0) ::posix_spawn_file_actions_adddup2(&files, what.out, STDOUT_FILENO);
   pid_t child = 0;
-  const int failed = ::posix_spawn(&child, arguments[0], &files, &attributes, arguments.data(), environ);
+  const int failed = ::posix_spawn(&child, arguments[0], &files, &attributes, arguments.data(), process_environment());
   ::posix_spawn_file_actions_destroy(&files);
   ::posix_spawnattr_destroy(&attributes);
   if (failed != 0) return make_error(Code::kIo, words[0] + " cannot be started: " + std::strerror(failed));

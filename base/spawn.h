@@ -19,4 +19,7 @@ struct Spawn {
 // The id of the process, which the caller has to wait for. kIo: it could not be started.
 Result<pid_t> spawn(const Spawn& what);
 
+// The entries "NAME=VALUE" of this process's environment, with a null pointer after the last. Valid until the environment changes.
+char* const* process_environment();
+
 }  // namespace base

@@ -320,8 +320,13 @@ base::Result<node::Config> load_config(const Parsed& parsed) {
   if (parsed.has("data-dir")) ::setenv("HQL_DATA_DIR", parsed.get("data-dir").c_str(), 1);
   const std::string name = parsed.command->name;
   const bool runs = name == "serve" || name == "join" || name == "check-config";
-  return ext::find_config(parsed.has("config") ? std::optional(parsed.get("config")) : std::nullopt,
-                          runs ? ext::Secrets::kNeeded : ext::Secrets::kSpared);
+  std::vector<std::string> warnings;
+  auto config = ext::find_config(parsed.has("config") ? std::optional(parsed.get("config")) : std::nullopt,
+                                 runs ? ext::Secrets::kNeeded : ext::Secrets::kSpared, &warnings);
+  // hql_start() logs them for `serve` and `join`. When it is not reached, a misspelled variable may be the reason.
+  if (name == "check-config" || (runs && !config))
+    for (const std::string& warning : warnings) std::fprintf(stderr, "warning: %s\n", warning.c_str());
+  return config;
 }
 
 std::string extension_path() {

@@ -11,6 +11,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/posix_env.h"
+#include "base/spawn.h"
 #include "cli/command.h"
 #include "cli/proxy_client.h"
 #include "ext/remote.h"
@@ -141,6 +142,16 @@ int run(const Parsed& parsed, const ext::RemoteSettings& settings) {
   return kOk;
 }
 
+// hiqlite's proxy takes its TLS settings from the environment. This one reads no configuration.
+void warn_of_tls_variables() {
+  for (char* const* entry = base::process_environment(); *entry != nullptr; ++entry) {
+    const std::string text = *entry;
+    if (text.starts_with("HQL_TLS_"))
+      base::log_warn("environment: " + text.substr(0, text.find('=')) +
+                     " is not used by the proxy; --cert and --key give its clients TLS");
+  }
+}
+
 }  // namespace
 
 int run_proxy(const Parsed& parsed) {
@@ -152,6 +163,7 @@ int run_proxy(const Parsed& parsed) {
   if (parsed.has("danger-tls-no-verify")) options["danger_tls_no_verify"] = true;
   const auto settings = ext::read_remote(parsed.words[0], base::dump_json(options));
   if (!settings) return report(settings.error());
+  warn_of_tls_variables();
   // Two descriptors for each client. The soft limit is for old programs that use select().
   rlimit descriptors{};
   if (::getrlimit(RLIMIT_NOFILE, &descriptors) == 0) {

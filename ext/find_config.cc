@@ -5,53 +5,57 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <filesystem>
-#include <system_error>
 #include <utility>
 
 #include "base/log.h"
 #include "base/posix_env.h"
+#include "base/spawn.h"
+#include "ext/data_dir_place.h"
 #include "ext/secrets.h"
+#include "node/config_variables.h"
 
 namespace ext {
 namespace {
 
 constexpr std::size_t kConfigSizeMax = 1 << 20;
 
-std::optional<std::string> environment(const std::string& name) {
-  const char* value = ::getenv(name.c_str());
-  if (value == nullptr) return std::nullopt;
-  return std::string(value);
+// Env opens no links, but a configuration may be one. So find the real file first.
+base::Result<std::string> read_text(const std::string& path) {
+  char* const real = ::realpath(path.c_str(), nullptr);
+  const std::string file = real != nullptr ? real : path;
+  ::free(real);
+  HQL_ASSIGN(bytes, base::read_file(base::posix_env(), file, kConfigSizeMax));
+  return std::string(base::text_of(bytes));
 }
 
-std::string absolute(const std::string& path) {
-  std::error_code failed;
-  const auto full = std::filesystem::absolute(path, failed);
-  return failed ? path : full.lexically_normal().string();
+// The environment, and the keys in the file that HQL_ENC_KEYS_FROM names.
+base::Result<node::Variables> read_variables(Secrets wanted) {
+  node::Variables variables;
+  for (char* const* entry = base::process_environment(); *entry != nullptr; ++entry) {
+    const std::string text = *entry;
+    if (const auto equals = text.find('='); equals != std::string::npos)
+      variables.emplace(text.substr(0, equals), text.substr(equals + 1));
+  }
+  HQL_ASSIGN(path, node::key_file_path(variables));
+  if (path.empty()) return variables;
+  const auto text = read_text(path);
+  // `hiqlite status` needs no key. `hiqlite restore` names the key that it lacks.
+  if (!text && wanted == Secrets::kSpared) return variables;
+  if (!text)
+    return base::make_error(base::Code::kConfig,
+                            "environment: HQL_ENC_KEYS_FROM: cannot read the keys: " + text.error().message);
+  HQL_TRY(node::add_key_file(*text, path, variables));
+  return variables;
 }
 
-// Whether a node has lived there.
-bool is_data_dir(const std::string& path) { return ::access((path + "/log").c_str(), F_OK) == 0; }
-
-// A relative data_dir in the file `path` is relative to the folder of that file, wherever the process was started.
-base::Status place_beside(const std::string& path, node::Config& config) {
-  const std::string written = config.data_dir;
-  const auto slash = path.rfind('/');
-  if (written.front() == '/' || slash == std::string::npos) return {};
-  const std::string folder = path.substr(0, slash + 1);
-  config.data_dir = folder + (written.compare(0, 2, "./") == 0 ? written.substr(2) : written);
-  // The same relative path may lead from the current directory to
-  // the data of a node. Then do not start a new, empty node here.
-  if (!is_data_dir(written) || is_data_dir(config.data_dir)) return {};
-  return base::make_error(
-      base::Code::kConfig,
-      path + ": data_dir: \"" + written + "\" means " + absolute(config.data_dir) +
-          ", beside this file, and no node has lived there; but " + absolute(written) +
-          ", in the current directory, is a node's. Move that one there, or write the absolute path "
-          "that you mean. Nothing was started");
+base::Result<node::Config> parse_text(const std::string& text, const std::string& source,
+                                      const node::Variables& variables, const node::SecretSource& secrets,
+                                      std::vector<std::string>& warnings) {
+  warnings = node::variable_warnings(text, source, variables);
+  return node::parse_config_with(text, source, variables, secrets);
 }
 
-// The same for the files of TLS.
+// A relative path of a TLS file is relative to the folder of the configuration file `path`.
 void place_certificates_beside(const std::string& path, node::Config& config) {
   const std::pair<const char*, std::string*> files[] = {{"tls_raft_key", &config.tls_raft_key},
                                                         {"tls_raft_cert", &config.tls_raft_cert},
@@ -84,16 +88,13 @@ base::Result<std::optional<node::FoundSecret>> spared_secret(const node::Config&
   return std::optional(node::FoundSecret{"not needed by this program", "(not needed)"});
 }
 
-base::Result<node::Config> parse_file(const std::string& path, Secrets wanted) {
+base::Result<node::Config> parse_file(const std::string& path, const node::Variables& variables, Secrets wanted,
+                                      std::vector<std::string>& warnings) {
   if (path.empty())
     return base::make_error(base::Code::kConfig,
                             "the configuration \"\" is no file; give the path of a TOML file or JSON text");
-  // Env opens no links, but a configuration may be one. So find the real file first.
-  char* const real = ::realpath(path.c_str(), nullptr);
-  const std::string file = real != nullptr ? real : path;
-  ::free(real);
-  const auto bytes = base::read_file(base::posix_env(), file, kConfigSizeMax);
-  if (!bytes) return not_a_file(path, bytes.error().message);
+  const auto text = read_text(path);
+  if (!text) return not_a_file(path, text.error().message);
   const auto secrets = [&path, wanted](const node::Config& known, const std::string& key) {
     if (wanted == Secrets::kSpared) return spared_secret(known, key);
     if (known.overridden.count("secrets_file") != 0) return find_secret(known, key);
@@ -101,27 +102,36 @@ base::Result<node::Config> parse_file(const std::string& path, Secrets wanted) {
     placed.secrets_file = beside(path, known.secrets_file);
     return find_secret(placed, key);
   };
-  HQL_ASSIGN(config, node::parse_config(std::string(base::text_of(*bytes)), path, environment, secrets));
+  HQL_ASSIGN(config, parse_text(*text, path, variables, secrets, warnings));
   if (config.overridden.count("api_users_file") == 0) config.api_users_file = beside(path, config.api_users_file);
   if (config.overridden.count("backup_dir") == 0) config.backup_dir = beside(path, config.backup_dir);
-  if (config.overridden.count("data_dir") == 0) HQL_TRY(place_beside(path, config));
+  if (config.overridden.count("data_dir") == 0) {
+    HQL_ASSIGN(place, place_data_dir(path, *text, config.data_dir));
+    config.data_dir = place.path;
+    if (!place.warning.empty()) warnings.push_back(place.warning);
+  }
   place_certificates_beside(path, config);
   return config;
 }
 
 }  // namespace
 
-base::Result<node::Config> find_config(const std::optional<std::string>& given, Secrets secrets) {
+base::Result<node::Config> find_config(const std::optional<std::string>& given, Secrets secrets,
+                                       std::vector<std::string>* warnings) {
+  std::vector<std::string> unwanted;
+  std::vector<std::string>& found = warnings != nullptr ? *warnings : unwanted;
+  HQL_ASSIGN(variables, read_variables(secrets));
   const node::SecretSource source = secrets == Secrets::kSpared ? spared_secret : find_secret;
   if (given) {
     const auto first = given->find_first_not_of(" \t\r\n");
     if (first != std::string::npos && (*given)[first] == '{')
-      return node::parse_config(*given, "hql_start() JSON", environment, source);
-    return parse_file(*given, secrets);
+      return parse_text(*given, "hql_start() JSON", variables, source, found);
+    return parse_file(*given, variables, secrets, found);
   }
-  if (const auto path = environment("HQL_CONFIG")) return parse_file(*path, secrets);
-  if (::access("hiqlite.toml", F_OK) == 0) return parse_file("hiqlite.toml", secrets);
-  return node::parse_config("", "(defaults)", environment, source);
+  if (const auto path = variables.find("HQL_CONFIG"); path != variables.end())
+    return parse_file(path->second, variables, secrets, found);
+  if (::access("hiqlite.toml", F_OK) == 0) return parse_file("hiqlite.toml", variables, secrets, found);
+  return parse_text("", "(defaults)", variables, source, found);
 }
 
 void warn_of_readable_secrets(const node::Config& config) {

@@ -23,9 +23,10 @@ constexpr base::Micros kStartAgain =
     2 * base::kSecond;  // the first one may have lost the race for the directory, and its winner have died
 const int kHere = 0;
 
-base::Status start(const std::string& program, const std::string& config) {
-  const std::string script = "\"$0\" serve --while-used -c \"$1\" </dev/null >/dev/null 2>&1 &";
-  HQL_ASSIGN(child, base::spawn({.words = {"/bin/sh", "-c", script, program, config}, .own_session = true}));
+// A relative data_dir may depend on a current directory that the host has left since, so the directory is named.
+base::Status start(const std::string& program, const std::string& config, const std::string& data_dir) {
+  const std::string script = "\"$0\" serve --while-used -c \"$1\" --data-dir \"$2\" </dev/null >/dev/null 2>&1 &";
+  HQL_ASSIGN(child, base::spawn({.words = {"/bin/sh", "-c", script, program, config, data_dir}, .own_session = true}));
   while (::waitpid(child, nullptr, 0) < 0 && errno == EINTR) continue;
   return {};
 }
@@ -52,7 +53,7 @@ base::Status find_new_owner(const std::string& data_dir, const std::string& conf
     if (ask(data_dir, {Op::kStatus}, 0)) return {};
     if (!program.empty() && now() >= start_at) {
       base::log_info(starts);
-      HQL_TRY(start(program, config));
+      HQL_TRY(start(program, config, data_dir));
       start_at = now() + kStartAgain;
     }
     const timespec pause{0, kLookAgainNs};

@@ -296,7 +296,8 @@ Status join_parents_node() {
 
 Result<base::NodeId> start_node(const std::optional<std::string>& given) {
   if (vfs::inherits_files()) return use_in_child(given);
-  HQL_ASSIGN(config, find_config(given));
+  std::vector<std::string> warnings;
+  HQL_ASSIGN(config, find_config(given, Secrets::kNeeded, &warnings));
   if (const auto level = base::parse_level(config.log_level)) base::set_level(*level);
   base::set_log_format(config.log_format == "json" ? base::LogFormat::kJson : base::LogFormat::kText);
   warn_of_readable_secrets(config);
@@ -331,6 +332,7 @@ Result<base::NodeId> start_node(const std::optional<std::string>& given) {
     ++all.present;
   }
   StartTurn turn;
+  for (const std::string& warning : warnings) base::log_warn(warning);
   auto running = start_owned(config);
   // Another process owns the node, or is just starting or stopping it.
   const base::Micros deadline = base::posix_env().now() + kOwnerMax;

@@ -427,26 +427,11 @@ std::string upper(std::string name) {
   return name;
 }
 
-// Levenshtein distance, for "did you mean".
-std::size_t distance(const std::string& a, const std::string& b) {
-  std::vector<std::size_t> row(b.size() + 1);
-  for (std::size_t j = 0; j <= b.size(); ++j) row[j] = j;
-  for (std::size_t i = 1; i <= a.size(); ++i) {
-    std::size_t diagonal = row[0]++;
-    for (std::size_t j = 1; j <= b.size(); ++j) {
-      const std::size_t above = row[j];
-      row[j] = std::min({row[j] + 1, row[j - 1] + 1, diagonal + (a[i - 1] == b[j - 1] ? 0 : 1)});
-      diagonal = above;
-    }
-  }
-  return row[b.size()];
-}
-
 base::Error unknown_key(const std::string& source, const std::string& name) {
   const Key* best = nullptr;
   std::size_t best_distance = 4;  // more typing errors than three are another word
   for (const Key& key : kKeys) {
-    const std::size_t d = distance(name, key.name);
+    const std::size_t d = config_value::edit_distance(name, key.name);
     if (d < best_distance) {
       best = &key;
       best_distance = d;

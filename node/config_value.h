@@ -2,6 +2,7 @@
 // `at` is where it stands. Errors are kConfig: they name the place, the value, and what is expected.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -28,6 +29,9 @@ base::Result<std::vector<NodeAddress>> node_list(const ConfigPlace& at, const Co
 // The port of "host:port" or "[IPv6]:port"; none: the text is something else.
 std::optional<std::uint16_t> port_of(const std::string& address);
 base::Status host_and_port(const ConfigPlace& at, const std::string& address);
+
+// Levenshtein distance, for "did you mean".
+std::size_t edit_distance(const std::string& a, const std::string& b);
 
 // The same, into a field.
 base::Status set_int(const ConfigPlace& at, const ConfigValue& raw, std::int64_t low, std::int64_t high, int& out);

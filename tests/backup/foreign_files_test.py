@@ -107,7 +107,7 @@ def data_directory(workspace):
     wait_until(lambda: not present(server.data_dir, ours), "the leftovers to go")
     stream.close()
     server.stop()
-    now = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    now = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
     past = sqlite_shell(f".load {EXTENSION}\nSELECT hql_start('{server.config}');\n"
                         f".open file:hiqlite.db?vfs=hiqlite&at={now}\nSELECT count(*) FROM t;\n")
     assert past.stdout.split() == ["1", "0"], past

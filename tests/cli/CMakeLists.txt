@@ -1,2 +1,3 @@
 # The command line as a user runs it.
 hql_python_test(cli SCRIPT cli_test.py LABELS cli memory TIMEOUT 300)
+hql_python_test(cli_settings SCRIPT settings_test.py LABELS cli memory)

@@ -6,6 +6,7 @@
 
 #include <map>
 
+#include "node/config_variables.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace {
@@ -144,6 +145,18 @@ void check_ranges(const node::Config& config) {
   FUZZ_REQUIRE(transaction_timeout == 0 || (transaction_timeout >= 10 && transaction_timeout <= 3600000));
 }
 
+// The same input as the file of HQL_ENC_KEYS_FROM. What is accepted has keys, and agrees with itself.
+void check_key_file(const std::string& text) {
+  node::Variables variables;
+  const base::Status added = node::add_key_file(text, "keys", variables);
+  if (!added) {
+    FUZZ_REQUIRE(added.error().message.starts_with("environment: HQL_ENC_KEYS_FROM: keys: "));
+    return;
+  }
+  FUZZ_REQUIRE(!variables["ENC_KEYS"].empty());
+  FUZZ_REQUIRE(node::add_key_file(text, "keys", variables).has_value());
+}
+
 }  // namespace
 
 void fuzz::run(base::ByteView input) {
@@ -157,12 +170,10 @@ void fuzz::run(base::ByteView input) {
       variables["HQL_" + line.substr(0, equals)] = line.substr(equals + 1);
     at = end;
   }
-  const auto environment = [&](const std::string& name) -> std::optional<std::string> {
-    const auto found = variables.find(name);
-    if (found == variables.end()) return std::nullopt;
-    return found->second;
-  };
-  const auto config = node::parse_config(text.substr(0, zero), kSource, environment);
+  check_key_file(text);
+  for (const std::string& warning : node::variable_warnings(text.substr(0, zero), kSource, variables))
+    FUZZ_REQUIRE(warning.starts_with("environment: HQL_"));
+  const auto config = node::parse_config_with(text.substr(0, zero), kSource, variables);
   if (!config) {
     FUZZ_REQUIRE(config.error().code == base::Code::kConfig);
     if (!names_the_place(config.error().message))

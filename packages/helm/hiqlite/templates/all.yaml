@@ -68,6 +68,7 @@ spec:
       labels: {app: {{ $name }}}
     spec:
       terminationGracePeriodSeconds: 60
+      enableServiceLinks: false  # a service named hql would add HQL_PORT and others, and the node would warn of them
       securityContext: {runAsNonRoot: true, runAsUser: 999, fsGroup: 999, seccompProfile: {type: RuntimeDefault}}
       affinity:
         podAntiAffinity:

@@ -1,0 +1,20 @@
+// Decides which directory a relative data_dir in a configuration file means (ARCHITECTURE 13). It is relative to the file's folder.
+// Older files meant the current directory, and nodes still have their data there. For find_config(). Any thread.
+#pragma once
+
+#include <string>
+
+#include "base/result.h"
+
+namespace ext {
+
+struct DataDirPlace {
+  std::string path;
+  std::string warning;  // empty, unless the current directory has decided
+};
+
+// `file` is the path of the configuration, `text` its content and `written` its data_dir.
+// kConfig, naming both directories: two of them hold a node, or the only node is not where the file says it is.
+base::Result<DataDirPlace> place_data_dir(const std::string& file, const std::string& text, const std::string& written);
+
+}  // namespace ext
