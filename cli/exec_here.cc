@@ -11,6 +11,7 @@
 #include "base/json.h"
 #include "cli/command.h"
 #include "exec/base64.h"
+#include "exec/sql_outline.h"
 
 namespace cli {
 namespace {
@@ -119,6 +120,9 @@ base::Result<std::optional<std::string>> exec_here(const node::Config& config, c
   const Compiled statement(raw);
   // The leader tells what is wrong with the others.
   if (compiled != SQLITE_OK || !calls || sqlite3_stmt_readonly(raw) == 0) return not_here;
+  if (exec::count_statements(source.sql) > 1)
+    return base::make_error(base::Code::kArgument,
+                            "one statement expected, more follow; run each by itself, or use hql_batch; none was run");
   const int wanted = sqlite3_bind_parameter_count(raw);
   if (static_cast<std::size_t>(wanted) != source.params.size()) return not_here;
   for (int i = 0; i < wanted; ++i) bind(raw, i + 1, source.params[static_cast<std::size_t>(i)]);

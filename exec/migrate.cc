@@ -13,6 +13,7 @@
 #include "base/hex.h"
 #include "base/json.h"
 #include "base/posix_env.h"
+#include "exec/transaction.h"
 #include "vfs/shim.h"
 
 namespace exec {
@@ -127,6 +128,7 @@ class Migrating {
     sqlite3_set_authorizer(db_, authorize, this);
     const Status ran = run(migration.sql, title(migration));
     sqlite3_set_authorizer(db_, nullptr, nullptr);
+    if (ran && !savepoints_.empty()) refused_ = "it ends with an open SAVEPOINT; add its RELEASE";
     if (refused_ != nullptr)
       return base::make_error(Code::kArgument, title(migration) + ": " + refused_ + "; nothing of it was applied");
     if (!ran) return ran.error();
@@ -144,11 +146,20 @@ class Migrating {
     // A COMMIT in the middle would leave a half.
     if (action == SQLITE_TRANSACTION)
       self.refused_ = "leave BEGIN, COMMIT and ROLLBACK out, each migration is one transaction";
+    if (action == SQLITE_SAVEPOINT) self.follow(control_of(action, name, value));
     // SQLite ignores this PRAGMA in a transaction. A script that then rebuilds a table would delete the rows that refer to it.
     if (action == SQLITE_PRAGMA && self.foreign_keys_ != 0 && value != nullptr &&
         sqlite3_stricmp(name, "foreign_keys") == 0 && !is_on(value))
       self.refused_ = "a migration cannot turn foreign keys off; run PRAGMA foreign_keys = OFF before hql_migrate()";
     return self.refused_ != nullptr ? SQLITE_DENY : SQLITE_OK;
+  }
+
+  // Each statement runs right after it is compiled, and an error ends the migration.
+  void follow(const Control& control) {
+    if (control.verb == Control::Verb::kSavepoint) return savepoints_.push_back(control.name);
+    while (!savepoints_.empty() && sqlite3_stricmp(savepoints_.back().c_str(), control.name.c_str()) != 0)
+      savepoints_.pop_back();
+    if (!savepoints_.empty() && control.verb == Control::Verb::kRelease) savepoints_.pop_back();
   }
 
   Result<Compiled> prepare(const char* sql) {
@@ -169,7 +180,8 @@ class Migrating {
 
   sqlite3* const db_;
   int foreign_keys_ = 0;
-  const char* refused_ = nullptr;  // why authorize() has ended the script
+  std::vector<std::string> savepoints_;  // that the script has open
+  const char* refused_ = nullptr;        // why authorize() has ended the script
 };
 
 }  // namespace
