@@ -193,6 +193,11 @@ function(hql_python_test name)
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)
   endif()
+  # The long scenes of a script (`soak=` in tests/cluster/harness.py) are a test of their own.
+  file(STRINGS ${ARG_SCRIPT} long_scenes REGEX " soak=\\(")
+  if(long_scenes AND NOT ARG_ARGS)
+    hql_python_test(${name}_soak SCRIPT ${ARG_SCRIPT} ARGS --soak LABELS soak TIMEOUT 1800)
+  endif()
   add_test(NAME ${name} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${ARG_SCRIPT} ${ARG_ARGS})
   set_tests_properties(${name} PROPERTIES
     TIMEOUT ${ARG_TIMEOUT}

@@ -33,13 +33,19 @@ class Test:
         return "\n".join(self.output.rstrip().splitlines()[-LINES_SHOWN:])
 
 
+def launcher(preset):
+    """The thread sanitizer of g++ 12 cannot map its shadow under the address randomisation of some newer kernels."""
+    fixed = ["setarch", os.uname().machine, "-R"]
+    return fixed if preset == "tsan" and subprocess.run([*fixed, "true"], capture_output=True, check=False).returncode == 0 else []
+
+
 def run(preset, jobs, words):
     """Runs ctest; its exit code, what it tells of each test, and the names of those that failed or could not run."""
     told, failed = (f"{ROOT}/build/{preset}/Testing/Temporary/{name}" for name in ("LastTest.log", "LastTestsFailed.log"))
     for path in (told, failed):
         if os.path.exists(path):
             os.remove(path)
-    status = subprocess.run(["ctest", "--preset", preset, "--no-tests=error", f"-j{jobs}", *words], cwd=ROOT, check=False).returncode
+    status = subprocess.run([*launcher(preset), "ctest", "--preset", preset, "--no-tests=error", f"-j{jobs}", *words], cwd=ROOT, check=False).returncode
     texts = re.split(r"^(?=\d+/\d+ Testing: )", read(told), flags=re.M)[1:]
     return status, [Test(text) for text in texts], [line.partition(":")[2] for line in read(failed).splitlines()]
 

@@ -3,8 +3,8 @@ foreach(name three_nodes same_name identity damage interval stuck_writer group_c
         members joining node rot years large large_copy many flood write_anywhere read_levels attached fork busy http users rqlite_clients libsql_clients tickets frameworks dashboard hostile_statements hostile_users random_sql backup backup_s3 migrations tls openapi remote upgrade changes)
   hql_python_test(cluster_${name} SCRIPT test_${name}.py LABELS cluster TIMEOUT 900)
 endforeach()
-hql_python_test(cluster_backup_troubles SCRIPT test_backup_troubles.py LABELS cluster TIMEOUT 900
-  ARGS every_request_breaks half_of_the_newest keys_that_expire wrong_clock thousands_of_objects)
+hql_python_test(cluster_backup_troubles SCRIPT test_backup_troubles.py LABELS cluster TIMEOUT 900 ARGS half_of_the_newest keys_that_expire wrong_clock)
+hql_python_test(cluster_backup_troubles_soak SCRIPT test_backup_troubles.py LABELS soak TIMEOUT 1800 ARGS --soak)
 hql_python_test(cluster_backup_full_disk SCRIPT test_backup_troubles.py LABELS cluster ARGS full_disk)
 hql_python_test(cluster_http_files SCRIPT test_http_files.py LABELS cluster memory TIMEOUT 900
   ARGS large_file uploads_that_fail unusual_files only_who_may three_nodes forms_of_copies)

@@ -52,11 +52,6 @@ def host_environment(**extra):
     return env
 
 
-class Late(AssertionError):
-    """A wait ran out, of the test or of the program. On an idle machine that is a failure; where other tests took the processors,
-    scripts/run_tests.py looks once more."""
-
-
 def wait_until(condition, what, patience=None):
     """Polls `condition` until it is true; the value. The poll interval is not a guess about the time it takes."""
     deadline = time.monotonic() + (patience or PATIENCE)
@@ -65,7 +60,7 @@ def wait_until(condition, what, patience=None):
         if value:
             return value
         if time.monotonic() > deadline:
-            raise Late(f"timed out waiting for {what}")
+            raise AssertionError(f"timed out waiting for {what}")
         time.sleep(0.02)  # tidy: allow(sleep) the poll interval of the one place that waits on a condition
 
 
@@ -147,9 +142,7 @@ class Server:
         done = subprocess.run([self.program, words[0], "-c", self.config, *words[1:]], capture_output=True, text=True,
                               env=host_environment(), timeout=timeout or 4 * PATIENCE)
         if check and done.returncode != 0:
-            late = any(code in done.stderr for code in ("HQL_TIMEOUT", "HQL_NO_QUORUM", "HQL_UNKNOWN_OUTCOME"))
-            what = f"hiqlite {' '.join(words)} on node {self.node_id}: exit {done.returncode}: {done.stderr}\n{self.tail()}"
-            raise Late(what) if late else AssertionError(what)
+            raise AssertionError(f"hiqlite {' '.join(words)} on node {self.node_id}: exit {done.returncode}: {done.stderr}\n{self.tail()}")
         return done
 
     def status(self):
@@ -300,13 +293,10 @@ def read_plain(path, sql):
 class Reader(threading.Thread):
     """A plain process that checks integrity and an invariant in a loop until stopped; any error fails the test."""
 
-    started = []  # of this program
-
     def __init__(self, path, query, expected):
         super().__init__(daemon=True)
         self.path, self.query, self.expected = path, query, expected
         self.errors, self.rounds, self.stopping = [], 0, threading.Event()
-        Reader.started.append(self)
 
     def run(self):
         program = (
@@ -343,39 +333,40 @@ class Reader(threading.Thread):
         return self.rounds
 
 
-def only_late(error):
-    """Whether nothing else was wrong when `error` ended the test: no process has crashed, no reader has seen wrong rows."""
-    crashed = [process for process in Server.started if process.poll() not in (None, 0, -signal.SIGTERM, -signal.SIGKILL)]
-    while error is not None and isinstance(error, (Late, subprocess.TimeoutExpired)):
-        error = error.__context__
-    return error is None and not crashed and not any(reader.errors for reader in Reader.started)
-
-
-def main(*tests):
-    """Runs test functions, each with a fresh workspace; prints what ctest shows."""
+def main(*tests, soak=()):
+    """Runs test functions, each with a fresh workspace; prints what ctest shows. The arguments of the program name some of them. Those of `soak`
+    are long: they run when they are named, or by `--soak`, for which CMake makes a test of its own (scripts/soak)."""
     wanted = sys.argv[1:]
-    failures = late = 0
-    for test in tests:
-        if wanted and test.__name__ not in wanted:
-            continue
+    if wanted == ["--soak"]:
+        chosen = soak
+    elif wanted:
+        chosen = [test for test in (*tests, *soak) if test.__name__ in wanted]
+        if unknown := set(wanted) - {test.__name__ for test in chosen}:
+            sys.exit(f"no such test: {' '.join(sorted(unknown))}")
+    else:
+        chosen = tests
+    if not chosen:
+        sys.exit("no test to run")
+    failures = 0
+    for test in chosen:
         workspace = Workspace(test.__name__)
         begin = time.monotonic()
         failed = False
         try:
             test(workspace)
-        except Exception as error:  # a test's own failure: printed with its trace, counted, and the next test runs
+        except SystemExit:  # a skip must not hide an earlier failure
+            if failures:
+                sys.exit(1)
+            raise
+        except Exception:  # a test's own failure: printed with its trace, counted, and the next test runs
             failed = True
             failures += 1
-            late += only_late(error)
             import traceback
             traceback.print_exc()
         for process in Server.started:
             process.kill()  # nothing when it was waited for
             process.wait()
         Server.started.clear()
-        Reader.started.clear()
         print(f"{'FAILED' if failed else 'ok'}  {test.__name__}  {time.monotonic() - begin:.1f} s", flush=True)
         workspace.clean(failed)
-    if failures and late == failures:
-        print("late: a wait ran out, nothing was wrong until then")
     sys.exit(1 if failures else 0)

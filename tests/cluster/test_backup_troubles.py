@@ -232,4 +232,4 @@ def full_disk(workspace):
 if __name__ == "__main__":
     if sys.argv[1:] in ([], ["full_disk"]):
         skip_without_mount()
-    main(every_request_breaks, half_of_the_newest, keys_that_expire, wrong_clock, thousands_of_objects, full_disk)
+    main(half_of_the_newest, keys_that_expire, wrong_clock, full_disk, soak=(every_request_breaks, thousands_of_objects))

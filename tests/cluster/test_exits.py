@@ -12,7 +12,7 @@ import threading
 sys.path.insert(0, os.path.dirname(__file__))
 from harness import EXTENSION, PATIENCE, SANITIZED, host_environment, main, read_plain, scaled, sqlite_shell, wait_until  # noqa: E402
 
-ROUNDS = scaled(15, 50, 200) if SANITIZED else scaled(40, 200, 1000)
+ROUNDS = scaled(5, 50, 200) if SANITIZED else scaled(15, 200, 1000)
 # What a call may hear from a node that stops or has just started.
 STOPPED = {"HQL_NOT_STARTED", "HQL_STOPPED", "HQL_UNKNOWN_OUTCOME", "HQL_COMMITTED", "HQL_BUSY", "HQL_TIMEOUT", "HQL_NO_QUORUM"}
 

@@ -317,7 +317,7 @@ def skip_without_mount():
     with open("/proc/self/status", encoding="ascii") as status:
         rights = next(int(line.split()[1], 16) for line in status if line.startswith("CapEff"))
     if not rights >> CAP_SYS_ADMIN & 1:
-        skip("no small filesystem can be mounted here: that takes CAP_SYS_ADMIN")
+        skip("no small filesystem can be mounted here: that takes CAP_SYS_ADMIN", "mount")
     with tempfile.TemporaryDirectory() as folder:
         words = ["mount", "-t", "tmpfs", "-o", "size=64k", "tmpfs", folder]
         try:

@@ -256,5 +256,5 @@ def deeper_than_the_stack(workspace):
 
 
 if __name__ == "__main__":
-    main(functions_in_the_schema, streams_of_others, transaction_without_end, memory_of_sqlite, memory_of_answers, shares, reads_without_end,
-         stream_writes_without_end, runaway_that_returns, late_but_committed, file_without_end, deeper_than_the_stack)
+    main(functions_in_the_schema, streams_of_others, transaction_without_end, memory_of_sqlite, shares, stream_writes_without_end,
+         runaway_that_returns, late_but_committed, file_without_end, deeper_than_the_stack, soak=(memory_of_answers, reads_without_end))

@@ -11,7 +11,7 @@ from large import Leader, Memory, make_source  # noqa: E402
 
 MEGABYTES = scaled(200, 1024, 4096)
 MORE_MEMORY_MAX = 128  # MiB, on any node
-MANY = 10000  # rows, 90 MB
+MANY = scaled(4000, 10000, 10000)  # rows of 9 KB
 MANY_ROWS = ("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {count}) "
              "INSERT INTO t SELECT i + {after}, randomblob(9000) FROM n")
 
@@ -42,7 +42,7 @@ def ask(server, sql):
 
 
 def start(workspace):
-    cluster = Cluster(workspace, 3, STEADY)
+    cluster = Cluster(workspace, 3, STEADY + "commit_timeout_ms = 120000\n")  # how long a large commit takes is up to the disk
     for server in cluster.servers[1:]:
         server.start(wait_ready=False)
     return cluster, Leader(workspace.path, cluster)
@@ -136,4 +136,4 @@ def ended_in_the_middle(workspace):
 
 
 if __name__ == "__main__":
-    sys.exit(main(any_size, ended_in_the_middle))
+    sys.exit(main(ended_in_the_middle, soak=(any_size,)))

@@ -120,4 +120,4 @@ def restart_after_a_kill_reads_little(workspace):
 
 
 if __name__ == "__main__":
-    main(sender_and_receiver_die, only_what_differs_is_copied, restart_after_a_kill_reads_little)
+    main(only_what_differs_is_copied, restart_after_a_kill_reads_little, soak=(sender_and_receiver_die,))

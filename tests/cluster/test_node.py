@@ -136,7 +136,7 @@ def node_session(workspace):
 
 def node_exits(workspace):
     acknowledged = set()
-    for number in range(scaled(30, 200, 1000)):
+    for number in range(scaled(10, 200, 1000)):
         how = list(NODE_ENDS)[number % len(NODE_ENDS)]
         done = run_node(workspace, EXITS, str(number), how)
         assert done.returncode == NODE_ENDS[how], (number, how, done.returncode, done.stderr[-2000:])

@@ -26,7 +26,7 @@ def schemathesis():
     return f"{folder}/bin/schemathesis"
 
 
-def answers_are_as_described(workspace):
+def answers_are_as_described(workspace, phases="examples,fuzzing", examples=scaled(3, 100, 1000)):
     program = schemathesis()
     cluster = Cluster(workspace, 1).start().wait_healthy()
     server = cluster.servers[0]
@@ -35,8 +35,8 @@ def answers_are_as_described(workspace):
         file.write(SETTINGS)
     try:
         words = [program, "--config-file", settings, "run", DESCRIPTION, "--url", f"http://{server.status()['api_addr']}",
-                 "--phases", "examples,coverage,fuzzing", "--exclude-checks", LEFT_OUT,
-                 "--seed", str(new_seed()), "--max-examples", str(scaled(10, 100, 1000)),
+                 "--phases", phases, "--exclude-checks", LEFT_OUT,
+                 "--seed", str(new_seed()), "--max-examples", str(examples),
                  "--continue-on-failure", "--suppress-health-check", "all", "--no-color"]
         done = subprocess.run(words, cwd=workspace.path, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=800, check=False)
         assert done.returncode == 0, done.stdout[-8000:] + done.stderr
@@ -47,4 +47,8 @@ def answers_are_as_described(workspace):
         cluster.kill()
 
 
-main(answers_are_as_described)
+def boundary_values_too(workspace):
+    answers_are_as_described(workspace, "examples,coverage,fuzzing", scaled(10, 100, 1000))
+
+
+main(answers_are_as_described, soak=(boundary_values_too,))

@@ -226,7 +226,7 @@ def long_script_for_an_unknown_database(workspace):
 
 if __name__ == "__main__":
     if os.geteuid() != 0:
-        skip("another user can only be played by root")
+        skip("another user can only be played by root", "root")
     if shutil.which("setpriv") is None:
         skip("setpriv (package util-linux) is not installed", "setpriv")
     main(files_are_private, group_reads, directories_of_others, node_is_impersonated, long_script_for_an_unknown_database)

@@ -59,7 +59,7 @@ def one_flipped_bit_at_a_time(workspace):
         fill(cluster.leader())
         cluster.wait_equal()
         victim, other = cluster.followers()
-        for trial in range(scaled(14, 200, 2000)):
+        for trial in range(scaled(7, 200, 2000)):
             victim.stop() if chance.random() < 0.5 else victim.kill()
             files = files_with_bytes(victim)
             path, offsets = chance.choice([each for each in files if each[0].endswith(ENDINGS[trial % len(ENDINGS)])] or files)

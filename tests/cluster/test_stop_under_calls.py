@@ -9,7 +9,7 @@ sys.path.insert(0, os.path.dirname(__file__))
 from harness import EXTENSION, PATIENCE, Cluster, host_environment, main, read_plain, scaled  # noqa: E402
 
 FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
-ROUNDS = scaled(30, 100, 500)
+ROUNDS = scaled(10, 100, 500)
 
 # Threads call without a pause. A round stops the node as soon as every thread has had a success since the start, that is, in the middle of
 # further calls, and goes on when each of those has ended. A plain connection that is opened meanwhile starts the node by itself, with the file

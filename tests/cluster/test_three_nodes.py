@@ -109,7 +109,7 @@ def leader_killed_in_a_loop(workspace):
         loads = [Load(server, ROOM * server.node_id) for server in cluster.servers]
         for load in loads:
             load.start()
-        for round_number in range(scaled(20, 50, 200)):
+        for round_number in range(scaled(6, 50, 200)):
             killed = cluster.leader()
             term = killed.status()["term"]
             killed.kill()

@@ -25,7 +25,7 @@ def install(folder, *commands, timeout=600, **environment):
         for words in commands:
             try:
                 done = subprocess.run(words, cwd=folder, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout, check=False,
-                                      env=dict(os.environ, **environment))
+                                      env=dict(os.environ, PIP_COMPILE="0", **environment))  # most modules are never imported
             except subprocess.TimeoutExpired:
                 return f"{words[0]} did not finish within {timeout} s"
             except OSError as error:

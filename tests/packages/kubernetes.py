@@ -65,5 +65,5 @@ def chart(workspace):
 
 missing = [name for name in ("helm", "kubectl", "kube-apiserver", "etcd") if shutil.which(name) is None]
 if missing:
-    skip(f"{', '.join(missing)} not installed")
+    skip(f"{', '.join(missing)} not installed", "kubernetes")
 main(chart)

@@ -280,7 +280,7 @@ def skip_without_disks():
         skip("built without libfuse3-dev, so there is no disk to cut", "fuse")
     for device in ("/dev/fuse", "/dev/loop-control"):
         if not os.path.exists(device):
-            skip(f"this machine has no {device}, so there is no disk to cut")
+            skip(f"this machine has no {device}, so there is no disk to cut", "fuse")
     try:
         own_namespaces()
         with tempfile.TemporaryDirectory() as folder:
