@@ -76,6 +76,25 @@ elseif(HQL_SANITIZE STREQUAL "thread")
   target_compile_options(hql_flags INTERFACE -fsanitize=thread)
   target_link_options(hql_flags INTERFACE -fsanitize=thread)
 endif()
+# What a host program preloads in a sanitized build. Our own programs link the same shared library.
+set(HQL_SANITIZER_RUNTIME "")
+if(HQL_SANITIZE)
+  target_compile_definitions(hql_flags INTERFACE HQL_SANITIZED)
+  string(SUBSTRING ${HQL_SANITIZE} 0 1 letter)
+  set(runtime_name lib${letter}san.so)
+  if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
+    set(runtime_name libclang_rt.${letter}san-${CMAKE_SYSTEM_PROCESSOR}.so)
+  endif()
+  execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=${runtime_name}
+    OUTPUT_VARIABLE HQL_SANITIZER_RUNTIME OUTPUT_STRIP_TRAILING_WHITESPACE)
+  if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
+    cmake_path(GET HQL_SANITIZER_RUNTIME PARENT_PATH runtime_folder)
+    target_link_options(hql_flags INTERFACE -shared-libsan LINKER:-rpath,${runtime_folder})
+  endif()
+  if(HQL_SANITIZE STREQUAL "thread")
+    string(APPEND HQL_SANITIZER_RUNTIME ":$<TARGET_FILE:hql_visible_close>")
+  endif()
+endif()
 if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
   target_compile_options(hql_flags INTERFACE $<$<COMPILE_LANGUAGE:CXX>:-Wthread-safety -Werror=thread-safety>
                          $<$<AND:$<COMPILE_LANGUAGE:CXX>,$<NOT:${is_test}>>:-Werror=reserved-identifier>)
@@ -129,6 +148,14 @@ function(hql_together target)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${sources} ${planted})  # a new name may part them
 endfunction()
 
+# For code that mostly waits for a disk, a socket or a library: g++ takes a third less time with -Os than with -O2.
+function(hql_compile_quickly target)
+  if(CMAKE_CXX_FLAGS MATCHES "-O2")
+    target_compile_options(${target} PRIVATE -Os)
+    set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)  # they were compiled with other flags
+  endif()
+endfunction()
+
 # hql_library(<name> SOURCES a.cc ... DEPS base ... [LIBS ...]): the target hql_<name>. TEST: it is test code.
 function(hql_library name)
   cmake_parse_arguments(ARG "TEST" "" "SOURCES;DEPS;LIBS" ${ARGN})
@@ -175,19 +202,6 @@ endfunction()
 
 # hql_python_test(<name> SCRIPT file.py [ARGS ...] [LABELS ...] [TIMEOUT s]): a script run by Debian's python3 as a ctest entry. It finds the
 # build through tests/house/hosts.py or tests/cluster/harness.py. Exit status 77 means skipped.
-set(HQL_SANITIZER_RUNTIME "")
-if(HQL_SANITIZE)
-  if(HQL_SANITIZE STREQUAL "thread")
-    set(runtime_name libtsan.so)
-  else()
-    set(runtime_name libasan.so)
-  endif()
-  execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=${runtime_name}
-    OUTPUT_VARIABLE HQL_SANITIZER_RUNTIME OUTPUT_STRIP_TRAILING_WHITESPACE)
-  if(HQL_SANITIZE STREQUAL "thread")
-    string(APPEND HQL_SANITIZER_RUNTIME ":$<TARGET_FILE:hql_visible_close>")
-  endif()
-endif()
 function(hql_python_test name)
   cmake_parse_arguments(ARG "" "SCRIPT;TIMEOUT" "ARGS;LABELS" ${ARGN})
   if(NOT ARG_TIMEOUT)

@@ -18,7 +18,7 @@
 namespace cli {
 namespace {
 
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#ifdef HQL_SANITIZED
 constexpr bool kSanitized = true;  // a sanitizer handles the signal itself
 #else
 constexpr bool kSanitized = false;

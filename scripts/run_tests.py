@@ -4,9 +4,7 @@
     scripts/run_tests.py PRESET [arguments of ctest, such as -R wal]
 
 Used by scripts/check and .ci/run. These print the failures once more where they end (scripts/steps.sh), because that is what one reads first.
-
-A test that was only *late* (tests/cluster/harness.py says so: a wait ran out, and nothing was wrong until then) is run once more by itself, since up
-to four tests share two processors. In time then: it is named as unsteady, and does not fail the run. Every other failure stands.
+Every test runs once, and every failure stands.
 """
 import os
 import re
@@ -14,7 +12,6 @@ import subprocess
 import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-LATE = "late: "  # how a line begins that the harness prints when every failure was a wait that ran out
 LINES_SHOWN = 40  # of what a failed test printed
 
 
@@ -25,9 +22,6 @@ class Test:
         self.name = re.match(r"\S+ Testing: (\S+)", text).group(1)
         self.output = text.partition("Output:\n" + 58 * "-" + "\n")[2].partition("<end of output>")[0]
         self.seconds = float((re.search(r"^Test time = +([\d.]+)", text, re.M) or [0, 0])[1])
-
-    def late(self):
-        return any(line.startswith(LATE) for line in self.output.splitlines())
 
     def end(self):
         return "\n".join(self.output.rstrip().splitlines()[-LINES_SHOWN:])
@@ -79,13 +73,6 @@ def main(preset, *words):
     for name in failed:
         text = f"failed after {known[name].seconds:.0f} s; the end of what it printed:\n{known[name].end()}" if name in known else "did not run"
         tell(f"\n== {preset}: {name} {text}")
-    if not failed or not all(name in known and known[name].late() for name in failed):
-        return status
-    print("\nOnly late: once more, by themselves", flush=True)
-    status, tests, again = run(preset, 1, ["-R", f"^({'|'.join(map(re.escape, failed))})$"])
-    for test in tests:
-        result = "failed again:\n" + test.end() if test.name in again else "in time, so it is unsteady beside others"
-        tell(f"{preset}: {test.name} by itself: {result}")
     return status
 
 

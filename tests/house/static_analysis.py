@@ -1,13 +1,15 @@
-"""clang-tidy on the product, clang on the tests, and clang-format on everything, as errors (preset clang: ctest -L analysis).
+"""clang-tidy on the product and clang-format on everything, as errors (preset clang: ctest -L analysis).
 
-usage: static_analysis.py tidy|tests|format|write [FILE ...]     FILE: default all
+usage: static_analysis.py tidy|format|write [FILE ...]     FILE: default all
 
 `tidy` runs the checks of .clang-tidy but for LEFT_OUT on what the build (HQL_BUILD) compiles for the product, files that are compiled as one
-also checked as one (HQL_TOGETHER). It also reports what clang does not compile, such as a broken thread-safety annotation. `tests` looks for
-that in the tests, without the checks. `format` compares every C++ file with what clang-format makes of it, `write` (scripts/format) makes it so.
+also checked as one (HQL_TOGETHER). It also reports what clang does not compile, such as a broken thread-safety annotation. A clean result is
+kept beside the compiler cache, under a hash of all that went into it. `format` compares every C++ file with what clang-format makes of it,
+`write` (scripts/format) makes it so.
 """
 import concurrent.futures
 import functools
+import hashlib
 import json
 import os
 import re
@@ -51,6 +53,37 @@ def tidy(name, database=None):
     return name, done.returncode == 0 or only_long_functions, findings or done.stderr
 
 
+def fingerprint(name):
+    """A hash of all that the result of tidy() depends on: the program, its settings, the flags, and every file that the unit includes."""
+    command = compile_commands()[name]
+    words = shlex.split(command["command"])
+    del words[words.index("-o"):words.index("-o") + 2]
+    rule = subprocess.run([*words, "-M", "-w"], cwd=command["directory"], capture_output=True, text=True)
+    if rule.returncode != 0:
+        return None
+    version = subprocess.run(["clang-tidy-14", "--version"], capture_output=True, check=True).stdout
+    digest = hashlib.sha256(version + " ".join(words).replace(ROOT, "").encode())
+    for path in [__file__, os.path.join(ROOT, ".clang-tidy"), *shlex.split(rule.stdout.replace("\\\n", " "))[1:]]:
+        with open(os.path.join(command["directory"], path), "rb") as file:
+            digest.update(path.replace(ROOT, "").encode() + hashlib.sha256(file.read()).digest())
+    return digest.hexdigest()
+
+
+def cached_tidy(name):
+    key = fingerprint(name) if name in compile_commands() else None
+    if key is None:
+        return tidy(name)
+    cache = subprocess.run(["ccache", "--get-config", "cache_dir"], capture_output=True, text=True, check=True).stdout.strip()
+    clean = os.path.join(cache, "clang-tidy", key)
+    if os.path.exists(clean):
+        return name, True, ""
+    result = tidy(name)
+    if result[1]:
+        os.makedirs(os.path.dirname(clean), exist_ok=True)
+        open(clean, "wb").close()
+    return result
+
+
 def without_long_functions(text):
     """The findings of clang-tidy but for the size of LONG_FUNCTIONS. Each begins with a line `file:line:column: error: ...`."""
     findings = re.split(r"^(?=\S+:\d+:\d+: (?:error|warning): )", text, flags=re.MULTILINE)
@@ -69,7 +102,7 @@ def units(folders):
     """The C++ files, or files that stand for several, that are compiled for these folders; the largest first."""
     names = []
     for name, entry in compile_commands().items():
-        if name.startswith(entry["directory"] + "/") and "/Unity/" not in name:
+        if name.startswith(entry["directory"] + "/") and not re.search(r"_unit_\d+\.cc$", name):
             continue  # a script writes it during the build
         home = os.path.relpath(name, entry["directory"] if name.startswith(entry["directory"] + "/") else ROOT)
         if home.split("/")[0] in folders and name.endswith((".cc", ".cxx")):
@@ -79,16 +112,8 @@ def units(folders):
 
 def weight(name):
     with open(name, encoding="utf-8") as file:
-        parts = re.findall(r'^#include "(/.*\.cc)"', file.read(), re.MULTILINE)
-    return sum(map(os.path.getsize, parts or [name]))
-
-
-def compiled(name):
-    """Without code: the compiler ends when it has understood the file."""
-    command = compile_commands().get(name) or compile_commands()[units([name.split("/")[0]])[0]]
-    words = [os.path.join(ROOT, name) if word == command["file"] else word for word in shlex.split(command["command"])]
-    done = subprocess.run([*words, "-fsyntax-only"], cwd=command["directory"], stdin=subprocess.DEVNULL, capture_output=True, text=True)
-    return name, done.returncode == 0, done.stderr
+        parts = re.findall(r'^#include "(.*\.cc)"', file.read(), re.MULTILINE)
+    return sum(os.path.getsize(os.path.join(ROOT, part)) for part in parts or [name])
 
 
 def formatted(name):
@@ -102,11 +127,9 @@ def write(name):
 
 
 def main(what, names):
-    work = {"tidy": tidy, "tests": compiled, "format": formatted, "write": write}[what]
+    work = {"tidy": cached_tidy, "format": formatted, "write": write}[what]
     if not names and what == "tidy":
         names = units(PRODUCT)
-    elif not names and what == "tests":
-        names = units(("tests", "bench"))
     elif not names:
         names = files((".h", ".cc", ".c"))
     failed = 0

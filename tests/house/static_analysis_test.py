@@ -43,6 +43,23 @@ class StaticAnalysis(unittest.TestCase):
         self.assertFalse(good)
         self.assertIn("clang-diagnostic-error", text)
 
+    def test_Fingerprint_AHeaderChanges_IsAnother(self):
+        folder = tempfile.mkdtemp(prefix="hql-analysis-")
+        self.addCleanup(shutil.rmtree, folder)
+        file = os.path.join(folder, "a.cc")
+        commands = static_analysis.compile_commands()
+        commands[file] = {"directory": folder, "command": f"clang++-14 -o a.o -c {file}"}
+        self.addCleanup(commands.pop, file)
+        with open(file, "w", encoding="utf-8") as out:
+            out.write('#include "a.h"\n')
+        seen = []
+        for text in ("int a;  // NOLINT", "int a;", "int a;  // NOLINT"):
+            with open(os.path.join(folder, "a.h"), "w", encoding="utf-8") as out:
+                out.write(text)
+            seen.append(static_analysis.fingerprint(file))
+        self.assertNotEqual(seen[0], seen[1])
+        self.assertEqual(seen[0], seen[2])
+
     def test_LongFunction_IsReportedUnlessItIsNamed(self):
         self.assertEqual(static_analysis.without_long_functions(SIZE.format("open_data_dir")), "")
         both = SIZE.format("open_data_dir") + SIZE.format("other")

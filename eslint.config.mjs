@@ -1,0 +1,11 @@
+// The JavaScript linter. scripts/lint installs it into build/lint and says on which files it runs.
+import { createRequire } from 'node:module';
+
+const require = createRequire(new URL('build/lint/', import.meta.url));
+const globals = require('globals');
+
+export default [
+  require('@eslint/js').configs.recommended,
+  { files: ['http/dashboard/**'], languageOptions: { globals: globals.browser } },
+  { ignores: ['http/dashboard/**'], languageOptions: { globals: globals.node } },
+];

@@ -1,0 +1,37 @@
+"""Each linter of scripts/lint passes a good file and fails a bad one."""
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+def lint(name, text):
+    (ROOT / "build").mkdir(exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=ROOT / "build") as folder:  # ESLint looks only below its configuration
+        Path(folder, name).write_text(text, encoding="utf-8")
+        done = subprocess.run([ROOT / "scripts" / "lint", Path(folder, name)], capture_output=True, text=True, check=False)
+    return done.returncode, [line.partition(":")[0] for line in done.stdout.splitlines() if line.endswith("FAILED")]
+
+
+class Lint(unittest.TestCase):
+    def test_GoodFiles_Pass(self):
+        for name, text in (("a.py", "def one() -> int:\n    return 1\n"), ("a.mjs", "export const one = 1;\n"), ("a", '#!/bin/sh\necho "$1"\n')):
+            self.assertEqual(lint(name, text), (0, []), name)
+
+    def test_UnusedImport_FailsRuff(self):
+        self.assertEqual(lint("a.py", "import os\n"), (1, ["ruff"]))
+
+    def test_ScriptWithoutTypes_FailsMypy(self):
+        self.assertEqual(lint("a", "#!/usr/bin/python3\ndef one():\n    return 1\n"), (1, ["mypy"]))
+
+    def test_UnknownName_FailsEslint(self):
+        self.assertEqual(lint("a.mjs", "export const one = two;\n"), (1, ["ESLint"]))
+
+    def test_UnquotedVariable_FailsShellCheck(self):
+        self.assertEqual(lint("a", "#!/bin/sh\nls $1\n"), (1, ["ShellCheck"]))
+
+
+if __name__ == "__main__":
+    unittest.main()
