@@ -4,3 +4,4 @@ hql_library(backup
   DEPS base pages cache node LIBS PkgConfig::ZSTD PkgConfig::SSL PkgConfig::SODIUM)
 # libcurl is loaded when it is needed (http.cc): only its header is used.
 target_include_directories(hql_backup PRIVATE ${CURL_INCLUDE_DIRS})
+hql_compile_quickly(hql_backup)

@@ -5,4 +5,5 @@ target_link_libraries(hiqlite PRIVATE hql_flags hql_ext hql_backup hql_exec hql_
 target_compile_definitions(hiqlite PRIVATE HQL_ARCHITECTURE="${CMAKE_LIBRARY_ARCHITECTURE}")
 hql_common_headers(hiqlite hql_base)
 hql_together(hiqlite)
+hql_compile_quickly(hiqlite)
 add_dependencies(hiqlite hiqlite_stub hiqlite_core)
