@@ -1,4 +1,4 @@
-// The JavaScript linter. scripts/lint installs it into build/lint and says on which files it runs.
+// The JavaScript linter. scripts/lint.py installs it into build/lint and says on which files it runs.
 import { createRequire } from 'node:module';
 
 const require = createRequire(new URL('build/lint/', import.meta.url));

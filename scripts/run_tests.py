@@ -39,7 +39,8 @@ def run(preset, jobs, words):
     for path in (told, failed):
         if os.path.exists(path):
             os.remove(path)
-    status = subprocess.run([*launcher(preset), "ctest", "--preset", preset, "--no-tests=error", f"-j{jobs}", *words], cwd=ROOT, check=False).returncode
+    ctest = [*launcher(preset), "ctest", "--preset", preset, "--no-tests=error", f"-j{jobs}"]
+    status = subprocess.run([*ctest, *words], cwd=ROOT, check=False).returncode
     texts = re.split(r"^(?=\d+/\d+ Testing: )", read(told), flags=re.M)[1:]
     return status, [Test(text) for text in texts], [line.partition(":")[2] for line in read(failed).splitlines()]
 

@@ -7,7 +7,7 @@ hql_python_test(rules SCRIPT rules_test.py LABELS house TIMEOUT 30)
 if(HQL_FUZZ)  # the preset clang
   hql_python_test(clang_format SCRIPT static_analysis.py ARGS format LABELS analysis TIMEOUT 300)
   hql_python_test(clang_tidy SCRIPT static_analysis.py ARGS tidy LABELS analysis TIMEOUT 1800)
-  hql_python_test(lint SCRIPT ../../scripts/lint LABELS analysis TIMEOUT 600)
+  hql_python_test(lint SCRIPT ../../scripts/lint.py LABELS analysis TIMEOUT 600)
   hql_python_test(lint_rules SCRIPT lint_test.py LABELS analysis TIMEOUT 600)
   hql_python_test(static_analysis SCRIPT static_analysis_test.py LABELS analysis TIMEOUT 300)
   set_tests_properties(lint lint_rules PROPERTIES RESOURCE_LOCK linters)  # the first one installs them

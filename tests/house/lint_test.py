@@ -1,4 +1,4 @@
-"""Each linter of scripts/lint passes a good file and fails a bad one."""
+"""Each linter of scripts/lint.py passes a good file and fails a bad one."""
 import subprocess
 import tempfile
 import unittest
@@ -11,7 +11,7 @@ def lint(name, text):
     (ROOT / "build").mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as folder:  # ESLint looks only below its configuration
         Path(folder, name).write_text(text, encoding="utf-8")
-        done = subprocess.run([ROOT / "scripts" / "lint", Path(folder, name)], capture_output=True, text=True, check=False)
+        done = subprocess.run([ROOT / "scripts" / "lint.py", Path(folder, name)], capture_output=True, text=True, check=False)
     return done.returncode, [line.partition(":")[0] for line in done.stdout.splitlines() if line.endswith("FAILED")]
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/python3 -B
 """Runs the linters of the languages other than C++: ruff, mypy, ESLint and ShellCheck. Exit 0: no findings.
 
-    scripts/lint [FILE ...]      default: every file of the checkout
+    scripts/lint.py [FILE ...]      default: every file of the checkout
 
 Files that are older than these checks are named in scripts/lint_exempt.txt and stay out. mypy leaves out the tests. ShellCheck comes with
 scripts/setup; the others are installed into build/lint at the first run.
