@@ -38,8 +38,8 @@ others what is lost. If it was killed as well, a database may have more than the
 log, and its old files are kept as `<name>*.set-aside-...`. An embedded node does not start (`HQL_CORRUPT`): see below.
 
 **The log, the id or the meta file is gone.** A member of a cluster begins a new incarnation by itself. Its old files are renamed
-to `*.aside-...`, and the others send everything. An embedded node without databases does the same. With databases it does not
-start (`HQL_CORRUPT`): see below.
+to `*.aside-...`, and the others send everything. [RECOVERY.md](RECOVERY.md) says how to get that data back. An embedded node that may hold data
+does not start (`HQL_CORRUPT`): see below.
 
 **Nothing in the data directory can be trusted.** In a cluster: stop the node, move the directory away, start the node. The others
 send everything; they must be a majority. An embedded node: see below.
