@@ -12,6 +12,9 @@ namespace base {
 // returns descriptors that are O_CLOEXEC and never 0, 1 or 2.
 Env& posix_env();
 
+// The monotonic clock of this machine.
+inline Micros now() { return posix_env().now(); }
+
 // For the child handler of pthread_atfork (R2). Replaces every descriptor
 // that a File of posix_env() holds by /dev/null. So the child keeps
 // none of our files open, and a later close() of such a number

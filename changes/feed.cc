@@ -27,7 +27,7 @@ constexpr Micros kIdle = 5 * base::kSecond;          // between two signs of lif
 constexpr Micros kPause = 30 * base::kMillisecond;   // many commits are read from the log at once
 constexpr Micros kLook = 20 * base::kMillisecond;    // while consumers have no room
 
-Micros now() { return base::posix_env().now(); }
+using base::now;
 
 Event next_part(const Event& event) {
   Event next;

@@ -37,7 +37,7 @@ constexpr Micros kIdleRemembered = 30 * base::kSecond;  // the position moves on
 constexpr Micros kEverywhereMax = 60 * base::kSecond;
 constexpr Micros kCommandMax = 10 * base::kSecond;
 
-Micros now() { return base::posix_env().now(); }
+using base::now;
 
 }  // namespace
 

@@ -20,7 +20,7 @@ constexpr base::Micros kWaitMax = 5 * base::kSecond;        // an election takes
 constexpr base::Micros kDialMax = 2 * base::kSecond;        // a host that has gone does not say so
 constexpr base::Micros kEndMax = 2 * base::kSecond;         // for a client to hang up after the last byte
 
-base::Micros now() { return base::posix_env().now(); }
+using base::now;
 
 }  // namespace
 

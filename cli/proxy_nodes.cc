@@ -13,7 +13,7 @@ namespace {
 constexpr base::Micros kAnswerMax = 2 * base::kSecond;
 constexpr std::size_t kAnswerSizeMax = std::size_t{16} << 10;
 
-base::Micros now() { return base::posix_env().now(); }
+using base::now;
 
 }  // namespace
 

@@ -16,7 +16,7 @@ using base::Value;
 
 constexpr std::uint32_t kQuickMs = 5'000;
 
-base::Micros now() { return base::posix_env().now(); }
+using base::now;
 
 Status give(sqlite3_context* context, const Result<Value>& answer) {
   if (!answer) return answer.error();

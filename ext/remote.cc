@@ -33,7 +33,7 @@ constexpr std::size_t kReasonMax = 2000;
 constexpr std::size_t kCaSizeMax = std::size_t{1} << 20;
 constexpr long kLookAgainNs = 100'000'000;
 
-Micros now() { return base::posix_env().now(); }
+using base::now;
 
 base::Error wrong(const std::string& what) { return base::make_error(Code::kArgument, what); }
 

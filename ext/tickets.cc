@@ -21,7 +21,7 @@ using base::Result;
 
 constexpr Micros kLookForInterrupt = 50 * base::kMillisecond;
 
-Micros now() { return base::posix_env().now(); }
+using base::now;
 
 }  // namespace
 

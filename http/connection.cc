@@ -27,7 +27,7 @@ void give_read_buffer(uv_handle_t*, std::size_t, uv_buf_t* out) {
   *out = uv_buf_init(buffer.data(), static_cast<unsigned>(buffer.size()));
 }
 
-base::Micros now() { return base::posix_env().now(); }
+using base::now;
 
 bool has_word(const Request& request, const char* header, const char* word) {
   const auto found = request.headers.find(header);

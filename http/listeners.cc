@@ -18,7 +18,7 @@ constexpr std::string_view kPath = "/topics/";
 // Connections of other processes have small numbers (net/local_server.h).
 constexpr std::uint64_t kOfThisProcess = std::uint64_t{1} << 63;
 
-base::Micros now() { return base::posix_env().now(); }
+using base::now;
 
 // Not in the middle of a character.
 std::string cut(const std::string& text, std::size_t size) {

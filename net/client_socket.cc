@@ -32,7 +32,7 @@ constexpr int kIdleSeconds = 5;
 constexpr int kProbeSeconds = 2;
 constexpr int kProbes = 3;
 
-base::Micros now() { return base::posix_env().now(); }
+using base::now;
 
 base::Error timed_out() { return base::make_error(base::Code::kTimeout, "the node did not answer in time"); }
 

@@ -30,7 +30,7 @@ constexpr std::size_t kLingerBytesMax = std::size_t{1} << 20;
 constexpr base::Micros kLingerTime = base::kSecond;
 constexpr unsigned kKeepaliveSeconds = 30;
 
-base::Micros now() { return base::posix_env().now(); }
+using base::now;
 
 Connection& self_of(void* data) { return *static_cast<Connection*>(data); }
 

@@ -13,7 +13,7 @@ namespace {
 
 constexpr base::Micros kMeanwhileEvery = 50 * base::kMillisecond;
 
-base::Micros now() { return base::posix_env().now(); }
+using base::now;
 
 // A reply that has begun to arrive comes whole, unless the machine stands still.
 constexpr base::Micros kWholeReply = 10 * base::kSecond;

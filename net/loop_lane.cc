@@ -25,7 +25,7 @@ constexpr std::uint64_t kResolverWaitMs = 1000;  // how long stop() waits for a 
 
 thread_local const void* t_current_loop = nullptr;
 
-base::Micros now() { return base::posix_env().now(); }
+using base::now;
 
 void silence(uv_poll_t* bell, int, int) {
   eventfd_t rings = 0;

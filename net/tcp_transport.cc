@@ -16,7 +16,7 @@
 namespace net {
 namespace {
 
-base::Micros now() { return base::posix_env().now(); }
+using base::now;
 
 std::string node_text(base::NodeId id) { return "node " + std::to_string(id.value); }
 std::string node_text(const base::PeerAddress& address) {

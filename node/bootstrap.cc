@@ -13,7 +13,7 @@ using base::Code;
 using base::Member;
 using base::NodeId;
 
-std::string text(const Ballot& ballot) {
+std::string ballot_text(const Ballot& ballot) {
   if (!ballot) return "none";
   return std::to_string(ballot.number) + "/" + base::hex16(ballot.holder.value).substr(12);
 }
@@ -56,20 +56,20 @@ base::Result<BootstrapMessage> decode_bootstrap(base::ByteView body) {
 std::string to_string(const BootstrapMessage& message) {
   switch (message.kind) {
     case BootstrapKind::kState:
-      return "state cluster=" + text(message.cluster) + " promise=" + text(message.promise) +
+      return "state cluster=" + ballot_text(message.cluster) + " promise=" + ballot_text(message.promise) +
              (message.committed ? " committed" : "");
     case BootstrapKind::kPrepare:
-      return "prepare " + text(message.ballot);
+      return "prepare " + ballot_text(message.ballot);
     case BootstrapKind::kPromise:
-      return "promise " + text(message.ballot);
+      return "promise " + ballot_text(message.ballot);
     case BootstrapKind::kRefuse:
-      return "refuse promise=" + text(message.promise);
+      return "refuse promise=" + ballot_text(message.promise);
     case BootstrapKind::kFirst:
-      return "first " + text(message.cluster) + (message.committed ? " committed" : "");
+      return "first " + ballot_text(message.cluster) + (message.committed ? " committed" : "");
     case BootstrapKind::kInvite:
-      return "invite " + text(message.cluster) + (message.committed ? " committed" : "");
+      return "invite " + ballot_text(message.cluster) + (message.committed ? " committed" : "");
     case BootstrapKind::kOver:
-      return "over found=" + text(message.cluster);
+      return "over found=" + ballot_text(message.cluster);
   }
   return "?";
 }
@@ -149,7 +149,7 @@ void Bootstrap::peer_down(NodeId peer) {
 void Bootstrap::found(const Ballot& cluster) {
   highest_number_ = std::max(highest_number_, cluster.number);
   if (belongs() || taking_) return;
-  if (round_ && !round_->lifts) give_up("cluster " + text(cluster) + " exists");
+  if (round_ && !round_->lifts) give_up("cluster " + ballot_text(cluster) + " exists");
   if (found_ == cluster) return;
   found_ = cluster;
   for (const auto& [id, peer] : peers_) send_over(peer);
@@ -178,7 +178,7 @@ void Bootstrap::help(const Peer& peer) {
 }
 
 void Bootstrap::give_up(const std::string& why) {
-  actions_.notes.push_back("bootstrap round " + text(round_->ballot) + " given up: " + why);
+  actions_.notes.push_back("bootstrap round " + ballot_text(round_->ballot) + " given up: " + why);
   round_.reset();
 }
 
@@ -377,7 +377,7 @@ void Bootstrap::on_promise(const Peer& from, const BootstrapMessage& message) {
 
 void Bootstrap::finish_round() {
   if (round_->lifts) {
-    actions_.notes.push_back("took over the promises of an earlier life, for cluster " + text(found_));
+    actions_.notes.push_back("took over the promises of an earlier life, for cluster " + ballot_text(found_));
     round_.reset();
     for (const auto& [id, peer] : peers_) send_over(peer);
     return;

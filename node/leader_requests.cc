@@ -17,7 +17,7 @@ using base::Result;
 using base::SharedBytes;
 using base::Status;
 
-constexpr Micros kAskAgain = 500 * base::kMillisecond;
+constexpr Micros kRequestAgain = 500 * base::kMillisecond;
 
 class CreateRequest : public LeaderRequest {
  public:
@@ -43,7 +43,7 @@ class CreateRequest : public LeaderRequest {
     see_drops();
     return payload_;
   }
-  Micros pause(bool here) const override { return here ? 0 : kAskAgain; }
+  Micros pause(bool here) const override { return here ? 0 : kRequestAgain; }
   // A leader that serves knows everything of the terms before it. Its limit is an answer.
   bool refused(const Error& why) override { return why.code == Code::kTooLarge; }
   void answer(const Status& how) override {
@@ -94,7 +94,7 @@ class DropRequest : public LeaderRequest {
     body.u64(id_.value);
     return base::share(body.take());
   }
-  Micros pause(bool here) const override { return here ? 0 : kAskAgain; }
+  Micros pause(bool here) const override { return here ? 0 : kRequestAgain; }
   bool refused(const Error& /*why*/) override {
     proposed_in_ = {};
     return false;
@@ -176,7 +176,7 @@ class MemberRequest : public LeaderRequest {
   }
   Status here() override { return order_here(site_, driver_, peers_, members_, order_); }
   SharedBytes question() override { return base::share(encode(order_)); }
-  Micros pause(bool /*here*/) const override { return kAskAgain; }
+  Micros pause(bool /*here*/) const override { return kRequestAgain; }
   // Without a leader, or while it has something else to do, the order waits.
   bool refused(const Error& why) override { return why.code == Code::kMisuse || why.code == Code::kNotFound; }
   std::optional<Error> late() const override {

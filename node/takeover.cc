@@ -17,7 +17,7 @@ constexpr Micros kFresh = 2 * base::kSecond;  // it is asked about three times a
 constexpr Micros kSilentMax = 10 * base::kSecond;
 constexpr Micros kSettled = 5 * base::kSecond;  // by then who can be reached is connected
 
-std::string text(base::LogId id) {
+std::string end_text(base::LogId id) {
   return "entry " + std::to_string(id.index.value) + " of term " + std::to_string(id.term.value);
 }
 
@@ -92,7 +92,7 @@ Result<std::string> Takeover::plan() const {
   HQL_TRY(may_know_better(raft));
   std::string plan = "This cluster has lost its majority: " + peers_.text(votes) +
                      ".\nThis node can go on without it, as the only voter; the others then join it. Its log ends at " +
-                     text(raft.last) +
+                     end_text(raft.last) +
                      ".\nWhat the missing nodes acknowledged after that is lost. Do this only if too few of them come "
                      "back with their data.\n";
   if (!raft.configuration.is_voter(site_.self))
@@ -113,7 +113,7 @@ base::Status Takeover::may_know_better(const raft::Status& raft) const {
       return refused(name + " is connected and has not said yet where its log ends; try again in some seconds");
     if (told.hears_leader) return refused(name + " hears a leader, or did a moment ago");
     if (told.last > raft.last)
-      return refused("the log of " + name + " is longer (" + text(told.last) + ", here " + text(raft.last) +
+      return refused("the log of " + name + " is longer (" + end_text(told.last) + ", here " + end_text(raft.last) +
                      "): run this there");
   }
   return base::ok();
