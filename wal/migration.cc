@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/file_names.h"
 #include "wal/format1.h"
 #include "wal/recovery.h"
 
@@ -135,7 +136,8 @@ base::Status discard_staged(base::Env& env, const std::string& dir) {
   HQL_ASSIGN(names, staging.list(dir));
   const std::string prefix = dir + "/";
   for (const std::string& name : names)
-    if (sequence_of(name) || name.ends_with(".tmp")) HQL_TRY(staging.remove(prefix + name));
+    if (sequence_of(name) || (name.ends_with(".tmp") && base::is_decimal(base::without_suffix(name, {".tmp"}))))
+      HQL_TRY(staging.remove(prefix + name));
   return env.sync_dir(dir);
 }
 
