@@ -96,7 +96,7 @@ if(HQL_SANITIZE)
   endif()
 endif()
 if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
-  target_compile_options(hql_flags INTERFACE $<$<COMPILE_LANGUAGE:CXX>:-Wthread-safety -Werror=thread-safety>
+  target_compile_options(hql_flags INTERFACE $<$<COMPILE_LANGUAGE:CXX>:-Wthread-safety -Werror=thread-safety -Wno-sign-conversion>
                          $<$<AND:$<COMPILE_LANGUAGE:CXX>,$<NOT:${is_test}>>:-Werror=reserved-identifier>)
 endif()
 

@@ -136,9 +136,9 @@ std::string status_json(const Service& service) {
 }
 
 std::string databases_json(node::Node& node, base::DatabaseId after) {
-  constexpr std::size_t kRowsMax = 1000;
-  const std::vector<node::DatabaseStatus> databases = node.databases(after, kRowsMax);
-  Json json = {{"rows", Json::array()}, {"next", databases.size() < kRowsMax ? 0 : databases.back().id.value}};
+  constexpr std::size_t kPageRowsMax = 1000;
+  const std::vector<node::DatabaseStatus> databases = node.databases(after, kPageRowsMax);
+  Json json = {{"rows", Json::array()}, {"next", databases.size() < kPageRowsMax ? 0 : databases.back().id.value}};
   for (const node::DatabaseStatus& database : databases) json["rows"].push_back(row_of(database));
   return base::dump_json(json);
 }

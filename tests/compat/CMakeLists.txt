@@ -5,7 +5,8 @@ foreach(fixture format1-one-stopped format1-three-stopped)
   file(ARCHIVE_EXTRACT INPUT ${CMAKE_CURRENT_SOURCE_DIR}/golden/${fixture}.tar.xz DESTINATION ${CMAKE_CURRENT_BINARY_DIR}/${fixture})
 endforeach()
 hql_test(compat SOURCES migration_test.cc DEPS simseams node base)
-target_compile_definitions(test_compat PRIVATE HQL_FIXTURES_DIR="${CMAKE_CURRENT_BINARY_DIR}")
+file(RELATIVE_PATH fixtures ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_BINARY_DIR})
+target_compile_definitions(test_compat PRIVATE HQL_FIXTURES_DIR="${fixtures}")
 
 # What may only grow: the golden files of all formats, and the public surface.
 hql_python_test(compat_golden_files SCRIPT test_golden_files.py LABELS house)

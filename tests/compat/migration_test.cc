@@ -14,6 +14,7 @@
 #include "node/format1.h"
 #include "pages/sums.h"
 #include "tests/sim/sim_env.h"
+#include "tests/support/checkout.h"
 #include "tests/support/scale.h"
 
 namespace node {
@@ -26,7 +27,7 @@ class Migration : public ::testing::Test {
  protected:
   // Puts the node's own files of a fixture on the disk. Those of SQLite take no part in the migration.
   void load(const std::string& fixture, std::uint64_t node_count) {
-    const std::filesystem::path from = std::string(HQL_FIXTURES_DIR) + "/" + fixture + "/data1";
+    const std::filesystem::path from = test_support::in_checkout(HQL_FIXTURES_DIR) + "/" + fixture + "/data1";
     sim::SimDisk disk(1);
     const auto env = disk.boot();
     for (const char* part : {"", "/log", "/db"}) ASSERT_TRUE(env->make_dir(std::string(kDir) + part));
