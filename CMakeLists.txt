@@ -64,13 +64,18 @@ target_include_directories(hql_flags INTERFACE ${CMAKE_SOURCE_DIR})
 target_compile_options(hql_flags INTERFACE -fPIC -Wall -Wextra -Wconversion -Wshadow -Wno-missing-field-initializers
                        $<$<COMPILE_LANGUAGE:CXX>:-Wnon-virtual-dtor> -fno-omit-frame-pointer)
 set(is_test $<BOOL:$<TARGET_PROPERTY:HQL_TEST_CODE>>)
-target_compile_options(hql_flags INTERFACE $<${is_test}:-O0>)  # a third of the time to compile; they call optimized code
+# Tests call optimized code, and are not optimized themselves unless they compute much (HQL_COMPUTES): that halves their time to compile.
+target_compile_options(hql_flags INTERFACE $<${is_test}:$<IF:$<BOOL:$<TARGET_PROPERTY:HQL_COMPUTES>>,-O1,-O0>>)
 target_link_libraries(hql_flags INTERFACE Threads::Threads)
 target_link_options(hql_flags INTERFACE -fuse-ld=lld)
 target_compile_definitions(hql_flags INTERFACE HQL_VERSION="${PROJECT_VERSION}" _GNU_SOURCE)
+set(HQL_UNDEFINED -fsanitize=undefined -fno-sanitize-recover=undefined)
+if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
+  list(APPEND HQL_UNDEFINED -fno-sanitize=vptr,function -fsanitize-ignorelist=${source_from_build}/tests/support/sanitizer_ignore.txt)
+endif()
 if(HQL_SANITIZE STREQUAL "address")
   # Undefined behaviour is looked for in the product: in the files of GoogleTest it doubles the time to compile.
-  target_compile_options(hql_flags INTERFACE -fsanitize=address $<$<NOT:${is_test}>:-fsanitize=undefined> $<$<NOT:${is_test}>:-fno-sanitize-recover=undefined>)
+  target_compile_options(hql_flags INTERFACE -fsanitize=address "$<$<NOT:${is_test}>:${HQL_UNDEFINED}>")
   target_link_options(hql_flags INTERFACE -fsanitize=address,undefined)
 elseif(HQL_SANITIZE STREQUAL "thread")
   target_compile_options(hql_flags INTERFACE -fsanitize=thread)
@@ -180,17 +185,19 @@ function(hql_test_library name)
   hql_library(${name} TEST ${ARGN})
 endfunction()
 
-# hql_test(<folder> SOURCES ... DEPS ... [LABELS ...] [TIMEOUT s]): the GoogleTest binary `test_<folder>`, one ctest entry of that name.
-# Every one has the label `unit`.
+# hql_test(<folder> [COMPUTES] SOURCES ... DEPS ... [LABELS ...] [TIMEOUT s]): the GoogleTest binary `test_<folder>`, one ctest entry of that name.
+# Every one has the label `unit`. COMPUTES: the test code itself has long loops, such as a model.
 function(hql_test folder)
-  cmake_parse_arguments(ARG "" "TIMEOUT" "SOURCES;DEPS;LIBS;LABELS" ${ARGN})
+  cmake_parse_arguments(ARG "COMPUTES" "TIMEOUT" "SOURCES;DEPS;LIBS;LABELS" ${ARGN})
   add_executable(test_${folder} ${ARG_SOURCES})
   foreach(dep ${ARG_DEPS})
     target_link_libraries(test_${folder} PRIVATE hql_${dep})
   endforeach()
   target_link_libraries(test_${folder} PRIVATE hql_support ${ARG_LIBS} GTest::gtest_main)
-  set_target_properties(test_${folder} PROPERTIES HQL_TEST_CODE ON)
-  hql_common_headers(test_${folder} hql_support)
+  set_target_properties(test_${folder} PROPERTIES HQL_TEST_CODE ON HQL_COMPUTES ${ARG_COMPUTES})
+  if(NOT ARG_COMPUTES)
+    hql_common_headers(test_${folder} hql_support)
+  endif()
   hql_together(test_${folder})
   add_dependencies(unit_tests test_${folder})
   if(NOT ARG_TIMEOUT)

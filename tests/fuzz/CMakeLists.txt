@@ -6,8 +6,7 @@ endif()
 
 # fuzz_code(<folder> SOURCES a.cc ... DEPS base ...): files of <folder>, instrumented, as the target fuzz_<folder>.
 # APART: each file stays an object of its own. Some of them use SQLite, which most targets do not have.
-set(FUZZ_SANITIZE -fsanitize=address,undefined -fno-sanitize-recover=undefined)
-set(FUZZ_IGNORE -fsanitize-ignorelist=${source_from_build}/tests/fuzz/ignore.txt)
+set(FUZZ_SANITIZE -fsanitize=address ${HQL_UNDEFINED})
 function(fuzz_code folder)
   cmake_parse_arguments(ARG "APART" "" "SOURCES;DEPS;LIBS" ${ARGN})
   list(TRANSFORM ARG_SOURCES PREPEND ${CMAKE_SOURCE_DIR}/${folder}/)
@@ -31,7 +30,6 @@ fuzz_code(wal SOURCES batch.cc dump.cc format.cc format1.cc log.cc migration.cc 
 fuzz_code(net SOURCES address.cc connection.cc connection_tls.cc crypto.cc descriptors.cc handshake.cc local_wire.cc loop_lane.cc request_stream.cc tls_errors.cc tls_stream.cc wire.cc
           DEPS base LIBS PkgConfig::UV PkgConfig::SSL)
 fuzz_code(node SOURCES config.cc config_text.cc config_value.cc config_variables.cc data_dir.cc format1.cc hello.cc identity.cc meta.cc migration.cc DEPS cache raft wal pages base)
-target_compile_options(fuzz_node PRIVATE ${FUZZ_IGNORE})
 fuzz_code(cache SOURCES caches.cc command.cc counters.cc locks.cc removals.cc saved.cc state.cc table.cc topics.cc DEPS base LIBS PkgConfig::ZSTD)
 fuzz_code(kv SOURCES clock.cc comparison.cc core.cc message.cc placement.cc requests.cc store.cc DEPS base)
 fuzz_code(exec APART SOURCES base64.cc json.cc request.cc results.cc sql_outline.cc DEPS base)

@@ -1,2 +1,2 @@
-hql_test(kv SOURCES core_test.cc message_test.cc world.cc DEPS kv base)
+hql_test(kv COMPUTES SOURCES core_test.cc message_test.cc world.cc DEPS kv base)
 target_compile_definitions(test_kv PRIVATE HQL_GOLDEN_DIR="tests/kv/golden")

@@ -1,4 +1,4 @@
-hql_test(raft
+hql_test(raft COMPUTES
   SOURCES cluster.cc codec_test.cc random_test.cc rejection_test.cc transcript.cc
   DEPS raft base)
 target_compile_definitions(test_raft PRIVATE HQL_GOLDEN_DIR="tests/raft/golden")
