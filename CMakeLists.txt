@@ -229,7 +229,8 @@ endfunction()
 
 enable_testing()
 add_custom_target(unit_tests)
-set(folders base raft wal pages cache kv net vfs node exec http backup changes ext cli)
+# Ninja starts the units in this order. With the largest first, no processor waits at the end.
+set(folders base ext node http vfs changes exec backup cli net raft wal kv cache pages)
 if(HQL_TESTS)
   list(APPEND folders bench
        tests/support tests/base tests/raft tests/wal tests/pages tests/cache tests/kv tests/net tests/vfs tests/node tests/exec tests/http

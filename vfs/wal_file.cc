@@ -43,7 +43,7 @@ int write_wal_header(ShimConnection& connection, sqlite3_file* lower, const void
 // The commit frame is complete when both its header and its page have arrived. SQLite may write either of them last.
 int hold_commit_frame(ShimConnection& connection, sqlite3_file* lower, std::uint32_t frame, const FrameHeader& header) {
   Capture& capture = connection.capture;
-  if (auto kept = capture.hold(frame, header); !kept) return report(&connection, kept.error());
+  if (auto holding = capture.hold(frame, header); !holding) return report(&connection, holding.error());
   if (!capture.pages_first()) return SQLITE_OK;
   base::Bytes scratch;
   const auto page = capture.image(frame, lower, scratch, connection.page_size);
