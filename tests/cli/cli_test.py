@@ -123,7 +123,7 @@ def status_exec_and_shell(workspace):
         assert text_of(workspace.path + "/data/lock") == lock
         assert run("status", "-c", config, "--field", "state").stdout == "healthy\n"
         assert run("status", "-c", config, "--field", "pid").stdout == f"{server.process.pid}\n"
-        assert "known are version, state" in run("status", "-c", config, "--field", "stat", code=2).stderr
+        assert "known are version, format, cluster_format, state" in run("status", "-c", config, "--field", "stat", code=2).stderr
         named = subprocess.run([BIN, "status", "--field", "node_id"], capture_output=True, text=True, timeout=PATIENCE,
                                env={**host_environment(), "HQL_CONFIG": config}, check=False)
         assert named.stdout == "1\n", named

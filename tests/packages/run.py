@@ -22,6 +22,7 @@ PACKAGES = os.path.join(ROOT, "build", "packages")
 sys.path.insert(0, os.path.join(ROOT, "tests", "hosts"))
 from run import BUILD, Missing, need, node22, npm_words  # noqa: E402
 from hosts import skip  # noqa: E402
+from product_environment import product_environment  # noqa: E402
 
 # What docs/INSTALL.md asks of a system.
 GLIBC = (2, 36)
@@ -86,7 +87,7 @@ def deb(folder):
     library = next(path for path, _, files in os.walk(os.path.join(folder, "usr", "lib")) if "libhiqlite.so" in files)
     script = ".load libhiqlite\nSELECT hql_start();\n.open file:app.db?vfs=hiqlite\nCREATE TABLE t(a);\n"
     shell = subprocess.run(["sqlite3"], input=script, cwd=folder, capture_output=True, text=True, check=False,
-                           env={**os.environ, "LD_LIBRARY_PATH": library})
+                           env={**product_environment(), "LD_LIBRARY_PATH": library})
     assert shell.stdout == "1\n" and not shell.stderr, shell
     hiqlite = os.path.join(folder, "usr", "bin", "hiqlite")
     scripts = os.path.join(folder, "sql")
