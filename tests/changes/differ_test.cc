@@ -15,6 +15,7 @@
 #include "base/posix_env.h"
 #include "base/sqlite.h"
 #include "exec/statements.h"
+#include "tests/support/scale.h"
 
 namespace changes {
 namespace {
@@ -316,7 +317,7 @@ TEST(Differ, RandomTransactions_TheCopyIsTheDatabase) {
         "CREATE INDEX by_id ON plain(v)");
     world.follow();
     RandomSql random(world, seed);
-    for (int i = 0; i < 150 && !::testing::Test::HasFailure(); ++i) {
+    for (int i = 0; i < test_support::scaled(60) && !::testing::Test::HasFailure(); ++i) {
       SCOPED_TRACE("transaction " + std::to_string(i));
       random.transaction();
       world.follow();

@@ -23,7 +23,8 @@ target_link_libraries(flooder PRIVATE hql_flags)
 set_tests_properties(cluster_flood cluster_hostile_users PROPERTIES PROCESSORS 2)
 # Writers on every node all the time, and the longest: they begin early.
 set_tests_properties(cluster_three_nodes PROPERTIES PROCESSORS 2)
-set_tests_properties(cluster_three_nodes cluster_identity cluster_exits cluster_damage PROPERTIES COST 100)
+set_tests_properties(cluster_three_nodes cluster_identity cluster_damage cluster_dashboard cluster_libsql_clients cluster_frameworks
+  PROPERTIES COST 100)
 
 # README.md speaks of build/release: its sessions, and its first command, run there and nowhere else. The demo builds, so nothing else runs
 # beside it.
