@@ -65,8 +65,14 @@ void Catchup::begin_repair(base::NodeId leader, base::DatabaseId db) {
   whole_ = false;
   site_.events.add(
       "copy", "mending database " + databases_.ledger().find(db)->name + " with the one of " + site_.node_name(leader));
-  fetch_.begin(leader, db, [this](base::Result<Copied> copied) {
+  // A follower can be ahead of its leader in applying. An older state would undo transactions that are no longer queued here.
+  const Index needed = databases_.ledger().find(db)->last.index;
+  fetch_.begin(leader, db, [this, needed](base::Result<Copied> copied) {
     if (!copied) return failed(copied.error());
+    for (const CopiedDatabase& each : copied->databases)
+      if (each.state.at.index < needed)
+        return failed(base::make_error(base::Code::kBusy,
+                                       "the leader has not applied entry " + std::to_string(needed.value) + " yet"));
     copied_ = std::move(*copied);
     install_next();
   });

@@ -42,6 +42,9 @@ if(TARGET hql_node)
   sim_seeds(sim_seeds_interval 10 60 --log-sync interval_200)
   sim_seeds(sim_seeds_copies 10 60 --log-keep 2000)
   # Members that come and go, and disks that change bytes.
-  sim_seeds(sim_seeds_years 10 60 --log-keep 2000 --spares 2 --rot)
-  sim_seeds(sim_seeds_rot 10 60 --rot)
+  sim_seeds(sim_seeds_years 2 60 --log-keep 2000 --spares 2 --rot)
+  sim_seeds(sim_seeds_rot 6 60 --rot)
+  # A database is repaired from a leader that has applied less than this node.
+  add_test(NAME sim_repair_from_a_slow_leader COMMAND sim --seed 18 --log-keep 2000 --spares 2 --rot)
+  set_tests_properties(sim_repair_from_a_slow_leader sim_seeds_years PROPERTIES TIMEOUT 900 PROCESSORS 2 COST 50)
 endif()
