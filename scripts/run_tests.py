@@ -61,9 +61,8 @@ def tell(text):
 
 
 def main(preset, *words):
-    # A test that computes takes two places (PROCESSORS 2), one that mostly waits takes one. With a sanitizer all of them compute more.
-    places = (3 if preset == "release" else 2) * len(os.sched_getaffinity(0))
-    status, tests, failed = run(preset, places, words)
+    # Two places for each processor: a test that computes takes two (PROCESSORS 2), one that mostly waits takes one.
+    status, tests, failed = run(preset, 2 * len(os.sched_getaffinity(0)), words)
     print("\nThe slowest:")
     for test in sorted(tests, key=lambda test: -test.seconds)[:10]:
         print(f"{test.seconds:7.1f} s  {test.name}")
