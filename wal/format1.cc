@@ -93,14 +93,19 @@ const Layout kFormat1Layout{kFormat1BatchHeaderSize, kFormat1RecordHeaderSize, d
 base::Result<bool> is_format1_log(base::Env& env, const std::string& dir) {
   HQL_ASSIGN(names, env.list(dir));
   const std::string prefix = dir + "/";
+  bool found = false;
   for (const std::string& name : names) {
     if (!sequence_of(name)) continue;
     HQL_ASSIGN(file, env.open(prefix + name, base::OpenMode::kReadOnly));
     Bytes blocks(kDataStart);
     HQL_TRY(file->read(0, blocks));
-    if (is_format1_header(blocks) || is_format1_header(ByteView(blocks).subspan(kBlockSize))) return true;
+    for (const std::size_t offset : {std::size_t{0}, std::size_t{kBlockSize}}) {
+      const ByteView block = ByteView(blocks).subspan(offset, kBlockSize);
+      if (decode_segment_header(block)) return false;  // a node would open this log as it is
+      found = found || is_format1_header(block);
+    }
   }
-  return false;
+  return found;
 }
 
 }  // namespace wal
