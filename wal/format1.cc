@@ -102,7 +102,7 @@ base::Result<bool> is_format1_log(base::Env& env, const std::string& dir) {
     for (const std::size_t offset : {std::size_t{0}, std::size_t{kBlockSize}}) {
       const ByteView block = ByteView(blocks).subspan(offset, kBlockSize);
       if (decode_segment_header(block)) return false;  // a node would open this log as it is
-      found = found || is_format1_header(block);
+      found = found || kFormat1Layout.segment_header(block).has_value();
     }
   }
   return found;

@@ -13,6 +13,7 @@
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/wal_image.h"
 #include "tests/wal/disk_env.h"
+#include "wal/format1.h"
 #include "wal/log.h"
 
 namespace {
@@ -137,6 +138,8 @@ void fuzz::run(base::ByteView input) {
     if (trace) std::fprintf(stderr, "%s\n", line.c_str());
   });
   FUZZ_REQUIRE(env.snapshot() == before);  // both only read
+  // A node migrates such a log before it opens it.
+  if (const auto format1 = wal::is_format1_log(env, "log"); format1 && *format1) return;
 
   auto opened = wal::Log::open(env, options());
   if (!opened) {
