@@ -59,7 +59,7 @@ const PlantedBug kBugs[] = {
     {"late_put", "a put that fills a miss brings an old value back", 100, {}},
     {"message_before_row", "a listener hears of a row that it cannot read yet", 100, {}},
     {"gap_not_told", "a listener does not hear that a copy has skipped messages", 100, {.log_keep = 2000}},
-    {"learner_counts", "what a learner holds counts for a majority", 300, kMembers},
+    {"learner_counts", "what a learner holds counts for a majority", 300, kMembers, 405},
     {"old_copy_is_let_in", "a copy of a disk that is put back is let in (R10)", 20, kRot},
     {"rot_is_left", "a page that the scrub has found rotten is left so (R11)", 50, kRot},
     {"lost_state_is_empty", "a node whose locks and caches are lost goes on without them (R10)", 100, kAll},
