@@ -147,7 +147,7 @@ struct NodeSpec {
   bool tls_optional = false;
 };
 
-// One process, as the transport sees it.
+// One process, as the transport sees it. Its callbacks run until it is destroyed: declare what they use before it.
 class Node {
  public:
   explicit Node(const NodeSpec& spec) : spec_(spec) {

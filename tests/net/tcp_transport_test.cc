@@ -117,9 +117,9 @@ TEST(TcpTransport, FrameOverItsLimit_IsRefusedAtTheSender) {
 
 // The receiver stands still: the queues fill, refuse, and lose nothing of what they took.
 TEST(TcpTransport, FullQueue_RefusesAndDropsNothingTaken) {
+  std::size_t received[2] = {0, 0};  // the lane of `two`
   Node one({.id = 1});
   Node two({.id = 2});
-  std::size_t received[2] = {0, 0};  // the lane of `two`
   two.recorder.on_bytes = [&](base::NodeId, Channel channel, base::ByteView) {
     ++received[channel == Channel::kControl ? 0 : 1];
   };
@@ -127,7 +127,7 @@ TEST(TcpTransport, FullQueue_RefusesAndDropsNothingTaken) {
   ASSERT_TRUE(one.recorder.wait_events(1));
   ASSERT_TRUE(two.recorder.wait_events(1));
   std::promise<void> go_on;
-  two.lane().post([&] { go_on.get_future().wait(); });
+  two.lane().post([gate = go_on.get_future().share()] { gate.wait(); });
   std::size_t taken[2] = {0, 0};
   const auto fill = [&](Channel channel, std::size_t size, std::size_t& count) {
     const base::SharedBytes frame = base::share(base::Bytes(size));
@@ -146,6 +146,7 @@ TEST(TcpTransport, FullQueue_RefusesAndDropsNothingTaken) {
     EXPECT_EQ(received[1], taken[1]);
   });
   EXPECT_TRUE(one.send(2, Channel::kControl, "room again"));
+  EXPECT_TRUE(two.recorder.wait_frames(taken[0] + taken[1] + 1));
 }
 
 // A heartbeat sent after a large frame overtakes it.
@@ -317,9 +318,9 @@ TEST(TcpTransport, OtherVersionClusterOrNode_IsRefusedByName) {
 }
 
 TEST(TcpTransport, HandlerThatRefuses_KeepsThePeerDown) {
+  bool willing = false;  // the lane of `two`
   Node one({.id = 1});
   Node two({.id = 2});
-  bool willing = false;  // the lane of `two`
   two.recorder.decide = [&](const base::PeerInfo&) { return std::exchange(willing, true); };
   join(one, two);
   ASSERT_TRUE(one.recorder.wait_error(Code::kRefused, "the test refuses node 1"));
@@ -440,6 +441,7 @@ TEST(TcpTransport, FrameThatTakesLongerThanTheDeadTime_Arrives) {
 // Its kernel, or the one in between, takes what is sent; it says nothing. Sending proves nothing about a peer.
 TEST(TcpTransport, PeerThatOnlyTakesBytes_IsGoneAfterTheDeadTime) {
   std::atomic<bool> swallow{false};
+  std::function<void()> beat;
   Node one({.id = 1, .dead_time = base::kSecond});
   Node two({.id = 2});
   const Proxy proxy(two.transport().address(), [&](Proxy::Direction, int, std::size_t, base::Bytes& bytes) {
@@ -448,7 +450,7 @@ TEST(TcpTransport, PeerThatOnlyTakesBytes_IsGoneAfterTheDeadTime) {
   });
   join_through(one, two, proxy);
   swallow = true;
-  const std::function<void()> beat = [&] {
+  beat = [&] {
     if (!one.transport().is_up(base::NodeId(2))) return;
     for (const Channel channel : {Channel::kControl, Channel::kData})
       one.transport().send(base::NodeId(2), channel, base::share(base::Bytes(100)));
