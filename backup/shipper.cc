@@ -121,14 +121,15 @@ Status Shipper::join(std::uint64_t cluster) {
   }
   for (const LogObject& piece : small_) {
     HQL_TRY(store_.get(piece.key, path));
-    HQL_TRY(read_entries(env, path, keys_, [&](const EntriesHead& head, const Entry& entry) -> Result<bool> {
+    const auto add = [&](const EntriesHead& head, const Entry& entry) -> Result<bool> {
       if (!out) {
         HQL_ASSIGN(made, EntriesWriter::create(env, joined, keys_, head));
         out = std::move(made);
       }
       HQL_TRY(out->add(entry));
       return true;
-    }));
+    };
+    HQL_TRY(read_entries(env, path, keys_, add));
   }
   if (!out) return {};
   HQL_TRY(out->finish());
