@@ -185,10 +185,11 @@ function(hql_test_library name)
   hql_library(${name} TEST ${ARGN})
 endfunction()
 
-# hql_test(<folder> [COMPUTES] SOURCES ... DEPS ... [LABELS ...] [TIMEOUT s]): the GoogleTest binary `test_<folder>`, one ctest entry of that name.
-# Every one has the label `unit`. COMPUTES: the test code itself has long loops, such as a model.
+# hql_test(<folder> [COMPUTES] SOURCES ... DEPS ... [LABELS ...] [TIMEOUT s] [SOAK case ...]): the GoogleTest binary `test_<folder>`, one ctest
+# entry of that name. Every one has the label `unit`. COMPUTES: the test code itself has long loops, such as a model.
+# SOAK: with a sanitizer these cases are the entry `<folder>_soak`, which scripts/soak runs. Without one they run with the others.
 function(hql_test folder)
-  cmake_parse_arguments(ARG "COMPUTES" "TIMEOUT" "SOURCES;DEPS;LIBS;LABELS" ${ARGN})
+  cmake_parse_arguments(ARG "COMPUTES" "TIMEOUT" "SOURCES;DEPS;LIBS;LABELS;SOAK" ${ARGN})
   add_executable(test_${folder} ${ARG_SOURCES})
   foreach(dep ${ARG_DEPS})
     target_link_libraries(test_${folder} PRIVATE hql_${dep})
@@ -203,7 +204,14 @@ function(hql_test folder)
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 900)  # a guard against a hang: the longest take a minute and a half with a sanitizer on two busy cores
   endif()
-  add_test(NAME ${folder} COMMAND test_${folder} --gtest_brief=1)
+  set(filter "")
+  if(HQL_SANITIZE AND ARG_SOAK)
+    list(JOIN ARG_SOAK ":" cases)
+    set(filter --gtest_filter=-${cases})
+    add_test(NAME ${folder}_soak COMMAND test_${folder} --gtest_brief=1 --gtest_filter=${cases})
+    set_tests_properties(${folder}_soak PROPERTIES TIMEOUT 3600 LABELS soak PROCESSORS 2)
+  endif()
+  add_test(NAME ${folder} COMMAND test_${folder} --gtest_brief=1 ${filter})
   set_tests_properties(${folder} PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS "unit;${ARG_LABELS}" PROCESSORS 2)
 endfunction()
 

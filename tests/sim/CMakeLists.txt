@@ -27,23 +27,23 @@ if(TARGET hql_node)
     set_tests_properties(sim_planted_${bug} PROPERTIES TIMEOUT 900 LABELS simulator PROCESSORS 2)
   endforeach()
 
-  # sim_seeds(<name> <seeds> <seeds of scripts/soak> [options of sim]). A seed is the same run in every build, so a sanitizer gets one.
-  function(sim_seeds name seeds seeds_of_soak)
+  # sim_seeds(<name> <first seed> <seeds> <seeds of scripts/soak> [options of sim]). A seed is the same run in every build, so a sanitizer gets one.
+  function(sim_seeds name first seeds seeds_of_soak)
     if(HQL_SANITIZE)
       set(seeds 1)
       math(EXPR seeds_of_soak "${seeds_of_soak} / 20")
     endif()
-    add_test(NAME ${name} COMMAND sim --seed 1 --seeds ${seeds} ${ARGN})
+    add_test(NAME ${name} COMMAND sim --seed ${first} --seeds ${seeds} ${ARGN})
     set_tests_properties(${name} PROPERTIES TIMEOUT 900 LABELS unit PROCESSORS 2)
     add_test(NAME ${name}_soak COMMAND sim --seed 1 --seeds ${seeds_of_soak} ${ARGN})
     set_tests_properties(${name}_soak PROPERTIES TIMEOUT 3600 LABELS soak PROCESSORS 2)
   endfunction()
-  sim_seeds(sim_seeds 30 200)
-  sim_seeds(sim_seeds_interval 10 60 --log-sync interval_200)
-  sim_seeds(sim_seeds_copies 10 60 --log-keep 2000)
+  sim_seeds(sim_seeds 1 30 200)
+  sim_seeds(sim_seeds_interval 1 10 60 --log-sync interval_200)
+  sim_seeds(sim_seeds_copies 1 10 60 --log-keep 2000)
   # Members that come and go, and disks that change bytes.
-  sim_seeds(sim_seeds_years 2 60 --log-keep 2000 --spares 2 --rot)
-  sim_seeds(sim_seeds_rot 6 60 --rot)
+  sim_seeds(sim_seeds_years 4 3 60 --log-keep 2000 --spares 2 --rot)  # seed 1 alone takes a minute
+  sim_seeds(sim_seeds_rot 1 6 60 --rot)
   # A database is repaired from a leader that has applied less than this node.
   add_test(NAME sim_repair_from_a_slow_leader COMMAND sim --seed 18 --log-keep 2000 --spares 2 --rot)
   set_tests_properties(sim_repair_from_a_slow_leader sim_seeds_years PROPERTIES TIMEOUT 900 PROCESSORS 2 COST 50)

@@ -1,6 +1,11 @@
 # A node without a log, for the tests of what runs SQL on one.
 hql_test_library(shim_world SOURCES shim_world.cc DEPS vfs pages base LIBS PkgConfig::SQLITE)
 
+# These repeat what smaller cases do between threads, at sizes that take the thread sanitizer minutes.
+if(HQL_SANITIZE STREQUAL "thread")
+  set(large PowerCut.AtEachStageOfAWalRestart_* ShimChain.MoreThanTheWalMayHave_* ShimWrite.TransactionBeyondTheImageMemory_*
+            WalIndex.ThousandsOfFrames_*)
+endif()
 hql_test(vfs
   SOURCES
     sqlite_setup.cc
@@ -10,6 +15,7 @@ hql_test(vfs
     # the shim
     child_file_test.cc shim_chain_test.cc shim_contention_test.cc shim_interrupt_test.cc shim_methods_test.cc shim_open_test.cc shim_outcome_test.cc shim_parts_test.cc shim_refusal_test.cc
     shim_restart_test.cc shim_snapshot_test.cc shim_write_test.cc wal_room_test.cc
+  SOAK ${large}
   DEPS shim_world vfs pages base
   LIBS PkgConfig::SQLITE)
 

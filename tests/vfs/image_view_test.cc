@@ -1,11 +1,13 @@
 // Views of a database for copies, and a state that comes from another node (vfs/page_view.cc, DatabaseImpl::replace).
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <atomic>
 #include <fstream>
 #include <future>
 #include <thread>
 
+#include "tests/support/scale.h"
 #include "tests/vfs/image_fixture.h"
 
 namespace image_test {
@@ -79,8 +81,9 @@ TEST_F(FreshDatabase, View_WhileTransactionsArePublishedAndCheckpointed_IsOneSta
   std::atomic<bool> done{false};
   std::atomic<int> views{0};
   std::thread writer([&] {
-    for (int i = 0; i < 300; ++i) {
-      while (views < i / 60) std::this_thread::yield();  // it does not run away from a reader that stands still
+    const int count = std::min(300, test_support::scaled(300));
+    for (int i = 0; i < count; ++i) {
+      while (views < 5 * i / count) std::this_thread::yield();  // it does not run away from a reader that stands still
       EXPECT_TRUE(node.publish(
           source.transact("INSERT INTO t VALUES(randomblob(3000), " + std::to_string(i * 7919 % 300) + ")")));
       if (i % 20 == 0) {
