@@ -154,7 +154,11 @@ TEST(Attack, ReplayedSession_IsRefused) {
     ASSERT_TRUE(two.recorder.wait_frames(1));
   }
   ASSERT_TRUE(two.recorder.wait_event("down 1"));
-  for (const auto& [number, bytes] : recorded) {
+  const auto sessions = [&] {  // the proxy may still be adding bytes
+    const base::MutexLock lock(mutex);
+    return recorded;
+  }();
+  for (const auto& [number, bytes] : sessions) {
     RawClient client(two.transport().address());
     client.write(bytes);
     client.finish_writing();
