@@ -66,7 +66,8 @@ Result<std::string> end_of_life(base::Env& env, const std::string& dir) {
 // Without its shared state at the floor of the log, a node would decide otherwise than the others: a fence asks whether a lock is held.
 // Then it begins anew, with what they have. A node without others goes on with what its log still says.
 bool lacks_shared_state(base::Env& env, const std::string& dir, const Meta& meta, const wal::Recovered& log) {
-  if (PLANTED_BUG("lost_state_is_empty") || !meta.others || !meta.catalogue.shared || !log.floor.index) return false;
+  const bool has_floor = log.floor.index || meta.floor.at.index;
+  if (PLANTED_BUG("lost_state_is_empty") || !meta.others || !meta.catalogue.shared || !has_floor) return false;
   cache::State state;
   return !cache::read_file(env, SharedFile::path(dir, meta.catalogue.shared), state);
 }
@@ -77,6 +78,7 @@ void notice_lost_end(const Meta& meta, wal::Opened& opened) {
   const wal::Recovered& log = opened.recovered;
   const base::Index last = log.entries.empty() ? log.floor.index : log.entries.back().id.index;
   if (opened.damage || meta.catalogue.at.index <= last) return;
+  if (meta.others && meta.floor.at == meta.catalogue.at) return;  // a recorded snapshot: the log will begin after it
   opened.damage = {"its end (entry " + std::to_string(last.value + 1) + " is missing)", meta.catalogue.at};
 }
 

@@ -70,8 +70,10 @@ Status NodeImpl::attach(pages::ImageFactory& images, ExecutorFactory& executors,
 // A copy of another node was recorded, and the crash came before the log began after it (node/catchup.h).
 Status NodeImpl::begin_copied_log(const Meta& meta, wal::Opened& opened) {
   wal::Recovered& log = opened.recovered;
-  const base::Index last = log.entries.empty() ? log.floor.index : log.entries.back().id.index;
-  if (meta.floor.at.index <= last || opened.damage) return base::ok();
+  if (meta.floor.at.index <= log.floor.index || opened.damage) return base::ok();
+  // The log may reach that index with an entry that was never committed.
+  const std::size_t place = meta.floor.at.index.value - log.floor.index.value - 1;
+  if (place < log.entries.size() && log.entries[place].id == meta.floor.at) return base::ok();
   HQL_TRY(opened.log->reset(meta.floor.at, meta.catalogue.time));
   log.floor = meta.floor.at;
   log.floor_time = meta.catalogue.time;

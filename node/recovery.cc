@@ -252,12 +252,13 @@ class Recovery {
     return base::ok();
   }
 
-  // How far the log is committed when `id` is: with damage only if it still holds that very entry.
+  // How far the log is committed when `id` is. A database from a snapshot has a position of the leader's log, and this one may end in entries that
+  // were replaced there. So only an entry of the same term proves anything; with damage, only that very entry.
   [[nodiscard]] Index committed_with(LogId id) const {
     const Index begin = out_.restored.floor.index;
-    if (!damaged()) return std::min(id.index, found_);
-    if (id.index <= begin || id.index > found_) return begin;
-    return out_.restored.entries[id.index.value - begin.value - 1].id == id ? id.index : begin;
+    const Index end = std::min(id.index, found_);
+    if (end <= begin || (damaged() && end < id.index)) return begin;
+    return out_.restored.entries[end.value - begin.value - 1].id.term == id.term ? end : begin;
   }
 
   Ledger ledger_at(const Catalogue& catalogue) {
@@ -289,7 +290,7 @@ class Recovery {
     if (image) {
       take_image(std::move(*image), in_catalogue, database);
       // A position found by its digest: an entry that was removed can have made the same content as the one that replaced it.
-      if (!damaged()) committed_ = std::max(committed_, std::min(database.applied.index, last_));
+      if (!damaged()) committed_ = std::max(committed_, committed_with(database.applied));
     } else if (is_ahead && ahead_.policy == AheadPolicy::kRebuild && !opened_.recovered.floor.index) {
       return make_again(seen.database.name, image.error());
     } else if (image.error().code == Code::kOwned || image.error().code == Code::kFull) {

@@ -4,13 +4,13 @@
 #include <algorithm>
 
 #include "tests/node/whole_nodes.h"
+#include "tests/support/scale.h"
 
 namespace node_test {
 namespace {
 
-struct ShortLogs : ::testing::Test {
-  ShortLogs() : cluster({.seed = 7, .wal_size = 64 << 10, .log_keep = 4 << 10}) {}
-  void SetUp() override { make_healthy(cluster); }
+struct ShortLogsCluster {
+  ShortLogsCluster() : cluster({.seed = 7, .wal_size = 64 << 10, .log_keep = 4 << 10}) { make_healthy(cluster); }
   void write(int count) {
     for (int i = 0; i < count; ++i) cluster.write(cluster.leader(), 10 * kSecond);
     settle(cluster);
@@ -43,6 +43,7 @@ struct ShortLogs : ::testing::Test {
   }
   Cluster cluster;
 };
+struct ShortLogs : ::testing::Test, ShortLogsCluster {};
 
 TEST_F(ShortLogs, FollowerThatWasAwayForLonger_CopiesAndGoesOn) {
   write(20);
@@ -119,6 +120,61 @@ TEST_F(ShortLogs, WritersGoOnWhileOneCopies) {
   }
   ASSERT_TRUE(cluster.wait_for_outcomes(60 * kSecond));
   check();
+}
+
+// A former leader whose log ends in `tail` entries that nobody else has. It needs a snapshot, and crashes while it installs one.
+struct FormerLeader : ShortLogsCluster {
+  explicit FormerLeader(int tail) {
+    write(3);
+    id = cluster.leader();
+    for (const NodeId other : cluster.ids())
+      if (other != id) cluster.stop(other, Cluster::Stop::kKill);
+    committed = cluster.node(id)->status().commit_index;
+    for (int i = 0; i < tail; ++i) cluster.create_other(id, kSecond);
+    cluster.run_for(100 * base::kMillisecond);
+    last = cluster.node(id)->status().durable_index;
+    cluster.stop(id, Cluster::Stop::kKill);
+    for (const NodeId other : cluster.ids())
+      if (other != id) cluster.start(other);
+    EXPECT_TRUE(cluster.run_until([&] { return static_cast<bool>(cluster.leader()); }, 30 * kSecond));
+    forget(committed.next());
+  }
+  // False: the snapshot was installed before that disk operation.
+  bool crashes_at(std::uint64_t operation) {
+    start();
+    cluster.disk(id).crash_at(operation);
+    EXPECT_TRUE(cluster.run_until([&] { return !cluster.up(id) || copied(id); }, 60 * kSecond)) << cluster.dump();
+    return !cluster.up(id);
+  }
+  void start() {
+    cluster.start(id);
+    ASSERT_TRUE(cluster.run_until([&] { return cluster.up(id); }, kSecond)) << cluster.start_error(id);
+    cluster.run_for(base::kMillisecond);  // until its status is published
+  }
+  NodeId id;
+  base::Index committed;
+  base::Index last;
+};
+
+// The snapshot is of an index beyond the short tail, and within the long one.
+TEST(SnapshotInstall, CrashAtAnyDiskOperation_UncommittedEntriesStayUncommitted) {
+  const std::uint64_t step = test_support::scale_percent() < 100 ? 3 : 1;
+  for (const int tail : {3, 100}) {
+    for (std::uint64_t operation = 1;; operation += step) {
+      SCOPED_TRACE("tail " + std::to_string(tail) + ", operation " + std::to_string(operation));
+      FormerLeader former(tail);
+      ASSERT_GE(former.last.value, former.committed.value + static_cast<std::uint64_t>(tail));
+      if (!former.crashes_at(operation)) {
+        EXPECT_EQ(former.floor(former.id) < former.last, tail == 100);
+        break;
+      }
+      ASSERT_NO_FATAL_FAILURE(former.start());
+      if (former.floor(former.id) <= former.committed) {
+        ASSERT_LE(former.cluster.node(former.id)->status().commit_index.value, former.committed.value);
+      }
+      ASSERT_NO_FATAL_FAILURE(former.check());
+    }
+  }
 }
 
 }  // namespace
