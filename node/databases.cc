@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "node/first_page.h"
 
@@ -26,6 +27,13 @@ vfs::Outcome absent() {
       vfs::OutcomeKind::kAbsent,
       {},
       base::make_error(Code::kLeaseLost, "the write lease ended before the commit; the transaction was not applied")};
+}
+
+std::vector<DatabaseId> ids_of(const Ledger& ledger) {
+  std::vector<DatabaseId> ids;
+  ids.reserve(ledger.databases().size());
+  for (const auto& [id, database] : ledger.databases()) ids.push_back(id);
+  return ids;
 }
 
 // The parts of the node that speak with the leader are asked on the loop lane.
@@ -148,9 +156,12 @@ void Databases::install(const CatalogueRow& row, pages::Replacement state, std::
 
 void Databases::jump(const Catalogue& catalogue, std::shared_ptr<cache::State> shared) {
   origins_.abandon(base::make_error(Code::kUnknownOutcome, "this node has taken over the state of another one"));
-  for (const auto& [id, database] : ledger_.databases()) leases_.remove(id);
+  const std::vector<DatabaseId> known = ids_of(ledger_);
   const std::shared_ptr<cache::State> before = ledger_.shared();
   ledger_ = Ledger(catalogue, std::move(shared));
+  // Writers that wait for the lease of a database that still exists go on waiting.
+  for (const DatabaseId id : known)
+    if (ledger_.find(id) == nullptr) leases_.remove(id);
   for (const auto& [id, database] : ledger_.databases()) leases_.add(id, database.last);
   applying_.jump(catalogue);
   commit_index_ = catalogue.at.index.value;

@@ -16,11 +16,7 @@ using base::Result;
 using base::Status;
 
 constexpr std::size_t kCommittedReadMax = std::size_t{4} << 20;  // payload bytes of one read for the applier
-// A commit waits this long for an append that carries it to the followers, and an entry for those followers that the quorum does not need.
-// Under load a message, an answer and two wake-ups per follower and transaction are saved; an idle cluster's followers see a row this much
-// later.
-constexpr base::Micros kDeferTime = base::kMillisecond;
-constexpr base::Micros kFullRetry = 200 * base::kMillisecond;  // a full log is asked again this often
+constexpr base::Micros kFullRetry = 200 * base::kMillisecond;    // a full log is asked again this often
 
 wal::Append to_append(const raft::PersistJob& job) {
   wal::Append append;
@@ -62,32 +58,13 @@ void Driver::pump() {
     drain_committed();
   } while (pump_again_ && !halted_);
   pumping_ = false;
-  send_deferred_later();
-}
-
-void Driver::send_deferred_later() {
-  if (deferring_ || halted_ || !core_) return;
-  const auto last = core_->deferred();
-  if (!last) return;
-  deferring_ = true;
-  loop_.post_at(env_.now() + kDeferTime, [this, waited = *last] {
-    deferring_ = false;
-    if (halted_ || !core_) return;
-    core_->send_deferred(waited);
-    pump();
-  });
-}
-
-void Driver::announce_commit(base::Member member) {
-  if (halted_ || !core_) return;
-  core_->announce_commit(member);
-  pump();
 }
 
 void Driver::take(raft::Ready ready) {
   for (const raft::Message& message : ready.messages) hooks_.send(message);
   static_cast<void>(HQL_FAULT_POINT("driver.take"));
   if (ready.persist) {
+    hooks_.appended(ready.persist->entries);
     if (PLANTED_BUG("answer_before_sync"))
       for (const raft::Message& message : ready.persist->then_send) hooks_.send(message);
     pending_.push_back(std::move(*ready.persist));

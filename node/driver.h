@@ -22,8 +22,9 @@ class Driver {
  public:
   struct Hooks {
     std::function<void(const raft::Message&)> send;
-    std::function<void()> flush;                 // what was sent leaves
-    std::function<void(base::Entry)> committed;  // in order, with payload
+    std::function<void()> flush;                                    // what was sent leaves
+    std::function<void(const std::vector<base::Entry>&)> appended;  // before this node acknowledges or counts them
+    std::function<void(base::Entry)> committed;                     // in order, with payload
     std::function<void(const raft::ReadResult&)> read;
     std::function<void()> status_changed;
     std::function<void()> copy_needed;               // the leader's log no longer has what this node lacks
@@ -42,9 +43,6 @@ class Driver {
   [[nodiscard]] raft::Core& core() { return *core_; }
   // After every input to the core: takes what is ready. Not reentrant: an input given from within a hook is taken by the running call.
   void pump();
-
-  // Somebody on `member` waits for what is committed.
-  void announce_commit(base::Member member);
 
   // Entries first..last (fewer when over `bytes_max`) with payloads, from the log.
   void read_log(base::Index first, base::Index last, std::size_t bytes_max,
@@ -74,7 +72,6 @@ class Driver {
   void sync_later();
   void fail(const base::Error& why);
   void drain_committed();
-  void send_deferred_later();
 
   base::Env& env_;
   base::Lane& loop_;
@@ -97,7 +94,6 @@ class Driver {
   std::uint64_t appended_bytes_ = 0;
   std::deque<base::Entry> committed_;
   bool draining_ = false;
-  bool deferring_ = false;  // the timer is set
   bool reading_committed_ = false;
 };
 

@@ -356,7 +356,6 @@ void LeaderRequests::on_control(const Peer& from, const Frame& frame) {
   const auto control = decode_control(frame.body);
   if (!control) return peers_.reject(member.id, frame);
   if (!driver_.core().is_leader()) return;
-  driver_.core().hurry(member);  // its caller waits for the entry
   const std::optional<Status> status = carry_out(*control);
   if (!status) return peers_.reject(member.id, frame);
   if (*status || control->token == 0) return;

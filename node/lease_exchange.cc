@@ -35,7 +35,6 @@ LeaseExchange::LeaseExchange(Site& site, Driver& driver, Peers& peers, Databases
 LeaseDesk::Hooks LeaseExchange::desk_hooks() {
   LeaseDesk::Hooks hooks;
   hooks.grant = [this](Member to, DatabaseId db, const vfs::Grant& grant, bool others_wait) {
-    if (to != site_.self) driver_.core().hurry(to);  // its transaction will need the entries before it
     tell(to, {Kind::kGrant, grant.term, db, grant.lease, grant.apply_through, others_wait});
   };
   hooks.call_back = [this](Member to, DatabaseId db, base::LeaseId lease) {
@@ -187,7 +186,6 @@ void LeaseExchange::on_proposal(const Peer& from, const Frame& frame) {
   if (!proposal || proposal->origin.incarnation != member.incarnation) return peers_.reject(member.id, frame);
   // Without this leader's own answer the log decides.
   if (!desk_.active() || proposal->term != driver_.core().term()) return;
-  driver_.core().hurry(member);
   const bool whole = proposal->kind == Proposal::Kind::kTransaction;
   const bool aborts = proposal->kind == Proposal::Kind::kAbort;
   if (whole) {
@@ -250,8 +248,6 @@ void LeaseExchange::decided(const Decision& decision) {
   const Ledger::Database* const database = databases_.ledger().find(decision.db);
   const bool taken = decision.origin.incarnation != site_.self.incarnation;
   if (database != nullptr) desk_.decided(decision.db, database->last, taken);
-  // Its caller on another node waits until the commit is known there.
-  if (const Member member = peers_.find(decision.origin.incarnation)) driver_.announce_commit(member);
 }
 
 // The connection of a node that stands still ends much later than writers want to wait.

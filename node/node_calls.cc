@@ -242,6 +242,17 @@ void NodeImpl::freshen(Micros age_max, Micros deadline, std::function<void(Statu
   });
 }
 
+void NodeImpl::when_current(DatabaseId db, std::function<void()> done) {
+  site_.post_and_help([this, db, done = std::move(done)]() mutable {
+    if (site_.life.over()) return done();
+    rooms_->read_lease.when_current(db, std::move(done));
+  });
+}
+
+void NodeImpl::share_lease_page(const std::shared_ptr<vfs::LeasePage>& page) {
+  site_.post([this, page] { rooms_->read_lease.share(page); });
+}
+
 void NodeImpl::wait_healthy(Micros deadline, std::function<void(Status)> done) {
   site_.post_and_help([this, deadline, done = std::move(done)]() mutable {
     rooms_->board.wait_healthy(deadline, std::move(done));

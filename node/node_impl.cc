@@ -123,7 +123,11 @@ Driver::Hooks NodeImpl::driver_hooks() {
     if (transport_ != nullptr) transport_->flush();
   };
   hooks.committed = [this](const base::Entry& entry) { on_committed(entry); };
-  hooks.read = [this](const raft::ReadResult& result) { rooms_->reads.on_result(result); };
+  hooks.read = [this](const raft::ReadResult& result) {
+    rooms_->reads.on_result(result);
+    rooms_->read_lease.on_result(result);
+  };
+  hooks.appended = [this](const std::vector<base::Entry>& entries) { rooms_->read_lease.appended(entries); };
   hooks.status_changed = [this] { role_changed(); };
   hooks.copy_needed = [this] { rooms_->catchup.needed(); };
   hooks.failed = [this](const Error& why) { log_failed(why); };
@@ -287,8 +291,19 @@ void NodeImpl::progressed() {
 // Whoever waits for something that may have happened now is answered.
 void NodeImpl::settle() {
   rooms_->reads.settle();
+  rooms_->read_lease.update();
   rooms_->leader_requests.settle();
   rooms_->board.settle();
+}
+
+Error NodeImpl::unavailable() const {
+  Error why = rooms_->board.unavailable();
+  if (why.code != Code::kNoQuorum || !rooms_->driver.has_core()) return why;
+  const raft::Core& core = rooms_->driver.core();
+  if (core.leader() && !core.is_leader() && !core.caught_up() && rooms_->peers.reachable(core.leader()))
+    why.message = "this node is still catching up with the leader, " + site_.node_name(core.leader().id) +
+                  "; not applied; try again, or use another node";
+  return why;
 }
 
 // --- the end -----------------------------------------------------------------------------------------------------------------
@@ -342,6 +357,7 @@ void NodeImpl::serve_no_more(const Error& why) {
   rooms_->inboxes.abandon(why);
   rooms_->key_values.abandon(why);
   rooms_->reads.abandon_waits(why);
+  rooms_->read_lease.update();
   rooms_->board.abandon(why);
   rooms_->reads.abandon_indexes(why);
   rooms_->catchup.cancel();

@@ -80,6 +80,9 @@ class NodeImpl final : public Node, public Hub {
                        std::function<void(base::Result<base::DatabaseId>)> done) override;
   void barrier(base::Micros deadline, std::function<void(base::Result<base::Index>)> done) override;
   void freshen(base::Micros age_max, base::Micros deadline, std::function<void(base::Status)> done) override;
+  bool is_current(base::DatabaseId db) override { return rooms_->read_lease.is_current(db); }
+  void when_current(base::DatabaseId db, std::function<void()> done) override;
+  void share_lease_page(const std::shared_ptr<vfs::LeasePage>& page) override;
   void when_recovered(const std::string& database, base::Micros deadline,
                       std::function<void(base::Status)> done) override;
   void hold_log(std::function<void(base::Status)> held) override;
@@ -104,7 +107,7 @@ class NodeImpl final : public Node, public Hub {
   void progressed() override;
   void lease_missing() override { rooms_->lease_exchange.ask(); }
   void lease_due(base::DatabaseId db) override { rooms_->lease_exchange.review(db); }
-  base::Error unavailable() const override { return rooms_->board.unavailable(); }
+  base::Error unavailable() const override;
 
   static base::Status begin_copied_log(const Meta& meta, wal::Opened& opened);
   base::Status recover(pages::ImageFactory& images, bool belongs);

@@ -17,6 +17,7 @@ Rooms::Rooms(Site& site, Hub& hub, DataDir& dir, Meta known, const Outside& outs
       formation(site, hub, driver, meta, bootstrap, peers, members, dir.opened),
       databases(site, hub, driver, disk_room, outside.images),
       reads(site, hub, driver, databases),
+      read_lease(site, driver, databases),
       statements(site, hub, driver, peers, databases, reads, outside.executors),
       leadership(site, hub, driver, bootstrap, peers, members, databases, statements),
       lease_exchange(site, driver, peers, databases, statements),

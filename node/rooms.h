@@ -21,6 +21,7 @@
 #include "node/members.h"
 #include "node/meta_store.h"
 #include "node/peers.h"
+#include "node/read_lease.h"
 #include "node/reads.h"
 #include "node/scrub.h"
 #include "node/shared_file.h"
@@ -53,6 +54,7 @@ struct Rooms {
   Formation formation;
   Databases databases;
   Reads reads;
+  ReadLease read_lease;
   Statements statements;
   Leadership leadership;
   LeaseExchange lease_exchange;

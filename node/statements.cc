@@ -1,7 +1,6 @@
 // Requests between their origin and the leader.
 #include "node/statements.h"
 
-#include <algorithm>
 #include <memory>
 
 namespace node {
@@ -85,6 +84,8 @@ std::optional<Forwards::Target> Statements::target() const {
   if (!leader) return std::nullopt;
   const Forwards::Target target{driver_.core().term(), leader.id};
   if (leader == site_.self) return databases_.active_term() ? std::optional(target) : std::nullopt;
+  // A snapshot would hide the outcome of what is sent now.
+  if (!driver_.core().caught_up()) return std::nullopt;
   // What is not sent is surely not applied. Before the cluster is formed that leader takes nothing (ARCHITECTURE 6.2): better to wait here, and to
   // say who is missing.
   return databases_.ledger().formed() && peers_.reachable(leader) ? std::optional(target) : std::nullopt;
@@ -103,10 +104,8 @@ void Statements::on_forward(const Peer& from, const Frame& frame) {
   const Member to = from.member;
   auto forward = decode_forward(frame.body);
   if (!forward || forward->origin.incarnation != to.incarnation) return peers_.reject(to.id, frame);
-  driver_.core().hurry(to);  // its caller waits for the entry
   take(std::move(*forward), [this, to](const ForwardReply& reply) {
     if (site_.life.over() || !peers_.reachable(to)) return;  // it asks again when it is back
-    driver_.announce_commit(to);                             // its caller waits until this is applied there
     peers_.send(to.id, base::Channel::kData, FrameKind::kForwardReply, encode(reply));
   });
 }
@@ -136,23 +135,10 @@ void Statements::activate(base::Term term) {
 }
 
 void Statements::decided(const Decision& decision) {
-  if (decision.effect == Effect::kCommands && execution_.active()) {
+  if (decision.effect == Effect::kCommands && execution_.active())
     for (const CommandAnswer& answer : decision.answers) execution_.applied(answer.origin);
-    announce(decision);
-  }
   forwards_.decided(decision);
   if (decision.effect == Effect::kCommands) commands_.decided();
-}
-
-// Callers on other nodes wait until the commit is known there.
-void Statements::announce(const Decision& decision) {
-  for (const auto& [id, peer] : peers_.all()) {
-    const base::Incarnation incarnation = peer.member.incarnation;
-    const bool waits = std::any_of(decision.answers.begin(), decision.answers.end(), [&](const CommandAnswer& answer) {
-      return answer.origin.incarnation == incarnation;
-    });
-    if (waits) driver_.announce_commit(peer.member);
-  }
 }
 
 void Statements::deactivate() {

@@ -61,7 +61,6 @@ class Statements {
   [[nodiscard]] Forwards::Hooks forward_hooks();
   bool send(base::NodeId leader, Forward forward);
   void take(Forward forward, Execution::Reply reply);
-  void announce(const Decision& decision);
 
   Site& site_;
   Hub& hub_;

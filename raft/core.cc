@@ -68,7 +68,7 @@ Core::State::State(Options given, Restored restored)
       may_vote(restored.may_vote),
       vote_floor(restored.vote_floor) {
   if (!may_vote) quiet_until = kQuietElections * static_cast<std::uint64_t>(options.election_ticks);
-  forward_context = random.fork(kForwardStream).next();
+  forward_context = random.fork(kForwardStream).next() >> 1;  // never reaches the mark of read_lease.cc
   hard_handed = hard_durable = hard;
   CHECK(restored.sizes.size() == restored.entries.size());
   configurations.emplace_back(restored.floor.index, std::move(restored.floor_configuration));
@@ -262,6 +262,7 @@ base::Result<LogId> Core::propose(base::EntryKind kind, base::SharedBytes payloa
   return state_->propose(kind, std::move(payload), nature);
 }
 void Core::read_index(std::uint64_t context) { state_->read_index(context); }
+void Core::read_lease(std::uint64_t context) { state_->read_lease(context); }
 base::Result<LogId> Core::change_configuration(Configuration wanted) {
   return state_->change_configuration(std::move(wanted));
 }
@@ -293,10 +294,12 @@ void Core::snapshot_installed(LogId id, base::Micros time, Configuration configu
 }
 void Core::snapshot_failed() { state_->snapshot_failed(); }
 void Core::peer_down(Member member) {
-  if (member == state_->leader && !state_->is_leader()) state_->leader_left();
+  if (member == state_->leader && !state_->is_leader()) {
+    state_->leader_left();
+    state_->set_caught_up(false);
+  }
   Progress* peer = state_->is_leader() ? state_->progress_of(member) : nullptr;
   if (!peer) return;
-  state_->lose_patience();
   peer->down = true;
   if (peer->state == ProgressState::kReplicate) peer->become_probe(peer->match.next());
   peer->read_token = 0;
@@ -304,6 +307,7 @@ void Core::peer_down(Member member) {
     state_->transfer_to = {};
     state_->out.status_changed = true;
   }
+  state_->end_read_lease(*peer);
 }
 void Core::peer_up(Member member) {
   Progress* peer = state_->is_leader() ? state_->progress_of(member) : nullptr;
@@ -315,14 +319,12 @@ void Core::peer_up(Member member) {
   state_->pump_due = true;
 }
 base::Micros Core::clock() const { return state_->clock; }
-std::optional<Index> Core::deferred() const { return state_->deferred(); }
-void Core::send_deferred(Index waited) { state_->send_deferred(waited); }
-void Core::hurry(Member member) { state_->hurry(member); }
-void Core::announce_commit(Member member) { state_->announce_commit(member); }
 bool Core::has_ready() const { return state_->has_ready(); }
 Ready Core::take_ready() { return state_->take_ready(); }
 Status Core::status() const { return state_->status(); }
 bool Core::is_leader() const { return state_->is_leader(); }
+bool Core::caught_up() const { return state_->caught_up; }
+Index Core::commit() const { return state_->commit; }
 bool Core::transfers() const { return static_cast<bool>(state_->transfer_to); }
 Term Core::term() const { return state_->hard.term; }
 Member Core::leader() const { return state_->leader; }

@@ -25,6 +25,9 @@
 
 namespace raft {
 
+// How long a read lease lasts. It is also the longest time for which a silent holder delays commits.
+inline constexpr base::Micros kReadLeaseTime = 400 * base::kMillisecond;
+
 enum class Role : std::uint8_t { kFollower, kPreCandidate, kCandidate, kLeader, kLearner };
 const char* to_string(Role role);
 
@@ -182,6 +185,10 @@ class Core {
   // Asks for a linearizable index. Ready::reads answers with the
   // same `context`. A follower forwards the question to the leader.
   void read_index(std::uint64_t context);
+  // Follower: asks the leader for a read lease (read_lease.cc). Ready::reads answers with the same `context`. After a
+  // grant, each entry that this leader commits within kReadLeaseTime of this call is either at or below the index of
+  // the answer, or in this node's log before it commits. The leader refuses a learner and a member that is far behind.
+  void read_lease(std::uint64_t context);
   // Leader only. Begins a joint change to these voters and learners. The core leaves the joint state by itself.
   // Errors: kNotLeader; kMisuse (a change is in progress, no entry of this
   // term is committed yet, or an unknown learner is to become a voter).
@@ -221,25 +228,6 @@ class Core {
   // Ignored unless begin_install(id) returned kKeepSuffix or kReset.
   void snapshot_installed(LogId id, base::Micros time, Configuration configuration);
   void snapshot_failed();
-  // Leader. Two things can be *deferred* for a follower:
-  // - the news that entries which it has are committed;
-  // - the newest entries, when the quorum does not need this follower (patience.cc).
-  //
-  // deferred() returns the log's last index when something is. The driver waits
-  // a little and passes that index to send_deferred(), which sends the entries at once,
-  // and the news of commits up to that index as soon as the follower has those entries.
-  // An append or heartbeat that leaves earlier brings the news with it.
-  // Later commits are announced with the next append, or are deferred again.
-  // Entries up to `waited` that are still not committed then show
-  // that the followers which got them at once are slow at the moment.
-  [[nodiscard]] std::optional<Index> deferred() const;
-  void send_deferred(Index waited);
-  // Leader: somebody on `member` waits for entries, or soon will.
-  // For one election timeout `member` gets new entries at once.
-  void hurry(Member member);
-  // Leader: somebody on `member` waits for what is committed now.
-  // `member` is told as soon as it has the entries. Includes hurry().
-  void announce_commit(Member member);
   // The transport lost a member, or has it back. Lost means: the other side
   // closed the connection, or was silent for longer than an election takes.
   // A follower that lost its leader so does not wait for its election timeout.
@@ -251,6 +239,10 @@ class Core {
   Ready take_ready();
   [[nodiscard]] Status status() const;
   [[nodiscard]] bool is_leader() const;
+  // Follower: its log has reached the leader's commit index since it connected to this leader, and it needs no snapshot.
+  // Until then a snapshot may replace the entries that tell the outcome of a request, so the node sends none.
+  [[nodiscard]] bool caught_up() const;
+  [[nodiscard]] Index commit() const;
   // Leader: leadership is on its way to another node, so nothing can be proposed.
   [[nodiscard]] bool transfers() const;
   [[nodiscard]] Term term() const;

@@ -63,6 +63,7 @@ void Core::State::become_follower(Term new_term, Member new_leader) {
     hard.term = new_term;
     hard.voted_for = {};
     leader_match = {};
+    caught_up = false;
     leader_gone = false;
     early_campaigns = 0;
     ++term_changes;
@@ -78,6 +79,7 @@ void Core::State::become_follower(Term new_term, Member new_leader) {
   if (leader != new_leader) {
     fail_forwarded_reads();
     snapshot_pending = {};
+    caught_up = false;
     complete = 0;
   }
   role = Role::kFollower;
@@ -173,7 +175,6 @@ void Core::State::become_leader() {
   uncommitted_bytes = 0;
   for (Index at = commit.next(); at <= log.last().index; at = at.next()) uncommitted_bytes += log.size_of(at);
   sync_progress();
-  lose_patience();
   append_own(base::EntryKind::kNoop, nullptr);  // commits what earlier terms left (5.4.2)
   out.status_changed = true;
 }
@@ -238,11 +239,9 @@ void Core::State::tick_leader() {
     const bool gone = peer->second.departing && now - peer->second.departed >= 2 * election;
     peer = gone ? peers.erase(peer) : std::next(peer);
   }
-  if (++heartbeat_elapsed >= options.heartbeat_ticks) {
-    release_all();
-    broadcast_heartbeat();
-  }
+  if (++heartbeat_elapsed >= options.heartbeat_ticks) broadcast_heartbeat();
   watch_disk();
+  expire_read_leases();
 }
 
 Member Core::State::best_successor() const {

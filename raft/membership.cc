@@ -70,8 +70,8 @@ void Core::State::take_over(MemberInfo self) {
   campaign(false);
 }
 
-// Compares with the commit index of the last heartbeat, not with the present one: a
-// patient member (patience.cc) gets the newest entries only with the next heartbeat.
+// Compares with the commit index of the last heartbeat, not with the present one: under load
+// the acknowledgement of a member that the quorum did not need is still on its way.
 std::uint32_t Core::State::complete_voters() const {
   if (!own_term_committed || configuration().joint() || configuration_index() > commit) return 0;
   const auto has_all = [this](const MemberInfo& info) {
@@ -89,7 +89,6 @@ void Core::State::add_configuration(Index index, Configuration configuration) {
   out.status_changed = true;
   if (!is_leader()) return;
   sync_progress();
-  lose_patience();
 }
 
 void Core::State::drop_configurations(Index from) {

@@ -42,18 +42,14 @@ struct Progress {
   bool disk_full = false;     // likewise
   std::deque<Inflight> inflight;
   std::size_t inflight_bytes = 0;
-  base::Index snapshot_floor;       // kSnapshot: what it must reach
-  base::Index commit_sent;          // the highest commit index that was sent
-  base::Index heartbeat_match;      // match when the last heartbeat reply came
-  std::uint64_t round = 0;          // the highest round echoed
-  std::uint64_t heard = 0;          // tick of the last message in this term
-  std::uint64_t departed = 0;       // tick at which it left the configuration
-  std::uint64_t read_token = 0;     // the LogRead under way for it; 0 = none
-  base::Index announce_through;     // it is told of commits up to here at once, without waiting for an append
-  bool patient = false;             // the last commit did not need it: entries may be held back for it (patience.cc)
-  base::Index released;             // but entries up to here are not held back
-  int sends_missed = 0;             // in a row, while entries are held back for it
-  std::uint64_t hurried_until = 0;  // before this tick nothing is held back: somebody there waits
+  base::Index snapshot_floor;     // kSnapshot: what it must reach
+  base::Index commit_sent;        // the highest commit index that was sent
+  base::Index heartbeat_match;    // match when the last heartbeat reply came
+  std::uint64_t round = 0;        // the highest round echoed
+  std::uint64_t heard = 0;        // tick of the last message in this term
+  std::uint64_t departed = 0;     // tick at which it left the configuration
+  std::uint64_t read_token = 0;   // the LogRead under way for it; 0 = none
+  std::uint64_t lease_until = 0;  // tick at which its read lease ends (read_lease.cc); 0 = none
 
   void become_probe(base::Index from);
   void become_replicate();

@@ -98,7 +98,7 @@ void Core::State::tick_reads() {
 
 void Core::State::handle(const Message& message, const ReadRequest& request) {
   if (!is_leader()) return send(message.from, ReadReply{request.context, false, {}});
-  hurry(message.from);
+  if (asks_for_lease(request)) return grant_read_lease(message.from, request);
   add_read(message.from, request.context);
 }
 

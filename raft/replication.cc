@@ -77,7 +77,8 @@ void Core::State::pump() {
   pump_due = false;
   for (auto& [member, peer] : peers) {
     pump_peer(member, peer);
-    if (peer.commit_sent < std::min(peer.announce_through, peer.match)) send_heartbeat(member, peer);
+    // Readers there see a commit one message after it, unless an append has just carried the news.
+    if (peer.commit_sent < std::min(commit, peer.match)) send_heartbeat(member, peer);
   }
 }
 
@@ -92,7 +93,7 @@ void Core::State::pump_peer(Member member, Progress& peer) {
     send_entries(member, peer, cached_entries(peer.next));
     return;
   }
-  while (peer.next <= log.last().index && !withholds(member, peer) &&
+  while (peer.next <= log.last().index &&
          peer.inflight.size() < static_cast<std::size_t>(options.append_inflight_max) &&
          (peer.inflight.empty() || peer.inflight_bytes < options.inflight_bytes_max)) {
     if (!log.cached(peer.next)) {
@@ -243,13 +244,12 @@ void Core::State::maybe_commit() {
     const Progress* peer = progress_of(member);
     return peer ? peer->match.value : 0;
   });
-  const Index index(reached);
+  const Index index = std::min(Index(reached), held_by_lease_holders());
   // An entry of an earlier term is committed only together with a later entry of this term (5.4.2, figure 8).
   if (index <= commit || !commit_fits(index)) return;
   commit_to(index);
   if (!std::exchange(own_term_committed, true)) out.status_changed = true;
   pump_due = true;
-  choose_patient();
   configuration_progressed();
   if (is_leader()) start_read_round();
 }
@@ -257,6 +257,10 @@ void Core::State::maybe_commit() {
 // --- the follower -------------------------------------------------------------------------------------------------------
 
 Index Core::State::known_match() const { return std::min(std::max(commit, leader_match), log.durable()); }
+
+void Core::State::set_caught_up(bool value) {
+  if (std::exchange(caught_up, value) != value) out.status_changed = true;
+}
 
 bool Core::State::well_formed(const Message& message, const AppendRequest& request) const {
   LogId previous = request.previous;
@@ -308,6 +312,7 @@ void Core::State::handle(const Message& message, const AppendRequest& request) {
   const Index last = request.entries.empty() ? request.previous.index : request.entries.back().id.index;
   leader_match = std::max(leader_match, last);
   commit_to(std::min(request.commit, last));
+  if (last >= request.commit) set_caught_up(true);
   reply.match = last;
   reply.durable = std::max(log.durable(), last);
   send_durable(message.from, reply);
@@ -328,6 +333,8 @@ void Core::State::handle(const Message& message, const Heartbeat& beat) {
   // also remembers earlier acknowledgements, but damage may have changed our log
   // since then (R12). So only what an append has shown to be equal counts.
   commit_to(std::min({beat.commit, std::max(commit, leader_match), log.last().index}));
+  for (const auto& [member, index] : beat.held)
+    if (member == message.from && index <= known_match() && !installing) set_caught_up(true);
   heartbeat_held = beat.held;
   turn = turn_in(message.from, beat.held);
   for (auto& [member, index] : heartbeat_held) index = std::min(index, commit);  // the rest may still be removed

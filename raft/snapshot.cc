@@ -15,6 +15,7 @@ void Core::State::handle(const Message& message, const SnapshotNeeded& order) {
   }
   if (snapshot_pending >= order.floor.index || commit >= order.floor.index) return;  // already asked for, or not needed
   snapshot_pending = order.floor.index;
+  set_caught_up(false);
   out.snapshots_wanted.push_back(order.floor.index);
 }
 
@@ -35,6 +36,7 @@ InstallPlan Core::State::begin_install(LogId id) {
   // The snapshot may replace the log. A candidate could win an election with a log that is then gone.
   if (role != Role::kFollower) become_follower(hard.term, {});
   installing = true;
+  set_caught_up(false);
   if (log.outstanding() || log.has_unstable()) return InstallPlan::kWait;
   install_ready = id;
   return log.matches(id) ? InstallPlan::kKeepSuffix : InstallPlan::kReset;

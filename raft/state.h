@@ -2,9 +2,9 @@
 // - core.cc: inputs, terms, the commit index
 // - election.cc: roles
 // - replication.cc: the progress of followers
-// - patience.cc: which members get entries first
 // - membership.cc: the configuration
 // - read_index.cc: reads
+// - read_lease.cc: read leases
 // - snapshot.cc: snapshots
 // - ready.cc: output
 //
@@ -93,21 +93,16 @@ struct Core::State {
   void broadcast_heartbeat();
   void send_heartbeat(Member member, Progress& peer);
   Index known_match() const;
+  void set_caught_up(bool value);
   Progress* progress_of(Member member);
 
-  // --- patience.cc -----------------------------------------------------------------------------------------------------
-  bool is_patient(Member member, const Progress& peer) const;
-  bool withholds(Member member, const Progress& peer) const;
-  void choose_patient();
-  void lose_patience();
-  bool is_late(Member member, const Progress& peer, Index waited) const;
-  void release(Progress& peer);
-  void note_late();
-  void release_all();
-  std::optional<Index> deferred() const;
-  void send_deferred(Index waited);
-  void hurry(Member member);
-  void announce_commit(Member member);
+  // --- read_lease.cc -------------------------------------------------------------------------------------------------
+  static bool asks_for_lease(const ReadRequest& request);
+  void read_lease(std::uint64_t context);
+  void grant_read_lease(Member member, const ReadRequest& request);
+  Index held_by_lease_holders() const;
+  void end_read_lease(Progress& peer);
+  void expire_read_leases();
 
   // --- membership.cc ---------------------------------------------------------------------------------------------------
   const Configuration& configuration() const { return configurations.back().second; }
@@ -187,6 +182,7 @@ struct Core::State {
   Index leader_match;       // our log equals the leader's of this term up to here
   Index snapshot_pending;   // a snapshot was asked for; 0 = none
   bool installing = false;  // a snapshot is being installed: no appends are taken
+  bool caught_up = false;   // Core::caught_up()
   std::optional<LogId> install_ready;
   base::Micros heartbeat_quorum_age = 0;
   std::vector<std::pair<Member, Index>> heartbeat_held;
@@ -209,10 +205,6 @@ struct Core::State {
   bool disk_full = false;
   std::optional<std::uint64_t> disk_left;  // tick of the last move away from this disk
   bool pump_due = false;
-  std::uint64_t impatient_until = 0;  // before this tick nobody becomes patient
-  std::uint64_t explore_at = 0;       // from this tick on all get entries at once, until `race` is committed
-  Index race;                         // nobody becomes patient before this entry is committed
-  int late = 0;                       // rises with every late commit, falls with every commit
   std::uint64_t read_token = 0;
 
   // Reads.

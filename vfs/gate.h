@@ -2,8 +2,12 @@
 // Only vfs/ waits, with a deadline (R1): each method takes a callback, which is called exactly once, on any lane.
 #pragma once
 
+#include <array>
+#include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -45,6 +49,25 @@ struct Submission {
   base::Micros deadline = 0;  // Env::now() scale
 };
 
+// Tells without a message whether a database on this node has every acknowledged transaction (node/read_lease.h).
+// The node writes it, any thread reads it. Attached processes map a copy (ext/lease_page.h), so the layout is fixed:
+//
+// 0       8           12
+// | until | suspended | pending[1021] |  native byte order
+struct LeasePage {
+  static constexpr std::size_t kSlots = 1021;
+  std::atomic<base::Micros> until{0};       // the rest is valid before this time
+  std::atomic<std::uint32_t> suspended{0};  // not 0: the node cannot find out now, so nobody waits
+  // Transactions of other nodes that are in the log and not published yet. Databases may share a slot.
+  std::array<std::atomic<std::uint32_t>, kSlots> pending{};
+
+  [[nodiscard]] static std::size_t slot_of(base::DatabaseId db) { return db.value % kSlots; }
+  [[nodiscard]] bool is_current(base::DatabaseId db, base::Micros now) const {
+    return now < until.load() && (pending[slot_of(db)].load() == 0 || suspended.load() != 0);
+  }
+};
+static_assert(sizeof(LeasePage) == 4096);
+
 class Gate {
  public:
   virtual ~Gate() = default;
@@ -85,6 +108,16 @@ class Gate {
       done(index ? base::ok() : base::Status(index.error()));
     });
   }
+  // True: a transaction may begin to read at once. False: it calls when_current() first. Any thread.
+  virtual bool is_current(base::DatabaseId /*db*/) { return true; }
+  // Calls `done` when this node has published every transaction of the database that was acknowledged before the call.
+  // It also calls `done` when the node has no leader, and after election_timeout_ms at the latest.
+  virtual void when_current(base::DatabaseId /*db*/,
+                            std::function<void()> done) {  // NOLINT(performance-unnecessary-value-param)
+    done();
+  }
+  // The node keeps `page` up to date from now on. It shares the page with the caller.
+  virtual void share_lease_page(const std::shared_ptr<LeasePage>& /*page*/) {}
   // Waits until this node has published everything of that database that it knew to be committed when it started; or
   // until that can never happen, because the database stopped. Needs no leader. Errors: kTimeout, kStopped, kPoisoned.
   virtual void when_recovered(const std::string& /*database*/, base::Micros /*deadline*/,

@@ -162,12 +162,7 @@ base::Bytes missing_part(const Capture& capture, base::ByteView page) {
   return missing;
 }
 
-// IOERR makes SQLite roll back in every case. A doomed transaction must end, whatever the reason was.
-int refuse_doomed(ShimConnection& connection) {
-  const base::Error reason = connection.doom_reason();
-  static_cast<void>(refuse(connection, reason));
-  return SQLITE_IOERR | (base::code_info(reason.code).number << 8);
-}
+int refuse_doomed(ShimConnection& connection) { return refuse(connection, connection.doom_reason()); }
 
 struct Committing {
   explicit Committing(ShimConnection& committer) : connection(committer) { connection.committing = true; }

@@ -7,12 +7,17 @@
 //
 // We expect a transaction to do what the ones before it did. Disk schedulers do the
 // same: they keep a disk waiting for the next request of a process as long as that
-// is worth it (anticipatory scheduling, Iyer and Druschel, SOSP 2001). SQL threads.
+// is worth it (anticipatory scheduling, Iyer and Druschel, SOSP 2001).
+//
+// The guess can be wrong. So every other explicit transaction begins on a snapshot that has all acknowledged
+// transactions (catch_up()). Then only a transaction that overlaps it can make its snapshot old. SQL threads.
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "base/posix_env.h"
 #include "vfs/shim_connection.h"
+#include "vfs/slot.h"
 
 namespace vfs {
 namespace {
@@ -46,6 +51,24 @@ void pay_sleep(ShimConnection& connection, base::Micros sleep) {
   if (!turn.reserved && left > 0) turn.reserved = fetch_lease(connection, left);
 }
 
+bool can_write(const ShimConnection& connection) {
+  return connection_of(connection.db, "main") != &connection || sqlite3_db_readonly(connection.db, "main") != 1;
+}
+
+// Waits until this node has published what other nodes have acknowledged. On an idle database it only reads memory.
+void catch_up(ShimConnection& connection) {
+  if (connection.is_executor()) return;
+  const NodeUse use(*connection.node);
+  if (!use) return;
+  Gate& gate = connection.node->gate();
+  if (gate.is_current(connection.database_id) || !can_write(connection)) return;
+  auto slot = std::make_shared<Slot<bool>>();
+  gate.when_current(connection.database_id, [slot] { slot->set(true); });
+  static_cast<void>(slot->wait(
+      gate.now() + gate.commit_timeout(), [&gate] { return gate.now(); },
+      [&connection] { return connection.node->stopped(); }));
+}
+
 }  // namespace
 
 WalIndexBytes wal_index_header(const ShimConnection& connection) {
@@ -72,10 +95,12 @@ bool before_read(ShimConnection& connection) {
   const base::Micros sleep = owed_sleep(connection);
   if (sleep == 0 && !transaction) return true;
   const WalIndexBytes before = wal_index_header(connection);
-  if (sleep != 0)
+  if (sleep != 0) {
     pay_sleep(connection, sleep);
-  else if (turn.expected > 0 && !reserve(connection, kTurnWaitMax))
-    expect(connection, 0);
+  } else if (turn.expected == 0 || !reserve(connection, kTurnWaitMax)) {
+    if (turn.expected > 0) expect(connection, 0);
+    catch_up(connection);
+  }
   if (!transaction) return true;
   turn.looks_again = wal_index_header(connection) != before;
   turn.began = base::posix_env().now();

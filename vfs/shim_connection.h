@@ -162,7 +162,7 @@ void unlock_writer(ShimConnection& connection);
 base::Status renew_lease(ShimConnection& connection, base::Micros deadline);
 // Before a transaction reads that will probably write: waits, at most for `patience`, until this node has the lease and all that was committed
 // before it. The node then keeps the lease for a moment (Leases::kRetry), so that nobody makes old what the transaction reads. False: somebody
-// else has written all the time.
+// else has written all the time, or no leader has answered.
 bool fetch_lease(ShimConnection& connection, base::Micros patience);
 // The connection has given its read lock back.
 void read_ended(const ShimConnection& connection);

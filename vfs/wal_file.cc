@@ -3,6 +3,7 @@
 // Offset and length tell what a write is: 32 bytes at 0 are a new WAL
 // header, 24 bytes are a frame header, a whole page is the page of a frame.
 // SQL threads. Every write needs WRITER.
+#include <cstdint>
 #include <cstring>
 #include <string>
 
@@ -21,19 +22,45 @@ base::Error unexpected(const ShimConnection& connection, int amount, sqlite3_int
                                                      std::to_string(amount) + " bytes at " + std::to_string(offset));
 }
 
-// R4: IOERR makes SQLite roll back, whatever the reason was.
-int doomed_code(ShimConnection& connection) {
+// R4: what a doomed transaction is told, and where. An overtaken one must get a BUSY code. But after BUSY in the middle
+// of a statement SQLite keeps an explicit transaction open, with half of that statement in its page cache. So an
+// overtaken transaction goes on with its snapshot, which nobody can change while it has WRITER. It fails at the first
+// write after which SQLite rolls back: in autocommit mode, which a COMMIT has restored already.
+enum class Access : std::uint8_t { kRead, kWrite };
+
+bool is_busy(const base::Error& error) { return base::code_info(error.code).sqlite == SQLITE_BUSY; }
+
+bool in_explicit_transaction(const ShimConnection& connection) {
+  return connection.db != nullptr && sqlite3_get_autocommit(connection.db) == 0;
+}
+
+// SQLITE_OK: the transaction goes on. The executor reads the reason itself, and IOERR ends its batch at once.
+int doomed_code(ShimConnection& connection, Access access) {
+  if (!connection.doomed()) return SQLITE_OK;
   const base::Error reason = connection.doom_reason();
-  return report(&connection, reason, SQLITE_IOERR | (base::code_info(reason.code).number << 8));
+  if (!is_busy(reason) || connection.is_executor())
+    return report(&connection, reason, SQLITE_IOERR | (base::code_info(reason.code).number << 8));
+  if (access == Access::kRead || in_explicit_transaction(connection)) return SQLITE_OK;
+  return report(&connection, reason);
+}
+
+// The owner of the node has refused a new WAL, so this transaction can write no frame and never commits.
+// After plain BUSY SQLite keeps the page that it wanted to spill in memory, and goes on.
+int refuse_wal_header(ShimConnection& connection, const base::Error& why) {
+  if (!is_busy(why) || !in_explicit_transaction(connection)) return report(&connection, why);
+  connection.doom(why);
+  return SQLITE_BUSY;
 }
 
 // A new WAL begins. Record its salts and sync its header before the first frame is written (ARCHITECTURE 7), whatever
 // `synchronous` says. SQLite's own sync of the header then has nothing to do.
 int write_wal_header(ShimConnection& connection, sqlite3_file* lower, const void* data, int amount) {
   const auto* const bytes = static_cast<const std::byte*>(data);
+  if (connection.doomed() && connection.database->is_attached())
+    return refuse_wal_header(connection, connection.doom_reason());
   if (auto recorded = connection.database->wal_restarted(base::load_be32(bytes + 16), base::load_be32(bytes + 20));
       !recorded)
-    return report(&connection, recorded.error());
+    return refuse_wal_header(connection, recorded.error());
   if (const int rc = lower->pMethods->xWrite(lower, data, amount, 0); rc != SQLITE_OK) return rc;
   if (const int rc = lower->pMethods->xSync(lower, SQLITE_SYNC_NORMAL); rc != SQLITE_OK) return rc;
   connection.wal_header_synced = true;
@@ -84,7 +111,7 @@ int write_page(ShimConnection& connection, sqlite3_file* lower, std::uint32_t fr
 }
 
 int write_wal(ShimConnection& connection, sqlite3_file* lower, const void* data, int amount, sqlite3_int64 offset) {
-  if (connection.doomed()) return doomed_code(connection);
+  if (const int rc = doomed_code(connection, Access::kWrite); rc != SQLITE_OK) return rc;
   if (connection.writer != WriterHold::kLeased) return report(&connection, unexpected(connection, amount, offset));
   if (offset == 0 && amount == kWalHeaderSize) return write_wal_header(connection, lower, data, amount);
 
@@ -111,7 +138,7 @@ int x_read(sqlite3_file* file, void* out, int amount, sqlite3_int64 offset) noex
     ShimConnection& connection = of(file);
     if (connection.node->inherited()) return report(&connection, forked_error());
     if (connection.writer == WriterHold::kLeased) {
-      if (connection.doomed()) return wal_code(connection, doomed_code(connection));
+      if (const int rc = doomed_code(connection, Access::kRead); rc != SQLITE_OK) return wal_code(connection, rc);
       const std::int64_t frame_size = std::int64_t{connection.page_size} + kFrameHeaderSize;
       const std::int64_t inside = (offset - kWalHeaderSize) % frame_size;
       if (amount == 8 && offset > kWalHeaderSize && inside == 16) {

@@ -28,6 +28,14 @@ constexpr base::Micros kOverdueWait = 10 * base::kMillisecond;
 // How long a checkpoint that a statement asked for waits for the write transaction of another connection.
 constexpr base::Micros kCheckpointWait = 500 * base::kMillisecond;
 
+// How long a transaction that has read waits for WRITER while nobody commits, and its longest pause between two attempts.
+constexpr base::Micros kUpgradeWait = base::kSecond;
+constexpr base::Micros kUpgradePauseMax = 8 * base::kMillisecond;
+
+// A writer that waits with a read lock keeps the -wal from being reused, and a node that catches up publishes much.
+// So it waits only this long when its snapshot is old anyway. After BUSY, SQLite releases the lock and asks again.
+constexpr base::Micros kStaleWaitMax = 100 * base::kMillisecond;
+
 // Bytes of frames that a transaction which was not committed may leave behind in the -wal.
 constexpr std::size_t kLeftMax = std::size_t{1} << 20;
 
@@ -132,13 +140,34 @@ std::shared_ptr<Slot<base::Result<Grant>>> ask_for_lease(const ShimConnection& c
   return slot;
 }
 
+// Tells a waiting writer when kStaleWaitMax is over.
+class StaleWait {
+ public:
+  explicit StaleWait(const ShimConnection& connection)
+      : connection_(connection), header_(wal_index_header(connection)), since_(base::posix_env().now()) {}
+  [[nodiscard]] bool is_over() const {
+    return connection_.read_locks != 0 && connection_.writer == WriterHold::kNone &&
+           base::posix_env().now() - since_ >= kStaleWaitMax && wal_index_header(connection_) != header_;
+  }
+  [[nodiscard]] base::Error error() const {
+    return base::make_error(base::Code::kBusy, "other transactions write to " + connection_.name);
+  }
+
+ private:
+  const ShimConnection& connection_;
+  const WalIndexBytes header_;
+  const base::Micros since_;
+};
+
 // Who begins to write does not hold WRITER while it waits. So the applier can reach the index that the grant names.
 base::Result<Grant> wait_for_grant(ShimConnection& connection, Slot<base::Result<Grant>>& slot, base::Micros deadline) {
   Gate& gate = connection.node->gate();
+  const StaleWait stale(connection);
   auto answer = slot.wait(
-      deadline, [&gate] { return gate.now(); }, [&connection] { return connection.node->stopped(); });
+      deadline, [&gate] { return gate.now(); }, [&] { return connection.node->stopped() || stale.is_over(); });
   if (answer) return std::move(*answer);
   if (connection.node->stopped()) return connection.node->stopped_error();
+  if (stale.is_over()) return stale.error();
   return base::make_error(base::Code::kNoQuorum, "database " + connection.name +
                                                      ": no answer about the write lease within " +
                                                      std::to_string(gate.commit_timeout() / base::kMillisecond) +
@@ -149,12 +178,14 @@ base::Result<Grant> wait_for_grant(ShimConnection& connection, Slot<base::Result
 // in slices, so that a stopping node need not wait for this thread.
 base::Status lock_after_grant(ShimConnection& connection, base::LogId through, base::Micros deadline) {
   Gate& gate = connection.node->gate();
+  const StaleWait stale(connection);
   while (true) {
     const base::Micros slice = std::min(deadline, gate.now() + kWaitSlice);
     auto locked = connection.database->lock_writer_after(connection, through, slice);
     if (locked || locked.error().code != base::Code::kTimeout || gate.now() >= deadline) return locked;
     if (connection.node->stopped()) return connection.node->stopped_error();
     HQL_TRY(gate.can_publish());
+    if (stale.is_over()) return stale.error();
   }
 }
 
@@ -232,6 +263,28 @@ int lock_leased(ShimConnection& connection) {
   return lock_in_turn(connection);
 }
 
+// SQLite calls no busy handler for a transaction that has read. But WRITER can be busy although no write transaction
+// is open: the lease is on its way from another node, the owner has not heard yet that another process is done, or a
+// reader has a reservation. So this function waits instead. It gives up at once when a connection of this process
+// writes, as SQLite does, and when a commit has made the snapshot old.
+int lock_after_reading(ShimConnection& connection) {
+  const WalIndexBytes header = wal_index_header(connection);
+  const base::Micros deadline = base::posix_env().now() + kUpgradeWait;
+  for (base::Micros pause = base::kMillisecond / 8;; pause = std::min(2 * pause, kUpgradePauseMax)) {
+    const int rc = lock_leased(connection);
+    if (rc != SQLITE_BUSY || connection.queue->held_in_this_process()) return rc;
+    if (wal_index_header(connection) != header || base::posix_env().now() >= deadline) return rc;
+    connection.queue->pause(pause);
+    last_busy = {};
+    connection.busy_at_owner = false;
+  }
+}
+
+bool has_read(const ShimConnection& connection) {
+  return connection.read_turn.began != 0 && !connection.is_executor() &&
+         sqlite3_txn_state(connection.db, nullptr) != SQLITE_TXN_NONE;
+}
+
 int try_to_lock_writer(ShimConnection& connection) {
   last_busy = {};
   last_refused = false;
@@ -247,7 +300,7 @@ int try_to_lock_writer(ShimConnection& connection) {
   if (!writes) return lock_local(connection);
   read_wants_to_write(connection);
   if (auto single = check_single_database(connection); !single) return report(&connection, single.error());
-  return lock_leased(connection);
+  return has_read(connection) ? lock_after_reading(connection) : lock_leased(connection);
 }
 
 }  // namespace
@@ -301,13 +354,15 @@ bool fetch_lease(ShimConnection& connection, base::Micros patience) {
   const base::Micros deadline = connection.node->gate().now() + patience;
   const auto slot = ask_for_lease(connection);
   const base::Result<Grant> granted = wait_for_grant(connection, *slot, deadline);
-  if (!granted) return true;  // it may read all the same
+  if (!granted) return false;
   ShimDatabase& database = *connection.database;
-  if (database.committed_state().last.index < granted->apply_through.index &&
-      lock_after_grant(connection, granted->apply_through, deadline).has_value())
+  bool current = database.committed_state().last.index >= granted->apply_through.index;
+  if (!current && lock_after_grant(connection, granted->apply_through, deadline).has_value()) {
     let_go(connection);
+    current = true;
+  }
   give_back(connection, *granted);
-  return true;
+  return current;
 }
 
 int lock_writer(ShimConnection& connection) {

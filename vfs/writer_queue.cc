@@ -102,6 +102,17 @@ bool WriterQueue::held_by_this_thread(Waiter who) {
   return holder_ != nullptr && holder_ != who && is_only_thread(holder_thread_);
 }
 
+bool WriterQueue::held_in_this_process() {
+  const base::MutexLock lock(mutex_);
+  return holder_ != nullptr && holder_thread_ != std::thread::id{};
+}
+
+void WriterQueue::pause(base::Micros time) {
+  const base::MutexLock lock(mutex_);
+  base::CondVar never;
+  static_cast<void>(never.wait_until(mutex_, base::posix_env().now() + time));
+}
+
 bool WriterQueue::wait(Waiter who, base::Micros timeout, base::Micros patience) {
   base::MutexLock lock(mutex_);
   Entry& entry = place_of(who, patience);

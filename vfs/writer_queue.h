@@ -48,6 +48,10 @@ class WriterQueue {
   // The answer is true only while one thread uses all connections. If several threads use
   // them, another thread may end that transaction, so waiting is right, as in SQLite.
   bool held_by_this_thread(Waiter who);
+  // Whether a connection of this process holds WRITER, or is asking for it.
+  bool held_in_this_process();
+  // Sleeps for `time` without a place in the queue.
+  void pause(base::Micros time);
   // Sleeps until it is the turn of `who`, at most `timeout`.
   // True: ask now. `patience`: for how long others may go first.
   bool wait(Waiter who, base::Micros timeout, base::Micros patience = kPatience);

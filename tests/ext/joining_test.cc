@@ -125,7 +125,7 @@ TEST_F(Joining, WhoMayNotWrite_GetsTheCodeOfAnInsert) {
 TEST_F(Joining, DoomedTransaction_SendsNothing) {
   ASSERT_EQ(db.exec("BEGIN; INSERT INTO t(x) VALUES ('a'); SELECT test_notify('a')"), SQLITE_OK);
   world.database("app.db").doom_local_writer(base::make_error(base::Code::kLeaseLost, "the leader changed"));
-  EXPECT_EQ(db.exec("COMMIT"), shim_test::code(SQLITE_IOERR, base::Code::kLeaseLost));
+  EXPECT_EQ(db.exec("COMMIT"), shim_test::code(SQLITE_BUSY, base::Code::kLeaseLost));
   EXPECT_NE(sqlite3_get_autocommit(db.get()), 0);
   EXPECT_EQ(db.exec("BEGIN; SELECT test_notify('b'); COMMIT"), SQLITE_OK) << db.message();
   EXPECT_EQ(entries, (Entries{"b"}));

@@ -1,5 +1,5 @@
 // The order of the driver alone, with a log lane that runs when the test says so: what counts as durable and what is sent only after the
-// sync (R8, R9); and its timer, which sends followers what the core has deferred.
+// sync (R8, R9); and that followers get entries and commits without a timer.
 #include "node/driver.h"
 
 #include <gtest/gtest.h>
@@ -88,6 +88,7 @@ class DriverTest : public ::testing::Test {
     Driver::Hooks hooks;
     hooks.send = [this](const raft::Message& message) { sent_.push_back(message); };
     hooks.flush = [] {};
+    hooks.appended = [](const std::vector<base::Entry>&) {};
     hooks.committed = [this](base::Entry entry) { committed_.push_back(std::move(entry)); };
     hooks.read = [](const raft::ReadResult&) {};
     hooks.status_changed = [] {};
@@ -143,8 +144,8 @@ class DriverTest : public ::testing::Test {
       let_the_disk_work();
     }
   }
-  // Of three voters this one leads, and the last commit did not need member 3.
-  void lead_with_patient_third() {
+  // Of three voters this one leads, with nothing left to do.
+  void lead_three() {
     start({info(1), info(2), info(3)});
     driver_->core().campaign();
     driver_->pump();
@@ -162,12 +163,6 @@ class DriverTest : public ::testing::Test {
     propose();
     answer(2);
     answer(3);
-    // The first one may be older than the entry, and sends what is older than itself.
-    for (int i = 0; i < 2; ++i) {
-      loop_.expire_timers();
-      answer(2);
-      answer(3);
-    }
     ASSERT_EQ(loop_.timers.size(), 0u);
     sent_.clear();
     heard_.clear();
@@ -320,45 +315,17 @@ TEST_F(DriverTest, LateSyncFails_NothingGoesOn) {
   EXPECT_EQ(log_.batches, batches);
 }
 
-TEST_F(DriverTest, PatientFollower_IsPaidByTheTimer) {
-  lead_with_patient_third();
+TEST_F(DriverTest, EntryAndItsCommit_ReachEveryFollowerWithoutATimer) {
+  lead_three();
   propose();
   EXPECT_EQ(count_sent_to<raft::AppendRequest>(2), 1u);
-  EXPECT_EQ(count_sent_to<raft::AppendRequest>(3), 0u);
-  ASSERT_EQ(loop_.timers.size(), 1u);
-  answer(2);
-  propose();
-  answer(2);
-  // The second one is younger than the timer: more may come. A timer of its own sees that no more has.
-  loop_.expire_timers();
-  EXPECT_EQ(count_sent_to<raft::AppendRequest>(3), 0u);
-  ASSERT_EQ(loop_.timers.size(), 1u);
-  loop_.expire_timers();
-  ASSERT_EQ(count_sent_to<raft::AppendRequest>(3), 1u);
-  answer(3);
-  EXPECT_EQ(loop_.timers.size(), 0u);
-}
-
-TEST_F(DriverTest, QuickFollowerThatIsLate_TheOtherIsSentToByTheTimer) {
-  lead_with_patient_third();
-  const std::size_t before = committed_.size();
-  propose();
-  loop_.expire_timers();
-  ASSERT_EQ(count_sent_to<raft::AppendRequest>(3), 1u);
-  answer(3);
-  EXPECT_EQ(committed_.size(), before + 1);
-}
-
-TEST_F(DriverTest, AnnouncedCommit_ReachesThatFollowerOnly) {
-  lead_with_patient_third();
-  propose();
-  answer(2);
-  driver_->announce_commit(info(2).member);
-  EXPECT_EQ(count_sent_to<raft::Heartbeat>(2), 1u);
-  EXPECT_EQ(count_sent_to<raft::Heartbeat>(3), 0u);
-  EXPECT_EQ(count_sent_to<raft::AppendRequest>(3), 0u);
-  driver_->announce_commit(info(3).member);
   EXPECT_EQ(count_sent_to<raft::AppendRequest>(3), 1u);
+  answer(2);
+  EXPECT_EQ(count_sent_to<raft::Heartbeat>(2), 1u);
+  EXPECT_EQ(count_sent_to<raft::Heartbeat>(3), 0u);  // it has not acknowledged the entry yet
+  answer(3);
+  EXPECT_EQ(count_sent_to<raft::Heartbeat>(3), 1u);
+  EXPECT_EQ(loop_.timers.size(), 0u);
 }
 
 }  // namespace

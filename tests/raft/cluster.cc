@@ -53,7 +53,6 @@ void Cluster::crash(Node& node) {
   node.snapshots_wanted.clear();
   node.fresh.clear();
   node.reads.clear();
-  node.deferred.reset();
 }
 
 void Cluster::tear(Node& node, std::size_t jobs) {
@@ -71,7 +70,6 @@ bool Cluster::drain(Node& node) {
   bool any = false;
   while (node.core && node.core->has_ready()) {
     raft::Ready ready = node.core->take_ready();
-    if (const auto last = node.core->deferred(); node.prompt && last) node.core->send_deferred(*last);
     if (ready.empty()) continue;
     any = true;
     for (raft::Message& message : ready.messages) send(node, std::move(message));

@@ -47,12 +47,9 @@ struct Node {
   std::deque<raft::LogRead> log_reads;
   std::vector<Index> snapshots_wanted;
   std::vector<raft::ReadResult> reads;
-  std::vector<Entry> fresh;       // given to the appliers since it was last looked at
-  bool prompt = true;             // its driver sends at once what the core has deferred: commits, withheld entries
-  bool sends_later = false;       // with !prompt: after a while, else never
-  std::optional<Index> deferred;  // its driver has set the timer: what deferred() was then
-  bool slow_disk = false;         // jobs wait for complete()
-  bool no_payloads = false;       // a restart gives the core metadata only, as wal/ does
+  std::vector<Entry> fresh;  // given to the appliers since it was last looked at
+  bool slow_disk = false;    // jobs wait for complete()
+  bool no_payloads = false;  // a restart gives the core metadata only, as wal/ does
   std::uint64_t boots = 0;
 };
 

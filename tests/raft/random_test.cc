@@ -20,8 +20,9 @@
 namespace raft_test {
 namespace {
 
-constexpr int kHealTicksMax = 600;        // liveness: far more than elections, snapshots and catching up need
-constexpr std::size_t kNetworkMax = 400;  // messages under way; older ones are lost
+constexpr int kHealTicksMax = 600;          // liveness: far more than elections, snapshots and catching up need
+constexpr std::uint64_t kLeaseContext = 0;  // those of reads count from 1
+constexpr std::size_t kNetworkMax = 400;    // messages under way; older ones are lost
 
 struct Read {
   Index floor;  // what was committed when it began
@@ -47,8 +48,6 @@ class Schedule {
       options.priority = static_cast<int>(random_.below(3));
       Node& node = cluster_.add(each, options, std::move(disk));
       node.slow_disk = random_.chance(2, 5);
-      node.prompt = random_.chance(1, 2);
-      node.sends_later = random_.chance(1, 2);
       cluster_.start(node);
     }
     lossy_ = random_.below(4);
@@ -96,7 +95,7 @@ class Schedule {
   void step() {
     const std::uint64_t dice = random_.below(1000);
     Node& node = any_node();
-    if (random_.chance(1, 10)) send_deferred(any_node());
+    if (random_.chance(1, 10)) ask_for_read_lease(any_node());
     if (dice < 100) {
       if (node.core) node.core->tick(node.options.tick_micros);
     } else if (dice < 180) {
@@ -144,15 +143,9 @@ class Schedule {
     }
   }
 
-  // What drivers do in their own time: some send what is deferred after a while, others never; some hear of callers that wait on a follower.
-  void send_deferred(Node& node) {
-    if (!node.core) return;
-    if (node.prompt) {
-      random_.chance(1, 2) ? node.core->hurry(any_node().member) : node.core->announce_commit(any_node().member);
-    } else if (node.sends_later) {
-      if (node.deferred) node.core->send_deferred(*node.deferred);
-      node.deferred = node.deferred ? std::nullopt : node.core->deferred();
-    }
+  // A lease delays commits, and must change nothing else. Its answer is no linearizable index.
+  void ask_for_read_lease(Node& node) {
+    if (node.core && random_.chance(1, 10)) node.core->read_lease(kLeaseContext);
   }
 
   void partition() {
@@ -304,6 +297,7 @@ class Schedule {
   }
 
   void check_read(Node& node, const raft::ReadResult& read) {
+    if (read.context == kLeaseContext) return;
     const auto found = reads_.find(read.context);
     if (found == reads_.end()) return fail(name(node.member) + " answered a read twice");
     if (read.ok) ++reads_answered_;

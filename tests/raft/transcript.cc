@@ -9,9 +9,7 @@
 //   transfer N [M] | stall N on|off | full N on|off          the disk is slow; is full
 //   change N voters=... [learners=...]      | floor N index | install N from M [index] | plan N from M | fail N
 //   takeover N                              the operator's word for a lost majority
-//   prompt N on|off | deferred_send N [waited]          the driver sends what is deferred at once (at first: on) | now; all, or up to
-//                                         `waited`, has waited since the last time
-//   deferred N | hurry N M | announce N M
+//   lease N context | caught_up N           asks the leader for a read lease | prints Core::caught_up()
 //   slow N | fast N | persist N [count]     disk: jobs wait | complete at once | complete some
 //   deliver [N>M] [count]                   all until quiet, or only those of one link (count: so many of them)
 //   drop [N>M] | cut N>M ... | isolate N | heal | down N M | up N M | crash N | restart N
@@ -334,19 +332,10 @@ class Transcript {
       say(core(words).change_configuration({wanted.voters, {}, wanted.learners, {}}));
     } else if (command == "takeover")
       core(words).take_over(info(parse_member(words.plain.at(1))));
-    else if (command == "prompt")
-      node(words).prompt = words.plain.at(2) == "on";
-    else if (command == "deferred_send")
-      core(words).send_deferred(Index(number(2, core(words).status().last.index.value)));
-    else if (command == "deferred") {
-      settle();
-      const auto last = core(words).deferred();
-      out_ << words.plain[1] << ": " << (last ? "deferred up to " + std::to_string(last->value) : "nothing deferred")
-           << "\n";
-    } else if (command == "hurry")
-      core(words).hurry(parse_member(words.plain.at(2)));
-    else if (command == "announce")
-      core(words).announce_commit(parse_member(words.plain.at(2)));
+    else if (command == "lease")
+      core(words).read_lease(number(2, 0));
+    else if (command == "caught_up")
+      out_ << words.plain[1] << (core(words).caught_up() ? ": caught up\n" : ": not caught up\n");
     else if (command == "floor")
       set_floor(words);
     else if (command == "install" || command == "plan")

@@ -112,7 +112,7 @@ TEST_F(ShimChain, DoomedBetweenParts_Ends) {
     world.database("app.db").doom_local_writer(base::make_error(Code::kLeaseLost, "another one came first"));
     return base::ok();
   });
-  EXPECT_EQ(db.exec(kLarge), code(SQLITE_IOERR, Code::kLeaseLost));
+  EXPECT_EQ(db.exec(kLarge), code(SQLITE_BUSY, Code::kLeaseLost));
   expect_nothing_was_applied();
 }
 

@@ -244,7 +244,7 @@ TEST(ShimContention, OverdueTransaction_SaysSoAndTheWaiterGoesOn) {
       std::this_thread::yield();
     }
     EXPECT_TRUE(doomed);
-    EXPECT_EQ(open.exec("COMMIT"), code(SQLITE_IOERR, Code::kLeaseLost));
+    EXPECT_EQ(open.exec("COMMIT"), code(SQLITE_BUSY, Code::kLeaseLost));
     EXPECT_EQ(vfs::last_error().message, reason.message);
     EXPECT_EQ(sqlite3_get_autocommit(open.get()), 1);
     waiter.join();
@@ -291,7 +291,7 @@ TEST(ShimContention, OverdueInTheMiddleOfItsCommit_DoomedOrCommitted) {
     limit.join();
     // The limit may also strike when the log has decided, and the writer is not out yet. That is too late.
     if (doomed && rc != SQLITE_OK) {
-      EXPECT_EQ(rc, code(SQLITE_IOERR, Code::kLeaseLost)) << round;
+      EXPECT_EQ(rc, code(SQLITE_BUSY, Code::kLeaseLost)) << round;
     } else {
       EXPECT_EQ(rc, SQLITE_OK) << round << ": " << base::to_string(vfs::last_error());
     }
@@ -438,6 +438,25 @@ TEST(ShimLease, LeaseElsewhere_IsAwaitedInsideTheUpgrade) {
   EXPECT_EQ(db.exec("BEGIN; SELECT * FROM t; INSERT INTO t VALUES (1); COMMIT"), SQLITE_OK);
   leader.join();
   EXPECT_EQ(asked.load(), 1);
+}
+
+// The leader says "busy" also while the lease is only slow to come back from another node.
+TEST(ShimLease, UpgradeWhileTheLeaseIsElsewhere_AsksAgain) {
+  World world;
+  Db db("app.db");
+  ASSERT_EQ(db.exec("CREATE TABLE t(x); BEGIN; SELECT * FROM t"), SQLITE_OK);
+  std::atomic<int> asked{0};
+  world.gate().lease([&asked]() -> std::optional<base::Result<vfs::Grant>> {
+    if (asked.fetch_add(1) >= 2) return std::nullopt;
+    return base::Result<vfs::Grant>(base::make_error(Code::kBusy, "queued"));
+  });
+  std::thread leader([&] {
+    EXPECT_TRUE(world.gate().await_waiting());
+    world.gate().grant_waiting();
+  });
+  EXPECT_EQ(db.exec("INSERT INTO t VALUES (1); COMMIT"), SQLITE_OK);
+  leader.join();
+  EXPECT_EQ(asked.load(), 3);
 }
 
 TEST(ShimLease, GrantAfterTheWaiterLeft_IsGivenBack) {

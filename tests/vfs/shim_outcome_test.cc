@@ -211,7 +211,7 @@ TEST_F(ShimOutcome, DoomedInsideAStatement_IsNotALostWrite) {
   ASSERT_EQ(sqlite3_step(insert), SQLITE_ROW);
   ASSERT_EQ(sqlite3_finalize(insert), SQLITE_OK);
   world_.database("app.db").doom_local_writer(base::make_error(Code::kLeaseLost, "the lease ended"));
-  EXPECT_EQ(db_.exec("COMMIT"), code(SQLITE_IOERR, Code::kLeaseLost));
+  EXPECT_EQ(db_.exec("COMMIT"), code(SQLITE_BUSY, Code::kLeaseLost));
   expect_only_first_row();
 }
 
@@ -263,7 +263,7 @@ TEST_F(ShimOutcome, DoomedTransaction_FailsRollsBackAndRevertsNothing) {
     ASSERT_EQ(database.status().apply_blocked_by, "local connection");
     EXPECT_FALSE(published->has_value());
 
-    EXPECT_EQ(db_.exec("COMMIT") & 0xff, SQLITE_IOERR);
+    EXPECT_EQ(db_.exec("COMMIT"), code(SQLITE_BUSY, Code::kLeaseLost));
     EXPECT_EQ(sqlite3_get_autocommit(db_.get()), 1);
     world_.settle();
     ASSERT_TRUE(published->has_value() && (*published)->has_value());
@@ -277,15 +277,39 @@ TEST_F(ShimOutcome, DoomedTransaction_FailsRollsBackAndRevertsNothing) {
   world_.expect_replay_equals_file("app.db");
 }
 
-TEST_F(ShimOutcome, DoomedTransaction_ReadsOfTheWalFailToo) {
+// After BUSY inside a statement, SQLite would keep the transaction open with half of that statement.
+TEST_F(ShimOutcome, DoomedTransaction_ReadsAndSpillsUntilItsCommit) {
   ASSERT_EQ(db_.exec("CREATE TABLE u(y)"), SQLITE_OK);
-  ASSERT_EQ(reader_.exec("BEGIN IMMEDIATE; INSERT INTO t VALUES (2)"), SQLITE_OK);  // has nothing of u in its cache
+  // It has nothing of u in its cache.
+  ASSERT_EQ(reader_.exec("PRAGMA cache_size=5; BEGIN IMMEDIATE; INSERT INTO t VALUES (2)"), SQLITE_OK);
   world_.database("app.db").doom_local_writer(base::make_error(Code::kLeaseLost, "the lease ended"));
-  EXPECT_EQ(reader_.exec("SELECT * FROM u"), code(SQLITE_IOERR, Code::kLeaseLost));
-  reader_.exec("ROLLBACK");
+  EXPECT_EQ(reader_.exec("WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM c WHERE n<300) INSERT INTO u "
+                         "SELECT randomblob(1000) FROM c"),
+            SQLITE_OK);
+  EXPECT_EQ(reader_.rows("SELECT count(*) FROM u"), "300");
+  EXPECT_EQ(reader_.exec("COMMIT"), code(SQLITE_BUSY, Code::kLeaseLost));
   EXPECT_EQ(vfs::last_error().message, "the lease ended");
+  EXPECT_EQ(reader_.exec("COMMIT"), SQLITE_ERROR);  // no transaction is active
   EXPECT_EQ(reader_.rows("SELECT count(*) FROM u"), "0");
+  expect_only_first_row();
   ASSERT_EQ(reader_.exec("INSERT INTO t VALUES (2)"), SQLITE_OK);
+}
+
+// A statement in autocommit mode may never end. SQLite rolls it back after any error.
+TEST_F(ShimOutcome, DoomedStatement_EndsAtItsNextSpill) {
+  const auto doom = [](sqlite3_context* context, int, sqlite3_value**) {
+    static_cast<vfs::Database*>(sqlite3_user_data(context))
+        ->doom_local_writer(base::make_error(Code::kLeaseLost, "the lease ended"));
+  };
+  ASSERT_EQ(
+      sqlite3_create_function(db_.get(), "doom", 0, SQLITE_UTF8, &world_.database("app.db"), doom, nullptr, nullptr),
+      SQLITE_OK);
+  EXPECT_EQ(db_.exec("PRAGMA cache_size=5; WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM c) INSERT INTO t "
+                     "SELECT CASE n WHEN 100 THEN doom() ELSE randomblob(1000) END FROM c"),
+            code(SQLITE_BUSY, Code::kLeaseLost));
+  expect_only_first_row();
+  EXPECT_EQ(db_.exec("INSERT INTO t VALUES (2)"), SQLITE_OK);
+  EXPECT_EQ(db_.rows("PRAGMA integrity_check"), "ok");
 }
 
 // --- SQLite fails after the commit was allowed --------------------------------------------------------------------------
