@@ -8,7 +8,7 @@
 namespace ext {
 namespace {
 
-enum class Kind : std::uint8_t { kFunction, kTable };
+enum class Kind : std::uint8_t { kFunction, kSet };
 
 struct Planned {
   const char* name;
@@ -21,7 +21,7 @@ constexpr char kMetrics[] = "will show counters and times of the node; today use
 
 constexpr Planned kPlanned[] = {
     {"hql_query", kRead},
-    {"hql_metrics", kMetrics, Kind::kTable},
+    {"hql_metrics", kMetrics, Kind::kSet},
 };
 
 base::Error not_built(const Planned& planned) {
@@ -59,9 +59,9 @@ const sqlite3_module& module() {
 base::Status register_planned(sqlite3* db) {
   for (const Planned& planned : kPlanned) {
     void* const row = const_cast<Planned*>(&planned);
-    const int rc = planned.kind == Kind::kTable ? sqlite3_create_module_v2(db, planned.name, &module(), row, nullptr)
-                                                : sqlite3_create_function_v2(db, planned.name, -1, kActs, row, x_call,
-                                                                             nullptr, nullptr, nullptr);
+    const int rc = planned.kind == Kind::kSet ? sqlite3_create_module_v2(db, planned.name, &module(), row, nullptr)
+                                              : sqlite3_create_function_v2(db, planned.name, -1, kActs, row, x_call,
+                                                                           nullptr, nullptr, nullptr);
     if (rc != SQLITE_OK)
       return base::make_error(base::Code::kInternal,
                               std::string("cannot register ") + planned.name + ": " + sqlite3_errstr(rc));
