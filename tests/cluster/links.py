@@ -1,4 +1,4 @@
-"""Links between the nodes of a cluster that a test can delay, and cut one pair at a time.
+"""Links between the nodes of a cluster that a test can delay, and cut or stall one pair at a time.
 
 Each node is reached through a door of its own: a proxy at the address that the configuration names, while the node listens beside it. The first
 bytes of a connection say which node dials (docs/FORMATS.md, "Wire"), so the door knows which link it is.
@@ -19,6 +19,10 @@ def sleep_until(moment):
     time.sleep(max(0, moment - time.monotonic()))  # tidy: allow(sleep) the delay of a link
 
 
+def pairs_between(groups):
+    return {frozenset((a, b)) for group in groups for other in groups if other is not group for a in group for b in other}
+
+
 class Links:
     def __init__(self, cluster, delay_s=0):
         """Before the nodes start: changes their configurations. `delay_s` is for each way."""
@@ -26,6 +30,7 @@ class Links:
         self.ports = []  # where the nodes listen
         self.greeting = None  # the last one that passed
         self.cut_pairs, self.open, self.lock, self.doors = set(), [], threading.Lock(), []
+        self.stalled_pairs, self.healed = set(), threading.Condition(self.lock)
         for behind, server in enumerate(cluster.servers, free_ports(len(cluster.servers))):
             with open(server.config, encoding="utf-8") as file:
                 text = file.read()
@@ -62,32 +67,44 @@ class Links:
                     inside.close()
                     return outside.close()
                 self.open.append((pair, outside, inside))
-            inside.sendall(greeting)
         except OSError:
             return outside.close()
-        for one, other in ((outside, inside), (inside, outside)):
-            threading.Thread(target=self.copy, args=(one, other), daemon=True).start()
-        return None
+        back = threading.Thread(target=self.copy, args=(pair, inside, outside), daemon=True)
+        back.start()
+        self.copy(pair, outside, inside, greeting)
+        back.join()
+        with self.lock:
+            self.open = [each for each in self.open if each[1] is not outside]
+        inside.close()
+        return outside.close()
 
-    def copy(self, one, other):
+    def copy(self, pair, one, other, first=b""):
         on_the_way = queue.SimpleQueue()
-        threading.Thread(target=self.deliver, args=(on_the_way, one, other), daemon=True).start()
+        on_the_way.put((0, first))
+        delivery = threading.Thread(target=self.deliver, args=(pair, on_the_way, one, other), daemon=True)
+        delivery.start()
         try:
             while data := one.recv(65536):
                 on_the_way.put((time.monotonic() + self.delay_s, data))
         except OSError:
             pass
         on_the_way.put(None)
+        delivery.join()
 
-    @staticmethod
-    def deliver(on_the_way, one, other):
+    def wait_while_stalled(self, pair):
+        with self.healed:
+            self.healed.wait_for(lambda: pair not in self.stalled_pairs)
+
+    def deliver(self, pair, on_the_way, one, other):
         try:
             other.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             for due, data in iter(on_the_way.get, None):
                 sleep_until(due)
+                self.wait_while_stalled(pair)
                 other.sendall(data)
         except OSError:
             pass
+        self.wait_while_stalled(pair)
         for each in (one, other):
             try:
                 each.shutdown(socket.SHUT_RDWR)
@@ -97,7 +114,7 @@ class Links:
     def cut(self, *groups):
         """Nodes of different groups do not reach each other any more."""
         with self.lock:
-            self.cut_pairs = {frozenset((a, b)) for group in groups for other in groups if other is not group for a in group for b in other}
+            self.cut_pairs = pairs_between(groups)
             gone = [each for each in self.open if each[0] in self.cut_pairs]
             self.open = [each for each in self.open if each[0] not in self.cut_pairs]
         for _, outside, inside in gone:
@@ -107,9 +124,15 @@ class Links:
                 except OSError:
                     pass
 
+    def stall(self, *groups):
+        """As cut(), but no connection is closed: the bytes arrive after heal(), as when a network drops packets for a while."""
+        with self.lock:
+            self.stalled_pairs = pairs_between(groups)
+
     def heal(self):
         with self.lock:
-            self.cut_pairs = set()
+            self.cut_pairs, self.stalled_pairs = set(), set()
+            self.healed.notify_all()
 
     def close(self):
         for door in self.doors:
