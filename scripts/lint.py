@@ -1,9 +1,9 @@
 #!/usr/bin/python3 -B
-"""Runs the linters of the languages other than C++: ruff, mypy, ESLint and ShellCheck. Exit 0: no findings.
+"""Runs the linters of the languages other than C++: ruff, mypy, ESLint, ShellCheck, gofmt and go vet. Exit 0: no findings.
 
     scripts/lint.py [FILE ...]      default: every file of the checkout
 
-Files that are older than these checks are named in scripts/lint_exempt.txt and stay out. mypy leaves out the tests. ShellCheck comes with
+Files that are older than these checks are named in scripts/lint_exempt.txt and stay out. mypy leaves out the tests. ShellCheck and Go come with
 scripts/setup; the others are installed into build/lint at the first run.
 """
 import os
@@ -19,7 +19,7 @@ EXEMPT = "scripts/lint_exempt.txt"
 PIP_PACKAGES = ["ruff==0.17.8", "mypy==2.5.0"]
 NPM_PACKAGES = ["eslint@9.39.5", "@eslint/js@9.39.5", "globals@17.15.1"]
 SKIPPED_FOLDERS = {".git", "build", "node_modules", "hiqlite-data", "__pycache__"}
-SUFFIXES = {".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript", ".cjs": "javascript"}
+SUFFIXES = {".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript", ".cjs": "javascript", ".go": "go"}
 
 
 def all_files() -> Iterator[Path]:
@@ -65,15 +65,35 @@ def install_tools() -> None:
 
 def passes(name: str, words: list[str], files: list[Path]) -> bool:
     good = not files or subprocess.run([*words, *files], cwd=ROOT, check=False).returncode == 0
+    return tell(name, files, good)
+
+
+def tell(name: str, files: list[Path], good: bool) -> bool:
     print(f"{name}: {len(files)} files, {'no findings' if good else 'FAILED'}", flush=True)
     return good
+
+
+def gofmt_passes(files: list[Path]) -> bool:
+    if not files:
+        return tell("gofmt", files, True)
+    done = subprocess.run(["gofmt", "-d", *files], stdout=subprocess.PIPE, text=True, check=False)
+    print(done.stdout, end="")
+    return tell("gofmt", files, done.returncode == 0 and not done.stdout)  # older versions exit with 0 after a difference
+
+
+def go_vet_passes(files: list[Path]) -> bool:
+    """It checks whole packages, and needs their dependencies. So it leaves out a folder without a go.sum."""
+    files = [file for file in files if file.with_name("go.sum").exists()]
+    folders = sorted({file.parent for file in files})
+    codes = [subprocess.run(["go", "vet"], cwd=folder, env=dict(os.environ, CGO_ENABLED="0"), check=False).returncode for folder in folders]
+    return tell("go vet", files, not any(codes))
 
 
 def main(names: list[str]) -> int:
     exempt = exempt_files()
     files = [Path(name).resolve() for name in names] or list(all_files())
-    python, shell, javascript = ([file for file in files if file not in exempt and language_of(file) == language]
-                                 for language in ("python", "shell", "javascript"))
+    python, shell, javascript, go = ([file for file in files if file not in exempt and language_of(file) == language]
+                                     for language in ("python", "shell", "javascript", "go"))
     install_tools()
     results = [
         passes("ruff", [f"{TOOLS}/bin/ruff", "check", "--quiet", "--no-cache", "--config", "ruff.toml"], python),
@@ -81,6 +101,8 @@ def main(names: list[str]) -> int:
                         f"--cache-dir={TOOLS}/mypy"], [file for file in python if not file.is_relative_to(ROOT / "tests")]),
         passes("ESLint", [f"{TOOLS}/node_modules/.bin/eslint", "--max-warnings=0"], javascript),
         passes("ShellCheck", ["shellcheck", "--external-sources"], shell),
+        gofmt_passes(go),
+        go_vet_passes(go),
     ]
     return 0 if all(results) else 1
 

@@ -11,6 +11,8 @@ def lint(name, text):
     (ROOT / "build").mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as folder:  # ESLint looks only below its configuration
         Path(folder, name).write_text(text, encoding="utf-8")
+        Path(folder, "go.mod").write_text("module sample\n\ngo 1.19\n", encoding="utf-8")
+        Path(folder, "go.sum").touch()
         done = subprocess.run([ROOT / "scripts" / "lint.py", Path(folder, name)], capture_output=True, text=True, check=False)
     return done.returncode, [line.partition(":")[0] for line in done.stdout.splitlines() if line.endswith("FAILED")]
 
@@ -31,6 +33,15 @@ class Lint(unittest.TestCase):
 
     def test_UnquotedVariable_FailsShellCheck(self):
         self.assertEqual(lint("a", "#!/bin/sh\nls $1\n"), (1, ["ShellCheck"]))
+
+    def test_GoodGoFile_Passes(self):
+        self.assertEqual(lint("a.go", "package a\n\nvar One = 1\n"), (0, []))
+
+    def test_UnformattedGo_FailsGofmt(self):
+        self.assertEqual(lint("a.go", "package a\n\nvar One=1\n"), (1, ["gofmt"]))
+
+    def test_SelfAssignment_FailsGoVet(self):
+        self.assertEqual(lint("a.go", "package a\n\nfunc F(n int) {\n\tn = n\n}\n"), (1, ["go vet"]))
 
 
 if __name__ == "__main__":
