@@ -243,7 +243,7 @@ if(HQL_TESTS)
   list(APPEND folders bench
        tests/support tests/base tests/raft tests/wal tests/pages tests/cache tests/kv tests/net tests/vfs tests/node tests/exec tests/http
        tests/backup tests/changes
-       tests/sim tests/ext tests/cli tests/hosts tests/packages tests/cluster tests/compat tests/power tests/fuzz tests/house tests/acceptance)
+       tests/sim tests/ext tests/cli tests/hosts tests/packages tests/cluster tests/faults tests/compat tests/power tests/fuzz tests/house tests/acceptance)
 endif()
 foreach(folder ${folders})
   if(EXISTS ${CMAKE_SOURCE_DIR}/${folder}/CMakeLists.txt)

@@ -1,0 +1,5 @@
+# The fault test. scripts/soak runs its long form.
+foreach(name three_nodes five_nodes)
+  hql_python_test(faults_${name} SCRIPT test_faults.py ARGS ${name} LABELS cluster TIMEOUT 900)
+endforeach()
+set_tests_properties(faults_three_nodes faults_five_nodes PROPERTIES PROCESSORS 2 COST 100)

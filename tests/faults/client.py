@@ -1,0 +1,142 @@
+"""One client: a thread of an application that runs a workload on connections that it never reopens. Also what each error code means."""
+import contextlib
+import itertools
+import random
+import sqlite3
+import threading
+import traceback
+
+from history import FAILED, OK, UNKNOWN, Op
+
+URI = "file:hiqlite.db?vfs=hiqlite"
+BUSY_TIMEOUT_S = 2
+KEY_LIFE_NS = 2_000_000_000  # clients move on to new keys, so that the checker gets many short histories
+KEYS_AT_ONCE = 2
+# After a slow step a client rests this many times as long. So a slow machine gets less load, not an endless queue of writers.
+REST_FACTOR, REST_MAX_S = 12, 3
+
+# The extended codes of docs/ERRORS.md that a fault may cause. Any other one is a violation.
+UNKNOWN_OUTCOME, COMMITTED, FENCED, STOPPED = 19466, 19978, 26131, 17429
+NOT_APPLIED = {
+    sqlite3.SQLITE_BUSY: "SQLITE_BUSY", sqlite3.SQLITE_BUSY_RECOVERY: "SQLITE_BUSY_RECOVERY", sqlite3.SQLITE_BUSY_SNAPSHOT: "SQLITE_BUSY_SNAPSHOT",
+    18181: "HQL_NO_QUORUM", 18437: "HQL_WAITING_FOR_NODES", 18693: "HQL_TIMEOUT", 18949: "HQL_BUSY", 19205: "HQL_LEASE_LOST",
+}
+DOCUMENTED = NOT_APPLIED | {UNKNOWN_OUTCOME: "HQL_UNKNOWN_OUTCOME", COMMITTED: "HQL_COMMITTED"}
+
+
+class Client(threading.Thread):
+    """A subclass is a workload. Its step() returns true when it has done its work, and raises the error of a statement."""
+
+    PAUSE_S = 0.15  # the mean time between two steps
+
+    def __init__(self, app):
+        super().__init__(daemon=True, name=f"{app.name}.{type(self).__name__.lower()}")
+        self.app, self.recorder, self.clock = app, app.recorder, app.clock
+        self.rng = random.Random(f"{app.seed} {self.name}")
+        self.db = self.plain = self.statement = None
+        self.words, self.abandoned = itertools.count(), set()
+        self.worked_at, self.last_error = -1, ""  # when the last successful step began
+        self.rest_s = 0
+        self.hurry_since, self.woken = -1, threading.Event()
+
+    def run(self):
+        try:
+            self.plain = self.app.connect(":memory:")
+            while not self.attempt(self.connect):
+                self.pause()
+            while not (self.rest() or self.pause()):
+                began = self.clock.now()
+                if self.attempt(self.step):
+                    self.worked_at = began
+                self.rest_s = min(REST_FACTOR * (self.clock.now() - began) / 1e9, REST_MAX_S) * self.rng.random()
+        except Exception:
+            self.violation("a client crashed", traceback.format_exc())
+
+    def connect(self):
+        self.one("SELECT hql_barrier()", on=self.plain)  # a new node has the tables after it
+        self.db = self.open(URI)
+        return True
+
+    def open(self, uri):
+        self.statement = f"open {uri}"
+        return self.app.connect(uri, timeout=BUSY_TIMEOUT_S)
+
+    def pause(self):
+        """True when the run is over."""
+        return self.app.stopping.wait(self.rng.uniform(0, 2 * self.PAUSE_S) / (4 if self.hurries() else 1))
+
+    def rest(self):
+        if not self.hurries():
+            self.woken.wait(self.rest_s)
+        self.woken.clear()
+        return self.app.stopping.is_set()
+
+    def hurry(self, since):
+        """The test waits for a successful step that begins after `since`."""
+        self.hurry_since = since
+        self.woken.set()
+
+    def hurries(self):
+        return self.worked_at < self.hurry_since
+
+    def attempt(self, action):
+        try:
+            return action()
+        except sqlite3.Error as error:
+            code = error.sqlite_errorcode
+            self.last_error = f"{self.statement}: {error} (code {code})"
+            if code in DOCUMENTED:
+                self.recorder.count(DOCUMENTED[code])
+            else:
+                last = self.plain.execute("SELECT hql_last_error()").fetchone()[0]
+                self.violation(f"undocumented error {code}", f"{self.last_error}; hql_last_error(): {last}")
+            return False
+
+    def violation(self, kind, text):
+        self.recorder.violation(kind, f"{self.name}: {text}")
+
+    def one(self, sql, *parameters, on=None):
+        """The first value of the result, or None."""
+        self.statement = sql
+        rows = (on or self.db).execute(sql, parameters).fetchall()
+        return rows[0][0] if rows else None
+
+    @contextlib.contextmanager
+    def transaction(self, begin="BEGIN IMMEDIATE"):
+        try:
+            self.one(begin)
+            yield
+            self.one("COMMIT")
+        finally:
+            self.db.rollback()  # nothing after a commit
+
+    def word(self):
+        """A value that nobody else writes, and that is no part of another one."""
+        return f"<{self.name.partition('.')[0]}{type(self).__name__[0]}{next(self.words)}>"
+
+    def key(self):
+        """One of the keys that all clients use at this time."""
+        period = self.clock.now() // KEY_LIFE_NS
+        keys = (f"{period}.{number}" for number in itertools.count(self.rng.randrange(KEYS_AT_ONCE)))
+        return next(key for key in keys if key not in self.abandoned)
+
+    @contextlib.contextmanager
+    def operation(self, model, key, f, arg="", **more):
+        """Records the block as one operation. The block sets `out`; its error decides the outcome."""
+        op = Op(model, key, f, str(arg), client=self.name, node=self.app.node, **more)
+        number = self.recorder.begin(op)
+        outcome = OK
+        try:
+            yield op
+        except sqlite3.Error as error:
+            code = error.sqlite_errorcode
+            if code == FENCED and model == "lock":
+                op.out = "0"
+            elif code in NOT_APPLIED or code == FENCED:
+                outcome = FAILED
+            elif code != COMMITTED or f == "read":
+                outcome = UNKNOWN
+                self.abandoned.add(key.removeprefix("locked-"))  # each open operation on a key can double the checker's work
+            raise
+        finally:
+            self.recorder.end(number, op, outcome)

@@ -1,0 +1,277 @@
+"""The faults. Each is a context manager: it injects the fault and confirms it, yields while the fault lasts, and then repairs.
+
+A first round has each given kind once. After it the kinds are random, last longer at times, and a second fault may overlap the first.
+After each fault, every client must work again on the connection that it had before.
+"""
+import contextlib
+import dataclasses
+import os
+import signal
+import time
+
+from harness import wait_until
+from history import NEVER
+from nodes import DELAY_S
+
+# These wait for no leader, so they can happen during another fault.
+OVERLAPPING = ("kill_attached", "kill_owner", "kill_node", "pause_attached", "pause_owner", "pause_node", "cut_node", "stall_node", "cut_one_link")
+KINDS = (*OVERLAPPING, "kill_leader", "kill_cluster", "pause_leader", "partition_leader", "slow_links", "wipe", "fall_behind",
+         "transfer_leader", "demote", "replace_member")
+USE_LINKS = ("cut_node", "stall_node", "cut_one_link", "partition_leader", "fall_behind")
+TO_WIPED, TO_RUNNING = "snapshot transfer to a wiped node", "snapshot transfer to a running node"
+EFFECTS = {"wipe": TO_WIPED, "fall_behind": TO_RUNNING}  # what must be seen at least once
+
+SHORT_S = (0.2, 0.6)
+LONG_S = ((0.2, 1), (1, 4), (1, 4), (10, 14))  # the last one is beyond commit_timeout_ms and session_timeout_ms
+# So much log makes a snapshot cheaper than a replay. A node that has a log replays up to 128 MiB, which is also the reach of /changes.
+WIPED_LOG_MIB, BEHIND_LOG_MIB, LOG_STEP_MIB = 24, 144, 24
+WRITE_BALLAST = f"""WITH RECURSIVE step(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM step WHERE n < {LOG_STEP_MIB})
+    SELECT sum(hql_execute('UPDATE ballast SET bytes = randomblob(1048576)')) FROM step"""
+SNAPSHOT_INSTALLED = "SELECT count(*) FROM hql_events WHERE kind = 'copy' AND text LIKE 'the log goes on after entry%'"
+
+
+@dataclasses.dataclass
+class Fault:
+    nodes: set
+    begin: int
+    end: int = NEVER
+
+
+class Nemesis:
+    def __init__(self, nodes, follower, rng):
+        self.nodes, self.rng, self.links, self.clock, self.report = nodes, rng, nodes.links, nodes.clock, nodes.report
+        self.follower, self.faults = follower, []
+
+    def run(self, kinds, seconds):
+        end = time.monotonic() + seconds
+        self.nodes.all[0].ask("CREATE TABLE ballast AS SELECT 0 AS bytes", "--db", "ballast.db")
+        self.prove("the start")
+        for kind in self.rng.sample(kinds, len(kinds)):
+            self.round([kind], self.rng.uniform(*SHORT_S))
+        while time.monotonic() < end:
+            first = self.rng.choice(KINDS)
+            fitting = [kind for kind in OVERLAPPING if not (kind in USE_LINKS and first in USE_LINKS)]
+            overlap = first != "kill_cluster" and self.rng.random() < 0.4
+            self.round([first, self.rng.choice(fitting)] if overlap else [first], self.rng.uniform(*self.rng.choice(LONG_S)))
+
+    def round(self, kinds, seconds):
+        with contextlib.ExitStack() as stack:
+            for kind in kinds:
+                self.faults.append(Fault(set(), self.clock.now()))
+                stack.enter_context(contextlib.contextmanager(getattr(self, kind))())
+                self.report.counts[kind] += 1
+                print(f"{self.faults[-1].begin / 1e9:8.1f} s  {kind} {sorted(self.faults[-1].nodes)} for {seconds:.1f} s", flush=True)
+            time.sleep(seconds)  # tidy: allow(sleep) the length of a fault
+        self.prove(" and ".join(kinds))
+        for fault in self.faults[-len(kinds):]:
+            fault.end = self.clock.now()
+
+    def prove(self, after):
+        for node, clients in self.nodes.late_clients("prove").items():
+            for client in clients:
+                self.report.violation("a client did not work again", f"at {self.clock.now() / 1e9:.3f} s, after {after}: {client}")
+            print(f"restarting node {node.id}, whose clients do not work: {clients}\nits status: {node.status()}", flush=True)
+            self.faults.append(Fault({node.id}, self.clock.now()))
+            node.kill_all()
+            node.start()
+            self.faults[-1].end = self.clock.now()
+
+    def hit(self, node):
+        self.faults[-1].nodes.add(node.id)
+        return node
+
+    def victim(self):
+        """Any node that no other fault has hit at present."""
+        taken = {node for fault in self.faults[-2:] if fault.end == NEVER for node in fault.nodes}
+        return self.hit(self.rng.choice([node for node in self.nodes.all if node.id not in taken]))
+
+    def others(self, *nodes):
+        return [node for node in self.nodes.all if node not in nodes]
+
+    def elect_without(self, *nodes):
+        self.nodes.leader(self.others(*nodes))
+        self.report.counts["election"] += 1
+
+    # Kills
+
+    def kill_attached(self):
+        node = self.victim()
+        node.kill([self.rng.choice(node.attached())])
+        yield
+        node.start()
+
+    def kill_owner(self):
+        node = self.victim()
+        node.kill([node.owner()])
+        wait_until(node.status, f"a successor to run node {node.id}")
+        yield
+        node.start()
+
+    def kill_node(self):
+        node = self.victim()
+        node.kill_all()
+        yield
+        node.start()
+
+    def kill_leader(self):
+        node = self.hit(self.nodes.leader())
+        node.kill_all()
+        self.elect_without(node)
+        yield
+        node.start()
+
+    def kill_cluster(self):
+        for node in self.nodes.all:
+            for pid in self.hit(node).pids():
+                os.kill(pid, signal.SIGSTOP)  # all nodes end at one moment
+        for node in self.nodes.all:
+            node.kill_all()
+        yield
+        for node in self.nodes.all:
+            node.start()
+
+    # Pauses
+
+    @staticmethod
+    @contextlib.contextmanager
+    def paused(pids):
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
+            os.waitid(os.P_PID, pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        yield
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+
+    def pause_attached(self):
+        with self.paused([self.rng.choice(self.victim().attached())]):
+            yield
+
+    def pause_owner(self):
+        with self.paused([self.victim().owner()]):
+            yield
+
+    def pause_node(self):
+        node = self.victim()
+        with self.paused([node.owner(), *node.attached()]):
+            yield
+
+    def pause_leader(self):
+        node = self.hit(self.nodes.leader())
+        with self.paused([node.owner()]):
+            self.elect_without(node)
+            yield
+
+    # The network
+
+    def separate(self, how, *nodes):
+        how([node.id for node in nodes], [node.id for node in self.others(*nodes)])
+
+    def cut_node(self):
+        self.separate(self.links.cut, self.victim())
+        yield
+        self.links.heal()
+
+    def stall_node(self):
+        self.separate(self.links.stall, self.victim())
+        yield
+        self.links.heal()
+
+    def cut_one_link(self):
+        self.links.cut([self.victim().id], [self.victim().id])
+        yield
+        self.links.heal()
+
+    def partition_leader(self):
+        """The leader is in the largest minority."""
+        minority = [self.hit(self.nodes.leader())]
+        minority += [self.victim() for _ in range(len(self.nodes.all) // 2 - 1)]
+        self.separate(self.rng.choice((self.links.cut, self.links.stall)), *minority)
+        self.elect_without(*minority)
+        yield
+        self.links.heal()
+
+    def slow_links(self):
+        self.links.delay_s = self.rng.uniform(0.005, 0.1)
+        yield
+        self.links.delay_s = DELAY_S
+
+    # Lost data and snapshots
+
+    def grow_log(self, node, mib):
+        """Grows the log, but not the databases. Keeps the client of /changes within the reach of the log."""
+        marks = []
+        for _ in range(mib // LOG_STEP_MIB):
+            marks.append(int(self.order(node, "SELECT hql_last_index()")))
+            if len(marks) >= 3:
+                wait_until(lambda: self.follower.position >= marks[-3], "the client of /changes to follow")
+            self.order(node, WRITE_BALLAST, "--db", "ballast.db")
+
+    def snapshots(self, node):
+        return int(self.order(node, SNAPSHOT_INSTALLED))
+
+    def wipe(self):
+        self.nodes.wait_redundant()
+        node = self.victim()
+        node.wipe()
+        self.grow_log(self.others(node)[0], WIPED_LOG_MIB)
+        node.start()
+        yield
+        self.nodes.wait_redundant()
+        self.report.counts[TO_WIPED] += self.snapshots(node)
+
+    def fall_behind(self):
+        """The applications of this node keep their connections while it installs a snapshot."""
+        node = self.victim()
+        before = self.snapshots(node)
+        self.separate(self.links.cut, node)
+        self.grow_log(self.nodes.leader(self.others(node)), BEHIND_LOG_MIB)
+        yield
+        self.links.heal()
+        self.order(node, "SELECT hql_barrier()")
+        self.report.counts[TO_RUNNING] += self.snapshots(node) - before
+
+    # Members
+
+    def order(self, node, sql, *words):
+        """Repeats an idempotent statement while there is no leader or its outcome is unknown."""
+        def accepted():
+            done = node.server.run("exec", *words, sql, check=False)
+            passing = any(f"HQL_{name}" in done.stderr for name in ("NO_QUORUM", "TIMEOUT", "BUSY", "UNKNOWN_OUTCOME", "COMMITTED"))
+            assert done.returncode == 0 or passing, f"{sql} on node {node.id}: {done.stderr}"
+            return done.returncode == 0 and done
+        return wait_until(accepted, f"{sql} on node {node.id}").stdout
+
+    def wait_role(self, node, role):
+        def roles():
+            return {member["id"]: member["role"] for member in self.nodes.leader().status().get("members", [])}
+        wait_until(lambda: (seen := roles()) and seen.get(node.id) == role, f"node {node.id} to have the role {role}")
+
+    def transfer_leader(self):
+        self.nodes.wait_redundant()
+        node = self.rng.choice(self.others(self.nodes.leader()))
+        self.order(node, f"SELECT hql_transfer_leader({node.id})")
+        yield
+
+    def demote(self):
+        self.nodes.wait_redundant()
+        node = self.victim()
+        self.order(node, f"SELECT hql_member_demote({node.id})")
+        self.wait_role(node, "learner")
+        yield
+        self.order(node, f"SELECT hql_member_promote({node.id})")
+        self.nodes.wait_redundant()
+
+    def replace_member(self):
+        """An operator retires a machine, and later adds an empty one."""
+        self.nodes.wait_redundant()
+        node = self.victim()
+        other = self.rng.choice(self.others(node))
+        node.wipe()
+        self.nodes.leader()
+        self.order(other, f"SELECT hql_member_remove({node.id})")
+        self.wait_role(node, None)
+        yield
+        self.order(other, f"SELECT hql_member_add({node.id}, '127.0.0.1:{node.raft_port}', '127.0.0.1:{node.api_port}')")
+        node.start()
+        self.nodes.wait_redundant()
+        self.report.counts[TO_WIPED] += self.snapshots(node)

@@ -1,0 +1,151 @@
+"""The fault test: real processes with default settings, all workloads at once, under faults (docs/TESTING.md, "The fault test").
+
+    HQL_BUILD=build/release [HQL_SEED=N] [HQL_FAULTS_SECONDS=S] /usr/bin/python3 tests/faults/test_faults.py [three_nodes] [five_nodes]
+
+Without HQL_FAULTS_SECONDS the two scenes share one round of all kinds of faults. With it, each scene has all kinds, and then random ones
+until half of that time is over.
+"""
+import contextlib
+import os
+import random
+import signal
+import sys
+import traceback
+
+import history
+import spoil
+from application import WORKLOADS
+from follower import Follower, mistakes
+from report import Report
+from workloads import SCHEMA
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
+from final_state import agreed_state, check_backup  # noqa: E402
+from harness import main, new_seed, wait_until  # noqa: E402
+from nemesis import EFFECTS, KINDS, Nemesis  # noqa: E402
+from nodes import Nodes  # noqa: E402
+from porcupine import Porcupine  # noqa: E402
+
+SECONDS = float(os.environ.get("HQL_FAULTS_SECONDS", 0)) / 2
+OF_BOTH = ("kill_owner", "partition_leader")
+OF_FIVE = ("kill_node", "cut_one_link", "stall_node", "pause_attached", "pause_leader", "wipe", "demote", "transfer_leader")
+OF_THREE = tuple(kind for kind in KINDS if kind not in OF_BOTH + OF_FIVE)
+OPERATIONS_MIN = 3  # of each kind. The waits for every client after each fault make many more, however slow the machine is.
+
+
+@contextlib.contextmanager
+def part(name, report):
+    """A part that fails is a violation. The other parts still run."""
+    try:
+        yield
+    except Exception as error:
+        traceback.print_exc()
+        report.violation(f"{name} failed", str(error) or repr(error))
+
+
+def check_changes(follower, nodes, state):
+    last = next(each["applied_index"] for each in nodes.all[0].status()["databases"] if each["name"] == "hiqlite.db")
+    try:
+        wait_until(lambda: follower.position >= last, "the client of /changes")
+    except AssertionError:
+        nodes.report.violation("/changes did not catch up", f"it is at {follower.position} of {last}; last answer: {follower.last_answer}")
+        return
+    commits = [commit for commit in follower.commits if commit[1]]
+    for mistake in mistakes(list(follower.commits), state["list"], state["total"]):
+        nodes.report.violation("/changes is wrong", mistake)
+    for anomaly, spoiled in spoil.spoiled_changes(commits).items():
+        if not any(mistakes(spoiled, state["list"], state["total"])):
+            nodes.report.violation("a spoiled history was accepted", f"/changes with a {anomaly}")
+
+
+def check_history(porcupine, by_key, report):
+    """Returns the legal histories."""
+    histories = [(model, key, ops) for (model, key), ops in by_key.items()]
+    legal = []
+    for each, (result, detail) in zip(histories, porcupine.judge("by-key.jsonl", histories, explain=True), strict=True):
+        model, key, ops = each
+        if result == "Ok":
+            legal.append(each)
+            report.counts["linearizable operations"] += len(ops)
+        else:
+            what = f"{model} under a lock" if key.startswith("locked-") else model
+            report.violation(f"not linearizable: {what}" if result == "Illegal" else "the checker timed out", f"{model} {key}: {detail}")
+    return legal
+
+
+def check_canaries(porcupine, legal, report):
+    for anomaly in spoil.ANOMALIES:
+        spoiled = spoil.spoiled_histories(anomaly, legal)
+        if not spoiled:
+            report.violation("too little happened", f"no history has a place for the anomaly {anomaly.__name__}")
+        for (model, key, _), (result, _) in zip(spoiled, porcupine.judge(f"{anomaly.__name__}.jsonl", spoiled, explain=False), strict=True):
+            if result == "Illegal":
+                report.counts["spoiled histories rejected"] += 1
+            else:
+                report.violation("a spoiled history was accepted", f"{anomaly.__name__} in {model} {key}: {result}")
+
+
+def start(nodes, rng):
+    """Forms the cluster and starts the load. Returns the client of /changes."""
+    for node in nodes.all:
+        node.start()
+    nodes.wait_redundant()
+    for statement in SCHEMA:
+        nodes.all[0].ask(statement)
+    for node in nodes.all:
+        node.ask("SELECT hql_barrier()")
+    follower = Follower(nodes, random.Random(rng.random()))
+    follower.start()
+    wait_until(lambda: follower.position, "the first position of /changes")
+    nodes.start_load()
+    return follower
+
+
+def run(workspace, count, kinds):
+    seed = new_seed()
+    print(f"{count} nodes, HQL_SEED={seed}, files in {workspace.path}", flush=True)
+    porcupine, report, clock, rng = Porcupine(workspace.path), Report(workspace.path), history.Clock(), random.Random(f"{seed} {count}")
+    state = None
+    with Nodes(workspace, count, seed, clock, report) as nodes:
+        follower = start(nodes, rng)
+        nemesis = Nemesis(nodes, follower, rng)
+        with part("the run", report):
+            nemesis.run(kinds, SECONDS)
+            for clients in nodes.late_clients("stop").values():
+                report.violation("a call did not return", "; ".join(clients))
+            print(f"{clock.now() / 1e9:8.1f} s  checking", flush=True)
+            nodes.all[0].ask("INSERT INTO lists VALUES ('last', '')")  # /changes tells of this commit at once
+            state = agreed_state(nodes)
+        if state:
+            with part("the check of /changes", report):
+                check_changes(follower, nodes, state)
+            with part("the restore", report):
+                check_backup(nodes, state)
+        else:
+            for node in nodes.all:
+                print(f"status of node {node.id}: {node.status()}")
+        follower.stopping.set()
+    ops = history.load(workspace.path, report)
+    final = state and {model: {key: value for key, value in state[model].items() if key != "total"} for model in state if model != "total"}
+    legal = check_history(porcupine, history.by_key(ops, final, clock.now(), nemesis.faults), report)
+    if not state:
+        report.conclude(seed)
+    check_canaries(porcupine, legal, report)
+    report.require({name: OPERATIONS_MIN for workload in WORKLOADS for name in workload.COUNTED})
+    report.require(dict.fromkeys([*kinds, *(EFFECTS[kind] for kind in kinds if kind in EFFECTS)], 1))
+    if sum(report.counts[f"/changes from node {node.id}"] > 0 for node in nodes.all) < 2:
+        report.violation("too little happened", "the client of /changes got commits from fewer than two nodes")
+    report.conclude(seed)
+
+
+def three_nodes(workspace):
+    run(workspace, 3, KINDS if SECONDS else OF_BOTH + OF_THREE)
+
+
+def five_nodes(workspace):
+    run(workspace, 5, KINDS if SECONDS else OF_BOTH + OF_FIVE)
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the nodes are killed too
+    main(three_nodes, five_nodes)
