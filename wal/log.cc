@@ -28,7 +28,7 @@ LogImpl::LogImpl(base::Env& env, Options options)
     : env_(env),
       options_(std::move(options)),
       identity_(options_.identity),
-      store_(env, options_.dir, options_.segment_size, options_.ready_segments) {}
+      store_(env, options_.dir, std::min(options_.segment_size, kFirstSegmentSize), options_.ready_segments) {}
 
 base::Status LogImpl::not_poisoned() const {
   if (!poisoned_) return base::ok();
@@ -52,9 +52,15 @@ void LogImpl::set_cluster(std::uint64_t cluster) { identity_.cluster = cluster; 
 
 // --- segments -----------------------------------------------------------------------------------------------------------
 
+void LogImpl::resize_segments(std::uint64_t size) {
+  CHECK(size >= kSegmentSizeMin);
+  CHECK(size % kBlockSize == 0);
+  store_.resize(std::min(size, options_.segment_size));
+}
+
 SegmentHeader LogImpl::next_header() const {
   SegmentHeader header;
-  header.segment_size = options_.segment_size;
+  header.segment_size = store_.segment_size();
   header.sequence = sequence_max_ + 1;
   header.salt = env_.random();
   header.first_lsn = tail_.next_lsn;
@@ -79,6 +85,7 @@ base::Status LogImpl::next_segment(SegmentStart start) {
     return poison(made.error());
   }
   ++sync_count_;
+  header.segment_size = made->size;
   sequence_max_ = header.sequence;
   settled_from_ = {};
   state_.rebased_from = {};
@@ -94,20 +101,23 @@ base::Status LogImpl::next_segment(SegmentStart start) {
   return base::ok();
 }
 
-base::Status LogImpl::recycle() {
+std::size_t LogImpl::segments_below(Index floor) const {
   // Keep the segment with the first entry. A header that was written after
   // damage does not tell how the log continued, so check where that entry is.
   const EntryIndex& index = state_.index;
-  const std::uint64_t first_needed =
-      index.holds(index.first_index()) ? index.at(index.first_index()).sequence : UINT64_MAX;
+  const Index first = std::max(floor.next(), index.first_index());
+  const std::uint64_t first_needed = index.holds(first) ? index.at(first).sequence : UINT64_MAX;
   // Everything before the last segment that begins at or below the floor can go.
   std::size_t keep = 0;
   for (std::size_t i = 1; i < segments_.size(); ++i) {
     const SegmentHeader& header = segments_[i].header;
-    if (header.start == SegmentStart::kClean && header.last.index <= state_.floor.index &&
-        header.sequence <= first_needed)
-      keep = i;
+    if (header.start == SegmentStart::kClean && header.last.index <= floor && header.sequence <= first_needed) keep = i;
   }
+  return keep;
+}
+
+base::Status LogImpl::recycle() {
+  const std::size_t keep = segments_below(state_.floor.index);
   std::vector<Segment> gone(std::make_move_iterator(segments_.begin()),
                             std::make_move_iterator(segments_.begin() + static_cast<std::ptrdiff_t>(keep)));
   segments_.erase(segments_.begin(), segments_.begin() + static_cast<std::ptrdiff_t>(keep));
@@ -213,7 +223,7 @@ base::Status LogImpl::write_pieces(std::uint8_t flags, Durability wanted) {
   do {
     const std::uint64_t least = kBlockSize * (first && !echo_items_.empty() ? 2 : 1);
     const bool fits_better =
-        first && total > room() && total <= kSplitMin && total <= options_.segment_size - kDataStart;
+        first && total > room() && total <= kSplitMin && total <= store_.segment_size() - kDataStart;
     if (must_switch_ || room() < least || fits_better) {
       // Sync first: the header of the next segment declares everything before it durable.
       if (tail_.offset != synced_.offset) HQL_TRY(sync_tail());
@@ -352,6 +362,26 @@ base::Status LogImpl::seal() {
   return write_items(kFlagSeal, Durability::kSynced);
 }
 
+// A full disk has no room for the record that would free it. So the floor goes into the header of the first segment
+// that stays; recovery takes the highest floor of all headers and records. One copy of the header is whole at any time.
+base::Status LogImpl::write_floor_in_place(LogId floor, base::Micros time) {
+  HQL_TRY(sync());
+  Segment& segment = segments_[segments_below(floor.index)];
+  HQL_ASSIGN(file, store_.file(segment));
+  SegmentHeader header = segment.header;
+  header.floor = floor;
+  header.floor_time = time;
+  const Bytes block = encode(header);
+  for (const std::uint64_t offset : {std::uint64_t{0}, std::uint64_t{kBlockSize}}) {
+    if (base::Status written = file->write(offset, block); !written)
+      return written.error().code == base::Code::kFull ? written : poison(written.error());
+    if (base::Status synced = file->sync(); !synced) return poison(synced.error());
+    ++sync_count_;
+  }
+  segment.header = std::move(header);
+  return base::ok();
+}
+
 base::Status LogImpl::set_floor(LogId floor) {
   HQL_TRY(not_poisoned());
   const WholeOrPoisoned whole(*this);
@@ -365,7 +395,10 @@ base::Status LogImpl::set_floor(LogId floor) {
   item.header.term = floor.term;
   item.header.time = state_.index.at(floor.index).time;
   items_.assign(1, item);
-  HQL_TRY(write_items(0, Durability::kSynced));
+  base::Status written = write_items(0, Durability::kSynced);
+  if (!written && written.error().code == base::Code::kFull && segments_below(floor.index) > 0)
+    written = write_floor_in_place(floor, item.header.time);
+  HQL_TRY(std::move(written));
   apply_items();
   return recycle();
 }

@@ -24,6 +24,9 @@ using base::LogId;
 inline constexpr std::size_t kBlockSize = 4096;        // a batch starts on a block and is padded to full blocks
 inline constexpr std::size_t kHardStateSizeMax = 256;  // the log does not interpret it
 
+// A log starts with segments of at most this size, so that an idle node takes little disk. See Log::resize_segments().
+inline constexpr std::uint64_t kFirstSegmentSize = std::uint64_t{4} << 20;
+
 struct Identity {
   std::uint64_t cluster = 0;  // 0 until the node belongs to a cluster
   base::NodeId node;
@@ -34,7 +37,7 @@ struct Identity {
 struct Options {
   std::string dir;  // <data_dir>/log; made when missing
   Identity identity;
-  std::uint64_t segment_size = std::uint64_t{64} << 20;  // bytes, a multiple of kBlockSize, >= 64 KiB
+  std::uint64_t segment_size = std::uint64_t{64} << 20;  // at most; bytes, a multiple of kBlockSize, >= 64 KiB
   int ready_segments = 2;                                // how many segments are kept zero-filled and ready
 };
 
@@ -100,6 +103,7 @@ class Log {
   // (names the place; the caller must not report such an entry as missing).
   virtual base::Result<std::vector<base::Entry>> read(Index first, Index last, std::size_t bytes_max) = 0;
   // Records on disk that entries up to `floor` are no longer needed. Then recycles segments that are completely below it.
+  // Works on a full disk too, if it frees a segment.
   virtual base::Status set_floor(LogId floor) = 0;
   // After a snapshot was installed. The log is then empty and starts after `floor`, an entry of time `time`.
   virtual base::Status reset(LogId floor, base::Micros time) = 0;
@@ -111,6 +115,9 @@ class Log {
   virtual void set_cluster(std::uint64_t cluster) = 0;
 
   // Any thread:
+  // New segments get this size, but at most Options::segment_size. prepare_segments() removes ready segments that are larger.
+  // `size`: bytes, a multiple of kBlockSize, at least 64 KiB.
+  virtual void resize_segments(std::uint64_t size) = 0;
   [[nodiscard]] virtual std::uint64_t bytes() const = 0;  // of live segments
   [[nodiscard]] virtual bool poisoned() const = 0;
   // False after an append that was only written, until the next sync. If that sync fails: false for ever.

@@ -36,6 +36,7 @@ class LogImpl final : public Log {
   base::Status reset(LogId floor, base::Micros time) override;
   base::Result<bool> prepare_segments() override { return store_.prepare_slice(); }
   void set_cluster(std::uint64_t cluster) override;
+  void resize_segments(std::uint64_t size) override;
   [[nodiscard]] std::uint64_t bytes() const override { return bytes_; }
   [[nodiscard]] bool poisoned() const override { return poisoned_; }
   [[nodiscard]] bool synced() const override { return all_synced_; }
@@ -57,6 +58,9 @@ class LogImpl final : public Log {
   base::Status sync_tail();
   base::Status grow(std::uint64_t end);
   base::Status next_segment(SegmentStart start);
+  // How many segments at the front hold nothing after `floor`.
+  [[nodiscard]] std::size_t segments_below(Index floor) const;
+  base::Status write_floor_in_place(LogId floor, base::Micros time);
   base::Status give_up(base::Error error);
   base::Status poison(const base::Error& error);
   [[nodiscard]] base::Status not_poisoned() const;

@@ -53,7 +53,7 @@ base::Status SegmentStore::adopt(const std::vector<std::string>& names) {
       HQL_ASSIGN(file, env_.open(path, base::OpenMode::kReadOnly));
       HQL_ASSIGN(size, file->size());
       if (size == segment_size_) {
-        ready_.push_back(path);
+        ready_.push_back({path, size});
         continue;
       }
     }
@@ -67,29 +67,32 @@ std::string SegmentStore::next_name(const char* suffix) {
   return dir_ + "/" + std::to_string(next_number_.fetch_add(1)) + suffix;
 }
 
-std::string SegmentStore::take_ready() {
+SegmentStore::Ready SegmentStore::take_ready(std::uint64_t size) {
   base::MutexLock lock(mutex_);
-  if (ready_.empty()) return {};
-  std::string path = std::move(ready_.back());
-  ready_.pop_back();
+  const auto found = std::find_if(ready_.begin(), ready_.end(), [size](const Ready& each) { return each.size > size; });
+  if (found == ready_.end()) return {};
+  Ready file = std::move(*found);
+  ready_.erase(found);
   ready_count_ = static_cast<int>(ready_.size());
-  return path;
+  return file;
 }
 
-void SegmentStore::give_back(std::string path) {
+void SegmentStore::give_back(Ready file) {
   base::MutexLock lock(mutex_);
-  ready_.push_back(std::move(path));
+  ready_.push_back(std::move(file));
   ready_count_ = static_cast<int>(ready_.size());
 }
 
-base::Result<NewSegment> SegmentStore::make_live(const SegmentHeader& header) {
+base::Result<NewSegment> SegmentStore::make_live(SegmentHeader header) {
   NewSegment made;
-  std::string from = take_ready();
-  const bool ready = !from.empty();
-  if (!ready) from = next_name(".tmp");
+  const Ready taken = take_ready();
+  const bool ready = !taken.path.empty();
+  const std::string from = ready ? taken.path : next_name(".tmp");
+  if (ready) header.segment_size = taken.size;
+  made.size = header.segment_size;
   auto opened = env_.open(from, ready ? base::OpenMode::kReadWrite : base::OpenMode::kCreate);
   if (!opened) {
-    if (ready) give_back(from);
+    if (ready) give_back(taken);
     if (opened.error().code == base::Code::kFull) note_full();
     return opened.error();
   }
@@ -99,15 +102,15 @@ base::Result<NewSegment> SegmentStore::make_live(const SegmentHeader& header) {
   Bytes bytes = encode(header);
   bytes.resize(kDataStart);
   std::copy(bytes.begin(), bytes.begin() + kBlockSize, bytes.begin() + kBlockSize);
-  if (!ready) bytes.resize(std::min<std::uint64_t>(segment_size_, kShortSize));
-  made.zeroed_to = ready ? segment_size_ : bytes.size();
+  if (!ready) bytes.resize(std::min<std::uint64_t>(made.size, kShortSize));
+  made.zeroed_to = ready ? made.size : bytes.size();
   if (base::Status written = made.file->write(0, bytes); !written) {
     made.file.reset();
     if (written.error().code != base::Code::kFull) return written.error();
     note_full();
     // The file still has its old name, so nobody reads it. A short new file is not worth keeping.
     if (ready) {
-      give_back(from);
+      give_back(taken);
     } else if (base::Status removed = env_.remove(from); !removed) {
       return removed.error();
     }
@@ -122,11 +125,12 @@ base::Result<NewSegment> SegmentStore::make_live(const SegmentHeader& header) {
 
 base::Status SegmentStore::recycle(const std::string& path) {
   if (const auto fault = HQL_FAULT_POINT("wal.recycle")) return fault->error("recycle " + path);
+  const std::uint64_t wanted_size = segment_size_;
   bool keep = false;
   {
     HQL_ASSIGN(file, env_.open(path, base::OpenMode::kReadWrite));
     HQL_ASSIGN(size, file->size());
-    keep = size == segment_size_ && ready_count_ < ready_wanted_;
+    keep = size == wanted_size && ready_count_ < ready_wanted_;
   }
   if (!keep) return env_.remove(path);
   const std::string to = next_name(".free");
@@ -134,7 +138,7 @@ base::Status SegmentStore::recycle(const std::string& path) {
   // Make the new name durable before the file gets another header. Otherwise a
   // crash could bring the file back under its live name, with later content.
   HQL_TRY(env_.sync_dir(dir_));
-  give_back(to);
+  give_back({to, wanted_size});
   note_space();
   return base::ok();
 }
@@ -145,6 +149,11 @@ base::Result<bool> SegmentStore::prepare_slice() {
     return fault->error("prepare a segment in " + dir_);
   }
   if (!filling_) {
+    filling_size_ = segment_size_;
+    if (const Ready large = take_ready(filling_size_); !large.path.empty()) {
+      HQL_TRY(env_.remove(large.path));
+      return false;
+    }
     if (ready_count_ >= ready_wanted_) return true;
     filling_path_ = next_name(".tmp");
     auto opened = env_.open(filling_path_, base::OpenMode::kCreate);
@@ -162,15 +171,15 @@ base::Result<bool> SegmentStore::prepare_slice() {
     if (base::Status removed = env_.remove(filling_path_); !removed) return removed.error();
     return error;
   };
-  const Bytes zeros(std::min<std::uint64_t>(kFillSlice, segment_size_ - filled_));
+  const Bytes zeros(std::min<std::uint64_t>(kFillSlice, filling_size_ - filled_));
   if (base::Status written = filling_->write(filled_, zeros); !written) return abandon(written.error());
   if (base::Status synced = filling_->sync(); !synced) return abandon(synced.error());
   filled_ += zeros.size();
-  if (filled_ < segment_size_) return false;
+  if (filled_ < filling_size_) return false;
   filling_.reset();
   const std::string ready = filling_path_.substr(0, filling_path_.size() - 4) + ".free";
   if (base::Status renamed = env_.rename(filling_path_, ready); !renamed) return abandon(renamed.error());
-  give_back(ready);
+  give_back({ready, filling_size_});
   note_space();
   return ready_count_ >= ready_wanted_;
 }

@@ -43,6 +43,7 @@ class WindowReader {
 struct NewSegment {
   std::unique_ptr<base::File> file;
   std::string path;
+  std::uint64_t size = 0;       // in its header: a ready file keeps the size that it was made with
   std::uint64_t zeroed_to = 0;  // bytes that are allocated; the writer grows the file from there
 };
 
@@ -54,7 +55,7 @@ class SegmentStore {
   base::Status adopt(const std::vector<std::string>& names);
   // Makes `header` a live segment, from a ready file or a new short one, durable when it returns. Log lane.
   // Errors: kFull (nothing changed), kIo (the log must be poisoned: names and bytes are uncertain).
-  base::Result<NewSegment> make_live(const SegmentHeader& header);
+  base::Result<NewSegment> make_live(SegmentHeader header);
   // A live segment that is no longer needed becomes ready, or goes when there are enough. Log lane. Errors: kIo.
   base::Status recycle(const std::string& path);
   // A slice of zero-filling. True: nothing left to do. Maintenance lane. Errors: kFull, kIo; both harmless to the log.
@@ -62,28 +63,38 @@ class SegmentStore {
   // Opens a live segment's file when it is closed. Errors: kIo.
   base::Result<base::File*> file(Segment& segment);
 
+  // The size of the files that are prepared from now on. Any thread.
+  void resize(std::uint64_t size) { segment_size_ = size; }
+  [[nodiscard]] std::uint64_t segment_size() const { return segment_size_; }
+
   void note_full() { space_failed_ = true; }
   void note_space() { space_failed_ = false; }
   // The disk was full when last asked, and at most one ready segment is left.
   [[nodiscard]] bool full() const { return space_failed_ && ready_count_ <= 1; }
 
  private:
-  std::string take_ready();
-  void give_back(std::string path);
+  struct Ready {
+    std::string path;  // empty: there is none
+    std::uint64_t size = 0;
+  };
+  // A ready file that is larger than `size`.
+  Ready take_ready(std::uint64_t size = 0);
+  void give_back(Ready file);
   std::string next_name(const char* suffix);
 
   base::Env& env_;
   const std::string dir_;
-  const std::uint64_t segment_size_;
+  std::atomic<std::uint64_t> segment_size_;
   const int ready_wanted_;
   std::atomic<bool> space_failed_{false};
   std::atomic<int> ready_count_{0};
   std::atomic<std::uint64_t> next_number_{1};
   base::Mutex mutex_;
-  std::vector<std::string> ready_ GUARDED_BY(mutex_);  // paths
+  std::vector<Ready> ready_ GUARDED_BY(mutex_);
   // Of the maintenance lane alone:
   std::unique_ptr<base::File> filling_;
   std::string filling_path_;
+  std::uint64_t filling_size_ = 0;
   std::uint64_t filled_ = 0;
 };
 

@@ -71,6 +71,7 @@ class MemoryLog final : public wal::Log {
   base::Status reset(wal::LogId, base::Micros) override { return base::ok(); }
   base::Result<bool> prepare_segments() override { return true; }
   void set_cluster(std::uint64_t) override {}
+  void resize_segments(std::uint64_t) override {}
   [[nodiscard]] std::uint64_t bytes() const override { return 0; }
   [[nodiscard]] bool poisoned() const override { return false; }
   [[nodiscard]] bool synced() const override { return !unsynced; }

@@ -200,6 +200,60 @@ TEST_F(LogTest, Prepare_Repeated_EndsWithReadySegmentsThatAreUsed) {
   open();
 }
 
+// The process dies at each step in turn. The log then begins at the old floor or at the new one, and is never damaged.
+TEST_F(LogTest, SetFloor_NoRoomForItsRecord_FreesSegments) {
+  open();
+  env_.set_space(env_.used() + 5 * options_.segment_size);
+  while (append(entries(1, 100))) continue;
+  ASSERT_EQ(log_->append_batch({entries(1, 100)}).error().code, Code::kFull);
+  const auto full = env_.snapshot();
+  const Model before = model_;
+  const std::uint64_t floor = model_.last().index.value - 20;
+  for (std::uint64_t step = 1;; ++step) {
+    env_.arm(step, Fault::kDie);
+    const bool moved = set_floor(floor).has_value();
+    if (!env_.fired()) {
+      ASSERT_TRUE(moved);
+      break;
+    }
+    log_.reset();
+    env_.power_cut();
+    auto opened = wal::Log::open(env_, options_);
+    ASSERT_TRUE(opened) << opened.error().message;
+    ASSERT_FALSE(opened->damage) << step;
+    if (opened->recovered.floor.index && !moved) model_.set_floor(model_.entries.at(floor - 1).id);
+    ASSERT_EQ(difference(model_, *opened), "") << step;
+    opened->log.reset();
+    env_.restore(full);
+    model_ = before;
+    open();
+  }
+  env_.arm(0, Fault::kDie);
+  EXPECT_LT(count_files(".seg"), 4u);
+  open();
+  EXPECT_FALSE(damage_);
+  EXPECT_TRUE(append(entries(1, 100)));
+}
+
+TEST_F(LogTest, ResizeSegments_ReadyOnesOfAnotherSize_AreUsedOrRemoved) {
+  options_ = make_options(256 << 10);
+  open();
+  const auto prepare = [this](std::uint64_t size) {
+    log_->resize_segments(size);
+    while (!*log_->prepare_segments()) continue;
+  };
+  const std::uint64_t empty = env_.used();
+  prepare(1 << 20);
+  EXPECT_EQ(env_.used(), empty + 2 * options_.segment_size);
+  prepare(64 << 10);
+  EXPECT_EQ(env_.used(), empty + (128 << 10));
+  prepare(256 << 10);
+  for (int i = 0; i < 10; ++i) ASSERT_TRUE(append(entries(1, 100'000)));
+  EXPECT_EQ(count_files(".free"), 0u);
+  open();
+  EXPECT_FALSE(damage_);
+}
+
 TEST_F(LogTest, DiskFull_ReadySegmentsLeft_FullBeforeTheLastIsUsedAndAcceptedAgainLater) {
   open();
   while (!*log_->prepare_segments()) continue;
