@@ -19,6 +19,10 @@ using base::Status;
 // Payloads kept in memory for waiting items, over all databases; beyond it they are read from the log when their turn comes.
 constexpr std::size_t kKeptBytesMax = std::size_t{64} << 20;
 constexpr std::size_t kReadBytesMax = std::size_t{4} << 20;
+// A read of the log waits behind the syncs of new entries. One read per item would publish one item per sync.
+constexpr std::size_t kReadAheadMax = 4096;  // items
+constexpr std::uint64_t kReadWasteMax = 16;  // entries of other databases that are read with each item
+constexpr std::size_t kBacklogMin = 4;       // items; fewer are ordinary traffic, which never waits for a checkpoint
 constexpr base::Micros kRetry = 200 * base::kMillisecond;  // after a full disk or an I/O error
 constexpr std::uint64_t kFrameHeader = 24;
 constexpr base::Micros kLookEach = 50;  // per database, so that a look at all of them takes 1 % of the lane at most
@@ -126,7 +130,15 @@ bool ApplyQueue::stopped(DatabaseId id) const {
 
 std::uint64_t ApplyQueue::take_frames(DatabaseId id) {
   const auto it = databases_.find(id);
-  return it == databases_.end() ? 0 : std::exchange(it->second.frame_bytes, 0);
+  if (it == databases_.end()) return 0;
+  const std::uint64_t bytes = std::exchange(it->second.frame_bytes, 0);
+  if (bytes >= frame_bytes_max_) pump(id);
+  return bytes;
+}
+
+void ApplyQueue::limit_frames(std::uint64_t bytes, std::function<void(DatabaseId)> reached) {
+  frame_bytes_max_ = bytes;
+  frames_reached_ = std::move(reached);
 }
 
 std::vector<DatabaseId> ApplyQueue::ids() const {
@@ -191,6 +203,9 @@ void ApplyQueue::pump(DatabaseId id) {
   if (database.stopped && item.effect != Effect::kDrop) return;
   // Files are known by name: the ones of a dropped namesake go first. done() of its drop pumps this one.
   if (item.effect == Effect::kCreate && oldest_named(database.name) != id) return;
+  if (item.effect == Effect::kPublish && database.frame_bytes >= frame_bytes_max_ &&
+      database.items.size() >= kBacklogMin)
+    return frames_reached_(id);
   database.busy = true;
   switch (item.effect) {
     // Files come and go durably, and new ones record their creation as base: the log must not forget it afterwards (R8).
@@ -222,17 +237,40 @@ ApplyQueue::Item* ApplyQueue::first_item(DatabaseId id, base::LogId at) {
   return item.id == at ? &item : nullptr;
 }
 
+Index ApplyQueue::read_ahead_to(const Database& database) const {
+  const Index first = database.items.front().id.index;
+  Index last = first;
+  if (kept_bytes_ >= 2 * kKeptBytesMax) return last;
+  for (std::size_t i = 1; i < std::min(database.items.size(), kReadAheadMax); ++i) {
+    const Item& item = database.items[i];
+    if (item.effect != Effect::kPublish || item.id.index.value - first.value > i * kReadWasteMax) break;
+    if (!item.payload) last = item.id.index;
+  }
+  return last;
+}
+
+void ApplyQueue::keep_payloads(Database& database, const std::vector<Entry>& entries) {
+  const Index first = entries.front().id.index;
+  for (Item& item : database.items) {
+    const std::uint64_t place = item.id.index.value - first.value;
+    if (place >= entries.size()) break;
+    if (item.payload || item.id != entries[place].id) continue;
+    item.payload = entries[place].payload;
+    item.bytes += size_of(item.payload);
+    kept_bytes_ += size_of(item.payload);
+  }
+}
+
 bool ApplyQueue::payload_ready(DatabaseId id, Item& item) {
   if (item.payload) return true;
-  hooks_.read_log(item.id.index, item.id.index, kReadBytesMax,
+  hooks_.read_log(item.id.index, read_ahead_to(databases_[id]), kReadBytesMax,
                   [this, id, at = item.id](Result<std::vector<Entry>> entries) {
-                    Item* const waiting = first_item(id, at);
-                    if (waiting == nullptr) return;
+                    if (first_item(id, at) == nullptr) return;
                     if (!entries || entries->empty() || entries->front().id != at) {
                       done(id, entries ? lost(at) : entries.error());
                       return;
                     }
-                    waiting->payload = entries->front().payload;
+                    keep_payloads(databases_[id], *entries);
                     databases_[id].busy = false;
                     pump(id);
                   });

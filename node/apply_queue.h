@@ -69,6 +69,9 @@ class ApplyQueue {
   bool distrust(base::DatabaseId id, const base::Error& why);
   // Bytes of the WAL (about) that a database has got since the last call for it.
   std::uint64_t take_frames(base::DatabaseId id);
+  // A database with a backlog pauses when take_frames() would return `bytes` or more. It calls `reached`, and goes on
+  // with the next take_frames(). So a replay cannot outrun the checkpoints.
+  void limit_frames(std::uint64_t bytes, std::function<void(base::DatabaseId)> reached);
   [[nodiscard]] std::vector<base::DatabaseId> ids() const;
   // Those that a tick has to look at: all but the ones at rest, as they were found a moment ago.
   const std::vector<base::DatabaseId>& at_work();
@@ -123,6 +126,9 @@ class ApplyQueue {
   static void set_aside(Database& database, Item item);
   // True when the payload of the item is there; else it asks the log and pumps again when it has it.
   bool payload_ready(base::DatabaseId id, Item& item);
+  // The last entry that is worth reading together with the first item.
+  [[nodiscard]] base::Index read_ahead_to(const Database& database) const;
+  void keep_payloads(Database& database, const std::vector<base::Entry>& entries);
   // For the image that publishes the chain of entry `at`.
   void read_parts(base::DatabaseId id, base::LogId at, std::uint32_t first, const pages::PartsDone& done);
   // The first item of a database, if it is entry `at`.
@@ -140,6 +146,8 @@ class ApplyQueue {
   base::Index decided_;
   std::size_t kept_bytes_ = 0;
   std::uint64_t published_ = 0;
+  std::uint64_t frame_bytes_max_ = UINT64_MAX;
+  std::function<void(base::DatabaseId)> frames_reached_;
   bool started_ = false;
   bool halted_ = false;
   std::map<std::string, std::set<base::DatabaseId>> named_;  // the ids of databases_

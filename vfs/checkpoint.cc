@@ -19,6 +19,8 @@ namespace {
 constexpr base::Micros kWriterWaitMax = 500 * base::kMillisecond;
 // How long writers wait for a reader of an older state, and how often we look whether it has gone.
 constexpr base::Micros kReaderWaitMax = 5 * base::kMillisecond;
+// The applier waits longer when the WAL is over its limit: during a replay, overlapping readers would never let it restart.
+constexpr base::Micros kApplierWaitMax = 500 * base::kMillisecond;
 constexpr base::Micros kReaderPoll = base::kMillisecond / 10;
 // While the applier changes the header, SQLite finds it torn and asks for WRITER,
 // which it does not get. A moment later the header is complete. So try again.
@@ -126,14 +128,32 @@ DatabaseImpl::Backfill DatabaseImpl::backfill_left() const {
 // Copies the rest while nobody writes. The last transaction may keep its read lock
 // for a moment after it released WRITER. Its own frames cannot be copied until then.
 base::Result<bool> DatabaseImpl::backfill_rest() {
-  const base::Micros deadline = base::posix_env().now() + kReaderWaitMax;
+  const base::Micros began = base::posix_env().now();
+  const bool patient = applier_fills_wal();
   while (true) {
     HQL_ASSIGN(all, backfill(SQLITE_CHECKPOINT_RESTART));
+    if (all) {
+      pinned_at_.reset();
+      return true;
+    }
     const base::Micros now = base::posix_env().now();
-    if (all || now >= deadline) return all;
+    // A long read transaction stops every checkpoint at the same frame. It is waited for once.
+    if (now - began >= kReaderWaitMax && (!patient || pinned_at_ == index_->backfilled())) return false;
+    if (now - began >= kApplierWaitMax) {
+      pinned_at_ = index_->backfilled();
+      return false;
+    }
     const base::MutexLock lock(mutex_);
-    (void)changed_.wait_until(mutex_, now + kReaderPoll);
+    (void)changed_.wait_until(mutex_, now + (now - began < kReaderWaitMax ? kReaderPoll : kReaderWaitMax));
   }
+}
+
+// Whether the WAL is over its limit, and its last transaction came from the log.
+bool DatabaseImpl::applier_fills_wal() {
+  const auto header = index_->header();
+  const base::MutexLock lock(mutex_);
+  return header && std::uint64_t{header->max_frame} * params_.page_size > params_.wal_file_max &&
+         published_ == applied_;
 }
 
 // Frames that writers add during a backfill make it longer. When the

@@ -222,6 +222,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
   base::Status truncate_wal();
   base::Result<bool> backfill(int mode);
   base::Result<bool> backfill_rest();
+  [[nodiscard]] bool applier_fills_wal();
 
   // recovery.cc
   base::Status open_internal_connection();
@@ -245,10 +246,11 @@ class DatabaseImpl final : public Database, private InternalHooks {
   InternalConnection connection_;
   std::unique_ptr<WalIndex> index_;  // the holder of WRITER uses the pages in it
   int wal_fd_ = -1;
-  int wal_writeback_fd_ = -1;       // the same file; nobody syncs this one
-  Writeback checkpoint_writeback_;  // maintenance lane and close()
-  WalRoom wal_room_;                // the holder of WRITER uses it
-  bool started_ = false;            // false while the files are opened: the internal connection may always take WRITER
+  int wal_writeback_fd_ = -1;         // the same file; nobody syncs this one
+  Writeback checkpoint_writeback_;    // maintenance lane and close()
+  std::optional<FrameNo> pinned_at_;  // maintenance lane: frames backfilled when a reader last outlasted the long wait
+  WalRoom wal_room_;                  // the holder of WRITER uses it
+  bool started_ = false;  // false while the files are opened: the internal connection may always take WRITER
   // The result of the keeper's acquire(), which runs inside the first read of the internal connection.
   base::Status keeper_status_;
 
@@ -276,6 +278,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
   std::vector<std::weak_ptr<View>> views_ GUARDED_BY(mutex_);
   pages::PageSums sums_ GUARDED_BY(mutex_);
   base::LogId applied_ GUARDED_BY(mutex_);
+  base::LogId published_ GUARDED_BY(mutex_);  // the last transaction that the applier wrote
   base::LogId base_ GUARDED_BY(mutex_);
   pages::ImageState state_ GUARDED_BY(mutex_) = pages::ImageState::kOk;
   std::string state_reason_ GUARDED_BY(mutex_);

@@ -215,6 +215,7 @@ base::Status DatabaseImpl::finish(Publication& publication) {
   }
   const base::MutexLock lock(mutex_);
   account(job.id, header.size_after, changed);
+  published_ = job.id;
   return base::ok();
 }
 

@@ -87,6 +87,65 @@ TEST(ApplyQueue, WhatStartUpEnqueues_WaitsForStart) {
   EXPECT_EQ(image->ids, (std::vector<LogId>{{Term{1}, Index{3}}, {Term{1}, Index{4}}}));
 }
 
+// A queue with a backlog of 1,000 transactions of one page each, whose payloads are in the log only.
+struct Backlog : ::testing::Test {
+  static constexpr std::uint64_t kLast = 1002;
+  Backlog() : queue(base::posix_env(), lane, lane, factory, hooks()) {
+    Ledger::Database database;
+    database.id = db;
+    database.name = "app.db";
+    queue.add_opened(database, image, pages::ImageState::kOk, {Term{1}, Index{2}});
+    for (std::uint64_t index = 3; index <= kLast; ++index) {
+      Decision decision = transaction(db, index);
+      decision.payload = nullptr;
+      decision.header.patch_count = 1;
+      queue.enqueue(decision);
+    }
+  }
+  ApplyQueue::Hooks hooks() {
+    ApplyQueue::Hooks out;
+    out.progressed = [] {};
+    out.read_log = [this](Index first, Index last, std::size_t, const auto& done) {
+      ++reads;
+      std::vector<base::Entry> entries;
+      for (Index at = first; at <= last; at = at.next())
+        entries.push_back({{Term{1}, at}, base::EntryKind::kData, base::share(base::Bytes(10))});
+      done(std::move(entries));
+    };
+    return out;
+  }
+  void publish_all() {
+    while (!image->answers.empty()) std::exchange(image->answers, {}).front()(base::ok());
+  }
+
+  const base::DatabaseId db{2};
+  const std::shared_ptr<HeldImage> image = std::make_shared<HeldImage>();
+  NoLane lane;
+  NoImages factory;
+  int reads = 0;
+  ApplyQueue queue;
+};
+
+// Each read waits behind a sync of the log.
+TEST_F(Backlog, Payloads_AreReadTogether) {
+  queue.start();
+  publish_all();
+  EXPECT_EQ(queue.applied(), Index{kLast});
+  EXPECT_EQ(reads, 1);
+}
+
+TEST_F(Backlog, FrameLimit_PausesUntilTheFramesAreTaken) {
+  int reached = 0;
+  queue.limit_frames(std::uint64_t{100} * 4096, [&reached](base::DatabaseId) { ++reached; });
+  queue.start();
+  publish_all();
+  EXPECT_EQ(image->ids.size(), 100u);
+  EXPECT_EQ(reached, 1);
+  queue.take_frames(db);
+  publish_all();
+  EXPECT_EQ(image->ids.size(), 200u);
+}
+
 // Wrong bytes that a local transaction has met: no entry of the log says so, and yet the database has to be mended.
 TEST(ApplyQueue, ImageThatStopsByItself_IsNoticed) {
   NoLane lane;
