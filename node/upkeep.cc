@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/planted_bug.h"
-#include "cache/answers.h"
 
 namespace node {
 namespace {
@@ -19,6 +18,9 @@ using base::Result;
 using base::Status;
 
 constexpr std::uint64_t kSyncBytes = std::uint64_t{16} << 20;  // log bytes between two sync points under load
+// Entries between two sync points, if these are kSyncIdle apart. A snapshot covers the log only up to the last one.
+constexpr std::uint64_t kSyncEntries = 1000;
+constexpr Micros kMeasureEvery = base::kSecond;
 constexpr Micros kSealIdle = 300 * base::kMillisecond;
 constexpr Micros kSyncIdle = base::kSecond;
 constexpr Micros kFillPause = 3;                  // zero-filling rests this many times as long as it worked
@@ -27,7 +29,16 @@ constexpr Micros kRoundMax = 60 * base::kSecond;  // a round waits so long for t
 
 }  // namespace
 
+void Upkeep::start() {
+  changed_at_ = synced_at_ = site_.now();
+  synced_index_ = meta_.get().catalogue.at.index;
+  shared_loaded_ = shared_file_.current(cache::State()).value_or(Index{});  // a state without changes is the loaded one
+  // A checkpoint begins after a quarter of wal_file_max. This much may come just before it, and again while it runs.
+  databases_.applying().limit_frames(site_.config.wal_file_max * 3 / 8, [this](DatabaseId db) { checkpoint(db, 0); });
+}
+
 void Upkeep::tick() {
+  measure_volume();
   prepare_segments();
   const std::uint64_t bytes = driver_.appended_bytes();
   if (bytes != seen_bytes_) {
@@ -35,19 +46,21 @@ void Upkeep::tick() {
     changed_at_ = site_.now();
     sealed_ = false;
   }
-  const Micros idle = site_.now() - changed_at_;
-  seal_when_idle(idle);
-  const bool unsynced =
-      databases_.applying().published() != synced_published_ || (!shared_is_saved() && recording_is_cheap());
+  seal_when_idle(site_.now() - changed_at_);
+  // A node that replays its log is not idle, although the log does not grow.
+  const std::uint64_t published = databases_.applying().published();
+  if (std::exchange(seen_published_, published) != published) published_at_ = site_.now();
+  const Micros idle = site_.now() - std::max(changed_at_, published_at_);
+  const bool unsynced = published != synced_published_ || (!shared_is_saved() && recording_is_cheap());
   // Also entries without effect, such as the parts of an aborted chain, fill the log until its floor moves.
-  const bool grown = bytes - synced_bytes_ >= std::min(kSyncBytes, site_.config.log_keep / 4);
-  if (!syncing_) due_ = due_ || grown || (unsynced && idle > kSyncIdle);
+  const bool grown = bytes - synced_bytes_ >= std::min(kSyncBytes, budget_.keep() / 4);
+  const bool many = meta_.get().others && databases_.ledger().at().index.value >= synced_index_.value + kSyncEntries &&
+                    site_.now() - synced_at_ > kSyncIdle;
+  if (!syncing_) due_ = due_ || grown || many || (unsynced && idle > kSyncIdle);
   wished_ = wished_ || copies_.take_wish();
   record_when_possible();
-  if (held_by_copy_ && !syncing_ && !copies_.in_use()) {
-    syncing_ = true;
-    forget(meta_.get().catalogue);
-  }
+  trim();
+  offer_snapshot();
   for (const DatabaseId db : databases_.applying().at_work()) checkpoint(db, idle);
 }
 
@@ -70,8 +83,9 @@ void Upkeep::seal_when_idle(Micros idle) {
 void Upkeep::checkpoint(DatabaseId db, Micros idle) {
   ApplyQueue& applying = databases_.applying();
   Wal& wal = wals_[db];
+  if (wal.checkpointing || site_.life.over()) return;
   wal.bytes += applying.take_frames(db);
-  if (wal.checkpointing || applying.stopped(db)) return;
+  if (applying.stopped(db)) return;
   if (wal.bytes < site_.config.wal_file_max / 4 && (wal.bytes == 0 || idle <= kSyncIdle)) return;
   const SharedImage image = applying.image(db);
   if (!image) return;
@@ -83,11 +97,38 @@ void Upkeep::checkpoint(DatabaseId db, Micros idle) {
       driver_.release_synced();
       wals_[db].checkpointing = false;
       if (!status) site_.events.add("error", "checkpoint: " + base::to_string(status.error()));
+      checkpoint(db, 0);  // a replay may wait for it
     });
   });
 }
 
+// Followers keep the offer up to date too: any of them may lead next.
+void Upkeep::offer_snapshot() {
+  if (!driver_.has_core() || !meta_.get().others) return;
+  const Catalogue& catalogue = meta_.get().catalogue;
+  if (offer_.at != catalogue.at.index) offer_ = budget_.snapshot_offer(catalogue, shared_file_.bytes());
+  driver_.core().offer_snapshot(offer_);
+}
+
 // --- segments ----------------------------------------------------------------------------------------------------------------
+
+void Upkeep::measure_volume() {
+  if (measuring_ || site_.now() < measure_at_) return;
+  measuring_ = true;
+  site_.parts.maintenance->post([this] {
+    const auto free = site_.parts.env->free_bytes(site_.config.data_dir + "/log");
+    site_.post([this, free, log_bytes = log_.bytes()] {
+      measuring_ = false;
+      measure_at_ = site_.now() + kMeasureEvery;
+      if (!free || site_.life.over()) return;  // the last measurement stays
+      const std::uint64_t before = budget_.segment_size();
+      budget_.measured(*free, log_bytes);
+      if (budget_.segment_size() == before) return;
+      log_.resize_segments(budget_.segment_size());
+      prepared_for_ = UINT64_MAX;
+    });
+  });
+}
 
 void Upkeep::prepare_segments() {
   const std::uint64_t bytes = log_.bytes() + driver_.appended_bytes() / site_.config.wal_size;
@@ -127,6 +168,8 @@ void Upkeep::sync(IndexDone done, Record record) {
   waiting_.push_back(std::move(done));
   synced_bytes_ = driver_.appended_bytes();
   synced_published_ = databases_.applying().published();
+  synced_index_ = databases_.ledger().at().index;
+  synced_at_ = site_.now();
   // At a stop in the middle of a chain the databases are synced all the same.
   const bool records = !databases_.ledger().chain_open() && (record == Record::kAlways || recording_is_cheap());
   if (records) {
@@ -218,27 +261,11 @@ void Upkeep::recorded(const Catalogue& catalogue) {
   if (const auto copied = copies_.in_use()) files.push_back(copied->shared);
   shared_file_.keep(std::move(files));
   budget_.passed(catalogue.at.index);
-  forget(catalogue);
-}
-
-// What a copy that somebody is taking needs stays until it has ended.
-void Upkeep::forget(const Catalogue& catalogue) {
-  held_by_copy_ = copies_.in_use().has_value();
-  // Streams of changes go on where they were (changes/followed.h).
-  const bool followed = databases_.ledger().shared()->table().find({cache::kAnswers, cache::kFollowed}) != nullptr;
-  const bool alone = !meta_.get().others && !site_.config.backup_continuous && !followed;
-  const bool purge = alone && !held_by_copy_ && log_.bytes() > 4 * site_.config.wal_size;
-  const base::LogId floor = alone ? (purge ? catalogue.at : base::LogId{}) : floor_in_budget(catalogue);
-  if (!floor.index) return round_over(base::ok(), catalogue.at.index);
-  move_floor(floor, [this, at = catalogue.at.index](const Status& moved) { round_over(moved, at); });
-}
-
-base::LogId Upkeep::floor_in_budget(const Catalogue& catalogue) const {
-  const auto copied = copies_.in_use();
-  const Index floor = budget_.forgettable(copied ? std::min(copied->at.index, catalogue.at.index) : catalogue.at.index);
-  if (floor <= meta_.get().floor.at.index || PLANTED_BUG("log_is_kept")) return {};
-  const auto term = driver_.core().term_at(floor);
-  return term ? base::LogId{*term, floor} : base::LogId{};
+  has_recorded_ = true;
+  trim();
+  offer_ = {};  // a tick may have estimated it before the budget knew this catalogue
+  offer_snapshot();
+  round_over(base::ok(), catalogue.at.index);
 }
 
 void Upkeep::round_over(const Status& status, Index index) {
@@ -262,9 +289,57 @@ void Upkeep::abandon(const base::Error& why) {
 
 // --- the floor ---------------------------------------------------------------------------------------------------------------
 
-void Upkeep::move_floor(base::LogId floor, std::function<void(Status)> done) {
-  const auto configuration = members_.at(floor.index);
-  if (!configuration || floor.index <= meta_.get().floor.at.index) return done(base::ok());
+void Upkeep::trim() {
+  if (trimming_ || !driver_.has_core()) return;
+  const bool alone = !meta_.get().others && !site_.config.backup_continuous && !budget_.followed();
+  if (alone && log_.bytes() <= std::min(4 * site_.config.wal_size, budget_.volume_share())) return;
+  const Index floor = alone ? floor_max() : budget_.forgettable(floor_max());
+  if (floor <= meta_.get().floor.at.index || PLANTED_BUG("log_is_kept")) return;
+  if (!has_recorded_ && !files_hold_catalogue()) return;
+  trimming_ = true;
+  move_floor(floor, [this](const Status& moved) {
+    trimming_ = false;
+    if (!moved) site_.events.add("error", "compacting the log: " + base::to_string(moved.error()));
+  });
+}
+
+// A transfer or a backup that would let the log fill the volume loses its entries. It fails with an error, and writes go on.
+Index Upkeep::floor_max() const {
+  const Index floor = std::min(meta_.get().catalogue.at.index, databases_.applying().applied());
+  const auto copied = copies_.in_use();
+  return copied && log_.bytes() / 2 < budget_.volume_share() ? std::min(floor, copied->at.index) : floor;
+}
+
+bool Upkeep::files_hold_catalogue() const {
+  const Catalogue& catalogue = meta_.get().catalogue;
+  if (shared_loaded_ != catalogue.shared || !driver_.core().status().may_vote) return false;
+  return std::all_of(catalogue.rows.begin(), catalogue.rows.end(), [this](const CatalogueRow& row) {
+    if (databases_.ledger().find(row.id) == nullptr) return true;  // dropped since
+    const SharedImage image = databases_.applying().image(row.id);
+    return image && image->status().base.index >= row.last.index;
+  });
+}
+
+// Continuous backup and streams of changes do not tell the node how far they have read.
+Index Upkeep::needed_by_nobody() const {
+  if (site_.config.backup_continuous || budget_.followed() || !driver_.has_core()) return {};
+  Index held = databases_.ledger().at().index;
+  if (!meta_.get().others) return held;
+  const raft::Status status = driver_.core().status();
+  if (driver_.core().is_leader()) {
+    for (const raft::PeerStatus& peer : status.peers) held = std::min(held, peer.match);
+    return held;
+  }
+  for (const auto& [voter, index] : status.heartbeat_held) held = std::min(held, index);
+  return status.heartbeat_held.empty() ? Index{} : held;
+}
+
+void Upkeep::move_floor(Index index, std::function<void(Status)> done) {
+  if (index <= meta_.get().floor.at.index) return done(base::ok());
+  const auto configuration = members_.at(index);
+  const auto term = driver_.core().term_at(index);
+  if (!configuration || !term) return done(base::ok());
+  const base::LogId floor{*term, index};
   const auto written = [this, floor, configuration = *configuration, done = std::move(done)] {
     driver_.with_log([floor](wal::Log& log) { return log.set_floor(floor); },
                      [this, floor, configuration, done](const Status& status) {
@@ -277,22 +352,12 @@ void Upkeep::move_floor(base::LogId floor, std::function<void(Status)> done) {
   meta_.change([&](Meta& meta) { meta.floor = {floor, configuration, members_.former(floor.index)}; }, written);
 }
 
-// What the catalogue holds the log may forget.
-base::LogId Upkeep::floor_keeping(std::uint64_t keep) const {
-  const Index last = databases_.ledger().at().index;
-  if (keep >= last.value) return {};
-  const Index index = std::min(meta_.get().catalogue.at.index, Index{last.value - keep});
-  if (index <= meta_.get().floor.at.index) return {};
-  const auto term = driver_.core().term_at(index);
-  return term ? base::LogId{*term, index} : base::LogId{};
-}
-
 void Upkeep::compact(std::uint64_t keep, IndexDone done) {
   sync([this, keep, done = std::move(done)](const Result<Index>& synced) {
     if (!synced) return done(synced);
     if (site_.life.over()) return done(site_.life.end() ? *site_.life.end() : hub_.unavailable());
-    const base::LogId wanted = meta_.get().others ? base::LogId{} : floor_keeping(keep);
-    if (!wanted.index) return done(meta_.get().floor.at.index);
+    const std::uint64_t last = databases_.ledger().at().index.value;
+    const Index wanted = std::min({floor_max(), needed_by_nobody(), Index{last - std::min(keep, last)}});
     move_floor(wanted, [this, done](const Status& status) {
       if (status) {
         done(meta_.get().floor.at.index);

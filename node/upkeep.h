@@ -35,7 +35,7 @@ class Upkeep {
         budget_(budget),
         log_(log) {}
 
-  void start() { changed_at_ = site_.now(); }
+  void start();
   void tick();
   // An entry was decided: what waited for the end of a chain may be done.
   void decided() { record_when_possible(); }
@@ -61,12 +61,17 @@ class Upkeep {
   void sync_finished(const base::Status& status, const Catalogue& catalogue);
   void round_over(const base::Status& status, base::Index index);
   void recorded(const Catalogue& catalogue);
-  // Where a cluster's log may begin: what is left is as long as log_keep says, and has what a copy under way needs. {}: it stays.
-  void forget(const Catalogue& catalogue);
-  [[nodiscard]] base::LogId floor_in_budget(const Catalogue& catalogue) const;
-  void move_floor(base::LogId floor, std::function<void(base::Status)> done);
-  // The last entry that a floor may take with it while `keep` committed ones stay. {}: none that is still there.
-  [[nodiscard]] base::LogId floor_keeping(std::uint64_t keep) const;
+  void measure_volume();
+  void offer_snapshot();
+  // Moves the floor as far as the budget says. It does not wait for a sync point, which may need the space that it frees.
+  void trim();
+  // The highest floor that leaves what a restart, a running snapshot transfer and a running backup need.
+  [[nodiscard]] base::Index floor_max() const;
+  // Whether the files hold everything up to the recorded catalogue. After a start they may be in the middle of a rebuild from the log.
+  [[nodiscard]] bool files_hold_catalogue() const;
+  // The highest floor that leaves what other members, continuous backup and streams of changes may ask for.
+  [[nodiscard]] base::Index needed_by_nobody() const;
+  void move_floor(base::Index index, std::function<void(base::Status)> done);
   void prepare_segments();
   void prepare_slice();
 
@@ -82,8 +87,15 @@ class Upkeep {
   LogBudget& budget_;
   wal::Log& log_;
 
+  // The floor.
+  bool trimming_ = false;
+  bool has_recorded_ = false;  // a catalogue, since the start
+  base::Index shared_loaded_;  // the file from which the start read the shared state; 0: none
+  bool measuring_ = false;
+  base::Micros measure_at_ = 0;
+  raft::SnapshotOffer offer_;
+
   // Sync points.
-  bool held_by_copy_ = false;  // the log is longer than it has to be
   bool syncing_ = false;
   bool due_ = false;                // one is due
   bool wished_ = false;             // and somebody needs a new catalogue
@@ -91,12 +103,17 @@ class Upkeep {
   std::vector<IndexDone> next_;     // for the one after it
   std::uint64_t synced_bytes_ = 0;  // Driver::appended_bytes() at the last round
   std::uint64_t synced_published_ = 0;
+  base::Index synced_index_;
+  base::Micros synced_at_ = 0;
   std::uint64_t saved_bytes_ = 0;  // the same when the shared state was saved last
 
   // When the log last grew.
   std::uint64_t seen_bytes_ = 0;
   base::Micros changed_at_ = 0;
   bool sealed_ = true;
+  // When a transaction was last published.
+  std::uint64_t seen_published_ = 0;
+  base::Micros published_at_ = 0;
 
   struct Wal {
     std::uint64_t bytes = 0;  // since the last checkpoint

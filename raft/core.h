@@ -163,6 +163,13 @@ enum class InstallPlan : std::uint8_t {
   kReset,       // wal reset()
 };
 
+// For which members a snapshot is cheaper than the log. The node estimates that (node/log_budget.h).
+struct SnapshotOffer {
+  Index at;               // the snapshot covers the log at least up to here; 0: there is none
+  bool to_empty = false;  // cheaper for a member whose log has at most the first entry
+  Index to_logs_before;   // cheaper for a member whose log ends before this index
+};
+
 class Core {
  public:
   Core(Options options, Restored restored);
@@ -228,6 +235,9 @@ class Core {
   // Ignored unless begin_install(id) returned kKeepSuffix or kReset.
   void snapshot_installed(LogId id, base::Micros time, Configuration configuration);
   void snapshot_failed();
+  // Replaces the offer. A leader applies it when a member answers a probe: after a restart, a reconnect or an election.
+  // A member that fails to install the snapshot a few times gets the log after all.
+  void offer_snapshot(SnapshotOffer offer);
   // The transport lost a member, or has it back. Lost means: the other side
   // closed the connection, or was silent for longer than an election takes.
   // A follower that lost its leader so does not wait for its election timeout.

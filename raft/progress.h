@@ -19,7 +19,7 @@ namespace raft {
 enum class ProgressState : std::uint8_t {
   kProbe,      // match unknown: one append at a time; the next one after its answer, or after a heartbeat's
   kReplicate,  // match known: appends are sent without waiting for answers
-  kSnapshot,   // the log no longer has what the member needs: it gets no entries until it has caught up
+  kSnapshot,  // the log lacks what the member needs, or a snapshot is cheaper: it gets no entries until it has caught up
 };
 const char* to_string(ProgressState state);
 
@@ -50,6 +50,7 @@ struct Progress {
   std::uint64_t departed = 0;     // tick at which it left the configuration
   std::uint64_t read_token = 0;   // the LogRead under way for it; 0 = none
   std::uint64_t lease_until = 0;  // tick at which its read lease ends (read_lease.cc); 0 = none
+  int snapshots_failed = 0;       // snapshots that it failed to install while the log was an alternative
 
   void become_probe(base::Index from);
   void become_replicate();

@@ -85,7 +85,8 @@ void Core::State::pump() {
 void Core::State::pump_peer(Member member, Progress& peer) {
   if (peer.next <= log.floor().index && peer.state != ProgressState::kSnapshot) peer.become_snapshot(log.floor().index);
   if (peer.state == ProgressState::kSnapshot) {
-    if (std::exchange(peer.snapshot_due, false)) send(member, SnapshotNeeded{log.floor()});
+    const Index goal = snapshot_goal(peer);
+    if (std::exchange(peer.snapshot_due, false)) send(member, SnapshotNeeded{{*log.term_at(goal), goal}});
     return;
   }
   if (peer.state == ProgressState::kProbe) {
@@ -191,6 +192,7 @@ void Core::State::handle(const Message& message, const AppendReply& reply) {
   if (!peer || reply.match > log.last().index) return;
   peer->round = std::max(peer->round, std::min(reply.round, round));
   peer->durable = reply.durable;
+  const bool probed = peer->state == ProgressState::kProbe;
   if (reply.accepted) {
     if (peer->state == ProgressState::kProbe) peer->become_replicate();
     match_advanced(message.from, *peer, reply.match);
@@ -210,6 +212,7 @@ void Core::State::handle(const Message& message, const AppendReply& reply) {
     peer->become_probe(std::max(peer->match.next(), next));
     pump_due = true;
   }
+  if (is_leader() && probed) choose_snapshot(message.from, reply.durable);
   if (is_leader()) round_echoed();
 }
 
@@ -217,7 +220,7 @@ void Core::State::handle(const Message& message, const AppendReply& reply) {
 void Core::State::match_advanced(Member member, Progress& peer, Index index) {
   pump_due = true;
   if (!peer.advance(index)) return;
-  if (peer.state == ProgressState::kSnapshot && peer.match >= log.floor().index) peer.become_replicate();
+  if (peer.state == ProgressState::kSnapshot && peer.match >= snapshot_goal(peer)) peer.become_replicate();
   maybe_commit();
   if (!is_leader()) return;  // the commit has removed the member, and `peer` is gone
   if (member == transfer_to) continue_transfer();

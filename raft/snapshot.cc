@@ -7,6 +7,28 @@
 
 namespace raft {
 
+namespace {
+// A snapshot may fail for good, for example on a disk without room for it. The log is slower, but it may still work.
+constexpr int kSnapshotFailuresMax = 3;
+}  // namespace
+
+void Core::offer_snapshot(SnapshotOffer offer) { state_->snapshot_offer = offer; }
+
+// The member has answered a probe, and its log ends at `has`. A member that already streams entries is never interrupted.
+void Core::State::choose_snapshot(Member member, Index has) {
+  Progress* peer = progress_of(member);
+  if (!peer || has < log.floor().index) return;  // pump_peer() orders a snapshot in any case
+  const SnapshotOffer& offer = snapshot_offer;
+  const bool cheaper = has <= Index{1} ? offer.to_empty : has < offer.to_logs_before;
+  if (!cheaper || offer.at <= std::max(has, peer->match) || offer.at > commit) {
+    peer->snapshots_failed = 0;
+    return;
+  }
+  if (peer->snapshots_failed >= kSnapshotFailuresMax) return;
+  peer->become_snapshot(offer.at);
+  pump_due = true;
+}
+
 void Core::State::handle(const Message& message, const SnapshotNeeded& order) {
   const Index have = std::min(commit, log.durable());
   if (have >= order.floor.index) {
@@ -22,8 +44,12 @@ void Core::State::handle(const Message& message, const SnapshotNeeded& order) {
 void Core::State::handle(const Message& message, const SnapshotReply& reply) {
   Progress* peer = is_leader() ? progress_of(message.from) : nullptr;
   if (!peer || reply.installed.index > log.last().index) return;
-  if (!reply.ok) return;  // after the next heartbeat reply we tell it again
-  match_advanced(message.from, *peer, reply.installed.index);
+  if (reply.ok) return match_advanced(message.from, *peer, reply.installed.index);
+  // Without a choice we tell it again after the next heartbeat reply.
+  if (peer->state != ProgressState::kSnapshot || peer->snapshot_floor <= log.floor().index) return;
+  ++peer->snapshots_failed;
+  peer->become_probe(log.last().index.next());
+  pump_due = true;
 }
 
 InstallPlan Core::State::begin_install(LogId id) {

@@ -135,6 +135,9 @@ struct Core::State {
   // --- snapshot.cc -------------------------------------------------------------------------------------------------------
   void handle(const Message& message, const SnapshotNeeded& order);
   void handle(const Message& message, const SnapshotReply& reply);
+  void choose_snapshot(Member member, Index has);
+  // What a member in state kSnapshot must reach before it gets entries again.
+  Index snapshot_goal(const Progress& peer) const { return std::max(log.floor().index, peer.snapshot_floor); }
   InstallPlan begin_install(LogId id);
   void snapshot_installed(LogId id, base::Micros time, Configuration configuration);
   void snapshot_failed();
@@ -206,6 +209,7 @@ struct Core::State {
   std::optional<std::uint64_t> disk_left;  // tick of the last move away from this disk
   bool pump_due = false;
   std::uint64_t read_token = 0;
+  SnapshotOffer snapshot_offer;
 
   // Reads.
   struct LedRead {
