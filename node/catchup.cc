@@ -52,8 +52,9 @@ void Catchup::hand_over() {
 void Catchup::begin_whole(base::NodeId leader) {
   needed_ = false;
   whole_ = true;
-  site_.events.add("copy", "taking the databases from " + site_.node_name(leader) +
-                               ": its log no longer has everything that this node lacks");
+  site_.events.add("copy",
+                   "taking the databases from " + site_.node_name(leader) +
+                       ": its log no longer has everything that this node lacks, or a replay would take longer");
   fetch_.begin(leader, std::nullopt, [this](base::Result<Copied> copied) {
     if (!copied) return failed(copied.error());
     copied_ = std::move(*copied);

@@ -42,7 +42,7 @@ class Catchup {
         shared_file_(shared_file),
         fetch_(site, peers, databases) {}
 
-  // The core needs what its leader's log no longer has.
+  // The leader has ordered a snapshot: its log lacks what this node needs, or a replay would cost more.
   void needed() { needed_ = true; }
   void on_reply(const Peer& from, const Frame& frame) { fetch_.on_reply(from, frame); }
   void tick();

@@ -195,7 +195,9 @@ const Key kKeys[] = {
            "\" is neither \"immediate\" nor \"interval_<ms>\" with 1 to 60000 milliseconds, as in \"interval_200\"");
      },
      [](const Config& c) { return c.log_sync; }},
-    {"wal_size", "bytes of one log segment, 64 KiB .. 1 GiB; \"64MiB\" is understood",
+    {"wal_size",
+     "bytes of one log segment at most, 64 KiB .. 1 GiB; \"64MiB\" is understood; segments start at 4 MiB, grow with "
+     "what is written, and stay small on a small volume",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(size, byte_count(at, raw, 64 << 10, 1 << 30));
        c.wal_size = static_cast<std::uint64_t>(size) / 4096 * 4096;
@@ -204,7 +206,8 @@ const Key kKeys[] = {
      [](const Config& c) { return std::to_string(c.wal_size); }},
     {"log_keep",
      "bytes of its log that a member of a cluster keeps for the others, 1 MiB .. 1 TiB; \"1GiB\" is understood; a node "
-     "that lacks more copies the databases",
+     "that lacks more copies the databases; the log never keeps more than a third of the space that its volume has for "
+     "it",
      [](const Context& at, const Raw& raw, Config& c) { return set_size(at, raw, 1 << 20, c.log_keep); },
      [](const Config& c) { return std::to_string(c.log_keep); }},
     {"databases_max",
