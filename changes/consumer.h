@@ -4,12 +4,21 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/result.h"
 #include "changes/event.h"
+#include "node/node.h"
 
 namespace changes {
+
+// This node cannot serve the position of a consumer.
+struct Gap {
+  std::string why;
+  base::Index from;                         // a position that it can serve
+  std::vector<node::MemberStatus> holders;  // other nodes that have reported that they can serve the consumer's
+};
 
 class Consumer {
  public:
@@ -21,17 +30,19 @@ class Consumer {
   // Whether it can take an event now.
   [[nodiscard]] virtual bool ready() = 0;
   virtual void take(const Event& event) = 0;
-  // There was nothing for a while: everything up to `position` is told.
+  // Every few seconds: everything up to `position` is told.
   virtual void idle(base::Index position) = 0;
-  // The last call. Before begin(): it cannot begin. kNotFound: what it wants is not known any more; `oldest` is what can be had here.
-  virtual void end(const base::Error& why, base::Index oldest) = 0;
+  // The last call. Before begin(): it cannot begin.
+  virtual void end(const base::Error& why) = 0;
+  // The only call, instead of begin() and end().
+  virtual void refuse(const Gap& gap) = 0;
   [[nodiscard]] virtual bool gone() = 0;
-};
 
-// kNotFound, for end().
-inline base::Error too_old(base::Index position) {
-  return base::make_error(base::Code::kNotFound,
-                          "changes since entry " + std::to_string(position.value) + " are not known here any more");
-}
+  // Counts one more failed attempt to find a feed for it, and returns their number.
+  int count_attempt() { return ++attempts_; }
+
+ private:
+  int attempts_ = 0;
+};
 
 }  // namespace changes

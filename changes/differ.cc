@@ -3,7 +3,9 @@
 
 #include <algorithm>
 #include <map>
-#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <utility>
 
 namespace changes {
 
@@ -42,20 +44,19 @@ Result<bool> Differ::touches_schema(const PageChanges& changes) const {
 
 // A table keeps its number by its name; and when it has another one, by its place.
 std::vector<Tree> Differ::number(const Schema& schema) {
-  std::map<std::string, int> by_name;
+  std::unordered_map<std::string_view, Tree> by_name;
   std::map<PageNo, int> by_root;
   for (std::size_t i = 0; i < trees_.size(); ++i) {
-    by_name[schema_.tables[i].name] = trees_[i].table;
+    by_name[schema_.tables[i].name] = trees_[i];
     by_root[trees_[i].root] = trees_[i].table;
   }
   for (const Table& table : schema.tables)
-    if (const auto same = by_name.find(table.name); same != by_name.end())
-      std::erase_if(by_root, [&](const auto& each) { return each.second == same->second; });
+    if (const auto same = by_name.find(table.name); same != by_name.end()) by_root.erase(same->second.root);
   std::vector<Tree> out;
   for (const Table& table : schema.tables) {
     const auto named = by_name.find(table.name);
     const auto placed = by_root.find(table.root);
-    const int number = named != by_name.end()    ? named->second
+    const int number = named != by_name.end()    ? named->second.table
                        : placed != by_root.end() ? placed->second
                                                  : next_table_++;
     out.push_back({number, table.root});
@@ -64,20 +65,18 @@ std::vector<Tree> Differ::number(const Schema& schema) {
 }
 
 Status Differ::commit(const PageChanges& changes, std::optional<Schema> schema, const EachRow& each) {
-  const Schema before = schema ? schema_ : Schema();
-  const std::vector<Tree> trees_before = trees_;
+  Schema before;
+  std::unordered_map<int, const Table*> tables_before;  // by number; empty while the schema stays
   if (schema) {
-    trees_ = number(*schema);
-    schema_ = std::move(*schema);
+    const std::vector<Tree> trees_before = std::exchange(trees_, number(*schema));
+    before = std::exchange(schema_, std::move(*schema));
+    for (std::size_t i = 0; i < trees_before.size(); ++i) tables_before[trees_before[i].table] = &before.tables[i];
   }
-  const Schema& old = schema ? before : schema_;
   HQL_ASSIGN(touched, map_.follow(changes, schema ? &trees_ : nullptr));
   for (std::size_t i = 0; i < trees_.size(); ++i) {
     const auto pages = touched.tables.find(trees_[i].table);
     if (pages == touched.tables.end() || schema_.tables[i].internal) continue;
-    TableVersions table{nullptr, &schema_.tables[i]};
-    for (std::size_t j = 0; j < trees_before.size(); ++j)
-      if (trees_before[j].table == trees_[i].table) table.before = &old.tables[j];
+    const TableVersions table{schema ? tables_before[trees_[i].table] : &schema_.tables[i], &schema_.tables[i]};
     if (table.before == nullptr || table.before->has_rowid == table.after->has_rowid) {
       HQL_TRY(row_changes(table, pages->second, touched, changes, form_, each));
       continue;

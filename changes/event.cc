@@ -2,6 +2,7 @@
 #include "changes/event.h"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <utility>
 
@@ -67,8 +68,12 @@ void add_row(Event& event, const RowChange& change) {
 
 void add_schema(Event& event, const std::vector<SchemaObject>& before, const std::vector<SchemaObject>& after) {
   std::map<std::pair<std::string, std::string>, std::pair<const SchemaObject*, const SchemaObject*>> all;
-  for (const SchemaObject& each : before) all[{each.type, each.name}].first = &each;
-  for (const SchemaObject& each : after) all[{each.type, each.name}].second = &each;
+  // Both lists are sorted, and most commits change few objects: the equal beginning and end need no map.
+  const auto [was_first, is_first] = std::mismatch(before.begin(), before.end(), after.begin(), after.end());
+  const auto [was_last, is_last] = std::mismatch(before.rbegin(), std::make_reverse_iterator(was_first), after.rbegin(),
+                                                 std::make_reverse_iterator(is_first));
+  for (auto each = was_first; each != was_last.base(); ++each) all[{each->type, each->name}].first = &*each;
+  for (auto each = is_first; each != is_last.base(); ++each) all[{each->type, each->name}].second = &*each;
   for (const auto& [key, versions] : all) {
     const auto& [was, is] = versions;
     if (was != nullptr && is != nullptr && *was == *is) continue;

@@ -31,17 +31,22 @@ void EventStream::take(const Event& event) {
 
 void EventStream::idle(base::Index position) { answer_->add(":\n" + position_text(position)); }
 
-void EventStream::end(const base::Error& why, base::Index oldest) {
-  if (!begun_ && why.code == base::Code::kNotFound && oldest) return send_too_old(*answer_, why.message, oldest);
+void EventStream::end(const base::Error& why) {
   if (!begun_) return http::send_error(*answer_, why);
   answer_->add("event: end\ndata: {\"error\":" + base::json_string(base::to_string(why)) + "}\n\n");
   answer_->end();
 }
 
-void send_too_old(http::Answer& answer, const std::string& why, base::Index oldest) {
-  const std::string error = base::json_string(
-      why + "; note `from` of this answer, read the tables again, and then ask for the changes from there");
-  answer.send(410, http::kJson, "{\"error\":" + error + ",\"from\":" + std::to_string(oldest.value) + "}\n");
+void EventStream::refuse(const Gap& gap) {
+  std::string nodes;
+  for (const node::MemberStatus& holder : gap.holders)
+    nodes += (nodes.empty() ? "" : ",") + base::json_string(holder.api_addr);
+  const std::string error =
+      gap.why + (nodes.empty() ? "; " : "; ask one of `nodes`, which still had them a moment ago, or ") +
+      "note `from` of this answer, read the tables again, and then ask for the changes from there";
+  answer_->send(410, http::kJson,
+                "{\"error\":" + base::json_string(error) + ",\"from\":" + std::to_string(gap.from.value) +
+                    ",\"nodes\":[" + nodes + "]}\n");
 }
 
 }  // namespace changes

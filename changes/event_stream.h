@@ -23,7 +23,8 @@ class EventStream final : public Consumer {
   [[nodiscard]] bool ready() override { return answer_->has_room(); }
   void take(const Event& event) override;
   void idle(base::Index position) override;
-  void end(const base::Error& why, base::Index oldest) override;
+  void end(const base::Error& why) override;
+  void refuse(const Gap& gap) override;
   [[nodiscard]] bool gone() override { return answer_->gone(); }
 
  private:
@@ -34,8 +35,5 @@ class EventStream final : public Consumer {
   bool begun_ = false;
   bool half_ = false;  // of a commit: its last part must come
 };
-
-// 410: what the client has is too old. `oldest`: from where on it can go on.
-void send_too_old(http::Answer& answer, const std::string& why, base::Index oldest);
 
 }  // namespace changes

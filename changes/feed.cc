@@ -8,6 +8,7 @@
 #include "backup/maker.h"
 #include "base/log.h"
 #include "base/posix_env.h"
+#include "changes/log_reading.h"
 
 namespace changes {
 
@@ -23,6 +24,7 @@ constexpr std::size_t kEventsSizeMax = std::size_t{16}
                                        << 20;        // of the events that are kept for consumers who come again
 constexpr Micros kHeldBackMax = 10 * base::kSecond;  // so long a slow consumer may keep the others waiting
 constexpr Micros kUnusedMax = 30 * base::kSecond;    // the feed ends so long after its last consumer
+constexpr Micros kCutOffMax = 15 * base::kSecond;    // without a leader; far longer than an election
 constexpr Micros kIdle = 5 * base::kSecond;          // between two signs of life
 constexpr Micros kPause = 30 * base::kMillisecond;   // many commits are read from the log at once
 constexpr Micros kLook = 20 * base::kMillisecond;    // while consumers have no room
@@ -45,13 +47,14 @@ void Feed::News::tell() {
   changed.notify_all();
 }
 
-Feed::Feed(node::Node& node, std::string database, std::string folder, std::optional<node::Catalogue> start)
+Feed::Feed(node::Node& node, std::string database, std::string folder, std::optional<Start> start, HandBack hand_back)
     : node_(node),
       database_(std::move(database)),
       folder_(std::move(folder)),
       start_(std::move(start)),
+      hand_back_(std::move(hand_back)),
       source_(node, stopping_) {
-  if (start_) oldest_ = start_->at.index;
+  if (start_) oldest_ = start_->oldest;
 }
 
 void Feed::start() {
@@ -96,16 +99,14 @@ bool Feed::add(const SharedConsumer& consumer) {
 }
 
 void Feed::end_all(const base::Error& why) {
-  std::vector<SharedConsumer> all;
-  Index oldest;
+  std::vector<SharedConsumer> waiting;
   {
     const base::MutexLock lock(mutex_);
     ended_ = true;
-    all.swap(waiting_);
-    if (shadow_) oldest = shadow_->at().index;
+    waiting.swap(waiting_);
   }
-  for (const Place& place : std::exchange(places_, {})) all.push_back(place.consumer);
-  for (const SharedConsumer& each : all) each->end(why, oldest);
+  for (const SharedConsumer& each : waiting) hand_back_(each, why);
+  for (const Place& place : std::exchange(places_, {})) place.consumer->end(why);
   shadow_.reset();
   differ_.reset();
   events_.clear();
@@ -114,13 +115,14 @@ void Feed::end_all(const base::Error& why) {
 }
 
 Status Feed::begin() {
-  auto shadow =
-      start_ ? Shadow::open(*start_, folder_, Former::kKept) : Shadow::take(source_, database_, folder_, Former::kKept);
+  auto shadow = start_ ? Shadow::open(start_->catalogue, folder_, Former::kKept)
+                       : Shadow::take(source_, database_, folder_, Former::kKept);
   if (!shadow) return shadow.error();
   shadow_ = std::move(*shadow);
+  if (start_) return {};
   HQL_TRY(begin_differ());
   const base::MutexLock lock(mutex_);
-  oldest_ = shadow_->at().index;
+  oldest_ = shadow_->last();
   return {};
 }
 
@@ -137,16 +139,19 @@ Status Feed::begin_differ() {
 
 Status Feed::work() {
   HQL_TRY(begin());
-  unused_since_ = now();
+  unused_since_ = leader_seen_ = now();
   for (;;) {
     HQL_TRY(source_.may_go_on());
     const Micros began = now();
-    HQL_ASSIGN(entries, source_.entries(shadow_->at().index.next()));
+    HQL_ASSIGN(entries, read_log(source_, shadow_->at().index.next()));
+    admit_waiting();  // after the read: a feed that has lost its place in the log begins no stream
     const Micros clock = source_.clock();
-    for (const base::Entry& entry : entries) HQL_TRY(follow(entry, clock));
-    // Who comes now gets what is new from here on.
-    admit_waiting();
+    for (const base::Entry& entry : entries) {
+      HQL_TRY(follow(entry, clock));
+      told_ = entry.id.index;
+    }
     deliver();
+    end_when_cut_off();
     if (!places_.empty()) unused_since_ = now();
     if (now() - unused_since_ > kUnusedMax) {
       const base::MutexLock lock(mutex_);
@@ -163,8 +168,9 @@ Status Feed::work() {
 }
 
 Status Feed::follow(const base::Entry& entry, Micros clock) {
+  if (!differ_ && entry.id.index > start_->oldest) HQL_TRY(begin_differ());
   HQL_ASSIGN(committed, shadow_->apply(source_, entry));
-  if (!committed) return {};
+  if (!committed || !differ_) return {};
   const PageChanges changes = shadow_->changes();
   HQL_ASSIGN(touches, differ_->touches_schema(changes));
   Event event;
@@ -172,7 +178,7 @@ Status Feed::follow(const base::Entry& entry, Micros clock) {
   event.time = entry.time + clock;
   std::optional<Schema> schema;
   if (touches) {
-    HQL_ASSIGN(loaded, load_schema(shadow_->path()));
+    HQL_ASSIGN(loaded, load_schema(shadow_->path(), differ_->schema()));
     add_schema(event, differ_->schema().objects, loaded.objects);
     schema = std::move(loaded);
   }
@@ -231,9 +237,10 @@ void Feed::admit_waiting() {
     oldest = *oldest_;
   }
   for (const SharedConsumer& consumer : waiting) {
-    const Index position = consumer->from().value_or(shadow_->at().index);
+    // "From now on" is what readers of this node see, wherever the feed is.
+    const Index position = consumer->from().value_or(std::max(node_.applied(), oldest));
     if (position < oldest) {
-      consumer->end(too_old(position), shadow_->at().index);
+      hand_back_(consumer, base::make_error(Code::kBusy, "the feed has moved on meanwhile; connect again"));
       continue;
     }
     const auto first =
@@ -245,20 +252,18 @@ void Feed::admit_waiting() {
 }
 
 void Feed::deliver() {
-  const Index position = shadow_->at().index;
   for (auto place = places_.begin(); place != places_.end();) {
     Consumer& consumer = *place->consumer;
-    const bool had_news = place->next < end_number();
     while (place->next < end_number() && consumer.ready()) {
       const Event& event = events_[place->next - first_number_];
       if (event.index > place->after) consumer.take(event);
       ++place->next;
     }
-    if (had_news) place->heard = now();
     if (place->next == end_number()) {
       place->held_back = 0;
+      // Also when there were events: those of other tables tell the consumer nothing, and its position would grow old.
       if (now() - place->heard >= kIdle) {
-        consumer.idle(std::max(position, place->after));
+        consumer.idle(std::max(told_, place->after));
         place->heard = now();
       }
     }
@@ -266,10 +271,21 @@ void Feed::deliver() {
     if (too_slow)
       consumer.end(base::make_error(Code::kTimeout,
                                     "this client takes the changes too slowly, and others wait for them; "
-                                    "connect again and go on where it has stopped"),
-                   position);
+                                    "connect again and go on where it has stopped"));
     place = too_slow || consumer.gone() ? places_.erase(place) : place + 1;
   }
+}
+
+// A node in a minority hears of no commit. Its streams would look quiet while the others write.
+void Feed::end_when_cut_off() {
+  if (now() - leader_seen_ < base::kSecond) return;
+  if (places_.empty() || node_.status().leader_id) leader_seen_ = now();
+  if (now() - leader_seen_ < kCutOffMax) return;
+  const base::Error why = base::make_error(
+      Code::kNoQuorum, "this node has had no leader for " + std::to_string(kCutOffMax / base::kSecond) +
+                           " s, and may be missing commits; connect to another node and go on from the last `id`");
+  for (const Place& place : std::exchange(places_, {})) place.consumer->end(why);
+  leader_seen_ = now();
 }
 
 void Feed::wait_for_news() {

@@ -8,6 +8,7 @@
 
 #include <atomic>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -27,8 +28,16 @@ using SharedConsumer = std::shared_ptr<Consumer>;  // shared with who made it
 
 class Feed {
  public:
-  // `folder` is the feed's own. `start`: what is in it already, as Shadow::catalogue() said; nothing: begins with the present state.
-  Feed(node::Node& node, std::string database, std::string folder, std::optional<node::Catalogue> start);
+  // A copy of a standby that is in the feed's folder already.
+  struct Start {
+    node::Catalogue catalogue;
+    base::Index oldest;  // commits up to this entry are only replayed; they make no events
+  };
+  // Gets a consumer that the feed has taken and cannot begin; another feed may. Thread of the feed.
+  using HandBack = std::function<void(const SharedConsumer&, const base::Error& why)>;
+
+  // `folder` is the feed's own. Without `start` it begins with the present state.
+  Feed(node::Node& node, std::string database, std::string folder, std::optional<Start> start, HandBack hand_back);
   ~Feed() { stop(); }
   Feed(const Feed&) = delete;
   Feed& operator=(const Feed&) = delete;
@@ -48,7 +57,7 @@ class Feed {
     std::uint64_t next = 0;      // number of the next event
     base::Index after;           // earlier commits are not for it
     base::Micros held_back = 0;  // so long the feed has waited for it since it had everything
-    base::Micros heard = 0;      // when it was last told something
+    base::Micros heard = 0;      // when it was last told its position by idle()
   };
 
   base::Status work();
@@ -58,6 +67,7 @@ class Feed {
   base::Status put(Event event);
   void admit_waiting();
   void deliver();
+  void end_when_cut_off();
   void wait_for_news();
   void end_all(const base::Error& why);
   [[nodiscard]] std::uint64_t end_number() const { return first_number_ + events_.size(); }
@@ -65,19 +75,22 @@ class Feed {
   node::Node& node_;
   const std::string database_;
   const std::string folder_;
-  const std::optional<node::Catalogue> start_;
+  const std::optional<Start> start_;
+  const HandBack hand_back_;
   std::atomic<bool> stopping_{false};
   backup::Source source_;
   std::unique_ptr<base::ThreadLane> lane_;
 
   // The thread's own.
   std::unique_ptr<Shadow> shadow_;
-  std::unique_ptr<Differ> differ_;
+  std::unique_ptr<Differ> differ_;  // null until the first entry that may make an event
+  base::Index told_;                // all events up to this entry were made
   std::deque<Event> events_;
   std::uint64_t first_number_ = 0;  // of events_.front()
   std::size_t events_size_ = 0;     // bytes
   std::vector<Place> places_;
   base::Micros unused_since_ = 0;
+  base::Micros leader_seen_ = 0;
 
   struct News {  // shared with the callbacks that are given to the node
     base::Mutex mutex;

@@ -39,7 +39,10 @@ class Feeds {
   void handle(const http::Request& request, const std::shared_ptr<http::Answer>& answer);
   void place(const std::string& database, const SharedConsumer& consumer);
   void start_feed(const std::string& database, const SharedConsumer& consumer);
-  bool post(base::Task task);
+  void place_later(const std::string& database, const SharedConsumer& consumer, const base::Error& why);
+  void refuse(const std::string& database, const SharedConsumer& consumer, std::string why);
+  // False: it is stopping.
+  bool post(base::Task task, base::Micros delay = 0);
 
   node::Node& node_;
   const std::string folder_;

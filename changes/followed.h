@@ -1,19 +1,20 @@
 // Followed: the databases whose changes somebody in the cluster wants to know. Who listens to one node may come to another one next, and go on there.
 // So each node keeps a standby (changes/standby.h) of each of them. That a database is followed is in the shared state (cache/answers.h), for a
-// day after the last stream has ended.
+// day after the last stream has ended. So is the oldest position that each node can serve.
 // Thread of Feeds, but for the static functions.
 #pragma once
 
 #include <atomic>
-#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "backup/source.h"
+#include "changes/log_ruler.h"
 #include "changes/standby.h"
 #include "changes/webhook_place.h"
 #include "node/node.h"
@@ -33,33 +34,34 @@ class Followed {
 
   // About once a second: makes standbys, moves them on, and removes them.
   void tick();
-  // Null: nobody follows this database yet. After a restart it makes the standby usable first. kBusy: it cannot be had now.
+  // A standby that the log continues. It is made now if there is none, and the database counts as followed then. kBusy: it cannot be had now.
   base::Result<const Standby*> get(const std::string& database);
+  // The other connected nodes that have reported that they can serve this position.
+  [[nodiscard]] std::vector<node::MemberStatus> holders(const std::string& database, base::Index position) const;
   // Any thread. Whether all nodes that are connected have a standby: then any of them can go on from here.
   static bool everywhere(node::Node& node, const std::string& database);
 
  private:
-  struct Point {  // of the log
-    base::Micros time = 0;
-    base::Index index;
-    std::uint64_t written = 0;  // bytes
+  struct Kept {
+    std::unique_ptr<Standby> standby;  // null: it could not be made
+    base::Micros again = 0;            // after an error: not before this time
+    base::Micros asked_until = 0;      // it stays so long, also when the cluster has not noted that it is followed
+    base::Micros moved = 0;            // when it last moved because of its age
+    base::Micros reported = 0;         // when its oldest position last went to the shared state
   };
   [[nodiscard]] std::set<std::string> wanted() const;
   void remove_others(const std::set<std::string>& names);
-  void look_at_log();
-  [[nodiscard]] base::Index due(const std::string& database) const;
-  base::Status keep(const std::string& database);
-  void keep_or_tell(const std::string& database);
+  [[nodiscard]] base::Index unposted(const std::string& database, const Standby& standby) const;
+  void make_usable(const std::string& database, Kept& kept);
+  void move(const std::string& database, Kept& kept, base::Index too_old, base::Index too_far);
+  void report(const std::string& database, Kept& kept);
+  void give_up(const std::string& database, Kept& kept, const base::Error& why);
 
   node::Node& node_;
   const std::string folder_;
   backup::Source source_;
-  std::map<std::string, std::unique_ptr<Standby>> standbys_;
-  std::map<std::string, base::Micros> again_;  // after an error: not before this time
-  std::deque<Point> points_;                   // of the last minutes
-  std::uint64_t log_bytes_ = 0;
-  std::uint64_t written_ = 0;
-  base::Micros moved_at_ = 0;
+  std::map<std::string, Kept> kept_;
+  LogRuler ruler_;
 };
 
 }  // namespace changes

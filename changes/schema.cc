@@ -8,6 +8,7 @@
 #include <memory>
 #include <set>
 #include <string_view>
+#include <unordered_map>
 #include <utility>
 
 #include "base/sqlite.h"
@@ -113,6 +114,7 @@ constexpr std::array<std::string_view, 13> kShadowSuffixes{"_data",     "_idx", 
                                                            "_rowid",    "_vocab",  "_instance"};
 
 bool is_shadow(const std::string& name, const std::set<std::string>& virtual_tables) {
+  if (virtual_tables.empty()) return false;
   return std::any_of(kShadowSuffixes.begin(), kShadowSuffixes.end(), [&](std::string_view suffix) {
     return name.size() > suffix.size() && std::string_view(name).ends_with(suffix) &&
            virtual_tables.count(name.substr(0, name.size() - suffix.size())) != 0;
@@ -120,7 +122,7 @@ bool is_shadow(const std::string& name, const std::set<std::string>& virtual_tab
 }
 
 // Fills in the columns of a table.
-Status read_columns(sqlite3* db, Table& table) {
+Status read_columns(sqlite3* db, const std::set<std::string>& indexes, Table& table) {
   std::vector<int> place;  // by the number that SQLite gives a column; -1: it is not stored
   std::vector<int> keys;
   std::string key_type;
@@ -143,9 +145,7 @@ Status read_columns(sqlite3* db, Table& table) {
                    [&](sqlite3_stmt* row) { key_index = text_at(row, 0); }));
   if (!key_index.empty()) {
     // The primary key of a table WITHOUT ROWID is the table: no index of that name is in the schema.
-    table.has_rowid = false;
-    HQL_TRY(for_rows(db, "SELECT 1 FROM main.sqlite_master WHERE name = ? AND type = 'index'", key_index,
-                     [&](sqlite3_stmt*) { table.has_rowid = true; }));
+    table.has_rowid = indexes.count(key_index) != 0;
   } else if (keys.size() == 1 && key_type == "INTEGER") {
     table.rowid_column = keys.front();
   }
@@ -163,17 +163,19 @@ Status read_columns(sqlite3* db, Table& table) {
 
 }  // namespace
 
-Result<Schema> load_schema(const std::string& path) {
+Result<Schema> load_schema(const std::string& path, const Schema& known) {
   if (vfs::sqlite_is_gone()) return base::make_error(Code::kStopped, "the program has taken SQLite down");
   HQL_ASSIGN(db, open_plain("file:" + uri_path(path) + "?immutable=1&mode=ro"));
   Schema schema;
   schema.tables.push_back({"sqlite_schema", "", 1, true, true, -1, 0, {}, {}});
   std::set<std::string> virtual_tables;
+  std::set<std::string> automatic_indexes;
   HQL_TRY(for_rows(db.get(), "SELECT type, name, tbl_name, sql, rootpage FROM main.sqlite_master ORDER BY type, name",
                    "", [&](sqlite3_stmt* row) {
                      SchemaObject object{text_at(row, 0), text_at(row, 1), text_at(row, 2), text_at(row, 3)};
                      const auto root = static_cast<pages::PageNo>(sqlite3_column_int64(row, 4));
                      if (object.type == "table" && root == 0) virtual_tables.insert(object.name);
+                     if (object.type == "index" && object.sql.empty()) automatic_indexes.insert(object.name);
                      if (object.type == "table" && root != 0) {
                        Table table;
                        table.name = object.name;
@@ -183,10 +185,20 @@ Result<Schema> load_schema(const std::string& path) {
                      }
                      if (!object.sql.empty()) schema.objects.push_back(std::move(object));
                    }));
+  std::unordered_map<std::string_view, const Table*> examined;  // by their definitions, which have their names
+  for (const Table& table : known.tables)
+    if (!table.internal) examined[table.sql] = &table;
   for (Table& table : schema.tables) {
     if (table.internal) continue;
     table.internal = upper(table.name).starts_with("SQLITE_") || is_shadow(table.name, virtual_tables);
-    if (!table.internal) HQL_TRY(read_columns(db.get(), table));
+    if (table.internal) continue;
+    if (const auto same = examined.find(table.sql); same != examined.end() && same->second->name == table.name) {
+      const pages::PageNo root = table.root;
+      table = *same->second;
+      table.root = root;
+    } else {
+      HQL_TRY(read_columns(db.get(), automatic_indexes, table));
+    }
   }
   const auto of_module = [&](const SchemaObject& object) {
     return upper(object.name).starts_with("SQLITE_") ||

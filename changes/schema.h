@@ -43,7 +43,7 @@ struct Schema {
   std::vector<SchemaObject> objects;  // what users have created, by type and name
 };
 
-// Reads the schema of a plain SQLite file. kSql, kIo.
-base::Result<Schema> load_schema(const std::string& path);
+// Reads the schema of a plain SQLite file. Tables that `known` has with the same definition are not examined again. kSql, kIo.
+base::Result<Schema> load_schema(const std::string& path, const Schema& known = {});
 
 }  // namespace changes

@@ -3,7 +3,6 @@
 
 #include <utility>
 
-#include "backup/answer.h"
 #include "backup/database_copy.h"
 #include "backup/maker.h"
 #include "base/posix_env.h"
@@ -22,7 +21,6 @@ namespace {
 
 constexpr std::size_t kFormerInMemoryMax = std::size_t{16} << 20;
 constexpr std::size_t kRecentMax = 64;  // pages
-constexpr base::Micros kAppliedMax = 30 * base::kSecond;
 
 // From the header of the file, which every database has from its creation on.
 Result<std::uint32_t> page_size_of(const std::string& path) {
@@ -98,16 +96,22 @@ void FormerPages::clear() {
 
 Result<std::unique_ptr<Shadow>> Shadow::take(backup::Source& source, const std::string& database, std::string folder,
                                              Former former) {
-  const auto none = [&] { return base::make_error(Code::kNotFound, "there is no database \"" + database + "\""); };
   const auto id = source.node().database_id(database);
-  if (!id) return none();
+  if (!id) return base::make_error(Code::kNotFound, "there is no database \"" + database + "\"");
+  const auto not_now = [&] {
+    return base::make_error(Code::kBusy,
+                            "database \"" + database + "\" cannot be read on this node now; ask another one");
+  };
+  const base::LogId floor = source.node().raft_status().floor;
+  if (floor.index > source.node().applied()) return not_now();
   HQL_TRY(backup::empty_folder(base::posix_env(), folder));
   HQL_ASSIGN(page_size, page_size_of(source.node().config().data_dir + "/db/" + database));
   const std::string path = folder + "/." + std::to_string(id->value);  // Replay::path()
   HQL_ASSIGN(copy, backup::copy_database(source, {*id, database, page_size, path}));
-  if (!copy) return none();
+  if (!copy) return not_now();
   node::Catalogue catalogue;
-  catalogue.at = copy->at;
+  // The last commit of a quiet database may be older than the log. A chain that is open at the floor has ended before the copy was taken (R15).
+  catalogue.at = floor.index > copy->at.index ? floor : copy->at;
   catalogue.rows.push_back(
       {*id, {}, database, page_size, copy->at, copy->file->sums().digest(), copy->file->sums().page_count()});
   return open(catalogue, std::move(folder), former);
@@ -183,7 +187,7 @@ PageChanges Shadow::changes() const {
 }
 
 // Entries without effect on this database become empty ones, so that the ledger has their index and term.
-Result<Entry> Shadow::only_ours(backup::Source& source, const Entry& entry) const {
+Result<Entry> Shadow::only_ours(backup::Source& source, const Entry& entry) {
   const Entry none{entry.id, base::EntryKind::kNoop, nullptr, entry.time};
   if (entry.kind != base::EntryKind::kData) return none;
   const auto type = pages::entry_type(*entry.payload);
@@ -195,7 +199,7 @@ Result<Entry> Shadow::only_ours(backup::Source& source, const Entry& entry) cons
   const auto joined = cache::decode_joined(header.joined);
   if (!joined) return none;
   if (!joined->fences.empty() && header.parent == replay_.ledger().find(id_)->last) {
-    HQL_ASSIGN(effective, took_effect(source, entry.id));
+    HQL_ASSIGN(effective, outcomes_.took_effect(source, entry.id.index));
     if (!effective) return none;
   }
   HQL_ASSIGN(tx, pages::decode_tx(*entry.payload));
@@ -203,35 +207,6 @@ Result<Entry> Shadow::only_ours(backup::Source& source, const Entry& entry) cons
   Entry out = entry;
   out.payload = base::share(pages::encode(tx));
   return out;
-}
-
-// The last transaction in the database names the one before it, and so on.
-Result<bool> Shadow::took_effect(backup::Source& source, base::LogId transaction) const {
-  backup::Answer<bool> applied;
-  source.node().wait_applied(transaction.index, source.node().now() + kAppliedMax,
-                             [slot = applied.slot()](const Status& status) {
-                               slot(status ? Result<bool>(true) : Result<bool>(status.error()));
-                             });
-  HQL_TRY(applied.wait(source.stopping()));
-  HQL_ASSIGN(view, source.view(id_));
-  base::LogId last = view->at();
-  std::map<base::Index, base::LogId> parents;
-  for (base::Index next = transaction.index.next(); next <= last.index;) {
-    HQL_ASSIGN(entries, source.entries(next));
-    if (entries.empty()) break;
-    for (const Entry& entry : entries) {
-      if (entry.kind != base::EntryKind::kData) continue;
-      const auto header = pages::decode_tx_header(*entry.payload);
-      if (header && header->db == id_) parents[entry.id.index] = header->parent;
-    }
-    next = entries.back().id.index.next();
-  }
-  while (last.index > transaction.index) {
-    const auto parent = parents.find(last.index);
-    if (parent == parents.end()) break;
-    last = parent->second;
-  }
-  return last == transaction;
 }
 
 }  // namespace changes

@@ -10,6 +10,7 @@
 
 #include "backup/replay.h"
 #include "backup/source.h"
+#include "changes/log_reading.h"
 #include "changes/page_map.h"
 
 namespace changes {
@@ -45,7 +46,8 @@ enum class Former : std::uint8_t { kKept, kForgotten };
 
 class Shadow {
  public:
-  // Copies the present state into `folder`, which is emptied. kNotFound: there is no such database. Errors of backup::copy_database().
+  // Copies the present state into `folder`, which is emptied. The log has everything after at().
+  // kNotFound: there is no such database. kBusy: try again. Errors of backup::copy_database().
   static base::Result<std::unique_ptr<Shadow>> take(backup::Source& source, const std::string& database,
                                                     std::string folder, Former former);
   // Goes on with the copy that is there. `catalogue` is what the one before it had: catalogue(). The pages may be newer (R14); then the copy is
@@ -65,6 +67,8 @@ class Shadow {
   base::Status sync() { return file_->sync(); }
   // Everything up to this entry of the log is in it.
   [[nodiscard]] base::LogId at() const { return replay_.ledger().at(); }
+  // The last commit in it. The database has not changed from there to at().
+  [[nodiscard]] base::Index last() const { return replay_.ledger().find(id_)->last.index; }
   [[nodiscard]] const std::string& database() const { return name_; }
   [[nodiscard]] std::string path() const { return replay_.path(id_); }
   [[nodiscard]] PageNo page_count() const;
@@ -74,13 +78,13 @@ class Shadow {
 
  private:
   [[nodiscard]] bool as_the_log_says() const;
-  base::Result<base::Entry> only_ours(backup::Source& source, const base::Entry& entry) const;
-  base::Result<bool> took_effect(backup::Source& source, base::LogId transaction) const;
+  base::Result<base::Entry> only_ours(backup::Source& source, const base::Entry& entry);
 
   const base::DatabaseId id_;
   const std::string name_;
   const std::uint32_t page_size_;
   FormerPages former_;
+  Outcomes outcomes_{id_};
   backup::Replay replay_;
   backup::PageFile* file_ = nullptr;  // replay_'s
   bool whole_ = false;

@@ -8,6 +8,7 @@
 #include "backup/maker.h"
 #include "base/checksum.h"
 #include "base/posix_env.h"
+#include "changes/log_reading.h"
 
 namespace changes {
 
@@ -45,21 +46,27 @@ Result<std::unique_ptr<Standby>> Standby::begin(backup::Source& source, const st
     auto shadow = Shadow::open(*known, folder, Former::kForgotten);
     if (shadow) {
       auto standby = std::make_unique<Standby>(folder, std::move(*shadow), cluster);
+      standby->catalogue_ = *known;
       const Status whole = standby->advance(source, known->at.index);
-      if (whole) return standby;
-      if (whole.error().code == Code::kStopped) return whole.error();
+      if (whole && standby->has_log(source)) return standby;
+      // After a restart the node may need a moment to learn again what was committed. The copy is not given up for that.
+      if (!whole && (whole.error().code == Code::kStopped || whole.error().code == Code::kTimeout))
+        return whole.error();
     }
   }
+  const base::Index applied = source.node().applied();
   HQL_ASSIGN(shadow, Shadow::take(source, database, folder, Former::kForgotten));
   auto standby = std::make_unique<Standby>(std::move(folder), std::move(shadow), cluster);
   standby->catalogue_ = *standby->shadow_->catalogue();
-  HQL_TRY(standby->save());
+  HQL_TRY(standby->advance(source, applied));  // away from the floor; these entries do not change the database
   return standby;
 }
 
+bool Standby::has_log(backup::Source& source) const { return source.node().raft_status().floor.index <= at(); }
+
 Status Standby::advance(backup::Source& source, base::Index last) {
   while (shadow_->at().index < last || !shadow_->whole()) {
-    HQL_ASSIGN(entries, source.entries(shadow_->at().index.next()));
+    HQL_ASSIGN(entries, read_log(source, shadow_->at().index.next()));
     if (entries.empty()) break;
     for (const base::Entry& entry : entries) {
       if (shadow_->at().index >= last && shadow_->whole()) break;
@@ -69,7 +76,10 @@ Status Standby::advance(backup::Source& source, base::Index last) {
       if (auto catalogue = shadow_->catalogue(); catalogue && shadow_->whole()) catalogue_ = std::move(*catalogue);
     }
   }
-  if (!shadow_->whole()) return base::make_error(Code::kNotFound, "the log has not made the copy whole");
+  if (!shadow_->whole()) {
+    const bool more = source.node().raft_status().last.index > shadow_->at().index;
+    return base::make_error(more ? Code::kTimeout : Code::kCorrupt, "the log has not made the copy whole");
+  }
   if (auto catalogue = shadow_->catalogue()) catalogue_ = std::move(*catalogue);
   return save();
 }

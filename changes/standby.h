@@ -21,10 +21,15 @@ class Standby {
   Standby(std::string folder, std::unique_ptr<Shadow> shadow, std::uint64_t cluster)
       : folder_(std::move(folder)), shadow_(std::move(shadow)), cluster_(cluster) {}
 
-  // Moves on to this entry. kNotFound: the log does not go back so far any more; begin again.
+  // Moves on to this entry. kBusy: the log does not go back so far any more; begin again.
   base::Status advance(backup::Source& source, base::Index last);
-  // Positions from here on can be had.
+  // It needs the log after this entry.
   [[nodiscard]] base::Index at() const { return catalogue_.at.index; }
+  // Positions from here on can be served: the database has not changed between this one and at().
+  [[nodiscard]] base::Index oldest() const { return catalogue_.rows.front().last.index; }
+  [[nodiscard]] base::DatabaseId id() const { return catalogue_.rows.front().id; }
+  // False: the log no longer has what follows it.
+  [[nodiscard]] bool has_log(backup::Source& source) const;
   // For a feed that begins in `folder`.
   base::Result<node::Catalogue> copy_to(const std::string& folder) const;
 

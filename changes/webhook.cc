@@ -36,6 +36,7 @@ constexpr long kAnswerSeconds = 15;
 constexpr Micros kIdleRemembered = 30 * base::kSecond;  // the position moves on also when other databases are written
 constexpr Micros kEverywhereMax = 60 * base::kSecond;
 constexpr Micros kCommandMax = 10 * base::kSecond;
+constexpr std::size_t kHandOversMax = 5;  // for one position; then the changes count as lost
 
 using base::now;
 
@@ -80,10 +81,15 @@ void WebhookQueue::take(const Event& event) {
   changed_.notify_all();
 }
 
-void WebhookQueue::end(const base::Error& why, Index oldest) {
+void WebhookQueue::end(const base::Error& why) {
   const base::MutexLock lock(mutex_);
   ended_ = why;
-  oldest_ = oldest;
+  changed_.notify_all();
+}
+
+void WebhookQueue::refuse(const Gap& gap) {
+  const base::MutexLock lock(mutex_);
+  gap_ = gap;
   changed_.notify_all();
 }
 
@@ -100,7 +106,7 @@ void WebhookQueue::leave() {
 WebhookQueue::Batch WebhookQueue::next(Micros deadline) {
   Batch batch;
   const base::MutexLock lock(mutex_);
-  while (events_.empty() && !ended_ && now() < deadline) changed_.wait_until(mutex_, deadline);
+  while (events_.empty() && !ended_ && !gap_ && now() < deadline) changed_.wait_until(mutex_, deadline);
   batch.begun = begun_;
   std::size_t size = 0;
   while (!events_.empty() && size < kBatchMax && batch.events.size() < kBatchEvents) {
@@ -114,7 +120,7 @@ WebhookQueue::Batch WebhookQueue::next(Micros deadline) {
   if (!events_.empty()) return batch;
   if (!half_) batch.position = position_;
   batch.ended = ended_;
-  batch.oldest = oldest_;
+  batch.gap = gap_;
   return batch;
 }
 
@@ -195,23 +201,40 @@ void Webhook::turn() {
   }
   const bool due = !batch.events.empty() || now() - remembered_at_ > kIdleRemembered;
   if (batch.position && *batch.position > remembered_ && due && !remember(*batch.position)) return;
-  if (batch.ended) ended(batch);
+  if (!batch.ended && !batch.gap) return;
+  queue_.reset();
+  if (batch.gap && !hand_over(*batch.gap)) return report_loss(*batch.gap);
+  pause(kLook);
 }
 
-void Webhook::ended(const WebhookQueue::Batch& batch) {
-  queue_.reset();
-  if (batch.ended->code != base::Code::kNotFound || !batch.oldest) return pause(kLook);
-  // The log has forgotten what the server lacks. It must know.
+// A node that has caught up by a snapshot lacks a part of the log. If another voter has it, that one should lead and post.
+bool Webhook::hand_over(const Gap& gap) {
+  std::vector<base::NodeId> voters;
+  for (const node::MemberStatus& holder : gap.holders)
+    if (holder.role == "voter") voters.push_back(holder.id);
+  if (std::exchange(handed_over_at_, remembered_) != remembered_) hand_overs_ = 0;
+  if (voters.empty() || hand_overs_ >= kHandOversMax) return false;
+  const base::NodeId next = voters[hand_overs_++ % voters.size()];
+  node_.note("webhook", "this node lacks the changes after entry " + std::to_string(remembered_.value) + "; node " +
+                            std::to_string(next.value) + " has them, and is asked to lead");
+  backup::Answer<base::NodeId> answer;
+  node_.transfer_leader(next, node_.now() + kCommandMax, answer.slot());
+  static_cast<void>(answer.wait(stopping_));  // if this node still leads, the next turn tries again
+  return true;
+}
+
+// The log has forgotten what the server lacks. It must know.
+void Webhook::report_loss(const Gap& gap) {
   const std::string what = "changes of " + settings_.database + " between the entries " +
-                           std::to_string(remembered_.value) + " and " + std::to_string(batch.oldest.value) +
-                           " of the log could not be posted: the log has forgotten them (log_keep)";
+                           std::to_string(remembered_.value) + " and " + std::to_string(gap.from.value) +
+                           " of the log could not be posted: the log was compacted (log_keep, free space)";
   node_.note("webhook", what);
   base::log_warn("webhook: " + what);
   std::string body = "{\"db\":";
   exec::append_text(body, settings_.database);
   body += ",\"events\":[],\"lost\":{\"after\":" + std::to_string(remembered_.value) +
-          ",\"until\":" + std::to_string(batch.oldest.value) + "}}";
-  if (post_until_taken(body)) remember(batch.oldest);
+          ",\"until\":" + std::to_string(gap.from.value) + "}}";
+  if (post_until_taken(body)) remember(gap.from);
 }
 
 // False: this node leads no more, or stops. Then the position stays, and who leads next posts it.

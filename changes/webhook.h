@@ -35,7 +35,7 @@ class WebhookQueue final : public Consumer {
     std::optional<base::Index>
         position;  // with them the server has everything up to here; nothing: only a part of a commit is in it
     std::optional<base::Error> ended;  // after the last event; then begin another queue
-    base::Index oldest;                // from where another one can begin
+    std::optional<Gap> gap;            // it has not begun, because its position is too old
   };
   // Waits for something until `deadline`.
   Batch next(base::Micros deadline);
@@ -46,7 +46,8 @@ class WebhookQueue final : public Consumer {
   [[nodiscard]] bool ready() override;
   void take(const Event& event) override;
   void idle(base::Index position) override;
-  void end(const base::Error& why, base::Index oldest) override;
+  void end(const base::Error& why) override;
+  void refuse(const Gap& gap) override;
   [[nodiscard]] bool gone() override;
 
  private:
@@ -64,7 +65,7 @@ class WebhookQueue final : public Consumer {
   base::Index begun_ GUARDED_BY(mutex_);
   std::optional<base::Index> position_ GUARDED_BY(mutex_);  // with all that was told so far
   std::optional<base::Error> ended_ GUARDED_BY(mutex_);
-  base::Index oldest_ GUARDED_BY(mutex_);
+  std::optional<Gap> gap_ GUARDED_BY(mutex_);
   bool half_ GUARDED_BY(mutex_) = false;  // of a commit
   bool left_ GUARDED_BY(mutex_) = false;
 };
@@ -90,7 +91,8 @@ class Webhook {
   bool remember(base::Index position);
   bool listen();
   void leave();
-  void ended(const WebhookQueue::Batch& batch);
+  bool hand_over(const Gap& gap);
+  void report_loss(const Gap& gap);
   [[nodiscard]] bool leads() const;
   void pause(base::Micros time);
 
@@ -108,6 +110,8 @@ class Webhook {
   base::Index remembered_;
   base::Micros remembered_at_ = 0;
   base::Micros began_ = 0;
+  base::Index handed_over_at_;  // the position for which `hand_overs_` were tried
+  std::size_t hand_overs_ = 0;
   bool told_trouble_ = false;
 };
 

@@ -164,8 +164,8 @@ paths:
       responses:
         '200': {description: 'Events with data such as {"index": 42, "db": "app.db", "changes": [...]}', content: {text/event-stream: {schema: {type: string}}}}
         '410':
-          description: The position is too old
-          content: {application/json: {schema: {type: object, required: [error, from], properties: {error: {type: string}, from: {type: integer}}}}}
+          description: This node cannot serve the position. `nodes` has the API addresses of those that could some seconds ago; `from` is a position that works
+          content: {application/json: {schema: {type: object, required: [error, from], properties: {error: {type: string}, from: {type: integer}, nodes: {type: array, items: {type: string}}}}}}
         default: {$ref: '#/components/responses/Error'}
   /openapi.yaml:
     get:

@@ -251,6 +251,7 @@ class Receiver(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.secret, self.copy, self.lock, self.requests, self.lost = secret, Copy(), threading.Lock(), 0, []
         self.hang = threading.Event()
+        self.away = False  # it takes nothing
         self.random = random.Random(3)
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -274,7 +275,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         assert hmac.compare_digest(signature, self.headers["X-Hiqlite-Signature"])
         with server.lock:
             server.requests += 1
-            trouble = server.random.randrange(6) if server.requests > 1 else 1
+            trouble = server.random.randrange(6) if server.requests > 1 and not server.away else 1
             if trouble != 1:  # what was taken may come again all the same
                 said = json.loads(body)
                 server.lost += [said["lost"]] if "lost" in said else []
