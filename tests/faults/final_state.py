@@ -2,7 +2,7 @@
 import json
 import os
 
-from harness import Server, read_plain, wait_until
+from harness import PATIENCE, Server, read_plain, wait_until
 
 ROWS = "SELECT json_object('list', (SELECT json_group_object(key, words) FROM lists), 'total', (SELECT n FROM total))"
 SHARED = """SELECT json_object(
@@ -50,15 +50,16 @@ def check_backup(nodes, expected):
     last = int(first.ask("SELECT hql_barrier()"))
     wait_until(lambda: (nodes.leader().status()["backup"]["log_index"] or 0) >= last, f"the backup of the log to reach entry {last}")
     path = os.path.join(nodes.folder, "restored.db")
-    first.server.run("restore", "-o", path)
+    patience = 4 * PATIENCE + nodes.clock.now() / 1e9  # a restore replays the log of the whole run
+    first.server.run("restore", "-o", path, timeout=patience)
     compare("the backup differs", "the restored file", rows_of(path, report), expected, report)
 
     server = Server(os.path.join(nodes.folder, "restored.toml"), os.path.join(nodes.folder, "restored"), 1)
     with open(server.config, "w", encoding="utf-8") as file:
-        file.write(f'data_dir = "restored"\nbackup_dir = "{nodes.backup_dir}"\nbackup_restore = "latest"\n')
+        file.write(f'data_dir = "restored"\nlisten_addr_api = "none"\nbackup_dir = "{nodes.backup_dir}"\nbackup_restore = "latest"\n')
     server.start()
     try:
-        server.execute("SELECT n FROM total")  # waits for the restore
+        wait_until(lambda: "HQL_BUSY" not in server.execute("SELECT n FROM total", check=False).stderr, "the restore", patience)
         state = state_of(server, report)
         del state["topic"]  # a backup promises no topics
         state["counter"] = {name: n for name, n in state["counter"].items() if not name.startswith("hiqlite:restored:")}  # the node's own

@@ -6,7 +6,7 @@ import threading
 import time
 
 STAY_S = (0.5, 3)  # at one node
-SILENCE_S = (1, 1, 1, 7)  # before it leaves a node that sends nothing; mostly impatient
+PATIENCE_MIN_S, PATIENCE_MAX_S = 1, 16  # with a node that tells nothing new; it doubles each time
 RETRY_S = 0.05
 
 
@@ -18,32 +18,36 @@ class Follower(threading.Thread):
         self.last_answer, self.stopping = "", threading.Event()
 
     def run(self):
-        node = None
+        node, patience = None, PATIENCE_MIN_S
         while not self.stopping.wait(RETRY_S):
             node = self.rng.choice([other for other in self.nodes.all if other is not node])
-            before = len(self.commits)
+            before, began = len(self.commits), time.monotonic()
             try:
-                self.follow(node)
+                self.follow(node, patience)
             except (OSError, http.client.HTTPException) as error:
                 self.last_answer = f"node {node.id}: {error!r}"
+            if len(self.commits) > before:
+                patience = PATIENCE_MIN_S
+            elif time.monotonic() - began >= patience:
+                patience = min(2 * patience, PATIENCE_MAX_S)
             self.report.counts[f"/changes from node {node.id}"] += len(self.commits) - before
 
-    def follow(self, node):
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.api_port, timeout=self.rng.choice(SILENCE_S))) as connection:
+    def follow(self, node, patience):
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.api_port, timeout=patience)) as connection:
             connection.request("GET", f"/changes?tables=lists,total&from={self.position}")
             answer = connection.getresponse()
             self.last_answer = f"node {node.id}: {answer.status}"
             if answer.status == 200:
-                self.read_events(answer, time.monotonic() + self.rng.uniform(*STAY_S))
+                self.read_events(answer, patience)
                 return
             self.last_answer += f" {answer.read().decode()}"
             self.report.counts[f"/changes answered {answer.status}"] += 1
             if answer.status not in (404, 410, 503):  # a node that was wiped lacks the database, and then the old log; others have both
                 self.report.violation("/changes: undocumented answer", self.last_answer)
 
-    def read_events(self, answer, leave_at):
+    def read_events(self, answer, patience):
         """A commit counts when its id has come, as for a client that stores both together."""
-        events = []
+        events, before, leave_at = [], len(self.commits), time.monotonic() + patience
         for line in answer:
             if not line.endswith(b"\n") or line.startswith(b"event: end"):
                 return
@@ -55,6 +59,8 @@ class Follower(threading.Thread):
                     return
             elif line.startswith(b"id: "):
                 if events:
+                    if len(self.commits) == before:
+                        leave_at = time.monotonic() + self.rng.uniform(*STAY_S)
                     changes = [change for event in events for change in event.get("changes", [])]
                     self.commits.append((events[0]["index"], [(each["table"], each.get("before"), each.get("after")) for each in changes]))
                 self.position, events = int(line[4:]), []

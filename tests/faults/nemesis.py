@@ -9,7 +9,8 @@ import os
 import signal
 import time
 
-from harness import wait_until
+from client import DOCUMENTED
+from harness import PATIENCE, wait_until
 from history import NEVER
 from nodes import DELAY_S
 
@@ -24,10 +25,11 @@ EFFECTS = {"wipe": TO_WIPED, "fall_behind": TO_RUNNING}  # what must be seen at 
 SHORT_S = (0.2, 0.6)
 LONG_S = ((0.2, 1), (1, 4), (1, 4), (10, 14))  # the last one is beyond commit_timeout_ms and session_timeout_ms
 # So much log makes a snapshot cheaper than a replay. A node that has a log replays up to 128 MiB, which is also the reach of /changes.
-WIPED_LOG_MIB, BEHIND_LOG_MIB, LOG_STEP_MIB = 24, 144, 24
+WIPED_LOG_MIB, BEHIND_LOG_MIB, LOG_STEP_MIB = 22, 132, 22
 WRITE_BALLAST = f"""WITH RECURSIVE step(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM step WHERE n < {LOG_STEP_MIB})
     SELECT sum(hql_execute('UPDATE ballast SET bytes = randomblob(1048576)')) FROM step"""
-SNAPSHOT_INSTALLED = "SELECT count(*) FROM hql_events WHERE kind = 'copy' AND text LIKE 'the log goes on after entry%'"
+# The call of a function makes `hiqlite exec` ask its own node.
+SNAPSHOT_INSTALLED = "SELECT count(*) FROM hql_events WHERE kind = 'copy' AND text LIKE 'the log goes on after entry%' AND hql_version() != ''"
 
 
 @dataclasses.dataclass
@@ -41,6 +43,7 @@ class Nemesis:
     def __init__(self, nodes, follower, rng):
         self.nodes, self.rng, self.links, self.clock, self.report = nodes, rng, nodes.links, nodes.clock, nodes.report
         self.follower, self.faults = follower, []
+        self.rebuilt_at = 0  # from this index on, every node has the log
 
     def run(self, kinds, seconds):
         end = time.monotonic() + seconds
@@ -197,49 +200,68 @@ class Nemesis:
 
     # Lost data and snapshots
 
-    def grow_log(self, node, mib):
-        """Grows the log, but not the databases. Keeps the client of /changes within the reach of the log."""
-        marks = []
+    def wait_for_follower(self, index):
+        """/changes promises only the log that some node still has. So its client must not lag when that log goes."""
+        wait_until(lambda: self.follower.position >= index, f"the client of /changes to reach entry {index}", 2 * PATIENCE)
+
+    def sync_points(self, nodes):
+        """A leader measures the log from one sync point to another."""
+        for node in nodes:
+            self.order(node, "SELECT hql_barrier(), hql_snapshot()")
+
+    def grow_log(self, nodes, mib):
+        """Grows the log of `nodes`, but not their databases."""
+        node, marks = self.nodes.leader(nodes), []
+        self.sync_points(nodes)
         for _ in range(mib // LOG_STEP_MIB):
             marks.append(int(self.order(node, "SELECT hql_last_index()")))
             if len(marks) >= 3:
-                wait_until(lambda: self.follower.position >= marks[-3], "the client of /changes to follow")
+                self.wait_for_follower(marks[-3])
             self.order(node, WRITE_BALLAST, "--db", "ballast.db")
+        self.sync_points(nodes)
+
+    def wiped_victim(self):
+        self.nodes.wait_redundant()
+        self.wait_for_follower(self.rebuilt_at)
+        node = self.victim()
+        node.wipe()
+        return node
+
+    def caught_up(self, node, effect, snapshots_before=0):
+        self.rebuilt_at = int(self.order(node, "SELECT hql_barrier()"))
+        self.report.counts[effect] += max(0, self.snapshots(node) - snapshots_before)  # a restart forgets the events
 
     def snapshots(self, node):
         return int(self.order(node, SNAPSHOT_INSTALLED))
 
     def wipe(self):
-        self.nodes.wait_redundant()
-        node = self.victim()
-        node.wipe()
-        self.grow_log(self.others(node)[0], WIPED_LOG_MIB)
+        node = self.wiped_victim()
+        self.grow_log(self.others(node), WIPED_LOG_MIB)
         node.start()
         yield
         self.nodes.wait_redundant()
-        self.report.counts[TO_WIPED] += self.snapshots(node)
+        self.caught_up(node, TO_WIPED)
 
     def fall_behind(self):
         """The applications of this node keep their connections while it installs a snapshot."""
+        self.wait_for_follower(self.rebuilt_at)
         node = self.victim()
         before = self.snapshots(node)
         self.separate(self.links.cut, node)
-        self.grow_log(self.nodes.leader(self.others(node)), BEHIND_LOG_MIB)
+        self.grow_log(self.others(node), BEHIND_LOG_MIB)
         yield
         self.links.heal()
-        self.order(node, "SELECT hql_barrier()")
-        self.report.counts[TO_RUNNING] += self.snapshots(node) - before
+        self.caught_up(node, TO_RUNNING, before)
 
     # Members
 
     def order(self, node, sql, *words):
         """Repeats an idempotent statement while there is no leader or its outcome is unknown."""
-        def accepted():
-            done = node.server.run("exec", *words, sql, check=False)
-            passing = any(f"HQL_{name}" in done.stderr for name in ("NO_QUORUM", "TIMEOUT", "BUSY", "UNKNOWN_OUTCOME", "COMMITTED"))
-            assert done.returncode == 0 or passing, f"{sql} on node {node.id}: {done.stderr}"
-            return done.returncode == 0 and done
-        return wait_until(accepted, f"{sql} on node {node.id}").stdout
+        deadline = time.monotonic() + 2 * PATIENCE
+        while (done := node.server.run("exec", *words, sql, check=False)).returncode != 0:
+            documented = any(name in done.stderr for name in DOCUMENTED.values())
+            assert documented and time.monotonic() < deadline, f"{sql} on node {node.id}: {done.stderr}"
+        return done.stdout
 
     def wait_role(self, node, role):
         def roles():
@@ -263,15 +285,13 @@ class Nemesis:
 
     def replace_member(self):
         """An operator retires a machine, and later adds an empty one."""
-        self.nodes.wait_redundant()
-        node = self.victim()
+        node = self.wiped_victim()
         other = self.rng.choice(self.others(node))
-        node.wipe()
         self.nodes.leader()
         self.order(other, f"SELECT hql_member_remove({node.id})")
         self.wait_role(node, None)
         yield
-        self.order(other, f"SELECT hql_member_add({node.id}, '127.0.0.1:{node.raft_port}', '127.0.0.1:{node.api_port}')")
         node.start()
+        self.order(other, f"SELECT hql_member_add({node.id}, '127.0.0.1:{node.raft_port}', '127.0.0.1:{node.api_port}')")
         self.nodes.wait_redundant()
-        self.report.counts[TO_WIPED] += self.snapshots(node)
+        self.caught_up(node, TO_WIPED)
