@@ -10,6 +10,7 @@
 #include "ext/explain_writes.h"
 #include "ext/joining.h"
 #include "ext/lifecycle.h"
+#include "ext/query_connections.h"
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
 #include "ext/status_reply.h"
@@ -63,6 +64,7 @@ void fn_stop(sqlite3_context* context, int count, sqlite3_value** values) noexce
     const Arguments arguments("hql_stop", count, values);
     HQL_TRY(arguments.expect(0, 1, "hql_stop([ms])"));
     HQL_ASSIGN(timeout, arguments.milliseconds(0, "ms", kQuickMs));
+    close_query_connections();
     HQL_TRY(stop_node(db_of(context), timeout));
     sqlite3_result_int(context, 1);
     return {};

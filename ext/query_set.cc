@@ -1,14 +1,17 @@
 // hql_query(sql[, parameters[, level]]): the rows of a SELECT, each as a JSON object, read with the freshness that the caller wants
-// (vfs/read_level.h). The statement runs on a connection of its own to the same database, on this node. A process without a node asks one for
-// all rows at once. SQL threads.
+// (vfs/read_level.h). The statement runs on a connection of its own to the same database, on this node (ext/query_connections.h).
+// A process without a node asks one for all rows at once. SQL threads.
 #include <cstring>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "exec/confine.h"
 #include "exec/json.h"
 #include "exec/statements.h"
+#include "ext/query_connections.h"
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
 #include "vfs/boundary.h"
@@ -26,9 +29,6 @@ constexpr int kArguments = 3;
 constexpr char kSchema[] =
     "CREATE TABLE x(idx INTEGER, row TEXT, sql TEXT HIDDEN, parameters TEXT HIDDEN, level TEXT HIDDEN)";
 
-struct CloseDatabase {
-  void operator()(sqlite3* db) const { sqlite3_close_v2(db); }
-};
 struct EndStatement {
   void operator()(sqlite3_stmt* statement) const { sqlite3_finalize(statement); }
 };
@@ -39,8 +39,8 @@ struct Table {
 };
 struct Cursor {
   sqlite3_vtab_cursor base{};
-  bool denied = false;  // by the authorizer of `db`
-  std::unique_ptr<sqlite3, CloseDatabase> db;
+  bool denied = false;  // by the authorizer of `connection`
+  QueryConnection connection;
   std::unique_ptr<sqlite3_stmt, EndStatement> statement;  // ends before its connection
   exec::Statement source;                                 // its parameters are bound
   std::string arguments[kArguments];
@@ -54,14 +54,6 @@ int set_error(sqlite3_vtab* table, const base::Error& error) {
   sqlite3_free(table->zErrMsg);
   table->zErrMsg = sqlite3_mprintf("%s", base::to_string(error).c_str());
   return error.code == Code::kSql ? error.sqlite_code : base::extended_code(error.code);
-}
-
-base::Error error_of(sqlite3* db) {
-  base::Error ours = vfs::last_error();
-  if (!ours.message.empty()) return ours;
-  base::Error error = base::make_error(Code::kSql, sqlite3_errmsg(db));
-  error.sqlite_code = sqlite3_extended_errcode(db);
-  return error;
 }
 
 // The parameters are a JSON array. A blob in it is {"$blob":"base64"}.
@@ -97,13 +89,13 @@ int authorize_query(void* cursor, int action, const char* one, const char* two, 
 }
 
 Status prepare_query(Cursor& cursor) {
-  sqlite3* const db = cursor.db.get();
+  sqlite3* const db = cursor.connection.db.get();
   cursor.denied = false;
   sqlite3_set_authorizer(db, authorize_query, &cursor);
   sqlite3_stmt* statement = nullptr;
   const char* tail = nullptr;
   if (sqlite3_prepare_v2(db, cursor.source.sql.c_str(), -1, &statement, &tail) != SQLITE_OK) {
-    if (!cursor.denied) return error_of(db);
+    if (!cursor.denied) return query_error(db);
     return base::make_error(Code::kRefused, std::string("hql_query() only reads its database (") + sqlite3_errmsg(db) +
                                                 "); run this as a statement of your own");
   }
@@ -132,17 +124,21 @@ Status open(const Table& table, Cursor& cursor) {
   HQL_ASSIGN(node, node_of(table.db));
   const std::string& level = cursor.arguments[kLevel - kSql];
   if (const auto known = vfs::parse_read_level(level); !level.empty() && !known) return known.error();
-  const std::string uri = "file:" + name + "?vfs=hiqlite&mode=ro" +
-                          (node ? "&node=" + std::to_string(node->value) : "") +
-                          (level.empty() ? "" : "&consistency=" + level);
-  vfs::set_last_error({});
-  sqlite3* raw = nullptr;
-  const int opened = sqlite3_open_v2(uri.c_str(), &raw, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, nullptr);
-  cursor.db.reset(raw);
-  if (opened != SQLITE_OK) return error_of(raw);
+  const std::string uri =
+      "file:" + name + "?vfs=hiqlite&mode=ro" + (node ? "&node=" + std::to_string(node->value) : "");
+  HQL_ASSIGN(connection, take_query_connection(&table, uri, level));
+  cursor.connection = std::move(connection);
   HQL_ASSIGN(source, parse(cursor));
   cursor.source = std::move(source);
   return prepare_query(cursor);
+}
+
+// Ends the statement, and keeps its connection for the caller's next one.
+void finish_query(Cursor& cursor) {
+  cursor.statement.reset();
+  if (!cursor.connection.db) return;
+  sqlite3_set_authorizer(cursor.connection.db.get(), nullptr, nullptr);
+  keep_query_connection(cursor.base.pVtab, std::exchange(cursor.connection, {}));
 }
 
 int step(sqlite3_vtab_cursor* raw) {
@@ -159,7 +155,7 @@ int step(sqlite3_vtab_cursor* raw) {
     return SQLITE_OK;
   }
   cursor.number = 0;
-  return rc == SQLITE_DONE ? SQLITE_OK : set_error(raw->pVtab, error_of(cursor.db.get()));
+  return rc == SQLITE_DONE ? SQLITE_OK : set_error(raw->pVtab, query_error(cursor.connection.db.get()));
 }
 
 int x_connect(sqlite3* db, void*, int, const char* const*, sqlite3_vtab** out, char**) noexcept {
@@ -173,6 +169,7 @@ int x_connect(sqlite3* db, void*, int, const char* const*, sqlite3_vtab** out, c
 }
 
 int x_disconnect(sqlite3_vtab* table) noexcept {
+  close_query_connection(table);
   delete reinterpret_cast<Table*>(table);
   return SQLITE_OK;
 }
@@ -202,15 +199,18 @@ int x_open(sqlite3_vtab*, sqlite3_vtab_cursor** out) noexcept {
   return SQLITE_OK;
 }
 
-int x_close(sqlite3_vtab_cursor* cursor) noexcept {
-  delete reinterpret_cast<Cursor*>(cursor);
-  return SQLITE_OK;
+int x_close(sqlite3_vtab_cursor* raw) noexcept {
+  const std::unique_ptr<Cursor> cursor(reinterpret_cast<Cursor*>(raw));
+  return vfs::boundary(SQLITE_NOMEM, [&] {
+    finish_query(*cursor);
+    return SQLITE_OK;
+  });
 }
 
 int x_filter(sqlite3_vtab_cursor* raw, int index, const char*, int, sqlite3_value** values) noexcept {
   try {
     auto& cursor = *reinterpret_cast<Cursor*>(raw);
-    cursor.statement.reset();
+    finish_query(cursor);
     cursor.fetched.reset();
     cursor.number = 0;
     int given = 0;
@@ -285,6 +285,8 @@ const sqlite3_module& module() {
 }  // namespace
 
 Status register_query(sqlite3* db) {
+  static std::once_flag watched;
+  std::call_once(watched, watch_query_connections);
   const int rc = sqlite3_create_module_v2(db, "hql_query", &module(), nullptr, nullptr);
   if (rc == SQLITE_OK) return {};
   return base::make_error(Code::kInternal, std::string("cannot register hql_query: ") + sqlite3_errstr(rc));
