@@ -9,6 +9,9 @@ hql_python_test(cluster_backup_full_disk SCRIPT test_backup_troubles.py LABELS c
 hql_python_test(cluster_http_files SCRIPT test_http_files.py LABELS cluster memory TIMEOUT 900
   ARGS large_file uploads_that_fail unusual_files only_who_may three_nodes forms_of_copies)
 hql_python_test(cluster_http_small_disk SCRIPT test_http_files.py LABELS cluster ARGS small_disk)
+hql_python_test(cluster_changes_resume SCRIPT test_changes_resume.py LABELS cluster TIMEOUT 900)
+hql_python_test(cluster_changes_resume_soak SCRIPT test_changes_resume.py LABELS soak TIMEOUT 1800 ARGS --soak)
+hql_python_test(cluster_query_reuse SCRIPT test_query_reuse.py LABELS cluster memory ARGS in_the_owner)
 hql_python_test(cluster_held_data SCRIPT test_held_data.py LABELS cluster)
 hql_python_test(cluster_json_limits SCRIPT test_json_limits.py LABELS cluster memory)
 # Code that no unit test reaches: SQL functions, calls between processes, the end of a process.
