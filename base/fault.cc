@@ -39,6 +39,8 @@ const std::vector<FaultPointInfo>& table() {
       {"driver.take",
        "what the consensus core wants done is being done: its messages are on their way, its entries are not"},
       {"exec.batch", "the requests of a batch have run, their transaction is open"},
+      {"attached.commit", "the commit of an attached process has arrived, it is not yet proposed"},
+      {"attached.outcome", "the log has decided the commit of an attached process, which is not yet told"},
       {"image.wal_restart", "the salts of a new WAL are recorded, its header is not yet written"},
   };
   return *points;

@@ -36,12 +36,13 @@ Result<pid_t> spawn(const Spawn& what) {
   sigfillset(&all);
   ::posix_spawnattr_setsigmask(&attributes, &none);
   ::posix_spawnattr_setsigdefault(&attributes, &all);
-  const int session = what.own_session ? POSIX_SPAWN_SETSID : 0;
-  ::posix_spawnattr_setflags(&attributes, static_cast<short>(POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | session));
+  ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSID);
   posix_spawn_file_actions_t files;
   ::posix_spawn_file_actions_init(&files);
   if (what.in >= 0) ::posix_spawn_file_actions_adddup2(&files, what.in, STDIN_FILENO);
   if (what.out >= 0) ::posix_spawn_file_actions_adddup2(&files, what.out, STDOUT_FILENO);
+  ::posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+  ::posix_spawn_file_actions_addchdir_np(&files, what.directory.c_str());
   pid_t child = 0;
   const int failed = ::posix_spawn(&child, arguments[0], &files, &attributes, arguments.data(), process_environment());
   ::posix_spawn_file_actions_destroy(&files);

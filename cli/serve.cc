@@ -142,7 +142,7 @@ bool takes_the_place_of(int owner, const sigset_t& signals) {
   if (words_of(std::to_string(owner)).find("--while-used") == std::string::npos) return false;
   if (::kill(owner, SIGTERM) != 0) return errno == ESRCH;
   for (int look = 0; look < kLooksMax; ++look) {
-    if (::kill(owner, 0) != 0) return true;
+    if (words_of(std::to_string(owner)).empty()) return true;  // also if nobody has waited for it yet
     if (::sigtimedwait(&signals, nullptr, &pause) > 0) return false;
   }
   return false;
@@ -152,6 +152,14 @@ bool takes_the_place_of(int owner, const sigset_t& signals) {
 // node did: nowhere.
 void serve_this_machine(const node::Config& config) {
   if (config.nodes.empty() && config.listen_addr_api.empty()) ::setenv("HQL_LISTEN_ADDR_API", kDefaultAddress, 1);
+}
+
+// A replacement server is no part of the application that started it. The shell in between ignores two signals for a background job. And the
+// application's supervisor must not take this server's state for that of the application.
+void leave_application() {
+  std::signal(SIGINT, SIG_DFL);
+  std::signal(SIGQUIT, SIG_DFL);
+  ::unsetenv("NOTIFY_SOCKET");
 }
 
 // The databases and their clients need descriptors. The soft limit is for old programs that use select().
@@ -168,7 +176,7 @@ int run_serve(const Parsed& parsed) {
   const long ready_fd = parsed.number("ready-fd", -1, 0, 1 << 20);
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
-  if (!parsed.has("while-used")) serve_this_machine(*config);
+  parsed.has("while-used") ? leave_application() : serve_this_machine(*config);
   allow_descriptors();
 
   // Block the signals before any thread starts. Then only sigtimedwait() above receives them.

@@ -2,17 +2,14 @@
 #include "ext/attached_owner.h"
 
 #include <algorithm>
-#include <charconv>
-#include <nlohmann/json.hpp>
+#include <optional>
 #include <utility>
 
-#include "base/json.h"
 #include "base/posix_env.h"
 #include "ext/ask.h"
 #include "ext/attached_call.h"
 #include "ext/mark.h"
 #include "ext/new_owner.h"
-#include "node/config.h"
 
 namespace ext {
 namespace {
@@ -33,11 +30,8 @@ bool is_gone(const base::Error& error) { return error.code == Code::kNotStarted 
 
 class Line final : public vfs::OwnerLine {
  public:
-  Line(std::string data_dir, std::string config, std::string database)
-      : data_dir_(std::move(data_dir)),
-        config_(std::move(config)),
-        database_(std::move(database)),
-        mark_(data_dir_, kWriters) {}
+  Line(NodePlace place, std::string database)
+      : place_(std::move(place)), database_(std::move(database)), mark_(place_.data_dir, kWriters) {}
 
   // R16: the mark is set before the owner is asked, and stays until the end. So a new owner knows that somebody may still write.
   Result<vfs::WriteBegun> begin_write(base::DatabaseId db, Micros patience) override {
@@ -48,7 +42,7 @@ class Line final : public vfs::OwnerLine {
     auto reply = ask_owner(call, call.wait_ms);
     while (!reply && is_gone(reply.error()) && base::posix_env().now() < deadline) {
       mark_.clear();  // the new owner waits until nobody writes
-      if (const auto found = find_new_owner(data_dir_, config_, deadline); !found) return found.error();
+      if (const auto found = find_new_owner(place_, deadline); !found) return found.error();
       HQL_TRY(mark_.set());
       reply = ask_owner(call, call.wait_ms);
     }
@@ -65,13 +59,12 @@ class Line final : public vfs::OwnerLine {
   }
   vfs::Outcome commit(const vfs::Submission& submission, const std::vector<vfs::ChangedPage>& changed) override {
     const std::uint32_t timeout = ms_until(submission.deadline);
-    const auto reply = ask_owner(
-        {.op = Op::kCommit, .timeout_ms = timeout, .request = encode_commit(submission.tx, changed)}, timeout);
-    if (!reply) {
-      const bool unknown = reply.error().code == Code::kUnknownOutcome;
-      return {unknown ? vfs::OutcomeKind::kUnknown : vfs::OutcomeKind::kNotApplied, {}, reply.error()};
-    }
-    auto outcome = decode_outcome(*reply);
+    Call call{.op = Op::kCommit, .timeout_ms = timeout, .request = encode_commit(submission.tx, changed)};
+    auto reply = ask_owner(call, timeout);
+    if (!reply && reply.error().code != Code::kUnknownOutcome)
+      return {vfs::OutcomeKind::kNotApplied, {}, reply.error()};
+    if (!reply && line_ == nullptr) reply = resume_commit(std::move(call), submission.deadline);
+    auto outcome = reply ? decode_outcome(*reply) : reply.error();
     return outcome ? *outcome : vfs::Outcome{vfs::OutcomeKind::kUnknown, {}, outcome.error()};
   }
   void end_write(bool committed) override {
@@ -82,6 +75,7 @@ class Line final : public vfs::OwnerLine {
     } else {
       static_cast<void>(ask_owner(call, kEndMs));
     }
+    in_doubt_.reset();
     mark_.clear();
   }
   bool expect_write(base::DatabaseId db, Micros patience) override {
@@ -115,12 +109,31 @@ class Line final : public vfs::OwnerLine {
   static constexpr std::uint32_t kEndMs = 5000;
   static constexpr Micros kNewOwnerMax = 10 * base::kSecond;
 
+  // R16: the owner has ended with the commit. SQLite waits inside its write, so a new owner may recover the database. It keeps WRITER for
+  // this connection and reads the outcome from the log.
+  Result<Bytes> resume_commit(Call call, Micros deadline) {
+    call.op = Op::kResumeCommit;
+    call.text = database_;
+    const bool marked = in_doubt_.emplace(place_.data_dir, in_doubt(database_)).set().has_value();
+    while (marked && base::now() < deadline) {
+      mark_.admit_owner();
+      if (!find_new_owner(place_, deadline)) break;
+      if (!mark_.set()) continue;
+      call.timeout_ms = ms_until(deadline);
+      auto reply = ask_owner(call, call.timeout_ms);
+      if (reply || line_ != nullptr) return reply;
+    }
+    return base::make_error(Code::kUnknownOutcome, "database " + database_ +
+                                                       ": the owner of the node did not answer the commit, and no "
+                                                       "other one did in time; the transaction may still be committed");
+  }
+
   // A line that was cut is not made again inside a transaction: the owner has ended that one.
   Result<Bytes> ask_owner(const Call& call, std::uint32_t timeout_ms) {
-    const bool begins = call.op == Op::kBeginWrite || call.op == Op::kExpectWrite;
+    const bool begins = call.op == Op::kBeginWrite || call.op == Op::kExpectWrite || call.op == Op::kResumeCommit;
     if (line_ == nullptr) {
       if (!begins) return ended();
-      HQL_ASSIGN(line, line_to(data_dir_, timeout_ms));
+      HQL_ASSIGN(line, line_to(place_.data_dir, timeout_ms));
       line_ = std::move(line);
     }
     auto reply = ask(*line_, call, timeout_ms);
@@ -133,84 +146,58 @@ class Line final : public vfs::OwnerLine {
     return reply;
   }
 
-  const std::string data_dir_;
-  const std::string config_;
+  const NodePlace place_;
   const std::string database_;
   Mark mark_;
+  std::optional<Mark> in_doubt_;
   std::unique_ptr<net::LocalClient> line_;
 };
 
-// The owner's commit_timeout_ms. The default, if it does not answer.
-Micros commit_timeout_of(const std::string& data_dir) {
-  const auto reply = ask(data_dir, {Op::kConfig}, 0);
-  const auto rows = reply ? base::read_json_or_discard(base::text_of(*reply)) : base::Json::array();
-  int timeout_ms = node::Config().commit_timeout_ms;
-  for (const auto& row : rows) {
-    if (!row.is_object() || row.value("key", "") != "commit_timeout_ms") continue;
-    const std::string value = row.value("value", "");
-    std::from_chars(value.data(), value.data() + value.size(), timeout_ms);
-  }
-  return timeout_ms * base::kMillisecond;
-}
-
 class RealOwner final : public vfs::Owner {
  public:
-  RealOwner(std::string data_dir, std::string config)
-      : data_dir_(std::move(data_dir)), config_(std::move(config)), commit_timeout_(commit_timeout_of(data_dir_)) {}
+  RealOwner(NodePlace place, Micros commit_timeout) : place_(std::move(place)), commit_timeout_(commit_timeout) {}
 
   std::unique_ptr<vfs::OwnerLine> line(const std::string& database) override {
-    return std::make_unique<Line>(data_dir_, config_, database);
+    return std::make_unique<Line>(place_, database);
   }
   Result<vfs::AttachedDatabaseInfo> find(const std::string& name) override {
-    HQL_ASSIGN(reply, ask_once({.op = Op::kDatabase, .text = name}, ms_of(commit_timeout())));
+    HQL_ASSIGN(reply, ask_owner(place_, {.op = Op::kDatabase, .text = name}, ms_of(commit_timeout())));
     return decode_database_info(reply);
   }
   Result<base::DatabaseId> create(const pages::CreateDatabase& create, Micros deadline) override {
     const std::uint32_t timeout = ms_until(deadline);
     HQL_ASSIGN(reply,
-               ask_once({.op = Op::kCreateDatabase, .timeout_ms = timeout, .request = pages::encode(create)}, timeout));
+               ask_owner(place_, {.op = Op::kCreateDatabase, .timeout_ms = timeout, .request = pages::encode(create)},
+                         timeout));
     HQL_ASSIGN(id, decode_number(reply));
     return base::DatabaseId(id);
   }
   Result<base::Index> barrier(Micros deadline) override {
     const std::uint32_t timeout = ms_until(deadline);
-    HQL_ASSIGN(reply, ask_once({.op = Op::kBarrier, .timeout_ms = timeout}, timeout));
+    HQL_ASSIGN(reply, ask_owner(place_, {.op = Op::kBarrier, .timeout_ms = timeout}, timeout));
     HQL_ASSIGN(index, decode_number(reply));
     return base::Index(index);
   }
   base::Status when_recovered(Micros deadline) override {
     const std::uint32_t timeout = ms_until(deadline);
-    HQL_TRY(ask_once({.op = Op::kWaitIndex, .number = 0, .timeout_ms = timeout}, timeout));
+    HQL_TRY(ask_owner(place_, {.op = Op::kWaitIndex, .number = 0, .timeout_ms = timeout}, timeout));
     return {};
   }
   base::Status checkpoint(const std::string& database, Micros deadline) override {
-    HQL_TRY(ask_once({.op = Op::kCheckpoint, .text = database}, ms_until(deadline)));
+    HQL_TRY(ask_owner(place_, {.op = Op::kCheckpoint, .text = database}, ms_until(deadline)));
     return {};
   }
   Micros commit_timeout() override { return commit_timeout_; }
 
  private:
-  // Each of these questions may come twice. So one that the owner took with it is asked again.
-  Result<Bytes> ask_once(const Call& call, std::uint32_t timeout_ms) {
-    const Micros deadline = base::posix_env().now() + Micros{timeout_ms} * base::kMillisecond;
-    const auto again = [](const base::Error& error) { return is_gone(error) || error.code == Code::kUnknownOutcome; };
-    auto reply = ask(data_dir_, call, timeout_ms);
-    while (!reply && again(reply.error()) && base::posix_env().now() < deadline) {
-      HQL_TRY(find_new_owner(data_dir_, config_, deadline));
-      reply = ask(data_dir_, call, timeout_ms);
-    }
-    return reply;
-  }
-
-  const std::string data_dir_;
-  const std::string config_;
+  const NodePlace place_;
   const Micros commit_timeout_;
 };
 
 }  // namespace
 
-std::unique_ptr<vfs::Owner> make_owner(const std::string& data_dir, const std::string& config) {
-  return std::make_unique<RealOwner>(data_dir, config);
+std::unique_ptr<vfs::Owner> make_owner(const NodePlace& place, Micros commit_timeout) {
+  return std::make_unique<RealOwner>(place, commit_timeout);
 }
 
 }  // namespace ext

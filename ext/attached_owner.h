@@ -3,13 +3,13 @@
 #pragma once
 
 #include <memory>
-#include <string>
 
+#include "ext/new_owner.h"
 #include "vfs/attached.h"
 
 namespace ext {
 
-// `config`: as for hql_start(), with absolute paths; with it a new owner can be started. Empty: it is not known.
-std::unique_ptr<vfs::Owner> make_owner(const std::string& data_dir, const std::string& config);
+// `commit_timeout`: the owner's commit_timeout_ms.
+std::unique_ptr<vfs::Owner> make_owner(const NodePlace& place, base::Micros commit_timeout);
 
 }  // namespace ext

@@ -3,9 +3,12 @@
 
 #include <algorithm>
 #include <atomic>
+#include <optional>
 #include <utility>
 
+#include "base/fault.h"
 #include "ext/attached_call.h"
+#include "ext/mark.h"
 
 namespace ext {
 namespace {
@@ -17,6 +20,8 @@ using base::Result;
 
 // Somebody else has WRITER or the lease: look again after this time.
 constexpr Micros kLookAgain = base::kMillisecond;
+// So often is checked whether the process of a commit in doubt still waits.
+constexpr Micros kLookAtHeld = 20 * base::kMillisecond;
 
 base::Error no_write() {
   return base::make_error(Code::kLeaseLost,
@@ -33,6 +38,15 @@ base::Error busy(const vfs::Database& database) {
 // The name of a line in the queue of its database is the address of its place. A writer keeps it until its end.
 struct AttachedWriters::Place {
   std::shared_ptr<vfs::WriterQueue> queue;
+};
+
+// A commit that was sent to the former owner. Shared by the steps of the search and the answer about the lease.
+struct AttachedWriters::Doubt {
+  pages::TxHeader proposed;
+  Micros deadline = 0;
+  bool asking = false;  // for the lease
+  // The last transaction of the database when the leader granted a later lease. It takes no proposal of an earlier lease from then on.
+  std::optional<base::LogId> last_at_grant;
 };
 
 class AttachedWriters::Writer final : public vfs::Connection {
@@ -52,7 +66,7 @@ class AttachedWriters::Writer final : public vfs::Connection {
     return doomed_;
   }
 
-  const std::uint64_t line;
+  std::uint64_t line;  // 0: it is held for a commit in doubt
   vfs::Database& database;
   const std::shared_ptr<Place> place;
   vfs::Grant grant;
@@ -104,6 +118,8 @@ void AttachedWriters::serve(std::uint64_t line, Call call, Answered done) {
       return when_open(line, std::move(call), done, &AttachedWriters::begin);
     case Op::kExpectWrite:
       return when_open(line, std::move(call), done, &AttachedWriters::expect);
+    case Op::kResumeCommit:
+      return resume(line, call, std::move(done));
     case Op::kEndWrite:
       leave_queue(line);
       end(line);
@@ -273,7 +289,7 @@ void AttachedWriters::lock(const WriterPtr& writer, Micros deadline, const Answe
 }
 
 void AttachedWriters::renew(const WriterPtr& writer, const Call&, Answered done) {
-  node_.release_lease(writer->database.params().id, writer->grant.lease, {});
+  if (writer->grant.lease) node_.release_lease(writer->database.params().id, writer->grant.lease, {});
   writer->grant = {};
   node_.acquire_lease(writer->database.params().id,
                       [this, writer, done = std::move(done)](const Result<vfs::Grant>& grant) {
@@ -291,14 +307,11 @@ void AttachedWriters::commit(const WriterPtr& writer, const Call& call, Answered
   auto commit = decode_attached_commit(call.request);
   if (!commit) return done(commit.error());
   vfs::Database& database = writer->database;
+  writer->committing = true;
+  writer->answer = std::move(done);
   for (const vfs::ChangedPage& page : commit->changed) {
     // R11: a patch that was made on other bytes would give other pages on the other nodes.
-    if (page.before != 0 && page.before != database.page_hash(page.page))
-      return done(encode(vfs::Outcome{
-          vfs::OutcomeKind::kNotApplied,
-          {},
-          base::make_error(Code::kDiverged, "page " + std::to_string(page.page) + " of " + database.params().name +
-                                                " has other bytes than its hash says; nothing was written")}));
+    if (page.before != 0 && page.before != database.page_hash(page.page)) return refuse_damaged(writer, page.page);
     writer->changed.emplace_back(page.page, page.after);
   }
   vfs::Submission submission;
@@ -315,16 +328,123 @@ void AttachedWriters::commit(const WriterPtr& writer, const Call& call, Answered
   header.digest_after = writer->digest_after;
   header.lease_term = writer->grant.term;
   header.lease = writer->grant.lease;
-  writer->committing = true;
-  writer->answer = std::move(done);
+  static_cast<void>(HQL_FAULT_POINT("attached.commit"));
   node_.submit(std::move(submission), [this, writer](const vfs::Outcome& outcome) {
     if (loop_.is_current()) return decided(writer, outcome);
     loop_.post([this, writer, outcome] { decided(writer, outcome); });
   });
 }
 
+// The node reads the page itself. If it is damaged, the database gets repaired as after a write of this process.
+void AttachedWriters::refuse_damaged(const WriterPtr& writer, pages::PageNo page) {
+  apply_.post([this, writer, page] {
+    const vfs::DatabaseParams& params = writer->database.params();
+    Bytes image(params.page_size);
+    const base::Status read = writer->database.committed_page(page, image);
+    base::Error why = base::make_error(
+        Code::kDiverged, "page " + std::to_string(page) + " of " + params.name + " has other bytes than its hash says");
+    if (!read) why = read.error();
+    why.message += "; nothing was written";
+    loop_.post([this, writer, why] { decided(writer, {vfs::OutcomeKind::kNotApplied, {}, why}); });
+  });
+}
+
+base::Status AttachedWriters::hold_for_commits_in_doubt(const std::string& data_dir) {
+  HQL_ASSIGN(names, databases_in_doubt(data_dir));
+  for (const std::string& name : names) {
+    vfs::Database* const database = images_.find(name);
+    if (database == nullptr) continue;  // the node does not use the files that the process has open
+    const auto writer = std::make_shared<Writer>(0, *database, std::make_shared<Place>(Place{database->queue()}));
+    held_[name] = writer;
+    base::Status held = database->attach(*writer);
+    if (held) held = database->try_lock_writer(*writer);
+    if (!held)
+      return base::make_error(Code::kOwned, "another process still commits to " + name + " (" + held.error().message +
+                                                "); start again when its commit has failed");
+    writer->locked = writer->in_turn = true;
+    writer->place->queue->took(writer->place.get(), {});
+  }
+  if (!held_.empty()) loop_.post([this, data_dir] { watch_held(data_dir); });
+  return {};
+}
+
+void AttachedWriters::watch_held(const std::string& data_dir) {
+  if (stopped_) return;
+  std::erase_if(held_, [&](const auto& held) {
+    if (is_marked(data_dir, in_doubt(held.first))) return false;
+    release(*held.second);
+    return true;
+  });
+  if (!held_.empty()) loop_.post_at(node_.now() + kLookAtHeld, [this, data_dir] { watch_held(data_dir); });
+}
+
+// The line takes over WRITER, and the transaction goes on as if this owner had proposed it.
+void AttachedWriters::resume(std::uint64_t line, const Call& call, Answered done) {
+  auto commit = decode_attached_commit(call.request);
+  if (!commit) return done(commit.error());
+  const auto held = held_.extract(call.text);
+  if (held.empty())
+    return done(base::make_error(Code::kUnknownOutcome, "the next owner of the node did not keep the transaction"));
+  const WriterPtr writer = held.mapped();
+  ended(line);
+  writer->line = line;
+  writers_[line] = writer;
+  places_[line] = writer->place;
+  const pages::TxHeader& header = commit->tx.header;
+  const vfs::CommittedState state = writer->database.committed_state();
+  if (header.db != writer->database.params().id || header.parent != state.last || header.digest_before != state.digest)
+    return done(base::make_error(Code::kUnknownOutcome, "the next owner recovered the database to another log entry"));
+  for (const vfs::ChangedPage& page : commit->changed) writer->changed.emplace_back(page.page, page.after);
+  writer->size_after = header.size_after;
+  writer->digest_after = writer->database.digest_with(writer->changed, header.size_after);
+  writer->committing = true;
+  writer->answer = std::move(done);
+  look_for_outcome(writer, std::make_shared<Doubt>(Doubt{header, deadline_in(node_, call.timeout_ms)}));
+}
+
+// R7. Only one transaction on a parent takes effect (R6), and that one waits for WRITER, which this writer has.
+void AttachedWriters::look_for_outcome(const WriterPtr& writer, const std::shared_ptr<Doubt>& doubt) {
+  if (stopped_) return;
+  const pages::TxHeader& proposed = doubt->proposed;
+  const auto lost = [&](const std::string& how) {
+    return base::make_error(Code::kLeaseLost, "database " + writer->database.params().name +
+                                                  ": the owner of the node ended during the commit" + how +
+                                                  "; it was not applied, run the transaction again");
+  };
+  if (const auto next = writer->database.next_transaction()) {
+    const bool own = next->header.lease_term == proposed.lease_term && next->header.lease == proposed.lease &&
+                     next->header.digest_after == writer->digest_after;
+    if (own) return decided(writer, {vfs::OutcomeKind::kCommitted, next->id, {}});
+    return decided(writer, {vfs::OutcomeKind::kNotApplied, {}, lost(", and another transaction came first")});
+  }
+  if (doubt->last_at_grant == proposed.parent) return decided(writer, {vfs::OutcomeKind::kAbsent, {}, lost("")});
+  if (writer->gone || node_.now() >= doubt->deadline)
+    return decided(writer, {vfs::OutcomeKind::kUnknown,
+                            {},
+                            base::make_error(Code::kUnknownOutcome,
+                                             "the owner of the node ended during the commit, and the log did not "
+                                             "decide in time; the transaction may still be committed")});
+  if (!doubt->asking && !doubt->last_at_grant) fence_off(writer, doubt);
+  loop_.post_at(node_.now() + kLookAgain, [this, writer, doubt] { look_for_outcome(writer, doubt); });
+}
+
+// The former owner's proposal may still be on its way to the leader. A new lease ends that.
+void AttachedWriters::fence_off(const WriterPtr& writer, const std::shared_ptr<Doubt>& doubt) {
+  doubt->asking = true;
+  const base::DatabaseId db = writer->database.params().id;
+  node_.acquire_lease(db, [this, db, doubt](const Result<vfs::Grant>& grant) {
+    loop_.post([this, db, doubt, grant] {
+      doubt->asking = false;
+      if (stopped_ || !grant) return;
+      doubt->last_at_grant = grant->apply_through;
+      node_.release_lease(db, grant->lease, {});
+    });
+  });
+}
+
 void AttachedWriters::decided(const WriterPtr& writer, const vfs::Outcome& outcome) {
   if (stopped_) return;
+  static_cast<void>(HQL_FAULT_POINT("attached.outcome"));
   writer->committing = false;
   if (outcome.kind == vfs::OutcomeKind::kCommitted) {
     writer->database.commit_allowed(*writer, outcome.id, writer->digest_after, writer->size_after,
@@ -372,6 +492,7 @@ void AttachedWriters::finish(Micros deadline, std::function<void()> done) {
 
 void AttachedWriters::stop() {
   stopped_ = true;
+  for (const auto& [name, writer] : held_) writer->place->queue->forget(writer->place.get());
   for (const auto& [line, place] : places_) place->queue->forget(place.get());  // it would tell a turn to what is gone
 }
 

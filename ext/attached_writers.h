@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <string>
 
 #include "base/lane.h"
 #include "ext/call.h"
@@ -21,7 +22,10 @@ class AttachedWriters {
   AttachedWriters(node::Node& node, vfs::Images& images, base::Lane& loop, base::Lane& apply, base::Lane& maintenance)
       : node_(node), images_(images), loop_(loop), apply_(apply), maintenance_(maintenance) {}
 
-  // The operations kDatabase to kAbortChain of ext/call.h.
+  // Before the node starts, on the starting thread. Takes WRITER of each database whose writer waits for the outcome of a commit that it sent to the
+  // former owner (R16). Its frames stay in the -wal until it sends kResumeCommit, gives up or ends. kOwned: a database cannot be held.
+  base::Status hold_for_commits_in_doubt(const std::string& data_dir);
+  // The operations kDatabase to kExpectWrite, and kResumeCommit, of ext/call.h.
   void serve(std::uint64_t line, Call call, Answered done);
   // The line was closed. Its process has ended, or the connection was closed: nobody writes frames or the wal-index any more, because the system
   // closes the descriptors of a process after its memory. A commit that is under way is waited for.
@@ -33,6 +37,7 @@ class AttachedWriters {
 
  private:
   struct Place;
+  struct Doubt;
   class Writer;
   using Micros = base::Micros;
   using WriterPtr = std::shared_ptr<Writer>;  // shared by the table and by answers of the node that are under way
@@ -48,6 +53,11 @@ class AttachedWriters {
   void lock(const WriterPtr& writer, base::Micros deadline, const Answered& done);
   void renew(const WriterPtr& writer, const Call& call, Answered done);
   void commit(const WriterPtr& writer, const Call& call, Answered done);
+  void refuse_damaged(const WriterPtr& writer, pages::PageNo page);
+  void watch_held(const std::string& data_dir);
+  void resume(std::uint64_t line, const Call& call, Answered done);
+  void look_for_outcome(const WriterPtr& writer, const std::shared_ptr<Doubt>& doubt);
+  void fence_off(const WriterPtr& writer, const std::shared_ptr<Doubt>& doubt);
   void decided(const WriterPtr& writer, const vfs::Outcome& outcome);
   void end(std::uint64_t line);
   void leave_queue(std::uint64_t line);
@@ -60,6 +70,7 @@ class AttachedWriters {
   base::Lane& apply_;
   base::Lane& maintenance_;
   std::map<std::uint64_t, WriterPtr> writers_;
+  std::map<std::string, WriterPtr> held_;  // by database: for a commit in doubt, until its process has a line
   // Of lines that have written, in the queue of their database.
   std::map<std::uint64_t, std::shared_ptr<Place>> places_;
   std::set<std::uint64_t> waking_;  // lines whose database is being opened

@@ -60,6 +60,7 @@ constexpr unsigned kArguments[] = {
     kRequest | kKey,                               // kKvPut
     kRequest | kKey,                               // kKvGet
     kText | kKey,                                  // kKvScan
+    kText | kTimeout | kRequest,                   // kResumeCommit
 };
 static_assert(std::size(kArguments) == static_cast<std::size_t>(kLastOp));
 
@@ -71,6 +72,34 @@ base::Error malformed(const std::string& what) {
 }
 
 }  // namespace
+
+bool may_repeat(const Call& call) {
+  switch (call.op) {
+    case Op::kExecute:
+      return call.once;
+    case Op::kTransfer:
+    case Op::kDrop:
+    case Op::kBootstrap:
+    case Op::kMember:
+    case Op::kApply:
+    case Op::kBackup:
+    case Op::kRestore:
+    case Op::kDeleteBackup:
+    case Op::kKvPut:  // it would win over what somebody else has put meanwhile
+      return false;
+    default:
+      return true;
+  }
+}
+
+base::Error error_of_repeat(const Call& call, const base::Error& lost, const base::Error& later) {
+  // The executor looks for the first attempt's answer before it runs a statement.
+  const bool decided = later.code == base::Code::kSql || later.code == base::Code::kCommitted;
+  if (call.op != Op::kExecute || decided) return later;
+  return base::make_error(base::Code::kUnknownOutcome,
+                          lost.message + "; whether it was applied is not known: asking again ended with HQL_" +
+                              std::string(base::code_info(later.code).name));
+}
 
 base::Bytes encode(const Call& call) {
   const unsigned has = arguments_of(call.op);

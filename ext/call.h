@@ -70,8 +70,10 @@ enum class Op : std::uint8_t {
   kKvPut = 48,   // request: options and value, key -> (nothing)
   kKvGet = 49,   // request: options, key -> value; NULL: there is none
   kKvScan = 50,  // text: prefix, key: the last one that is known (empty: begin) -> rows
+  // For an attached process whose kCommit the former owner did not answer.
+  kResumeCommit = 51,  // text: database, timeout, request: as for kCommit -> outcome
 };
-inline constexpr Op kLastOp = Op::kKvScan;
+inline constexpr Op kLastOp = Op::kResumeCommit;
 
 // Only the arguments that the operation has are sent.
 struct Call {
@@ -85,6 +87,10 @@ struct Call {
   bool once =
       false;  // not sent: the request has an idempotency key, so another node may get it when the answer is lost (ext/remote.h)
 };
+// Whether a call whose answer was lost may be sent again.
+bool may_repeat(const Call& call);
+// The error to report for a call that was sent again after `lost`, and then failed with `later`. The first attempt of a write may still count.
+base::Error error_of_repeat(const Call& call, const base::Error& lost, const base::Error& later);
 base::Bytes encode(const Call& call);
 base::Result<Call> decode_call(base::ByteView bytes);  // kProtocol; hostile input (R18)
 

@@ -151,7 +151,7 @@ Result<base::Bytes> Caller::call_as_owner(const Call& request, std::uint32_t tim
     auto reply = ask(*line_, again, timeout_ms, stop_if_interrupted);
     if (reply) return reply;
     const base::Micros left = deadline - base::posix_env().now();
-    const bool goes_on = target.remote != nullptr && !line_->connected() && left > 0 && !vfs::was_interrupted(db_);
+    const bool goes_on = !line_->connected() && left > 0 && !vfs::was_interrupted(db_);
     if (!goes_on) {
       if (kept_.empty()) line_ = nullptr;
       return reply;

@@ -291,6 +291,7 @@ Status RealNode::run(node::Config config) {
   writers_ = std::make_unique<AttachedWriters>(*node_, *images_, *loop_, *apply_, *maintenance_);
   if (transport_) line_ = std::make_unique<http::PeerLine>(*transport_, *loop_);
   HQL_TRY(node_->attach(*images_, *executors_, line_.get()));
+  HQL_TRY(writers_->hold_for_commits_in_doubt(data_dir()));  // before the node applies anything
   HQL_ASSIGN(backups, Backups::make(*node_, *loop_, failure_of("hql-backup")));
   backups_ = std::move(backups);
   api_ = std::make_unique<ApiServer>(*node_, config, certificates_->api());

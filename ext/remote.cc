@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <utility>
 
 #include "base/json.h"
@@ -147,25 +148,6 @@ bool lasts(const base::Error& error) {
          error.code == Code::kConfig;
 }
 
-// May be done twice, by two nodes.
-bool repeatable(const Call& call) {
-  switch (call.op) {
-    case Op::kExecute:
-      return call.once;
-    case Op::kTransfer:
-    case Op::kDrop:
-    case Op::kMember:
-    case Op::kApply:
-    case Op::kBackup:
-    case Op::kRestore:
-    case Op::kDeleteBackup:
-    case Op::kKvPut:  // it would win over what somebody else has put meanwhile
-      return false;
-    default:
-      return true;
-  }
-}
-
 }  // namespace
 
 Result<std::shared_ptr<const RemoteSettings>> read_remote(const std::string& addresses, const std::string& options) {
@@ -284,6 +266,8 @@ void Remote::notice_write(base::ByteView reply) {
 }
 
 Result<Bytes> Remote::ask(const Call& request, std::uint32_t timeout_ms) {
+  std::optional<base::Error> lost;  // the answer to an attempt that may have been applied
+  const auto failed = [&](const base::Error& error) { return lost ? error_of_repeat(request, *lost, error) : error; };
   const Micros deadline = now() + Micros{timeout_ms} * base::kMillisecond;
   Call again;  // with the time that is left
   const Call* call = &request;
@@ -295,8 +279,9 @@ Result<Bytes> Remote::ask(const Call& request, std::uint32_t timeout_ms) {
   while (true) {
     Line line = take_idle();
     if (line == nullptr) {
-      HQL_ASSIGN(fresh, dial_until(deadline));
-      line = std::move(fresh);
+      auto fresh = dial_until(deadline);
+      if (!fresh) return failed(fresh.error());
+      line = std::move(*fresh);
     }
     const auto left_ms = static_cast<std::uint32_t>(std::max<Micros>(0, deadline - now()) / base::kMillisecond);
     auto reply = ext::ask(*line, *call, left_ms);
@@ -310,10 +295,11 @@ Result<Bytes> Remote::ask(const Call& request, std::uint32_t timeout_ms) {
     // to the next one.
     const bool node_says = line->connected();
     const bool surely_not = code == (node_says ? Code::kStopped : Code::kNotStarted);
-    const bool next = surely_not || (code == Code::kUnknownOutcome && repeatable(request));
+    const bool next = surely_not || (code == Code::kUnknownOutcome && may_repeat(request));
     if (next) leave(*line);
     if (node_says && !next) give_back(std::move(line));
-    if (!next || now() >= deadline) return reply;
+    if (!next || now() >= deadline) return failed(reply.error());
+    if (!surely_not) lost = reply.error();
     if (call == &request) again = request;
     call = &again;
     again.timeout_ms = std::min(again.timeout_ms, std::max<std::uint32_t>(1, left_ms));

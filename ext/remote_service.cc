@@ -62,6 +62,8 @@ std::string needs_files(Op op) {
       return "end write";
     case Op::kExpectWrite:
       return "expect write";
+    case Op::kResumeCommit:
+      return "resume commit";
     default:
       return "";
   }

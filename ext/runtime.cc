@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <charconv>
 #include <exception>
 #include <filesystem>
 #include <new>
@@ -55,8 +56,7 @@ std::atomic<std::uint64_t> g_targets{1};  // see targets_known()
 // How a forked child gets to a node that this process uses.
 struct Home {
   base::NodeId id;
-  std::string data_dir;
-  std::string config;  // as for hql_start(); empty: not known
+  NodePlace place;
 };
 
 struct Table {
@@ -71,6 +71,9 @@ struct Table {
   std::unique_ptr<vfs::AttachedNode> attached_node GUARDED_BY(mutex);
   vfs::Gate* attached_gate GUARDED_BY(mutex) = nullptr;
   std::unique_ptr<Mark> user_mark GUARDED_BY(mutex);
+  std::shared_ptr<const NodePlace> attached_place GUARDED_BY(mutex);  // shared with calls in progress
+  CallDefaults attached_defaults GUARDED_BY(mutex);
+  std::unique_ptr<base::ThreadLane> owner_watch GUARDED_BY(mutex);
   // The nodes of other hosts that this process uses; null: none. Shared with calls in progress.
   std::shared_ptr<Remote> remote GUARDED_BY(mutex);
   bool starting GUARDED_BY(mutex) = false;        // only one node starts at a time
@@ -240,10 +243,45 @@ std::string config_text(const std::optional<std::string>& given, const node::Con
   }
 }
 
+// The next owner keeps no directory of the application in use, unless a path of its configuration is relative to it.
+std::string directory_for(const node::Config& config, const std::string& text) {
+  const std::pair<const char*, const std::string&> paths[] = {{"secrets_file", config.secrets_file},
+                                                              {"api_users_file", config.api_users_file},
+                                                              {"backup_dir", config.backup_dir},
+                                                              {"backup_restore", config.backup_restore},
+                                                              {"tls_raft_key", config.tls_raft_key},
+                                                              {"tls_raft_cert", config.tls_raft_cert},
+                                                              {"tls_api_key", config.tls_api_key},
+                                                              {"tls_api_cert", config.tls_api_cert},
+                                                              {"tls_ca", config.tls_ca}};
+  const bool is_file = text.starts_with('/');  // its own paths are relative to its folder
+  const bool needed = std::any_of(std::begin(paths), std::end(paths), [&](const auto& path) {
+    return !path.second.empty() && path.second[0] != '/' && (!is_file || config.overridden.count(path.first) != 0);
+  });
+  std::error_code gone;
+  const std::string current = needed ? std::filesystem::current_path(gone).string() : "";
+  return current.empty() ? "/" : current;
+}
+
+// The owner's filename_db and commit_timeout_ms.
+Result<CallDefaults> defaults_behind(const std::string& data_dir) {
+  HQL_ASSIGN(reply, ask(data_dir, {Op::kConfig}, 0));
+  CallDefaults defaults;
+  for (const auto& row : base::read_json_or_discard(base::text_of(reply))) {
+    if (!row.is_object()) continue;
+    const std::string key = row.value("key", "");
+    const std::string value = row.value("value", "");
+    if (key == "filename_db") defaults.database = value;
+    if (key == "commit_timeout_ms") std::from_chars(value.data(), value.data() + value.size(), defaults.timeout_ms);
+  }
+  return defaults;
+}
+
 Home home_of(const std::optional<std::string>& given, const node::Config& config) {
   std::error_code none;
   const std::string data_dir = std::filesystem::absolute(config.data_dir, none).string();
-  return {config.node_id, none ? config.data_dir : data_dir, config_text(given, config)};
+  const std::string text = config_text(given, config);
+  return {config.node_id, {none ? config.data_dir : data_dir, text, directory_for(config, text)}};
 }
 
 // A forked child uses the node of its parent, or the one that it names. It never runs one itself: SQLite has taken over the parent's files here
@@ -268,10 +306,10 @@ Result<base::NodeId> use_in_child(const std::optional<std::string>& given) {
     return error.code == Code::kNotStarted || error.code == Code::kStopped || error.code == Code::kUnknownOutcome;
   };
   const base::Micros deadline = base::posix_env().now() + kOwnerMax;
-  auto used = attach_to_owner(home->data_dir, home->config);
+  auto used = attach_to_owner(home->place);
   while (!used && nobody(used.error()) && base::posix_env().now() < deadline) {
-    HQL_TRY(find_new_owner(home->data_dir, home->config, deadline));
-    used = attach_to_owner(home->data_dir, home->config);
+    HQL_TRY(find_new_owner(home->place, deadline));
+    used = attach_to_owner(home->place);
   }
   return used;
 }
@@ -304,7 +342,7 @@ Result<base::NodeId> start_node(const std::optional<std::string>& given) {
   hook_process();
   std::optional<Home> home = home_of(given, config);
   if (is_attached_to(config)) {  // it never becomes the owner (ARCHITECTURE 9)
-    HQL_TRY(find_new_owner(home->data_dir, home->config, base::posix_env().now() + kOwnerMax));
+    HQL_TRY(find_new_owner(home->place, base::posix_env().now() + kOwnerMax));
     return config.node_id;
   }
   Table& all = table();
@@ -339,7 +377,7 @@ Result<base::NodeId> start_node(const std::optional<std::string>& given) {
   while (!running && running.error().code == Code::kOwned) {
     if (const auto owner = node_behind(config.data_dir)) {
       if (owner->first != config.node_id) break;
-      return attach_to_owner(owner->second, config_text(given, config));
+      return attach_to_owner(home_of(given, config).place);
     }
     if (base::posix_env().now() >= deadline) break;
     ::usleep(kLookAgainUs);  // tidy: allow(sleep) another process cannot tell this one
@@ -393,6 +431,7 @@ Status stop_node(sqlite3* db, std::uint32_t timeout_ms) {
   HQL_ASSIGN(owned, owned_of(db));
   if (owned == nullptr) {  // the node of another process goes on; this one only leaves it
     base::NodeId attached;
+    std::unique_ptr<base::ThreadLane> watch;  // ends outside the mutex
     {
       const base::MutexLock lock(all.mutex);
       if (std::exchange(all.remote, nullptr) != nullptr) {
@@ -405,6 +444,7 @@ Status stop_node(sqlite3* db, std::uint32_t timeout_ms) {
       all.attached.clear();
       forget(all.homes, attached);
       all.user_mark.reset();
+      watch.swap(all.owner_watch);
       ++g_targets;
     }
     if (!attached) return not_started();
@@ -482,9 +522,11 @@ void stop_all_nodes() {
   for (auto& stopper : stoppers) static_cast<void>(stopper.release());
 }
 
-Result<base::NodeId> attach_to_owner(const std::string& given, const std::string& config) {
-  HQL_ASSIGN(owner, node_behind(given));
+Result<base::NodeId> attach_to_owner(NodePlace place) {
+  HQL_ASSIGN(owner, node_behind(place.data_dir));
   const auto& [id, data_dir] = owner;
+  place.data_dir = data_dir;
+  HQL_ASSIGN(defaults, defaults_behind(data_dir));
   watch_forks();
   Table& all = table();
   base::NodeId before;
@@ -493,8 +535,10 @@ Result<base::NodeId> attach_to_owner(const std::string& given, const std::string
     if (all.attached == data_dir) return id;
     before = all.attached_id;
   }
+  auto watch = watch_owner(place);
   if (before) vfs::unbind_node(before);
-  auto node = vfs::AttachedNode::make(make_owner(data_dir, config), data_dir);
+  auto node =
+      vfs::AttachedNode::make(make_owner(place, base::Micros{defaults.timeout_ms} * base::kMillisecond), data_dir);
   const vfs::NodeBinding binding = node->binding(id);
   vfs::bind_node(binding);
   {
@@ -504,8 +548,11 @@ Result<base::NodeId> attach_to_owner(const std::string& given, const std::string
     all.remote = nullptr;
     all.joins = false;
     forget(all.homes, before);
-    all.homes.insert(all.homes.begin(), Home{id, data_dir, config});  // after it come those that this process runs
+    all.homes.insert(all.homes.begin(), Home{id, place});  // after it come those that this process runs
     all.attached_node.swap(node);
+    all.attached_place = std::make_shared<const NodePlace>(place);
+    all.attached_defaults = defaults;
+    all.owner_watch.swap(watch);
     all.attached_gate = binding.gate;
     all.user_mark = std::make_unique<Mark>(data_dir, kUsers);
     static_cast<void>(all.user_mark->set());  // without it an owner may end early, and is started again
@@ -564,18 +611,18 @@ Result<Target> target_of(sqlite3* db) {
   const base::MutexLock lock(all.mutex);
   if (all.remote != nullptr) return Target{nullptr, all.remote->settings()->text, all.remote};
   if (all.attached.empty()) return not_started();
-  return Target{nullptr, all.attached, {}};
+  return Target{nullptr, all.attached, {}, all.attached_place};
 }
 
 Result<std::unique_ptr<net::LocalClient>> line_to(const Target& target, std::uint32_t timeout_ms) {
-  return target.remote != nullptr ? target.remote->line(timeout_ms) : line_to(target.attached, timeout_ms);
+  return target.remote != nullptr ? target.remote->line(timeout_ms) : line_to_owner(*target.place, timeout_ms);
 }
 
 Result<Bytes> call(sqlite3* db, const Call& request, std::uint32_t timeout_ms) {
   HQL_ASSIGN(target, target_of(db));
   if (target.remote != nullptr) return target.remote->ask(request, timeout_ms);
   return target.owned != nullptr ? ask(*target.owned, 0, request, timeout_ms)
-                                 : ask(target.attached, request, timeout_ms);
+                                 : ask_owner(*target.place, request, timeout_ms);
 }
 
 Result<std::optional<base::NodeId>> node_of(sqlite3* db) {
@@ -594,8 +641,8 @@ CallDefaults defaults_of(sqlite3* db) {
   if (*owned == nullptr) {
     Table& all = table();
     const base::MutexLock lock(all.mutex);
-    return all.remote != nullptr ? CallDefaults{all.remote->settings()->database, all.remote->settings()->timeout_ms}
-                                 : CallDefaults();
+    if (all.remote != nullptr) return {all.remote->settings()->database, all.remote->settings()->timeout_ms};
+    return all.attached.empty() ? CallDefaults() : all.attached_defaults;
   }
   CallDefaults defaults{{}, 0};
   const bool running = (*owned)->use([&defaults](node::Node& node) {

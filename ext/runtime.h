@@ -12,6 +12,7 @@
 #include "base/result.h"
 #include "base/sqlite.h"
 #include "ext/call.h"
+#include "ext/new_owner.h"
 #include "net/local_client.h"
 #include "node/config.h"
 #include "vfs/gate.h"
@@ -39,8 +40,10 @@ void stop_all_nodes();
 // From now on, hql_* calls of this process go to the process behind `<data_dir>/sock`.
 // Waits until the plain files have what that node knew to be committed when it started.
 // kNotFound: nobody answers there. kTimeout: attached, but the files are still behind.
-// `config`: as for hql_start(), if it is known; a process that this one starts in the owner's place needs it.
-base::Result<base::NodeId> attach_to_owner(const std::string& data_dir, const std::string& config = {});
+base::Result<base::NodeId> attach_to_owner(NodePlace place);
+inline base::Result<base::NodeId> attach_to_owner(const std::string& data_dir) {
+  return attach_to_owner(NodePlace{data_dir});
+}
 // From now on, hql_* calls of this process go to nodes of other hosts (ext/remote.h), which must answer now. Plain SQL on replicated databases is
 // refused. Errors: those of read_remote() and Remote::reach(); kMisuse: this process uses a node of its own host.
 base::Status use_remote(const std::string& addresses, const std::string& options);
@@ -57,12 +60,13 @@ struct Target {
   std::shared_ptr<OwnedNode> owned;  // shared with the table of nodes and with other calls
   std::string attached;            // if `owned` is null: the data directory of the owner, or the addresses of `remote`
   std::shared_ptr<Remote> remote;  // shared with other calls
+  std::shared_ptr<const NodePlace> place = nullptr;  // of the owner; shared with other calls
 };
 // Errors: kNotStarted, kStopped (the main database's node was stopped).
 base::Result<Target> target_of(sqlite3* db);
 // Whoever keeps a target asks again when this number has changed: a node was started or stopped, the process was attached or forked. Never 0.
 std::uint64_t targets_known();
-// A connection of its own to a target that is not in this process. Errors: those of line_to() in ext/ask.h, or of Remote::line().
+// A connection of its own to a target that is not in this process. Errors: those of line_to_owner(), or of Remote::line().
 base::Result<std::unique_ptr<net::LocalClient>> line_to(const Target& target, std::uint32_t timeout_ms);
 // Sends one request to that node. Waits at most `timeout_ms` and a little more for the answer.
 // Errors: those of target_of() and of the operation.
@@ -73,8 +77,7 @@ base::Result<std::optional<base::NodeId>> node_of(sqlite3* db);
 base::Status refuse_remote();
 // Whether calls of the connection go to nodes of other hosts.
 bool uses_remote(sqlite3* db);
-// The defaults for calls to that node. In an attached process
-// `database` is empty: the owner knows its own `filename_db`.
+// The defaults for calls to that node. An attached process has those of the owner to which it attached.
 struct CallDefaults {
   std::string database;
   std::uint32_t timeout_ms = static_cast<std::uint32_t>(node::Config().commit_timeout_ms);

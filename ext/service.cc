@@ -190,6 +190,7 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
     case Op::kNewOrigin:
     case Op::kEndWrite:
     case Op::kExpectWrite:
+    case Op::kResumeCommit:
       return service.writers.serve(asker, std::move(*call), std::move(done));
     case Op::kQuery:
       return done(base::make_error(base::Code::kRefused, "a process of this host reads the files of the node itself"));

@@ -118,24 +118,33 @@ bool surely_reads(const Request& request) {
          sqlite3_strlike("%hql_%", first.sql.c_str(), 0) != 0;
 }
 
-// A process without a node sends a request again, through another node, when the answer is lost. It needs a key for that, so that the request is
-// applied once. But behind a fence the second one would fail because the lock went with the connection.
+// A process that does not run the node sends a request again when the answer is lost: through another node, or to the next owner. It needs a key
+// for that, so that the request is applied once. But behind a fence the second one would fail because the lock went with the connection.
+// An attached process gives no key to a request with rows: they would use up the room for kept answers.
 bool repeatable(sqlite3* db, const Request& request, Options& options) {
-  if (!uses_remote(db) || options.fence) return false;
+  const auto target = target_of(db);
+  if (!target || target->owned != nullptr || options.fence) return false;
   const std::uint32_t timeout_ms = options.timeout_ms != 0 ? options.timeout_ms : defaults_of(db).timeout_ms;
   if (!options.once.empty() || surely_reads(request)) return true;
-  if (timeout_ms > kCallMs) return false;
+  if (timeout_ms > kCallMs || (target->remote == nullptr && request.kind != RequestKind::kExecute)) return false;
   options.once = key_of_call(timeout_ms);
   return true;
 }
 
-Result<Answer> send(sqlite3_context* context, Request request, Options options) {
+Result<Answer> send(sqlite3_context* context, Request request, const Options& given) {
   Caller& caller = Caller::of(context);
+  const auto attempt = [&](const Options& options, bool once) -> Result<base::Bytes> {
+    HQL_ASSIGN(execute, call_of(caller.db(), request, options));
+    execute.once = once;
+    return call(caller.db(), execute, execute.timeout_ms);
+  };
+  Options options = given;
   const bool once = repeatable(caller.db(), request, options);
-  HQL_ASSIGN(execute, call_of(caller.db(), request, options));
-  execute.once = once;
-  HQL_ASSIGN(reply, call(caller.db(), execute, execute.timeout_ms));
-  auto answer = answer_in(reply, request);
+  auto reply = attempt(options, once);
+  // There may be no room for the key, which the caller did not ask for. Nothing was applied.
+  if (!reply && reply.error().code == Code::kFull && options.once != given.once) reply = attempt(given, false);
+  if (!reply) return reply.error();
+  auto answer = answer_in(*reply, request);
   if (answer && answer->rows_changed > 0) caller.misses().clear();
   return answer;
 }

@@ -18,6 +18,8 @@ using base::now;
 // A reply that has begun to arrive comes whole, unless the machine stands still.
 constexpr base::Micros kWholeReply = 10 * base::kSecond;
 
+constexpr std::size_t kRefusalMax = 4096;  // bytes; the text of too_large()
+
 base::Error timed_out() { return base::make_error(base::Code::kTimeout, "the node did not answer in time"); }
 
 base::Error closed_by_node(const std::string& name) {
@@ -73,7 +75,19 @@ base::Status LocalClient::send_request(std::uint64_t id, base::ByteView request,
   base::Writer out;
   out.raw(encode_header(LocalHeader{static_cast<std::uint32_t>(request.size()), LocalKind::kRequest, id}));
   out.raw(request);
-  return write_all(out.view(), deadline);
+  const base::Status sent = write_all(out.view(), deadline);
+  return sent ? sent : refusal_or(id, sent.error());
+}
+
+// A server of an earlier release has a lower limit. It refuses a request by its header and closes the connection, so the write fails.
+base::Error LocalClient::refusal_or(std::uint64_t id, base::Error error) {
+  if (error.code != base::Code::kNotStarted || !reopens_) return error;
+  std::array<std::byte, kLocalHeaderSize> bytes{};
+  if (!read_all(bytes, now())) return error;
+  const auto header = decode_local_header(bytes);
+  if (!header || header->id != id || header->kind != LocalKind::kError || header->size > kRefusalMax) return error;
+  base::Bytes payload(header->size);
+  return read_all(payload, now()) ? decode_error(payload) : std::move(error);
 }
 
 // Returns when a reply has begun to arrive, or at the deadline.

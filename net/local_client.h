@@ -31,7 +31,7 @@ class LocalClient {
 
   // Sends one request and waits for its reply. Errors:
   // - what the server answers;
-  // - kTooLarge: over 16 MiB, nothing was sent;
+  // - kTooLarge: over the limit of this client or of the server; nothing was done;
   // - kTimeout, kNotStarted: the server did not get the whole request, so surely nothing was done;
   // - kUnknownOutcome: the server got it, but no reply came in time, or the connection ended.
   //
@@ -60,6 +60,7 @@ class LocalClient {
   base::Status write_all(base::ByteView bytes, base::Micros deadline);
   base::Status read_all(base::MutableByteView out, base::Micros deadline);
   base::Status send_request(std::uint64_t id, base::ByteView request, base::Micros deadline);
+  base::Error refusal_or(std::uint64_t id, base::Error error);
   base::Status await_reply(base::Micros deadline, const Meanwhile& meanwhile);
   base::Result<base::Bytes> read_reply(std::uint64_t id, base::Micros deadline);
   // The next reply of any request.

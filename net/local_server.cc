@@ -24,8 +24,9 @@ namespace net {
 namespace {
 
 constexpr int kBacklog = 128;
-constexpr std::size_t kClientsMax = 256;  // more are closed at once
-constexpr std::size_t kPendingMax = 64;   // requests of one client without a reply; above this, reading pauses
+// More are closed at once. Each SQLite connection of an attached process that has written, locked or listened is a client.
+constexpr std::size_t kClientsMax = 65536;
+constexpr std::size_t kPendingMax = 64;  // requests of one client without a reply; above this, reading pauses
 constexpr std::size_t kUnreadRepliesMax = std::size_t{128} << 20;  // a client that does not read its replies is closed
 constexpr std::size_t kReadBufferSize = std::size_t{64} << 10;
 

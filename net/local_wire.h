@@ -22,8 +22,9 @@ enum class LocalKind : std::uint8_t {
   kError = 4,  // base/error_bytes.h; the connection may end after it; 3 is never used again (docs/FORMATS.md)
 };
 
-inline constexpr std::size_t kLocalRequestMax = std::size_t{16} << 20;
-inline constexpr std::size_t kLocalReplyMax = std::size_t{64} << 20;
+// The node takes and gives 64 MiB. The rest is room for the other fields of a call, so that the node's own limit is the one that counts.
+inline constexpr std::size_t kLocalRequestMax = std::size_t{65} << 20;
+inline constexpr std::size_t kLocalReplyMax = std::size_t{65} << 20;
 
 struct LocalHeader {
   std::uint32_t size = 0;

@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/file_owner.h"
 #include "vfs/boundary.h"
 #include "vfs/lock_file.h"
 
@@ -109,6 +110,7 @@ class ChildFile {
   int open_shm() {
     const auto fd = open_lock_file(path_ + "-shm", O_RDWR | O_CREAT);
     if (!fd) return SQLITE_CANTOPEN;
+    base::give_to_owner_of(path_, *fd);
     struct flock others {};
     others.l_type = F_WRLCK;
     others.l_whence = SEEK_SET;

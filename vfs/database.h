@@ -61,6 +61,8 @@ class Database : public pages::DatabaseImage, public ShimDatabase {
 
   // Call it with WRITER held: the hash that the committed image of a page must have (R11). 0: there is no such page.
   virtual std::uint64_t page_hash(pages::PageNo page) = 0;
+  // Call it with WRITER held: the next effective transaction of the log, if it waits for WRITER already.
+  virtual std::optional<pages::PublishJob> next_transaction() = 0;
 };
 
 }  // namespace vfs

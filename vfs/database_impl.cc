@@ -336,6 +336,12 @@ std::uint64_t DatabaseImpl::page_hash(pages::PageNo page) {
   return page == 0 || page > sums_.page_count() ? 0 : sums_.at(page);
 }
 
+std::optional<pages::PublishJob> DatabaseImpl::next_transaction() {
+  const base::MutexLock lock(mutex_);
+  if (!parked_ || parked_->state != nullptr) return std::nullopt;
+  return parked_->job;
+}
+
 std::uint64_t DatabaseImpl::digest_if(const ChangedPages& changed, pages::PageNo size_after) const {
   std::uint64_t digest = sums_.digest();
   for (pages::PageNo page = size_after + 1; page <= sums_.page_count(); ++page) digest ^= sums_.at(page);

@@ -96,6 +96,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
     return true;
   }
   std::uint64_t page_hash(pages::PageNo page) override;
+  std::optional<pages::PublishJob> next_transaction() override;
 
  private:
   enum class Backfill : std::uint8_t { kNothing, kSome, kUnknown };

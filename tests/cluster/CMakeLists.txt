@@ -36,3 +36,12 @@ if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")
   hql_python_test(readme_demo SCRIPT test_readme.py ARGS demo_without_a_terminal LABELS cluster TIMEOUT 900)
   set_tests_properties(readme_demo PROPERTIES RUN_SERIAL TRUE)
 endif()
+
+# The same tests of SQL behaviour once more, with every host attached to its node (attaching.c).
+add_library(attaching MODULE attaching.c)
+target_compile_definitions(attaching PRIVATE _GNU_SOURCE PROGRAM="${CMAKE_BINARY_DIR}/bin/hiqlite" EXTENSION="${CMAKE_BINARY_DIR}/lib/libhiqlite")
+target_compile_options(attaching PRIVATE -Wall -Wextra -Wshadow)
+add_dependencies(unit_tests attaching)
+foreach(name function_rules migrations)
+  hql_python_test(attached_${name} SCRIPT test_${name}.py ARGS --attached LABELS cluster TIMEOUT 900)
+endforeach()

@@ -3,6 +3,7 @@
 Standard library only; run by Debian's /usr/bin/python3 (its sqlite3 module can load extensions). HQL_BUILD names the build
 directory. Nothing here sleeps for a fixed time: everything waits on a condition with a deadline.
 """
+import contextlib
 import json
 import os
 import random
@@ -20,7 +21,9 @@ from product_environment import product_environment  # noqa: E402
 
 BUILD = os.environ.get("HQL_BUILD") or sys.exit("HQL_BUILD must name the build directory, e.g. build/dev")
 BIN = os.path.join(BUILD, "bin", "hiqlite")
-EXTENSION = os.path.join(BUILD, "lib", "libhiqlite")
+# With --attached no host owns a node: its hql_start() finds a `hiqlite serve` there, and attaches (attaching.c).
+ATTACHED = "--attached" in sys.argv
+EXTENSION = os.path.join(BUILD, "lib", "libattaching" if ATTACHED else "libhiqlite")
 SCALE = os.environ.get("HQL_TEST_SCALE", "ci")
 SANITIZED = "dev" in os.path.basename(BUILD) or "tsan" in os.path.basename(BUILD) or os.environ.get("HQL_SANITIZE", "") != ""
 PATIENCE = 60.0 if SANITIZED else 30.0
@@ -96,6 +99,25 @@ class Workspace:
 
     def __init__(self, name):
         self.path = tempfile.mkdtemp(prefix=f"hql-{name}-")
+
+    def replacement_servers(self):
+        """The process ids of the servers that attached hosts have started for data directories in here."""
+        found = []
+        inside = os.fsencode(os.path.realpath(self.path)) + b"/"
+        for pid in filter(str.isdigit, os.listdir("/proc")):
+            try:
+                with open(f"/proc/{pid}/cmdline", "rb") as file:
+                    words = file.read().split(b"\0")[:-1]
+            except OSError:  # it has ended
+                continue
+            if words[1:3] == [b"serve", b"--while-used"] and words[-2] == b"--data-dir" and words[-1].startswith(inside):
+                found.append(int(pid))
+        return found
+
+    def end_replacement_servers(self):
+        for pid in self.replacement_servers():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
 
     def clean(self, failed):
         if failed or os.environ.get("HQL_KEEP"):
@@ -336,7 +358,7 @@ class Reader(threading.Thread):
 def main(*tests, soak=()):
     """Runs test functions, each with a fresh workspace; prints what ctest shows. The arguments of the program name some of them. Those of `soak`
     are long: they run when they are named, or by `--soak`, for which CMake makes a test of its own (scripts/soak)."""
-    wanted = sys.argv[1:]
+    wanted = [word for word in sys.argv[1:] if word != "--attached"]
     if wanted == ["--soak"]:
         chosen = soak
     elif wanted:
@@ -367,6 +389,7 @@ def main(*tests, soak=()):
             process.kill()  # nothing when it was waited for
             process.wait()
         Server.started.clear()
+        workspace.end_replacement_servers()
         print(f"{'FAILED' if failed else 'ok'}  {test.__name__}  {time.monotonic() - begin:.1f} s", flush=True)
         workspace.clean(failed)
     sys.exit(1 if failures else 0)

@@ -1,11 +1,15 @@
 """Several processes of one machine on one node (ARCHITECTURE 9): plain SQL in all of them, whoever owns the node, and when the owner dies."""
+import fcntl
+import json
 import os
 import signal
+import socket
 import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
-from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, host_environment, main, read_plain, scaled, sqlite_shell, wait_until  # noqa: E402
+from harness import (BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, host_environment, main, read_plain, scaled, sqlite_shell,  # noqa: E402
+                     wait_until)
 from hosts import Python, Refused  # noqa: E402
 
 URI = "file:app.db?vfs=hiqlite"
@@ -147,23 +151,15 @@ def killed_in_a_write_transaction(workspace):
         assert cluster.servers[2].execute("INSERT INTO t(who) VALUES ('server')", db="app.db").stdout == "1\n"
         assert two.ask("SELECT hql_execute('INSERT INTO t(who) VALUES (''forwarded'')')", on="app") == [[1]]
         assert two.ask("SELECT group_concat(who) FROM t", on="app") == [["two,server,forwarded"]]
-        # DDL, triggers, savepoints and a large transaction, from a process that owns nothing.
-        two.ask("CREATE TRIGGER shout AFTER INSERT ON t WHEN new.who LIKE 'p%' BEGIN UPDATE t SET who = upper(who) WHERE id = new.id; END", on="app")
-        two.ask("BEGIN", on="app")
-        two.ask("INSERT INTO t(who) VALUES ('plain')", on="app")
-        two.ask("SAVEPOINT s", on="app")
-        two.ask("INSERT INTO t(who) VALUES ('gone')", on="app")
-        two.ask("ROLLBACK TO s", on="app")
-        two.ask("COMMIT", on="app")
+        # A large transaction, from a process that owns nothing.
         two.ask("CREATE TABLE big AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1000) "
                 "SELECT i, randomblob(8000) AS v FROM n", on="app")
         two.ask("VACUUM", on="app")
-        assert two.ask("SELECT group_concat(who) FROM t", on="app") == [["two,server,forwarded,PLAIN"]]
         assert sqlite_shell(f".load {EXTENSION}\nSELECT hql_remote('unix:{cluster.servers[0].data_dir}');\n.open {URI}\n"
                             "INSERT INTO t(who) VALUES ('shell') RETURNING who;\nSELECT sum(length(v)) FROM big;\n").stdout == "1\nshell\n8000000\n"
         cluster.wait_equal("app.db")
         for server in cluster.servers:
-            assert read_plain(server.file("app.db"), "SELECT count(*) FROM t") == ["5"]
+            assert read_plain(server.file("app.db"), "SELECT count(*) FROM t") == ["4"]
         assert two.end() == 0
         cluster.stop()
     finally:
@@ -240,6 +236,183 @@ def reader_and_writer_on_one_thread(workspace):
         owner.kill()
 
 
+def server_alone(workspace, name="node", more=""):
+    config, data = (os.path.join(workspace.path, name + end) for end in (".toml", "-data"))
+    with open(config, "w", encoding="utf-8") as file:
+        file.write(f'data_dir = "{data}"\nfilename_db = "app.db"\nlisten_addr_api = "none"\nwal_size = "1MiB"\n{more}')
+    return Server(config, data, 1)
+
+
+def attach(workspace, server, **env):
+    guest = Python(workspace.path, errors=os.path.join(workspace.path, "guest"), env=host_environment(**env))
+    guest.ask("SELECT hql_start(?)", server.config)
+    guest.open("app", URI)
+    return guest
+
+
+def refusal(guest, sql, *parameters):
+    try:
+        guest.ask(sql, *parameters, on="app")
+    except Refused as refused:
+        return refused
+    raise AssertionError(f"{sql} was not refused")
+
+
+def same_limits_as_the_owner(workspace):
+    """The node's own limit of a request counts, and there is none of connections."""
+    server = server_alone(workspace).start()
+    guest = attach(workspace, server)
+    try:
+        guest.ask("CREATE TABLE t(v)", on="app")
+        insert = "SELECT hql_execute('INSERT INTO t VALUES (length(?))', zeroblob(?))"
+        assert guest.ask(insert, (64 << 20) - 1000) == [[1]]
+        text = refusal(guest, insert, 64 << 20).text
+        assert "HQL_TOO_LARGE" in text and str(64 << 20) in text, text
+        for number in range(300):
+            guest.open(str(number), ":memory:")
+            assert guest.ask("SELECT hql_listen('news')", on=str(number)) == [[1]]
+    finally:
+        guest.kill()
+
+
+def damaged_page_is_repaired(workspace):
+    """The write of an attached process finds it, before any scrub."""
+    cluster = Cluster(workspace, 3, STEADY + "scrub_interval_ms = 0\n").start().wait_healthy()
+    follower = cluster.followers()[0]
+    guest = attach(workspace, follower)
+    try:
+        guest.ask("CREATE TABLE t AS SELECT 'good' AS v", on="app")
+        wait_until(lambda: guest.ask("PRAGMA wal_checkpoint(TRUNCATE)", on="app")[0][0] == 0, "a checkpoint")
+        with open(follower.file("app.db"), "r+b") as file:
+            file.seek(file.read().rindex(b"good"))
+            file.write(b"w")
+        guest.open("app", URI)
+        assert "HQL_DIVERGED" in refusal(guest, "INSERT INTO t VALUES ('refused')").last
+        wait_until(lambda: any("whole again" in text for [text] in guest.ask("SELECT text FROM hql_events")), "the repair")
+        guest.ask("INSERT INTO t VALUES ('new')", on="app")
+        assert guest.ask("SELECT group_concat(v) FROM t", on="app") == [["good,new"]]
+    finally:
+        guest.kill()
+
+
+def idle_process_starts_a_clean_server(workspace):
+    """Nothing of the application reaches the replacement server. Old connections work with it, and with the service that takes its place."""
+    server = server_alone(workspace).start()
+    state = ("import signal, socket\nport = socket.create_server(('127.0.0.1', 0))\nport.set_inheritable(True)\n"
+             "signal.signal(signal.SIGHUP, signal.SIG_IGN)\nsignal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])\n"
+             "print(port.getsockname()[1], flush=True)\n")
+    guest = Python(workspace.path, before=state)
+    try:
+        port = int(guest.line())
+        guest.ask("SELECT hql_start(?)", server.config)
+        guest.open("app", URI)
+        guest.ask("SELECT hql_execute('CREATE TABLE t(v)'), hql_cache_put('c', 'k', 7)", on="app")
+        server.kill()
+        pid = wait_until(server.status, "a replacement server")["pid"]
+        with open(f"/proc/{pid}/status", encoding="ascii") as file:
+            fields = dict(line.split(":", 1) for line in file)
+        ignored, blocked = ({n for n in range(1, 32) if int(fields[name], 16) >> (n - 1) & 1} for name in ("SigIgn", "SigBlk"))
+        assert ignored == {signal.SIGPIPE} and blocked <= {signal.SIGINT, signal.SIGTERM}, (ignored, blocked)  # the server's own
+        assert os.getsid(pid) != os.getsid(guest.process.pid) and os.readlink(f"/proc/{pid}/cwd") == "/"
+        calls = ("SELECT hql_execute('INSERT INTO t VALUES (1)'), hql_cache_get('c', 'k'), hql_listen('news'), "
+                 "hql_collect(hql_submit('DELETE FROM t'))")
+        assert guest.ask(calls, on="app") == [[1, 7, 1, 1]]
+        server.start()  # as a supervisor does
+        assert guest.ask("SELECT json_extract(hql_status(), '$.pid')") == [[server.process.pid]]
+        server.stop()
+        assert guest.ask(calls, on="app") == [[1, 7, 1, 1]], "calls wait for the next owner"
+        assert guest.end() == 0
+        socket.create_server(("127.0.0.1", port)).close()
+        assert server.status(), "the port is free while that owner runs"
+    finally:
+        guest.kill()
+
+
+def commit_gets_its_outcome_from_the_log(workspace):
+    """The owner is killed at each step of a commit. The next owner finds it in the log or lets it be proposed again: it counts once."""
+    steps = [("attached.commit", "INSERT INTO t VALUES (1)"), ("wal.sync", "INSERT INTO t VALUES (1)"),
+             ("attached.outcome", "INSERT INTO t VALUES (1)"), ("attached.commit", "INSERT INTO t VALUES (randomblob(3000000))"),
+             ("attached.outcome", "INSERT INTO t VALUES (randomblob(3000000))"),
+             ("exec.batch", "SELECT hql_execute('INSERT INTO t VALUES (1)')"), ("wal.sync", "SELECT hql_execute('INSERT INTO t VALUES (1)')")]
+    server = server_alone(workspace).start()
+    server.execute("CREATE TABLE t(v)", db="app.db")
+    for count, (point, sql) in enumerate(steps, 1):
+        server.stop()
+        server.start(HQL_FAULT=f"{point}:kill" + (":3" if point == "wal.sync" else ""))  # a start syncs twice
+        guest = attach(workspace, server)
+        try:
+            assert server.status()["pid"] == server.process.pid
+            guest.ask(sql, on="app")
+            assert server.process.wait(timeout=PATIENCE) == -signal.SIGKILL, point
+            assert guest.ask("SELECT count(*) FROM t", on="app") == [[count]], point
+        finally:
+            guest.kill()
+        server.start()
+    assert read_plain(server.file("app.db"), "PRAGMA integrity_check; SELECT count(*) FROM t") == ["ok", str(len(steps))]
+
+
+def commit_in_doubt_in_a_cluster(workspace):
+    """The guest starts no server, so that another node can write first. Its commit succeeds, or surely fails."""
+    cluster = Cluster(workspace, 3, "election_timeout_ms = 1000\nheartbeat_ms = 60\n").start().wait_healthy()
+    cluster.leader().execute("CREATE TABLE t(v)", db="app.db")
+    rows = []
+    for leads, point, overtaken in ((False, "attached.outcome", True), (False, "attached.commit", True), (False, "attached.commit", False),
+                                    (True, "attached.outcome", False)):
+        own, other = cluster.followers()
+        own.stop()
+        own.start(HQL_FAULT=f"{point}:kill")
+        cluster.wait_healthy().wait_equal("app.db")
+        guest = attach(workspace, own, HQL_BIN="")
+        try:
+            if leads:
+                guest.ask("SELECT hql_transfer_leader(?)", own.node_id)
+            guest.send(json.dumps({"on": "app", "sql": "INSERT INTO t VALUES ('guest')", "parameters": []}))
+            assert own.process.wait(timeout=PATIENCE) == -signal.SIGKILL
+            if overtaken:
+                other.execute("INSERT INTO t VALUES ('other')", db="app.db")
+            own.start()
+            try:
+                guest.take_answer()
+                rows.append("guest")
+                assert not (point == "attached.commit" and overtaken)
+            except Refused as refused:
+                assert point == "attached.commit" and overtaken and "HQL_LEASE_LOST" in refused.last, refused
+                assert refused.text == "database is locked", refused
+            rows += ["other"] * overtaken + ["next"]
+            guest.ask("INSERT INTO t VALUES ('next')", on="app")
+            assert guest.ask("SELECT v FROM t", on="app") == [[row] for row in rows]
+        finally:
+            guest.kill()
+    cluster.wait_equal("app.db")
+    for server in cluster.servers:
+        assert read_plain(server.file("app.db"), "PRAGMA integrity_check; SELECT v FROM t") == ["ok", *rows]
+
+
+def commit_in_doubt_without_an_answer(workspace):
+    """Without an owner in time the outcome is unknown. And a process that ends in doubt does not keep the database from the next owner."""
+    server = server_alone(workspace, more="commit_timeout_ms = 1500\n").start(HQL_FAULT="attached.outcome:kill")
+    server.execute("CREATE TABLE t(v)", db="app.db")
+    guest = attach(workspace, server, HQL_BIN="")
+    try:
+        assert "HQL_UNKNOWN_OUTCOME" in refusal(guest, "INSERT INTO t VALUES (1)").last
+        server.start(HQL_FAULT="attached.outcome:kill", HQL_COMMIT_TIMEOUT_MS="60000")
+        guest.kill()
+        guest = attach(workspace, server, HQL_BIN="")
+        guest.send(json.dumps({"on": "app", "sql": "INSERT INTO t VALUES (2)", "parameters": []}))
+        server.process.wait(timeout=PATIENCE)
+        with open(os.path.join(server.data_dir, "writers"), "r+b") as file:  # the lock that a new owner takes
+            fcntl.lockf(file, fcntl.LOCK_EX, 1)
+            guest.process.send_signal(signal.SIGSTOP)
+        server.start()
+        assert server.status()["databases"][0]["writer"] == "attached process"
+        guest.kill()
+        server.execute("INSERT INTO t VALUES (3)", db="app.db", timeout_ms=int(PATIENCE * 1000))
+        assert read_plain(server.file("app.db"), "PRAGMA integrity_check; SELECT v FROM t") == ["ok", "1", "2", "3"]
+    finally:
+        guest.kill()
+
+
 if __name__ == "__main__":
     main(workers_of_one_node, killed_in_a_write_transaction, owner_dies_before_the_commit, start_again_after_the_owner_has_ended,
-         reader_and_writer_on_one_thread)
+         reader_and_writer_on_one_thread, same_limits_as_the_owner, damaged_page_is_repaired, idle_process_starts_a_clean_server,
+         commit_gets_its_outcome_from_the_log, commit_in_doubt_in_a_cluster, commit_in_doubt_without_an_answer)

@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
-from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, host_environment, main, read_plain, wait_until  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, free_ports, host_environment, main, read_plain, wait_until  # noqa: E402
 from hosts import Python, skip  # noqa: E402
 
 OTHER = "nobody"
@@ -156,6 +156,47 @@ def directories_of_others(workspace):
         assert file.read() == "precious"
 
 
+def root_leaves_no_file(workspace):
+    """Root runs every command on the node of another user, and attaches to it, while it runs and after its stop."""
+    server = single(workspace, 'listen_addr_api = "none"\n')
+    server.program = program_for_all(workspace)
+    os.chmod(server.config, 0o644)
+    os.mkdir(server.data_dir)
+    shutil.chown(server.data_dir, OTHER)
+    user = pwd.getpwnam(OTHER)
+    become = ("setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--clear-groups")
+
+    def check(what):
+        others = [name for name in modes(server.data_dir) if os.lstat(os.path.join(server.data_dir, name)).st_uid != user.pw_uid]
+        assert not others, (what, others)
+
+    def run_all():
+        for words in (("shell", "hiqlite.db", "SELECT * FROM t"), ("exec", "SELECT hql_status()"), ("status",), ("backup",), ("dump",),
+                      ("verify",), ("restore", "-o", os.path.join(workspace.path, "restored.db"), "--if-not-exists"), ("check-config",),
+                      ("migrate", workspace.path), ("bootstrap", "--force"), ("rebuild", "hiqlite.db"), ("serve",),
+                      ("join", f"127.0.0.1:{free_ports(1)}")):
+            server.run(*words, check=False)
+            check(words)
+
+    server.start(before=become)
+    server.execute("CREATE TABLE t(v)")
+    run_all()
+    host = Python(workspace.path)
+    try:
+        host.ask("SELECT hql_remote(?)", "unix:" + server.data_dir)
+        for name in ("hiqlite.db", "new.db"):
+            host.open(name, f"file:{name}?vfs=hiqlite")
+            host.ask("CREATE TABLE by_root(v)", on=name)
+        check("the extension")
+    finally:
+        host.kill()
+    server.stop()
+    os.unlink(os.path.join(server.data_dir, "server"))  # a node that only applications have run has none
+    run_all()
+    server.start(before=become).execute("INSERT INTO by_root VALUES (1)")
+    server.stop()
+
+
 def node_is_impersonated(workspace):
     """While node 1 is down, the other user starts a "node 1" of the same cluster, without and with a secret of his own."""
     program = program_for_all(workspace)
@@ -229,4 +270,5 @@ if __name__ == "__main__":
         skip("another user can only be played by root", "root")
     if shutil.which("setpriv") is None:
         skip("setpriv (package util-linux) is not installed", "setpriv")
-    main(files_are_private, group_reads, directories_of_others, node_is_impersonated, long_script_for_an_unknown_database)
+    main(files_are_private, group_reads, directories_of_others, root_leaves_no_file, node_is_impersonated,
+         long_script_for_an_unknown_database)

@@ -18,15 +18,15 @@ base::Bytes bytes_of(std::string_view text) { return base::copy_of(base::view_of
 // Every argument is set: what an operation does not have must not travel.
 Call sample(Op op) { return {op, "app.db", 0x0102030405060708, 10'000, bytes_of("request"), "key", 2'000}; }
 
-TEST(Golden, Calls_AreVersion1) {
+void expect_golden_calls(const std::string& name, Op first, Op last) {
   base::Bytes all;
   std::vector<std::size_t> sizes;
-  for (unsigned op = 1; op <= static_cast<unsigned>(kLastOp); ++op) {
+  for (auto op = static_cast<unsigned>(first); op <= static_cast<unsigned>(last); ++op) {
     const base::Bytes bytes = encode(sample(static_cast<Op>(op)));
     all.insert(all.end(), bytes.begin(), bytes.end());
     sizes.push_back(bytes.size());
   }
-  const base::Bytes golden = check_golden("calls_v1", all);
+  const base::Bytes golden = check_golden(name, all);
   ASSERT_EQ(golden.size(), all.size());
   base::ByteView rest = golden;
   for (const std::size_t size : sizes) {
@@ -38,6 +38,10 @@ TEST(Golden, Calls_AreVersion1) {
     rest = rest.subspan(size);
   }
 }
+
+TEST(Golden, Calls_AreVersion1) { expect_golden_calls("calls_v1", Op::kStatus, Op::kKvScan); }
+
+TEST(Golden, ResumeCommit_IsVersion1) { expect_golden_calls("resume_commit_v1", Op::kResumeCommit, Op::kResumeCommit); }
 
 TEST(Call, UnknownOperation_IsRefusedByItsNumber) {
   for (const unsigned op : {0u, static_cast<unsigned>(kLastOp) + 1, 255u}) {
