@@ -26,6 +26,7 @@ constexpr Micros kHeldBackMax = 10 * base::kSecond;  // so long a slow consumer 
 constexpr Micros kUnusedMax = 30 * base::kSecond;    // the feed ends so long after its last consumer
 constexpr Micros kCutOffMax = 15 * base::kSecond;    // without a leader; far longer than an election
 constexpr Micros kIdle = 5 * base::kSecond;          // between two signs of life
+constexpr Micros kIdleInReplay = base::kSecond / 4;  // the same while the feed has not reached a consumer's position
 constexpr Micros kPause = 30 * base::kMillisecond;   // many commits are read from the log at once
 constexpr Micros kLook = 20 * base::kMillisecond;    // while consumers have no room
 
@@ -119,6 +120,7 @@ Status Feed::begin() {
                        : Shadow::take(source_, database_, folder_, Former::kKept);
   if (!shadow) return shadow.error();
   shadow_ = std::move(*shadow);
+  told_ = shadow_->at().index;
   if (start_) return {};
   HQL_TRY(begin_differ());
   const base::MutexLock lock(mutex_);
@@ -152,12 +154,7 @@ Status Feed::work() {
     }
     deliver();
     end_when_cut_off();
-    if (!places_.empty()) unused_since_ = now();
-    if (now() - unused_since_ > kUnusedMax) {
-      const base::MutexLock lock(mutex_);
-      ended_ = waiting_.empty();
-      if (ended_) return base::make_error(Code::kStopped, "nobody listens");
-    }
+    HQL_TRY(end_when_unused());
     if (entries.empty()) {
       wait_for_news();
     } else {
@@ -165,6 +162,14 @@ Status Feed::work() {
       while (!stopping_ && now() < began + kPause) news_->changed.wait_until(news_->mutex, began + kPause);
     }
   }
+}
+
+Status Feed::end_when_unused() {
+  if (!places_.empty()) unused_since_ = now();
+  if (now() - unused_since_ <= kUnusedMax) return {};
+  const base::MutexLock lock(mutex_);
+  ended_ = waiting_.empty();
+  return ended_ ? Status(base::make_error(Code::kStopped, "nobody listens")) : base::ok();
 }
 
 Status Feed::follow(const base::Entry& entry, Micros clock) {
@@ -203,13 +208,15 @@ Status Feed::follow(const base::Entry& entry, Micros clock) {
 }
 
 // Old events go when there are too many, once everybody has them; and at last without that.
+// Without consumers the feed waits instead. It would run past the position of a client that returns, and that one would need a new feed each time.
 Status Feed::put(Event event) {
   while (!events_.empty() && events_size_ + event.size > kEventsSizeMax) {
     HQL_TRY(source_.may_go_on());
     admit_waiting();
     deliver();
     const auto needs_first = [&](const Place& place) { return place.next == first_number_; };
-    if (std::any_of(places_.begin(), places_.end(), needs_first)) {
+    HQL_TRY(end_when_unused());
+    if (places_.empty() || std::any_of(places_.begin(), places_.end(), needs_first)) {
       const base::MutexLock lock(news_->mutex);
       news_->changed.wait_until(news_->mutex, now() + kLook);
       for (Place& place : places_)
@@ -262,7 +269,7 @@ void Feed::deliver() {
     if (place->next == end_number()) {
       place->held_back = 0;
       // Also when there were events: those of other tables tell the consumer nothing, and its position would grow old.
-      if (now() - place->heard >= kIdle) {
+      if (now() - place->heard >= (told_ < place->after ? kIdleInReplay : kIdle)) {
         consumer.idle(std::max(told_, place->after));
         place->heard = now();
       }

@@ -68,6 +68,7 @@ class Feed {
   void admit_waiting();
   void deliver();
   void end_when_cut_off();
+  base::Status end_when_unused();
   void wait_for_news();
   void end_all(const base::Error& why);
   [[nodiscard]] std::uint64_t end_number() const { return first_number_ + events_.size(); }
