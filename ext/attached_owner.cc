@@ -8,6 +8,7 @@
 #include "base/posix_env.h"
 #include "ext/ask.h"
 #include "ext/attached_call.h"
+#include "ext/lease_page.h"
 #include "ext/mark.h"
 #include "ext/new_owner.h"
 
@@ -178,6 +179,8 @@ class RealOwner final : public vfs::Owner {
     HQL_ASSIGN(index, decode_number(reply));
     return base::Index(index);
   }
+  bool is_current(base::DatabaseId db) override { return lease_.is_current(db); }
+  void catch_up(base::DatabaseId db) override { lease_.catch_up(db); }
   base::Status when_recovered(Micros deadline) override {
     const std::uint32_t timeout = ms_until(deadline);
     HQL_TRY(ask_owner(place_, {.op = Op::kWaitIndex, .number = 0, .timeout_ms = timeout}, timeout));
@@ -192,6 +195,7 @@ class RealOwner final : public vfs::Owner {
  private:
   const NodePlace place_;
   const Micros commit_timeout_;
+  OwnersLease lease_{place_.data_dir};
 };
 
 }  // namespace

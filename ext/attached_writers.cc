@@ -8,6 +8,7 @@
 
 #include "base/fault.h"
 #include "ext/attached_call.h"
+#include "ext/lease_page.h"
 #include "ext/mark.h"
 
 namespace ext {
@@ -117,6 +118,7 @@ void AttachedWriters::serve(std::uint64_t line, Call call, Answered done) {
     case Op::kBeginWrite:
       return when_open(line, std::move(call), done, &AttachedWriters::begin);
     case Op::kExpectWrite:
+      if (call.text.empty()) return catch_up(base::DatabaseId(call.number), std::move(done));
       return when_open(line, std::move(call), done, &AttachedWriters::expect);
     case Op::kResumeCommit:
       return resume(line, call, std::move(done));
@@ -261,6 +263,17 @@ void AttachedWriters::expect(std::uint64_t line, const Call& call, const Answere
     }
     done(encode_number(begun ? 1 : 0));  // who was too late keeps its place: it will come again
   });
+}
+
+void AttachedWriters::catch_up(base::DatabaseId db, Answered done) {
+  if (!std::exchange(lease_page_made_, true)) {
+    if (const auto page = create_lease_page(node_.config().data_dir)) {
+      node_.share_lease_page(*page);
+    } else {
+      node_.note("disk", page.error().message + "; attached processes ask this one before each transaction");
+    }
+  }
+  node_.when_current(db, [done = std::move(done)] { done(encode_number(0)); });
 }
 
 void AttachedWriters::leave_queue(std::uint64_t line) {

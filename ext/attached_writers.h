@@ -45,6 +45,7 @@ class AttachedWriters {
   void when_open(std::uint64_t line, Call call, const Answered& done, Begin what);
   void begin(std::uint64_t line, const Call& call, const Answered& done);
   void expect(std::uint64_t line, const Call& call, const Answered& done);
+  void catch_up(base::DatabaseId db, Answered done);
   void take_turn(const WriterPtr& writer, Micros busy_at, Micros deadline, const Answered& done);
   // `again` at that time, or "busy" when it is too late.
   void wait_for_others(const WriterPtr& writer, Micros at, Micros busy_at, std::function<void()> again,
@@ -74,6 +75,7 @@ class AttachedWriters {
   // Of lines that have written, in the queue of their database.
   std::map<std::uint64_t, std::shared_ptr<Place>> places_;
   std::set<std::uint64_t> waking_;  // lines whose database is being opened
+  bool lease_page_made_ = false;
   bool finishing_ = false;
   bool stopped_ = false;
 };

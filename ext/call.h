@@ -55,7 +55,8 @@ enum class Op : std::uint8_t {
   kAbortChain = 37,      // request: the end of its parts -> (nothing)
   kNewOrigin = 38,       // -> origin
   kEndWrite = 39,        // -> (nothing)
-  kExpectWrite = 40,     // text: database, number: its id, wait -> number: 1 when nobody else may write for a moment
+  // With an empty text it reserves nothing, and only waits until the database is current (ext/lease_page.h).
+  kExpectWrite = 40,  // text: database, number: its id, wait -> number: 1 when nobody else may write for a moment
   // ext/backups.h
   kBackup = 41,        // text: target or "" -> text: its id
   kBackups = 42,       // text: target or "" -> JSON array

@@ -11,6 +11,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/file_owner.h"
 #include "base/posix_env.h"
 #include "ext/call.h"
 #include "ext/mark.h"
@@ -38,6 +39,7 @@ base::Result<std::shared_ptr<vfs::LeasePage>> map_page(const std::string& data_d
   };
   const int fd = ::open(path.c_str(), flags | O_CLOEXEC | O_NOFOLLOW, 0600);
   if (fd < 0) return failed(errno);
+  if ((flags & O_CREAT) != 0) base::give_to_owner_of(data_dir, fd);
   int number = check_size(fd, flags);
   void* const address = number == 0 ? ::mmap(nullptr, kSize, protection, MAP_SHARED, fd, 0) : MAP_FAILED;
   if (number == 0 && address == MAP_FAILED) number = errno;

@@ -7,6 +7,7 @@
 //                        of an earlier release takes the whole file, and so still waits.
 //   <data_dir>/users     held as long as a process is attached. An owner that was started for others ends when nobody has it.
 //   <data_dir>/server    held by a `hiqlite serve` that was started for itself, from before it asks for the node. No owner for others starts then.
+// Only `writers` can have content: the page of ext/lease_page.h.
 #pragma once
 
 #include <string>

@@ -69,6 +69,9 @@ class Owner {
   virtual base::Result<AttachedDatabaseInfo> find(const std::string& name) = 0;  // kNotFound
   virtual base::Result<base::DatabaseId> create(const pages::CreateDatabase& create, base::Micros deadline) = 0;
   virtual base::Result<base::Index> barrier(base::Micros deadline) = 0;
+  // Gate::is_current() and when_current().
+  virtual bool is_current(base::DatabaseId db) = 0;
+  virtual void catch_up(base::DatabaseId db) = 0;
   virtual base::Status when_recovered(base::Micros deadline) = 0;
   virtual base::Status checkpoint(const std::string& database, base::Micros deadline) = 0;
   virtual base::Micros commit_timeout() = 0;

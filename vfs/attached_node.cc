@@ -88,6 +88,11 @@ class Attached final : public AttachedNode, private Gate {
     if (index && fresh_at_.load() < asked) fresh_at_.store(asked);
     done(index ? base::ok() : base::Status(index.error()));
   }
+  bool is_current(base::DatabaseId db) override { return owner_->is_current(db); }
+  void when_current(base::DatabaseId db, std::function<void()> done) override {
+    owner_->catch_up(db);
+    done();
+  }
   void when_recovered(const std::string&, base::Micros deadline, std::function<void(base::Status)> done) override {
     done(owner_->when_recovered(deadline));
   }

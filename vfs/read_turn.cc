@@ -57,7 +57,8 @@ bool can_write(const ShimConnection& connection) {
 
 // Waits until this node has published what other nodes have acknowledged. On an idle database it only reads memory.
 void catch_up(ShimConnection& connection) {
-  if (connection.is_executor()) return;
+  const bool linearizable = !connection.level.local && connection.level.age_max == 0;  // freshen() has waited
+  if (connection.is_executor() || linearizable) return;
   const NodeUse use(*connection.node);
   if (!use) return;
   Gate& gate = connection.node->gate();
