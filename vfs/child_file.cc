@@ -42,6 +42,13 @@ class ChildFile {
     return SQLITE_OK;
   }
 
+  [[nodiscard]] bool has_moved() const {
+    struct stat named {};
+    struct stat opened {};
+    if (::stat(path_.c_str(), &named) != 0) return errno == ENOENT;
+    return ::fstat(fd_, &opened) == 0 && opened.st_ino != named.st_ino;
+  }
+
   int read(std::byte* out, std::size_t amount, off_t offset) const {
     std::size_t done = 0;
     while (done < amount) {
@@ -194,7 +201,11 @@ int x_check_reserved_lock(sqlite3_file*, int* reserved) noexcept {  // nobody wr
   *reserved = 0;
   return SQLITE_OK;
 }
-int x_file_control(sqlite3_file*, int, void*) noexcept { return SQLITE_NOTFOUND; }
+int x_file_control(sqlite3_file* file, int operation, void* argument) noexcept {
+  if (operation != SQLITE_FCNTL_HAS_MOVED || of(file) == nullptr) return SQLITE_NOTFOUND;
+  *static_cast<int*>(argument) = of(file)->has_moved() ? 1 : 0;
+  return SQLITE_OK;
+}
 int x_sector_size(sqlite3_file*) noexcept { return kSectorSize; }
 int x_device_characteristics(sqlite3_file*) noexcept { return SQLITE_IOCAP_POWERSAFE_OVERWRITE; }
 

@@ -1,9 +1,13 @@
 // The main database file of a connection to a replicated database: a table of methods over the
 // lower unix VFS's file. SQLite reads pages and takes its read locks as usual. The two WAL locks
 // are virtual (writer_lock.cc). Only the node's checkpoints write to the file itself. SQL threads.
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <string>
 
+#include "base/posix_env.h"
 #include "vfs/boundary.h"
 #include "vfs/child_file.h"
 #include "vfs/last_error.h"
@@ -209,11 +213,33 @@ int before_lock(ShimConnection& connection) {
                                      base::to_string(connection.lost_write_cause)));
 }
 
+// The owner's connections are told of a drop. An attached one would go on reading a file without a name, so it looks at the name.
+void notice_drop(ShimConnection& connection) {
+  // A look costs a system call. This is shorter than a drop takes from the removal of the file to its answer, which includes a sync.
+  constexpr base::Micros kLookEvery = 100;
+  struct Look {
+    const ShimConnection* who = nullptr;
+    base::Micros at = 0;
+  };
+  thread_local Look last;
+  const base::Micros now = base::now();
+  if (last.who == &connection && now - last.at < kLookEvery) return;
+  last = {&connection, now};
+  int moved = 0;
+  sqlite3_file* const lower = connection.lower;
+  if (lower->pMethods->xFileControl(lower, SQLITE_FCNTL_HAS_MOVED, &moved) != SQLITE_OK || moved == 0) return;
+  // SQLite says the same when this process has given up its right to the directory.
+  if (::access(connection.path.c_str(), F_OK) == 0 || errno == ENOENT)
+    connection.doom(base::make_error(base::Code::kDropped, "database " + connection.name + " was dropped"));
+}
+
 // Called before a read lock is taken. SQLite checks afterwards that its copy of the wal-index header is still the
 // current one. So the snapshot has everything that was published before this call.
 void note_snapshot(ShimConnection& connection) {
-  if (const NodeUse use(*connection.node); use)
-    connection.snapshot = std::max(connection.node->gate().applied(), connection.last_commit.index);
+  const NodeUse use(*connection.node);
+  if (!use) return;
+  connection.snapshot = std::max(connection.node->gate().applied(), connection.last_commit.index);
+  if (connection.database->is_attached()) notice_drop(connection);
 }
 
 int shm_lock(ShimConnection& connection, unsigned mask, Range real, int flags) {
@@ -233,6 +259,7 @@ int shm_lock(ShimConnection& connection, unsigned mask, Range real, int flags) {
     if (freshness == Freshness::kRefused) return base::extended_code(connection.last_error().code);
     if (freshness == Freshness::kLookAgain || !before_read(connection)) return SQLITE_BUSY;
     note_snapshot(connection);
+    if (auto usable = connection.usable(); !usable) return report(&connection, usable.error());
   }
   const int rc = connection.lower->pMethods->xShmLock(connection.lower, real.offset, real.count, flags);
   if (rc == SQLITE_OK) {
