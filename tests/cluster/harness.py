@@ -357,8 +357,13 @@ class Reader(threading.Thread):
 
 def main(*tests, soak=()):
     """Runs test functions, each with a fresh workspace; prints what ctest shows. The arguments of the program name some of them. Those of `soak`
-    are long: they run when they are named, or by `--soak`, for which CMake makes a test of its own (scripts/soak)."""
-    wanted = [word for word in sys.argv[1:] if word != "--attached"]
+    are long: they run when they are named, or by `--soak`, for which CMake makes a test of its own (scripts/soak).
+    `--without=NAME` leaves one out."""
+    left_out = {word.removeprefix("--without=") for word in sys.argv[1:] if word.startswith("--without=")}
+    if unknown := left_out - {test.__name__ for test in tests}:
+        sys.exit(f"no such test: {' '.join(sorted(unknown))}")
+    tests = [test for test in tests if test.__name__ not in left_out]
+    wanted = [word for word in sys.argv[1:] if word != "--attached" and not word.startswith("--without=")]
     if wanted == ["--soak"]:
         chosen = soak
     elif wanted:

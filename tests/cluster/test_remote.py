@@ -201,7 +201,7 @@ def operations(port):
         answer = ask(bytes([operation]) + (text if operation != 39 else b""))
         assert answer[4] == 4 and b'"' + name + b'" needs the files' in answer, answer
     assert ask(b"", kind=2) == b""  # no request: the connection ends
-    assert b"limit 16777216" in ask(b"", size=1 << 30)
+    assert f"limit {65 << 20}".encode() in ask(b"", size=1 << 30)
 
 
 # Writes until its input ends; says the number of each write that was acknowledged, and what else it heard.
