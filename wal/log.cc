@@ -215,11 +215,32 @@ base::Status LogImpl::write_run(std::uint8_t flags, bool& first) {
   return grow(tail_.offset);
 }
 
+// The log can only be cut in front of a segment that begins with a whole append. Such segments must come regularly, also
+// when every append is large, and when the last segment is from a time of larger ones.
+bool LogImpl::needs_clean_start(std::uint64_t append_size) const {
+  const SegmentHeader& header = segments_.back().header;
+  if (header.segment_size > store_.segment_size() && tail_.offset >= store_.segment_size()) return true;
+  if (header.start == SegmentStart::kClean || append_size <= room()) return false;
+  // The rest of this segment stays unused: at most a third of the space since the last clean start.
+  std::uint64_t uncut = 0;
+  for (auto segment = segments_.rbegin(); segment != segments_.rend(); ++segment) {
+    uncut += segment->end;
+    if (segment->header.start == SegmentStart::kClean) break;
+  }
+  return 2 * room() <= uncut;
+}
+
 base::Status LogImpl::write_pieces(std::uint8_t flags, Durability wanted) {
   bool first = true;
   given_ = tail_;
   begun_.clear();
   const std::uint64_t total = builder_.size_left() + (echo_items_.empty() ? 0 : kBlockSize);
+  if (needs_clean_start(total)) {
+    if (tail_.offset != synced_.offset) HQL_TRY(sync_tail());
+    // On a full disk the append may still fit into this segment.
+    if (base::Status next = next_segment(SegmentStart::kClean); !next && next.error().code != base::Code::kFull)
+      return next;
+  }
   do {
     const std::uint64_t least = kBlockSize * (first && !echo_items_.empty() ? 2 : 1);
     const bool fits_better =

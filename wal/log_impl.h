@@ -55,6 +55,7 @@ class LogImpl final : public Log {
   base::Status write_items(std::uint8_t flags, Durability wanted);
   base::Status write_pieces(std::uint8_t flags, Durability wanted);
   base::Status write_run(std::uint8_t flags, bool& first);
+  [[nodiscard]] bool needs_clean_start(std::uint64_t append_size) const;
   base::Status sync_tail();
   base::Status grow(std::uint64_t end);
   base::Status next_segment(SegmentStart start);

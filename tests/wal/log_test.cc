@@ -235,6 +235,28 @@ TEST_F(LogTest, SetFloor_NoRoomForItsRecord_FreesSegments) {
   EXPECT_TRUE(append(entries(1, 100)));
 }
 
+TEST_F(LogTest, SetFloor_EveryAppendIsLongerThanASegment_FreesSegments) {
+  open();
+  for (int i = 0; i < 30; ++i) {
+    ASSERT_TRUE(append(entries(1, 70'000)));
+    ASSERT_TRUE(set_floor(model_.last().index.value));
+    ASSERT_LE(count_files(".seg"), 5u) << i;
+  }
+  open();
+  EXPECT_FALSE(damage_);
+}
+
+TEST_F(LogTest, SetFloor_LastSegmentIsOfALargerSize_FreesIt) {
+  options_ = make_options(1 << 20);
+  open();
+  for (int i = 0; i < 10; ++i) ASSERT_TRUE(append(entries(1, 30'000)));
+  log_->resize_segments(64 << 10);
+  ASSERT_TRUE(set_floor(10));
+  EXPECT_LT(log_->bytes(), 64u << 10);
+  open();
+  EXPECT_FALSE(damage_);
+}
+
 TEST_F(LogTest, ResizeSegments_ReadyOnesOfAnotherSize_AreUsedOrRemoved) {
   options_ = make_options(256 << 10);
   open();
