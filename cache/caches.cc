@@ -25,13 +25,17 @@ std::uint64_t Caches::bytes_of(const Entry& entry) {
 
 SharedEntry Caches::get(const std::string& cache, const std::string& key) {
   SharedEntry entry = table_.find({cache, key});
+  count_read(cache, entry);
+  return entry;
+}
+
+void Caches::count_read(const std::string& cache, const SharedEntry& entry) {
   std::shared_ptr<Cache> counted;
   {
     base::MutexLock lock(names_mutex_);
     if (const auto it = caches_.find(cache); it != caches_.end()) counted = it->second;
   }
   if (counted) (entry ? counted->hits : counted->misses).fetch_add(1, std::memory_order_relaxed);
-  return entry;
 }
 
 std::vector<CacheInfo> Caches::list() const {

@@ -44,6 +44,8 @@ class Caches {
 
   // Any thread. Null: a miss.
   SharedEntry get(const std::string& cache, const std::string& key);
+  // Counts a hit or a miss for an entry that was read from the table.
+  void count_read(const std::string& cache, const SharedEntry& entry);
   [[nodiscard]] std::vector<CacheInfo> list() const;
 
   // Loop lane. The results are those of the SQL functions. kFull: a limit refuses the entry.

@@ -43,10 +43,15 @@ Applied State::apply(const Command& command) {
   return {at.number, std::visit(run, command)};
 }
 
-void State::apply(const Joined& joined) {
-  for (const Command& command : joined.commands)
-    if (const auto* put = std::get_if<Put>(&command); !apply(command).answer && put != nullptr)
-      static_cast<void>(apply(Remove{put->cache, put->key}));
+Failed State::apply(const Joined& joined) {
+  Failed failed;
+  for (const Command& command : joined.commands) {
+    const Applied applied = apply(command);
+    if (applied.answer) continue;
+    if (failed.count++ == 0) failed.first = applied.answer.error();
+    if (const auto* put = std::get_if<Put>(&command)) static_cast<void>(apply(Remove{put->cache, put->key}));
+  }
+  return failed;
 }
 
 bool State::holds(const std::string& key, std::uint64_t token) const { return locks_.holds(key, token); }

@@ -14,12 +14,19 @@
 #include "cache/joined.h"
 #include "cache/locks.h"
 #include "cache/topics.h"
+#include "cache/withheld.h"
 
 namespace cache {
 
 struct Applied {
   std::uint64_t number = 0;  // the number of the command; for a place in a lock's queue it is also the ticket
   base::Result<Value> answer = Value{};
+};
+
+// The commands of one transaction that the state has refused.
+struct Failed {
+  std::uint64_t count = 0;
+  base::Error first;
 };
 
 class State {
@@ -39,7 +46,7 @@ class State {
   // Applies a command of the entry that advance() was called for.
   Applied apply(const Command& command);
   // Applies the commands of a transaction that takes effect. A put that does not fit removes the key: the old value would be out of date.
-  void apply(const Joined& joined);
+  Failed apply(const Joined& joined);
   // Whether the lock is held with exactly this token. Another
   // token means that somebody else got the lock in the meantime.
   [[nodiscard]] bool holds(const std::string& key, std::uint64_t token) const;
@@ -54,6 +61,7 @@ class State {
   [[nodiscard]] const Locks& locks() const { return locks_; }
   [[nodiscard]] const Topics& topics() const { return topics_; }
   [[nodiscard]] const Table& table() const { return table_; }
+  [[nodiscard]] Withheld& withheld() { return withheld_; }
   // Of the last entry that it has.
   [[nodiscard]] Index index() const { return index_; }
   [[nodiscard]] Micros replicated_time() const { return time_; }
@@ -80,6 +88,7 @@ class State {
   Counters counters_;
   Locks locks_;
   Topics topics_;
+  Withheld withheld_;
 };
 
 }  // namespace cache

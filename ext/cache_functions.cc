@@ -1,5 +1,7 @@
 // hql_cache_* and hql_counter_* (docs/SQL.md). What reads looks into the memory of this process; what changes something goes through the log,
 // or joins the open write transaction (ext/joining.h).
+#include <optional>
+
 #include "base/posix_env.h"
 #include "cache/answers.h"
 #include "ext/caller.h"
@@ -83,6 +85,15 @@ Result<Value> put(Caller& caller, cache::Put put) {
   return caller.apply(put);
 }
 
+// Reads the memory of this process. Nothing: the node must be asked, because it is in another process, or because the
+// key waits for the rows of its transaction (cache/withheld.h).
+std::optional<cache::SharedEntry> read_here(cache::State* state, const cache::Table::Name& name) {
+  if (state == nullptr || state->withheld().hides(name)) return std::nullopt;
+  cache::SharedEntry entry = state->table().find(name);
+  if (state->withheld().hides(name)) return std::nullopt;
+  return entry;
+}
+
 // hql_cache_put(cache, key, value[, ttl_ms]) -> 1; 0: it fills a miss, and the key was changed in the meantime
 void fn_cache_put(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
   guarded(context, [&]() -> Status {
@@ -102,14 +113,20 @@ void fn_cache_get(sqlite3_context* context, int count, sqlite3_value** values) n
     HQL_ASSIGN(name, name_of(arguments));
     Caller& caller = Caller::of(context);
     HQL_ASSIGN(state, caller.state());
-    if (state == nullptr) {
+    const auto here = read_here(state, {name.cache, name.key});
+    if (!here) {
       HQL_ASSIGN(reply, call(caller.db(), {.op = Op::kCacheGet, .text = name.cache, .key = name.key}, kQuickMs));
       HQL_ASSIGN(found, decode_found(reply));
-      if (base::is_null(found.value)) caller.missed(name.cache, name.key, found.seen);
+      if (base::is_null(found.value)) {
+        caller.missed(name.cache, name.key, found.seen);
+      } else {
+        caller.misses().take(name.cache, name.key, 0);
+      }
       give_value(context, found.value);
       return {};
     }
-    const cache::SharedEntry entry = state->caches().get(name.cache, name.key);
+    const cache::SharedEntry& entry = *here;
+    state->caches().count_read(name.cache, entry);
     if (entry != nullptr) {
       caller.misses().take(name.cache, name.key, 0);
       give_value(context, entry->value);
@@ -226,11 +243,12 @@ void fn_counter_get(sqlite3_context* context, int count, sqlite3_value** values)
     HQL_ASSIGN(name, Arguments("hql_counter_get", count, values).text(0, "name"));
     Caller& caller = Caller::of(context);
     HQL_ASSIGN(state, caller.state());
-    if (state == nullptr) {
+    const auto here = read_here(state, {"", name});
+    if (!here) {
       HQL_ASSIGN(reply, call(caller.db(), {.op = Op::kCounterGet, .text = name}, kQuickMs));
       return give(context, decode_value(reply));
     }
-    if (const auto value = state->counters().get(name)) sqlite3_result_int64(context, *value);
+    if (*here != nullptr) give_value(context, (*here)->value);
     return {};
   });
 }

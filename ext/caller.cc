@@ -7,6 +7,7 @@
 
 #include "base/posix_env.h"
 #include "ext/ask.h"
+#include "ext/remote.h"
 #include "ext/runtime.h"
 #include "vfs/fork.h"
 #include "vfs/interrupt.h"
@@ -149,6 +150,9 @@ Result<base::Bytes> Caller::call_as_owner(const Call& request, std::uint32_t tim
       kept_.clear();
     }
     auto reply = ask(*line_, again, timeout_ms, stop_if_interrupted);
+    if (reply && target.remote != nullptr)
+      if (const base::Status followed = target.remote->follow(*line_, request, *reply); !followed)
+        reply = followed.error();
     if (reply) return reply;
     const base::Micros left = deadline - base::posix_env().now();
     const bool goes_on = !line_->connected() && left > 0 && !vfs::was_interrupted(db_);

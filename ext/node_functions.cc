@@ -8,6 +8,7 @@
 #include "exec/jailed.h"
 #include "ext/answers.h"
 #include "ext/explain_writes.h"
+#include "ext/failed_commands.h"
 #include "ext/joining.h"
 #include "ext/lifecycle.h"
 #include "ext/query_connections.h"
@@ -142,6 +143,7 @@ void fn_debug(sqlite3_context* context, int, sqlite3_value**) noexcept {
 // hql_last_error() -> text or NULL: the last error of ours on this thread
 void fn_last_error(sqlite3_context* context, int, sqlite3_value**) noexcept {
   guarded(context, [&]() -> Status {
+    look_for_failed_commands(sqlite3_context_db_handle(context));
     const base::Error error = vfs::last_error();
     if (!error.message.empty()) give_text(context, base::to_string(error));
     return {};

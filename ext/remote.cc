@@ -5,12 +5,15 @@
 #include <time.h>
 
 #include <algorithm>
+#include <charconv>
 #include <nlohmann/json.hpp>
 #include <optional>
+#include <string_view>
 #include <utility>
 
 #include "base/json.h"
 #include "base/posix_env.h"
+#include "cache/answers.h"
 #include "exec/base64.h"
 #include "ext/ask.h"
 #include "http/upgrade.h"
@@ -232,7 +235,7 @@ Status Remote::reach() {
   return {};
 }
 
-Remote::Line Remote::take_idle() {
+Remote::Line Remote::take_idle(std::uint64_t& applied) {
   while (true) {
     Idle idle;
     {
@@ -241,13 +244,15 @@ Remote::Line Remote::take_idle() {
       idle = std::move(idle_.back());
       idle_.pop_back();
     }
-    if (now() - idle.since < kIdleMax && idle.line->alive()) return std::move(idle.line);
+    if (now() - idle.since >= kIdleMax || !idle.line->alive()) continue;
+    applied = idle.applied;
+    return std::move(idle.line);
   }
 }
 
-void Remote::give_back(Line line) {
+void Remote::give_back(Line line, std::uint64_t applied) {
   const base::MutexLock lock(mutex_);
-  if (line->connected() && idle_.size() < kIdleCountMax) idle_.push_back({std::move(line), now()});
+  if (line->connected() && idle_.size() < kIdleCountMax) idle_.push_back({std::move(line), now(), applied});
 }
 
 // That node has nothing to give for now.
@@ -258,11 +263,42 @@ void Remote::leave(const net::LocalClient& line) {
     first_ = (first_ + 1) % settings_->addresses.size();
 }
 
-// The reply begins with the index of the write.
-void Remote::notice_write(base::ByteView reply) {
-  const std::uint64_t index = reply.size() < sizeof index ? 0 : base::load_u64(reply.data());
+void Remote::notice(std::uint64_t index) {
   std::uint64_t seen = seen_;
   while (seen < index && !seen_.compare_exchange_weak(seen, index)) continue;
+}
+
+Status Remote::follow(net::LocalClient& line, const Call& request, base::ByteView reply) {
+  if (request.op == Op::kPoll) {
+    constexpr std::string_view kIndex = ",\"index\":";  // only the topic comes before it, and its quotes are escaped
+    const std::string_view message = base::text_of(reply);
+    std::uint64_t index = 0;
+    if (const std::size_t at = message.find(kIndex); at != std::string_view::npos)
+      std::from_chars(message.data() + at + kIndex.size(), message.data() + message.size(), index);
+    notice(index);
+  }
+  if (request.op != Op::kLock) return {};
+  // Nodes of every release answer a look-up with their applied index. One in this cache never waits.
+  HQL_ASSIGN(looked, ext::ask(line, {.op = Op::kCacheGet, .text = cache::kAnswers}, settings_->timeout_ms));
+  HQL_ASSIGN(found, decode_found(looked));
+  notice(found.seen.value);
+  return {};
+}
+
+Result<Bytes> Remote::ask_on(net::LocalClient& line, std::uint64_t& applied, const Call& call,
+                             std::uint32_t timeout_ms) {
+  const bool reads_shared =
+      call.op == Op::kCacheGet || call.op == Op::kCacheTtl || call.op == Op::kCounterGet || call.op == Op::kEntries;
+  if (const std::uint64_t seen = seen_; reads_shared && applied < seen) {
+    HQL_TRY(ext::ask(line, {.op = Op::kWaitIndex, .number = seen, .timeout_ms = timeout_ms}, timeout_ms));
+    applied = seen;
+  }
+  auto reply = ext::ask(line, call, timeout_ms);
+  if (reply && call.op == Op::kExecute) {
+    applied = std::max(applied, base::Reader(*reply).u64());  // the reply begins with the index of the write
+    notice(applied);
+  }
+  return reply;
 }
 
 Result<Bytes> Remote::ask(const Call& request, std::uint32_t timeout_ms) {
@@ -277,17 +313,17 @@ Result<Bytes> Remote::ask(const Call& request, std::uint32_t timeout_ms) {
     call = &again;
   }
   while (true) {
-    Line line = take_idle();
+    std::uint64_t applied = 0;
+    Line line = take_idle(applied);
     if (line == nullptr) {
       auto fresh = dial_until(deadline);
       if (!fresh) return failed(fresh.error());
       line = std::move(*fresh);
     }
     const auto left_ms = static_cast<std::uint32_t>(std::max<Micros>(0, deadline - now()) / base::kMillisecond);
-    auto reply = ext::ask(*line, *call, left_ms);
+    auto reply = ask_on(*line, applied, *call, left_ms);
     if (reply) {
-      if (request.op == Op::kExecute) notice_write(*reply);
-      give_back(std::move(line));
+      give_back(std::move(line), applied);
       return reply;
     }
     const Code code = reply.error().code;

@@ -54,25 +54,33 @@ class Remote {
   // A connection for one who needs it all the time: for locks, topics and tickets. Errors as for reach().
   base::Result<std::unique_ptr<net::LocalClient>> line(std::uint32_t timeout_ms);
 
+  // A lock or a message came on a line of its own. Later reads of this process, on any node, are at least as new as that.
+  // `reply` is the answer to `request` on `line`. Errors: those of the line.
+  base::Status follow(net::LocalClient& line, const Call& request, base::ByteView reply);
+
  private:
   using Line = std::unique_ptr<net::LocalClient>;
   struct Idle {
     Line line;
     base::Micros since = 0;
+    std::uint64_t applied = 0;  // its node has applied this index
   };
   base::Result<std::shared_ptr<net::TlsContext>> tls();
   base::Result<Line> dial(const net::Address& address, base::Micros deadline);
   base::Result<Line> dial_any(base::Micros deadline);
   base::Result<Line> dial_until(base::Micros deadline);
-  Line take_idle();
-  void give_back(Line line);
+  Line take_idle(std::uint64_t& applied);
+  void give_back(Line line, std::uint64_t applied = 0);
+  // Asks on that line. A read of caches or counters first waits until its node has `seen_`. Raises `applied`.
+  base::Result<base::Bytes> ask_on(net::LocalClient& line, std::uint64_t& applied, const Call& call,
+                                   std::uint32_t timeout_ms);
   void leave(const net::LocalClient& line);
-  void notice_write(base::ByteView reply);
+  void notice(std::uint64_t index);
 
   const std::shared_ptr<const RemoteSettings> settings_;
   std::atomic<std::size_t> first_{0};  // the address that has answered last
   std::atomic<std::uint64_t> seen_{
-      0};  // the index of the last write of this process: what it reads, from any node, is as new
+      0};  // the index of the last write, lock or message of this process: what it reads, from any node, is as new
   base::Mutex mutex_;
   std::shared_ptr<net::TlsContext> tls_
       GUARDED_BY(mutex_);  // made when it is first needed, because a child of a fork must not make it at once

@@ -9,6 +9,7 @@
 #include "base/json.h"
 #include "exec/migrate.h"
 #include "ext/runtime.h"
+#include "ext/shared_service.h"
 #include "ext/sql_function.h"
 
 namespace ext {
@@ -130,7 +131,8 @@ struct Cursor {
   Json rows;
   std::size_t at = 0;
   sqlite3_int64 rowid = 1;
-  std::uint64_t next = 0;  // where the answer goes on; 0: it is complete
+  std::uint64_t next = 0;    // where the answer goes on; 0: it is complete
+  bool node_matches = true;  // false: the node is of a release that takes no pattern
   OwnValue arguments[kArgumentsMax];
 };
 
@@ -222,6 +224,9 @@ base::Status fetch(const Table& table, Cursor& cursor) {
   } else if (first != nullptr) {
     request.number = static_cast<std::uint64_t>(std::max<sqlite3_int64>(0, sqlite3_value_int64(first)));
   }
+  const std::string glob = text_of(cursor.arguments[1].get());
+  const bool sends_glob = cursor.arguments[1] != nullptr && cursor.node_matches && glob.size() <= kGlobSizeMax;
+  if (sends_glob) request.text += '\0' + glob;
   std::string answer;
   if (set.local != nullptr) {
     HQL_TRY(refuse_remote());
@@ -232,6 +237,10 @@ base::Status fetch(const Table& table, Cursor& cursor) {
     answer = base::text_of(reply);
   }
   HQL_ASSIGN(json, base::read_json(answer, set.name));
+  if (sends_glob && !json.contains("glob")) {  // it has taken the pattern for a part of the cache's name
+    cursor.node_matches = false;
+    return fetch(table, cursor);
+  }
   cursor.next = json.is_object() ? json.value("next", std::uint64_t{0}) : 0;
   if (set.array != nullptr && json.is_object()) json = std::move(json[set.array]);
   cursor.rows = json.is_array() ? std::move(json) : Json::array({json});

@@ -1,11 +1,13 @@
-// See shared_service.h. What only reads is answered at once, from the state of this node.
+// See shared_service.h. Reads are answered from the state of this node, in step with its rows (R19).
 #include "ext/shared_service.h"
 
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <nlohmann/json.hpp>
 
 #include "base/json.h"
+#include "base/sqlite.h"
 #include "cache/answers.h"
 #include "exec/json.h"
 
@@ -20,6 +22,8 @@ using base::Value;
 
 // Rows of one answer. The loop lane makes the answers for other processes, and must not be busy with one for long.
 constexpr std::size_t kRowsMax = 1000;
+constexpr Micros kMatchingMax = 10 * base::kMillisecond;  // the same for a pattern that few keys match
+constexpr std::uint32_t kReadMs = 5'000;                  // a read waits so long for the rows of a transaction
 
 Bytes bytes_of(const std::string& text) { return base::copy_of(base::view_of(text)); }
 Bytes bytes_of(const Json& json) { return bytes_of(base::dump_json(json)); }
@@ -43,12 +47,16 @@ void apply(node::Node& node, const Call& call, Answered done) {
   if (!command) return done(command.error());
   if (of_node(*command))
     return done(base::make_error(base::Code::kProtocol, "a command that only a node itself may write"));
-  node.apply(std::move(*command), deadline_in(node, call.timeout_ms),
-             [done = std::move(done)](const Result<cache::Applied>& applied) {
-               if (!applied) return done(applied.error());
-               if (!applied->answer) return done(applied->answer.error());
-               done(encode_value(*applied->answer));
-             });
+  const Micros deadline = deadline_in(node, call.timeout_ms);
+  const auto kept = std::make_shared<const cache::Command>(std::move(*command));  // shared by copies of the callback
+  node.apply(*kept, deadline, [&node, kept, deadline, done = std::move(done)](const Result<cache::Applied>& applied) {
+    if (!applied) return done(applied.error());
+    if (!applied->answer) return done(applied->answer.error());
+    node.follow(*kept, deadline, [done, answer = *applied->answer](const base::Status& followed) {
+      if (!followed) return done(followed.error());
+      done(encode_value(answer));
+    });
+  });
 }
 
 void lock(node::Node& node, std::uint64_t asker, const Call& call, Answered done) {
@@ -92,9 +100,9 @@ void poll(node::Node& node, std::uint64_t asker, const Call& call, Answered done
             });
 }
 
-Bytes caches(node::Node& node) {
+Bytes caches(cache::State& state) {
   Json rows = Json::array();
-  for (const cache::CacheInfo& each : node.shared()->caches().list())
+  for (const cache::CacheInfo& each : state.caches().list())
     if (!cache::is_answers(each.name))
       rows.push_back({{"name", each.name},
                       {"entries", each.entries},
@@ -104,15 +112,23 @@ Bytes caches(node::Node& node) {
   return bytes_of(rows);
 }
 
-Bytes entries(node::Node& node, const Call& call) {
-  const auto state = node.shared();
+// The caller applies the pattern too, to the key that JSON delivers. That key differs from this one if it is not UTF-8.
+bool may_match(const std::string& glob, const std::string& key) {
+  if (sqlite3_strglob(glob.c_str(), key.c_str()) == 0) return true;
+  if (std::all_of(key.begin(), key.end(), [](char each) { return static_cast<unsigned char>(each) < 0x80; }))
+    return false;
+  return base::json_string(key).find("\xEF\xBF\xBD") != std::string::npos;
+}
+
+Bytes entries(node::Node& node, const cache::State& state, const std::string& name,
+              const std::optional<std::string>& glob, std::uint64_t next) {
+  const Micros until = node.now() + kMatchingMax;
   Json rows = Json::array();
-  std::uint64_t next = call.number;
-  for (; next < cache::Table::kShardCount && rows.size() < kRowsMax; ++next) {
-    const auto shard = state->table().shard(next);
-    if (shard == nullptr) continue;
+  while (next < cache::Table::kShardCount && rows.size() < kRowsMax) {
+    const auto shard = state.table().shard(next++);
+    if (shard == nullptr || cache::is_answers(name)) continue;
     for (const cache::SharedEntry& entry : *shard) {
-      if (entry->cache != call.text || cache::is_answers(call.text)) continue;
+      if (entry->cache != name || (glob && !may_match(*glob, entry->key))) continue;
       if (entry->cache.empty())
         rows.push_back({{"name", entry->key}, {"value", std::get<std::int64_t>(entry->value)}});
       else
@@ -120,8 +136,36 @@ Bytes entries(node::Node& node, const Call& call) {
                         {"expires_in_ms", left_ms(node, entry->expires)},
                         {"bytes", cache::Caches::bytes_of(*entry)}});
     }
+    if (glob && node.now() >= until) break;
   }
-  return bytes_of(Json{{"rows", rows}, {"next", next < cache::Table::kShardCount ? next : 0}});
+  Json answer{{"rows", std::move(rows)}, {"next", next < cache::Table::kShardCount ? next : 0}};
+  if (glob) answer["glob"] = true;
+  return bytes_of(answer);
+}
+
+void list(node::Node& node, std::optional<std::string> name, std::function<Bytes(cache::State&)> make, Answered done) {
+  const auto answer = std::make_shared<Bytes>();  // shared by the two callbacks
+  node.read_many(
+      std::move(name), deadline_in(node, kReadMs),
+      [answer, make = std::move(make)](cache::State& state) { *answer = make(state); },
+      [answer, done = std::move(done)](const base::Status& shown) {
+        if (!shown) return done(shown.error());
+        done(std::move(*answer));
+      });
+}
+
+// The text of the call is the cache. A zero byte and a pattern may follow.
+void list_entries(node::Node& node, const Call& call, Answered done) {
+  const std::size_t end = call.text.find('\0');
+  const std::string name = call.text.substr(0, end);
+  const auto glob = end == std::string::npos ? std::nullopt : std::optional(call.text.substr(end + 1));
+  if (glob && glob->size() > kGlobSizeMax)
+    return done(
+        base::make_error(base::Code::kProtocol, "a pattern has more than " + std::to_string(kGlobSizeMax) + " bytes"));
+  const auto make = [&node, name, glob, next = call.number](cache::State& state) {
+    return entries(node, state, name, glob, next);
+  };
+  list(node, name, make, std::move(done));
 }
 
 Bytes locks(node::Node& node) {
@@ -139,24 +183,41 @@ Bytes locks(node::Node& node) {
   return bytes_of(rows);
 }
 
-Bytes topics(node::Node& node) {
+Bytes topics(cache::State& state) {
   Json rows = Json::array();
-  for (const auto& [topic, last] : node.shared()->topics().list())
-    rows.push_back({{"topic", topic}, {"last_number", last}});
+  for (const auto& [topic, last] : state.topics().list()) rows.push_back({{"topic", topic}, {"last_number", last}});
   return bytes_of(rows);
 }
 
-Bytes time_left(node::Node& node, const Call& call) {
-  const cache::SharedEntry entry = node.shared()->table().find({call.text, call.key});
-  const Json left = left_ms(node, entry != nullptr ? entry->expires : 0);
-  return encode_value(left.is_null() ? Value() : Value(left.get<std::int64_t>()));
+void read_one(node::Node& node, const std::string& name, const std::string& key,
+              std::function<Bytes(const cache::SharedEntry&)> make, Answered done) {
+  // The executor asks for these inside its transaction, where they are in step with its snapshot (R19).
+  if (cache::is_answers(name)) return done(make(node.shared()->table().find({name, key})));
+  node.read_entry(name, key, deadline_in(node, kReadMs),
+                  [make = std::move(make), done = std::move(done)](const Result<cache::SharedEntry>& entry) {
+                    if (!entry) return done(entry.error());
+                    done(make(*entry));
+                  });
 }
 
-Bytes find(node::Node& node, const Call& call) {
-  const base::Index seen = node.applied();  // before the look: what is read after it is as new
-  const cache::SharedEntry entry = node.shared()->caches().get(call.text, call.key);
-  return encode(Found{entry != nullptr ? entry->value : Value(), seen});
+void time_left(node::Node& node, const Call& call, Answered done) {
+  const auto make = [&node](const cache::SharedEntry& entry) {
+    const Json left = left_ms(node, entry != nullptr ? entry->expires : 0);
+    return encode_value(left.is_null() ? Value() : Value(left.get<std::int64_t>()));
+  };
+  read_one(node, call.text, call.key, make, std::move(done));
 }
+
+void find(node::Node& node, const Call& call, Answered done) {
+  const base::Index seen = node.applied();  // before the look: what is read after it is as new
+  const auto make = [&node, seen, name = call.text](const cache::SharedEntry& entry) {
+    node.shared()->caches().count_read(name, entry);
+    return encode(Found{entry != nullptr ? entry->value : Value(), seen});
+  };
+  read_one(node, call.text, call.key, make, std::move(done));
+}
+
+Bytes counter_value(const cache::SharedEntry& entry) { return encode_value(entry != nullptr ? entry->value : Value()); }
 
 }  // namespace
 
@@ -165,13 +226,11 @@ void serve_shared(node::Node& node, std::uint64_t asker, const Call& call, Answe
     case Op::kApply:
       return apply(node, call, std::move(done));
     case Op::kCacheGet:
-      return done(find(node, call));
+      return find(node, call, std::move(done));
     case Op::kCacheTtl:
-      return done(time_left(node, call));
-    case Op::kCounterGet: {
-      const auto value = node.shared()->counters().get(call.text);
-      return done(encode_value(value ? Value(*value) : Value()));
-    }
+      return time_left(node, call, std::move(done));
+    case Op::kCounterGet:
+      return read_one(node, "", call.text, counter_value, std::move(done));
     case Op::kLock:
       return lock(node, asker, call, std::move(done));
     case Op::kLockCheck:
@@ -186,13 +245,13 @@ void serve_shared(node::Node& node, std::uint64_t asker, const Call& call, Answe
       node.stop_waiting(asker);
       return done(Bytes());
     case Op::kCaches:
-      return done(caches(node));
+      return list(node, std::nullopt, caches, std::move(done));
     case Op::kEntries:
-      return done(entries(node, call));
+      return list_entries(node, call, std::move(done));
     case Op::kLocks:
       return done(locks(node));
     case Op::kTopics:
-      return done(topics(node));
+      return list(node, std::nullopt, topics, std::move(done));
     default:
       CHECK(false);
   }

@@ -8,6 +8,7 @@
 #include "exec/request.h"
 #include "ext/answers.h"
 #include "ext/caller.h"
+#include "ext/failed_commands.h"
 #include "ext/joining.h"
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
@@ -144,6 +145,7 @@ Result<Answer> send(sqlite3_context* context, Request request, const Options& gi
   // There may be no room for the key, which the caller did not ask for. Nothing was applied.
   if (!reply && reply.error().code == Code::kFull && options.once != given.once) reply = attempt(given, false);
   if (!reply) return reply.error();
+  remember_commit(*reply);
   auto answer = answer_in(*reply, request);
   if (answer && answer->rows_changed > 0) caller.misses().clear();
   return answer;
@@ -204,6 +206,7 @@ void fn_collect(sqlite3_context* context, int count, sqlite3_value** values) noe
     Caller& caller = Caller::of(context);
     HQL_ASSIGN(reply, caller.tickets().collect(ticket, patience));
     if (!reply) return {};
+    remember_commit(*reply);
     HQL_ASSIGN(answer, answer_in(*reply, {.kind = RequestKind::kExecute, .statements = {}}));
     if (answer.rows_changed > 0) caller.misses().clear();
     sqlite3_result_int64(context, answer.rows_changed);

@@ -145,6 +145,9 @@ void add_shared(Page& page, node::Node& node) {
        [](const cache::CacheInfo& cache) { return cache.hits; });
   each("cache_misses_total", "counter", "Reads on this node that found none.",
        [](const cache::CacheInfo& cache) { return cache.misses; });
+  page.counter("commands_failed_total",
+               "Cache, counter and message commands that failed when their transaction committed.");
+  page.count(node.failed_commands());
   const std::vector<cache::LockInfo> locks = state->locks().list();
   std::size_t waiting = 0;
   for (const cache::LockInfo& lock : locks) waiting += lock.queue.size();

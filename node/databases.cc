@@ -21,6 +21,9 @@ constexpr std::size_t kCatalogueBytesMax = kMetaSlotSize - (std::size_t{64} << 1
 constexpr std::size_t kCatalogueRow = 52;  // write_catalogue(), without the name
 constexpr std::size_t kCatalogueRowMax = kCatalogueRow + 64;
 
+// A database that applies nothing for so long is stalled: it is parked, its disk is full, or a transaction is very large.
+constexpr base::Micros kStalledAfter = base::kSecond;
+
 vfs::Outcome not_applied(Error error) { return {vfs::OutcomeKind::kNotApplied, {}, std::move(error)}; }
 vfs::Outcome absent() {
   return {
@@ -82,6 +85,9 @@ void Databases::restore(RecoveredNode& recovered) {
   for (OpenedDatabase& database : recovered.databases) {
     if (database.state != pages::ImageState::kOk)
       site_.events.error("database " + database.database.name + ": " + base::to_string(database.error));
+    else
+      installed_ =
+          std::max(installed_, database.applied.index);  // ahead of the log after a crash in a snapshot install
     applying_.add_opened(database.database, SharedImage(std::move(database.image)), database.state, database.applied);
   }
   for (const auto& [id, database] : ledger_.databases()) leases_.add(id, database.last);
@@ -96,6 +102,8 @@ void Databases::restore(RecoveredNode& recovered) {
   known_at_start_ = ledger_.at().index;
   commit_index_ = known_at_start_.value;
   applied_index_ = applying_.applied().value;
+  ledger_.shared()->withheld().enable();
+  update_withheld();
 }
 
 Decision Databases::decide(const base::Entry& entry) {
@@ -134,9 +142,13 @@ Decision Databases::decide(const base::Entry& entry) {
 }
 
 void Databases::carry_out(const Decision& decision) {
-  origins_.decided(decision);
   if (decision.effect == Effect::kPublish) transactions_.fetch_add(1, std::memory_order_relaxed);
   commands_.fetch_add(decision.answers.size(), std::memory_order_relaxed);
+  if (decision.failed.count > 0) {
+    failed_commands_.fetch_add(decision.failed.count, std::memory_order_relaxed);
+    site_.events.add(kFailedCommandEvent, describe_failed(decision));
+  }
+  origins_.decided(decision);
   applying_.enqueue(decision);
   // Who hears next that a command is done may ask at once what can be read.
   applied_index_.store(applying_.applied().value, std::memory_order_release);
@@ -147,7 +159,14 @@ void Databases::install(const CatalogueRow& row, pages::Replacement state, std::
   const auto held_state = std::make_shared<pages::Replacement>(std::move(state));  // moved on when the log is synced
   driver_.hold_synced([this, row, held_state, done = std::move(done)](const Status& held) {
     if (!held) return done(held);
-    applying_.install(row, std::move(*held_state), [this, done](const Status& status) {
+    installing_ = held_state->at.index;
+    update_withheld();
+    applying_.install(row, std::move(*held_state), [this, id = row.id, done](const Status& status) {
+      // An error may have come after the new state became readable.
+      const SharedImage image = applying_.image(id);
+      if (status || (image && image->status().applied.index >= installing_)) installed_ = in_step_at();
+      installing_ = {};
+      update_withheld();
       driver_.release_synced();
       done(status);
     });
@@ -165,6 +184,8 @@ void Databases::jump(const Catalogue& catalogue, std::shared_ptr<cache::State> s
   for (const auto& [id, database] : ledger_.databases()) leases_.add(id, database.last);
   applying_.jump(catalogue);
   commit_index_ = catalogue.at.index.value;
+  ledger_.shared()->withheld().enable();
+  update_withheld();
   base::MutexLock lock(names_mutex_);
   names_.clear();
   for (const auto& [id, database] : ledger_.databases()) names_[database.name] = id;
@@ -175,7 +196,57 @@ void Databases::jump(const Catalogue& catalogue, std::shared_ptr<cache::State> s
 void Databases::progressed() {
   const Index applied = applying_.applied();
   applied_index_.store(applied.value, std::memory_order_release);
+  if (applied >= ledger_.at().index) {
+    waiting_since_.reset();
+  } else if (!waiting_since_ || applied != waiting_at_) {
+    waiting_since_ = site_.now();
+    waiting_at_ = applied;
+  }
+  if (ledger_.shared()->withheld().hides_any()) update_withheld();
   if (driver_.has_core() && !driver_.halted()) driver_.core().applied(applied);
+}
+
+void Databases::update_withheld() {
+  cache::Withheld& withheld = ledger_.shared()->withheld();
+  withheld.release(shown({}, applying_.applied()));
+  if (out_of_step()) {
+    withheld.hide_all();
+  } else {
+    withheld.end_hide_all();
+  }
+}
+
+// A leader has the whole log. If its databases are ahead of it, the missing entries were given up by a takeover.
+bool Databases::out_of_step() const {
+  return applying_.applied() < known_at_start_ || (ledger_.at().index < in_step_at() && !active_term_);
+}
+
+// `limit`, or less if a stopped database of that name lacks a transaction.
+Index Databases::shown(const std::string& name, Index limit) const {
+  for (const ImageRow& row : applying_.stopped_images()) {
+    const Ledger::Database* const database = ledger_.find(row.id);
+    if (database == nullptr || row.image == nullptr || (!name.empty() && name != row.name)) continue;
+    const Index has = row.image->status().applied.index;
+    if (has < database->last.index) limit = std::min(limit, has);
+  }
+  return limit;
+}
+
+bool Databases::shows(const std::string& name, Index index) const {
+  return applying_.has_applied(name, index) && shown(name, index) == index;
+}
+
+bool Databases::applied_or_stalled(Index index) const {
+  return applying_.applied() >= index || (waiting_since_ && site_.now() - *waiting_since_ >= kStalledAfter);
+}
+
+// The connection that made a transaction of this node publishes it while the database is still parked.
+bool Databases::parked_before(const cache::Withheld::Transaction& transaction) const {
+  const Ledger::Database* const database = ledger_.find(transaction.database);
+  const SharedImage image = database != nullptr ? applying_.image(database->id) : nullptr;
+  if (image == nullptr || transaction.origin == site_.self.incarnation) return false;
+  const pages::ImageStatus status = image->status();
+  return status.state == pages::ImageState::kParked && status.applied.index < transaction.index;
 }
 
 Status Databases::may_propose() const {

@@ -2,6 +2,7 @@
 // what is proposed. Loop lane, but for what says otherwise.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <map>
 #include <optional>
@@ -88,12 +89,26 @@ class Databases {
   void expire();  // proposals and lease requests past their deadline
   void abandon(const base::Error& why) { origins_.abandon(why); }
 
+  // --- what readers see --------------------------------------------------------------------------------------------------------
+  // Whether the rows of that database ("": of all) have everything up to `index`. Unlike applied(), this counts what a
+  // stopped database lacks.
+  [[nodiscard]] bool shows(const std::string& name, base::Index index) const;
+  // Whether all databases have applied `index`, or one of them is stalled. The others do not wait for a stalled database.
+  [[nodiscard]] bool applied_or_stalled(base::Index index) const;
+  // Whether a local write transaction keeps that transaction of another node from its database (R4).
+  [[nodiscard]] bool parked_before(const cache::Withheld::Transaction& transaction) const;
+  // Whether the databases and the shared state are at unrelated positions: after a restart, a snapshot or a repair.
+  [[nodiscard]] bool out_of_step() const;
+  // The index that this node has to reach to be in step again.
+  [[nodiscard]] base::Index in_step_at() const { return std::max(installed_, installing_); }
+
   // --- any thread ------------------------------------------------------------------------------------------------------------
   [[nodiscard]] std::optional<base::DatabaseId> find(const std::string& name) const;
   [[nodiscard]] base::Index committed() const { return base::Index{commit_index_.load(std::memory_order_acquire)}; }
   // Since the start of this node: write transactions of the cluster that took effect, and commands of the shared state.
   [[nodiscard]] std::uint64_t transactions() const { return transactions_.load(std::memory_order_relaxed); }
   [[nodiscard]] std::uint64_t commands() const { return commands_.load(std::memory_order_relaxed); }
+  [[nodiscard]] std::uint64_t failed_commands() const { return failed_commands_.load(std::memory_order_relaxed); }
   [[nodiscard]] base::Index applied() const { return base::Index{applied_index_.load(std::memory_order_acquire)}; }
   // Of now. Who keeps it asks again when it has retired.
   [[nodiscard]] std::shared_ptr<cache::State> shared_for_readers() const;
@@ -104,6 +119,10 @@ class Databases {
   [[nodiscard]] bool recovered() const { return applied() >= known_at_start_; }
 
  private:
+  [[nodiscard]] base::Index shown(const std::string& name, base::Index limit) const;
+  // Lets readers of the shared state see what the rows have, and no more.
+  void update_withheld();
+
   Site& site_;
   Hub& hub_;
   Driver& driver_;
@@ -114,6 +133,11 @@ class Databases {
   base::Term active_term_;
   std::map<std::string, base::Term> creating_;  // proposed by this leader in that term
   base::Index known_at_start_;                  // constant after restore()
+  base::Index installed_;   // the newest transaction that a snapshot or a repair has put into a database
+  base::Index installing_;  // the same for the installation that is running
+  base::Index waiting_at_;  // what was applied at `waiting_since_`
+  std::optional<base::Micros> waiting_since_;  // empty: everything is applied
+  std::atomic<std::uint64_t> failed_commands_{0};
   std::atomic<std::uint64_t> commit_index_{0};
   std::atomic<std::uint64_t> applied_index_{0};
   std::atomic<std::uint64_t> transactions_{0};

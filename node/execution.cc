@@ -574,7 +574,8 @@ void Execution::settle_unchanged() {
   for (UnchangedBatch& batch : ready) {
     const Ledger::Database* database = hooks_.ledger().find(batch.db);
     if (database != nullptr && database->last.index <= batch.snapshot.index) {
-      for (ExecuteResult& each : batch.results) answer_result(std::move(each), {}, batch.snapshot.index);
+      for (ExecuteResult& each : batch.results)
+        answer_result(std::move(each), {}, std::max(batch.snapshot.index, batch.read));
     } else {
       run_unchanged_again(std::move(batch), 0);
     }

@@ -37,8 +37,13 @@ void Forwards::finish(Iterator it, base::Result<ExecuteReply> result) {
 // Success promises that the next read on this node sees the write.
 void Forwards::finish_unseen(Iterator it) {
   const base::Index at = it->second.result->committed.index;
-  if (hooks_.applied(it->second.database, at))
-    return finish(it, std::move(*it->second.result));  // also when nothing was written
+  const base::Index needed = std::max(at, it->second.apply_through);
+  if (hooks_.applied(it->second.database, needed)) return finish(it, std::move(*it->second.result));
+  if (!at)
+    return finish(
+        it, base::make_error(Code::kTimeout, "the statement changed nothing, but this node has not applied index " +
+                                                 std::to_string(needed.value) +
+                                                 " yet, which the leader has read; try again later"));
   const std::string index = std::to_string(at.value);
   finish(it,
          base::make_error(Code::kCommitted, "the statement is committed at index " + index +

@@ -1,12 +1,16 @@
 // Messages to those who listen.
 #include "node/inboxes.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/planted_bug.h"
 
 namespace node {
 namespace {
+
+// A poll waits at most so long past its deadline, for a message whose rows may be readable already.
+constexpr base::Micros kOvertimeMax = 5 * base::kSecond;
 
 std::size_t weight(const Delivery& delivery) {
   return delivery.topic.size() + (delivery.message ? base::size_of(delivery.message->payload) : 0);
@@ -50,11 +54,28 @@ void Inboxes::poll(std::uint64_t connection, base::Micros deadline, Done done) {
   if (it == inboxes_.end())
     return done(
         base::make_error(base::Code::kMisuse, "this connection listens to nothing; call hql_listen(topic) first"));
-  if (auto delivery = next(it->second); delivery || deadline <= site_.now()) return done(std::move(delivery));
+  if (auto delivery = next(it->second)) return done(std::move(delivery));
+  const base::Index index = due(it->second);
+  const bool owed = !databases_.applied_or_stalled(index);
+  if (!owed && deadline <= site_.now()) return done(std::optional<Delivery>());
   if (it->second.waiting)
     return done(base::make_error(base::Code::kBusy, "another call of this connection waits for messages already"));
   it->second.waiting = std::move(done);
   it->second.deadline = deadline;
+  it->second.due = index;
+}
+
+// The applier makes a row readable a moment before the loop lane hears of it. Who has read the row must get its message.
+base::Index Inboxes::due(const Inbox& inbox) const {
+  const base::Index installed = databases_.out_of_step() ? databases_.in_step_at() : base::Index{};
+  for (const cache::SharedMessage& message : undelivered_)
+    if (inbox.topics.count(message->topic) != 0) return std::max(installed, message->index);
+  return installed;
+}
+
+bool Inboxes::is_over(const Inbox& inbox) const {
+  const base::Micros now = site_.now();
+  return inbox.deadline <= now && (inbox.deadline + kOvertimeMax <= now || databases_.applied_or_stalled(inbox.due));
 }
 
 void Inboxes::take(std::vector<cache::SharedMessage> messages) {
@@ -63,7 +84,8 @@ void Inboxes::take(std::vector<cache::SharedMessage> messages) {
 }
 
 void Inboxes::applied(base::Index index) {
-  while (!undelivered_.empty() && (undelivered_.front()->index <= index || PLANTED_BUG("message_before_row"))) {
+  const auto is_shown = [&](base::Index at) { return at <= index && databases_.shows({}, at); };
+  while (!undelivered_.empty() && (is_shown(undelivered_.front()->index) || PLANTED_BUG("message_before_row"))) {
     const cache::SharedMessage message = std::move(undelivered_.front());
     undelivered_.pop_front();
     for (auto& [connection, inbox] : inboxes_) {
@@ -118,7 +140,7 @@ std::optional<Delivery> Inboxes::next(Inbox& inbox) {
 void Inboxes::tick() {
   std::vector<Done> late;
   for (auto& [connection, inbox] : inboxes_)
-    if (inbox.waiting && inbox.deadline <= site_.now()) late.push_back(std::exchange(inbox.waiting, nullptr));
+    if (inbox.waiting && is_over(inbox)) late.push_back(std::exchange(inbox.waiting, nullptr));
   for (const Done& done : late) done(std::optional<Delivery>());
 }
 

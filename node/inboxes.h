@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "node/databases.h"
 #include "node/node.h"
 #include "node/site.h"
 
@@ -21,7 +22,7 @@ class Inboxes {
   static constexpr std::size_t kTopicsMax = 10'000;                // of one connection
   static constexpr std::size_t kCountMax = 100'000;                // of messages that wait for one connection
   static constexpr std::size_t kBytesMax = std::size_t{64} << 20;  // of their payloads
-  explicit Inboxes(Site& site) : site_(site) {}
+  Inboxes(Site& site, const Databases& databases) : site_(site), databases_(databases) {}
 
   // `last`: the number of the topic's last message so far. Those after it are heard, or counted as lost.
   base::Status listen(std::uint64_t connection, const std::string& topic, std::uint64_t last);
@@ -48,11 +49,17 @@ class Inboxes {
     std::map<std::string, std::uint64_t> lost;  // by topic: dropped before the first of `deliveries`
     Done waiting;
     base::Micros deadline = 0;
+    base::Index due;  // `waiting` outlasts its deadline until this index is applied
   };
   void put(Inbox& inbox, Delivery delivery);
   static std::optional<Delivery> next(Inbox& inbox);
 
+  // Rows up to this index may be readable while their messages for this inbox are not delivered yet.
+  [[nodiscard]] base::Index due(const Inbox& inbox) const;
+  [[nodiscard]] bool is_over(const Inbox& inbox) const;
+
   Site& site_;
+  const Databases& databases_;
   std::map<std::uint64_t, Inbox> inboxes_;        // by connection
   std::deque<cache::SharedMessage> undelivered_;  // committed, and not applied here
 };

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/planted_bug.h"
+#include "node/node.h"
 
 namespace node {
 namespace {
@@ -35,6 +36,13 @@ std::string unknown_in(base::ByteView payload) {
 }
 
 }  // namespace
+
+std::string describe_failed(const Decision& decision) {
+  return failed_commands_prefix(decision.id.index) + "the transaction of database " + decision.name +
+         " is committed, but " + std::to_string(decision.failed.count) +
+         " of its cache, counter or message commands failed; do not repeat it. The first one: " +
+         decision.failed.first.message;
+}
 
 base::Status check_known(const base::Entry& entry) {
   if (entry.kind != base::EntryKind::kData || !entry.payload) return base::ok();
@@ -234,7 +242,9 @@ void Ledger::decide_tx(const base::Entry& entry, Decision& decision) {
   database.last = entry.id;
   database.digest = header->digest_after;
   database.size = header->size_after;
-  shared_->apply(*joined);
+  shared_->withheld().add({entry.id.index, database.name, header->origin.incarnation}, *joined, shared_->table());
+  decision.failed = shared_->apply(*joined);
+  if (decision.failed.count > 0) decision.name = database.name;
   decision.effect = Effect::kPublish;
 }
 

@@ -51,15 +51,19 @@ struct Decision {
   pages::TxHeader header;  // of a Tx
   base::SharedBytes payload;
   std::vector<PartRef> parts;
-  std::string name;    // kCreate, kDrop
+  std::string name;    // kCreate, kDrop; kPublish with `failed`
   std::string reason;  // kVoid: why, for the event list
   std::optional<base::Error>
       refusal;  // kVoid: what the origin hears, when it is not that another transaction came first
   std::vector<CommandAnswer> answers;  // kCommands
+  cache::Failed failed;                // kPublish: its joined commands that were refused
   // Whatever the entry is: time has passed with it, and what was due has happened.
   std::vector<cache::Granted> granted;
   std::vector<cache::SharedMessage> messages;
 };
+
+// Describes `decision.failed` for people. The text begins with failed_commands_prefix() of node/node.h.
+std::string describe_failed(const Decision& decision);
 
 // kNewerFormat: the entry has a type, a version or a command that this program does not know. Other nodes may know it and apply it, so it must not
 // be decided here: whoever calls Ledger::decide() asks this first, and stops.

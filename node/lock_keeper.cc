@@ -29,13 +29,15 @@ void LockKeeper::lock(LockWish wish, Done done) {
   renewed_at_ = site_.now();
   connections_.insert(wish.connection);
   const auto waiter = std::make_shared<Waiter>(Waiter{std::move(wish), std::move(done)});
+  waiter->timeout = waiter->wish.deadline - site_.now();
+  if (waiter->timeout <= 0) waiter->timeout = site_.config.commit_timeout_ms * base::kMillisecond;  // it asks again
   asking_.insert(waiter);
   statements_.begin(command, waiter->wish.deadline,
                     [this, queued = command.queue, waiter](const base::Result<ExecuteReply>& reply) {
                       asking_.erase(waiter);
                       if (!reply) return refused(waiter, reply.error());
                       const auto token = token_in(*reply);
-                      if (token || !queued) return decided(*waiter, token);
+                      if (token || !queued) return decided(waiter, token);
                       waiting_[reply->applied.number] = waiter;
                       if (!waiter->done) leave(reply->applied.number);
                     });
@@ -75,6 +77,7 @@ bool LockKeeper::is_asking(std::uint64_t connection, const std::string& key) con
     return waiter->wish.connection == connection && waiter->wish.key == key;
   };
   return std::any_of(asking_.begin(), asking_.end(), asks) ||
+         std::any_of(catching_up_.begin(), catching_up_.end(), asks) ||
          std::any_of(waiting_.begin(), waiting_.end(), [&asks](const auto& each) { return asks(each.second); });
 }
 
@@ -92,7 +95,22 @@ void LockKeeper::free_unheard() {
   }
 }
 
-void LockKeeper::decided(Waiter& waiter, std::optional<std::uint64_t> token) {
+// A lock orders memory: its holder can read everything that was committed before the grant.
+void LockKeeper::decided(const SharedWaiter& waiter, std::optional<std::uint64_t> token) {
+  if (!token || !waiter->done) return answer(*waiter, token);
+  catching_up_.insert(waiter);
+  reads_.catch_up(site_.now() + waiter->timeout, [this, waiter, token = *token](const base::Status& there) {
+    if (catching_up_.erase(waiter) == 0) return;  // stop_waiting() has answered, and free_unheard() releases the lock
+    if (there) return answer(*waiter, token);
+    doubt(waiter->wish);
+    unlock(waiter->wish.key, token);
+    base::Error why = there.error();
+    why.message = "lock \"" + waiter->wish.key + "\" was granted and is released again: " + why.message;
+    std::exchange(waiter->done, nullptr)(why);
+  });
+}
+
+void LockKeeper::answer(Waiter& waiter, std::optional<std::uint64_t> token) {
   const auto doubt = doubtful_.find({waiter.wish.connection, waiter.wish.key});
   if (waiter.done && token && doubt != doubtful_.end()) doubt->second.heard = *token;
   if (waiter.done) return std::exchange(waiter.done, nullptr)(token);
@@ -109,7 +127,7 @@ void LockKeeper::granted(const std::vector<cache::Granted>& granted) {
     }
     const SharedWaiter waiter = it->second;
     waiting_.erase(it);
-    decided(*waiter, each.token);
+    decided(waiter, each.token);
   }
 }
 
@@ -122,7 +140,7 @@ void LockKeeper::unlock(const std::string& key, std::uint64_t token) {
 
 // The place may have become the lock in the meantime: the log decides.
 void LockKeeper::leave(std::uint64_t ticket) {
-  give_up_place(ticket, [this](const SharedWaiter& waiter) { decided(*waiter, std::nullopt); });
+  give_up_place(ticket, [this](const SharedWaiter& waiter) { decided(waiter, std::nullopt); });
 }
 
 void LockKeeper::jumped() {
@@ -149,7 +167,7 @@ void LockKeeper::give_up_place(std::uint64_t ticket, std::function<void(const Sh
                         return;
                       }
                       const auto token = token_in(*reply);
-                      token ? decided(*waiter, token) : gone(waiter);
+                      token ? decided(waiter, token) : gone(waiter);
                     });
 }
 
@@ -158,14 +176,17 @@ void LockKeeper::stop_waiting(std::uint64_t connection) {
   std::vector<std::uint64_t> tickets;
   for (const SharedWaiter& waiter : asking_)
     if (waiter->wish.connection == connection) gone.push_back(waiter);
+  for (const SharedWaiter& waiter : catching_up_)
+    if (waiter->wish.connection == connection) gone.push_back(waiter);
   for (const auto& [ticket, waiter] : waiting_) {
     if (waiter->wish.connection != connection) continue;
     gone.push_back(waiter);
     tickets.push_back(ticket);
   }
   for (const SharedWaiter& waiter : gone) {
+    catching_up_.erase(waiter);
     doubt(waiter->wish);
-    decided(*waiter, std::nullopt);
+    decided(waiter, std::nullopt);
   }
   for (const std::uint64_t ticket : tickets) leave(ticket);
 }

@@ -13,6 +13,7 @@
 
 #include "node/databases.h"
 #include "node/node.h"
+#include "node/reads.h"
 #include "node/statements.h"
 
 namespace node {
@@ -20,8 +21,8 @@ namespace node {
 class LockKeeper {
  public:
   using Done = std::function<void(base::Result<std::optional<std::uint64_t>>)>;
-  LockKeeper(Site& site, Databases& databases, Statements& statements)
-      : site_(site), databases_(databases), statements_(statements) {}
+  LockKeeper(Site& site, Databases& databases, Reads& reads, Statements& statements)
+      : site_(site), databases_(databases), reads_(reads), statements_(statements) {}
 
   // As Node::lock().
   void lock(LockWish wish, Done done);
@@ -41,11 +42,13 @@ class LockKeeper {
  private:
   struct Waiter {
     LockWish wish;
-    Done done;  // null: it has been answered; a lock that still comes is given back
+    Done done;                 // null: it has been answered; a lock that still comes is given back
+    base::Micros timeout = 0;  // for the rows, from the grant on
   };
   using SharedWaiter = std::shared_ptr<Waiter>;  // by the collections below and by the command that is on its way
   [[nodiscard]] cache::Session session() const { return {site_.self.incarnation, site_.boot}; }
-  void decided(Waiter& waiter, std::optional<std::uint64_t> token);
+  void decided(const SharedWaiter& waiter, std::optional<std::uint64_t> token);
+  void answer(Waiter& waiter, std::optional<std::uint64_t> token);
   void refused(const SharedWaiter& waiter, const base::Error& why);
   // Whether the connection may have had the lock without knowing.
   [[nodiscard]] bool in_doubt(const LockWish& wish) const;
@@ -62,7 +65,9 @@ class LockKeeper {
 
   Site& site_;
   Databases& databases_;
+  Reads& reads_;
   Statements& statements_;
+  std::set<SharedWaiter> catching_up_;             // they have the lock, and wait for the rows of its earlier holders
   std::set<SharedWaiter> asking_;                  // their place in the log is not known yet
   std::map<std::uint64_t, SharedWaiter> waiting_;  // by ticket
   std::set<std::uint64_t> leaving_;  // tickets whose place is being given up: the answer to that says who has the lock

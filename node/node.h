@@ -109,6 +109,10 @@ struct Event {  // hql_events
   std::string text;
 };
 
+// The kind of the event that reports the failed commands of a committed transaction, and how its text begins.
+inline constexpr char kFailedCommandEvent[] = "command";
+inline std::string failed_commands_prefix(base::Index index) { return "entry " + std::to_string(index.value) + ": "; }
+
 struct ExecuteReply {
   base::Bytes body;        // exec/request.h
   base::LogId committed;   // {} when nothing changed
@@ -172,7 +176,21 @@ class Node : public vfs::Gate, public base::TransportHandler {
   // execute().
   virtual void apply(cache::Command command, base::Micros deadline,
                      std::function<void(base::Result<cache::Applied>)> done) = 0;
-  // The fencing token, or nothing: somebody else holds it.
+  // Call it when apply() has answered. Waits until the databases of this node have what was committed before the command.
+  // kCommitted: they do not have it by the deadline.
+  virtual void follow(const cache::Command& command, base::Micros deadline, std::function<void(base::Status)> done) = 0;
+  // An entry of a cache, or a counter (`cache` empty), in step with the rows of its transaction (R19). Null: there is none.
+  // kTimeout: the rows are not there by the deadline. If nothing is to wait for, `done` is called inside the call.
+  virtual void read_entry(const std::string& cache, const std::string& key, base::Micros deadline,
+                          std::function<void(base::Result<cache::SharedEntry>)> done) = 0;
+  // The same for all entries of `cache`; without a cache, for statistics of the whole state. `look` reads the state. It
+  // may be called more than once, and its last call counts.
+  virtual void read_many(std::optional<std::string> cache, base::Micros deadline,
+                         std::function<void(cache::State&)> look, std::function<void(base::Status)> done) = 0;
+  // Joined commands that the state has refused since the start of this node. Any thread.
+  virtual std::uint64_t failed_commands() = 0;
+  // The fencing token, once the databases of this node have everything up to the grant; nothing: somebody else holds the
+  // lock. kTimeout: the databases did not get there in time, and the lock is released.
   virtual void lock(LockWish wish, std::function<void(base::Result<std::optional<std::uint64_t>>)> done) = 0;
   // From the next message on. kFull: too many topics.
   virtual void listen(std::uint64_t connection, const std::string& topic, std::function<void(base::Status)> done) = 0;

@@ -26,6 +26,18 @@ class NodeImpl final : public Node, public Hub {
                std::function<void(base::Result<ExecuteReply>)> done) override;
   void apply(cache::Command command, base::Micros deadline,
              std::function<void(base::Result<cache::Applied>)> done) override;
+  void follow(const cache::Command& command, base::Micros deadline, std::function<void(base::Status)> done) override {
+    rooms_->reads.follow(command, deadline, std::move(done));
+  }
+  void read_entry(const std::string& cache, const std::string& key, base::Micros deadline,
+                  std::function<void(base::Result<cache::SharedEntry>)> done) override {
+    rooms_->reads.read_entry(cache, key, deadline, std::move(done));
+  }
+  void read_many(std::optional<std::string> cache, base::Micros deadline, std::function<void(cache::State&)> look,
+                 std::function<void(base::Status)> done) override {
+    rooms_->reads.read_many(std::move(cache), deadline, std::move(look), std::move(done));
+  }
+  std::uint64_t failed_commands() override { return rooms_->databases.failed_commands(); }
   void lock(LockWish wish, std::function<void(base::Result<std::optional<std::uint64_t>>)> done) override;
   void listen(std::uint64_t connection, const std::string& topic, std::function<void(base::Status)> done) override;
   void unlisten(std::uint64_t connection, const std::string& topic, std::function<void(base::Status)> done) override;

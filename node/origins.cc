@@ -46,7 +46,9 @@ void Origins::decided(const Decision& decision) {
   const auto it = waiting_.find({decision.origin.sequence, decision.part.value_or(kWhole)});
   if (it == waiting_.end()) return;
   if (decision.effect != Effect::kVoid) {
-    finish(it, {OutcomeKind::kCommitted, decision.id, {}});
+    Outcome outcome{OutcomeKind::kCommitted, decision.id, {}};
+    if (decision.failed.count > 0) outcome.error = base::make_error(Code::kCommitted, describe_failed(decision));
+    finish(it, std::move(outcome));
   } else if (decision.refusal) {
     finish(it, {OutcomeKind::kNotApplied, {}, *decision.refusal});
   } else {

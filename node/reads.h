@@ -1,9 +1,11 @@
 // Reads: callers that wait until this node has applied enough: up to an index they name, everything that was known at the start, or all that was
-// committed anywhere before the call (ReadIndex). Loop lane.
+// committed anywhere before the call (ReadIndex). Also readers of the shared state that wait for the rows of a transaction (R19).
+// Loop lane, but for what says otherwise.
 #pragma once
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,7 +24,8 @@ class Reads {
     base::Index index;
     base::Micros deadline = 0;
     Done done;
-    std::string database = {};  // "": of all databases
+    std::string database = {};         // "": of all databases
+    std::function<bool()> until = {};  // if set, it decides instead of `database`
   };
 
   Reads(Site& site, Hub& hub, Driver& driver, Databases& databases)
@@ -34,6 +37,15 @@ class Reads {
   // That, once it is applied here. Asked again until the deadline.
   void barrier(base::Micros deadline, IndexDone done);
   void on_result(const raft::ReadResult& result);
+  // Waits until the rows of all databases have everything that the ledger has decided by now.
+  void catch_up(base::Micros deadline, Done done);
+
+  // As the calls of Node with these names. Any thread.
+  using EntryDone = std::function<void(base::Result<cache::SharedEntry>)>;
+  using Look = std::function<void(cache::State&)>;
+  void follow(const cache::Command& command, base::Micros deadline, Done done);
+  void read_entry(const std::string& cache, const std::string& key, base::Micros deadline, EntryDone done);
+  void read_many(std::optional<std::string> cache, base::Micros deadline, Look look, Done done);
 
   void tick();    // asks for the end of indexes that the leader has not answered
   void settle();  // answers what has come true
@@ -47,6 +59,11 @@ class Reads {
     IndexDone done;
   };
   [[nodiscard]] bool reached(const Wait& wait) const;
+  [[nodiscard]] base::Error late(const Wait& wait) const;
+  // Any thread. Calls `done` on the loop lane, when the shared state is in step with the databases.
+  void when_in_step(base::Micros deadline, Done done);
+  void wait_for_rows(const std::optional<cache::Withheld::Mark>& mark, base::Micros deadline, Done done);
+  void wait_unless_stalled(base::Micros deadline, Done done);
 
   Site& site_;
   Hub& hub_;

@@ -31,7 +31,7 @@ Forwards::Hooks Statements::forward_hooks() {
   hooks.target = [this] { return target(); };
   hooks.send = [this](NodeId leader, Forward forward) { return send(leader, std::move(forward)); };
   hooks.applied = [this](const std::string& database, base::Index index) {
-    return databases_.applying().has_applied(database, index);
+    return databases_.applying().has_applied(database, index) && databases_.applied_or_stalled(index);
   };
   hooks.now = [this] { return site_.now(); };
   hooks.no_leader = [this] { return hub_.unavailable(); };

@@ -17,6 +17,7 @@
 
 #include "base/entry.h"
 #include "pages/sums.h"
+#include "vfs/boundary.h"
 #include "vfs/chain_writer.h"
 #include "vfs/last_error.h"
 #include "vfs/shim_connection.h"
@@ -164,6 +165,11 @@ base::Bytes missing_part(const Capture& capture, base::ByteView page) {
 
 int refuse_doomed(ShimConnection& connection) { return refuse(connection, connection.doom_reason()); }
 
+// The transaction is committed. So its COMMIT must succeed, even if no memory is left for the report.
+void report_failed_commands(ShimConnection& connection, const base::Error& error) {
+  static_cast<void>(boundary(SQLITE_OK, [&] { return note(&connection, error, SQLITE_WARNING); }));
+}
+
 struct Committing {
   explicit Committing(ShimConnection& committer) : connection(committer) { connection.committing = true; }
   ~Committing() { connection.committing = false; }
@@ -296,6 +302,7 @@ int commit_held_frame(ShimConnection& connection, sqlite3_file* wal, base::ByteV
   capture.committed(prepared.re_encoded);
   connection.wal_header_synced = false;
   const int written = wal->pMethods->xWrite(wal, missing.data(), static_cast<int>(missing.size()), offset);
+  if (!outcome.error.message.empty() && !connection.is_executor()) report_failed_commands(connection, outcome.error);
   return wal_code(connection, written);
 }
 

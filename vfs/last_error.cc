@@ -16,6 +16,7 @@ struct Kept {
   base::Error error;
 };
 thread_local Kept kept;
+thread_local std::uint64_t kept_count = 0;
 std::atomic<bool> host_log_gone{false};
 
 }  // namespace
@@ -23,10 +24,15 @@ std::atomic<bool> host_log_gone{false};
 base::Error last_error() { return kept.error; }
 bool has_last_error() { return kept.any; }
 void set_last_error(const base::Error& error) {
+  ++kept_count;
   kept.any = true;
   kept.error = error;
 }
-void clear_last_error() { kept = {}; }
+void clear_last_error() {
+  ++kept_count;
+  kept = {};
+}
+std::uint64_t error_count() { return kept_count; }
 
 void forget_host_log() { host_log_gone.store(true); }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -59,6 +60,8 @@ base::Error last_error();
 bool has_last_error();
 void set_last_error(const base::Error& error);
 void clear_last_error();
+// How often the last error of this thread was set or cleared.
+std::uint64_t error_count();
 // Call it when the process ends: no more errors go to the host's
 // log callback, because that may use something that is gone.
 void forget_host_log();

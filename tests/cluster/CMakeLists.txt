@@ -21,7 +21,7 @@ hql_python_test(cluster_json_limits SCRIPT test_json_limits.py LABELS cluster me
 foreach(name session hosts exits errors stop_under_calls one_process processes good_guest shared_state function_rules kv)
   hql_python_test(cluster_${name} SCRIPT test_${name}.py LABELS cluster memory TIMEOUT 900)
 endforeach()
-foreach(name transaction_control schema_changes)
+foreach(name transaction_control visibility schema_changes)
   hql_python_test(cluster_${name} SCRIPT test_${name}.py LABELS cluster TIMEOUT 900)
 endforeach()
 add_executable(flooder flooder.c)

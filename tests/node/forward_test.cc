@@ -131,8 +131,8 @@ TEST_F(ForwardsTest, CommittedAndNotAppliedHereAtTheDeadline_SaysSoWithTheIndex)
   }
 }
 
-// It has written nothing, so there is nothing that this node does not show.
-TEST_F(ForwardsTest, ReadOfANewerStateAtTheDeadline_IsAnswered) {
+// "0 rows changed" tells of rows that others wrote. The caller would look for them here in vain.
+TEST_F(ForwardsTest, ReadOfANewerStateAtTheDeadline_TimesOut) {
   begin();
   ForwardReply done = reply(1, ForwardVerdict::kDone);
   done.apply_through = base::Index{101};
@@ -140,7 +140,8 @@ TEST_F(ForwardsTest, ReadOfANewerStateAtTheDeadline_IsAnswered) {
   now_ = 11 * base::kSecond;
   forwards_.tick();
   ASSERT_TRUE(outcome_.has_value());
-  EXPECT_TRUE(*outcome_);
+  ASSERT_FALSE(*outcome_);
+  EXPECT_EQ(outcome_->error().code, base::Code::kTimeout);
 }
 
 TEST_F(ForwardsTest, FewMillisecondsLeft_AreTried) {
