@@ -136,6 +136,7 @@ void print_unending(const char* what, const Json& statement) {
 void print_status(const Json& status) {
   std::printf("node %s: %s, %s, term %s, leader %s\n", shown(status["node_id"]).c_str(), shown(status["state"]).c_str(),
               shown(status["role"]).c_str(), shown(status["term"]).c_str(), shown(status["leader_id"]).c_str());
+  if (const std::string reason = status.value("state_reason", ""); !reason.empty()) std::printf("%s\n", reason.c_str());
   std::printf("commit %s, durable %s, applied %s, log %s bytes, pid %s, data_dir %s\n",
               shown(status["commit_index"]).c_str(), shown(status["durable_index"]).c_str(),
               shown(status["applied_index"]).c_str(), shown(status["log_bytes"]).c_str(), shown(status["pid"]).c_str(),

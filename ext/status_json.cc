@@ -75,6 +75,7 @@ std::string status_json(const Service& service) {
       {"format", status.format},
       {"cluster_format", status.cluster_format},
       {"state", status.state},
+      {"state_reason", status.state_reason},
       {"node_id", status.node_id.value},
       {"incarnation", base::hex16(status.incarnation.value)},
       {"cluster_id", base::hex16(status.cluster_id)},

@@ -36,6 +36,9 @@ std::string trouble_of(const node::NodeStatus& status) {
     return "the cluster is not formed yet: `last_error` in the status says why";
   if (status.state == "waiting_for_nodes") return "the cluster is not formed yet: nodes are missing";
   if (status.state == "copying") return "the node is taking its databases from another one";
+  if (status.state == "catching_up")
+    return "the node lags behind the leader: `state_reason` in the status says how far";
+  if (status.state == "degraded") return "writes fail on this node: `state_reason` in the status says why";
   if (status.state == "no_quorum") return "there is no leader, or no majority of the nodes is connected";
   if (status.state == "disk_full") return "the node's disk is full: it can be read and not written";
   if (status.state == "poisoned") return "the node's log has failed, or its memory ran out: start it again";
@@ -44,7 +47,8 @@ std::string trouble_of(const node::NodeStatus& status) {
 
 bool knows_leader(const node::NodeStatus& status) {
   if (status.state == "healthy") return true;
-  return status.leader_id && (status.state == "copying" || status.state == "disk_full");
+  return status.leader_id && (status.state == "copying" || status.state == "catching_up" ||
+                              status.state == "degraded" || status.state == "disk_full");
 }
 
 void health(const Request& request, Answer& answer, const node::NodeStatus& status, bool good) {
@@ -229,6 +233,7 @@ Json account_json(const Account& account) {
 // What belongs to others is for those who may do everything: errors of the node may quote who has caused them.
 void hide_others(Json& json, const Caller& caller) {
   json["last_error"] = "";
+  json["state_reason"] = "";
   json["blocked"] = nullptr;
   json["runaways"] = Json::array();
   if (!caller.confined()) return;

@@ -24,7 +24,6 @@ using base::Json;
 constexpr std::size_t kLagMs = 2;
 constexpr std::size_t kLagEntries = 3;
 constexpr std::size_t kSeconds = 10;  // that a time of answers is taken from
-constexpr base::Micros kLagMax = 3600 * base::kSecond;
 constexpr float kUnknown = std::numeric_limits<float>::quiet_NaN();
 
 std::uint64_t less(std::uint64_t now, std::uint64_t before) { return now - std::min(now, before); }
@@ -64,22 +63,7 @@ T value_of(const Json& json, const char* key, T otherwise) {
 Vitals::Vitals(node::Node& node, Server& server, PeerLine* line, base::Lane& disk)
     : node_(node), server_(server), line_(line), disk_(node.config().data_dir, disk) {}
 
-// The leader has everything. Another node asks it how far it is, and waits until it is there itself: so old is what it reads.
-void Vitals::measure_lag(const node::NodeStatus& status, base::Micros now) {
-  if (status.role == "leader" || status.state != "healthy") {
-    lag_->last = status.role == "leader" ? 0 : -1;
-    return;
-  }
-  if (lag_->asked != 0) return;
-  lag_->asked = now;
-  node_.barrier(now + kLagMax, [lag = lag_, now](const base::Result<base::Index>& index) {
-    lag->last = index ? base::posix_env().now() - now : -1;
-    lag->asked = 0;
-  });
-}
-
 Moment Vitals::look(const node::NodeStatus& status, base::Micros now) {
-  measure_lag(status, now);
   const AnswerTimes& answers = server_.counts().answers;
   const std::uint64_t requests = answers.each([](base::Micros, std::uint64_t) {});
   const Before next{now, status.transactions, status.commit_index.value, requests, processor_seconds()};
@@ -90,11 +74,9 @@ Moment Vitals::look(const node::NodeStatus& status, base::Micros now) {
   };
   answers_.push_back(answers);
   if (answers_.size() > kSeconds + 1) answers_.pop_front();
-  const base::Micros asked = lag_->asked;
-  const base::Micros lag = std::max<base::Micros>(lag_->last, asked != 0 && now > asked ? now - asked : -1);
   return {rate(next.transactions, last.transactions),
           rate(next.entries, last.entries),
-          lag < 0 ? kUnknown : static_cast<float>(lag) / base::kMillisecond,
+          status.lag && status.leader_id ? static_cast<float>(*status.lag) / base::kMillisecond : kUnknown,
           static_cast<float>(less(status.commit_index.value, status.applied_index.value)),
           static_cast<float>(status.log_bytes),
           static_cast<float>(resident_bytes()),

@@ -37,11 +37,6 @@ class Vitals {
   void describe(base::NodeId id, base::Json& member) const;
 
  private:
-  // How old the node's data is, as a look at everything that was acknowledged tells.
-  struct Lag {
-    std::atomic<base::Micros> last{-1};  // -1: not known
-    std::atomic<base::Micros> asked{0};  // 0: nobody is asking now
-  };
   struct Told {
     std::string word;
     std::string version;
@@ -54,7 +49,6 @@ class Vitals {
     bool here = true;    // it is connected
     bool fresh = false;  // `numbers` are not in `history` yet
   };
-  void measure_lag(const node::NodeStatus& status, base::Micros now);
   Moment look(const node::NodeStatus& status, base::Micros now);
   std::string own_word(const node::NodeStatus& status, base::Micros now);
   void hear(base::NodeId from, const std::string& word);
@@ -64,7 +58,6 @@ class Vitals {
   Server& server_;
   PeerLine* const line_;
   DiskUse disk_;
-  const std::shared_ptr<Lag> lag_ = std::make_shared<Lag>();  // shared with the question on its way
   std::uint64_t sequence_ = 0;
   struct Before {
     base::Micros time = 0;

@@ -5,7 +5,6 @@
 #include <string_view>
 
 #include "base/planted_bug.h"
-#include "cache/saved.h"
 #include "node/identity.h"
 #include "node/migration.h"
 #include "node/shared_file.h"
@@ -65,11 +64,13 @@ Result<std::string> end_of_life(base::Env& env, const std::string& dir) {
 
 // Without its shared state at the floor of the log, a node would decide otherwise than the others: a fence asks whether a lock is held.
 // Then it begins anew, with what they have. A node without others goes on with what its log still says.
-bool lacks_shared_state(base::Env& env, const std::string& dir, const Meta& meta, const wal::Recovered& log) {
+bool lacks_shared_state(base::Env& env, const std::string& dir, const Meta& meta, const wal::Recovered& log,
+                        std::shared_ptr<cache::State>& shared) {
   const bool has_floor = log.floor.index || meta.floor.at.index;
   if (PLANTED_BUG("lost_state_is_empty") || !meta.others || !meta.catalogue.shared || !has_floor) return false;
-  cache::State state;
-  return !cache::read_file(env, SharedFile::path(dir, meta.catalogue.shared), state);
+  auto loaded = SharedFile::load(env, dir, meta.catalogue.shared);
+  if (loaded) shared = std::move(*loaded);
+  return !loaded;
 }
 
 // A log that ends before the catalogue has lost its end. A damaged last record looks like one that was never written whole, so the log alone does not
@@ -91,14 +92,14 @@ bool lost_whole_log(const Meta& meta, const wal::Opened& opened, bool databases_
   return meta.cluster && (databases_there || opened.damage);
 }
 
-// Why the life cannot go on with this log, or "".
+// Why the life cannot go on with this log, or "". `shared` gets the shared state if that had to be read.
 std::string log_trouble(base::Env& env, const std::string& dir, const Meta& meta, const wal::Opened& opened,
-                        bool databases_there) {
+                        bool databases_there, std::shared_ptr<cache::State>& shared) {
   if (opened.created) return "the log is missing";
   if (lost_whole_log(meta, opened, databases_there))
     return opened.damage ? "the log is damaged at " + opened.damage->where + ", and no entry is left"
                          : "the log has lost all its entries";
-  if (lacks_shared_state(env, dir, meta, opened.recovered))
+  if (lacks_shared_state(env, dir, meta, opened.recovered, shared))
     return "the file of caches, counters, locks and topics is damaged, and the log no longer makes them again";
   return "";
 }
@@ -246,6 +247,7 @@ Result<DataDir> open_data_dir(base::Env& env, const Config& config, base::Format
   if (!fresh) {
     std::string reason = !ended.empty() ? ended : unborn && meta ? "" : mismatch(id, meta, log_there);
     if (reason.empty()) {
+      DataDir out;
       auto opened = open_log(env, config, *meta);
       if (!opened && opened.error().code != Code::kMisuse && opened.error().code != Code::kCorrupt)
         return with_advice(dir, opened.error());
@@ -254,10 +256,9 @@ Result<DataDir> open_data_dir(base::Env& env, const Config& config, base::Format
       } else if (unborn) {
         reason = unused(*opened) ? "" : "the id file is missing";
       } else {
-        reason = log_trouble(env, dir, *meta, *opened, databases_there);
+        reason = log_trouble(env, dir, *meta, *opened, databases_there, out.shared);
       }
       if (opened && reason.empty()) {
-        DataDir out;
         out.path = dir;
         out.meta = *meta;
         if (id) out.format = id->format;

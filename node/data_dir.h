@@ -8,6 +8,7 @@
 
 #include "base/env.h"
 #include "base/format.h"
+#include "cache/state.h"
 #include "node/config.h"
 #include "node/held_data.h"
 #include "node/meta.h"
@@ -21,6 +22,7 @@ struct DataDir {
   Meta meta;  // boot already counted and durable
   wal::Opened opened;
   std::vector<std::string> notes;           // what was set aside and why; for the event list
+  std::shared_ptr<cache::State> shared;     // of meta's catalogue, if the checks have read it; recovery takes it
   HeldData held;                            // filled by Node::open()
   base::Format format = base::kFormatBase;  // in the id file
 };

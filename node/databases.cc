@@ -128,7 +128,8 @@ Decision Databases::decide(const base::Entry& entry) {
       leases_.decided(decision.db, decision.id);
       break;
     case Effect::kVoid:
-      site_.events.add("void", "entry " + std::to_string(decision.id.index.value) + ": " + decision.reason);
+      site_.events.add_from_log(decision.id.index, "void",
+                                "entry " + std::to_string(decision.id.index.value) + ": " + decision.reason);
       creating_.erase(decision.name);
       if (const Ledger::Database* database = ledger_.find(decision.db);
           database != nullptr && decision.decides_transaction)
@@ -146,7 +147,7 @@ void Databases::carry_out(const Decision& decision) {
   commands_.fetch_add(decision.answers.size(), std::memory_order_relaxed);
   if (decision.failed.count > 0) {
     failed_commands_.fetch_add(decision.failed.count, std::memory_order_relaxed);
-    site_.events.add(kFailedCommandEvent, describe_failed(decision));
+    site_.events.add_from_log(decision.id.index, kFailedCommandEvent, describe_failed(decision));
   }
   origins_.decided(decision);
   applying_.enqueue(decision);

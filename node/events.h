@@ -1,6 +1,8 @@
 // Events: what happened on this node lately, for people (hql_events), and its last error. Any thread.
 #pragma once
 
+#include <atomic>
+#include <cstdint>
 #include <deque>
 #include <string>
 #include <vector>
@@ -23,6 +25,12 @@ class Events {
     events_.push_back({++sequence_, env_.wall_clock(), std::move(kind), std::move(text)});
     if (events_.size() > kKeptMax) events_.pop_front();
   }
+  // What the log entry `at` does. Nothing while the node replays what happened before it started or joined.
+  void add_from_log(base::Index at, std::string kind, std::string text) {
+    if (at.value > history_end_.load()) add(std::move(kind), std::move(text));
+  }
+  // Up to here the log was committed when the node first asked.
+  void history_ends(base::Index at) { history_end_ = at.value; }
   // An event that is also shown as the last error, and written to the log for people.
   void error(const std::string& text) {
     set_last_error(text);
@@ -47,6 +55,7 @@ class Events {
 
  private:
   base::Env& env_;
+  std::atomic<std::uint64_t> history_end_{UINT64_MAX};
   mutable base::Mutex mutex_;
   std::uint64_t sequence_ GUARDED_BY(mutex_) = 0;
   std::deque<Event> events_ GUARDED_BY(mutex_);

@@ -22,11 +22,12 @@ void Members::committed(const base::Entry& entry) {
   if (!configuration) return;  // the core refuses malformed ones before they enter the log
   configurations_.emplace_back(entry.id.index, std::move(*configuration));
   const raft::Configuration& now = configurations_.back().second;
-  if (!site_.life.started() || now.joint()) return;
+  if (now.joint()) return;
   std::string voters;
   for (const raft::MemberInfo& info : now.voters)
     voters += (voters.empty() ? "" : ", ") + std::to_string(info.member.id.value);
-  site_.events.add("member", "voters are " + voters + ", learners " + std::to_string(now.learners.size()));
+  site_.events.add_from_log(entry.id.index, "member",
+                            "voters are " + voters + ", learners " + std::to_string(now.learners.size()));
 }
 
 std::optional<raft::Configuration> Members::at(Index index) const {

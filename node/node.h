@@ -67,8 +67,9 @@ struct BlockedStatus {
 };
 
 struct NodeStatus {
-  std::string state =
-      "starting";  // SQL.md: starting|waiting_for_nodes|copying|healthy|no_quorum|poisoned|disk_full|stopping|stopped
+  std::string state = "starting";   // SQL.md, "States"
+  std::string state_reason;         // for people: why a node that has a leader is not healthy
+  std::optional<base::Micros> lag;  // Health::lag()
   base::NodeId node_id;
   base::Incarnation incarnation;
   std::uint64_t cluster_id = 0;

@@ -91,6 +91,7 @@ Status NodeImpl::recover(pages::ImageFactory& images, bool belongs) {
     ahead.aside_suffix = ".set-aside-" + base::hex16(site_.parts.env->random());
   }
   const auto load_shared = [this](base::Index index) -> std::shared_ptr<cache::State> {
+    if (data_dir_.shared) return std::move(data_dir_.shared);
     auto loaded = SharedFile::load(*site_.parts.env, site_.config.data_dir, index);
     if (loaded) return std::move(*loaded);
     site_.events.error("the file of caches, counters, locks and topics cannot be read (" + loaded.error().message +
@@ -103,6 +104,7 @@ Status NodeImpl::recover(pages::ImageFactory& images, bool belongs) {
     site_.events.add("ahead_of_log", warning);
     base::log_warn("node: " + warning);
   }
+  data_dir_.shared.reset();
   const base::Index applied = recovered.restored.applied;
   const Floor& floor = rooms_->meta.get().floor;
   if (floor.configuration) rooms_->members.begin(floor.at.index, *floor.configuration);
@@ -179,6 +181,7 @@ void NodeImpl::tick() {
   rooms_->lease_exchange.tick();
   rooms_->statements.tick();
   rooms_->reads.tick();
+  rooms_->health.tick();
   settle();
   rooms_->reads.expire();
   door_.expire(now());
@@ -248,7 +251,7 @@ void NodeImpl::on_committed(const base::Entry& entry) {
   const Decision decision = databases.decide(entry);
   if (decision.effect == Effect::kDrop) {
     statements.dropped(decision.db);
-    site_.events.add("database", "dropped " + decision.name);
+    site_.events.add_from_log(entry.id.index, "database", "dropped " + decision.name);
   }
   rooms_->lease_exchange.decided(decision);
   databases.carry_out(decision);
@@ -293,6 +296,7 @@ void NodeImpl::settle() {
   rooms_->reads.settle();
   rooms_->read_lease.update();
   rooms_->leader_requests.settle();
+  rooms_->health.settle();
   rooms_->board.settle();
 }
 

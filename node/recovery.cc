@@ -42,6 +42,19 @@ struct Seen {
   std::vector<pages::RedoCandidate> candidates;
 };
 
+// Decides `entry`, and keeps what the applier has to do. The applier reads the bytes of a transaction from the log again.
+Decision replay(Ledger& ledger, Entry entry, std::vector<Decision>& to_apply) {
+  if (!entry.payload) entry.payload = base::share({});
+  Decision decision = ledger.decide(entry);
+  if (decision.effect != Effect::kPublish && decision.effect != Effect::kCreate && decision.effect != Effect::kDrop)
+    return decision;
+  Decision& kept = to_apply.emplace_back(decision);
+  if (kept.effect == Effect::kPublish) kept.payload = nullptr;
+  for (PartRef& part : kept.parts) part.payload = nullptr;
+  kept.messages.clear();  // nobody listened then
+  return decision;
+}
+
 class Scanner {
  public:
   Scanner(Ledger start, pages::ImageFactory& images) : ledger_(std::move(start)), images_(images) {
@@ -49,15 +62,14 @@ class Scanner {
   }
 
   void each(const Entry& entry) {
-    Entry with_payload = entry;
-    if (!with_payload.payload) with_payload.payload = base::share({});
-    const Decision decision = ledger_.decide(with_payload);
+    const Decision decision = replay(ledger_, entry, decisions_);
     if (decision.effect == Effect::kCreate) see(*ledger_.find(decision.db));
     if (decision.effect == Effect::kPublish) add_candidate(decision);
   }
   std::map<base::DatabaseId, Seen>& seen() { return seen_; }
   // At the end of the log.
   Ledger& ledger() { return ledger_; }
+  std::vector<Decision>& decisions() { return decisions_; }
   // Parts whose payload the ledger did not keep are fetched with this.
   std::function<base::SharedBytes(LogId)> fetch;
 
@@ -95,6 +107,7 @@ class Scanner {
   }
 
   Ledger ledger_;
+  std::vector<Decision> decisions_;
   pages::ImageFactory& images_;
   std::map<base::DatabaseId, Seen> seen_;
   std::map<std::string, base::DatabaseId> owners_;  // of the files, by name
@@ -194,10 +207,11 @@ class Recovery {
         ahead_(ahead),
         load_shared_(load_shared) {}
 
-  // The log is decided twice: to its end for what the databases may hold, then as far as it is committed.
-  Result<RecoveredNode> run() {
+  // The log is decided to its end, for what the databases may hold. If not all of it is known to be committed, it is decided again as far as it is.
+  // `shared`: the shared state of `start`, or null.
+  Result<RecoveredNode> run(std::shared_ptr<cache::State> shared) {
     HQL_TRY(take_log());
-    Scanner scanner(ledger_at(start_), images_);
+    Scanner scanner(ledger_at(start_, std::move(shared)), images_);
     scanner.fetch = [this](LogId id) -> base::SharedBytes {
       auto entries = opened_.log->read(id.index, id.index, 1);
       return entries && !entries->empty() ? entries->front().payload : nullptr;
@@ -219,7 +233,13 @@ class Recovery {
     }
     if (!damaged() && decides_alone(out_.restored, {meta_.node, meta_.incarnation})) committed_ = last_;
     out_.restored.applied = std::min(committed_, last_);
-    HQL_TRY(decide());
+    if (start_.at.index == from && last_ == found_ && scanner.ledger().at().index == std::max(committed_, from)) {
+      out_.ledger = std::move(scanner.ledger());
+      out_.decisions = std::move(scanner.decisions());
+    } else {
+      scanner.ledger() = Ledger();  // a large shared state is in memory only once
+      HQL_TRY(decide());
+    }
     leave_out_gone(out_);
     return std::move(out_);
   }
@@ -261,8 +281,7 @@ class Recovery {
     return out_.restored.entries[end.value - begin.value - 1].id.term == id.term ? end : begin;
   }
 
-  Ledger ledger_at(const Catalogue& catalogue) {
-    std::shared_ptr<cache::State> shared = catalogue.shared ? load_shared_(catalogue.shared) : nullptr;
+  Ledger ledger_at(const Catalogue& catalogue, std::shared_ptr<cache::State> shared) {
     out_.shared_file = shared ? catalogue.shared : Index{};
     return Ledger(catalogue, shared ? std::move(shared) : std::make_shared<cache::State>());
   }
@@ -326,19 +345,9 @@ class Recovery {
 
   // Up to the commit: the ledger there, and what the applier has to do.
   Status decide() {
-    out_.ledger = ledger_at(start_);
-    return scan(*opened_.log, start_.at.index, committed_, [this](const Entry& entry) {
-      Entry with_payload = entry;
-      if (!with_payload.payload) with_payload.payload = base::share({});
-      Decision decision = out_.ledger.decide(with_payload);
-      if (decision.effect != Effect::kPublish && decision.effect != Effect::kCreate && decision.effect != Effect::kDrop)
-        return;
-      // Only what is to be published still needs its bytes now; the applier reads them from the log.
-      if (decision.effect == Effect::kPublish) decision.payload = nullptr;
-      for (PartRef& part : decision.parts) part.payload = nullptr;
-      decision.messages.clear();  // nobody listened then
-      out_.decisions.push_back(std::move(decision));
-    });
+    out_.ledger = ledger_at(start_, start_.shared && out_.shared_file ? load_shared_(start_.shared) : nullptr);
+    return scan(*opened_.log, start_.at.index, committed_,
+                [this](const Entry& entry) { replay(out_.ledger, entry, out_.decisions); });
   }
 
   wal::Opened& opened_;
@@ -364,10 +373,10 @@ void limit_votes(const wal::Opened& opened, raft::Restored& restored) {
 Result<RecoveredNode> recover_node(wal::Opened& opened, const Meta& meta, pages::ImageFactory& images,
                                    const AheadRule& ahead, const LoadShared& load_shared) {
   bool anew = makes_again(opened.recovered, meta, images);
+  std::shared_ptr<cache::State> shared = !anew && meta.catalogue.shared ? load_shared(meta.catalogue.shared) : nullptr;
   // The log that still has its first entry makes the shared state again, if its file is lost.
-  if (!anew && meta.catalogue.shared && !opened.recovered.floor.index)
-    anew = load_shared(meta.catalogue.shared) == nullptr;
-  return Recovery(opened, meta, anew ? Catalogue() : meta.catalogue, images, ahead, load_shared).run();
+  if (meta.catalogue.shared && !shared && !opened.recovered.floor.index) anew = true;
+  return Recovery(opened, meta, anew ? Catalogue() : meta.catalogue, images, ahead, load_shared).run(std::move(shared));
 }
 
 }  // namespace node

@@ -34,6 +34,8 @@ Rooms::Rooms(Site& site, Hub& hub, DataDir& dir, Meta known, const Outside& outs
       log_budget(site, driver, peers, databases),
       upkeep(site, hub, driver, meta, members, databases, reads, shared_file, copies, log_budget, *dir.opened.log),
       shutdown(site, hub, driver, databases, statements, locks, upkeep, *dir.opened.log),
-      board(site, driver, disk_room, bootstrap, peers, members, databases, statements, catchup, *dir.opened.log) {}
+      health(site, driver, databases, reads, statements),
+      board(site, driver, disk_room, bootstrap, peers, members, databases, statements, catchup, health,
+            *dir.opened.log) {}
 
 }  // namespace node

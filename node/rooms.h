@@ -10,6 +10,7 @@
 #include "node/driver.h"
 #include "node/formation.h"
 #include "node/formats.h"
+#include "node/health.h"
 #include "node/hub.h"
 #include "node/inboxes.h"
 #include "node/key_values.h"
@@ -71,6 +72,7 @@ struct Rooms {
   LogBudget log_budget;
   Upkeep upkeep;
   Shutdown shutdown;
+  Health health;
   StatusBoard board;
 };
 

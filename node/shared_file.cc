@@ -57,18 +57,20 @@ base::Result<base::Bytes> SharedFile::read(base::Env& env, const std::string& da
 }
 
 std::optional<Index> SharedFile::current(const cache::State& state) const {
-  return state.changes() == changes_ ? std::optional(index_) : std::nullopt;
+  return (state_ == nullptr || state_ == &state) && state.changes() == changes_ ? std::optional(index_) : std::nullopt;
 }
 
 void SharedFile::save(const cache::State& state, Index index, std::function<void(Status)> done) {
   // Shared with the task, which must be copyable; the entries in it are the table's own.
   const auto saved = std::make_shared<const cache::Saved>(cache::save(state, index));
-  site_.parts.maintenance->post([this, saved, changes = state.changes(), done = std::move(done)] {
+  newest_ = std::max(newest_, index);
+  site_.parts.maintenance->post([this, saved, of = &state, changes = state.changes(), done = std::move(done)] {
     const Written written = write(*site_.parts.env, site_.config.data_dir, *saved);
-    site_.post([this, written, index = saved->index, changes, done] {
+    site_.post([this, written, index = saved->index, of, changes, done] {
       if (written.status) {
         index_ = index;
         changes_ = changes;
+        state_ = of;
         bytes_ = written.bytes;
       }
       done(written.status);
@@ -77,6 +79,7 @@ void SharedFile::save(const cache::State& state, Index index, std::function<void
 }
 
 void SharedFile::keep(std::vector<Index> indexes) {
+  indexes.push_back(newest_);
   site_.parts.maintenance->post([this, indexes = std::move(indexes)] {
     base::Env& env = *site_.parts.env;
     const std::string folder = folder_of(site_.config.data_dir);

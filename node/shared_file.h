@@ -34,7 +34,7 @@ class SharedFile {
   [[nodiscard]] std::optional<base::Index> current(const cache::State& state) const;
   // Saves it as it is at `index`; `done` on the loop lane. kFull, kIo.
   void save(const cache::State& state, base::Index index, std::function<void(base::Status)> done);
-  // The meta file names one of these from now on: the others are removed.
+  // The meta file names one of these from now on: the others are removed, but for a newer one that it may name next.
   void keep(std::vector<base::Index> indexes);
   // About how long the last file is.
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
@@ -43,7 +43,10 @@ class SharedFile {
   Site& site_;
   base::Index index_;          // of the last file
   std::uint64_t changes_ = 0;  // State::changes() in it
+  // Whose file it is; only compared. A snapshot's state is saved while the one before it is still in use. Null: the state of the start.
+  const cache::State* state_ = nullptr;
   std::uint64_t bytes_ = 0;
+  base::Index newest_;  // of all that were begun
 };
 
 }  // namespace node

@@ -45,7 +45,7 @@ DatabaseStatus status_of(const ImageRow& row) {
 
 StatusBoard::StatusBoard(Site& site, Driver& driver, const DiskRoom& room, const Bootstrap& bootstrap,
                          const Peers& peers, const Members& members, Databases& databases, const Statements& statements,
-                         const Catchup& catchup, const wal::Log& log)
+                         const Catchup& catchup, const Health& health, const wal::Log& log)
     : site_(site),
       driver_(driver),
       room_(room),
@@ -55,6 +55,7 @@ StatusBoard::StatusBoard(Site& site, Driver& driver, const DiskRoom& room, const
       databases_(databases),
       statements_(statements),
       catchup_(catchup),
+      health_(health),
       log_(log) {
   base::MutexLock lock(mutex_);
   shown_.node_id = site.self.id;
@@ -123,7 +124,17 @@ std::string StatusBoard::state_word() const {
   if (catchup_.takes_all()) return "copying";
   const Member leader = driver_.core().leader();
   const bool led = leader == site_.self ? static_cast<bool>(databases_.active_term()) : peers_.connected(leader.id);
-  return leader && led ? "healthy" : "no_quorum";
+  if (!leader || !led) return "no_quorum";
+  if (health_.fault()) return "degraded";
+  return health_.lags() ? "catching_up" : "healthy";
+}
+
+std::optional<Error> StatusBoard::reason_of(const std::string& state) const {
+  if (state == "degraded") return health_.fault();
+  if (state == "catching_up") return base::make_error(Code::kTimeout, health_.why_lags());
+  if (state == "copying") return base::make_error(Code::kTimeout, "this node is taking a snapshot from the leader");
+  if (state == "disk_full") return disk_is_full(site_.config.data_dir);
+  return std::nullopt;
 }
 
 // The leader knows who has caught up, and may not know yet whom it has lost; this node may know that. So the lower number counts.
@@ -179,6 +190,8 @@ void StatusBoard::refresh() {
   next.node_id = site_.self.id;
   next.incarnation = site_.self.incarnation;
   next.state = state_word();
+  if (const auto reason = reason_of(next.state)) next.state_reason = reason->message;
+  next.lag = health_.lag();
   next.format = site_.parts.format;
   next.cluster_format = peers_.cluster_format();
   next.missing = bootstrap_.missing();
@@ -254,8 +267,11 @@ void StatusBoard::wait_healthy(Micros deadline, std::function<void(base::Status)
   waiters_.push_back({deadline, std::move(done)});
 }
 
+// A node that is alone gets no repair, so its other databases are not kept waiting for one.
 void StatusBoard::settle() {
-  if (waiters_.empty() || state_word() != "healthy") return;
+  if (waiters_.empty()) return;
+  const std::string state = state_word();
+  if (state != "healthy" && !(state == "degraded" && members_.alone() && !health_.lags())) return;
   refresh();  // who waited for it sees it
   for (Waiter& waiter : std::exchange(waiters_, {})) site_.post([done = std::move(waiter.done)] { done(base::ok()); });
 }
@@ -269,7 +285,7 @@ void StatusBoard::expire() {
     }
     const auto done = std::move(it->done);
     it = waiters_.erase(it);
-    done(unavailable());
+    done(reason_of(state_word()).value_or(unavailable()));
   }
 }
 

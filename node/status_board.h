@@ -3,12 +3,14 @@
 
 #include <atomic>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "node/catchup.h"
 #include "node/databases.h"
 #include "node/disk_room.h"
+#include "node/health.h"
 #include "node/members.h"
 #include "node/node.h"
 #include "node/peers.h"
@@ -21,7 +23,7 @@ class StatusBoard {
  public:
   StatusBoard(Site& site, Driver& driver, const DiskRoom& room, const Bootstrap& bootstrap, const Peers& peers,
               const Members& members, Databases& databases, const Statements& statements, const Catchup& catchup,
-              const wal::Log& log);
+              const Health& health, const wal::Log& log);
 
   // --- loop lane
   void refresh();
@@ -44,6 +46,8 @@ class StatusBoard {
     std::function<void(base::Status)> done;
   };
   [[nodiscard]] std::string state_word() const;
+  // Of a state in which the node has a leader and yet is not healthy.
+  [[nodiscard]] std::optional<base::Error> reason_of(const std::string& state) const;
   [[nodiscard]] std::string how_to_enter() const;
   [[nodiscard]] std::string not_formed() const;
   [[nodiscard]] std::vector<MemberStatus> members(const raft::Status& raft) const;
@@ -58,6 +62,7 @@ class StatusBoard {
   Databases& databases_;
   const Statements& statements_;
   const Catchup& catchup_;
+  const Health& health_;
   const wal::Log& log_;
   std::vector<Waiter> waiters_;
   std::atomic<std::uint64_t> durable_index_{0};

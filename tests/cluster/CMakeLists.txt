@@ -1,6 +1,6 @@
 # Real processes. Sanitized builds preload their runtime into the host programs and switch DEEPBIND off (docs/TESTING.md).
 foreach(name three_nodes same_name identity damage interval stuck_writer group_commit full_disk other_users first_reads replacing copies
-        members joining node rot years large large_copy many flood write_anywhere turns read_levels attached fork busy http users rqlite_clients libsql_clients tickets frameworks dashboard hostile_statements hostile_users random_sql backup backup_s3 migrations tls openapi remote upgrade changes)
+        members joining node rot years large large_copy many flood write_anywhere turns states read_levels attached fork busy http users rqlite_clients libsql_clients tickets frameworks dashboard hostile_statements hostile_users random_sql backup backup_s3 migrations tls openapi remote upgrade changes)
   hql_python_test(cluster_${name} SCRIPT test_${name}.py LABELS cluster TIMEOUT 900)
 endforeach()
 hql_python_test(cluster_backup_troubles SCRIPT test_backup_troubles.py LABELS cluster TIMEOUT 900 ARGS half_of_the_newest keys_that_expire wrong_clock)

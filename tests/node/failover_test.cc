@@ -154,11 +154,9 @@ TEST(ThreeNodes, LogThatDamageHasEmptied_IsNotHalfOfAQuorum) {
   const auto op = cluster.write(victim, 10 * kSecond);
   settle(cluster);
   EXPECT_EQ(cluster.op(op), OpState::kAcked) << cluster.dump();
-  const auto events = cluster.node(victim)->events(
-      0);  // it has learned again who the voters were, from an entry that it had applied before
-  EXPECT_TRUE(std::any_of(events.begin(), events.end(), [](const node::Event& event) {
-    return event.kind == "member" && event.text.find("voters are 1, 2, 3") == 0;
-  }));
+  // It has learned again who the voters were, from an entry that it had applied before.
+  const auto members = cluster.node(victim)->status().members;
+  EXPECT_EQ(std::count_if(members.begin(), members.end(), [](const auto& each) { return each.role == "voter"; }), 3);
   check(cluster);
 }
 
