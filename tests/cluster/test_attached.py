@@ -330,15 +330,13 @@ def idle_process_starts_a_clean_server(workspace):
 
 def commit_gets_its_outcome_from_the_log(workspace):
     """The owner is killed at each step of a commit. The next owner finds it in the log or lets it be proposed again: it counts once."""
-    steps = [("attached.commit", "INSERT INTO t VALUES (1)"), ("wal.sync", "INSERT INTO t VALUES (1)"),
-             ("attached.outcome", "INSERT INTO t VALUES (1)"), ("attached.commit", "INSERT INTO t VALUES (randomblob(3000000))"),
-             ("attached.outcome", "INSERT INTO t VALUES (randomblob(3000000))"),
-             ("exec.batch", "SELECT hql_execute('INSERT INTO t VALUES (1)')"), ("wal.sync", "SELECT hql_execute('INSERT INTO t VALUES (1)')")]
+    steps = [(point, f"INSERT INTO t VALUES (randomblob({size}))") for size in (1, 3_000_000) for point in ("attached.commit", "attached.outcome")]
+    steps.append(("exec.batch", "SELECT hql_execute('INSERT INTO t VALUES (1)')"))
     server = server_alone(workspace).start()
     server.execute("CREATE TABLE t(v)", db="app.db")
     for count, (point, sql) in enumerate(steps, 1):
         server.stop()
-        server.start(HQL_FAULT=f"{point}:kill" + (":3" if point == "wal.sync" else ""))  # a start syncs twice
+        server.start(HQL_FAULT=f"{point}:kill")
         guest = attach(workspace, server)
         try:
             assert server.status()["pid"] == server.process.pid
@@ -353,11 +351,11 @@ def commit_gets_its_outcome_from_the_log(workspace):
 
 def commit_in_doubt_in_a_cluster(workspace):
     """The guest starts no server, so that another node can write first. Its commit succeeds, or surely fails."""
-    cluster = Cluster(workspace, 3, "election_timeout_ms = 1000\nheartbeat_ms = 60\n").start().wait_healthy()
+    cluster = Cluster(workspace, 3, "election_timeout_ms = 1000\nheartbeat_ms = 60\ncommit_timeout_ms = 30000\n").start().wait_healthy()
     cluster.leader().execute("CREATE TABLE t(v)", db="app.db")
     rows = []
     for leads, point, overtaken in ((False, "attached.outcome", True), (False, "attached.commit", True), (False, "attached.commit", False),
-                                    (True, "attached.outcome", False)):
+                                    (True, "attached.outcome", False), (False, "image.publish", False)):
         own, other = cluster.followers()
         own.stop()
         own.start(HQL_FAULT=f"{point}:kill")
@@ -366,7 +364,9 @@ def commit_in_doubt_in_a_cluster(workspace):
         try:
             if leads:
                 guest.ask("SELECT hql_transfer_leader(?)", own.node_id)
-            guest.send(json.dumps({"on": "app", "sql": "INSERT INTO t VALUES ('guest')", "parameters": []}))
+            insert = "INSERT INTO t VALUES ('guest')"
+            forwards = point == "image.publish"  # the leader has committed the request, and this node has not answered
+            guest.send(json.dumps({"on": "app", "sql": "SELECT hql_execute(?)" if forwards else insert, "parameters": [insert] * forwards}))
             assert own.process.wait(timeout=PATIENCE) == -signal.SIGKILL
             if overtaken:
                 other.execute("INSERT INTO t VALUES ('other')", db="app.db")

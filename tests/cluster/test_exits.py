@@ -8,6 +8,7 @@ import os
 import subprocess
 import sys
 import threading
+from collections import Counter
 
 sys.path.insert(0, os.path.dirname(__file__))
 from harness import EXTENSION, PATIENCE, SANITIZED, host_environment, main, read_plain, scaled, sqlite_shell, wait_until  # noqa: E402
@@ -35,7 +36,7 @@ CREATE TABLE IF NOT EXISTS t(id TEXT);
 """
 
 # Writes through the socket of whoever owns the data directory, one call after the other in each thread, whether a node runs or not. A line
-# for each call that a node took: "acknowledged <id>" or "<code> <id>".
+# for each call that has returned: "acknowledged <id>" or "<code> <id>".
 CLIENT = r"""
 import os, sqlite3, sys, threading, time
 extension, directory, name = sys.argv[1:4]
@@ -60,10 +61,9 @@ def call(thread):
             answer = "acknowledged"
         except sqlite3.Error as error:
             answer = (str(error).split(":") + ["", ""])[1].strip() or str(error).replace(" ", "_")
+        os.write(1, f"{answer} {number}\n".encode())
         if answer == "HQL_NOT_STARTED":
             wait_for_node(own)
-        else:
-            os.write(1, f"{answer} {number}\n".encode())
 
 for thread in range(3):
     threading.Thread(target=call, args=(thread,), daemon=True).start()
@@ -152,6 +152,8 @@ def shell_exits(workspace):
         twice = {name: count for name, count in counts.items() if count != "1"}
         assert not twice, f"written once, there more than once: {twice}"
         invented = set(counts) - acknowledged - clients.ids("HQL_UNKNOWN_OUTCOME")
+        answered = Counter(name.rsplit("-", 1)[0] for _, name in clients.answers)
+        invented -= {f"{thread}-{count}" for thread, count in answered.items()}  # each thread's last call still waited for a node
         assert not invented, f"rows of transactions that were open, or reported as surely not applied: {sorted(invented)[:5]}"
         # Each exit cuts calls off. They go to the next shell, unless the machine stands still for their whole timeout.
         unknown = clients.count("HQL_UNKNOWN_OUTCOME")
