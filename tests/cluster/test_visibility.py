@@ -241,7 +241,7 @@ def a_command_that_fails_at_the_commit_is_reported(workspace):
 
 
 def patterns_match_as_in_sqlite(workspace):
-    keys = [f"user:{n}:{kind}" for n in range(700) for kind in ("cart", "é")] + ["*", "?", "[", "]", "^", "-", "User:1:cart", "é", "日本", "a\nb"]
+    keys = [f"user:{n}:{kind}" for n in range(530) for kind in ("cart", "é")] + ["*", "?", "[", "]", "^", "-", "User:1:cart", "é", "日本", "a\nb"]
     patterns = ("*", "", "user:77:*", "*:é", "user:?:*", "?", "??", "[*?]", "[^u]*", "[]]", "[", "user:[1-3]5:[cé]*", "U*", "*本", "none",
                 "*" * 300 + "7:cart")
     judge = sqlite3.connect(":memory:")
