@@ -10,7 +10,7 @@ hql_python_test(cluster_http_files SCRIPT test_http_files.py LABELS cluster memo
   ARGS large_file uploads_that_fail unusual_files only_who_may three_nodes forms_of_copies)
 hql_python_test(cluster_http_small_disk SCRIPT test_http_files.py LABELS cluster ARGS small_disk)
 hql_python_test(cluster_changes_resume SCRIPT test_changes_resume.py LABELS cluster TIMEOUT 900)
-hql_python_test(cluster_query_reuse SCRIPT test_query_reuse.py LABELS cluster memory ARGS in_the_owner)
+hql_python_test(cluster_query_reuse SCRIPT test_query_reuse.py LABELS cluster memory)
 hql_python_test(cluster_space SCRIPT test_space.py LABELS cluster ARGS catch_up_and_compact replay_beside_readers)
 hql_python_test(cluster_space_small_disk SCRIPT test_space.py LABELS cluster ARGS filled_volume)
 hql_python_test(cluster_space_soak SCRIPT test_space.py LABELS soak TIMEOUT 1800 ARGS --soak)
