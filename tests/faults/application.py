@@ -5,8 +5,9 @@
 It prints a line when hql_start() has returned. Then it obeys lines on standard input:
 
     go          starts the clients
+    resume      ends a proof: every application has answered
     prove S     waits up to S seconds until each client has done a new step; answers with a JSON list of those that have not
-    stop S      the same for the end of each client
+    stop S      as prove, for the end of each client
 """
 import json
 import os
@@ -64,6 +65,9 @@ class Application:
             if command == "go":
                 for client in self.clients:
                     client.start()
+            elif command == "resume":
+                for client in self.clients:
+                    client.hurry(-1)
             else:
                 print(json.dumps({"prove": self.prove, "stop": self.stop}[command](float(arguments[0]))), flush=True)
 

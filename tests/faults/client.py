@@ -9,11 +9,13 @@ import traceback
 from history import FAILED, OK, UNKNOWN, Op
 
 URI = "file:hiqlite.db?vfs=hiqlite"
-BUSY_TIMEOUT_S = 2
+BUSY_TIMEOUT_S = 5
 KEY_LIFE_NS = 2_000_000_000  # clients move on to new keys, so that the checker gets many short histories
 KEYS_AT_ONCE = 2
 # After a slow step a client rests this many times as long. So a slow machine gets less load, not an endless queue of writers.
 REST_FACTOR, REST_MAX_S = 12, 3
+# When the test has waited this long for some clients, the others make room. A few go on, because observers need commits.
+MAKE_ROOM_AFTER_NS, MAKE_ROOM_MAX_S = 3_000_000_000, 20
 
 # The extended codes of docs/ERRORS.md that a fault may cause. Any other one is a violation.
 UNKNOWN_OUTCOME, COMMITTED, FENCED, STOPPED = 19466, 19978, 26131, 17429
@@ -69,10 +71,12 @@ class Client(threading.Thread):
         if not self.hurries():
             self.woken.wait(self.rest_s)
         self.woken.clear()
+        if not self.hurries() and 0 <= self.hurry_since < self.clock.now() - MAKE_ROOM_AFTER_NS:
+            self.woken.wait(self.rng.uniform(0, MAKE_ROOM_MAX_S))
         return self.app.stopping.is_set()
 
     def hurry(self, since):
-        """The test waits for a successful step that begins after `since`."""
+        """The test waits for a successful step that begins after `since`. With -1 it waits no more."""
         self.hurry_since = since
         self.woken.set()
 

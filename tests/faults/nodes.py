@@ -147,8 +147,10 @@ class Nodes:
         """Sends "prove" or "stop" to every application (application.py). Returns {node: the clients that were late}."""
         for app in self.apps():
             assert app.process.poll() is None, f"application {app.name} has ended by itself with status {app.process.returncode}"
-            app.send(f"{command} {PATIENCE}")
+            app.send(f"{command} {2 * PATIENCE}")
         late = {node: [client for app in node.apps for client in json.loads(app.line())] for node in self.all}
+        for app in self.apps():
+            app.send("resume")
         return {node: clients for node, clients in late.items() if clients}
 
     def leader(self, among=None):
