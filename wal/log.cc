@@ -60,7 +60,8 @@ void LogImpl::resize_segments(std::uint64_t size) {
 
 SegmentHeader LogImpl::next_header() const {
   SegmentHeader header;
-  header.segment_size = store_.segment_size();
+  // The first segment is never prepared, so its size takes no disk. needs_clean_start() ends it in time.
+  header.segment_size = segments_.empty() ? options_.segment_size : store_.segment_size();
   header.sequence = sequence_max_ + 1;
   header.salt = env_.random();
   header.first_lsn = tail_.next_lsn;
