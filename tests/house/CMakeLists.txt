@@ -4,6 +4,7 @@ hql_python_test(tidy_rules SCRIPT tidy_test.py LABELS house TIMEOUT 30)
 hql_python_test(skips SCRIPT skip_test.py LABELS house TIMEOUT 30)
 hql_python_test(errors_current SCRIPT ../../scripts/gen_errors.py ARGS --check LABELS house TIMEOUT 30)
 hql_python_test(rules SCRIPT rules_test.py LABELS house TIMEOUT 30)
+hql_python_test(guarantees SCRIPT guarantees_test.py LABELS house TIMEOUT 30)
 if(HQL_FUZZ)  # the preset clang
   hql_python_test(clang_format SCRIPT static_analysis.py ARGS format LABELS analysis TIMEOUT 300)
   hql_python_test(clang_tidy SCRIPT static_analysis.py ARGS tidy LABELS analysis TIMEOUT 1800)

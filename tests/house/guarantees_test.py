@@ -1,0 +1,36 @@
+"""Each sentence of docs/guarantees.md names a test, and that test exists and runs."""
+import glob
+import os
+import re
+import unittest
+
+from rules_test import ROOT, known_tests, read
+
+
+def rows():
+    lines = [line for line in read("docs/guarantees.md").splitlines() if line.startswith("| ") and not line.startswith("| guarantee ")]
+    return [[cell.strip() for cell in line.strip("|").split("|")] for line in lines]
+
+
+def known_scenes():
+    """`file::scene` for each function that a script passes to main() of the harness."""
+    scenes = set()
+    for path in glob.glob(os.path.join(ROOT, "tests", "*", "test_*.py")):
+        text = read(path)
+        named = set(re.findall(r"\w+", text.rpartition("main(")[2]))
+        scenes.update(f"{os.path.basename(path)}::{name}" for name in re.findall(r"^def (\w+)\(workspace", text, re.MULTILINE) if name in named)
+    return scenes
+
+
+class Guarantees(unittest.TestCase):
+    def test_Sentence_NamesTestsThatExist(self):
+        known = known_tests() | known_scenes()
+        self.assertTrue(rows())
+        for sentence, tests in rows():
+            names = re.findall(r"`([^`]+)`", tests)
+            self.assertTrue(names, f"no test holds: {sentence}")
+            self.assertEqual([name for name in names if name not in known], [], sentence)
+
+
+if __name__ == "__main__":
+    unittest.main()
