@@ -13,12 +13,12 @@ def rows():
 
 
 def known_scenes():
-    """`file::scene` for each function that a script passes to main() of the harness."""
+    """`file::scene` for each function that takes a workspace and is in a list of scenes."""
     scenes = set()
     for path in glob.glob(os.path.join(ROOT, "tests", "*", "test_*.py")):
         text = read(path)
-        named = set(re.findall(r"\w+", text.rpartition("main(")[2]))
-        scenes.update(f"{os.path.basename(path)}::{name}" for name in re.findall(r"^def (\w+)\(workspace", text, re.MULTILINE) if name in named)
+        scenes.update(f"{os.path.basename(path)}::{name}" for name in re.findall(r"^def (\w+)\(workspace", text, re.MULTILINE)
+                      if re.search(rf"(?<!def )\b{name}[,)\]]", text))
     return scenes
 
 
