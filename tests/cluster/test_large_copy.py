@@ -96,6 +96,13 @@ def only_what_differs_is_copied(workspace):
         cluster.kill()
 
 
+def wal_is_reset(server):
+    """Writes a row. True if the WAL then has little more than that: mxFrame is at byte 16 of SQLite's wal-index."""
+    server.execute("UPDATE big SET v = randomblob(100000) WHERE id = 1")
+    with open(server.file() + "-shm", "rb") as index:
+        return int.from_bytes(index.read(20)[16:], sys.byteorder) < 100
+
+
 def restart_after_a_kill_reads_little(workspace):
     cluster = Cluster(workspace, 1, SHORT_LOG).start().wait_healthy()
     server = cluster.servers[0]
@@ -103,8 +110,9 @@ def restart_after_a_kill_reads_little(workspace):
         read = {}
         for size in (2 * MIB, SIZE):
             grow(server, size)
+            ask(server, "SELECT hql_compact()")
             wait_until(lambda: os.path.getsize(server.file()) >= size, "a checkpoint")
-            server.execute("UPDATE big SET v = randomblob(100000) WHERE id = 1")
+            wait_until(lambda: wal_is_reset(server), "the WAL to be reset")
             server.kill()
             began = time.monotonic()
             server.start()
@@ -112,8 +120,8 @@ def restart_after_a_kill_reads_little(workspace):
             with open(f"/proc/{server.process.pid}/io", encoding="ascii") as counters:
                 read[size] = next(int(line.split()[1]) for line in counters if line.startswith("rchar"))
             print(f"{size // MIB} MiB: {read[size] / MIB:.1f} MiB read, ready after {took:.2f} s")
-        # The hashes are 8 bytes for each page.
-        assert read[SIZE] < 2 * read[2 * MIB] + SIZE // 500, read
+        # The hashes are 8 bytes for each page. The log has a few segments more or less.
+        assert read[SIZE] < read[2 * MIB] + 8 * MIB + SIZE // 500, read
         cluster.stop()
     finally:
         cluster.kill()
