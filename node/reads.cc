@@ -214,7 +214,8 @@ void Reads::read_many(std::optional<std::string> cache, Micros deadline, Look lo
     if (withheld.version() == version) return done(base::ok());
   }
   // On the loop lane no transaction is half applied.
-  auto on_loop = [this, cache, deadline, look = std::move(look), done = std::move(done)](const Status& in_step) {
+  auto on_loop = [this, cache = std::move(cache), deadline, look = std::move(look),
+                  done = std::move(done)](const Status& in_step) {
     if (!in_step) return done(in_step);
     look(*databases_.shared());
     if (cache) return wait_for_rows(databases_.shared()->withheld().of_cache(*cache), deadline, done);

@@ -118,7 +118,8 @@ std::string StatusBoard::state_word() const {
     case Phase::kRunning:
       break;
   }
-  if (!bootstrap_.belongs() || !databases_.ledger().formed()) return "waiting_for_nodes";
+  if (!bootstrap_.belongs() || !databases_.ledger().formed())
+    return catchup_.takes_all() ? "copying" : "waiting_for_nodes";
   if (disk_full()) return "disk_full";
   if (!driver_.has_core() || !databases_.recovered()) return "starting";
   if (catchup_.takes_all()) return "copying";

@@ -32,6 +32,23 @@ TEST(Health, NodeThatStartsOrJoins_IsHealthyOnlyWithWhatWasCommitted) {
   }
 }
 
+TEST(Health, WipedNodeThatTakesASnapshot_SaysSo) {
+  Cluster cluster({.seed = 6, .wal_size = 64 << 10, .log_keep = 4 << 10});
+  make_healthy(cluster);
+  const auto compacted = [&] { return cluster.node(cluster.leader())->raft_status().floor.index > base::Index{}; };
+  for (int round = 0; round < 30 && !compacted(); ++round) {
+    write_rows(cluster, 30);
+    cluster.run_for(2 * kSecond);
+  }
+  ASSERT_TRUE(compacted()) << cluster.dump();
+  const NodeId wiped = a_follower(cluster);
+  cluster.stop(wiped, Cluster::Stop::kWipe);
+  cluster.start(wiped);
+  const auto copies = [&] { return cluster.up(wiped) && cluster.node(wiped)->status().copying.has_value(); };
+  ASSERT_TRUE(cluster.run_until(copies, 30 * kSecond)) << cluster.dump();
+  EXPECT_EQ(cluster.node(wiped)->status().state, "copying");
+}
+
 TEST(Health, FollowerWhoseDiskStandsStill_SaysThatItLags) {
   Cluster cluster({.seed = 4});
   make_healthy(cluster);
