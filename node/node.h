@@ -217,8 +217,8 @@ class Node : public vfs::Gate, public base::TransportHandler {
   virtual void wait_healthy(base::Micros deadline, std::function<void(base::Status)> done) = 0;
   // Sync points of all databases; the index up to which SQLite's own files are durable.
   virtual void snapshot(std::function<void(base::Result<base::Index>)> done) = 0;
-  // Drops log entries that nobody needs, keeping at least the last `keep`; the new floor: the last entry that is gone. A cluster keeps its
-  // whole log: the floor stays.
+  // Drops log entries that nobody needs, keeping at least the last `keep`; the new floor: the last entry that is gone. What a member
+  // lacks stays.
   virtual void compact(std::uint64_t keep, std::function<void(base::Result<base::Index>)> done) = 0;
   // While this node's databases are made again from a backup, clients wait before they open one or run hql_execute() (node/door.h).
   virtual void close_door() = 0;
