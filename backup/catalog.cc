@@ -133,6 +133,16 @@ Result<std::vector<LogObject>> list_log(Store& store, std::uint64_t cluster) {
   return found;
 }
 
+Result<base::Index> last_stored(base::Env& env, Store& store, const std::string& folder, std::uint64_t cluster) {
+  HQL_ASSIGN(log, list_log(store, cluster));
+  base::Index last;
+  for (const LogObject& piece : log) last = std::max(last, piece.last);
+  HQL_ASSIGN(backups, list_backups(env, store, folder));
+  for (const Manifest& each : backups)
+    if (each.cluster == cluster) last = std::max(last, each.catalogue.at.index);
+  return last;
+}
+
 Result<std::vector<Object>> list_objects(Store& store, const std::string& id) {
   HQL_ASSIGN(objects, store.list(kBackups + id + "/"));
   std::erase_if(objects, [](const Object& object) { return !is_backup_key(object.key); });

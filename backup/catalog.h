@@ -24,6 +24,8 @@ base::Result<std::vector<Manifest>> list_backups(base::Env& env, Store& store, c
 base::Result<Manifest> find_backup(base::Env& env, Store& store, const std::string& folder, const std::string& id);
 // The pieces of the log of a cluster, by their first entry; the longest first where several begin there.
 base::Result<std::vector<LogObject>> list_log(Store& store, std::uint64_t cluster);
+// The last entry of a cluster that the store has, in a backup or in a piece of the log; 0: none. `folder`: as for list_backups().
+base::Result<base::Index> last_stored(base::Env& env, Store& store, const std::string& folder, std::uint64_t cluster);
 
 // The objects of one backup, complete or not. Objects of others in the same place are left out.
 base::Result<std::vector<Object>> list_objects(Store& store, const std::string& id);

@@ -28,15 +28,8 @@ constexpr base::Micros kBackupAgeMax = base::Micros{8} * 86400 * base::kSecond;
 
 // Goes on where the store ends. With an empty one, at the newest backup; without any, at the next entry: older ones are of no use.
 Status Shipper::begin(Source& source) {
-  const std::uint64_t cluster = source.node().status().cluster_id;
-  HQL_ASSIGN(log, list_log(store_, cluster));
-  Index last;
-  for (const LogObject& piece : log) last = std::max(last, piece.last);
-  HQL_ASSIGN(backups, list_backups(base::posix_env(), store_, folder_));
-  for (const Manifest& each : backups)
-    if (each.cluster == cluster) last = std::max(last, each.catalogue.at.index);
-  if (!last) last = source.node().status().commit_index;
-  next_ = last.next();
+  HQL_ASSIGN(last, last_stored(base::posix_env(), store_, folder_, source.node().status().cluster_id));
+  next_ = (last ? last : source.node().status().commit_index).next();
   keep_small();
   return {};
 }

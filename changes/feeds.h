@@ -34,6 +34,8 @@ class Feeds {
   void stop();
   // Any thread. The consumer is begun or ended later, on the thread of a feed.
   void listen(const std::string& database, const SharedConsumer& consumer);
+  // Any thread. As Followed::log_read().
+  [[nodiscard]] base::Index log_read() const { return followed_.log_read(); }
 
  private:
   void handle(const http::Request& request, const std::shared_ptr<http::Answer>& answer);

@@ -196,6 +196,9 @@ void Followed::tick() {
     make_usable(name, kept);
     if (kept.standby) oldest = std::min(kept.standby->at(), oldest.value_or(kept.standby->at()));
   }
+  const bool all_made =
+      std::all_of(kept_.begin(), kept_.end(), [](const auto& each) { return each.second.standby != nullptr; });
+  log_read_ = all_made ? oldest.value_or(node_.applied()).value : 0;
   if (!oldest) {
     ruler_ = {};
     return;

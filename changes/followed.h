@@ -36,6 +36,8 @@ class Followed {
   void tick();
   // A standby that the log continues. It is made now if there is none, and the database counts as followed then. kBusy: it cannot be had now.
   base::Result<const Standby*> get(const std::string& database);
+  // Any thread. The standbys need the log after this entry; 0: not known yet. Without standbys: UINT64_MAX.
+  [[nodiscard]] base::Index log_read() const { return base::Index(any(node_) ? log_read_.load() : UINT64_MAX); }
   // The other connected nodes that have reported that they can serve this position.
   [[nodiscard]] std::vector<node::MemberStatus> holders(const std::string& database, base::Index position) const;
   // Any thread. Whether all nodes that are connected have a standby: then any of them can go on from here.
@@ -62,6 +64,7 @@ class Followed {
   backup::Source source_;
   std::map<std::string, Kept> kept_;
   LogRuler ruler_;
+  std::atomic<std::uint64_t> log_read_{0};
 };
 
 }  // namespace changes

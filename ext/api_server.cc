@@ -34,7 +34,7 @@ bool is_loopback(const net::Address& address) {
 }  // namespace
 
 ApiServer::ApiServer(node::Node& node, const node::Config& config, std::shared_ptr<net::TlsContext> tls)
-    : watch_(node) {
+    : watch_(node), feeds_(std::make_unique<changes::Feeds>(node)) {
   const std::string wanted = wanted_address(config);
   if (!wanted.empty()) listen(node, config, wanted, std::move(tls));
   if (!address_.trouble.empty()) {
@@ -87,7 +87,6 @@ void ApiServer::listen(node::Node& node, const node::Config& config, std::string
 
 void ApiServer::start(const Service& service, http::PeerLine* line, base::Lane& maintenance) {
   node::Node& node = service.node;
-  feeds_ = std::make_unique<changes::Feeds>(node);
   feeds_->watch(maintenance);
   webhook_ = std::make_unique<changes::Webhook>(node, *feeds_);
   webhook_->start();
@@ -116,7 +115,7 @@ void ApiServer::start(const Service& service, http::PeerLine* line, base::Lane& 
 void ApiServer::finish() {
   if (listeners_) listeners_->stop();
   if (webhook_) webhook_->stop();
-  if (feeds_) feeds_->stop();  // streams never end by themselves
+  feeds_->stop();  // streams never end by themselves
   if (server_) server_->finish();
 }
 

@@ -29,6 +29,7 @@ class ApiServer {
   ApiServer(node::Node& node, const node::Config& config, std::shared_ptr<net::TlsContext> tls);
   [[nodiscard]] const ApiAddress& address() const { return address_; }
   [[nodiscard]] const http::SqlWatch& watch() const { return watch_; }
+  [[nodiscard]] const changes::Feeds& feeds() const { return *feeds_; }
   // Accepts clients, and tells what has changed. What `service` refers to must outlive stop(). `line`: to the other nodes, or null; outlives stop().
   // `maintenance`: a lane that may wait for the disk; it must have stopped before this object goes.
   void start(const Service& service, http::PeerLine* line, base::Lane& maintenance);

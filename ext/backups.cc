@@ -199,15 +199,40 @@ void Backups::stop() {
   if (work) work->stop();
 }
 
-void Backups::serve(Call call, Answered done) {
+bool Backups::post(base::Task task) {
   const base::MutexLock lock(mutex_);
-  if (stopping_) return done(base::make_error(Code::kStopped, "the node is stopping"));
+  if (stopping_) return false;
   if (!work_lane_) work_lane_ = base::ThreadLane::start("hql-backup", on_failure_, base::ThreadLane::Urgency::kPatient);
-  work_lane_->post([this, call = std::move(call), done = std::move(done)] {
+  work_lane_->post(std::move(task));
+  return true;
+}
+
+void Backups::serve(Call call, Answered done) {
+  const bool posted = post([this, call = std::move(call), done] {
     const auto answer = run(call);
     say("");
     loop_.post([done, answer] { done(answer); });
   });
+  if (!posted) done(base::make_error(Code::kStopped, "the node is stopping"));
+}
+
+void Backups::log_read(std::function<void(Result<base::Index>)> done) {
+  if (!node_.config().backup_continuous) return done(base::Index(UINT64_MAX));
+  const bool posted = post([this, done] { loop_.post([done, last = last_stored()] { done(last); }); });
+  if (!posted) done(base::make_error(Code::kStopped, "the node is stopping"));
+}
+
+// Any member may lead next, and goes on where each store ends. A store that the log no longer continues needs a new backup anyway.
+Result<base::Index> Backups::last_stored() {
+  HQL_ASSIGN(all, stores());
+  const base::Index floor = node_.raft_status().floor.index;
+  base::Index least(UINT64_MAX);
+  for (const auto& store : all) {
+    HQL_ASSIGN(last, backup::last_stored(env_, *store, room("backup-work"), node_.status().cluster_id));
+    if (last && last >= floor) least = std::min(least, last);
+  }
+  const base::MutexLock lock(mutex_);
+  return stored_ ? std::min(least, stored_) : least;  // the leader may have begun with an empty store
 }
 
 Result<Bytes> Backups::run(const Call& call) {

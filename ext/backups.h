@@ -38,6 +38,8 @@ class Backups {
   void stop();
   // The operations kBackup to kDeleteBackup of ext/call.h. `done` on the loop lane.
   void serve(Call call, Answered done);
+  // How far continuous backup has read the log; without it, UINT64_MAX. `done` at once, or on the loop lane.
+  void log_read(std::function<void(base::Result<base::Index>)> done);
   // A plain file with the database as it was at a time, for reading. The caller's thread. It goes when there are many, or at the next start.
   base::Result<std::string> past(const std::string& name, const std::string& at);
   // JSON: what runs, the last backup, and how far the log is stored.
@@ -52,7 +54,10 @@ class Backups {
   [[nodiscard]] base::Result<Stores> stores() { return stores(env_); }
   [[nodiscard]] std::string room(const std::string& what) const { return node_.config().data_dir + "/" + what; }
 
+  // To work_lane_. False: the node is stopping.
+  bool post(base::Task task);
   base::Result<base::Bytes> run(const Call& call);
+  base::Result<base::Index> last_stored();
   // `target`: "local" or "s3"; "": all stores.
   base::Result<std::string> make_one(const std::string& target);
   base::Result<std::string> list(const std::string& target);

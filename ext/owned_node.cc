@@ -120,7 +120,7 @@ class RealNode final : public OwnedNode {
     };
   }
   [[nodiscard]] Service service() const {
-    return {*node_, *scratch_, *writers_, *backups_, api_->address(), api_->watch()};
+    return {*node_, *scratch_, *writers_, *backups_, api_->address(), api_->watch(), api_->feeds()};
   }
   Status listen(const node::Config& config);
   [[nodiscard]] exec::ExecutorParams executor_params();

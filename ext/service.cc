@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/json.h"
+#include "changes/feeds.h"
 #include "exec/submit.h"
 #include "ext/attached_writers.h"
 #include "ext/backups.h"
@@ -55,6 +56,13 @@ void execute(const Service& service, Call call, base::Micros deadline, Answered 
                  if (!reply) return done(reply.error());
                  done(encode(Executed{reply->committed.index, reply->rows_lost, std::move(reply->body)}));
                });
+}
+
+void compact(const Service& service, std::uint64_t keep, Answered done) {
+  service.backups.log_read([service, keep, done = std::move(done)](const Result<base::Index>& stored) {
+    if (!stored) return done(stored.error());
+    service.node.compact(keep, std::min(*stored, service.feeds.log_read()), numbered<base::Index>(done));
+  });
 }
 
 // Refuses an order that would count as fulfilled only because of a mistake in it. An order that is repeated passes.
@@ -136,7 +144,7 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
     case Op::kSnapshot:
       return node.snapshot(numbered<base::Index>(std::move(done)));
     case Op::kCompact:
-      return node.compact(call->number, numbered<base::Index>(std::move(done)));
+      return compact(service, call->number, std::move(done));
     case Op::kBootstrap:
       return node.force_bootstrap(force_of(call->number), [done = std::move(done)](const Result<std::string>& plan) {
         if (!plan) return done(plan.error());

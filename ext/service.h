@@ -16,6 +16,9 @@
 #include "kv/request.h"
 #include "node/node.h"
 
+namespace changes {
+class Feeds;
+}
 namespace http {
 class SqlWatch;
 }
@@ -42,6 +45,7 @@ struct Service {
   Backups& backups;
   const ApiAddress& api;
   const http::SqlWatch& watch;
+  const changes::Feeds& feeds;
 };
 
 // Runs one request. `asker` is who asks: its locks and topics end with it (node::Node::connection_closed()).

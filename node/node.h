@@ -218,8 +218,8 @@ class Node : public vfs::Gate, public base::TransportHandler {
   // Sync points of all databases; the index up to which SQLite's own files are durable.
   virtual void snapshot(std::function<void(base::Result<base::Index>)> done) = 0;
   // Drops log entries that nobody needs, keeping at least the last `keep`; the new floor: the last entry that is gone. What a member
-  // lacks stays.
-  virtual void compact(std::uint64_t keep, std::function<void(base::Result<base::Index>)> done) = 0;
+  // lacks stays, and so does what follows `read`: continuous backup and streams of changes have read that far.
+  virtual void compact(std::uint64_t keep, base::Index read, std::function<void(base::Result<base::Index>)> done) = 0;
   // While this node's databases are made again from a backup, clients wait before they open one or run hql_execute() (node/door.h).
   virtual void close_door() = 0;
   virtual void open_door() = 0;

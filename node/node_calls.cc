@@ -267,10 +267,10 @@ void NodeImpl::snapshot(std::function<void(Result<Index>)> done) {
   });
 }
 
-void NodeImpl::compact(std::uint64_t keep, std::function<void(Result<Index>)> done) {
-  site_.post([this, keep, done = std::move(done)]() mutable {
+void NodeImpl::compact(std::uint64_t keep, Index read, std::function<void(Result<Index>)> done) {
+  site_.post([this, keep, read, done = std::move(done)]() mutable {
     if (site_.life.end()) return done(*site_.life.end());
-    rooms_->upkeep.compact(keep, std::move(done));
+    rooms_->upkeep.compact(keep, read, std::move(done));
   });
 }
 

@@ -300,15 +300,7 @@ void NodeImpl::settle() {
   rooms_->board.settle();
 }
 
-Error NodeImpl::unavailable() const {
-  Error why = rooms_->board.unavailable();
-  if (why.code != Code::kNoQuorum || !rooms_->driver.has_core()) return why;
-  const raft::Core& core = rooms_->driver.core();
-  if (core.leader() && !core.is_leader() && !core.caught_up() && rooms_->peers.reachable(core.leader()))
-    why.message = "this node is still catching up with the leader, " + site_.node_name(core.leader().id) +
-                  "; not applied; try again, or use another node";
-  return why;
-}
+Error NodeImpl::unavailable() const { return rooms_->board.unavailable(); }
 
 // --- the end -----------------------------------------------------------------------------------------------------------------
 

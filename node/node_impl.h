@@ -52,7 +52,7 @@ class NodeImpl final : public Node, public Hub {
   void wait_applied(base::Index index, base::Micros deadline, std::function<void(base::Status)> done) override;
   void wait_healthy(base::Micros deadline, std::function<void(base::Status)> done) override;
   void snapshot(std::function<void(base::Result<base::Index>)> done) override;
-  void compact(std::uint64_t keep, std::function<void(base::Result<base::Index>)> done) override;
+  void compact(std::uint64_t keep, base::Index read, std::function<void(base::Result<base::Index>)> done) override;
   void close_door() override { door_.close(); }
   void open_door() override {
     site_.post([this] { door_.open(); });

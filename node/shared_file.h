@@ -30,6 +30,8 @@ class SharedFile {
 
   // The state began with that file; 0: with nothing.
   void loaded(base::Index index) { index_ = index; }
+  // The file that was loaded or saved last; 0: none.
+  [[nodiscard]] base::Index last() const { return index_; }
   // The file that holds the state as it is now; nothing: it must be saved first.
   [[nodiscard]] std::optional<base::Index> current(const cache::State& state) const;
   // Saves it as it is at `index`; `done` on the loop lane. kFull, kIo.

@@ -73,6 +73,13 @@ Error StatusBoard::unavailable() const {
       damaged ? ". The log of this node is damaged, so it cannot lead. " + if_all_logs_are_damaged() : "";
   if (!bootstrap_.belongs() || !databases_.ledger().formed())
     return base::make_error(Code::kWaitingForNodes, not_formed() + damage);
+  if (driver_.has_core()) {
+    const raft::Core& core = driver_.core();
+    if (core.leader() && !core.is_leader() && !core.caught_up() && peers_.reachable(core.leader()))
+      return base::make_error(Code::kNoQuorum, "this node is still catching up with the leader, " +
+                                                   site_.node_name(core.leader().id) +
+                                                   "; not applied; try again, or use another node");
+  }
   const Quorum votes = peers_.quorum();
   const char* const next = votes.reachable < votes.needed ? "start what is missing" : "one is being elected, try again";
   return base::make_error(Code::kNoQuorum, "no leader: " + peers_.text(votes) + "; not applied; " + next + damage);

@@ -32,7 +32,7 @@ constexpr Micros kRoundMax = 60 * base::kSecond;  // a round waits so long for t
 void Upkeep::start() {
   changed_at_ = synced_at_ = site_.now();
   synced_index_ = meta_.get().catalogue.at.index;
-  shared_loaded_ = shared_file_.current(cache::State()).value_or(Index{});  // a state without changes is the loaded one
+  shared_loaded_ = shared_file_.last();
   // A checkpoint begins after a quarter of wal_file_max. This much may come just before it, and again while it runs.
   databases_.applying().limit_frames(site_.config.wal_file_max * 3 / 8, [this](DatabaseId db) { checkpoint(db, 0); });
 }
@@ -320,9 +320,8 @@ bool Upkeep::files_hold_catalogue() const {
   });
 }
 
-// Continuous backup and streams of changes do not tell the node how far they have read.
-Index Upkeep::needed_by_nobody() const {
-  if (site_.config.backup_continuous || budget_.followed() || !driver_.has_core()) return {};
+Index Upkeep::held_by_all() const {
+  if (!driver_.has_core()) return {};
   Index held = databases_.ledger().at().index;
   if (!meta_.get().others) return held;
   const raft::Status status = driver_.core().status();
@@ -352,12 +351,12 @@ void Upkeep::move_floor(Index index, std::function<void(Status)> done) {
   meta_.change([&](Meta& meta) { meta.floor = {floor, configuration, members_.former(floor.index)}; }, written);
 }
 
-void Upkeep::compact(std::uint64_t keep, IndexDone done) {
-  sync([this, keep, done = std::move(done)](const Result<Index>& synced) {
+void Upkeep::compact(std::uint64_t keep, Index read, IndexDone done) {
+  sync([this, keep, read, done = std::move(done)](const Result<Index>& synced) {
     if (!synced) return done(synced);
     if (site_.life.over()) return done(site_.life.end() ? *site_.life.end() : hub_.unavailable());
     const std::uint64_t last = databases_.ledger().at().index.value;
-    const Index wanted = std::min({floor_max(), needed_by_nobody(), Index{last - std::min(keep, last)}});
+    const Index wanted = std::min({floor_max(), held_by_all(), read, Index{last - std::min(keep, last)}});
     move_floor(wanted, [this, done](const Status& status) {
       if (status) {
         done(meta_.get().floor.at.index);

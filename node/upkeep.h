@@ -45,7 +45,7 @@ class Upkeep {
   enum class Record : std::uint8_t { kAlways, kCheaply };
   void sync(IndexDone done, Record record = Record::kAlways);
   // As Node::compact().
-  void compact(std::uint64_t keep, IndexDone done);
+  void compact(std::uint64_t keep, base::Index read, IndexDone done);
   // Those who wait for a round that has not begun.
   void abandon(const base::Error& why);
 
@@ -69,8 +69,8 @@ class Upkeep {
   [[nodiscard]] base::Index floor_max() const;
   // Whether the files hold everything up to the recorded catalogue. After a start they may be in the middle of a rebuild from the log.
   [[nodiscard]] bool files_hold_catalogue() const;
-  // The highest floor that leaves what other members, continuous backup and streams of changes may ask for.
-  [[nodiscard]] base::Index needed_by_nobody() const;
+  // The last entry that every member has.
+  [[nodiscard]] base::Index held_by_all() const;
   void move_floor(base::Index index, std::function<void(base::Status)> done);
   void prepare_segments();
   void prepare_slice();

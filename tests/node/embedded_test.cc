@@ -196,7 +196,7 @@ TEST(Embedded, DiskFullAndIdle_WritesGoOnWhenSpaceReturns) {
 
 base::Index compact(Cluster& cluster, std::uint64_t keep) {
   std::optional<base::Result<base::Index>> floor;
-  cluster.node(kOne)->compact(keep, [&](base::Result<base::Index> result) { floor = result; });
+  cluster.node(kOne)->compact(keep, base::Index{UINT64_MAX}, [&](base::Result<base::Index> result) { floor = result; });
   EXPECT_TRUE(cluster.run_until([&] { return floor.has_value(); }, 10 * kSecond));
   EXPECT_TRUE(floor && floor->has_value()) << cluster.dump();
   return floor && *floor ? **floor : base::Index{};
@@ -239,7 +239,7 @@ TEST(Embedded, Compact_DropsTheLogBelowTheBases) {
     settle(cluster);
   }
   std::optional<base::Result<base::Index>> floor;
-  cluster.node(kOne)->compact(0, [&](base::Result<base::Index> result) { floor = result; });
+  cluster.node(kOne)->compact(0, base::Index{UINT64_MAX}, [&](base::Result<base::Index> result) { floor = result; });
   ASSERT_TRUE(cluster.run_until([&] { return floor.has_value(); }, 10 * kSecond));
   ASSERT_TRUE(floor->has_value()) << base::to_string(floor->error());
   EXPECT_GT(**floor, base::Index{10});
