@@ -88,7 +88,7 @@ void Driver::take(raft::Ready ready) {
 }
 
 void Driver::flush() {
-  if (in_flight_ || pending_.empty() || halted_) return;
+  if (in_flight_ || pending_.empty() || halted_ || hooks_.must_wait()) return;
   writing_ = std::exchange(pending_, {});
   auto appends = std::make_shared<std::vector<wal::Append>>();
   std::uint64_t bytes = 0;

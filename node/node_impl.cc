@@ -133,6 +133,7 @@ Driver::Hooks NodeImpl::driver_hooks() {
   hooks.status_changed = [this] { role_changed(); };
   hooks.copy_needed = [this] { rooms_->catchup.needed(); };
   hooks.failed = [this](const Error& why) { log_failed(why); };
+  hooks.must_wait = [this] { return rooms_->upkeep.makes_room(); };
   hooks.full_changed = [this](bool full) {
     site_.events.add("disk", full ? "the log cannot grow: its disk, or the table of open files, is full; writes are "
                                     "refused until there is room"

@@ -64,6 +64,11 @@ void Upkeep::tick() {
   for (const DatabaseId db : databases_.applying().at_work()) checkpoint(db, idle);
 }
 
+void Upkeep::decided() {
+  wished_ = wished_ || (!syncing_ && outgrown());
+  record_when_possible();
+}
+
 // No index inside a chain can be recorded (R15). Large transactions may follow each other closely, so the moment between two of them is used.
 void Upkeep::record_when_possible() {
   if ((!due_ && !wished_) || syncing_ || site_.life.stopping() || databases_.ledger().chain_open()) return;
@@ -277,6 +282,7 @@ void Upkeep::round_over(const Status& status, Index index) {
       done(status.error());
     }
   }
+  if (outgrown()) trim();
   if (next_.empty() || site_.life.over()) return;
   sync([next = std::exchange(next_, {})](const Result<Index>& reached) {
     for (const IndexDone& done : next) done(reached);
@@ -289,17 +295,25 @@ void Upkeep::abandon(const base::Error& why) {
 
 // --- the floor ---------------------------------------------------------------------------------------------------------------
 
+bool Upkeep::outgrown() const {
+  if (site_.life.over() || !driver_.has_core() || driver_.core().is_leader()) return false;
+  return log_.bytes() / 3 > budget_.volume_share() / 2;  // half of the space
+}
+
 void Upkeep::trim() {
   if (trimming_ || !driver_.has_core()) return;
   const bool alone = !meta_.get().others && !site_.config.backup_continuous && !budget_.followed();
   if (alone && log_.bytes() <= std::min(4 * site_.config.wal_size, budget_.volume_share())) return;
-  const Index floor = alone ? floor_max() : budget_.forgettable(floor_max());
+  Index floor = alone ? floor_max() : budget_.forgettable(floor_max());
+  // The budget measures the log only at sync points. When that frees too little, the node keeps only what it needs itself.
+  if (floor <= meta_.get().floor.at.index && !syncing_ && outgrown()) floor = floor_max();
   if (floor <= meta_.get().floor.at.index || PLANTED_BUG("log_is_kept")) return;
   if (!has_recorded_ && !files_hold_catalogue()) return;
   trimming_ = true;
-  move_floor(floor, [this](const Status& moved) {
+  move_floor(floor, [this, floor](const Status& moved) {
     trimming_ = false;
     if (!moved) site_.events.add("error", "compacting the log: " + base::to_string(moved.error()));
+    if (moved && meta_.get().floor.at.index >= floor && outgrown()) trim();
   });
 }
 

@@ -38,7 +38,9 @@ class Upkeep {
   void start();
   void tick();
   // An entry was decided: what waited for the end of a chain may be done.
-  void decided() { record_when_possible(); }
+  void decided();
+  // Whether appends must wait: the log has outgrown its budget, and work that shrinks it is running.
+  [[nodiscard]] bool makes_room() const { return (syncing_ || trimming_) && outgrown(); }
 
   // Syncs every database; the index up to which SQLite's own files are durable. Calls that come while a round runs share the next one.
   // `record`: what the next start may begin with is written as well; kCheaply: not when the shared state is large and little has happened since.
@@ -63,6 +65,8 @@ class Upkeep {
   void recorded(const Catalogue& catalogue);
   void measure_volume();
   void offer_snapshot();
+  // A follower that catches up receives entries faster than it applies and syncs them. A leader's writers wait for its applier.
+  [[nodiscard]] bool outgrown() const;
   // Moves the floor as far as the budget says. It does not wait for a sync point, which may need the space that it frees.
   void trim();
   // The highest floor that leaves what a restart, a running snapshot transfer and a running backup need.

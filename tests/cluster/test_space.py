@@ -10,6 +10,7 @@ import threading
 
 sys.path.insert(0, os.path.dirname(__file__))
 from harness import PATIENCE, STEADY, Cluster, main, read_plain, wait_until
+from test_changes import Receiver
 from test_copies import ask, copies_of, floor_of
 from test_full_disk import SmallDisk, skip_without_mount
 from test_http import api
@@ -66,11 +67,11 @@ def wait_caught_up(cluster):
 
 
 @contextlib.contextmanager
-def small_volumes(cluster, size):
+def small_volumes(cluster, size, servers=None):
     skip_without_mount()
     disks = []
     try:
-        for server in cluster.servers:
+        for server in servers or cluster.servers:
             disks.append(SmallDisk(server.data_dir, size))
         yield disks
     finally:
@@ -225,6 +226,25 @@ def alone_on_256_mib(workspace):
     write_more_than_the_volume(workspace, 1, 256, 1500)
 
 
+def small_follower_replays_a_long_log(workspace):
+    """The others have large volumes, and a webhook keeps them from sending a snapshot. The gap is five times its volume.
+    A short -wal makes the replay slow."""
+    receiver = Receiver("between us")
+    receiver.hang.set()
+    cluster = Cluster(workspace, 3, STEADY + receiver.configuration() + 'webhook_tables = ["quiet"]\nwal_file_max = "1MiB"\n')
+    node = cluster.servers[2]
+    with small_volumes(cluster, "64m", [node]):
+        start(cluster)
+        cluster.wait_equal()
+        node.stop()
+        rewrite(cluster.leader(), 640, 500_000)
+        node.start()
+        wait_caught_up(cluster)
+        assert not copies_of(node)
+        finish(cluster, 640)
+    receiver.shutdown()
+
+
 def filled_volume(workspace):
     """The filler stays. The nodes free log, and then write more than they have room for. One starts on its full volume."""
     cluster = Cluster(workspace, 2, STEADY)
@@ -249,5 +269,5 @@ def filled_volume(workspace):
 
 
 if __name__ == "__main__":
-    main(catch_up_and_compact, replay_beside_readers, filled_volume,
+    main(catch_up_and_compact, replay_beside_readers, filled_volume, small_follower_replays_a_long_log,
          soak=(snapshot_that_fails, large_transactions_on_256_mib, volume_of_256_mib, volume_of_1_gib, alone_on_256_mib))
