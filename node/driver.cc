@@ -88,15 +88,19 @@ void Driver::take(raft::Ready ready) {
 }
 
 void Driver::flush() {
-  if (in_flight_ || pending_.empty() || halted_ || hooks_.must_wait()) return;
-  writing_ = std::exchange(pending_, {});
+  if (in_flight_ || pending_.empty() || halted_) return;
+  const std::uint64_t bytes_max = hooks_.batch_max();
+  if (bytes_max == 0) return;
   auto appends = std::make_shared<std::vector<wal::Append>>();
   std::uint64_t bytes = 0;
-  for (const raft::PersistJob& job : writing_) {
+  for (raft::PersistJob& job : pending_) {
+    if (bytes >= bytes_max) break;
     for (const Entry& entry : job.entries) bytes += entry.size();
     // A job without content only orders its messages behind the sync of those before it.
     if (job.hard || job.truncate_from || !job.entries.empty()) appends->push_back(to_append(job));
+    writing_.push_back(std::move(job));
   }
+  pending_.erase(pending_.begin(), pending_.begin() + static_cast<std::ptrdiff_t>(writing_.size()));
   if (!appends->empty())
     appended_bytes_ += (bytes / wal::kBlockSize + 1) * wal::kBlockSize;  // a batch takes whole blocks
   // The followers' work and this node's own write go on side by side, theirs first: it takes longer.

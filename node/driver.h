@@ -30,7 +30,8 @@ class Driver {
     std::function<void()> copy_needed;               // the leader's log no longer has what this node lacks
     std::function<void(const base::Error&)> failed;  // the log is poisoned, or cannot be read: the node is at its end
     std::function<void(bool full)> full_changed;     // the log refuses (disk full), or accepts again
-    std::function<bool()> must_wait;                 // the next batch is not written yet; each pump() asks again
+    // Bytes for the next batch, which has one job at least. 0: it waits, and each pump() asks again.
+    std::function<std::uint64_t()> batch_max;
   };
   // `sync_interval`: 0 = every batch is synced before it counts; else a batch counts when it is written, and is synced so long after.
   Driver(base::Env& env, base::Lane& loop, base::Lane& log_lane, wal::Log& log, base::Micros sync_interval,

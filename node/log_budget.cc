@@ -12,8 +12,9 @@ namespace {
 
 using base::Index;
 
-constexpr std::uint64_t kPoints = 16;  // so exactly the log found at the start is cut to log_keep
 constexpr std::uint64_t kMiB = std::uint64_t{1} << 20;
+constexpr std::uint64_t kPoints = 16;  // so exactly the log is cut to its budget
+constexpr std::uint64_t kPointsApartMax = kMiB;
 
 // The rest of the volume is for the databases to grow, for their -wal files, for backups and for snapshots.
 constexpr std::uint64_t kVolumeShares = 3;
@@ -44,7 +45,7 @@ void LogBudget::begin(const raft::Restored& log, std::uint64_t bytes) {
   if (log.entries.empty()) return;
   const std::uint64_t explained = std::accumulate(log.sizes.begin(), log.sizes.end(), std::uint64_t{0});
   const std::uint64_t each = (std::max(bytes, explained) - explained) / log.entries.size();
-  const std::uint64_t step = std::min({bytes / kPoints, site_.config.log_keep / kPoints, 4 * kMiB}) + 1;
+  const std::uint64_t step = std::min({bytes / kPoints, site_.config.log_keep / kPoints, kPointsApartMax}) + 1;
   std::uint64_t next = 0;
   for (std::size_t i = 0; i < log.entries.size(); ++i) {
     at_start_ += log.sizes[i] + each;
@@ -52,6 +53,11 @@ void LogBudget::begin(const raft::Restored& log, std::uint64_t bytes) {
     lengths_.emplace_back(log.entries[i].id.index, at_start_);
     next = at_start_ + step;
   }
+}
+
+void LogBudget::passed(Index index) {
+  if (lengths_.empty() || written() - lengths_.back().second > std::min(keep() / kPoints, kPointsApartMax))
+    lengths_.emplace_back(index, written());
 }
 
 std::uint64_t LogBudget::volume_share() const { return std::max(room_ / kVolumeShares, kMiB); }

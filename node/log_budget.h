@@ -23,13 +23,15 @@ class LogBudget {
   // The node starts with this log, which has so many bytes: they count like those that are written from now on.
   void begin(const raft::Restored& log, std::uint64_t bytes);
   // The log has come as far as this entry.
-  void passed(base::Index index) { lengths_.emplace_back(index, written()); }
+  void passed(base::Index index);
   // The volume has `free` bytes left beside a log of `log_bytes`. An event says when it cannot hold log_keep.
   void measured(std::uint64_t free, std::uint64_t log_bytes);
   // Bytes that the log may take of its volume: a third of what it has and what is free.
   [[nodiscard]] std::uint64_t volume_share() const;
   // Bytes of log that are kept for other members, backups and streams of changes.
   [[nodiscard]] std::uint64_t keep() const { return std::min(site_.config.log_keep, volume_share()); }
+  // Bytes that the log may grow by before its volume is looked at again.
+  [[nodiscard]] std::uint64_t step() const { return volume_share() / 8; }
   // For wal::Log::resize_segments(). Segments grow with what is written, and are a small part of the volume.
   [[nodiscard]] std::uint64_t segment_size() const { return segment_size_; }
   // Whether a stream of changes or the webhook reads the log (changes/followed.h).

@@ -55,12 +55,11 @@ void NodeImpl::submit_part(pages::TxPart part, Micros deadline, std::function<vo
     done(outcome.kind == vfs::OutcomeKind::kCommitted ? base::ok() : Status(outcome.error));
   };
   site_.post_and_help(
-      [this, proposal = std::move(proposal)]() mutable { rooms_->lease_exchange.propose(std::move(proposal)); });
+      [this, proposal = std::move(proposal)]() mutable { rooms_->chain_turns.propose(std::move(proposal)); });
 }
 
 void NodeImpl::abort_chain(const pages::TxAbort& chain) {
-  site_.post(
-      [this, proposal = make_proposal(chain)]() mutable { rooms_->lease_exchange.propose(std::move(proposal)); });
+  site_.post([this, proposal = make_proposal(chain)]() mutable { rooms_->chain_turns.propose(std::move(proposal)); });
 }
 
 void NodeImpl::paced(RateLimit& rate, Micros deadline, base::Task begin,

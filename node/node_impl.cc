@@ -133,7 +133,7 @@ Driver::Hooks NodeImpl::driver_hooks() {
   hooks.status_changed = [this] { role_changed(); };
   hooks.copy_needed = [this] { rooms_->catchup.needed(); };
   hooks.failed = [this](const Error& why) { log_failed(why); };
-  hooks.must_wait = [this] { return rooms_->upkeep.makes_room(); };
+  hooks.batch_max = [this] { return rooms_->upkeep.batch_max(); };
   hooks.full_changed = [this](bool full) {
     site_.events.add("disk", full ? "the log cannot grow: its disk, or the table of open files, is full; writes are "
                                     "refused until there is room"
@@ -180,6 +180,7 @@ void NodeImpl::tick() {
   rooms_->formation.run();
   rooms_->databases.expire();
   rooms_->lease_exchange.tick();
+  rooms_->chain_turns.go_on();
   rooms_->statements.tick();
   rooms_->reads.tick();
   rooms_->health.tick();
@@ -264,6 +265,7 @@ void NodeImpl::on_committed(const base::Entry& entry) {
   try_lead();
   progressed();
   rooms_->upkeep.decided();
+  rooms_->chain_turns.go_on();
   if (configures && !rooms_->members.end_if_superseded()) rooms_->members.connect();
 }
 
@@ -348,6 +350,7 @@ void NodeImpl::serve_no_more(const Error& why) {
   rooms_->leadership.end();
   rooms_->databases.leases().close(why);
   rooms_->databases.abandon(why);
+  rooms_->chain_turns.abandon(why);
   rooms_->statements.abandon(why);
   rooms_->leader_requests.abandon(why);
   rooms_->locks.abandon(why);

@@ -3,6 +3,7 @@
 
 #include "node/bootstrap.h"
 #include "node/catchup.h"
+#include "node/chain_turns.h"
 #include "node/copy_server.h"
 #include "node/data_dir.h"
 #include "node/databases.h"
@@ -59,6 +60,7 @@ struct Rooms {
   Statements statements;
   Leadership leadership;
   LeaseExchange lease_exchange;
+  ChainTurns chain_turns;
   LeaderRequests leader_requests;
   LockKeeper locks;
   Inboxes inboxes;

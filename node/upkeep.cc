@@ -38,7 +38,7 @@ void Upkeep::start() {
 }
 
 void Upkeep::tick() {
-  measure_volume();
+  if (site_.now() >= measure_at_) measure_volume();
   prepare_segments();
   const std::uint64_t bytes = driver_.appended_bytes();
   if (bytes != seen_bytes_) {
@@ -65,6 +65,8 @@ void Upkeep::tick() {
 }
 
 void Upkeep::decided() {
+  budget_.passed(databases_.ledger().at().index);
+  if (driver_.appended_bytes() - measured_bytes_ >= budget_.step()) measure_volume();
   wished_ = wished_ || (!syncing_ && outgrown());
   record_when_possible();
 }
@@ -118,8 +120,9 @@ void Upkeep::offer_snapshot() {
 // --- segments ----------------------------------------------------------------------------------------------------------------
 
 void Upkeep::measure_volume() {
-  if (measuring_ || site_.now() < measure_at_) return;
+  if (measuring_) return;
   measuring_ = true;
+  measured_bytes_ = driver_.appended_bytes();
   site_.parts.maintenance->post([this] {
     const auto free = site_.parts.env->free_bytes(site_.config.data_dir + "/log");
     site_.post([this, free, log_bytes = log_.bytes()] {
@@ -265,10 +268,8 @@ void Upkeep::recorded(const Catalogue& catalogue) {
   std::vector<Index> files{catalogue.shared};
   if (const auto copied = copies_.in_use()) files.push_back(copied->shared);
   shared_file_.keep(std::move(files));
-  budget_.passed(catalogue.at.index);
   has_recorded_ = true;
   trim();
-  offer_ = {};  // a tick may have estimated it before the budget knew this catalogue
   offer_snapshot();
   round_over(base::ok(), catalogue.at.index);
 }
@@ -282,7 +283,6 @@ void Upkeep::round_over(const Status& status, Index index) {
       done(status.error());
     }
   }
-  if (outgrown()) trim();
   if (next_.empty() || site_.life.over()) return;
   sync([next = std::exchange(next_, {})](const Result<Index>& reached) {
     for (const IndexDone& done : next) done(reached);
@@ -295,25 +295,17 @@ void Upkeep::abandon(const base::Error& why) {
 
 // --- the floor ---------------------------------------------------------------------------------------------------------------
 
-bool Upkeep::outgrown() const {
-  if (site_.life.over() || !driver_.has_core() || driver_.core().is_leader()) return false;
-  return log_.bytes() / 3 > budget_.volume_share() / 2;  // half of the space
-}
-
 void Upkeep::trim() {
   if (trimming_ || !driver_.has_core()) return;
   const bool alone = !meta_.get().others && !site_.config.backup_continuous && !budget_.followed();
   if (alone && log_.bytes() <= std::min(4 * site_.config.wal_size, budget_.volume_share())) return;
-  Index floor = alone ? floor_max() : budget_.forgettable(floor_max());
-  // The budget measures the log only at sync points. When that frees too little, the node keeps only what it needs itself.
-  if (floor <= meta_.get().floor.at.index && !syncing_ && outgrown()) floor = floor_max();
+  const Index floor = alone ? floor_max() : budget_.forgettable(floor_max());
   if (floor <= meta_.get().floor.at.index || PLANTED_BUG("log_is_kept")) return;
   if (!has_recorded_ && !files_hold_catalogue()) return;
   trimming_ = true;
-  move_floor(floor, [this, floor](const Status& moved) {
+  move_floor(floor, [this](const Status& moved) {
     trimming_ = false;
     if (!moved) site_.events.add("error", "compacting the log: " + base::to_string(moved.error()));
-    if (moved && meta_.get().floor.at.index >= floor && outgrown()) trim();
   });
 }
 

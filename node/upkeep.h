@@ -39,8 +39,8 @@ class Upkeep {
   void tick();
   // An entry was decided: what waited for the end of a chain may be done.
   void decided();
-  // Whether appends must wait: the log has outgrown its budget, and work that shrinks it is running.
-  [[nodiscard]] bool makes_room() const { return (syncing_ || trimming_) && outgrown(); }
+  // For Driver::Hooks. Entries can come faster than they are applied and synced. So appends wait while an outgrown log is made shorter.
+  [[nodiscard]] std::uint64_t batch_max() const { return outgrown() && (syncing_ || trimming_) ? 0 : budget_.step(); }
 
   // Syncs every database; the index up to which SQLite's own files are durable. Calls that come while a round runs share the next one.
   // `record`: what the next start may begin with is written as well; kCheaply: not when the shared state is large and little has happened since.
@@ -65,8 +65,8 @@ class Upkeep {
   void recorded(const Catalogue& catalogue);
   void measure_volume();
   void offer_snapshot();
-  // A follower that catches up receives entries faster than it applies and syncs them. A leader's writers wait for its applier.
-  [[nodiscard]] bool outgrown() const;
+  // The log takes more than half of its space.
+  [[nodiscard]] bool outgrown() const { return log_.bytes() / 3 > budget_.volume_share() / 2; }
   // Moves the floor as far as the budget says. It does not wait for a sync point, which may need the space that it frees.
   void trim();
   // The highest floor that leaves what a restart, a running snapshot transfer and a running backup need.
@@ -97,6 +97,7 @@ class Upkeep {
   base::Index shared_loaded_;  // the file from which the start read the shared state; 0: none
   bool measuring_ = false;
   base::Micros measure_at_ = 0;
+  std::uint64_t measured_bytes_ = 0;  // Driver::appended_bytes() at the last measurement
   raft::SnapshotOffer offer_;
 
   // Sync points.

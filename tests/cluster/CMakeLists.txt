@@ -12,7 +12,8 @@ hql_python_test(cluster_http_small_disk SCRIPT test_http_files.py LABELS cluster
 hql_python_test(cluster_changes_resume SCRIPT test_changes_resume.py LABELS cluster TIMEOUT 900)
 hql_python_test(cluster_query_reuse SCRIPT test_query_reuse.py LABELS cluster memory)
 hql_python_test(cluster_space SCRIPT test_space.py LABELS cluster ARGS catch_up_and_compact replay_beside_readers)
-hql_python_test(cluster_space_small_disk SCRIPT test_space.py LABELS cluster ARGS filled_volume small_follower_replays_a_long_log)
+hql_python_test(cluster_space_small_disk SCRIPT test_space.py LABELS cluster
+  ARGS filled_volume small_follower_replays_a_long_log small_member_under_large_transactions)
 hql_python_test(cluster_space_soak SCRIPT test_space.py LABELS soak TIMEOUT 1800 ARGS --soak)
 hql_python_test(cluster_held_data SCRIPT test_held_data.py LABELS cluster)
 hql_python_test(cluster_json_limits SCRIPT test_json_limits.py LABELS cluster memory)

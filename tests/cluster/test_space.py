@@ -7,6 +7,7 @@ import shutil
 import sqlite3
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.dirname(__file__))
 from harness import PATIENCE, STEADY, Cluster, main, read_plain, wait_until
@@ -245,6 +246,32 @@ def small_follower_replays_a_long_log(workspace):
     receiver.shutdown()
 
 
+def small_member_under_large_transactions(workspace):
+    """Three shells rewrite three databases of 8 MB through the nodes with large volumes, so their commits overlap. The small node
+    follows, then leads."""
+    cluster = Cluster(workspace, 3, STEADY)
+    small, rounds = cluster.servers[2], 15
+    through = dict(zip(("hiqlite.db", "b.db", "c.db"), cluster.servers[:2] * 2, strict=False))
+    rows = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2000) SELECT 0 AS n, randomblob(4000) AS v FROM n"
+
+    def write(db):
+        done = through[db].run("shell", db, "UPDATE t SET n = n + 1, v = randomblob(4000);" * rounds)
+        assert not done.stderr, done.stderr
+
+    with small_volumes(cluster, "128m", [small]), ThreadPoolExecutor() as pool:
+        cluster.start().wait_healthy()
+        for db, server in through.items():
+            server.execute(f"CREATE TABLE t AS {rows}", db=db)
+        for leader in (cluster.servers[0], small):
+            ask(leader, f"SELECT hql_transfer_leader({leader.node_id})")
+            list(pool.map(write, through))
+            wait_caught_up(cluster)
+        assert ask(small, "SELECT text FROM hql_events WHERE kind = 'disk'") == []
+        for db in through:
+            assert read_plain(small.file(db), "SELECT DISTINCT n FROM t") == [str(2 * rounds)]
+        cluster.stop()
+
+
 def filled_volume(workspace):
     """The filler stays. The nodes free log, and then write more than they have room for. One starts on its full volume."""
     cluster = Cluster(workspace, 2, STEADY)
@@ -270,4 +297,5 @@ def filled_volume(workspace):
 
 if __name__ == "__main__":
     main(catch_up_and_compact, replay_beside_readers, filled_volume, small_follower_replays_a_long_log,
+         small_member_under_large_transactions,
          soak=(snapshot_that_fails, large_transactions_on_256_mib, volume_of_256_mib, volume_of_1_gib, alone_on_256_mib))

@@ -95,7 +95,7 @@ class DriverTest : public ::testing::Test {
     hooks.status_changed = [] {};
     hooks.failed = [this](const base::Error& error) { failures_.push_back(base::to_string(error)); };
     hooks.full_changed = [](bool) {};
-    hooks.must_wait = [] { return false; };
+    hooks.batch_max = [] { return UINT64_MAX; };
     driver_ = std::make_unique<Driver>(base::posix_env(), loop_, log_lane_, log_, sync_interval, std::move(hooks));
     raft::Options options;
     options.self = info(1).member;
