@@ -207,7 +207,7 @@ bool Backups::post(base::Task task) {
   return true;
 }
 
-void Backups::serve(Call call, Answered done) {
+void Backups::serve(Call call, const Answered& done) {
   const bool posted = post([this, call = std::move(call), done] {
     const auto answer = run(call);
     say("");
@@ -216,7 +216,7 @@ void Backups::serve(Call call, Answered done) {
   if (!posted) done(base::make_error(Code::kStopped, "the node is stopping"));
 }
 
-void Backups::log_read(std::function<void(Result<base::Index>)> done) {
+void Backups::log_read(const std::function<void(Result<base::Index>)>& done) {
   if (!node_.config().backup_continuous) return done(base::Index(UINT64_MAX));
   const bool posted = post([this, done] { loop_.post([done, last = last_stored()] { done(last); }); });
   if (!posted) done(base::make_error(Code::kStopped, "the node is stopping"));

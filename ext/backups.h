@@ -37,9 +37,9 @@ class Backups {
   // Ends what runs, as soon as it can, and joins the threads. Then nothing is answered.
   void stop();
   // The operations kBackup to kDeleteBackup of ext/call.h. `done` on the loop lane.
-  void serve(Call call, Answered done);
+  void serve(Call call, const Answered& done);
   // How far continuous backup has read the log; without it, UINT64_MAX. `done` at once, or on the loop lane.
-  void log_read(std::function<void(base::Result<base::Index>)> done);
+  void log_read(const std::function<void(base::Result<base::Index>)>& done);
   // A plain file with the database as it was at a time, for reading. The caller's thread. It goes when there are many, or at the next start.
   base::Result<std::string> past(const std::string& name, const std::string& at);
   // JSON: what runs, the last backup, and how far the log is stored.

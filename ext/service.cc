@@ -185,7 +185,7 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
     case Op::kRestore:
     case Op::kVerifyBackup:
     case Op::kDeleteBackup:
-      return service.backups.serve(std::move(*call), std::move(done));
+      return service.backups.serve(std::move(*call), done);
     case Op::kDatabase:
     case Op::kCreateDatabase:
     case Op::kCheckpoint:
