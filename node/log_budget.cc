@@ -56,6 +56,7 @@ void LogBudget::begin(const raft::Restored& log, std::uint64_t bytes) {
 }
 
 void LogBudget::passed(Index index) {
+  if (!lengths_.empty() && index <= lengths_.back().first) return;  // begin() has measured it
   if (lengths_.empty() || written() - lengths_.back().second > std::min(keep() / kPoints, kPointsApartMax))
     lengths_.emplace_back(index, written());
 }
