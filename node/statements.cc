@@ -31,7 +31,9 @@ Forwards::Hooks Statements::forward_hooks() {
   hooks.target = [this] { return target(); };
   hooks.send = [this](NodeId leader, Forward forward) { return send(leader, std::move(forward)); };
   hooks.applied = [this](const std::string& database, base::Index index) {
-    return databases_.applying().has_applied(database, index) && databases_.applied_or_stalled(index);
+    // A stopped database stays readable, so its writers wait for the repair. Commands have no database.
+    const bool there = database.empty() ? databases_.applying().applied() >= index : databases_.shows(database, index);
+    return there && databases_.applied_or_stalled(index);
   };
   hooks.now = [this] { return site_.now(); };
   hooks.no_leader = [this] { return hub_.unavailable(); };

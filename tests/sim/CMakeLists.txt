@@ -46,5 +46,7 @@ if(TARGET hql_node)
   sim_seeds(sim_seeds_rot 1 6 60 --rot)
   # A database is repaired from a leader that has applied less than this node.
   add_test(NAME sim_repair_from_a_slow_leader COMMAND sim --seed 18 --log-keep 2000 --spares 2 --rot)
-  set_tests_properties(sim_repair_from_a_slow_leader sim_seeds_years PROPERTIES TIMEOUT 900 PROCESSORS 2 COST 50)
+  # A write goes through a node whose database has stopped.
+  add_test(NAME sim_write_at_a_stopped_database COMMAND sim --seed 78 --log-keep 2000 --spares 2 --rot)
+  set_tests_properties(sim_repair_from_a_slow_leader sim_write_at_a_stopped_database sim_seeds_years PROPERTIES TIMEOUT 900 PROCESSORS 2 COST 50)
 endif()

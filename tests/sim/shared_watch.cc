@@ -75,6 +75,9 @@ void SharedWatch::check_rows(base::NodeId node, const cache::State& state, base:
   if (cluster_.node(node)->applied() != index || cluster_.image(node) == nullptr) return;
   if (!cluster_.image(node)->sound()) return;  // it has stopped, or will when it is read
   if (cluster_.image(node)->status().applied.index > index) return;
+  // Files that are whole, but older than the log's floor, are stopped by the node at its start.
+  for (const node::DatabaseStatus& each : cluster_.node(node)->status().databases)
+    if (each.name == kDatabase && each.image.state != pages::ImageState::kOk) return;
   for (const char* const row : {"row0", "row1"}) {
     const cache::SharedEntry entry = state.table().find({kRows, row});
     if (!entry) continue;
