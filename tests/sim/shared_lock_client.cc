@@ -76,8 +76,10 @@ void LockClient::lock(node::Node& node) {
       history.op(number).kind = Kind::kTaken;
       return history.answered(number, now());
     }
-    if (wait == 0 && token.has_value() == false && token.error().code != base::Code::kUnknownOutcome)
-      return history.refused(number);
+    // kTimeout: it may have had the lock while it waited for the databases of its node.
+    const bool may_have =
+        token || token.error().code == base::Code::kUnknownOutcome || token.error().code == base::Code::kTimeout;
+    if (wait == 0 && !may_have) return history.refused(number);
     // It may get the lock all the same. Then its node gives it back.
     asked_.emplace_back(key, nobody);
     may_end(key, nobody, now());
