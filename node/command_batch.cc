@@ -50,7 +50,7 @@ void CommandBatch::propose() {
       bytes += next.bytes;
       batch.push_back(next.request);
     }
-    const auto id = driver_.core().propose(base::EntryKind::kData, base::share(cache::encode(batch)));
+    const auto id = driver_.propose(base::share(cache::encode(batch)));
     if (!id) break;
     proposed_at_ = id->index;
     waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(batch.size()));
@@ -88,8 +88,7 @@ void CommandBatch::refuse_late() {
 void CommandBatch::propose_limits() {
   const cache::Limits wanted = limits_of(site_.config);
   if (limits_set_in_ == databases_.active_term() || databases_.shared()->caches().limits() == wanted) return;
-  if (!driver_.core().propose(base::EntryKind::kData, base::share(cache::encode({{site_.next_origin(), wanted}}))))
-    return;
+  if (!driver_.propose(base::share(cache::encode({{site_.next_origin(), wanted}})))) return;
   limits_set_in_ = databases_.active_term();
   driver_.pump();
 }
@@ -100,8 +99,7 @@ void CommandBatch::propose_due() {
   if (!due || *due > driver_.core().clock() || databases_.ledger().at().index < due_proposed_at_) return;
   if (PLANTED_BUG("ends_by_own_clock"))
     return databases_.shared()->advance(databases_.ledger().at().index, driver_.core().clock());
-  const auto id =
-      driver_.core().propose(base::EntryKind::kData, base::share(cache::encode(std::vector<cache::Request>())));
+  const auto id = driver_.propose(base::share(cache::encode(std::vector<cache::Request>())));
   if (!id) return;
   due_proposed_at_ = id->index;
   driver_.pump();

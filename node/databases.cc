@@ -264,8 +264,8 @@ Status Databases::append(const Proposal& proposal) {
   // Such an entry would stop every node that commits it.
   HQL_TRY(check_known({{}, base::EntryKind::kData, proposal.payload}));
   const bool continues = aborts || proposal.parts_before > 0;
-  const auto id = driver_.core().propose(base::EntryKind::kData, proposal.payload,
-                                         continues ? raft::Proposal::kContinuesChain : raft::Proposal::kWhole);
+  const auto id =
+      driver_.propose(proposal.payload, continues ? raft::Proposal::kContinuesChain : raft::Proposal::kWhole);
   if (!id) return id.error();
   driver_.pump();
   return base::ok();
@@ -326,7 +326,7 @@ Status Databases::create(const std::string& name, base::SharedBytes payload) {
   HQL_TRY(may_propose());
   if (creating(name)) return base::ok();
   HQL_TRY(may_create());
-  const auto id = driver_.core().propose(base::EntryKind::kData, std::move(payload));
+  const auto id = driver_.propose(std::move(payload));
   if (!id) return id.error();
   creating_[name] = active_term_;
   site_.events.add("database", "creating " + name);
@@ -347,7 +347,7 @@ Status Databases::drop(DatabaseId db) {
   const Ledger::Database* found = ledger_.find(db);
   if (found == nullptr) return base::make_error(Code::kNotFound, "no database of id " + std::to_string(db.value));
   const pages::DropDatabase drop{db, found->name, site_.next_origin()};
-  const auto id = driver_.core().propose(base::EntryKind::kData, base::share(pages::encode(drop)));
+  const auto id = driver_.propose(base::share(pages::encode(drop)));
   if (!id) return id.error();
   driver_.pump();
   return base::ok();

@@ -60,6 +60,16 @@ void Driver::pump() {
   pumping_ = false;
 }
 
+base::Micros Driver::mark_tick() {
+  const base::Micros before = std::exchange(ticked_at_, env_.now());
+  return ticked_at_ - before;
+}
+
+Result<base::LogId> Driver::propose(base::SharedBytes payload, raft::Proposal nature) {
+  core_->between_ticks(env_.now() - ticked_at_);
+  return core_->propose(base::EntryKind::kData, std::move(payload), nature);
+}
+
 void Driver::take(raft::Ready ready) {
   for (const raft::Message& message : ready.messages) hooks_.send(message);
   static_cast<void>(HQL_FAULT_POINT("driver.take"));

@@ -43,6 +43,10 @@ class Driver {
   void release();
   [[nodiscard]] bool has_core() const { return core_ != nullptr; }
   [[nodiscard]] raft::Core& core() { return *core_; }
+  // Marks a tick of the node, and returns the time since the one before.
+  base::Micros mark_tick();
+  // Proposes a data entry with the time of this moment.
+  base::Result<base::LogId> propose(base::SharedBytes payload, raft::Proposal nature = raft::Proposal::kWhole);
   // After every input to the core: takes what is ready. Not reentrant: an input given from within a hook is taken by the running call.
   void pump();
 
@@ -85,6 +89,7 @@ class Driver {
   bool pumping_ = false;
   bool pump_again_ = false;
   bool halted_ = false;
+  base::Micros ticked_at_ = 0;
   bool full_ = false;
   std::vector<raft::PersistJob> pending_;  // collected while a batch is in flight
   std::vector<raft::PersistJob> writing_;

@@ -159,7 +159,7 @@ void NodeImpl::begin() {
   if (!rooms_->formats.adopt() || rooms_->members.end_if_superseded()) return;
   rooms_->members.connect();
   rooms_->upkeep.start();
-  last_tick_ = now();
+  rooms_->driver.mark_tick();
   Driver& driver = rooms_->driver;
   if (site_.config.embedded() && driver.has_core()) driver.core().campaign();
   driver.pump();
@@ -205,9 +205,8 @@ void NodeImpl::tick() {
 }
 
 void NodeImpl::tick_core() {
-  const Micros elapsed = now() - last_tick_;
-  last_tick_ += elapsed;
   Driver& driver = rooms_->driver;
+  const Micros elapsed = driver.mark_tick();
   if (!driver.has_core()) return;
   const Micros since = driver.in_flight_since();
   const bool stalled = since != 0 && now() - since > site_.config.election_timeout_ms * base::kMillisecond / 2;

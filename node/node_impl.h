@@ -145,7 +145,6 @@ class NodeImpl final : public Node, public Hub {
   Door door_;
   RateLimit database_rate_;
   RateLimit cache_rate_;
-  base::Micros last_tick_ = 0;
   base::Micros members_checked_at_ = 0;
 };
 

@@ -101,6 +101,7 @@ Core::State::State(Options given, Restored restored)
 
 void Core::State::tick(base::Micros elapsed) {
   ++now;
+  elapsed = std::max(elapsed, std::exchange(since_tick, 0));
   if (is_leader()) {
     clock += std::clamp(elapsed, base::Micros{0}, options.election_ticks * options.tick_micros);
     tick_leader();
@@ -179,7 +180,7 @@ LogId Core::State::append_own(base::EntryKind kind, base::SharedBytes payload) {
   const LogId id{hard.term, log.last().index.next()};
   const std::size_t size = payload ? payload->size() : 0;
   uncommitted_bytes += size;
-  append({id, kind, std::move(payload), clock}, size);
+  append({id, kind, std::move(payload), clock + since_tick}, size);
   pump_due = true;
   return id;
 }
@@ -257,6 +258,9 @@ Core::Core(Options options, Restored restored) : state_(std::make_unique<State>(
 Core::~Core() = default;
 
 void Core::tick(base::Micros elapsed) { state_->tick(elapsed); }
+void Core::between_ticks(base::Micros elapsed) {
+  state_->since_tick = std::clamp(elapsed, state_->since_tick, state_->options.tick_micros);
+}
 void Core::step(Message message) { state_->step(std::move(message)); }
 base::Result<LogId> Core::propose(base::EntryKind kind, base::SharedBytes payload, Proposal nature) {
   return state_->propose(kind, std::move(payload), nature);
@@ -318,7 +322,7 @@ void Core::peer_up(Member member) {
   state_->send_heartbeat(member, *peer);
   state_->pump_due = true;
 }
-base::Micros Core::clock() const { return state_->clock; }
+base::Micros Core::clock() const { return state_->clock + state_->since_tick; }
 bool Core::has_ready() const { return state_->has_ready(); }
 Ready Core::take_ready() { return state_->take_ready(); }
 Status Core::status() const { return state_->status(); }

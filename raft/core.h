@@ -182,6 +182,8 @@ class Core {
   // clock. It is used only for the time of a leader's entries (R17).
   // At most one election timeout of it counts, so that nothing expires because the leader's process was paused.
   void tick(base::Micros elapsed);
+  // So much has passed since the last tick. Entries get that time, so that a point-in-time recovery can tell them apart.
+  void between_ticks(base::Micros elapsed);
   // Ignores malformed messages, messages from or to another incarnation,
   // and messages from nodes that are not members (except future learners).
   void step(Message message);

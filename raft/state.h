@@ -192,7 +192,8 @@ struct Core::State {
   std::uint64_t heartbeat_tick = 0;
 
   // Leader.
-  base::Micros clock = 0;  // the time of entries that are appended now (R17)
+  base::Micros clock = 0;       // replicated time at the last tick (R17)
+  base::Micros since_tick = 0;  // added to it in entries that are appended now
   std::map<Member, Progress> peers;
   std::size_t uncommitted_bytes = 0;
   bool own_term_committed = false;
