@@ -39,6 +39,7 @@ class Lifecycle {
   [[nodiscard]] bool started() const { return phase_ != Phase::kOpened; }
   [[nodiscard]] bool stopping() const { return phase_ == Phase::kStopping; }
   [[nodiscard]] bool over() const { return phase_ >= Phase::kPoisoned || broken(); }
+  [[nodiscard]] bool stopped_cleanly() const { return phase_ == Phase::kStopped && !failed_ && !broken(); }
   // Why it is over; nothing while it is not.
   [[nodiscard]] const std::optional<base::Error>& end() const { return end_; }
   // Whether something new may begin.

@@ -233,7 +233,7 @@ class Node : public vfs::Gate, public base::TransportHandler {
   virtual void view_database(base::DatabaseId db,
                              std::function<void(base::Result<std::shared_ptr<pages::PageView>>)> done) = 0;
   // Committed entries with their payloads, from `first` on: about `bytes_max` bytes, but at least one if there is any.
-  // kNotFound: the log does not go back so far any more.
+  // kNotFound: the log does not go back so far any more. Works after a clean stop() too, as long as the lanes run.
   virtual void read_committed(base::Index first, std::size_t bytes_max,
                               std::function<void(base::Result<std::vector<base::Entry>>)> done) = 0;
 

@@ -303,7 +303,7 @@ void NodeImpl::view_database(DatabaseId db, std::function<void(Result<std::share
 void NodeImpl::read_committed(Index first, std::size_t bytes_max,
                               std::function<void(Result<std::vector<base::Entry>>)> done) {
   site_.post([this, first, bytes_max, done = std::move(done)]() mutable {
-    if (site_.life.end()) return done(*site_.life.end());
+    if (site_.life.end() && !site_.life.stopped_cleanly()) return done(*site_.life.end());
     const Index last = rooms_->databases.ledger().at().index;
     if (last < first) return done(std::vector<base::Entry>());
     rooms_->driver.read_log(first, last, bytes_max, std::move(done));
