@@ -35,6 +35,14 @@ class FolderStore final : public Store {
     return copy_file(env_, path_ + "/" + key, path, false);
   }
 
+  Result<base::Bytes> read(const std::string& key, std::uint64_t offset, std::size_t length) override {
+    HQL_ASSIGN(file, env_.open(path_ + "/" + key, base::OpenMode::kReadOnly));
+    base::Bytes bytes(length);
+    HQL_ASSIGN(size, file->read(offset, bytes));
+    bytes.resize(size);
+    return std::move(bytes);
+  }
+
   Result<std::vector<Object>> list(const std::string& prefix) override {
     std::vector<Object> found;
     HQL_TRY(add(found, "", prefix));

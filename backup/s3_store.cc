@@ -69,6 +69,11 @@ class S3Store final : public Store {
     return answer ? base::ok() : Status(answer.error());
   }
 
+  Result<Bytes> read(const std::string& key, std::uint64_t offset, std::size_t length) override {
+    HQL_ASSIGN(answer, ask({"GET", key}));
+    return base::copy_of(base::view_of(answer.body.substr(std::min<std::size_t>(offset, answer.body.size()), length)));
+  }
+
   Result<std::vector<Object>> list(const std::string& prefix) override {
     std::vector<Object> found;
     std::string next;

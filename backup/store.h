@@ -1,5 +1,5 @@
 // Store: where backups are kept: a folder, or a bucket of an S3 server. An object has a key like a path, "full/20261222T170014651Z-7/manifest.json".
-// Every call blocks. One thread at a time.
+// Every call blocks. Any thread, also several at once.
 #pragma once
 
 #include <atomic>
@@ -28,10 +28,14 @@ class Store {
   virtual base::Status put(const std::string& key, const std::string& path) = 0;
   // Writes the object into the new file `path`, which is not durable. kNotFound, kIo, kCorrupt: less came than the server has.
   virtual base::Status get(const std::string& key, const std::string& path) = 0;
+  // `length` bytes of the object from `offset` on; fewer where it ends before. `length` is not 0. kNotFound, kIo, kPermission.
+  virtual base::Result<base::Bytes> read(const std::string& key, std::uint64_t offset, std::size_t length) = 0;
   // The objects whose keys begin with `prefix`, by key.
   virtual base::Result<std::vector<Object>> list(const std::string& prefix) = 0;
   // A success too when there is no such object.
   virtual base::Status remove(const std::string& key) = 0;
+  // Frees what dead processes have left of their uploads. Uploads that still make progress stay.
+  virtual base::Status abort_stale_uploads() { return {}; }
 };
 
 // The folder is made when it is missing.

@@ -356,8 +356,12 @@ const Key kKeys[] = {
     {"backup_continuous",
      "true: the log is stored besides, every second, so that a restore can go to any moment since the last backup",
      set_flag<&Config::backup_continuous>, flag_of<&Config::backup_continuous>},
+    {"backup_verify_cron", "when the latest state is restored for a test and checked; written like backup_cron",
+     [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.backup_verify_cron); },
+     [](const Config& c) { return c.backup_verify_cron; }},
     {"backup_restore",
-     "a new cluster begins with the databases of a backup: latest, s3:<id>, local:<id>, time:<2026-12-01T10:00:00Z>, "
+     "a new cluster begins with the databases of a backup: latest, latest_or_empty, cluster:<id>, s3:<id>, local:<id>, "
+     "time:<2026-12-01T10:00:00Z>, "
      "or file:<SQLite file> for "
      "filename_db; one that has databases is left as it is",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.backup_restore); },

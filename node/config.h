@@ -80,15 +80,18 @@ struct Config {
   int backup_keep_days = 30;          // on the server
   int backup_keep_days_local = 3;     // in the folder
   bool backup_continuous = false;     // the log is stored as it grows
+  std::string backup_verify_cron;     // when the latest state is verified; empty: only when asked for
   std::string backup_restore;         // what a new cluster begins with (ext/cluster_restore.h)
   std::vector<std::string> enc_keys;  // backup/keys.h
   std::string enc_key_active;
   std::string s3_url;  // empty: backups go into the folder only
   std::string s3_bucket;
+  std::string s3_prefix;  // of every key; empty, or ends in '/'
   std::string s3_region = "us-east-1";
   bool s3_path_style = true;
   std::string s3_key;
   std::string s3_secret;
+  std::string s3_session_token;
   // Tells a server which rows have changed (changes/webhook.h).
   std::string webhook_url;                  // empty: nobody is told
   std::string webhook_db;                   // empty: filename_db

@@ -92,6 +92,7 @@ std::string write(const node::Config& config, const char* equals, const char* se
       {"backup_keep_days", std::to_string(config.backup_keep_days)},
       {"backup_keep_days_local", std::to_string(config.backup_keep_days_local)},
       {"backup_continuous", config.backup_continuous ? "true" : "false"},
+      {"backup_verify_cron", node::toml_string(config.backup_verify_cron)},
       {"backup_restore", node::toml_string(config.backup_restore)},
       {"enc_keys", list(config.enc_keys)},
       {"enc_key_active", node::toml_string(config.enc_key_active)},
