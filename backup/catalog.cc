@@ -2,182 +2,275 @@
 #include "backup/catalog.h"
 
 #include <algorithm>
-#include <map>
-#include <set>
 #include <tuple>
 
+#include "backup/download.h"
+#include "backup/entries.h"
+#include "backup/moment.h"
 #include "backup/own_keys.h"
+#include "backup/succession.h"
+#include "backup/work_folder.h"
+#include "base/file_names.h"
+#include "base/posix_env.h"
 
 namespace backup {
 namespace {
 
 using base::Code;
+using base::Index;
 using base::Result;
 using base::Status;
 
-constexpr std::size_t kManifestMax = std::size_t{64} << 20;
-constexpr base::Micros kUnfinishedMax = base::Micros{2} * 86400 * base::kSecond;
+constexpr std::uint64_t kTextMax = std::uint64_t{64} << 20;
+constexpr base::Micros kPinMax = kDay;  // a restore that was killed holds a backup so long
+constexpr int kListingsMax = 4;         // while compaction keeps changing the store
+constexpr std::size_t kEndsMax = 4096;
 
-// The id in a key below kBackups.
+Result<std::string> read_text(Store& store, const Object& object) {
+  if (object.bytes == 0 || object.bytes > kTextMax) return std::string();  // its parser reports it
+  HQL_ASSIGN(bytes, store.read(object.key, 0, object.bytes));
+  return std::string(base::text_of(bytes));
+}
+
+Result<Manifest> read_manifest(Store& store, const Object& object) {
+  const std::string where = object.key + " in " + store.name();
+  const auto fetch = [&]() -> Result<Manifest> {
+    HQL_ASSIGN(text, read_text(store, object));
+    return parse_manifest(text, where);
+  };
+  auto found = fetch();
+  if (!found && found.error().code == Code::kCorrupt) found = fetch();  // the way from the store may have changed it
+  // The id leads to the other objects, also when they are removed.
+  if (found && found->id != id_in(object.key))
+    return base::make_error(Code::kCorrupt, where + " is of backup \"" + found->id + "\"");
+  return found;
+}
+
+// `objects`: those of this backup.
+StoredBackup stored_backup(const Manifest& manifest, const std::vector<Object>& objects, const Damage& damaged,
+                           const std::string& place) {
+  StoredBackup backup{manifest, time_of_id(manifest.id).value_or(manifest.made), {}, {}, false};
+  const std::string pin = kBackups + manifest.id + "/" + kPin;
+  for (const Object& object : objects) {
+    if (damaged.count(object.key) == 0) backup.sizes[object.key] = object.bytes;
+    if (!object.key.starts_with(pin)) continue;
+    const base::Micros since = time_of_id(object.key.substr(pin.size())).value_or(0);
+    backup.pinned = backup.pinned || since + kPinMax > base::posix_env().wall_clock();
+  }
+  std::vector<std::string> keys = {shared_key(manifest.id)};
+  for (const node::CatalogueRow& row : manifest.catalogue.rows) keys.push_back(database_key(manifest.id, row.name));
+  std::uint64_t bytes = 0;
+  for (const std::string& key : keys) {
+    const auto size = backup.sizes.find(key);
+    if (size == backup.sizes.end()) {
+      backup.defect = damaged.count(key) != 0 ? damaged.at(key) : (key + " in ").append(place).append(" is missing");
+      return backup;
+    }
+    bytes += size->second;
+  }
+  if (bytes != manifest.bytes)
+    backup.defect = "the objects of backup " + manifest.id + " in " + place + " have " + std::to_string(bytes) +
+                    " bytes, not " + std::to_string(manifest.bytes);
+  return backup;
+}
+
+std::optional<std::uint64_t> cluster_in(const std::string& key) {
+  return parse_cluster(key.substr(std::string_view(kLogs).size(), 16));
+}
+
+std::optional<LogObject> piece_of(const Object& object) {
+  const auto cluster = cluster_in(object.key);
+  auto piece = parse_log_key(object.key);
+  if (!cluster || !piece || object.key != log_key(*cluster, piece->first, piece->last)) return std::nullopt;
+  piece->bytes = object.bytes;
+  return piece;
+}
+
+}  // namespace
+
 std::string id_in(const std::string& key) {
   const std::size_t begin = std::string_view(kBackups).size();
   return key.substr(begin, key.find('/', begin) - begin);
 }
 
-base::Error no_backup(const Store& store, const std::string& id) {
-  return base::make_error(Code::kNotFound,
-                          "there is no backup \"" + id + "\" in " + store.name() + "; hql_backups lists them");
+// The log comes first. Retention removes it only after the backup that replaces it is there, so that backup is seen.
+Result<Inventory> Catalog::list() {
+  Inventory inventory;
+  HQL_ASSIGN(log, list_log());
+  HQL_TRY(add_log(log, inventory));
+  HQL_TRY(list_backups(inventory));
+  for (auto& [cluster, history] : inventory.clusters) {
+    std::sort(history.log.begin(), history.log.end(), [](const LogObject& a, const LogObject& b) {
+      return a.first != b.first ? a.first < b.first : a.last > b.last;
+    });
+    std::sort(history.backups.begin(), history.backups.end(), [](const StoredBackup& a, const StoredBackup& b) {
+      return std::tie(a.manifest.catalogue.at.index, a.manifest.id) <
+             std::tie(b.manifest.catalogue.at.index, b.manifest.id);
+    });
+  }
+  return inventory;
 }
 
-Result<Manifest> read_manifest(base::Env& env, Store& store, const std::string& folder, const std::string& id) {
-  HQL_TRY(env.make_dir(folder));
-  const std::string path = folder + "/found.json";
-  const std::string where = store.name() + ", " + manifest_key(id);
-  const auto fetch = [&]() -> Result<Manifest> {
-    HQL_TRY(store.get(manifest_key(id), path));
-    HQL_ASSIGN(bytes, base::read_file(env, path, kManifestMax));
-    HQL_TRY(env.remove(path));
-    return parse_manifest(std::string(base::text_of(bytes)), where);
-  };
-  auto found = fetch();
-  if (!found && found.error().code == Code::kCorrupt) found = fetch();  // the way from the store may have changed it
-  HQL_ASSIGN(manifest, std::move(found));
-  // The id leads to the other objects, also when they are removed.
-  if (manifest.id != id) return base::make_error(Code::kCorrupt, where + " is of backup \"" + manifest.id + "\"");
-  return manifest;
-}
-
-// The ids of the backups that stay. The id tells the age of a backup. `made` does not: it is the time of the last write before it.
-Result<std::set<std::string>> ids_to_keep(Store& store, const std::vector<Manifest>& backups, base::Micros before) {
-  const std::string first_young = backup_id(before, {});
-  std::set<std::string> kept;
-  std::map<std::uint64_t, const Manifest*> newest_old;  // by cluster
-  for (const Manifest& each : backups) {
-    if (each.id >= first_young) {
-      kept.insert(each.id);
-      continue;
+// A listing is not atomic: it can miss both a joined piece and the pieces that it replaces. So a hole counts when it is seen twice.
+Result<std::vector<Object>> Catalog::list_log() {
+  for (int listing = 1;; ++listing) {
+    HQL_ASSIGN(objects, store_.list(kLogs));
+    std::set<Hole> holes;
+    Hole end;
+    for (const Object& object : objects) {  // by cluster and first entry
+      const auto piece = piece_of(object);
+      if (!piece) continue;
+      const std::uint64_t cluster = cluster_in(object.key).value_or(0);
+      if (cluster != end.first) end = {cluster, Index()};
+      if (end.second && piece->first > end.second.next()) holes.insert(end);
+      end.second = std::max(end.second, piece->last);
     }
-    const Manifest*& old = newest_old[each.cluster];
-    if (old == nullptr || std::tie(each.catalogue.at.index, each.id) > std::tie(old->catalogue.at.index, old->id))
-      old = &each;
+    const base::MutexLock lock(mutex_);
+    const bool known = std::includes(holes_.begin(), holes_.end(), holes.begin(), holes.end());
+    holes_ = std::move(holes);
+    if (known || listing == kListingsMax) return std::move(objects);
   }
-  for (const auto& [cluster, old] : newest_old) {
-    const base::Index index = old->catalogue.at.index;
-    HQL_ASSIGN(log, list_log(store, cluster));
-    const bool is_base =
-        std::any_of(log.begin(), log.end(), [&](const LogObject& piece) { return piece.last > index; });
-    bool replaced = false;
-    for (const Manifest& each : backups)
-      if (each.cluster == cluster && each.id >= first_young && each.catalogue.at.index >= index)
-        replaced = replaced || !is_base || each.made <= before;
-    if (!replaced) kept.insert(old->id);
-  }
-  return kept;
 }
 
-// Of each cluster, up to its oldest backup that is left.
-Status remove_log(Store& store, const std::vector<Manifest>& backups, const std::set<std::string>& kept) {
-  std::map<std::uint64_t, base::Index> needed;  // after this entry
-  for (const Manifest& each : backups) {
-    base::Index& after = needed.emplace(each.cluster, base::Index(UINT64_MAX)).first->second;
-    if (kept.count(each.id) != 0) after = std::min(after, each.catalogue.at.index);
-  }
-  for (const auto& [cluster, after] : needed) {
-    HQL_ASSIGN(log, list_log(store, cluster));
-    for (const LogObject& piece : log)
-      if (piece.last <= after) HQL_TRY(store.remove(piece.key));
+Status Catalog::add_log(const std::vector<Object>& objects, Inventory& inventory) {
+  inventory.object_count += objects.size();
+  const Damage damage = damage_in(objects);
+  for (const Object& object : objects) {
+    const auto cluster = cluster_in(object.key);
+    if (!cluster) continue;
+    if (auto piece = piece_of(object)) {
+      History& history = inventory.clusters[*cluster];
+      (damage.count(object.key) != 0 ? history.damaged : history.log).push_back(std::move(*piece));
+    } else if (object.key == lifetime_key(*cluster)) {
+      const auto text = read_text(store_, object);
+      if (!text && text.error().code != Code::kNotFound) return text.error();
+      if (text) inventory.clusters[*cluster].recorded = parse_lifetime(*text);
+    }
   }
   return {};
 }
 
-}  // namespace
-
-Result<std::vector<Manifest>> list_backups(base::Env& env, Store& store, const std::string& folder,
-                                           Unreadable* unreadable) {
-  HQL_ASSIGN(objects, store.list(kBackups));
-  std::vector<Manifest> found;
+Status Catalog::list_backups(Inventory& inventory) {
+  HQL_ASSIGN(objects, store_.list(kBackups));
+  inventory.object_count += objects.size();
+  std::erase_if(objects, [](const Object& object) { return !is_backup_key(object.key); });
+  std::map<std::string, std::vector<Object>> by_id;
+  std::vector<Object> manifests;
   for (const Object& object : objects) {
     const std::string id = id_in(object.key);
-    if (!is_backup_key(object.key) || object.key != manifest_key(id)) continue;
-    auto manifest = read_manifest(env, store, folder, id);
-    if (manifest) {
-      found.push_back(std::move(*manifest));
-    } else if (manifest.error().code == Code::kCorrupt || manifest.error().code == Code::kNewerFormat) {
-      if (unreadable != nullptr) *unreadable = {id, manifest.error().message};
-    } else if (manifest.error().code != Code::kNotFound) {  // it was removed since the list was made
-      return manifest.error();
+    by_id[id].push_back(object);
+    if (object.key == manifest_key(id)) manifests.push_back(object);
+  }
+  const Damage damage = damage_in(objects);
+  inventory.backup_objects = std::move(objects);
+  HQL_ASSIGN(found, fetch_manifests(manifests));
+  std::map<Version, Manifest> still_there;
+  const base::MutexLock lock(mutex_);
+  for (std::size_t i = 0; i < manifests.size(); ++i) {
+    const std::string id = id_in(manifests[i].key);
+    if (found[i]) {
+      inventory.clusters[found[i]->cluster].backups.push_back(
+          stored_backup(*found[i], by_id[id], damage, store_.name()));
+      still_there.emplace(Version(manifests[i].key, manifests[i].bytes), std::move(*found[i]));
+    } else if (found[i].error().code != Code::kNotFound) {  // else it was removed since the listing
+      inventory.unreadable.push_back({id, found[i].error().message});
     }
   }
-  std::sort(found.begin(), found.end(), [](const Manifest& a, const Manifest& b) { return a.made < b.made; });
-  return found;
-}
-
-Result<Manifest> find_backup(base::Env& env, Store& store, const std::string& folder, const std::string& id) {
-  auto manifest = read_manifest(env, store, folder, id);
-  if (manifest || manifest.error().code != Code::kNotFound) return manifest;
-  return no_backup(store, id);
-}
-
-Result<std::vector<LogObject>> list_log(Store& store, std::uint64_t cluster) {
-  HQL_ASSIGN(objects, store.list(log_prefix(cluster)));
-  std::vector<LogObject> found;
-  for (const Object& object : objects)
-    if (auto parsed = parse_log_key(object.key);
-        parsed && object.key == log_key(cluster, parsed->first, parsed->last)) {
-      parsed->bytes = object.bytes;
-      found.push_back(std::move(*parsed));
-    }
-  std::sort(found.begin(), found.end(), [](const LogObject& a, const LogObject& b) {
-    return a.first != b.first ? a.first < b.first : a.last > b.last;
-  });
-  return found;
-}
-
-Result<base::Index> last_stored(base::Env& env, Store& store, const std::string& folder, std::uint64_t cluster) {
-  HQL_ASSIGN(log, list_log(store, cluster));
-  base::Index last;
-  for (const LogObject& piece : log) last = std::max(last, piece.last);
-  HQL_ASSIGN(backups, list_backups(env, store, folder));
-  for (const Manifest& each : backups)
-    if (each.cluster == cluster) last = std::max(last, each.catalogue.at.index);
-  return last;
-}
-
-Result<std::vector<Object>> list_objects(Store& store, const std::string& id) {
-  HQL_ASSIGN(objects, store.list(kBackups + id + "/"));
-  std::erase_if(objects, [](const Object& object) { return !is_backup_key(object.key); });
-  return objects;
-}
-
-Status remove_backup(Store& store, const std::string& id) {
-  if (!is_backup_key(manifest_key(id))) return no_backup(store, id);
-  HQL_TRY(store.remove(manifest_key(id)));
-  HQL_ASSIGN(objects, list_objects(store, id));
-  for (const Object& object : objects) HQL_TRY(store.remove(object.key));
+  manifests_ = std::move(still_there);
   return {};
 }
 
-Result<int> remove_old(base::Env& env, Store& store, const std::string& folder, base::Micros before) {
-  Unreadable unreadable;
-  HQL_ASSIGN(backups, list_backups(env, store, folder, &unreadable));
-  // Whatever cannot be read now may be a good backup, and need its objects and the log.
-  if (!unreadable.id.empty())
-    return base::make_error(Code::kIo, unreadable.why + "; no old backup was removed; if it stays so, remove that one");
-  if (backups.empty()) return 0;
-  HQL_ASSIGN(kept, ids_to_keep(store, backups, before));
-  std::set<std::string> old;
-  for (const Manifest& each : backups)
-    if (kept.count(each.id) == 0) old.insert(each.id);
-  for (const std::string& id : old) HQL_TRY(store.remove(manifest_key(id)));  // from here on it is no backup
-  const std::string unfinished = backup_id(env.wall_clock() - kUnfinishedMax, {});
-  HQL_ASSIGN(objects, store.list(kBackups));
-  for (const Object& object : objects) {
-    if (!is_backup_key(object.key)) continue;
-    if (const std::string id = id_in(object.key); old.count(id) != 0 || (kept.count(id) == 0 && id < unfinished))
-      HQL_TRY(store.remove(object.key));
+Result<std::vector<Result<Manifest>>> Catalog::fetch_manifests(const std::vector<Object>& objects) {
+  std::vector<Result<Manifest>> found(objects.size(), Manifest());
+  std::vector<std::size_t> unknown;
+  {
+    const base::MutexLock lock(mutex_);
+    for (std::size_t i = 0; i < objects.size(); ++i) {
+      const auto known = manifests_.find({objects[i].key, objects[i].bytes});
+      if (known == manifests_.end()) unknown.push_back(i);
+      if (known != manifests_.end()) found[i] = known->second;
+    }
   }
-  HQL_TRY(remove_log(store, backups, kept));
-  return static_cast<int>(old.size());
+  HQL_TRY(in_parallel(unknown.size(), [&](std::size_t number) -> Status {
+    const std::size_t i = unknown[number];
+    found[i] = read_manifest(store_, objects[i]);
+    if (found[i]) return {};
+    const Code code = found[i].error().code;
+    if (code == Code::kCorrupt || code == Code::kNewerFormat || code == Code::kNotFound) return {};
+    return found[i].error();
+  }));
+  return found;
+}
+
+Result<PieceEnd> Catalog::end_of(const LogObject& piece) {
+  {
+    const base::MutexLock lock(mutex_);
+    if (const auto known = ends_.find({piece.key, piece.bytes}); known != ends_.end()) return known->second;
+  }
+  return read_through(piece);
+}
+
+Result<PieceEnd> Catalog::read_through(const LogObject& piece) {
+  PieceEnd end;
+  const auto read = [&] {
+    Download download(store_, {{piece.key, piece.bytes}});
+    download.next();
+    return read_entries(download, keys_, [&](const EntriesHead& head, const base::Entry& entry) -> Result<bool> {
+      end = {entry.id.term, entry.time + head.clock, head.clock};
+      return true;
+    });
+  };
+  Status whole = read();
+  if (!whole && whole.error().code == Code::kCorrupt) whole = read();  // the way from the store may have changed it
+  if (!whole && whole.error().code == Code::kCorrupt) mark_damaged(piece.key, whole.error().message);
+  if (!whole) return whole.error();
+  const base::MutexLock lock(mutex_);
+  if (ends_.size() == kEndsMax) ends_.clear();
+  return ends_[{piece.key, piece.bytes}] = end;
+}
+
+Result<Range> Catalog::range_of(const Span& span) {
+  base::Micros last = span.last_made;
+  if (span.last_piece) {
+    HQL_ASSIGN(end, end_of(*span.last_piece));
+    last = std::max(last, end.time);
+  }
+  return Range{span.first, span.last, rounded_up(span.first_made), rounded_up(last)};
+}
+
+Status Catalog::with_inventory(const std::function<Status(const Inventory&)>& use) {
+  for (int listing = 1;; ++listing) {
+    HQL_ASSIGN(inventory, list());
+    Status used = use(inventory);
+    if (used || listing == kListingsMax) return used;
+    if (used.error().code != Code::kNotFound && used.error().code != Code::kCorrupt) return used;
+  }
+}
+
+void Catalog::mark_damaged(const std::string& key, const std::string& why) {
+  const base::MutexLock lock(mutex_);
+  damaged_[key] = why;
+}
+
+Damage Catalog::damage_in(const std::vector<Object>& objects) {
+  const base::MutexLock lock(mutex_);
+  Damage damage = damaged_;
+  for (const Object& object : objects) {
+    if (marks_ == Marks::kIgnored || !object.key.ends_with(kDamagedMark)) continue;
+    const std::string key(base::without_suffix(object.key, {kDamagedMark}));
+    damage.emplace(key, key + " in " + store_.name() + " was found damaged");
+  }
+  return damage;
+}
+
+Status Catalog::store_marks(const std::string& folder) {
+  for (const auto& [key, why] : damage_in({})) {
+    HQL_ASSIGN(work, WorkFolder::inside(folder));
+    HQL_TRY(put_text(store_, key + kDamagedMark, why + "\n", work->path()));
+    const base::MutexLock lock(mutex_);
+    damaged_.erase(key);
+  }
+  return {};
 }
 
 }  // namespace backup

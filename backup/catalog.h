@@ -1,41 +1,83 @@
-// What a store has: its backups, and the log between them. One thread, blocking.
+// Catalog: finds out what a store holds. It remembers only what cannot change: the contents of manifests and of pieces, and which
+// objects were found damaged. Any thread, also several at once; blocking.
 #pragma once
 
+#include <functional>
+#include <map>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
-#include "backup/manifest.h"
-#include "backup/moment.h"
-#include "backup/store.h"
-#include "base/env.h"
+#include "backup/inventory.h"
+#include "base/mutex.h"
 
 namespace backup {
 
-// A backup whose manifest is damaged.
-struct Unreadable {
-  std::string id;  // "": there is none
-  std::string why;
+using Damage = std::map<std::string, std::string>;  // keys of objects, and what is wrong, for people
+
+// The last entry of a piece of the log.
+struct PieceEnd {
+  base::Term term;
+  base::Micros time = 0;   // wall clock
+  base::Micros clock = 0;  // EntriesHead::clock
 };
-// All complete backups, the oldest first. `folder`: for a moment, for their manifests. Damaged ones are left out; `unreadable` gets the newest of
-// them. An error when the store does not answer for one of them.
-base::Result<std::vector<Manifest>> list_backups(base::Env& env, Store& store, const std::string& folder,
-                                                 Unreadable* unreadable = nullptr);
-// kNotFound names what there is.
-base::Result<Manifest> find_backup(base::Env& env, Store& store, const std::string& folder, const std::string& id);
-// The pieces of the log of a cluster, by their first entry; the longest first where several begin there.
-base::Result<std::vector<LogObject>> list_log(Store& store, std::uint64_t cluster);
-// The last entry of a cluster that the store has, in a backup or in a piece of the log; 0: none. `folder`: as for list_backups().
-base::Result<base::Index> last_stored(base::Env& env, Store& store, const std::string& folder, std::uint64_t cluster);
 
-// The objects of one backup, complete or not. Objects of others in the same place are left out.
-base::Result<std::vector<Object>> list_objects(Store& store, const std::string& id);
+// Every moment from `from_time` to `to_time` can be restored. The times are whole milliseconds.
+struct Range {
+  base::Index from_index;
+  base::Index to_index;
+  base::Micros from_time = 0;
+  base::Micros to_time = 0;
+};
 
-// These two remove only keys of our own format (own_keys.h).
-// Removes a backup, its manifest first. kNotFound: `id` is no id of a backup.
-base::Status remove_backup(Store& store, const std::string& id);
-// Removes backups that were made before `before` (wall clock), but never the newest one of a cluster, nor the one from which the stored log leads to
-// that time. Removes what backups that were not completed left two days ago or earlier, since another node may be at work on a newer one. Removes
-// the log that no backup needs any more. Returns how many backups went.
-base::Result<int> remove_old(base::Env& env, Store& store, const std::string& folder, base::Micros before);
+// Whether an object counts as damaged when the store has a mark beside it. A restore tries for itself: the node that wrote the mark may
+// have had a wrong key.
+enum class Marks : std::uint8_t { kIgnored, kBelieved };
+
+class Catalog {
+ public:
+  Catalog(Store& store, Keys keys, Marks marks = Marks::kIgnored)
+      : store_(store), keys_(std::move(keys)), marks_(marks) {}
+
+  [[nodiscard]] Store& store() const { return store_; }
+  [[nodiscard]] const Keys& keys() const { return keys_; }
+  // An error when the store does not answer. Damaged manifests are in the result.
+  base::Result<Inventory> list();
+  // Reads the piece. kNotFound: it was compacted or has expired. kCorrupt: from now on it counts as damaged. kConfig: unknown key.
+  base::Result<PieceEnd> end_of(const LogObject& piece);
+  // The same, without relying on an earlier read.
+  base::Result<PieceEnd> read_through(const LogObject& piece);
+  // Errors: those of end_of().
+  base::Result<Range> range_of(const Span& span);
+  // Lists the store and calls `use`; again while that fails because a piece has vanished or is damaged.
+  base::Status with_inventory(const std::function<base::Status(const Inventory&)>& use);
+  // From now on list() treats the object as unusable.
+  void mark_damaged(const std::string& key, const std::string& why);
+  // Moves what this catalog knows of damage into the store, so that other nodes and later processes know it too. `folder`: gets a work folder.
+  base::Status store_marks(const std::string& folder);
+
+ private:
+  using Version = std::pair<std::string, std::uint64_t>;  // key and size of an object
+  using Hole = std::pair<std::uint64_t, base::Index>;     // cluster, and the entry before missing ones
+
+  Damage damage_in(const std::vector<Object>& objects);
+  base::Status list_backups(Inventory& inventory);
+  base::Result<std::vector<base::Result<Manifest>>> fetch_manifests(const std::vector<Object>& objects);
+  base::Result<std::vector<Object>> list_log();
+  base::Status add_log(const std::vector<Object>& objects, Inventory& inventory);
+
+  Store& store_;
+  const Keys keys_;
+  const Marks marks_;
+  base::Mutex mutex_;
+  std::map<Version, Manifest> manifests_ GUARDED_BY(mutex_);
+  std::map<Version, PieceEnd> ends_ GUARDED_BY(mutex_);
+  std::set<Hole> holes_ GUARDED_BY(mutex_);  // of the last listing
+  Damage damaged_ GUARDED_BY(mutex_);
+};
+
+// The id in a key below kBackups.
+std::string id_in(const std::string& key);
 
 }  // namespace backup

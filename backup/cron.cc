@@ -46,10 +46,9 @@ int value_of(std::string text, const Field& field) {
 // Sets the bits of "1-5,10/20,*".
 template <std::size_t Size>
 Status read(const std::string& text, const Field& field, std::bitset<Size>& out) {
-  const base::Error wrong =
-      base::make_error(Code::kConfig, "backup_cron: " + std::string(field.name) + " \"" + text + "\": expected " +
-                                          std::to_string(field.low) + " to " + std::to_string(field.high) +
-                                          ", *, a list (1,2), a range (1-5) or steps (*/10)");
+  const base::Error wrong = base::make_error(
+      Code::kConfig, std::string(field.name) + " \"" + text + "\": expected " + std::to_string(field.low) + " to " +
+                         std::to_string(field.high) + ", *, a list (1,2), a range (1-5) or steps (*/10)");
   std::stringstream parts(text);
   std::string part;
   while (std::getline(parts, part, ',')) {
@@ -78,7 +77,7 @@ Result<Cron> Cron::parse(const std::string& text) {
   if (fields.size() != 6)
     return base::make_error(
         Code::kConfig,
-        "backup_cron: \"" + text +
+        "\"" + text +
             "\": expected \"sec min hour day month weekday\", as in \"0 30 2 * * *\" for every night at 02:30 UTC");
   Cron cron;
   HQL_TRY(read(fields[0], {"second", 0, 59}, cron.seconds_));
@@ -93,10 +92,10 @@ Result<Cron> Cron::parse(const std::string& text) {
 }
 
 std::optional<base::Micros> Cron::next(base::Micros time) const {
-  constexpr std::int64_t kDay = 86400;
+  constexpr std::int64_t kDaySeconds = 86400;
   const std::int64_t after = time / base::kSecond + 1;
   for (int day = 0; day < kDaysMax; ++day) {
-    const std::int64_t midnight = (after / kDay + day) * kDay;
+    const std::int64_t midnight = (after / kDaySeconds + day) * kDaySeconds;
     const std::time_t at = midnight;
     std::tm parts{};
     ::gmtime_r(&at, &parts);
@@ -104,7 +103,7 @@ std::optional<base::Micros> Cron::next(base::Micros time) const {
     const bool is_weekday = weekdays_.test(static_cast<std::size_t>(parts.tm_wday));
     const bool fits = any_day_ || any_weekday_ ? is_day && is_weekday : is_day || is_weekday;
     if (!fits || !months_.test(static_cast<std::size_t>(parts.tm_mon) + 1)) continue;
-    for (std::int64_t second = day == 0 ? after - midnight : 0; second < kDay; ++second)
+    for (std::int64_t second = day == 0 ? after - midnight : 0; second < kDaySeconds; ++second)
       if (hours_.test(static_cast<std::size_t>(second / 3600)) &&
           minutes_.test(static_cast<std::size_t>(second / 60 % 60)) &&
           seconds_.test(static_cast<std::size_t>(second % 60)))

@@ -46,7 +46,7 @@ class Parser final : public Output {
 
  private:
   [[nodiscard]] base::Error damaged() const {
-    return base::make_error(Code::kCorrupt, path_ + " holds no entries of a log, or only a part");
+    return base::make_error(Code::kCorrupt, path_ + " is damaged: it holds no log entries, or only a part");
   }
 
   Status read_head() {
@@ -120,9 +120,10 @@ Status EntriesWriter::finish() {
   return finished ? base::ok() : Status(finished.error());
 }
 
-Status read_entries(base::Env& env, const std::string& path, const Keys& keys, const EachEntry& each) {
-  Parser parser(path, each);
-  HQL_TRY(unpack(env, path, parser, keys));
+Status read_entries(Input& from, const Keys& keys, const EachEntry& each) {
+  const std::string name = from.name();
+  Parser parser(name, each);
+  HQL_TRY(unpack(from, parser, keys));
   return parser.finish();
 }
 

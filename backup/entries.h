@@ -36,6 +36,6 @@ class EntriesWriter {
 
 // Calls `each` for every entry of the file, until it returns false. kCorrupt, kConfig (the key is not known), and errors of `each`.
 using EachEntry = std::function<base::Result<bool>(const EntriesHead& head, const base::Entry& entry)>;
-base::Status read_entries(base::Env& env, const std::string& path, const Keys& keys, const EachEntry& each);
+base::Status read_entries(Input& from, const Keys& keys, const EachEntry& each);
 
 }  // namespace backup

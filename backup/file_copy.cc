@@ -10,11 +10,16 @@ using base::Status;
 Status copy_file(base::Env& env, const std::string& from, const std::string& to, bool durable) {
   HQL_ASSIGN(in, FileInput::open(env, from));
   HQL_ASSIGN(out, FileOutput::create(env, to));
+  HQL_TRY(copy(*in, *out));
+  return durable ? out->sync() : base::ok();
+}
+
+Status copy(Input& from, Output& to) {
   base::Bytes piece(kPieceSize);
   for (;;) {
-    HQL_ASSIGN(size, in->read(piece));
-    if (size == 0) return durable ? out->sync() : base::ok();
-    HQL_TRY(out->write(base::ByteView(piece).first(size)));
+    HQL_ASSIGN(size, from.read(piece));
+    if (size == 0) return {};
+    HQL_TRY(to.write(base::ByteView(piece).first(size)));
   }
 }
 
@@ -41,10 +46,10 @@ Result<std::size_t> FileInput::read(base::MutableByteView out) {
   return size;
 }
 
-Status FileInput::read_all(base::MutableByteView out) {
+Status Input::read_all(base::MutableByteView out) {
   HQL_ASSIGN(size, read(out));
   if (size == out.size()) return {};
-  return base::make_error(Code::kCorrupt, path_ + " ends at byte " + std::to_string(at_) + ", before it is complete");
+  return base::make_error(Code::kCorrupt, name() + " is damaged: its end is missing");
 }
 
 }  // namespace backup

@@ -36,20 +36,30 @@ class FileOutput final : public Output {
 };
 
 // Reads one piece after the other.
-class FileInput {
+class Input {
+ public:
+  virtual ~Input() = default;
+  // Fills `out` as far as the input goes; returns how many bytes there were.
+  virtual base::Result<std::size_t> read(base::MutableByteView out) = 0;
+  // Fills all of `out`. kCorrupt: the input ends before.
+  base::Status read_all(base::MutableByteView out);
+  [[nodiscard]] virtual std::string name() const = 0;  // for errors
+};
+
+class FileInput final : public Input {
  public:
   static base::Result<std::unique_ptr<FileInput>> open(base::Env& env, const std::string& path);
   FileInput(std::unique_ptr<base::File> file, std::string path) : file_(std::move(file)), path_(std::move(path)) {}
-  // Fills `out` as far as the file goes; returns how many bytes there were.
-  base::Result<std::size_t> read(base::MutableByteView out);
-  // Fills all of `out`. kCorrupt: the file ends before.
-  base::Status read_all(base::MutableByteView out);
-  [[nodiscard]] const std::string& path() const { return path_; }
+  base::Result<std::size_t> read(base::MutableByteView out) override;
+  [[nodiscard]] std::string name() const override { return path_; }
 
  private:
   std::unique_ptr<base::File> file_;
   const std::string path_;
   std::uint64_t at_ = 0;
 };
+
+// Writes all that `from` has left.
+base::Status copy(Input& from, Output& to);
 
 }  // namespace backup

@@ -21,18 +21,10 @@ class FolderStore final : public Store {
   std::string name() const override { return "folder " + path_; }
 
   Status put(const std::string& key, const std::string& path) override {
-    HQL_TRY(make_folders(key));
-    const std::string to = path_ + "/" + key;
-    if (Status copied = copy_file(env_, path, to + kUnfinished, true); !copied) {
-      static_cast<void>(env_.remove(to + kUnfinished));  // a full disk needs the room
-      return copied;
-    }
-    HQL_TRY(env_.rename(to + kUnfinished, to));
-    return env_.sync_dir(to.substr(0, to.rfind('/')));
-  }
-
-  Status get(const std::string& key, const std::string& path) override {
-    return copy_file(env_, path_ + "/" + key, path, false);
+    Status stored = put_once(key, path);
+    // remove() may have taken an empty folder on the way, or another node has stored the same key.
+    if (!stored && stored.error().code == Code::kNotFound) stored = put_once(key, path);
+    return stored;
   }
 
   Result<base::Bytes> read(const std::string& key, std::uint64_t offset, std::size_t length) override {
@@ -40,11 +32,12 @@ class FolderStore final : public Store {
     base::Bytes bytes(length);
     HQL_ASSIGN(size, file->read(offset, bytes));
     bytes.resize(size);
-    return std::move(bytes);
+    return bytes;
   }
 
   Result<std::vector<Object>> list(const std::string& prefix) override {
     std::vector<Object> found;
+    HQL_TRY(make_root());
     HQL_TRY(add(found, "", prefix));
     std::sort(found.begin(), found.end(), [](const Object& a, const Object& b) { return a.key < b.key; });
     return found;
@@ -63,7 +56,31 @@ class FolderStore final : public Store {
   }
 
  private:
+  Status put_once(const std::string& key, const std::string& path) {
+    HQL_TRY(make_folders(key));
+    const std::string to = path_ + "/" + key;
+    if (Status copied = copy_file(env_, path, to + kUnfinished, true); !copied) {
+      static_cast<void>(env_.remove(to + kUnfinished));  // a full disk needs the room
+      return copied;
+    }
+    HQL_TRY(env_.rename(to + kUnfinished, to));
+    return env_.sync_dir(to.substr(0, to.rfind('/')));
+  }
+
+  Status make_root() {
+    if (env_.list(path_)) return {};
+    for (std::size_t end = path_.find('/', 1); end != std::string::npos; end = path_.find('/', end + 1))
+      static_cast<void>(env_.make_dir(path_.substr(0, end)));  // whether that was right shows the next one
+    const Status made = env_.make_dir(path_);
+    const auto names = made ? env_.list(path_) : made.error();
+    if (names) return {};
+    const Code code = names.error().code;
+    return base::make_error(code == Code::kNotFound ? Code::kIo : code,
+                            name() + " cannot be used: " + names.error().message + "; check backup_dir");
+  }
+
   Status make_folders(const std::string& key) {
+    HQL_TRY(make_root());
     for (std::size_t end = key.find('/'); end != std::string::npos; end = key.find('/', end + 1))
       HQL_TRY(env_.make_dir(path_ + "/" + key.substr(0, end)));
     return {};
@@ -82,8 +99,10 @@ class FolderStore final : public Store {
       if (env_.list(path_ + "/" + key)) {
         HQL_TRY(add(found, key + "/", prefix));
       } else if (key.size() >= prefix.size()) {
-        HQL_ASSIGN(file, env_.open(path_ + "/" + key, base::OpenMode::kReadOnly));
-        HQL_ASSIGN(bytes, file->size());
+        const auto file = env_.open(path_ + "/" + key, base::OpenMode::kReadOnly);
+        if (!file && file.error().code == Code::kNotFound) continue;  // removed meanwhile
+        if (!file) return file.error();
+        HQL_ASSIGN(bytes, (*file)->size());
         found.push_back({key, bytes});
       }
     }
@@ -96,11 +115,8 @@ class FolderStore final : public Store {
 
 }  // namespace
 
-Result<std::unique_ptr<Store>> open_folder(base::Env& env, const std::string& path) {
-  for (std::size_t end = path.find('/', 1); end != std::string::npos; end = path.find('/', end + 1))
-    static_cast<void>(env.make_dir(path.substr(0, end)));  // whether that was right shows the next one
-  HQL_TRY(env.make_dir(path));
-  return std::unique_ptr<Store>(std::make_unique<FolderStore>(env, path));
+std::unique_ptr<Store> open_folder(base::Env& env, const std::string& path) {
+  return std::make_unique<FolderStore>(env, path);
 }
 
 }  // namespace backup

@@ -1,4 +1,5 @@
 // See http.h. libcurl's functions are looked up by name: nothing links it.
+// A transfer runs in our own loop over the multi interface, because curl_easy_perform() looks at a stop flag only once a second.
 #include "backup/http.h"
 
 #include <curl/curl.h>
@@ -9,6 +10,8 @@
 #include <memory>
 #include <optional>
 
+#include "base/posix_env.h"
+
 namespace backup {
 namespace {
 
@@ -17,14 +20,13 @@ using base::Result;
 using base::Status;
 
 constexpr std::size_t kBodyMax = std::size_t{16} << 20;
-constexpr long kConnectSeconds = 15;
-constexpr long kSilentSeconds = 60;  // an exchange that moves nothing for so long has failed
+constexpr int kPollMs = 40;               // between two looks at the stop flags
+constexpr long kBufferSize = 256L << 10;  // of a large transfer; libcurl's default costs more system calls
 
 struct Library {
   decltype(&curl_global_init) global_init;
   decltype(&curl_easy_init) init;
   decltype(&curl_easy_setopt) setopt;
-  decltype(&curl_easy_perform) perform;
   decltype(&curl_easy_getinfo) getinfo;
   decltype(&curl_easy_cleanup) cleanup;
   decltype(&curl_easy_reset) reset;
@@ -32,25 +34,41 @@ struct Library {
   decltype(&curl_slist_append) append;
   decltype(&curl_slist_free_all) free_list;
   decltype(&curl_getdate) date_of;
+  decltype(&curl_multi_init) multi_init;
+  decltype(&curl_multi_cleanup) multi_cleanup;
+  decltype(&curl_multi_add_handle) add;
+  decltype(&curl_multi_remove_handle) remove;
+  decltype(&curl_multi_perform) perform;
+  decltype(&curl_multi_poll) poll;
+  decltype(&curl_multi_info_read) outcome;
 };
-
-template <class Function>
-bool look_up(void* library, const char* name, Function& out) {
-  out = reinterpret_cast<Function>(::dlsym(library, name));
-  return out != nullptr;
-}
 
 std::optional<Library> load() {
   void* const handle = ::dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
   if (handle == nullptr) return std::nullopt;
+  bool whole = true;
+  const auto look_up = [&]<class Function>(const char* name, Function& out) {
+    out = reinterpret_cast<Function>(::dlsym(handle, name));
+    whole = whole && out != nullptr;
+  };
   Library curl{};
-  const bool whole =
-      look_up(handle, "curl_global_init", curl.global_init) && look_up(handle, "curl_easy_init", curl.init) &&
-      look_up(handle, "curl_easy_setopt", curl.setopt) && look_up(handle, "curl_easy_perform", curl.perform) &&
-      look_up(handle, "curl_easy_getinfo", curl.getinfo) && look_up(handle, "curl_easy_cleanup", curl.cleanup) &&
-      look_up(handle, "curl_easy_reset", curl.reset) && look_up(handle, "curl_easy_strerror", curl.text_of) &&
-      look_up(handle, "curl_slist_append", curl.append) && look_up(handle, "curl_slist_free_all", curl.free_list) &&
-      look_up(handle, "curl_getdate", curl.date_of);
+  look_up("curl_global_init", curl.global_init);
+  look_up("curl_easy_init", curl.init);
+  look_up("curl_easy_setopt", curl.setopt);
+  look_up("curl_easy_getinfo", curl.getinfo);
+  look_up("curl_easy_cleanup", curl.cleanup);
+  look_up("curl_easy_reset", curl.reset);
+  look_up("curl_easy_strerror", curl.text_of);
+  look_up("curl_slist_append", curl.append);
+  look_up("curl_slist_free_all", curl.free_list);
+  look_up("curl_getdate", curl.date_of);
+  look_up("curl_multi_init", curl.multi_init);
+  look_up("curl_multi_cleanup", curl.multi_cleanup);
+  look_up("curl_multi_add_handle", curl.add);
+  look_up("curl_multi_remove_handle", curl.remove);
+  look_up("curl_multi_perform", curl.perform);
+  look_up("curl_multi_poll", curl.poll);
+  look_up("curl_multi_info_read", curl.outcome);
   if (!whole || curl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) return std::nullopt;
   return curl;
 }
@@ -60,119 +78,223 @@ const std::optional<Library>& library() {
   return loaded;
 }
 
-// What a request gets back, filled by libcurl's callbacks, which must not throw.
-struct Receiver {
-  const Library& curl;
-  CURL* handle;
-  Output* to;
-  HttpAnswer answer;
-  Status failed;
-};
+base::Error out_of_memory() { return base::make_error(Code::kInternal, "libcurl: no memory"); }
 
-std::size_t on_body(char* data, std::size_t, std::size_t size, void* context) noexcept {
-  Receiver& into = *static_cast<Receiver*>(context);
-  try {
-    long status = 0;
-    into.curl.getinfo(into.handle, CURLINFO_RESPONSE_CODE, &status);
-    const std::string_view bytes(data, size);
-    if (into.to != nullptr && status >= 200 && status < 300) {
-      into.failed = into.to->write(base::view_of(bytes));
-      return into.failed ? size : 0;
+// One request and its answer.
+class Transfer {
+ public:
+  Transfer(const Library& curl, CURLM* multi, CURL* easy, const HttpRequest& request)
+      : curl_(curl), multi_(multi), easy_(easy), request_(request) {}
+  ~Transfer() {
+    curl_.remove(multi_, easy_);
+    curl_.reset(easy_);  // the options, not the connection
+    curl_.free_list(headers_);
+  }
+  Transfer(const Transfer&) = delete;
+  Transfer& operator=(const Transfer&) = delete;
+
+  Result<HttpAnswer> run() {
+    for (const std::string& header : request_.headers) {
+      curl_slist* const longer = curl_.append(headers_, header.c_str());
+      if (longer == nullptr) return out_of_memory();
+      headers_ = longer;
     }
-    if (into.answer.body.size() + size > kBodyMax) return 0;
-    into.answer.body += bytes;
-    return size;
-  } catch (...) {
-    return 0;
+    set_options();
+    set_body();
+    if (curl_.add(multi_, easy_) != CURLM_OK) return out_of_memory();
+    HQL_ASSIGN(code, drive());
+    HQL_TRY(failed_);
+    if (code == CURLE_SSL_CACERT_BADFILE && !request_.ca_file.empty())
+      return base::make_error(Code::kConfig, request_.ca_file + ": expected a readable file of PEM certificates");
+    if (code != CURLE_OK && !enough_) return failure(curl_.text_of(code));
+    curl_.getinfo(easy_, CURLINFO_RESPONSE_CODE, &answer_.status);
+    if (request_.to != nullptr && answer_.succeeded()) {
+      if (!started_) HQL_TRY(request_.to->start(answer_));
+      HQL_TRY(request_.to->finish());
+    }
+    return std::move(answer_);
   }
-}
 
-// The value of the header `name` (in small letters, with its colon); {}: this line has another one.
-std::optional<std::string> value_of(std::string_view line, std::string_view name) {
-  if (line.size() < name.size() || !std::equal(name.begin(), name.end(), line.begin(), [](char a, char b) {
-        return a == std::tolower(static_cast<unsigned char>(b));
-      }))
-    return std::nullopt;
-  const std::size_t begin = line.find_first_not_of(' ', name.size());
-  const std::size_t end = line.find_last_not_of(" \r\n");
-  return begin == std::string_view::npos || end < begin ? std::string()
-                                                        : std::string(line.substr(begin, end - begin + 1));
-}
-
-std::size_t on_header(char* data, std::size_t, std::size_t size, void* context) noexcept {
-  Receiver& into = *static_cast<Receiver*>(context);
-  try {
-    const std::string_view line(data, size);
-    if (auto etag = value_of(line, "etag:")) into.answer.etag = std::move(*etag);
-    if (const auto date = value_of(line, "date:"))
-      into.answer.date = std::max<std::int64_t>(0, into.curl.date_of(date->c_str(), nullptr));
-    return size;
-  } catch (...) {
-    return 0;
+ private:
+  void set_options() {
+    curl_.setopt(easy_, CURLOPT_URL, request_.url.c_str());
+    curl_.setopt(easy_, CURLOPT_CUSTOMREQUEST, request_.method.c_str());
+    curl_.setopt(easy_, CURLOPT_HTTPHEADER, headers_);
+    curl_.setopt(easy_, CURLOPT_NOSIGNAL, 1L);
+    curl_.setopt(easy_, CURLOPT_PATH_AS_IS, 1L);  // the signature is over the path as it is
+    curl_.setopt(easy_, CURLOPT_CONNECTTIMEOUT, request_.connect_seconds_max);
+    curl_.setopt(easy_, CURLOPT_TIMEOUT, request_.seconds_max);
+    curl_.setopt(easy_, CURLOPT_WRITEFUNCTION, on_body);
+    curl_.setopt(easy_, CURLOPT_WRITEDATA, this);
+    curl_.setopt(easy_, CURLOPT_HEADERFUNCTION, on_header);
+    curl_.setopt(easy_, CURLOPT_HEADERDATA, this);
+#if LIBCURL_VERSION_NUM >= 0x075700
+    curl_.setopt(easy_, CURLOPT_QUICK_EXIT, 1L);  // an interrupted transfer does not wait for the DNS
+#endif
+    if (request_.to != nullptr) curl_.setopt(easy_, CURLOPT_BUFFERSIZE, kBufferSize);
+    if (request_.direct) curl_.setopt(easy_, CURLOPT_PROXY, "");
+    if (!request_.ca_file.empty()) {
+      curl_.setopt(easy_, CURLOPT_CAINFO, request_.ca_file.c_str());
+      curl_.setopt(easy_, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+    }
   }
-}
 
-// Called some times a second; 1 ends the transfer.
-int on_progress(void* context, curl_off_t, curl_off_t, curl_off_t, curl_off_t) noexcept {
-  const auto* const stopping = static_cast<const std::atomic<bool>*>(context);
-  return stopping != nullptr && stopping->load() ? 1 : 0;
-}
+  void set_body() {
+    if (request_.file.file != nullptr) {
+      curl_.setopt(easy_, CURLOPT_UPLOAD, 1L);
+      curl_.setopt(easy_, CURLOPT_INFILESIZE_LARGE, static_cast<curl_off_t>(request_.file.size));
+      curl_.setopt(easy_, CURLOPT_READFUNCTION, on_read);
+      curl_.setopt(easy_, CURLOPT_READDATA, this);
+      curl_.setopt(easy_, CURLOPT_SEEKFUNCTION, on_seek);
+      curl_.setopt(easy_, CURLOPT_SEEKDATA, this);
+      if (request_.file.size > kBufferSize) curl_.setopt(easy_, CURLOPT_UPLOAD_BUFFERSIZE, kBufferSize);
+    } else if (request_.method == "PUT" || request_.method == "POST") {
+      curl_.setopt(easy_, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request_.body.size()));
+      curl_.setopt(easy_, CURLOPT_POSTFIELDS, request_.body.empty() ? "" : base::text_of(request_.body).data());
+    } else if (request_.method == "HEAD") {
+      curl_.setopt(easy_, CURLOPT_NOBODY, 1L);
+    }
+  }
+
+  // Runs the transfer until libcurl is done with it, it is interrupted, or it has been silent for too long.
+  Result<CURLcode> drive() {
+    curl_off_t moved = 0;
+    base::Micros moved_at = base::now();
+    while (!request_.interrupted()) {
+      int count = 0;
+      if (curl_.perform(multi_, &count) != CURLM_OK) return out_of_memory();
+      if (const CURLMsg* const done = curl_.outcome(multi_, &count)) return done->data.result;
+      if (const curl_off_t total = bytes_moved(); total != moved) {
+        moved = total;
+        moved_at = base::now();
+      } else if (base::now() - moved_at > request_.silent_seconds_max * base::kSecond) {
+        return failure("Timeout was reached: nothing moved for " + std::to_string(request_.silent_seconds_max) + " s");
+      }
+      if (curl_.poll(multi_, nullptr, 0, kPollMs, nullptr) != CURLM_OK) return out_of_memory();
+    }
+    return interruption();
+  }
+
+  [[nodiscard]] curl_off_t bytes_moved() const {
+    curl_off_t up = 0;
+    curl_off_t down = 0;
+    curl_.getinfo(easy_, CURLINFO_SIZE_UPLOAD_T, &up);
+    curl_.getinfo(easy_, CURLINFO_SIZE_DOWNLOAD_T, &down);
+    return up + down;
+  }
+
+  [[nodiscard]] base::Error failure(const std::string& why) const {
+    return base::make_error(Code::kIo,
+                            request_.method + " " + request_.url.substr(0, request_.url.find('?')) + ": " + why);
+  }
+
+  // False ends the transfer.
+  bool take_body(std::string_view bytes) {
+    curl_.getinfo(easy_, CURLINFO_RESPONSE_CODE, &answer_.status);
+    if (request_.to == nullptr || !answer_.succeeded()) {
+      if (answer_.body.size() + bytes.size() > kBodyMax) failed_ = failure("the answer is larger than 16 MiB");
+      if (failed_) answer_.body += bytes;
+      return failed_.has_value();
+    }
+    if (!std::exchange(started_, true)) failed_ = request_.to->start(answer_);
+    if (!failed_) return false;
+    enough_ = !request_.to->take(base::view_of(bytes));
+    return !enough_;
+  }
+
+  // libcurl limits the size of all headers together.
+  void take_header(std::string_view line) {
+    if (line.starts_with("HTTP/")) {  // a proxy's answer, or "100 Continue", may have come before
+      answer_ = {};
+      return;
+    }
+    const std::size_t colon = line.find(':');
+    const std::size_t begin = line.find_first_not_of(" \t\r\n", colon + 1);
+    if (colon == std::string_view::npos || begin == std::string_view::npos) return;
+    std::string name(line.substr(0, colon));
+    for (char& letter : name) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+    std::string value(line.substr(begin, line.find_last_not_of(" \t\r\n") - begin + 1));
+    if (name == "date") answer_.date = std::max<std::int64_t>(0, curl_.date_of(value.c_str(), nullptr));
+    answer_.headers[name] = std::move(value);
+  }
+
+  std::size_t give_body(base::MutableByteView out) {
+    const FileSlice& slice = request_.file;
+    out = out.first(std::min<std::uint64_t>(out.size(), slice.size - sent_));
+    const auto size = slice.file->read(slice.offset + sent_, out);
+    if (!size) failed_ = size.error();
+    if (size && *size < out.size()) failed_ = failure("the file became shorter while it was sent");
+    if (!failed_) return CURL_READFUNC_ABORT;
+    sent_ += out.size();
+    return out.size();
+  }
+
+  // libcurl's callbacks, which must not throw.
+  static std::size_t on_body(char* data, std::size_t, std::size_t size, void* self) noexcept {
+    try {
+      return static_cast<Transfer*>(self)->take_body({data, size}) ? size : 0;
+    } catch (...) {
+      return 0;
+    }
+  }
+  static std::size_t on_header(char* data, std::size_t, std::size_t size, void* self) noexcept {
+    try {
+      static_cast<Transfer*>(self)->take_header({data, size});
+      return size;
+    } catch (...) {
+      return 0;
+    }
+  }
+  static std::size_t on_read(char* data, std::size_t, std::size_t size, void* self) noexcept {
+    try {
+      return static_cast<Transfer*>(self)->give_body({reinterpret_cast<std::byte*>(data), size});
+    } catch (...) {
+      return CURL_READFUNC_ABORT;
+    }
+  }
+  // libcurl rewinds the body when a kept connection turns out to be closed.
+  static int on_seek(void* self, curl_off_t offset, int origin) noexcept {
+    if (origin != SEEK_SET || offset != 0) return CURL_SEEKFUNC_FAIL;
+    static_cast<Transfer*>(self)->sent_ = 0;
+    return CURL_SEEKFUNC_OK;
+  }
+
+  const Library& curl_;
+  CURLM* const multi_;
+  CURL* const easy_;
+  const HttpRequest& request_;
+  curl_slist* headers_ = nullptr;
+  HttpAnswer answer_;
+  Status failed_;           // in a callback
+  std::uint64_t sent_ = 0;  // bytes of `request_.file`
+  bool started_ = false;    // `request_.to` has seen the head
+  bool enough_ = false;     // `request_.to` has ended the transfer
+};
 
 }  // namespace
 
+bool HttpRequest::interrupted() const {
+  return (stopping != nullptr && stopping->load()) || (cancelled != nullptr && cancelled->load());
+}
+
+base::Error interruption() { return base::make_error(Code::kStopped, "the node is stopping; the transfer was ended"); }
+
 HttpClient::HttpClient() = default;
 HttpClient::~HttpClient() {
-  if (handle_ != nullptr) library()->cleanup(handle_);
+  if (easy_ != nullptr) library()->cleanup(easy_);
+  if (multi_ != nullptr) library()->multi_cleanup(multi_);
 }
 
 Result<HttpAnswer> HttpClient::send(const HttpRequest& request) {
   const auto& curl = library();
   if (!curl)
-    return base::make_error(
-        Code::kConfig,
-        "requests to a server need libcurl, which this system does not have; install the package libcurl4");
-  if (handle_ == nullptr) handle_ = curl->init();
-  if (handle_ == nullptr) return base::make_error(Code::kInternal, "libcurl: no memory");
-  CURL* const easy = handle_;
-  curl->reset(easy);  // the options, not the connection
-  std::unique_ptr<curl_slist, decltype(curl->free_list)> headers(nullptr, curl->free_list);
-  for (const std::string& header : request.headers) {
-    curl_slist* const longer = curl->append(headers.get(), header.c_str());
-    if (longer == nullptr) return base::make_error(Code::kInternal, "libcurl: no memory");
-    static_cast<void>(headers.release());
-    headers.reset(longer);
-  }
-  Receiver receiver{*curl, easy, request.to, {}, {}};
-  curl->setopt(easy, CURLOPT_URL, request.url.c_str());
-  curl->setopt(easy, CURLOPT_CUSTOMREQUEST, request.method.c_str());
-  curl->setopt(easy, CURLOPT_HTTPHEADER, headers.get());
-  curl->setopt(easy, CURLOPT_NOSIGNAL, 1L);
-  curl->setopt(easy, CURLOPT_PATH_AS_IS, 1L);  // the signature is over the path as it is
-  curl->setopt(easy, CURLOPT_CONNECTTIMEOUT, kConnectSeconds);
-  curl->setopt(easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
-  curl->setopt(easy, CURLOPT_LOW_SPEED_TIME, kSilentSeconds);
-  curl->setopt(easy, CURLOPT_TIMEOUT, request.seconds_max);
-  curl->setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
-  curl->setopt(easy, CURLOPT_WRITEDATA, &receiver);
-  curl->setopt(easy, CURLOPT_HEADERFUNCTION, on_header);
-  curl->setopt(easy, CURLOPT_HEADERDATA, &receiver);
-  curl->setopt(easy, CURLOPT_NOPROGRESS, 0L);
-  curl->setopt(easy, CURLOPT_XFERINFOFUNCTION, on_progress);
-  curl->setopt(easy, CURLOPT_XFERINFODATA, request.stopping);
-  if (request.method == "PUT" || request.method == "POST") {
-    curl->setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request.body.size()));
-    curl->setopt(easy, CURLOPT_POSTFIELDS, request.body.empty() ? "" : base::text_of(request.body).data());
-  }
-  if (request.method == "HEAD") curl->setopt(easy, CURLOPT_NOBODY, 1L);
-  const CURLcode code = curl->perform(easy);
-  if (!receiver.failed) return receiver.failed.error();
-  if (code == CURLE_ABORTED_BY_CALLBACK)
-    return base::make_error(Code::kStopped, "the node is stopping; the transfer was ended");
-  if (code != CURLE_OK)
-    return base::make_error(
-        Code::kIo, request.method + " " + request.url.substr(0, request.url.find('?')) + ": " + curl->text_of(code));
-  curl->getinfo(easy, CURLINFO_RESPONSE_CODE, &receiver.answer.status);
-  return std::move(receiver.answer);
+    return base::make_error(Code::kConfig,
+                            "requests to a server need libcurl 7.66 or later, which this system does not have; install "
+                            "the package libcurl4");
+  if (easy_ == nullptr) easy_ = curl->init();
+  if (multi_ == nullptr) multi_ = curl->multi_init();
+  if (easy_ == nullptr || multi_ == nullptr) return out_of_memory();
+  return Transfer(*curl, multi_, easy_, request).run();
 }
 
 }  // namespace backup

@@ -4,15 +4,12 @@
 #include <poll.h>
 
 #include <algorithm>
-#include <string_view>
 
-#include "backup/catalog.h"
 #include "backup/database_copy.h"
+#include "backup/digest.h"
 #include "backup/packed.h"
-#include "backup/packed_check.h"
 #include "backup/replay.h"
-#include "base/file_names.h"
-#include "base/posix_env.h"
+#include "backup/workers.h"
 #include "cache/saved.h"
 
 namespace backup {
@@ -24,49 +21,54 @@ using base::Status;
 
 constexpr int kPauseMs = 20;  // before the log is asked again for what is not there yet
 
-bool is_work_file(std::string_view name) {
-  for (const std::string_view known :
-       {"back", "found.json", "manifest.json", "manifest.json.tmp", "shared", "shared.tmp", "shared.zst", ".log",
-        ".shared", ".shared.zst", "former", "state", "state.tmp"})
-    if (name == known) return true;
-  // Replay::path(), and the files beside it.
-  const std::string_view database = base::without_suffix(name, {".zst", ".chain", "-wal", "-shm", "-journal"});
-  return database.starts_with('.') && base::is_decimal(database.substr(1));
-}
+// Shows what is read to a function, whose error ends the read.
+class WatchedInput final : public Input {
+ public:
+  WatchedInput(Input& input, std::function<Status(base::ByteView)> watch) : input_(input), watch_(std::move(watch)) {}
+  Result<std::size_t> read(base::MutableByteView out) override {
+    HQL_ASSIGN(size, input_.read(out));
+    HQL_TRY(watch_(out.first(size)));
+    return size;
+  }
+  [[nodiscard]] std::string name() const override { return input_.name(); }
+
+ private:
+  Input& input_;
+  const std::function<Status(base::ByteView)> watch_;
+};
 
 class Maker {
  public:
-  Maker(base::SpareRoom& env, Source& source, const MakerParams& params)
-      : env_(env), source_(source), params_(params), stores_(params.stores) {}
+  Maker(base::SpareRoom& env, Source& source, const MakerParams& params, const std::string& folder)
+      : env_(env), source_(source), params_(params), folder_(folder) {}
 
-  Result<Made> run() {
-    HQL_TRY(empty_folder(env_, params_.folder));
+  Result<PackedBackup> run() {
     HQL_ASSIGN(record, source_.begin());
     std::uint64_t bytes = 0;
     for (const node::CatalogueRow& row : record.catalogue.rows) bytes += std::uint64_t{row.size} * row.page_size;
     HQL_TRY(env_.want(bytes));
-    Manifest manifest;
-    manifest.cluster = source_.node().status().cluster_id;
+    PackedBackup backup;
+    Manifest& manifest = backup.manifest;
+    manifest.cluster = source_.cluster();
     manifest.node = source_.node().config().node_id;
     for (const node::CatalogueRow& row : record.catalogue.rows) HQL_TRY(copy(row));
     HQL_ASSIGN(replay, bring_to_one_index(record));
-    source_.end();  // the log need not wait for what is stored now
+    replay->close_files();
+    source_.end();  // the log need not wait for what is packed now
     manifest.clock = source_.clock();
-    HQL_TRY(replay->check());
     manifest.catalogue = replay->ledger().catalogue();
+    manifest.catalogue.shared = manifest.catalogue.at.index;
     manifest.made = manifest.catalogue.time + manifest.clock;
     manifest.id = backup_id(env_.wall_clock(), manifest.catalogue.at.index);
     manifest.key = params_.keys.active();
-    if (const Status stored = store(manifest, *replay); !stored) {
-      for (Store* const store : stores_) static_cast<void>(remove_backup(*store, manifest.id));
-      return stored.error();
-    }
-    HQL_TRY(empty_folder(env_, params_.folder));
-    return Made{std::move(manifest), stores_, everywhere_};
+    for (const node::CatalogueRow& row : manifest.catalogue.rows) HQL_TRY(pack_database(row, backup));
+    HQL_TRY(pack_shared(*replay, backup));
+    for (const PackedFile& file : backup.files) manifest.bytes += file.object.bytes;
+    return backup;
   }
 
  private:
-  [[nodiscard]] std::string path(base::DatabaseId db) const { return params_.folder + "/." + std::to_string(db.value); }
+  [[nodiscard]] std::string path(base::DatabaseId db) const { return folder_ + "/." + std::to_string(db.value); }
 
   Status copy(const node::CatalogueRow& row) {
     params_.progress("copying " + row.name);
@@ -83,7 +85,7 @@ class Maker {
       const auto loaded = cache::read_file(env_, record.shared, *shared);
       if (!loaded) return loaded.error();
     }
-    auto replay = std::make_unique<Replay>(env_, params_.folder, record.catalogue, std::move(shared));
+    auto replay = std::make_unique<Replay>(env_, folder_, record.catalogue, std::move(shared));
     // The status may be older than the copies, and those must all be behind us at the end (R14).
     const base::Index target = std::max(source_.node().status().commit_index, newest_);
     // Between two chains, where a catalogue can be taken (R15).
@@ -99,119 +101,53 @@ class Maker {
     return replay;
   }
 
-  // Stores an object, and reads it back: what counts is what can be had again.
-  Status put(Manifest& manifest, const std::string& key, const std::string& packed) {
-    HQL_ASSIGN(written, hash_file(env_, packed));
-    manifest.bytes += written.size;
-    ++objects_;
-    HQL_TRY(for_each_store(manifest.id, [&](Store& store) { return put_into(store, key, packed, written); }));
-    return env_.remove(packed);
-  }
-
-  Status put_into(Store& store, const std::string& key, const std::string& packed, const FileHash& written) {
-    const std::string back = params_.folder + "/back";
-    HQL_TRY(store.put(key, packed));
-    FileHash read;
-    for (int look = 0; look < 2 && !(read == written); ++look) {  // the way back may have changed it
-      HQL_TRY(store.get(key, back));
-      HQL_ASSIGN(hash, hash_file(env_, back));
-      HQL_TRY(env_.remove(back));
-      read = hash;
-    }
-    if (read == written) return {};
-    return base::make_error(
-        Code::kCorrupt, store.name() + " does not return " + key + " as it was stored: " + std::to_string(read.size) +
-                            " bytes of " + std::to_string(written.size) + ", or others; the backup does not count");
-  }
-
-  // A store that fails gets no more of this backup, and loses what it has of it. An error when none is left.
-  template <class Do>
-  Status for_each_store(const std::string& id, const Do& act) {
-    for (Store* const store : std::vector<Store*>(stores_)) {
+  Status pack_database(const node::CatalogueRow& row, PackedBackup& backup) {
+    const std::string plain = path(row.id);
+    Workers checker(1);
+    auto checked = checker.run([&] { return params_.check(plain, row.name); });
+    HQL_ASSIGN(file, FileInput::open(env_, plain));
+    Digest digest(row.page_size);
+    const std::uint64_t total = std::max<std::uint64_t>(1, std::uint64_t{row.size} * row.page_size);
+    std::uint64_t done = 0;
+    WatchedInput input(*file, [&](base::ByteView bytes) -> Status {
+      done += bytes.size();
+      params_.progress("packing " + row.name + ", " + std::to_string(done * 100 / total) + "%");
       HQL_TRY(source_.may_go_on());
-      const Status done = act(*store);
-      if (done) continue;
-      HQL_TRY(source_.may_go_on());
-      static_cast<void>(remove_backup(*store, id));
-      std::erase(stores_, store);
-      if (everywhere_) everywhere_ = done;
-      if (stores_.empty()) return everywhere_;
-    }
-    return {};
-  }
-
-  Status store(Manifest& manifest, const Replay& replay) {
-    HQL_TRY(store_databases(manifest, replay));
-    HQL_TRY(store_shared(manifest, replay));
-    return store_manifest(manifest);
-  }
-
-  Status store_databases(Manifest& manifest, const Replay& replay) {
-    for (const node::CatalogueRow& row : manifest.catalogue.rows) {
-      params_.progress("storing " + row.name);
-      HQL_TRY(source_.may_go_on());
-      const std::string plain = replay.path(row.id);
-      HQL_TRY(params_.check(plain, row.name));
-      const std::string packed = plain + ".zst";
-      HQL_TRY(pack(env_, plain, packed, params_.keys));
-      HQL_TRY(env_.remove(plain));
-      HQL_TRY(check_packed(env_, packed, params_.keys, row));
-      HQL_TRY(put(manifest, database_key(manifest.id, row.name), packed));
-    }
-    return {};
-  }
-
-  Status store_shared(Manifest& manifest, const Replay& replay) {
-    manifest.catalogue.shared = manifest.catalogue.at.index;
-    const std::string plain = params_.folder + "/shared";
-    HQL_TRY(cache::write_file(env_, plain, cache::save(*replay.ledger().shared(), manifest.catalogue.at.index)));
-    HQL_TRY(pack(env_, plain, plain + ".zst", params_.keys));
-    return put(manifest, shared_key(manifest.id), plain + ".zst");
-  }
-
-  Status store_manifest(Manifest& manifest) {
-    const std::string text = to_json(manifest);
-    HQL_TRY(base::write_file_atomic(env_, params_.folder, "manifest.json", base::view_of(text)));
-    return for_each_store(manifest.id, [&](Store& store) -> Status {
-      // Somebody may have tidied up there meanwhile.
-      HQL_ASSIGN(objects, list_objects(store, manifest.id));
-      if (objects.size() != objects_)
-        return base::make_error(Code::kIo, store.name() + " has " + std::to_string(objects.size()) + " of the " +
-                                               std::to_string(objects_) + " objects of backup " + manifest.id +
-                                               ", which does not count therefore; make another one");
-      return store.put(manifest_key(manifest.id), params_.folder + "/manifest.json");
+      return digest.write(bytes);
     });
+    HQL_ASSIGN(bytes, pack(env_, input, plain + ".zst", params_.keys));
+    if (!digest.matches(row.size, row.digest))
+      return base::make_error(Code::kDiverged, "database \"" + row.name + "\" is not as the log says it was at entry " +
+                                                   std::to_string(backup.manifest.catalogue.at.index.value));
+    params_.progress("checking " + row.name);
+    HQL_TRY(checked.get());
+    backup.files.push_back({{database_key(backup.manifest.id, row.name), bytes}, plain + ".zst", row});
+    return env_.remove(plain);
+  }
+
+  Status pack_shared(const Replay& replay, PackedBackup& backup) {
+    const std::string plain = folder_ + "/shared";
+    HQL_TRY(cache::write_file(env_, plain, cache::save(*replay.ledger().shared(), backup.manifest.catalogue.at.index)));
+    HQL_ASSIGN(file, FileInput::open(env_, plain));
+    HQL_ASSIGN(bytes, pack(env_, *file, plain + ".zst", params_.keys));
+    backup.files.push_back({{shared_key(backup.manifest.id), bytes}, plain + ".zst", {}});
+    return env_.remove(plain);
   }
 
   base::SpareRoom& env_;
   Source& source_;
   const MakerParams& params_;
-  base::Index newest_;          // of all copies
-  std::size_t objects_ = 0;     // stored, in each store
-  std::vector<Store*> stores_;  // that have everything so far
-  Status everywhere_;           // else the error of the first one that failed
+  const std::string& folder_;
+  base::Index newest_;  // of all copies
 };
 
 }  // namespace
 
-Result<Made> make_backup(base::SpareRoom& env, Source& source, const MakerParams& params) {
-  return Maker(env, source, params).run();
-}
-
-WorkFolder::~WorkFolder() { static_cast<void>(empty_folder(base::posix_env(), path_)); }
-
-Status empty_folder(base::Env& env, const std::string& folder) {
-  HQL_TRY(env.make_dir(folder));
-  HQL_ASSIGN(names, env.list(folder));
-  const std::string inside = folder + "/";
-  for (const std::string& name : names)
-    if (is_work_file(name)) HQL_TRY(env.remove(inside + name));
-  return {};
-}
-
-void remove_work_folder(base::Env& env, const std::string& folder) {
-  if (!env.list(folder) || !empty_folder(env, folder)) return;
-  static_cast<void>(env.remove(folder + "/"));  // with the slash, a link to a folder stays
+Result<PackedBackup> make_backup(base::SpareRoom& env, Source& source, const MakerParams& params) {
+  HQL_ASSIGN(folder, WorkFolder::inside(params.folder));
+  auto backup = Maker(env, source, params, folder->path()).run();
+  if (backup) backup->folder = std::move(folder);
+  return backup;
 }
 
 }  // namespace backup

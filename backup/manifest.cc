@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "backup/moment.h"
+#include "base/file_names.h"
 #include "base/json.h"
 
 namespace backup {
@@ -107,12 +108,26 @@ std::string backup_id(base::Micros made, base::Index index) {
   return time + "-" + std::to_string(index.value);
 }
 
+std::optional<base::Micros> time_of_id(const std::string& id) {
+  std::string text = "YYYY-MM-DDThh:mm:ss.fffZ";
+  std::size_t taken = 0;
+  for (char& letter : text)
+    if (letter != '-' && letter != ':' && letter != '.' && taken < id.size()) letter = id[taken++];
+  const auto time = parse_time(text);
+  return time ? std::optional(*time) : std::nullopt;
+}
+
+std::optional<std::uint64_t> parse_cluster(const std::string& text) {
+  if (!base::is_hex16(text)) return std::nullopt;
+  return std::strtoull(text.c_str(), nullptr, 16);
+}
+
 std::string manifest_key(const std::string& id) { return kBackups + id + "/manifest.json"; }
 std::string database_key(const std::string& id, const std::string& name) {
   return kBackups + id + "/databases/" + name + ".zst";
 }
 std::string shared_key(const std::string& id) { return kBackups + id + "/shared.zst"; }
-std::string log_prefix(std::uint64_t cluster) { return "log/" + base::hex16(cluster) + "/"; }
+std::string log_prefix(std::uint64_t cluster) { return kLogs + base::hex16(cluster) + "/"; }
 std::string log_key(std::uint64_t cluster, base::Index first, base::Index last) {
   return log_prefix(cluster) + digits(first) + "-" + digits(last) + ".zst";
 }

@@ -4,6 +4,9 @@
 //   full/<id>/databases/<name>.zst      the database as it was at `index`, packed (packed.h)
 //   full/<id>/shared.zst                caches, counters, locks and topics (cache/saved.h)
 //   log/<cluster>/<first>-<last>.zst       entries of the log between backups (entries.h)
+//   full/<id>/restore-<time>-<number>   empty; a restore that began then reads this backup (retention.h)
+//   <key of an object>.damaged          a node could not read that object; the text says why (catalog.h)
+//   log/<cluster>/cluster.json          when the cluster ran; only in a store that has several (succession.h)
 #pragma once
 
 #include <optional>
@@ -32,10 +35,18 @@ base::Result<Manifest> parse_manifest(const std::string& text, const std::string
 
 // When it was made (wall clock) and of which entry it is: ids are in the order of time.
 std::string backup_id(base::Micros made, base::Index index);
+// The time in an id, in whole milliseconds. Nothing: it is no id.
+std::optional<base::Micros> time_of_id(const std::string& id);
 inline constexpr char kBackups[] = "full/";
+inline constexpr char kLogs[] = "log/";
+inline constexpr char kDamagedMark[] = ".damaged";
+inline constexpr char kPin[] = "restore-";
+inline constexpr char kLifetime[] = "cluster.json";
 std::string manifest_key(const std::string& id);
 std::string database_key(const std::string& id, const std::string& name);
 std::string shared_key(const std::string& id);
+// Nothing: `text` is not the 16 hexadecimal digits of a cluster's id.
+std::optional<std::uint64_t> parse_cluster(const std::string& text);
 std::string log_prefix(std::uint64_t cluster);
 std::string log_key(std::uint64_t cluster, base::Index first, base::Index last);
 struct LogObject {

@@ -11,6 +11,12 @@ namespace backup {
 
 // "2026-12-01T10:00:00.123Z" of microseconds since 1970.
 std::string time_text(base::Micros time);
+// The next whole millisecond. A restore to the text of it includes what happened at `time`.
+inline base::Micros rounded_up(base::Micros time) {
+  return (time + base::kMillisecond - 1) / base::kMillisecond * base::kMillisecond;
+}
+inline constexpr base::Micros kHour = base::Micros{3600} * base::kSecond;
+inline constexpr base::Micros kDay = 24 * kHour;
 // "2026-12-01T10:00:00Z", "2026-12-01 10:00:00", "2026-12-01T10:00:00.5+01:00", "2026-12-01": UTC without a zone. kArgument.
 base::Result<base::Micros> parse_time(const std::string& text);
 

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <string>
 
+#include "backup/manifest.h"
 #include "base/file_names.h"
 #include "pages/tx.h"
 
@@ -27,14 +28,17 @@ bool is_backup_id(std::string_view id) {
 
 // The part of a key after "full/<id>/".
 bool is_in_backup(std::string_view rest) {
-  rest = base::without_suffix(rest, {".part"});
+  rest = base::without_suffix(base::without_suffix(rest, {".part"}), {kDamagedMark});
+  if (rest.starts_with(kPin)) return is_backup_id(rest.substr(std::string_view(kPin).size()));
   if (rest == "manifest.json" || rest == "shared.zst") return true;
   return take_name(rest) == "databases" && rest.ends_with(".zst") &&
          pages::valid_database_name(std::string(base::without_suffix(rest, {".zst"}))).has_value();
 }
 
-// The last name of log_key().
+// The last name of log_key(), or of a cluster's lifetime.
 bool is_log_name(std::string_view name) {
+  if (name == kLifetime) return true;
+  name = base::without_suffix(name, {kDamagedMark});
   const std::size_t dash = name.find('-');
   return dash != std::string_view::npos && name.ends_with(".zst") && base::is_digits(name.substr(0, dash)) &&
          base::is_digits(base::without_suffix(name.substr(dash + 1), {".zst"}));

@@ -116,10 +116,10 @@ class Packer final : public PackedOutput {
 // Gives the bytes of the .zst file, decrypted when they have to be.
 class Opened {
  public:
-  explicit Opened(std::unique_ptr<FileInput> file) : file_(std::move(file)) {}
+  explicit Opened(Input& file) : file_(file) {}
   Status begin(const Keys& keys) {
     Bytes start(kMagic.size() + 2);
-    HQL_ASSIGN(size, file_->read(start));
+    HQL_ASSIGN(size, file_.read(start));
     start.resize(size);
     if (size < kMagic.size() || base::text_of(ByteView(start).first(kMagic.size())) != kMagic) {
       plain_ = std::move(start);
@@ -127,13 +127,15 @@ class Opened {
     }
     if (size < kMagic.size() + 2) return damaged();
     if (std::to_integer<std::uint8_t>(start[kMagic.size()]) != kVersion)
-      return base::make_error(Code::kNewerFormat, file_->path() + ": a newer version has written this; use that one");
+      return base::make_error(Code::kNewerFormat, file_.name() + ": a newer version has written this; use that one");
     Bytes id(std::to_integer<std::size_t>(start[kMagic.size() + 1]));
-    HQL_TRY(file_->read_all(id));
-    HQL_ASSIGN(key, keys.find(std::string(base::text_of(id))));
+    HQL_TRY(file_.read_all(id));
+    untried_key_ = base::text_of(id);
+    const auto key = keys.find(untried_key_);
+    if (!key) return base::make_error(key.error().code, file_.name() + ": " + key.error().message);
     Bytes header(crypto_secretstream_xchacha20poly1305_HEADERBYTES);
-    HQL_TRY(file_->read_all(header));
-    if (sodium_init() < 0 || crypto_secretstream_xchacha20poly1305_init_pull(&state_, raw(header), raw(key)) != 0)
+    HQL_TRY(file_.read_all(header));
+    if (sodium_init() < 0 || crypto_secretstream_xchacha20poly1305_init_pull(&state_, raw(header), raw(*key)) != 0)
       return damaged();
     sealed_ = true;
     return {};
@@ -142,7 +144,7 @@ class Opened {
   Result<Bytes> next() {
     if (!plain_.empty()) return std::exchange(plain_, {});
     Bytes piece(sealed_ ? kSealed : kPiece);
-    HQL_ASSIGN(size, file_->read(piece));
+    HQL_ASSIGN(size, file_.read(piece));
     piece.resize(size);
     if (!sealed_) return piece;
     if (last_) return size == 0 ? Result<Bytes>(Bytes()) : damaged();
@@ -152,17 +154,21 @@ class Opened {
     if (crypto_secretstream_xchacha20poly1305_pull(&state_, raw(plain), nullptr, &tag, raw(piece), size, nullptr, 0) !=
         0)
       return damaged();
+    untried_key_.clear();
     last_ = tag == crypto_secretstream_xchacha20poly1305_TAG_FINAL;
     return plain;
   }
   [[nodiscard]] base::Error damaged() const {
-    return base::make_error(Code::kCorrupt,
-                            file_->path() + ": its bytes are not those that were written, or its end is missing");
+    if (untried_key_.empty())
+      return base::make_error(Code::kCorrupt, file_.name() + " is damaged: it differs from what was written");
+    return base::make_error(Code::kCorrupt, file_.name() + " cannot be decrypted: check the value of the key \"" +
+                                                untried_key_ + "\" in enc_keys; if it is right, the object is damaged");
   }
 
  private:
-  std::unique_ptr<FileInput> file_;
-  Bytes plain_;  // what was read to see whether it is encrypted
+  Input& file_;
+  std::string untried_key_;  // its name, until it has decrypted something
+  Bytes plain_;              // what was read to see whether it is encrypted
   bool sealed_ = false;
   bool last_ = false;
   crypto_secretstream_xchacha20poly1305_state state_{};
@@ -177,23 +183,18 @@ Result<std::unique_ptr<PackedOutput>> PackedOutput::create(base::Env& env, const
   return std::unique_ptr<PackedOutput>(std::move(packer));
 }
 
-Status pack(base::Env& env, const std::string& from, const std::string& to, const Keys& keys) {
-  HQL_ASSIGN(in, FileInput::open(env, from));
+Result<std::uint64_t> pack(base::Env& env, Input& from, const std::string& to, const Keys& keys) {
   HQL_ASSIGN(out, PackedOutput::create(env, to, keys));
   Bytes piece(kPieceSize);
   for (;;) {
-    HQL_ASSIGN(size, in->read(piece));
-    if (size == 0) break;
+    HQL_ASSIGN(size, from.read(piece));
+    if (size == 0) return out->finish();
     HQL_TRY(out->write(ByteView(piece).first(size)));
   }
-  HQL_ASSIGN(length, out->finish());
-  static_cast<void>(length);
-  return {};
 }
 
-Status unpack(base::Env& env, const std::string& from, Output& to, const Keys& keys) {
-  HQL_ASSIGN(file, FileInput::open(env, from));
-  Opened opened(std::move(file));
+Status unpack(Input& from, Output& to, const Keys& keys) {
+  Opened opened(from);
   HQL_TRY(opened.begin(keys));
   const std::unique_ptr<ZSTD_DCtx, FreeContext> context(ZSTD_createDCtx());
   if (!context) return base::make_error(Code::kInternal, "zstd: no memory");
@@ -219,12 +220,6 @@ Status unpack(base::Env& env, const std::string& from, Output& to, const Keys& k
     HQL_TRY(to.write(ByteView(buffer).first(out.pos)));
   }
   return {};
-}
-
-Status unpack(base::Env& env, const std::string& from, const std::string& to, const Keys& keys) {
-  HQL_ASSIGN(file, FileOutput::create(env, to));
-  HQL_TRY(unpack(env, from, *file, keys));
-  return file->sync();
 }
 
 }  // namespace backup

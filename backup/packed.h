@@ -24,10 +24,10 @@ class PackedOutput : public Output {
   // Makes the file complete, and returns its length. It is not durable: a store makes it so.
   virtual base::Result<std::uint64_t> finish() = 0;
 };
-base::Status pack(base::Env& env, const std::string& from, const std::string& to, const Keys& keys);
+// Returns the length of `to`.
+base::Result<std::uint64_t> pack(base::Env& env, Input& from, const std::string& to, const Keys& keys);
 
-// Reads a packed file and writes what is in it. kCorrupt, kConfig (the key is not known).
-base::Status unpack(base::Env& env, const std::string& from, Output& to, const Keys& keys);
-base::Status unpack(base::Env& env, const std::string& from, const std::string& to, const Keys& keys);
+// Reads a packed file and writes what is in it. kCorrupt, kConfig (the key is not known); both name `from`.
+base::Status unpack(Input& from, Output& to, const Keys& keys);
 
 }  // namespace backup

@@ -24,13 +24,23 @@ Result<std::unique_ptr<PageFile>> PageFile::create(base::Env& env, const std::st
   return std::make_unique<PageFile>(std::move(file), page_size);
 }
 
-Result<std::unique_ptr<PageFile>> PageFile::open(base::Env& env, const std::string& path, std::uint32_t page_size) {
+Result<std::unique_ptr<PageFile>> PageFile::open_unhashed(base::Env& env, const std::string& path,
+                                                          std::uint32_t page_size) {
   HQL_ASSIGN(file, env.open(path, base::OpenMode::kReadWrite));
   HQL_ASSIGN(size, file->size());
   if (page_size == 0 || size % page_size != 0)
     return base::make_error(Code::kCorrupt,
                             path + ": its length, " + std::to_string(size) + " bytes, is no number of pages");
   auto opened = std::make_unique<PageFile>(std::move(file), page_size);
+  opened->page_count_ = static_cast<pages::PageNo>(size / page_size);
+  opened->hashed_ = false;
+  return opened;
+}
+
+Result<std::unique_ptr<PageFile>> PageFile::open(base::Env& env, const std::string& path, std::uint32_t page_size) {
+  HQL_ASSIGN(opened, open_unhashed(env, path, page_size));
+  opened->hashed_ = true;
+  const std::uint64_t size = std::uint64_t{opened->page_count_} * page_size;
   Bytes piece(std::max<std::size_t>(kPieceSize, page_size));
   for (std::uint64_t at = 0; at < size;) {
     HQL_ASSIGN(read, opened->file_->read(at, piece));
@@ -40,7 +50,7 @@ Result<std::unique_ptr<PageFile>> PageFile::open(base::Env& env, const std::stri
       opened->sums_.set(page, pages::page_hash(page, base::ByteView(piece).subspan(begin, page_size)));
     }
   }
-  return opened;
+  return std::move(opened);
 }
 
 Status PageFile::read(pages::PageNo page, base::MutableByteView out) {
@@ -50,16 +60,19 @@ Status PageFile::read(pages::PageNo page, base::MutableByteView out) {
 }
 
 Status PageFile::tell(pages::PageNo page) {
-  if (!watch_ || page > sums_.page_count()) return {};
+  if (!watch_ || page > page_count_) return {};
   Bytes before(page_size_);
   HQL_TRY(read(page, before));
   return watch_(page, before);
 }
 
-Status PageFile::write(pages::PageNo page, base::ByteView image) {
-  HQL_TRY(tell(page));
-  HQL_TRY(file_->write(offset(page), image));
-  sums_.set(page, pages::page_hash(page, image));
+Status PageFile::write(pages::PageNo first, base::ByteView images) {
+  const auto count = static_cast<pages::PageNo>(images.size() / page_size_);
+  for (pages::PageNo i = 0; i < count; ++i) HQL_TRY(tell(first + i));
+  HQL_TRY(file_->write(offset(first), images));
+  page_count_ = std::max(page_count_, first + count - 1);
+  for (pages::PageNo i = 0; hashed_ && i < count; ++i)
+    sums_.set(first + i, pages::page_hash(first + i, images.subspan(std::size_t{i} * page_size_, page_size_)));
   return {};
 }
 
@@ -72,9 +85,10 @@ Status PageFile::apply(const pages::Patch& patch) {
 }
 
 Status PageFile::resize(pages::PageNo page_count) {
-  if (page_count == sums_.page_count()) return {};
-  for (pages::PageNo page = sums_.page_count(); watch_ && page > page_count; --page) HQL_TRY(tell(page));
-  sums_.resize(page_count);
+  if (page_count == page_count_) return {};
+  for (pages::PageNo page = page_count_; watch_ && page > page_count; --page) HQL_TRY(tell(page));
+  page_count_ = page_count;
+  if (hashed_) sums_.resize(page_count);
   return file_->truncate(std::uint64_t{page_count} * page_size_);
 }
 

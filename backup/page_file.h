@@ -18,6 +18,9 @@ class PageFile {
                                                         std::uint32_t page_size);
   // Reads and hashes all pages of a file that is there. kCorrupt: it does not end at the end of a page.
   static base::Result<std::unique_ptr<PageFile>> open(base::Env& env, const std::string& path, std::uint32_t page_size);
+  // Reads nothing, and keeps no hashes: sums() is empty, and the memory does not grow with the file.
+  static base::Result<std::unique_ptr<PageFile>> open_unhashed(base::Env& env, const std::string& path,
+                                                               std::uint32_t page_size);
   PageFile(std::unique_ptr<base::File> file, std::uint32_t page_size)
       : file_(std::move(file)), page_size_(page_size), sums_(page_size) {}
 
@@ -25,7 +28,8 @@ class PageFile {
   using Watch = std::function<base::Status(pages::PageNo page, base::ByteView before)>;
   void watch(Watch watch) { watch_ = std::move(watch); }
   base::Status read(pages::PageNo page, base::MutableByteView out);
-  base::Status write(pages::PageNo page, base::ByteView image);
+  // `images`: of one or more pages, from `first` on.
+  base::Status write(pages::PageNo first, base::ByteView images);
   // Applies what a transaction did to one page. kCorrupt.
   base::Status apply(const pages::Patch& patch);
   base::Status resize(pages::PageNo page_count);
@@ -39,6 +43,8 @@ class PageFile {
 
   std::unique_ptr<base::File> file_;
   const std::uint32_t page_size_;
+  pages::PageNo page_count_ = 0;
+  bool hashed_ = true;
   pages::PageSums sums_;
   Watch watch_;
 };

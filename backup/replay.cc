@@ -1,6 +1,7 @@
 // See replay.h.
 #include "backup/replay.h"
 
+#include "backup/digest.h"
 #include "backup/file_copy.h"
 
 namespace backup {
@@ -26,6 +27,7 @@ Status Replay::apply(const Entry& entry) {
                                                 " of the log");
   HQL_TRY(node::check_known(entry));
   const node::Decision decision = ledger_.decide(entry);
+  if (const auto* const database = ledger_.find(decision.db); database != nullptr && !wants(database->name)) return {};
   if (decision.part && decision.effect == node::Effect::kNone) return keep_part(decision, entry);
   switch (decision.effect) {
     case node::Effect::kCreate:
@@ -42,14 +44,16 @@ Status Replay::apply(const Entry& entry) {
   }
 }
 
-Result<PageFile*> Replay::file_of(DatabaseId db) {
+Result<PageFile*> Replay::file_of(DatabaseId db) { return open(db, &PageFile::open); }
+
+Result<PageFile*> Replay::open(DatabaseId db, decltype(&PageFile::open) how) {
   const auto known = files_.find(db);
   if (known != files_.end()) return known->second.get();
   if (files_.size() >= kOpenMax) files_.erase(files_.begin());
   const node::Ledger::Database* const database = ledger_.find(db);
   if (database == nullptr)
     return base::make_error(Code::kNotFound, "database " + std::to_string(db.value) + " is not there");
-  HQL_ASSIGN(file, PageFile::open(env_, path(db), database->page_size));
+  HQL_ASSIGN(file, how(env_, path(db), database->page_size));
   file->watch(watch_);
   return files_.emplace(db, std::move(file)).first->second.get();
 }
@@ -62,7 +66,7 @@ Status Replay::create(const node::Decision& decision) {
 }
 
 Status Replay::publish(const node::Decision& decision) {
-  HQL_ASSIGN(file, file_of(decision.db));
+  HQL_ASSIGN(file, open(decision.db, &PageFile::open_unhashed));
   if (decision.header.part_count > 0) HQL_TRY(publish_parts(decision.db, *file));
   HQL_ASSIGN(tx, pages::decode_tx(*decision.payload));
   for (const pages::Patch& patch : tx.patches) HQL_TRY(file->apply(patch));
@@ -99,8 +103,11 @@ Status Replay::publish_parts(DatabaseId db, PageFile& file) {
 Status Replay::check() {
   files_.clear();
   for (const auto& [id, database] : ledger_.databases()) {
-    HQL_ASSIGN(file, PageFile::open(env_, path(id), database.page_size));
-    if (file->sums().digest() == database.digest && file->sums().page_count() == database.size) continue;
+    if (!wants(database.name)) continue;
+    HQL_ASSIGN(file, FileInput::open(env_, path(id)));
+    Digest digest(database.page_size);
+    HQL_TRY(copy(*file, digest));
+    if (digest.matches(database.size, database.digest)) continue;
     return base::make_error(Code::kDiverged, "database \"" + database.name +
                                                  "\" is not as the log says it was at entry " +
                                                  std::to_string(ledger_.at().index.value));

@@ -2,11 +2,13 @@
 #include "backup/restorer.h"
 
 #include <algorithm>
+#include <set>
 
+#include "backup/download.h"
 #include "backup/entries.h"
-#include "backup/maker.h"
 #include "backup/packed.h"
 #include "backup/replay.h"
+#include "backup/work_folder.h"
 #include "cache/saved.h"
 
 namespace backup {
@@ -17,175 +19,212 @@ using base::Index;
 using base::Result;
 using base::Status;
 
-bool is_before(const Manifest& backup, const Moment& moment) {
-  if (moment.index) return backup.catalogue.at.index <= *moment.index;
-  return !moment.time || backup.made <= *moment.time;
-}
+constexpr int kAttemptsMax = 8;             // each after an object has vanished or was found damaged
+constexpr base::Micros kPinAge = kDay / 2;  // retention keeps a backup for a day at least
 
-std::string text_of(const Moment& moment) {
-  if (moment.index) return "entry " + std::to_string(moment.index->value);
-  return moment.time ? time_text(*moment.time) : "now";
-}
-
-// The pieces that continue the log after `from` without a gap, each as far as possible.
-std::vector<LogObject> chain_of(const std::vector<LogObject>& log, Index from) {
-  std::vector<LogObject> chain;
-  const LogObject* best = nullptr;
-  for (const LogObject& piece : log) {
-    if (best != nullptr && piece.first > from.next()) {
-      chain.push_back(*best);
-      from = best->last;
-      best = nullptr;
-    }
-    if (piece.first > from.next()) break;
-    if (piece.last > from && (best == nullptr || piece.last > best->last)) best = &piece;
-  }
-  if (best != nullptr) chain.push_back(*best);
-  return chain;
-}
-
-// The last entry that there was, as far as is known. Without any stored log, backups are all that is wanted.
-Index last_known(const std::vector<LogObject>& log, const std::vector<Manifest>& backups, std::uint64_t cluster,
-                 const RestoreWish& wish) {
-  Index last = wish.cluster == cluster ? wish.committed : Index();
-  for (const LogObject& piece : log) last = std::max(last, piece.last);
-  for (const Manifest& each : backups)
-    if (!log.empty() && each.cluster == cluster) last = std::max(last, each.catalogue.at.index);
-  return last;
-}
-
-// Applies the log up to the moment.
-class Catching {
+// Keeps a backup and the log after it from retention. Best effort: a restore must work with read-only access too.
+class Pin {
  public:
-  Catching(Replay& replay, const Moment& moment) : replay_(replay), moment_(moment) {}
-  // False: the moment is reached.
-  Result<bool> apply(const EntriesHead& head, const base::Entry& entry) {
-    if (entry.id.index <= replay_.ledger().at().index) return true;  // pieces may overlap
-    reached_ =
-        (moment_.index && entry.id.index > *moment_.index) || (moment_.time && entry.time + head.clock > *moment_.time);
-    if (reached_) return false;
-    HQL_TRY(replay_.apply(entry));
-    time_ = entry.time + head.clock;
-    return true;
+  Pin(base::Env& env, Store& store, const StoredBackup& backup, const std::string& folder) : store_(store) {
+    if (env.wall_clock() - backup.taken < kPinAge) return;
+    const std::string key =
+        kBackups + backup.manifest.id + "/" + kPin + backup_id(env.wall_clock(), Index(env.random()));
+    if (put_text(store, key, "", folder)) key_ = key;
   }
-  [[nodiscard]] base::Micros reached_time() const { return time_; }  // of the last entry; 0: there was none
-  [[nodiscard]] bool reached() const {
-    return reached_ || (moment_.index && replay_.ledger().at().index == *moment_.index);
+  ~Pin() {
+    if (!key_.empty()) static_cast<void>(store_.remove(key_));  // else it expires
   }
+  Pin(const Pin&) = delete;
+  Pin& operator=(const Pin&) = delete;
 
  private:
-  Replay& replay_;
-  const Moment& moment_;
-  base::Micros time_ = 0;
-  bool reached_ = false;
+  Store& store_;
+  std::string key_;
 };
 
-Status fetch(base::Env& env, Store& store, const Keys& keys, const std::string& key, const std::string& path) {
-  const std::string packed = path + ".zst";
-  HQL_TRY(store.get(key, packed));
-  Status unpacked = unpack(env, packed, path, keys);
-  if (!unpacked && unpacked.error().code == Code::kCorrupt) {  // the way from the store may have changed it
-    HQL_TRY(store.get(key, packed));
-    unpacked = unpack(env, packed, path, keys);
-  }
-  if (!unpacked && unpacked.error().code == Code::kCorrupt)
-    return base::make_error(Code::kCorrupt, store.name() + " returns " + key + " damaged: " + unpacked.error().message);
-  if (!unpacked) return unpacked.error();
-  return env.remove(packed);
+std::vector<Object> objects_of(const std::vector<LogObject>& log) {
+  std::vector<Object> objects;
+  objects.reserve(log.size());
+  for (const LogObject& piece : log) objects.push_back({piece.key, piece.bytes});
+  return objects;
 }
 
-base::Error gap(const Store& store, Index have, const Moment& moment) {
-  return base::make_error(Code::kNotFound, store.name() + " has the log only up to entry " +
-                                               std::to_string(have.value) + " without a gap, which is before " +
-                                               text_of(moment) + "; restore an earlier moment, or --index " +
-                                               std::to_string(have.value) +
-                                               "; if each node has a folder of its own, look in that of the leader");
-}
+// One try to carry out a plan.
+class Attempt {
+ public:
+  Attempt(base::Env& env, Catalog& catalog, const std::string& folder, const RestoreWish& wish,
+          const RestoreHooks& hooks, const RestorePlan& plan)
+      : env_(env),
+        catalog_(catalog),
+        folder_(folder),
+        wish_(wish),
+        hooks_(hooks),
+        plan_(plan),
+        manifest_(plan.backup.manifest),
+        time_(manifest_.made) {}
+
+  Result<Restored> run() {
+    HQL_TRY(empty_folder(env_, folder_));
+    const Pin pin(env_, catalog_.store(), plan_.backup, folder_);
+    std::vector<Object> objects;
+    for (const std::string& key : keys_needed(manifest_, wish_)) objects.push_back({key, plan_.backup.sizes.at(key)});
+    if (!wish_.database.empty() && plan_.log.empty() && objects.size() == 1)
+      return base::make_error(Code::kNotFound,
+                              "backup " + manifest_.id + " has no database \"" + wish_.database + "\"");
+    begin_download(std::move(objects), plan_.log);
+    HQL_TRY(fetch_backup());
+    HQL_TRY(apply_log());
+    download_.reset();
+    HQL_TRY(hooks_.progress({"checking", 0, 0}));
+    HQL_TRY(replay_->check());
+    return finish();
+  }
+
+  // The object that run() was reading when it failed; "": none.
+  [[nodiscard]] const std::string& reading() const { return reading_; }
+
+ private:
+  void begin_download(std::vector<Object> objects, const std::vector<LogObject>& log) {
+    const std::size_t needed = wish_.moment.time ? objects.size() : SIZE_MAX;
+    for (Object& piece : objects_of(log)) objects.push_back(std::move(piece));
+    progress_.total = progress_.done;
+    for (const Object& object : objects) progress_.total += object.bytes;
+    download_.emplace(catalog_.store(), std::move(objects), needed);
+    download_->watch([this](std::size_t bytes) {
+      progress_.done += bytes;
+      return hooks_.progress(progress_);
+    });
+  }
+
+  Status fetch(const std::string& path) {
+    download_->next();
+    reading_ = download_->object().key;
+    HQL_ASSIGN(file, FileOutput::create(env_, path));
+    HQL_TRY(unpack(*download_, *file, catalog_.keys()));
+    reading_.clear();
+    return {};
+  }
+
+  Status fetch_backup() {
+    progress_.what = "fetching backup " + manifest_.id;
+    const std::string saved = folder_ + "/.shared";
+    HQL_TRY(fetch(saved));
+    const auto shared = std::make_shared<cache::State>();
+    HQL_TRY(cache::read_file(env_, saved, *shared));
+    replay_.emplace(env_, folder_, manifest_.catalogue, shared);
+    replay_->only(wish_.database);
+    for (const node::CatalogueRow& row : manifest_.catalogue.rows)
+      if (replay_->wants(row.name)) HQL_TRY(fetch(replay_->path(row.id)));
+    return {};
+  }
+
+  [[nodiscard]] Index at() const { return replay_->ledger().at().index; }
+
+  Status apply_log() {
+    progress_.what = "applying the log";
+    Index listed_at;  // where the store was listed again the last time
+    while (!reached_ && download_->next()) {
+      reading_ = download_->object().key;
+      const Index before = at();
+      const Status read =
+          read_entries(*download_, catalog_.keys(),
+                       [this](const EntriesHead& head, const base::Entry& entry) { return apply(head, entry); });
+      if (read) continue;
+      // Entries of a piece count only with the checksum at its end.
+      if (read.error().code != Code::kNotFound || at() != before || std::exchange(listed_at, before) == before)
+        return read;
+      HQL_ASSIGN(inventory, catalog_.list());
+      const std::vector<LogObject> rest = chain_of(inventory.of(manifest_.cluster).log, at());
+      if (rest.empty() || rest.back().last < plan_.last()) return read;
+      begin_download({}, rest);
+    }
+    reading_.clear();
+    return {};
+  }
+
+  // False: the moment is reached.
+  Result<bool> apply(const EntriesHead& head, const base::Entry& entry) {
+    if (entry.id.index <= at()) return true;  // pieces may overlap
+    const base::Micros time = entry.time + head.clock;
+    reached_ = wish_.moment.time && time > *wish_.moment.time;
+    if (reached_) return false;
+    HQL_TRY(replay_->apply(entry));
+    time_ = time;
+    reached_ = wish_.moment.index == at();
+    return !reached_;
+  }
+
+  Result<Restored> finish() {
+    const node::Ledger& ledger = replay_->ledger();
+    Restored restored{manifest_.cluster, {}, rounded_up(time_), ledger.shared(), {}, plan_.notes, {}};
+    restored.catalogue.at = ledger.at();
+    for (const auto& [id, database] : ledger.databases()) {
+      if (!replay_->wants(database.name)) continue;
+      const std::string path = replay_->path(id);  // a name that empty_folder() knows
+      HQL_TRY(leave_wal_mode(env_, path));
+      restored.files.emplace_back(database.name, path);
+      restored.catalogue.rows.push_back(
+          {id, database.created, database.name, database.page_size, database.last, database.digest, database.size});
+    }
+    if (restored.files.empty() && !wish_.database.empty())
+      return base::make_error(Code::kNotFound,
+                              "there was no database \"" + wish_.database + "\" at " + time_text(restored.time));
+    const bool has_all = wish_.own == manifest_.cluster && wish_.committed;
+    if (wish_.moment.time && !reached_ && !has_all && *wish_.moment.time > restored.time)
+      restored.notes.push_back(catalog_.store().name() + " has nothing between " + time_text(restored.time) + " and " +
+                               time_text(*wish_.moment.time) + "; if something was written then, it is missing");
+    return restored;
+  }
+
+  base::Env& env_;
+  Catalog& catalog_;
+  const std::string& folder_;
+  const RestoreWish& wish_;
+  const RestoreHooks& hooks_;
+  const RestorePlan& plan_;
+  const Manifest& manifest_;
+  base::Micros time_;  // of the last entry
+  bool reached_ = false;
+  std::string reading_;
+  Progress progress_;
+  std::optional<Replay> replay_;
+  std::optional<Download> download_;
+};
 
 }  // namespace
 
-Result<RestorePlan> plan_restore(base::Env& env, Store& store, const std::string& folder, const RestoreWish& wish) {
-  const Moment& moment = wish.moment;
-  if ((moment.time && moment.index) || (!wish.id.empty() && (moment.time || moment.index)))
-    return base::make_error(Code::kArgument,
-                            "give only one of id, time and index: each says by itself what is restored");
-  if (!wish.id.empty()) {
-    HQL_ASSIGN(backup, find_backup(env, store, folder, wish.id));
-    return RestorePlan{std::move(backup), {}, false};
-  }
-  Unreadable unreadable;
-  HQL_ASSIGN(backups, list_backups(env, store, folder, &unreadable));
-  auto last = std::find_if(backups.rbegin(), backups.rend(), [&](const Manifest& each) {
-    // Each cluster counts its entries from 1.
-    const bool counts = !wish.moment.index || each.cluster == backups.back().cluster;
-    return counts && is_before(each, wish.moment);
-  });
-  if (last == backups.rend())
-    return base::make_error(
-        Code::kNotFound,
-        store.name() + (backups.empty() ? " has no backup"
-                                        : " has no backup before " + text_of(wish.moment) + "; the oldest is of " +
-                                              time_text(backups.front().made)));
-  // Each node has named the time by its own clock. Entries are in order.
-  for (auto each = backups.rbegin(); each != backups.rend(); ++each)
-    if (each->cluster == last->cluster && each->catalogue.at > last->catalogue.at && is_before(*each, wish.moment))
-      last = each;
-  RestorePlan plan{*last, {}};
-  HQL_ASSIGN(log, list_log(store, plan.backup.cluster));
-  plan.log = chain_of(log, plan.backup.catalogue.at.index);
-  plan.gap = last_known(log, backups, plan.backup.cluster, wish) > plan.last();
-  if (wish.moment.index && plan.last() < *wish.moment.index) return gap(store, plan.last(), wish.moment);
-  if (plan.log.empty() && unreadable.id > last->id)
-    return base::make_error(
-        Code::kCorrupt,
-        unreadable.why + "; that backup may be the one you want; to restore the one before it: --id " + last->id);
-  return plan;
+std::string to_string(const Progress& progress) {
+  if (progress.total == 0) return progress.what;
+  return progress.what + ", " + std::to_string(progress.done * 100 / progress.total) + "%";
 }
 
 Result<Restored> restore(base::Env& env, Store& store, const Keys& keys, const std::string& folder,
-                         const RestoreWish& wish) {
-  HQL_TRY(empty_folder(env, folder));
-  HQL_ASSIGN(plan, plan_restore(env, store, folder, wish));
-  const Manifest& backup = plan.backup;
-  const auto& rows = backup.catalogue.rows;
-  if (!wish.database.empty() && plan.log.empty() &&
-      std::none_of(rows.begin(), rows.end(), [&](const auto& row) { return row.name == wish.database; }))
-    return base::make_error(Code::kNotFound, "backup " + backup.id + " has no database \"" + wish.database + "\"");
-  auto shared = std::make_shared<cache::State>();
-  wish.progress("fetching backup " + backup.id);
-  const std::string saved = folder + "/.shared";
-  HQL_TRY(fetch(env, store, keys, shared_key(backup.id), saved));
-  const auto loaded = cache::read_file(env, saved, *shared);
-  if (!loaded) return loaded.error();
-  Replay replay(env, folder, backup.catalogue, shared);
-  for (const node::CatalogueRow& row : rows)
-    HQL_TRY(fetch(env, store, keys, database_key(backup.id, row.name), replay.path(row.id)));
-  Catching catching(replay, wish.moment);
-  for (const LogObject& piece : plan.log) {
-    wish.progress("applying the log up to entry " + std::to_string(piece.last.value));
-    const std::string path = folder + "/.log";
-    HQL_TRY(store.get(piece.key, path));
-    HQL_TRY(read_entries(env, path, keys, [&](const EntriesHead& head, const base::Entry& entry) {
-      return catching.apply(head, entry);
-    }));
-    HQL_TRY(env.remove(path));
+                         const RestoreWish& wish, const RestoreHooks& hooks) {
+  Catalog catalog(store, keys);
+  std::set<std::string> suspects;  // read once with an error; the way from the store may have caused it
+  std::vector<std::string> damage;
+  for (int number = 1;; ++number) {
+    HQL_ASSIGN(inventory, catalog.list());
+    const auto plan = plan_restore(catalog, inventory, wish);
+    if (!plan && !damage.empty() && !plan.error().message.starts_with(damage.back()))
+      return base::make_error(Code::kCorrupt, damage.front() + "; " + plan.error().message);
+    if (!plan) return plan.error();
+    Attempt attempt(env, catalog, folder, wish, hooks, *plan);
+    auto restored = attempt.run();
+    if (restored) {
+      if (damage.empty() && !plan->passed_over.empty()) damage.push_back(plan->passed_over);
+      restored->damage = std::move(damage);
+      return restored;
+    }
+    base::Error error = restored.error();
+    if (error.code == Code::kFull) error.message += "; make room there, or restore onto another disk";
+    const bool may_pass = error.code == Code::kNotFound || error.code == Code::kCorrupt;
+    if (!may_pass || attempt.reading().empty() || number == kAttemptsMax) return error;
+    if (error.code == Code::kNotFound || suspects.insert(attempt.reading()).second) continue;
+    catalog.mark_damaged(attempt.reading(), error.message);
+    if (hooks.damaged) hooks.damaged(attempt.reading(), error.message);
+    damage.push_back(error.message);
   }
-  // Without a gap nothing was written later.
-  if (plan.gap && !catching.reached()) return gap(store, plan.last(), wish.moment);
-  wish.progress("checking");
-  HQL_TRY(replay.check());
-  Restored restored{{}, catching.reached_time() != 0 ? catching.reached_time() : backup.made, shared, {}};
-  restored.catalogue.at = replay.ledger().at();
-  for (const auto& [id, database] : replay.ledger().databases()) {
-    if (!wish.database.empty() && wish.database != database.name) continue;
-    const std::string path = replay.path(id);  // a name that empty_folder() knows
-    HQL_TRY(leave_wal_mode(env, path));
-    restored.files.emplace_back(database.name, path);
-  }
-  if (restored.files.empty() && !wish.database.empty())
-    return base::make_error(Code::kNotFound,
-                            "there was no database \"" + wish.database + "\" at " + time_text(restored.time));
-  return restored;
 }
 
 }  // namespace backup

@@ -1,5 +1,9 @@
 // Restorer: makes the databases of a cluster again as they were at one moment: from the last backup before it, and from the pieces of the log that
-// were stored since. Needs no cluster. One thread, blocking.
+// were stored since. Needs no cluster, and works beside one:
+//  - when a piece vanishes because it was joined with others, the restore lists the store again and goes on;
+//  - a backup that is old enough to expire is pinned by an empty object, if the store can be written;
+//  - a damaged object is left out if others lead to the same state.
+// One thread, blocking.
 #pragma once
 
 #include <functional>
@@ -7,43 +11,37 @@
 #include <string>
 #include <vector>
 
-#include "backup/catalog.h"
-#include "backup/keys.h"
-#include "backup/moment.h"
-#include "backup/store.h"
+#include "backup/restore_plan.h"
 #include "cache/state.h"
 
 namespace backup {
 
-struct RestoreWish {
-  std::string id;        // a backup, and nothing later; "": the best one for `moment`
-  Moment moment;         // with no id
-  std::string database;  // only this one is wanted; "": all
-  // The log of this cluster is known to have this entry, so a store that ends before it lacks something.
-  std::uint64_t cluster = 0;
-  base::Index committed;
-  std::function<void(const std::string&)> progress;  // for people
+struct Progress {
+  std::string what;         // for people
+  std::uint64_t done = 0;   // bytes that were fetched
+  std::uint64_t total = 0;  // at most; 0: this step fetches nothing
 };
-struct RestorePlan {
-  Manifest backup;
-  std::vector<LogObject> log;  // what has to be applied to it, in this order
-  bool gap = false;            // the store has more of the log, but not what comes next
-  // The last entry that can be had.
-  [[nodiscard]] base::Index last() const { return log.empty() ? backup.catalogue.at.index : log.back().last; }
-};
-struct Restored {
-  node::Catalogue catalogue;                               // of the moment
-  base::Micros time = 0;                                   // wall clock of its last entry
-  std::shared_ptr<cache::State> shared;                    // shared with the replay that made it
-  std::vector<std::pair<std::string, std::string>> files;  // name of each database, and where it is now
+// With the percentage, if there is one.
+std::string to_string(const Progress& progress);
+
+struct RestoreHooks {
+  std::function<base::Status(const Progress&)> progress;                        // its error ends the restore
+  std::function<void(const std::string& key, const std::string& why)> damaged;  // may be empty
 };
 
-// What a restore would take. kNotFound: there is no backup before the moment, or the log has a gap; the text says from where to where.
-// kArgument: the wish has more than one of id, time and index.
-base::Result<RestorePlan> plan_restore(base::Env& env, Store& store, const std::string& folder,
-                                       const RestoreWish& wish);
-// Leaves plain SQLite files in `folder`, which is emptied first. kCorrupt, kConfig (the key is not known), kFull, kIo.
+struct Restored {
+  std::uint64_t cluster = 0;
+  node::Catalogue catalogue;                               // of the moment
+  base::Micros time = 0;                                   // wall clock of its last entry, rounded up
+  std::shared_ptr<cache::State> shared;                    // shared with the replay that made it
+  std::vector<std::pair<std::string, std::string>> files;  // name of each database, and where it is now
+  std::vector<std::string> notes;                          // for people: other clusters, or a store that ends early
+  std::vector<std::string> damage;                         // for people: objects that were passed over
+};
+
+// Leaves plain SQLite files in `folder`, which is emptied first. Errors: those of plan_restore(), kCorrupt, kConfig (the key is not known),
+// kFull, kIo.
 base::Result<Restored> restore(base::Env& env, Store& store, const Keys& keys, const std::string& folder,
-                               const RestoreWish& wish);
+                               const RestoreWish& wish, const RestoreHooks& hooks);
 
 }  // namespace backup

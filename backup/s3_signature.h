@@ -1,31 +1,39 @@
-// The signature of a request to an S3 server (AWS Signature Version 4). Pure.
+// The signature of a request to an S3 server (AWS Signature Version 4). Any thread.
 #pragma once
 
 #include <map>
 #include <string>
 #include <vector>
 
+#include "backup/http.h"
 #include "base/bytes.h"
+#include "base/result.h"
 
 namespace backup {
 
 struct S3Request {
   std::string method;
-  std::string host;                          // as in the header, with the port when the URL has one
-  std::string path;                          // "/bucket/a key", not escaped
-  std::map<std::string, std::string> query;  // not escaped
-  base::ByteView body;
+  std::string host;                                 // as in the header, with the port when the URL has one
+  std::string path;                                 // "/bucket/a key", not escaped
+  std::map<std::string, std::string> query;         // not escaped
+  std::string body_hash;                            // payload_hash()
+  std::map<std::string, std::string> headers = {};  // further ones to sign and send; names in lower case
 };
 struct S3Identity {
   std::string region;
   std::string key;
   std::string secret;
+  std::string session_token = {};  // empty: the key is permanent
 };
 
 // `text` as it stands in a URL: letters, digits and -._~ stay, and '/' when it is a path.
 std::string url_escape(const std::string& text, bool is_path);
 std::string url_query(const std::map<std::string, std::string>& query);  // without the '?'
-// The headers that make the request valid around `seconds`, since 1970.
+// SHA-256 in hex.
+std::string payload_hash(base::ByteView body);
+// The same of `request.file`, read in small pieces. kStopped: the request was interrupted. kIo: the file cannot be read, or is too short.
+base::Result<std::string> payload_hash_of_file(const HttpRequest& request);
+// The signed headers, and last the one that makes the request valid around `seconds`, since 1970.
 std::vector<std::string> sign(const S3Request& request, const S3Identity& identity, std::int64_t seconds);
 
 }  // namespace backup

@@ -2,10 +2,9 @@
 #include "backup/shipper.h"
 
 #include <algorithm>
-#include <cstdlib>
 
-#include "backup/catalog.h"
-#include "backup/packed_check.h"
+#include "backup/own_history.h"
+#include "base/log.h"
 #include "base/posix_env.h"
 
 namespace backup {
@@ -18,127 +17,101 @@ using base::Status;
 
 namespace {
 
-constexpr std::uint64_t kSmallBytesMax = std::uint64_t{8} << 20;
-constexpr base::Micros kSmallTimeMax = 3600 * base::kSecond;
-constexpr std::size_t kSmallMax = 200;             // pieces that a restore would fetch one by one
-constexpr base::Micros kClockMax = base::kSecond;  // so much may the clock of joined pieces differ
-constexpr base::Micros kBackupAgeMax = base::Micros{8} * 86400 * base::kSecond;
+constexpr std::uint64_t kPieceBytesMax = std::uint64_t{8} << 20;  // unpacked; a backlog goes in several
 
 }  // namespace
 
-// Goes on where the store ends. With an empty one, at the newest backup; without any, at the next entry: older ones are of no use.
-Status Shipper::begin(Source& source) {
-  HQL_ASSIGN(last, last_stored(base::posix_env(), store_, folder_, source.node().status().cluster_id));
-  next_ = (last ? last : source.node().status().commit_index).next();
-  keep_small();
-  return {};
+void Shipper::sample_clock(const node::NodeStatus& status) {
+  if (status.state == "healthy") marks_.sample({status.term, status.commit_index}, source_.clock());
 }
 
-Result<bool> Shipper::lacks_backup(Source& source) {
-  if (!next_) return false;
-  const std::uint64_t cluster = source.node().status().cluster_id;
-  HQL_ASSIGN(backups, list_backups(base::posix_env(), store_, folder_));
-  const auto newest =
-      std::find_if(backups.rbegin(), backups.rend(), [&](const Manifest& each) { return each.cluster == cluster; });
-  if (newest == backups.rend()) return true;
-  const Index index = newest->catalogue.at.index;
-  const bool old = base::posix_env().wall_clock() - newest->made > kBackupAgeMax;
-  return index.next() < gap_ || (old && index < stored());
+base::Micros Shipper::clock_of(const Entry& entry, base::Micros fallback) const {
+  return marks_.clock_of(entry.id).value_or(fallback);
 }
 
-// What is stored in small pieces stays so.
-void Shipper::keep_small() {
-  small_.clear();
-  small_bytes_ = 0;
+void Shipper::forget() {
+  position_.reset();
+  coverage_.shipping_after({});
 }
 
-Status Shipper::ship(Source& source) {
-  if (!next_) HQL_TRY(begin(source));
-  const std::uint64_t cluster = source.node().status().cluster_id;
-  for (;;) {
-    HQL_TRY(source.may_go_on());
-    const base::Micros asked_at = base::posix_env().now();
-    const auto entries = source.entries(*next_);
-    if (!entries && entries.error().code == Code::kNotFound) {
-      next_ = gap_ = source.node().status().commit_index.next();
-      keep_small();
-    }
-    if (!entries) return entries.error();
-    if (entries->empty()) {
-      stored_at_ = asked_at;
-      break;
-    }
-    const base::Micros clock = source.clock();
-    HQL_ASSIGN(piece, store(cluster, *entries, clock));
-    if (std::abs(clock - small_clock_) > kClockMax) keep_small();  // somebody has set the clock
-    if (small_.empty()) {
-      small_since_ = asked_at;
-      small_clock_ = clock;
-    }
-    small_bytes_ += piece.bytes;
-    small_.push_back(std::move(piece));
-    next_ = entries->back().id.index.next();
+// Goes on where the store ends. If the log does not reach back to that, at the next entry: older ones are of no use without a backup.
+Result<Index> Shipper::resume(Index floor) {
+  const node::NodeStatus status = source_.node().status();
+  Index after;
+  const Status resumed =
+      catalog_.with_inventory([&, began = base::posix_env().now()](const Inventory& inventory) -> Status {
+        const History& history = inventory.of(status.cluster_id);
+        HQL_TRY(check_own_history(source_, catalog_, history));
+        HQL_ASSIGN(survey, survey_of(catalog_, inventory, status.cluster_id));
+        after = resume_after(history, floor).value_or(std::max(status.commit_index, floor));
+        for (const LogObject& piece : history.log) {
+          if (piece.last != after) continue;
+          HQL_ASSIGN(end, catalog_.end_of(piece));
+          marks_.stored(end.term, end.clock);
+        }
+        survey.began = began;
+        coverage_.surveyed(survey);
+        coverage_.shipping_after(after);
+        if (history.log_end() && history.log_end() < after)
+          base::log_warn("backup: " + catalog_.store().name() + " lacks entries " +
+                         std::to_string(history.log_end().value + 1) + " to " + std::to_string(after.value) +
+                         ": the log holds them no longer; a larger log_keep bridges longer outages");
+        return {};
+      });
+  HQL_TRY(resumed);
+  position_ = after;
+  return after;
+}
+
+Result<std::vector<Entry>> Shipper::read_next() {
+  Index floor = source_.node().raft_status().floor.index;
+  if (position_) {
+    auto entries = source_.entries(position_->next());
+    if (entries || entries.error().code != Code::kNotFound) return entries;
+    floor = std::max(floor, position_->next());
   }
-  const bool due = small_bytes_ >= kSmallBytesMax || small_.size() >= kSmallMax ||
-                   base::posix_env().now() - small_since_ >= kSmallTimeMax;
-  return small_.size() > 1 && due ? join(cluster) : base::ok();
+  HQL_ASSIGN(after, resume(floor));
+  return source_.entries(after.next());
 }
 
-Result<LogObject> Shipper::store(std::uint64_t cluster, const std::vector<Entry>& entries, base::Micros clock) {
-  const std::string path = folder_ + "/piece.zst";
-  HQL_TRY(base::posix_env().make_dir(folder_));
-  HQL_ASSIGN(out, EntriesWriter::create(base::posix_env(), path, keys_, {cluster, clock}));
-  std::uint64_t bytes = 0;
-  for (const Entry& entry : entries) {
-    HQL_TRY(out->add(entry));
-    bytes += entry.size();
+Result<bool> Shipper::ship() {
+  Index goal = source_.node().status().commit_index;  // what is committed later waits for the next call
+  for (bool first = true;; first = false) {
+    HQL_ASSIGN(entries, read_next());
+    if (entries.empty()) return !first;
+    if (first) goal = std::max(goal, entries.back().id.index);
+    HQL_TRY(store(std::move(entries), goal));
+    if (position_ >= goal) return true;
   }
-  HQL_TRY(out->finish());
-  const LogObject piece{log_key(cluster, entries.front().id.index, entries.back().id.index), entries.front().id.index,
-                        entries.back().id.index, bytes};
-  HQL_TRY(store_.put(piece.key, path));
-  return piece;
 }
 
-// One object for the small ones: they are read back, so nothing is kept here meanwhile.
-Status Shipper::join(std::uint64_t cluster) {
+// One piece: it ends at `goal`, when it is large, or where the clock changes.
+Status Shipper::store(std::vector<Entry> entries, Index goal) {
   base::Env& env = base::posix_env();
-  const std::string joined = folder_ + "/joined.zst";
-  const std::string path = folder_ + "/piece.zst";
-  std::unique_ptr<EntriesWriter> out;
-  // A backup that was made since needs nothing before it, so the first ones may have been removed.
-  while (!small_.empty()) {
-    HQL_ASSIGN(there, store_.list(small_.front().key));
-    if (!there.empty()) break;
-    small_.erase(small_.begin());
+  const std::string path = folder_ + "/.piece.zst";
+  const base::Micros now = source_.clock();
+  const EntriesHead head{source_.node().status().cluster_id, clock_of(entries.front(), now)};
+  HQL_TRY(env.make_dir(folder_));
+  HQL_ASSIGN(out, EntriesWriter::create(env, path, catalog_.keys(), head));
+  LogObject piece{"", entries.front().id.index, {}, 0};
+  base::Micros time = 0;
+  for (std::size_t i = 0; i < entries.size() && clock_of(entries[i], now) == head.clock;) {
+    HQL_TRY(out->add(entries[i]));
+    piece.last = entries[i].id.index;
+    piece.bytes += entries[i].size();
+    time = entries[i].time + head.clock;
+    if (++i < entries.size() || piece.last >= goal || piece.bytes >= kPieceBytesMax) continue;
+    auto more = source_.entries(piece.last.next());
+    if (!more) break;  // the next piece meets the error again
+    entries = std::move(*more);
+    i = 0;
   }
-  for (const LogObject& piece : small_) {
-    HQL_TRY(store_.get(piece.key, path));
-    const auto add = [&](const EntriesHead& head, const Entry& entry) -> Result<bool> {
-      if (!out) {
-        HQL_ASSIGN(made, EntriesWriter::create(env, joined, keys_, head));
-        out = std::move(made);
-      }
-      HQL_TRY(out->add(entry));
-      return true;
-    };
-    HQL_TRY(read_entries(env, path, keys_, add));
-  }
-  if (!out) return {};
+  entries.clear();
   HQL_TRY(out->finish());
-  const std::vector<LogObject> small = std::exchange(small_, {});
-  small_bytes_ = 0;
-  const std::string key = log_key(cluster, small.front().first, small.back().last);
-  HQL_TRY(store_.put(key, joined));
-  // The small ones go only when the large one can be had again (R20).
-  HQL_TRY(store_.get(key, path));
-  HQL_ASSIGN(written, hash_file(env, joined));
-  HQL_ASSIGN(read, hash_file(env, path));
-  if (!(read == written)) {
-    static_cast<void>(store_.remove(key));
-    return base::make_error(Code::kCorrupt, store_.name() + " does not return " + key + " as it was stored");
-  }
-  for (const LogObject& piece : small) HQL_TRY(store_.remove(piece.key));
+  piece.key = log_key(head.cluster, piece.first, piece.last);
+  HQL_TRY(catalog_.store().put(piece.key, path));
+  position_ = piece.last;
+  coverage_.shipped(piece, time, env.now());
   return {};
 }
 

@@ -1,6 +1,8 @@
 // See source.h.
 #include "backup/source.h"
 
+#include <poll.h>
+
 #include "backup/answer.h"
 #include "base/posix_env.h"
 
@@ -36,6 +38,13 @@ Result<std::vector<base::Entry>> Source::entries(base::Index first) {
   Answer<std::vector<base::Entry>> answer;
   node_.read_committed(first, kEntriesBytes, answer.slot());
   return answer.wait(stopping_);
+}
+
+std::uint64_t Source::cluster() const {
+  constexpr int kLookMs = 5;
+  const base::Micros until = base::posix_env().now() + base::kSecond;
+  while (node_.status().cluster_id == 0 && !stopping_ && base::posix_env().now() < until) ::poll(nullptr, 0, kLookMs);
+  return node_.status().cluster_id;
 }
 
 base::Micros Source::clock() const { return base::posix_env().wall_clock() - node_.replicated_now(); }

@@ -26,6 +26,8 @@ class Source {
   }
   base::Result<std::shared_ptr<pages::PageView>> view(base::DatabaseId db);
   base::Result<std::vector<base::Entry>> entries(base::Index first);
+  // The id of the node's cluster. Right after a start the status does not have it yet, so this waits, up to a second. 0: there is none.
+  [[nodiscard]] std::uint64_t cluster() const;
   // Wall clock time minus time of the log (R17), now.
   [[nodiscard]] base::Micros clock() const;
   [[nodiscard]] node::Node& node() { return node_; }

@@ -5,7 +5,7 @@
 #include <exception>
 #include <utility>
 
-#include "backup/maker.h"
+#include "backup/work_folder.h"
 #include "base/log.h"
 #include "base/posix_env.h"
 #include "changes/log_reading.h"

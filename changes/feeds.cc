@@ -5,7 +5,7 @@
 #include <charconv>
 #include <utility>
 
-#include "backup/maker.h"
+#include "backup/work_folder.h"
 #include "base/file_names.h"
 #include "base/log.h"
 #include "base/posix_env.h"

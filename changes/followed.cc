@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "backup/maker.h"
+#include "backup/work_folder.h"
 #include "base/log.h"
 #include "base/posix_env.h"
 #include "cache/answers.h"

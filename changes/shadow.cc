@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "backup/database_copy.h"
-#include "backup/maker.h"
+#include "backup/work_folder.h"
 #include "base/posix_env.h"
 #include "cache/joined.h"
 

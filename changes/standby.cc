@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "backup/file_copy.h"
-#include "backup/maker.h"
+#include "backup/work_folder.h"
 #include "base/checksum.h"
 #include "base/posix_env.h"
 #include "changes/log_reading.h"

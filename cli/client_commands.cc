@@ -93,6 +93,15 @@ void print_rows(const Json& rows, const std::vector<const char*>& columns) {
   for (const auto& row : rows) line([&](std::size_t i) { return shown(row.value(columns[i], Json())); });
 }
 
+// Nothing, when the node has no backups.
+void print_backup(const Json& backup) {
+  if (!backup.is_object()) return;
+  if (const Json time = backup.value("restorable_time", Json()); !time.is_null())
+    std::printf("backups: restorable up to %s\n", shown(time).c_str());
+  if (const std::string error = backup.value("error", ""); !error.empty())
+    std::printf("backup alarm: %s\n", error.c_str());
+}
+
 // Prints "voters: 2 of 4 reachable, 3 needed; missing: node 3, node
 // 4". Before the cluster is formed it prints only who is missing.
 void print_quorum(const Json& status) {
@@ -149,6 +158,7 @@ void print_status(const Json& status) {
   print_quorum(status);
   if (const Json blocked = status.value("blocked", Json()); !blocked.is_null()) print_unending("blocked", blocked);
   for (const Json& runaway : status.value("runaways", Json::array())) print_unending("runaway", runaway);
+  print_backup(status.value("backup", Json()));
   if (!shown(status["last_error"]).empty()) std::printf("last error: %s\n", shown(status["last_error"]).c_str());
   std::printf("\n");
   print_rows(status["members"], {"id", "role", "raft_addr", "reachable", "match_index"});

@@ -81,8 +81,8 @@ int run_shell(const Parsed& parsed);  // shell.cc
 int run_dump(const Parsed& parsed);   // file_commands.cc
 int run_verify(const Parsed& parsed);
 int run_rebuild(const Parsed& parsed);
-int run_backup(const Parsed& parsed);  // backup_commands.cc
-int run_restore(const Parsed& parsed);
+int run_backup(const Parsed& parsed);           // backup_commands.cc
+int run_restore(const Parsed& parsed);          // restore_command.cc
 int run_migrate(const Parsed& parsed);          // migrate.cc
 int run_proxy(const Parsed& parsed);            // proxy.cc
 int run_generate_config(const Parsed& parsed);  // config_commands.cc

@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "backup/settings.h"
+#include "backup/store.h"
 #include "base/fault.h"
 #include "base/posix_env.h"
 #include "cli/command.h"
@@ -87,6 +88,12 @@ int run_check_config(const Parsed& parsed) {
   if (!config) return report(config.error());
   if (const auto files = ext::Certificates::load(*config); !files) return report(files.error());
   if (const auto settings = backup::check_settings(*config); !settings) return report(settings.error());
+  std::vector<std::string> doubts = backup::doubtful_settings(*config);
+  if (!config->s3_url.empty()) {  // no error: the node may get more from its environment
+    const auto server = backup::open_s3(base::posix_env(), backup::s3_place(*config));
+    if (!server) doubts.push_back(server.error().message + "; a node does not start like this");
+  }
+  for (const std::string& doubt : doubts) std::fprintf(stderr, "warning: %s\n", doubt.c_str());
   for (const auto& row : node::describe(*config))
     std::printf("%-30s %-12s %s\n", row.key.c_str(), row.origin.c_str(), row.value.c_str());
   return kOk;

@@ -56,12 +56,17 @@ base::Result<std::array<base::Result<node::MetaSlot>, kMetaSlots>> read_meta(bas
   return older;
 }
 
-// The file of the shared state that the newest slot names; "": none. A node reads no other file of that folder.
-std::string shared_path(const std::string& data_dir,
-                        const std::array<base::Result<node::MetaSlot>, kMetaSlots>& slots) {
+const node::MetaSlot* newest_of(const std::array<base::Result<node::MetaSlot>, kMetaSlots>& slots) {
   const node::MetaSlot* newest = nullptr;
   for (const auto& slot : slots)
     if (slot && (newest == nullptr || slot->generation > newest->generation)) newest = &*slot;
+  return newest;
+}
+
+// The file of the shared state that the newest slot names; "": none. A node reads no other file of that folder.
+std::string shared_path(const std::string& data_dir,
+                        const std::array<base::Result<node::MetaSlot>, kMetaSlots>& slots) {
+  const node::MetaSlot* const newest = newest_of(slots);
   if (newest == nullptr || !newest->meta.catalogue.shared) return "";
   return node::SharedFile::path(data_dir, newest->meta.catalogue.shared);
 }
@@ -168,6 +173,12 @@ base::Status verify_node_files(base::Env& env, const std::string& data_dir, cons
     line(path + ": ok");
   }
   return base::ok();
+}
+
+std::uint64_t cluster_of(base::Env& env, const std::string& data_dir) {
+  const auto slots = read_meta(env, data_dir + "/meta", [](const std::string&) {});
+  const node::MetaSlot* const newest = slots ? newest_of(*slots) : nullptr;
+  return newest != nullptr ? node::cluster_id(newest->meta.cluster) : 0;
 }
 
 }  // namespace cli

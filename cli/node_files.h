@@ -19,5 +19,7 @@ base::Status dump_node_files(base::Env& env, const std::string& data_dir, const 
 // What a node repairs by itself is not an error: one bad slot of two,
 // and bad blocks of hashes, which it computes again from the pages.
 base::Status verify_node_files(base::Env& env, const std::string& data_dir, const Line& line);
+// The id of the cluster that the node belongs to; 0: there is none, or its files cannot be read.
+std::uint64_t cluster_of(base::Env& env, const std::string& data_dir);
 
 }  // namespace cli

@@ -2,7 +2,8 @@
 # (everything else). Why there are two files: ARCHITECTURE 3.
 
 hql_library(ext
-  SOURCES answers.cc api_server.cc ask.cc attached_call.cc attached_owner.cc attached_writers.cc backup_functions.cc backups.cc cache_functions.cc call.cc
+  SOURCES answers.cc api_server.cc ask.cc attached_call.cc attached_owner.cc attached_writers.cc backup_functions.cc backup_restores.cc
+          backup_schedule.cc backup_site.cc backup_verify.cc backups.cc cache_functions.cc call.cc
           caller.cc certificates.cc cluster_restore.cc data_dir_access.cc data_dir_lock.cc data_dir_place.cc entry.cc explain_writes.cc failed_commands.cc file_functions.cc find_config.cc functions.cc host.cc
           joined_list.cc joining.cc kv_call.cc kv_put.cc kv_functions.cc kv_set.cc lease_page.cc lifecycle.cc lock_functions.cc mark.cc member_functions.cc
           message_functions.cc misses.cc new_owner.cc node_functions.cc owned_node.cc planned.cc query_connections.cc query_set.cc remote.cc remote_service.cc

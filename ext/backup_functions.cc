@@ -68,20 +68,29 @@ void fn_restore(sqlite3_context* context, int count, sqlite3_value** values) noe
   });
 }
 
-template <Op What>
-void fn_by_id(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
+// hql_backup_verify([id]) -> JSON
+void fn_verify(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
   guarded(context, [&]() -> Status {
-    const Arguments arguments(What == Op::kVerifyBackup ? "hql_backup_verify" : "hql_backup_delete", count, values);
+    const Arguments arguments("hql_backup_verify", count, values);
+    if (count == 0) return give_answer(context, Op::kVerifyBackup, "latest");
     HQL_ASSIGN(id, arguments.text(0, "id"));
-    return give_answer(context, What, id);
+    return give_answer(context, Op::kVerifyBackup, id);
+  });
+}
+
+// hql_backup_delete(id) -> 1
+void fn_delete(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
+  guarded(context, [&]() -> Status {
+    const Arguments arguments("hql_backup_delete", count, values);
+    HQL_ASSIGN(id, arguments.text(0, "id"));
+    return give_answer(context, Op::kDeleteBackup, id);
   });
 }
 
 constexpr SqlFunction kFunctions[] = {
-    {"hql_backup", -1, kActs, fn_backup},
-    {"hql_restore", -1, kActs, fn_restore},
-    {"hql_backup_verify", 1, kActs, fn_by_id<Op::kVerifyBackup>},
-    {"hql_backup_delete", 1, kActs, fn_by_id<Op::kDeleteBackup>},
+    {"hql_backup", -1, kActs, fn_backup},       {"hql_restore", -1, kActs, fn_restore},
+    {"hql_backup_verify", 0, kActs, fn_verify}, {"hql_backup_verify", 1, kActs, fn_verify},
+    {"hql_backup_delete", 1, kActs, fn_delete},
 };
 
 }  // namespace

@@ -61,6 +61,7 @@ constexpr unsigned kArguments[] = {
     kRequest | kKey,                               // kKvGet
     kText | kKey,                                  // kKvScan
     kText | kTimeout | kRequest,                   // kResumeCommit
+    kText,                                         // kBackupRanges
 };
 static_assert(std::size(kArguments) == static_cast<std::size_t>(kLastOp));
 

@@ -61,8 +61,8 @@ enum class Op : std::uint8_t {
   kBackup = 41,        // text: target or "" -> text: its id
   kBackups = 42,       // text: target or "" -> JSON array
   kRestore = 43,       // text: JSON with what and as what -> JSON
-  kVerifyBackup = 44,  // text: id -> text: what was checked
-  kDeleteBackup = 45,  // text: id -> (nothing)
+  kVerifyBackup = 44,  // text: id, "latest" or "<target>:latest" -> text: what was checked
+  kDeleteBackup = 45,  // text: id or "cluster:<id>" -> (nothing)
   kDatabases = 46,     // number: where to go on (0: begin) -> JSON: rows, next
   // For processes of other hosts (ext/remote_service.h); the others read the files themselves.
   kQuery =
@@ -73,8 +73,9 @@ enum class Op : std::uint8_t {
   kKvScan = 50,  // text: prefix, key: the last one that is known (empty: begin) -> rows
   // For an attached process whose kCommit the former owner did not answer.
   kResumeCommit = 51,  // text: database, timeout, request: as for kCommit -> outcome
+  kBackupRanges = 52,  // text: target or "" -> JSON array (ext/backups.h)
 };
-inline constexpr Op kLastOp = Op::kResumeCommit;
+inline constexpr Op kLastOp = Op::kBackupRanges;
 
 // Only the arguments that the operation has are sent.
 struct Call {

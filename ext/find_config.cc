@@ -52,7 +52,11 @@ base::Result<node::Config> parse_text(const std::string& text, const std::string
                                       const node::Variables& variables, const node::SecretSource& secrets,
                                       std::vector<std::string>& warnings) {
   warnings = node::variable_warnings(text, source, variables);
-  return node::parse_config_with(text, source, variables, secrets);
+  auto config = node::parse_config_with(text, source, variables, secrets);
+  if (config && !config->s3_bucket.empty() && config->s3_url.empty())
+    warnings.push_back(source + ": s3_bucket is not used, and backups stay on this machine; set s3_url, such as " +
+                       "\"https://s3." + config->s3_region + ".amazonaws.com\"");
+  return config;
 }
 
 // A relative path of a TLS file is relative to the folder of the configuration file `path`.

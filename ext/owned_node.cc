@@ -322,7 +322,7 @@ Status RealNode::stop(base::Micros deadline) {
   if (stopped_) return {};
   stopped_ = true;
   if (api_) api_->finish();
-  if (backups_) backups_->stop();
+  if (backups_) backups_->begin_stop();
   if (writers_ && server_) {  // what an attached process is just committing
     const auto ended = std::make_shared<Signal>();
     const base::Micros until = std::min(deadline, base::posix_env().now() + kOpenMax);
@@ -338,6 +338,7 @@ Status RealNode::stop(base::Micros deadline) {
       base::log_warn("node " + std::to_string(id_.value) +
                      ": the clean stop did not finish in time; recovery does the rest");
   }
+  if (backups_) backups_->store_tail();
   // The node has answered everything. What is left are clients that do not read, and statements that do not end.
   const base::Micros now = base::posix_env().now();
   const base::Micros statements = std::max(deadline, now + kReactMax);
@@ -346,6 +347,7 @@ Status RealNode::stop(base::Micros deadline) {
   if (transport_) transport_->stop();
   if (executors_) ended = executors_->wait_for_end(statements) && ended;
   if (!ended) {
+    if (backups_) backups_->end_stop(deadline);
     end_use();
     return base::make_error(
         base::Code::kTimeout,
@@ -357,6 +359,7 @@ Status RealNode::stop(base::Micros deadline) {
   if (scratch_) scratch_->stop();
   if (kv_file_) kv_file_->stop();
   if (images_) images_->close_all(deadline);
+  if (backups_) backups_->end_stop(deadline);
   for (auto* lane : {maintenance_.get(), apply_.get(), log_.get()})
     if (lane != nullptr) lane->stop();
   if (loop_) loop_->stop();

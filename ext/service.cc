@@ -182,6 +182,7 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
       return serve_kv(node, std::move(*call), std::move(done));
     case Op::kBackup:
     case Op::kBackups:
+    case Op::kBackupRanges:
     case Op::kRestore:
     case Op::kVerifyBackup:
     case Op::kDeleteBackup:

@@ -103,6 +103,14 @@ const std::vector<Set>& all_sets() {
        nullptr,
        1,
        kSlowMs},
+      {"hql_backup_ranges",
+       "CREATE TABLE x(target TEXT, cluster TEXT, from_time TEXT, to_time TEXT, from_index INTEGER, to_index INTEGER, "
+       "only_target TEXT HIDDEN)",
+       {"target", "cluster", "from_time", "to_time", "from_index", "to_index"},
+       Op::kBackupRanges,
+       nullptr,
+       1,
+       kSlowMs},
       {"hql_migrations",
        "CREATE TABLE x(id INTEGER, name TEXT, hash TEXT, applied_at INTEGER)",
        {"id", "name", "hash", "applied_at"},
@@ -219,7 +227,7 @@ base::Status fetch(const Table& table, Cursor& cursor) {
   if (set.missing != nullptr) {
     request.text = text_of(first);
     if (request.text.empty()) return base::make_error(base::Code::kArgument, set.missing);
-  } else if (set.op == Op::kBackups) {
+  } else if (set.op == Op::kBackups || set.op == Op::kBackupRanges) {
     request.text = text_of(first);
   } else if (first != nullptr) {
     request.number = static_cast<std::uint64_t>(std::max<sqlite3_int64>(0, sqlite3_value_int64(first)));

@@ -258,10 +258,23 @@ void add_process(Page& page) {
 }
 
 void add_backups(Page& page, const BackupHealth& backups) {
-  page.gauge("backup_failing", "1: the last backup, storing the log or backup_restore has failed on this node.");
+  page.gauge("backup_failing", "1: an alarm about backups is on at this node; backup.error in /status says why.");
   page.count(backups.failing ? 1 : 0);
   page.gauge("backup_last_success_timestamp_seconds", "When this node last made a backup; 0: not since it started.");
   page.add(static_cast<double>(backups.last_at) / base::kSecond);
+  page.gauge("backup_last_verified_timestamp_seconds",
+             "When this node last verified the latest state; 0: not since it started.");
+  page.add(static_cast<double>(backups.verified_at) / base::kSecond);
+  const auto& targets = backups.targets;
+  if (!targets.empty())
+    page.gauge("backup_restorable_timestamp_seconds", "Up to which moment a restore works now; 0: none works.");
+  for (const TargetHealth& each : targets)
+    page.add(static_cast<double>(each.restorable_at) / base::kSecond, {{"target", each.name}});
+  if (std::any_of(targets.begin(), targets.end(), [](const TargetHealth& each) { return each.lag.has_value(); }))
+    page.gauge("backup_restorable_lag_seconds",
+               "The age of the oldest commit that a restore would lack; 0: it has all.");
+  for (const TargetHealth& each : targets)
+    if (each.lag) page.add(static_cast<double>(*each.lag) / base::kSecond, {{"target", each.name}});
   if (!backups.log_lag) return;
   page.gauge("backup_log_lag_seconds", "How long ago all of the log was stored.");
   page.add(static_cast<double>(*backups.log_lag) / base::kSecond);

@@ -101,6 +101,22 @@ std::string file_of(const Config& config) {
   return config.*Member;
 }
 
+// "/prod/app" becomes "prod/app/". Proxies and servers that keep objects as files disagree on what "a//b" and "a/../b" mean.
+Status set_s3_prefix(const Context& at, const Raw& raw, Config& config) {
+  constexpr std::size_t kSizeMax = 512;  // half of the 1024 bytes that S3 allows for a key
+  std::string& prefix = config.s3_prefix;
+  HQL_TRY(set_text(at, raw, prefix));
+  if (prefix.starts_with('/')) prefix.erase(0, 1);
+  if (!prefix.empty() && !prefix.ends_with('/')) prefix += '/';
+  if (prefix.size() > kSizeMax) return at.error("it is longer than 512 bytes");
+  if (std::any_of(prefix.begin(), prefix.end(), [](unsigned char letter) { return letter < ' '; }))
+    return at.error("it holds a control character");
+  for (const char* const segment : {"//", "/./", "/../"})
+    if (("/" + prefix).find(segment) != std::string::npos)
+      return at.error("\"" + prefix + "\" has a segment that is empty, \".\" or \"..\"; write it as \"prod/app\"");
+  return {};
+}
+
 const Key kKeys[] = {
     {"node_id", "this node's number in `nodes`, 1..65535",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
@@ -378,17 +394,22 @@ const Key kKeys[] = {
     {"s3_bucket", "bucket for backups",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_bucket); },
      [](const Config& c) { return c.s3_bucket; }},
+    {"s3_prefix", "folder in the bucket, such as \"prod/app\"; empty: the top of the bucket", set_s3_prefix,
+     [](const Config& c) { return c.s3_prefix; }},
     {"s3_region", "region of the bucket",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_region); },
      [](const Config& c) { return c.s3_region; }},
     {"s3_path_style", "true: https://host/bucket; false: https://bucket.host", set_flag<&Config::s3_path_style>,
      flag_of<&Config::s3_path_style>},
-    {"s3_key", "access key of the S3 server",
+    {"s3_key", "access key of the S3 server; empty: the AWS_* variables or ~/.aws/credentials give the credentials",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_key); },
      [](const Config& c) { return c.s3_key; }},
     {"s3_secret", "its secret",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_secret); },
      [](const Config& c) { return hidden(c.s3_secret); }},
+    {"s3_session_token", "its session token, if the key is temporary",
+     [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_session_token); },
+     [](const Config& c) { return hidden(c.s3_session_token); }},
     {"webhook_url",
      "the leader posts the rows that have changed to this address, \"https://host/path\"; empty: nobody is told",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
@@ -521,6 +542,25 @@ Status take_id_from_host(Config& config, const Environment& environment) {
                                              "or set node_id instead");
 }
 
+// The variables of AWS's own tools give what the configuration leaves open. An empty one counts as not set.
+void take_aws_variables(const Table& table, const Environment& environment, Config& config) {
+  const auto take = [&](const char* key, std::string& value, std::initializer_list<const char*> variables) {
+    const auto same_key = [key](const auto& row) { return row.first == key; };
+    if (config.overridden.count(key) != 0 || std::any_of(table.begin(), table.end(), same_key)) return;
+    for (const char* const variable : variables) {
+      const std::string given = environment(variable).value_or("");
+      if (given.empty()) continue;
+      value = given;
+      config.overridden.insert(key);
+      return;
+    }
+  };
+  if (config.s3_bucket.empty()) return;
+  // With s3_key, the variables may be those of the host application, for another server.
+  if (config.s3_key.empty()) take("s3_region", config.s3_region, {"AWS_REGION", "AWS_DEFAULT_REGION"});
+  take("s3_url", config.s3_url, {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"});
+}
+
 bool is_secret(const std::string& key) { return key == "secret_raft" || key == "secret_api"; }
 
 // The variable of the environment that "$SECRET_API" or "${SECRET_API}" means; "": it is the secret itself.
@@ -590,6 +630,7 @@ Result<Config> parse_config(const std::string& content, const std::string& sourc
     HQL_TRY(key.set({"environment", variable}, Raw(*value), config));
     config.overridden.insert(key.name);
   }
+  take_aws_variables(table, environment, config);
   HQL_TRY(find_secrets(table, secrets, config));
   if (config.node_id_from == "k8s") HQL_TRY(take_id_from_host(config, environment));
   HQL_TRY(check_whole(config));

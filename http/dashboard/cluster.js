@@ -188,14 +188,24 @@ class Line {
   }
 }
 
+function utc(time) {
+  return `${time.slice(0, 10)} ${time.slice(11, 19)} UTC`;
+}
+
+function restorable({restorable_time: time, restorable_lag_ms: lag}) {
+  if (!time) return 'nothing now';
+  if (lag === null) return utc(time);
+  return `${utc(time)}, ${lag === 0 ? 'every commit' : `${duration(lag)} behind`}`;
+}
+
 // Of the node that this page comes from.
 function backups_of({backup}) {
   if (!backup) return {};
   const time = backup.last?.replace(/^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d).*/, '$1-$2-$3 $4:$5 UTC');
   return {
     ...(backup.running || time ? {'Last backup here': backup.running || time} : {}),
-    ...(backup.log_lag_ms === null ? {} : {'Can be restored up to': `${duration(backup.log_lag_ms)} ago`}),
-    ...(backup.error ? {'Backup failed': backup.error} : {}),
+    ...(backup.restorable_time || backup.error ? {'Restorable to': restorable(backup)} : {}),
+    ...(backup.verified_time ? {'Last verified here': utc(backup.verified_time)} : {}),
   };
 }
 
@@ -205,6 +215,7 @@ export class ClusterView {
     this.headline = h('h1');
     this.sentence = h('p');
     this.verdict = h('div', {class: 'verdict', role: 'status'}, this.headline, this.sentence);
+    this.alarm = h('p', {class: 'error wide backup-alarm', role: 'alert', hidden: true});
     this.facts = h('dl', {class: 'facts'});
     this.rows = h('tbody');
     this.add = h('button', {class: 'small add', hidden: true, onclick: add}, 'Add a node');
@@ -214,6 +225,7 @@ export class ClusterView {
       'div',
       {class: 'cluster'},
       this.verdict,
+      this.alarm,
       h('section', {class: 'card picture', 'aria-label': 'Picture'}, this.drawing.element),
       h('section', {class: 'card', 'aria-label': 'Numbers'}, this.facts),
       h(
@@ -251,6 +263,8 @@ export class ClusterView {
     this.verdict.className = `verdict ${mood}`;
     say(this.headline, title);
     say(this.sentence, text);
+    this.alarm.hidden = !status.backup?.error;
+    say(this.alarm, `Backup alarm: ${status.backup?.error}`);
     const nodes = status.members.map((member) => node_of(status, member)).sort((a, b) => a.id - b.id);
     this.drawing.update({
       nodes,

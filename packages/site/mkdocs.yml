@@ -31,6 +31,7 @@ nav:
       - Recovery: docs/RECOVERY.md
       - Dashboard: docs/DASHBOARD.md
       - Backups: docs/BACKUP.md
+      - S3: docs/S3.md
   - Coming from:
       - hiqlite: docs/FROM-HIQLITE.md
       - rqlite: docs/FROM-RQLITE.md

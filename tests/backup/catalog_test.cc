@@ -1,126 +1,116 @@
-// What a store keeps, and what a restore finds in it (backup/catalog.h, backup/restorer.h), in a real folder.
-#include "backup/catalog.h"
-
-#include <gtest/gtest.h>
-#include <unistd.h>
-
-#include <cstdlib>
-#include <fstream>
-
-#include "backup/restorer.h"
-#include "base/posix_env.h"
+// What a store keeps, and what a restore finds in it (backup/retention.h, backup/restore_plan.h, backup/succession.h), in a real folder.
+#include "backup/succession.h"
+#include "tests/backup/stored.h"
 
 namespace backup {
 namespace {
 
-constexpr base::Micros kHour = base::Micros{3600} * base::kSecond;
+using Retention = Stored;
+using Plan = Stored;
+using Clusters = Stored;
 
-class Catalog : public testing::Test {
- protected:
-  Catalog() {
-    char name[] = "/tmp/hql-catalog-XXXXXX";
-    folder_ = ::mkdtemp(name);
-    store_ = *open_folder(base::posix_env(), folder_ + "/store");
-  }
-  ~Catalog() override { std::system(("rm -r " + folder_).c_str()); }  // NOLINT(cert-env33-c)
-
-  void put(const std::string& key, const std::string& text = "x") {
-    std::ofstream(folder_ + "/new") << text;
-    ASSERT_TRUE(store_->put(key, folder_ + "/new"));
-  }
-  // Returns the id of a backup that was made so many hours ago, `idle_hours` after the last write.
-  std::string backup(std::uint64_t cluster, int hours, std::uint64_t index, int idle_hours = 0) {
-    Manifest manifest;
-    manifest.made = base::posix_env().wall_clock() - hours * kHour;
-    manifest.id = backup_id(manifest.made, base::Index(index));
-    manifest.made -= idle_hours * kHour;
-    manifest.cluster = cluster;
-    manifest.catalogue.at = {base::Term(1), base::Index(index)};
-    put(shared_key(manifest.id));
-    put(manifest_key(manifest.id), to_json(manifest));
-    return manifest.id;
-  }
-  void log(std::uint64_t cluster, std::uint64_t first, std::uint64_t last) {
-    put(log_key(cluster, base::Index(first), base::Index(last)));
-  }
-  std::size_t count(const std::string& prefix) { return store_->list(prefix)->size(); }
-  base::Result<RestorePlan> plan(int hours) {
-    RestoreWish wish;
-    wish.moment.time = base::posix_env().wall_clock() - hours * kHour;
-    return plan_restore(base::posix_env(), *store_, folder_ + "/work", wish);
-  }
-  base::Result<int> remove_older(int hours) {
-    return remove_old(base::posix_env(), *store_, folder_ + "/work", base::posix_env().wall_clock() - hours * kHour);
-  }
-
-  std::string folder_;
-  std::unique_ptr<Store> store_;
-};
-
-TEST_F(Catalog, OldOnesGo) {
+TEST_F(Retention, OldOnesGo) {
   backup(1, 300, 5);
   const std::string lost = backup(1, 200, 10);
-  const std::string kept = backup(2, 50, 20);
+  backup(2, 50, 20);
   const std::string newest = backup(2, 1, 40);
-  log(1, 11, 30);
-  log(2, 5, 20);
-  log(2, 21, 30);
+  log(1, 11, 30, 150);
+  log(2, 5, 20, 50);
+  log(2, 21, 30, 40);
   // Another node is still storing this one, which it began before the newest was complete.
-  const std::string running = backup_id(base::posix_env().wall_clock() - 2 * kHour, base::Index(39));
-  const std::string crashed = backup_id(base::posix_env().wall_clock() - 72 * kHour, base::Index(15));
+  const std::string running = backup_id(ago(2), base::Index(39));
+  const std::string crashed = backup_id(ago(72), base::Index(15));
   put(shared_key(running));
   put(shared_key(crashed));
   put(shared_key(crashed) + ".part");
-  EXPECT_EQ(*remove_older(100), 1);
-  EXPECT_EQ(list_backups(base::posix_env(), *store_, folder_ + "/work")->size(), 3);
+  EXPECT_EQ(*remove_older(100, 2), 1);
+  EXPECT_EQ(inventory().of(1).backups.size() + inventory().of(2).backups.size(), 3);
   EXPECT_EQ(count(kBackups + running), 1);
   EXPECT_EQ(count(kBackups + crashed), 0);
   EXPECT_EQ(count(log_prefix(1)), 1);
   EXPECT_EQ(count(log_prefix(2)), 1);
-  EXPECT_EQ(*remove_older(0), 1);
+  EXPECT_EQ(*remove_older(0, 2), 1);
   EXPECT_EQ(count(kBackups + newest), 2) << "the newest one stays";
   EXPECT_EQ(count(kBackups + lost), 2) << "also that of another cluster";
 }
 
-TEST_F(Catalog, IdleBeforeBackup_AgeIsThatOfTheBackup) {
+TEST_F(Retention, IdleBeforeBackup_AgeIsThatOfTheBackup) {
   backup(1, 100, 10);
   const std::string young = backup(1, 2, 10, 98);
-  log(1, 11, 20);
+  log(1, 11, 20, 1);
   backup(1, 1, 20);
   EXPECT_EQ(*remove_older(72), 1);
-  EXPECT_EQ(plan(71)->backup.id, young);
+  EXPECT_EQ(plan(71)->backup.manifest.id, young);
 }
 
-TEST_F(Catalog, LogLeadsIntoKeptDays_ItsBackupStays) {
+TEST_F(Retention, LogLeadsIntoKeptDays_ItsBackupStays) {
   backup(1, 200, 5);
   const std::string first = backup(1, 100, 10);
-  log(1, 11, 20);
+  log(1, 11, 20, 1);
   backup(1, 1, 20);
   EXPECT_EQ(*remove_older(72), 1);
-  EXPECT_EQ(plan(71)->backup.id, first);
+  EXPECT_EQ(plan(71)->backup.manifest.id, first);
   EXPECT_EQ(plan(71)->last(), base::Index(20));
 }
 
-// The folder of a former leader.
-TEST_F(Catalog, LatestBehindCommitted_IsGap) {
+TEST_F(Retention, IncompleteBackup_ReplacesNone) {
+  const std::string whole = backup(1, 200, 5);
+  ASSERT_TRUE(store_->remove(shared_key(backup(1, 100, 10))));
+  ASSERT_TRUE(store_->remove(shared_key(backup(1, 1, 20))));
+  EXPECT_EQ(*remove_older(72), 1);
+  EXPECT_EQ(count(kBackups + whole), 2);
+}
+
+TEST_F(Retention, Pin_HoldsForADay) {
+  put(kBackups + backup(1, 300, 2) + "/" + kPin + backup_id(ago(25), base::Index(7)), "");
+  const std::string read = backup(1, 200, 5);
+  put(kBackups + read + "/" + kPin + backup_id(ago(23), base::Index(7)), "");
+  log(1, 6, 10, 150);
+  backup(1, 100, 10);
+  EXPECT_EQ(*remove_older(72), 1);
+  EXPECT_EQ(plan(160)->last(), base::Index(10));
+  EXPECT_EQ(count(kBackups), 5);
+}
+
+TEST_F(Retention, RunningClusterOfAnother_IsLeftAlone) {
+  backup(2, 300, 5);
+  backup(2, 200, 10);
+  put(lifetime_key(2), to_json(Lifetime{ago(300), ago(1)}));
   backup(1, 1, 10);
-  log(1, 11, 20);
+  EXPECT_EQ(*remove_older(72), 0);
+}
+
+// The folder of a former leader.
+TEST_F(Plan, LatestBehindCommitted_IsGap) {
+  backup(1, 2, 10);
+  log(1, 11, 20, 1);
   RestoreWish wish;
-  wish.cluster = 1;
+  wish.own = 1;
   wish.committed = base::Index(21);
-  EXPECT_TRUE(plan_restore(base::posix_env(), *store_, folder_ + "/work", wish)->gap);
+  EXPECT_TRUE(refused(plan(wish), "--index 20"));
 }
 
-TEST_F(Catalog, GapBeforeLaterBackup) {
+TEST_F(Plan, GapBeforeLaterBackup) {
   backup(1, 10, 10);
-  log(1, 11, 30);
-  EXPECT_FALSE(plan(5)->gap);
+  log(1, 11, 30, 8);
+  EXPECT_TRUE(plan(5));
   backup(1, 2, 60);  // so there were entries 31 to 60
-  EXPECT_TRUE(plan(5)->gap);
-  EXPECT_FALSE(plan(1)->gap);
+  EXPECT_TRUE(refused(plan(5), "time:" + time_text(ago(8))));
+  EXPECT_TRUE(plan(8)) << "the moment that the error names";
+  EXPECT_TRUE(plan(1));
 }
 
-TEST_F(Catalog, DamagedManifests) {
+TEST_F(Plan, Index_NeedsNoLaterPiece) {
+  backup(1, 10, 10);
+  for (const std::uint64_t first : {11U, 21U, 31U}) log(1, first, first + 9, 8);
+  RestoreWish wish;
+  for (const auto& [index, pieces] : {std::pair{10U, 0U}, {11U, 1U}, {20U, 1U}, {21U, 2U}}) {
+    wish.moment.index = base::Index(index);
+    EXPECT_EQ(plan(wish)->log.size(), pieces) << index;
+  }
+}
+
+TEST_F(Plan, DamagedManifests) {
   const std::string id = backup(1, 1, 10);
   put(manifest_key("20200101T000000000Z-1"), R"({"format":1,"id":"../../elsewhere"})");
   Manifest other;
@@ -129,31 +119,73 @@ TEST_F(Catalog, DamagedManifests) {
   other.id = "20200103T000000000Z-1";
   other.catalogue.rows = {{base::DatabaseId(3), base::Term(1), "app.db", 1U << 31U, {}, 0, 0}};
   put(manifest_key(other.id), to_json(other));
-  Unreadable unreadable;
-  const auto found = list_backups(base::posix_env(), *store_, folder_ + "/work", &unreadable);
-  ASSERT_EQ(found->size(), 1);
-  EXPECT_EQ(found->front().id, id);
-  EXPECT_EQ(unreadable.id, other.id);
+  const Inventory found = inventory();
+  ASSERT_EQ(found.of(1).backups.size(), 1);
+  EXPECT_EQ(found.of(1).backups.front().manifest.id, id);
+  ASSERT_EQ(found.unreadable.size(), 3);
+  EXPECT_EQ(found.unreadable.back().id, other.id);
   EXPECT_FALSE(remove_older(0)) << "what cannot be read may be a good backup";
 }
 
 // Silently going back to the backup before it would lose what was written since.
-TEST_F(Catalog, LatestOneDamaged_RestoreRefused) {
+TEST_F(Plan, LatestOneDamaged_RestoreRefused) {
   const std::string id = backup(1, 2, 10);
   const std::string damaged = backup(1, 1, 20);
+  ASSERT_TRUE(store_->remove(shared_key(damaged)));
+  EXPECT_TRUE(refused(latest(), "--id " + id));
   put(manifest_key(damaged), R"({"format":1,"id)");
-  const auto refused = plan(0);
-  ASSERT_FALSE(refused);
-  EXPECT_NE(refused.error().message.find("--id " + id), std::string::npos) << refused.error().message;
-  log(1, 11, 30);  // the log leads beyond it
-  EXPECT_TRUE(plan(0));
+  EXPECT_TRUE(refused(latest(), "--id " + id));
+  log(1, 11, 15, 2);
+  EXPECT_TRUE(refused(latest(), "--id " + id)) << "the log ends before it";
+  log(1, 16, 30, 1);  // the log leads beyond it
+  EXPECT_TRUE(latest());
 }
 
 // The node whose clock is an hour ahead made the older backup.
-TEST_F(Catalog, ClocksDiffer_LastEntryCounts) {
+TEST_F(Plan, ClocksDiffer_LastEntryCounts) {
   backup(1, 1, 10);
   const std::string last = backup(1, 2, 20);
-  EXPECT_EQ(plan(0)->backup.id, last);
+  EXPECT_EQ(plan(0)->backup.manifest.id, last);
+}
+
+TEST_F(Clusters, Successor_IsLatest_AndEarlierTimesAreThePredecessors) {
+  backup(7, 10, 10);
+  log(7, 11, 20, 6);
+  backup(3, 5, 4);
+  EXPECT_EQ(latest()->backup.manifest.cluster, 3);
+  EXPECT_TRUE(latest()->notes.empty());
+  EXPECT_EQ(plan(8)->backup.manifest.cluster, 7);
+}
+
+TEST_F(Clusters, Drill_IsNotLatest_UnlessItIsTheOwn) {
+  backup(1, 10, 10);
+  backup(2, 5, 4);
+  put(lifetime_key(1), R"({"format":1,"began_us":1,"alive_us":)" + std::to_string(ago(4)) + "}");
+  EXPECT_EQ(latest()->backup.manifest.cluster, 1);
+  EXPECT_EQ(latest()->notes.size(), 1);
+  EXPECT_TRUE(refused(plan(11), "no backup before"));
+  RestoreWish wish;
+  wish.own = 2;
+  EXPECT_EQ(plan(wish)->backup.manifest.cluster, 2);
+}
+
+TEST_F(Clusters, ExpiredMoment_IsNotTakenFromAnOldDrill) {
+  backup(2, 500, 4);
+  backup(1, 10, 10);
+  put(lifetime_key(1), to_json(Lifetime{ago(900), ago(499)}));
+  EXPECT_TRUE(refused(plan(100), "no backup before"));
+}
+
+TEST_F(Clusters, GuestOutlivesHolder_BothAreNamed) {
+  backup(1, 10, 10);
+  log(1, 11, 20, 4);
+  backup(2, 5, 4);
+  log(2, 5, 9, 1);
+  EXPECT_TRUE(refused(latest(), "0000000000000001"));
+  EXPECT_TRUE(refused(latest(), "0000000000000002"));
+  RestoreWish wish;
+  wish.cluster = 1;
+  EXPECT_EQ(plan(wish)->last(), base::Index(20));
 }
 
 }  // namespace

@@ -36,7 +36,7 @@ TEST(Entries, ComeBack) {
     EXPECT_EQ(*read.payload, *wanted.payload);
     return ++next != 25;
   };
-  EXPECT_TRUE(read_entries(env, path, Keys(), each));
+  EXPECT_TRUE(read_entries(**FileInput::open(env, path), Keys(), each));
   EXPECT_EQ(next, 25) << "it ends when it is told to";
   std::system(("rm -r " + std::string(name)).c_str());  // NOLINT(cert-env33-c)
 }

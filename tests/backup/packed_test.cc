@@ -46,6 +46,14 @@ void put(const std::string& path, base::ByteView bytes) {
 
 Bytes get(const std::string& path) { return *base::read_file(base::posix_env(), path, 1 << 30); }
 
+bool pack_file(base::Env& env, const std::string& from, const std::string& to, const Keys& with) {
+  return pack(env, **FileInput::open(env, from), to, with).has_value();
+}
+
+base::Status unpack_file(base::Env& env, const std::string& from, const std::string& to, const Keys& with) {
+  return unpack(**FileInput::open(env, from), **FileOutput::create(env, to), with);
+}
+
 TEST(Packed, ComesBack) {
   const Folder folder;
   base::Env& env = base::posix_env();
@@ -54,8 +62,8 @@ TEST(Packed, ComesBack) {
     for (const Keys& with : {Keys(), keys()}) {
       const Bytes bytes = random_bytes(size, static_cast<unsigned>(size));
       put(folder.file("plain"), bytes);
-      ASSERT_TRUE(pack(env, folder.file("plain"), folder.file("packed"), with));
-      ASSERT_TRUE(unpack(env, folder.file("packed"), folder.file("back"), with));
+      ASSERT_TRUE(pack_file(env, folder.file("plain"), folder.file("packed"), with));
+      ASSERT_TRUE(unpack_file(env, folder.file("packed"), folder.file("back"), with));
       EXPECT_EQ(get(folder.file("back")), bytes) << size;
     }
 }
@@ -65,11 +73,11 @@ TEST(Packed, DamageIsRefused) {
   base::Env& env = base::posix_env();
   put(folder.file("plain"), random_bytes(200'000, 7));
   for (const Keys& with : {Keys(), keys()}) {
-    ASSERT_TRUE(pack(env, folder.file("plain"), folder.file("packed"), with));
+    ASSERT_TRUE(pack_file(env, folder.file("plain"), folder.file("packed"), with));
     const Bytes packed = get(folder.file("packed"));
     const auto refused = [&](const Bytes& bytes) {
       put(folder.file("wrong"), bytes);
-      return !unpack(env, folder.file("wrong"), folder.file("back"), with);
+      return !unpack_file(env, folder.file("wrong"), folder.file("back"), with);
     };
     for (std::size_t size = 0; size < packed.size(); size += 997)
       EXPECT_TRUE(refused({packed.begin(), packed.begin() + static_cast<std::ptrdiff_t>(size)})) << size;
@@ -88,9 +96,9 @@ TEST(Packed, KeysByName) {
   const Folder folder;
   base::Env& env = base::posix_env();
   put(folder.file("plain"), random_bytes(1000, 1));
-  ASSERT_TRUE(pack(env, folder.file("plain"), folder.file("packed"), keys("two")));
-  EXPECT_TRUE(unpack(env, folder.file("packed"), folder.file("back"), keys("one")));
-  const auto unknown = unpack(env, folder.file("packed"), folder.file("back"), Keys());
+  ASSERT_TRUE(pack_file(env, folder.file("plain"), folder.file("packed"), keys("two")));
+  EXPECT_TRUE(unpack_file(env, folder.file("packed"), folder.file("back"), keys("one")));
+  const auto unknown = unpack_file(env, folder.file("packed"), folder.file("back"), Keys());
   ASSERT_FALSE(unknown);
   EXPECT_NE(unknown.error().message.find("\"two\""), std::string::npos);
   for (const auto& wrong :

@@ -15,13 +15,20 @@ std::string signature_of(const S3Request& request) {
 }
 
 TEST(Signature, Lifecycle) {
-  EXPECT_EQ(signature_of({"GET", "examplebucket.s3.amazonaws.com", "/", {{"lifecycle", ""}}, {}}),
+  EXPECT_EQ(signature_of({"GET", "examplebucket.s3.amazonaws.com", "/", {{"lifecycle", ""}}, payload_hash({})}),
             "fea454ca298b7da1c68078a5d1bdbfbbe0d65c699e0f91ac7a200a0136783543");
 }
 
 TEST(Signature, List) {
-  EXPECT_EQ(signature_of({"GET", "examplebucket.s3.amazonaws.com", "/", {{"prefix", "J"}, {"max-keys", "2"}}, {}}),
+  EXPECT_EQ(signature_of(
+                {"GET", "examplebucket.s3.amazonaws.com", "/", {{"prefix", "J"}, {"max-keys", "2"}}, payload_hash({})}),
             "34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7");
+}
+
+TEST(Signature, Range) {
+  EXPECT_EQ(signature_of(
+                {"GET", "examplebucket.s3.amazonaws.com", "/test.txt", {}, payload_hash({}), {{"range", "bytes=0-9"}}}),
+            "f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41");
 }
 
 TEST(Signature, Escapes) {

@@ -228,6 +228,22 @@ def restores(workspace, name):
     server.stop()
 
 
+def format2_backups_list_and_expire(workspace):
+    expected = unpack(workspace.path, "format2-backup-encrypted")
+    (server,) = write_nodes(workspace.path, 1, 0, more=f'backup_dir = "{workspace.path}/backup"\n{expected["config"]}')
+    old = json.loads(server.run("backup", "--list", "--json").stdout)
+    assert [row["error"] for row in old] == ["", ""], old
+    (whole,) = json.loads(server.run("backup", "--list", "--ranges", "--json").stdout)
+    assert whole["from_index"] == old[0]["index"] < whole["to_index"], whole
+    server.start(LD_PRELOAD="/usr/$LIB/faketime/libfaketime.so.1", HQL_NO_DEEPBIND="1", FAKETIME="+1000d", FAKETIME_DONT_FAKE_MONOTONIC="1")
+    server.execute("CREATE TABLE t(a)")
+    new = server.run("backup").stdout.strip()
+    server.stop()
+    assert sorted(os.listdir(f"{workspace.path}/backup/full")) == [old[1]["id"], new], "the newest one of each cluster stays"
+    path = os.path.join(workspace.path, "restored.db")
+    assert f"entry {whole['to_index']}" in server.run("restore", "--db", "app.db", "-o", path, "--cluster", whole["cluster"]).stdout
+
+
 def format2_backup_plain(workspace):
     restores(workspace, "format2-backup-plain")
 
@@ -238,5 +254,6 @@ def format2_backup_encrypted(workspace):
 
 if __name__ == "__main__":
     main(*(fixture_test(f"format{version}-{count}-{end}") for version in (1, 2) for count in ("one", "three") for end in ("stopped", "killed")),
-         format2_backup_plain, format2_backup_encrypted, format1_is_verified_and_dumped_unchanged, killed_in_each_step,
+         format2_backup_plain, format2_backup_encrypted, format2_backups_list_and_expire,
+         format1_is_verified_and_dumped_unchanged, killed_in_each_step,
          damaged_log_of_one_node_is_refused, damaged_log_of_a_member_is_repaired, newer_files_are_refused)

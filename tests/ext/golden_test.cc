@@ -43,6 +43,8 @@ TEST(Golden, Calls_AreVersion1) { expect_golden_calls("calls_v1", Op::kStatus, O
 
 TEST(Golden, ResumeCommit_IsVersion1) { expect_golden_calls("resume_commit_v1", Op::kResumeCommit, Op::kResumeCommit); }
 
+TEST(Golden, BackupRanges_IsVersion1) { expect_golden_calls("backup_ranges_v1", Op::kBackupRanges, Op::kBackupRanges); }
+
 TEST(Call, UnknownOperation_IsRefusedByItsNumber) {
   for (const unsigned op : {0u, static_cast<unsigned>(kLastOp) + 1, 255u}) {
     const auto call = decode_call(base::Bytes{static_cast<std::byte>(op)});

@@ -98,10 +98,12 @@ std::string write(const node::Config& config, const char* equals, const char* se
       {"enc_key_active", node::toml_string(config.enc_key_active)},
       {"s3_url", node::toml_string(config.s3_url)},
       {"s3_bucket", node::toml_string(config.s3_bucket)},
+      {"s3_prefix", node::toml_string(config.s3_prefix)},
       {"s3_region", node::toml_string(config.s3_region)},
       {"s3_path_style", config.s3_path_style ? "true" : "false"},
       {"s3_key", node::toml_string(config.s3_key)},
       {"s3_secret", node::toml_string(config.s3_secret)},
+      {"s3_session_token", node::toml_string(config.s3_session_token)},
       {"webhook_url", node::toml_string(config.webhook_url)},
       {"webhook_db", node::toml_string(config.webhook_db)},
       {"webhook_tables", list(config.webhook_tables)},
@@ -136,6 +138,7 @@ void check_ranges(const node::Config& config) {
   FUZZ_REQUIRE(config.tls_raft_cert.empty() == config.tls_raft_key.empty());
   FUZZ_REQUIRE(config.tls_api_cert.empty() == config.tls_api_key.empty());
   FUZZ_REQUIRE(!config.data_dir.empty());
+  FUZZ_REQUIRE(config.s3_prefix.empty() || (config.s3_prefix.ends_with('/') && !config.s3_prefix.starts_with('/')));
   FUZZ_REQUIRE(config.secret_raft.empty() ? config.nodes.size() <= 1 : config.secret_raft.size() >= 16);
   FUZZ_REQUIRE(config.wal_size >= 65536 && config.wal_size <= 1 << 30 && config.wal_size % 4096 == 0);
   FUZZ_REQUIRE(config.election_timeout_ms >= 50 && config.election_timeout_ms <= 60000);

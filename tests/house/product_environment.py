@@ -1,4 +1,5 @@
 """Keeps the variables that configure the tests (HQL_BUILD, HQL_SEED, ...) from the product, which warns of every HQL_* variable it does not use.
+The developer's AWS_* variables stay away too: they would send a test's backups to a real account.
 
 Importing this module removes them from the real environment of the process. So neither a node in this process nor a child that inherits the
 environment sees them. They stay in `os.environ`, for the tests to read: give that to a child that is itself a test script.
@@ -16,6 +17,7 @@ def product_variables():
 
 
 HIDDEN = {name for name in os.environ if name.startswith("HQL_")} - product_variables()
+HIDDEN |= {name for name in os.environ if name.startswith("AWS_")}
 for hidden in HIDDEN:
     os.unsetenv(hidden)
 

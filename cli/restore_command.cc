@@ -1,0 +1,179 @@
+// restore: makes a plain SQLite file from a backup. It needs no node, only the configuration that says where backups are.
+// This file includes sqlite3.h; it may, because this program is a host (cli/serve.cc).
+#include <sqlite3.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <atomic>
+#include <csignal>
+#include <cstdio>
+#include <filesystem>
+
+#include "backup/restorer.h"
+#include "backup/work_folder.h"
+#include "base/posix_env.h"
+#include "cli/backup_store.h"
+#include "cli/command.h"
+#include "cli/node_files.h"
+#include "cli/progress_line.h"
+
+namespace cli {
+namespace {
+
+using base::Code;
+using base::Result;
+using base::Status;
+
+std::atomic<bool> interrupted{false};
+
+// The first signal ends the restore, which removes its files. A second one ends the process.
+void end_on_signals() {
+  struct sigaction action {};
+  action.sa_handler = [](int) { interrupted = true; };
+  action.sa_flags = static_cast<int>(SA_RESETHAND | SA_RESTART);
+  for (const int number : {SIGINT, SIGTERM}) ::sigaction(number, &action, nullptr);
+}
+
+Result<backup::RestoreWish> wish_of(const Parsed& parsed, const node::Config& config) {
+  backup::RestoreWish wish;
+  wish.id = parsed.get("id");
+  wish.database = parsed.get("db", config.filename_db);
+  HQL_TRY(pages::valid_database_name(wish.database));
+  if (parsed.has("time")) {
+    HQL_ASSIGN(time, backup::parse_time(parsed.get("time")));
+    wish.moment.time = time;
+  }
+  if (parsed.has("index"))
+    wish.moment.index = base::Index(static_cast<std::uint64_t>(parsed.number("index", 0, 1, INT64_MAX)));
+  wish.cluster = backup::parse_cluster(parsed.get("cluster")).value_or(0);
+  if (parsed.has("cluster") && wish.cluster == 0)
+    return base::make_error(Code::kArgument,
+                            "--cluster \"" + parsed.get("cluster") +
+                                "\": expected the 16 digits of a cluster, as hiqlite backup --list shows them");
+  wish.own = cluster_of(base::posix_env(), config.data_dir);
+  return wish;
+}
+
+void warn(const std::vector<std::string>& texts, const char* more = "") {
+  for (const std::string& text : texts) std::fprintf(stderr, "warning: %s%s\n", text.c_str(), more);
+}
+
+base::Status check_with_sqlite(const std::string& path) {
+  sqlite3* db = nullptr;
+  std::string found;
+  int rc = sqlite3_open_v2(path.c_str(), &db, SQLITE_OPEN_READONLY, nullptr);
+  if (rc == SQLITE_OK)
+    rc = sqlite3_exec(
+        db, "PRAGMA integrity_check",
+        [](void* out, int, char** values, char**) {
+          static_cast<std::string*>(out)->append(values[0] != nullptr ? values[0] : "").append("\n");
+          return 0;
+        },
+        &found, nullptr);
+  if (rc != SQLITE_OK) found = sqlite3_errmsg(db);
+  sqlite3_close(db);
+  return found == "ok\n" ? base::ok() : base::Status(base::make_error(Code::kCorrupt, path + ": " + found));
+}
+
+Result<backup::Restored> restore_into(const std::string& folder, backup::Catalog& catalog,
+                                      const backup::RestoreWish& wish) {
+  ProgressLine line;
+  const auto show = [&](const backup::Progress& progress) -> Status {
+    line.show(progress.what, progress.done, progress.total);
+    return interrupted ? base::make_error(Code::kStopped, "interrupted") : base::ok();
+  };
+  return backup::restore(base::posix_env(), catalog.store(), catalog.keys(), folder, wish, {show, {}});
+}
+
+// What a restore would do.
+Status explain(backup::Catalog& catalog, const std::string& folder, const backup::RestoreWish& wish) {
+  HQL_ASSIGN(inventory, catalog.list());
+  HQL_ASSIGN(plan, backup::plan_restore(catalog, inventory, wish));
+  const backup::Manifest& manifest = plan.backup.manifest;
+  const auto& rows = manifest.catalogue.rows;
+  // Only the log can tell whether the database was created after the backup.
+  if (std::none_of(rows.begin(), rows.end(), [&](const auto& row) { return row.name == wish.database; }))
+    HQL_TRY(restore_into(folder, catalog, wish));
+  warn(plan.notes);
+  std::printf("from      %s\ncluster   %s\nbackup    %s, of %s\n", catalog.store().name().c_str(),
+              base::hex16(manifest.cluster).c_str(), manifest.id.c_str(),
+              backup::time_text(backup::rounded_up(manifest.made)).c_str());
+  for (const node::CatalogueRow& row : rows)
+    std::printf("database  %s, %llu bytes\n", row.name.c_str(),
+                static_cast<unsigned long long>(row.size) * row.page_size);
+  if (!plan.log.empty())
+    std::printf("log       up to entry %llu, in %zu pieces%s\n",
+                static_cast<unsigned long long>(wish.moment.index.value_or(plan.last()).value), plan.log.size(),
+                wish.moment.time ? "; those after the time are not fetched" : "");
+  std::printf("nothing was written (--dry-run)\n");
+  return {};
+}
+
+// SQLite would apply the journal of an earlier database of this name to the restored one.
+base::Status refuse_journals(const std::string& out) {
+  for (const char* const suffix : {"-wal", "-journal"}) {
+    const std::string path = out + suffix;
+    HQL_ASSIGN(there, base::posix_env().exists(path));
+    if (there)
+      return base::make_error(Code::kExists, "\"" + path +
+                                                 "\" is left of another database, and would damage the restored one; "
+                                                 "move it away, or give another name with -o");
+  }
+  return {};
+}
+
+Status write_file(const Parsed& parsed, backup::Catalog& catalog, const std::string& folder,
+                  const backup::RestoreWish& wish) {
+  const std::string out = parsed.get("output");
+  HQL_ASSIGN(restored, restore_into(folder, catalog, wish));
+  const std::string& path = restored.files.front().second;
+  if (parsed.has("integrity-check")) HQL_TRY(check_with_sqlite(path));
+  HQL_TRY(base::posix_env().rename(path, out));
+  const std::string parent = std::filesystem::path(out).parent_path();
+  HQL_TRY(base::posix_env().sync_dir(parent.empty() ? "." : parent));
+  warn(restored.damage, "; this restore did without it, and is complete");
+  warn(restored.notes);
+  std::printf("%s: %s as it was at %s, entry %llu\n", out.c_str(), wish.database.c_str(),
+              backup::time_text(restored.time).c_str(),
+              static_cast<unsigned long long>(restored.catalogue.at.index.value));
+  return {};
+}
+
+Status restore(const Parsed& parsed, const node::Config& config, const std::string& out) {
+  base::Env& env = base::posix_env();
+  if (!parsed.has("dry-run")) HQL_TRY(refuse_journals(out));
+  HQL_ASSIGN(wish, wish_of(parsed, config));
+  HQL_ASSIGN(store, store_of(config, parsed.get("from"), &interrupted));
+  HQL_ASSIGN(keys, backup::Keys::parse(config.enc_keys, config.enc_key_active));
+  backup::Catalog catalog(*store, keys);
+  end_on_signals();
+  const backup::WorkFolder work(out + ".restoring-" + base::hex16(env.random()));
+  if (const Status made = env.make_dir(work.path()); !made)
+    return base::make_error(made.error().code, "-o \"" + out + "\": its folder is missing, full or not writable (" +
+                                                   made.error().message + ")");
+  const Status done =
+      parsed.has("dry-run") ? explain(catalog, work.path(), wish) : write_file(parsed, catalog, work.path(), wish);
+  if (!done && interrupted) return base::make_error(Code::kStopped, "the restore was interrupted; nothing was written");
+  HQL_TRY(done);
+  if (!config.embedded() && !is_server(config, parsed.get("from")) && wish.id.empty() && !wish.moment.index)
+    warn({"unless all nodes share the " + store->name() +
+          ", another node may have a later state; look at the last leader too"});
+  return {};
+}
+
+}  // namespace
+
+int run_restore(const Parsed& parsed) {
+  const auto config = load_config(parsed);
+  if (!config) return report(config.error());
+  const std::string out = parsed.get("output");
+  if (out.empty()) return usage_error(*parsed.command, "-o FILE is wanted: the file to write");
+  if (!parsed.has("dry-run") && ::access(out.c_str(), F_OK) == 0) {
+    if (parsed.has("if-not-exists")) return kOk;
+    return report(base::make_error(Code::kExists, "\"" + out + "\" exists; remove it, or give another name with -o"));
+  }
+  const auto restored = restore(parsed, *config, out);
+  return restored ? int{kOk} : report(restored.error());
+}
+
+}  // namespace cli
