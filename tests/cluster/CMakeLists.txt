@@ -5,7 +5,13 @@ foreach(name three_nodes same_name identity damage interval stuck_writer group_c
 endforeach()
 hql_python_test(cluster_backup_troubles SCRIPT test_backup_troubles.py LABELS cluster TIMEOUT 900 ARGS half_of_the_newest keys_that_expire wrong_clock)
 hql_python_test(cluster_backup_troubles_soak SCRIPT test_backup_troubles.py LABELS soak TIMEOUT 1800 ARGS --soak)
+hql_python_test(cluster_backup_soak_sample SCRIPT test_backup_soak.py LABELS cluster TIMEOUT 900)
+foreach(name shipping restoring clusters)
+  hql_python_test(cluster_backup_${name} SCRIPT test_backup_${name}.py LABELS cluster TIMEOUT 900)
+endforeach()
 hql_python_test(cluster_backup_full_disk SCRIPT test_backup_troubles.py LABELS cluster ARGS full_disk)
+hql_python_test(cluster_s3_requests SCRIPT test_s3_requests.py LABELS cluster TIMEOUT 900)
+hql_python_test(cluster_s3_credentials SCRIPT test_s3_credentials.py LABELS cluster TIMEOUT 900)
 hql_python_test(cluster_http_files SCRIPT test_http_files.py LABELS cluster memory TIMEOUT 900
   ARGS large_file uploads_that_fail unusual_files only_who_may three_nodes forms_of_copies)
 hql_python_test(cluster_http_small_disk SCRIPT test_http_files.py LABELS cluster ARGS small_disk)

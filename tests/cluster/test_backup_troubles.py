@@ -10,7 +10,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(__file__))
 from harness import Server, main, read_plain, wait_until  # noqa: E402
-from s3 import BUCKET, S3, Way  # noqa: E402
+from s3 import S3, Way  # noqa: E402
 from test_full_disk import SmallDisk, skip_without_mount  # noqa: E402
 
 MANY = 1200  # objects; a server lists 1000 at once
@@ -22,7 +22,7 @@ def node(workspace, name, server=None, url=None, **values):
     data = os.path.join(workspace.path, name)
     keys = {"data_dir": data, "listen_addr_api": "none"}
     if server is not None:
-        keys.update({"s3_url": url or server.url, "s3_bucket": BUCKET, "s3_key": server.key, "s3_secret": server.secret})
+        keys.update(server.settings(url))
     with open(config, "w", encoding="utf-8") as file:
         for key, value in {**keys, **values}.items():
             file.write(f"{key} = {json.dumps(value)}\n")
@@ -81,7 +81,7 @@ def every_request_breaks(workspace):
 
 
 def half_of_the_newest(workspace):
-    """The manifest of the newest backup always comes short: a restore does not silently take the one before it."""
+    """The server has only half of the newest manifest: a restore does not silently take the one before it."""
     s3 = S3(workspace)
     server = node(workspace, "n", s3).start()
     fill(server, 10)
@@ -89,8 +89,8 @@ def half_of_the_newest(workspace):
     server.execute("INSERT INTO t SELECT * FROM t")
     last = server.run("backup").stdout.strip()
     server.stop()
-    way = Way(s3, lambda request: "short answer" if f"{last}/manifest" in request.path else None)
-    server = node(workspace, "n", s3, way.url)
+    manifest = s3.ask("GET", f"full/{last}/manifest.json")[1]
+    assert s3.ask("PUT", f"full/{last}/manifest.json", manifest[: len(manifest) // 2])[0] == 200
     text = refused(server, "restore", "-o", server.config + ".no")
     assert last in text and f"--id {first}" in text, text
     assert restored(server, "--id", first) == 10
@@ -132,14 +132,7 @@ def keys_that_expire(workspace):
 def wrong_clock(workspace):
     """The clock of the node is two hours ahead. The server refuses such signatures; the node follows the clock of the server, and says so."""
     s3 = S3(workspace)
-
-    def rule(request):
-        skew = abs(time.mktime(time.strptime(request.header("x-amz-date"), "%Y%m%dT%H%M%SZ")) - time.mktime(time.gmtime()))
-        body = b"<Error><Code>RequestTimeTooSkewed</Code><Message>The difference is too large.</Message></Error>"
-        return b"HTTP/1.1 403 Forbidden\r\nDate: %s\r\nContent-Length: %d\r\n\r\n%s" % (
-            time.strftime("%a, %d %b %Y %H:%M:%S GMT", time.gmtime()).encode(), len(body), body) if skew > 900 else None
-    # A real server does that itself.
-    server = node(workspace, "n", s3, Way(s3, rule).url if s3.make == "s3rver" else s3.url)
+    server = node(workspace, "n", s3)
     server.start(LD_PRELOAD="/usr/$LIB/faketime/libfaketime.so.1", HQL_NO_DEEPBIND="1", FAKETIME="+2h", FAKETIME_DONT_FAKE_MONOTONIC="1")
     fill(server, 100)
     name = server.run("backup").stdout.strip()
@@ -150,8 +143,7 @@ def wrong_clock(workspace):
 
 
 def thousands_of_objects(workspace):
-    """More backups than a server lists at once; with s3rver, which is slow, some backups and what others have left. All of that goes with the next
-    backup."""
+    """More backups than a server lists at once, and what others have left. All of that goes with the next backup."""
     s3 = S3(workspace)
     server = node(workspace, "n", s3, backup_keep_days=1).start()
     fill(server, 10)
@@ -160,7 +152,7 @@ def thousands_of_objects(workspace):
         manifest = json.load(file)
     line = http.client.HTTPConnection("127.0.0.1", s3.port, timeout=60)
     day = 86_400_000_000
-    count = 20 if s3.make == "s3rver" else MANY
+    count = MANY - 20
     for number in range(count, MANY):
         assert s3.ask("PUT", f"full/2020{number:04}T000000000Z-1/shared.zst", b"x", line)[0] == 200
     for number in range(count):

@@ -281,6 +281,8 @@ def one_node(workspace):
         page.type("#secret", SECRET)
         page.click(".login .main")
         page.wait(".verdict", "Healthy")
+        server.run("backup")
+        page.wait("body", server.status()["backup"]["restorable_time"][:19].replace("T", " ") + " UTC")
         check_session(page, address)
         change_rows(page, server)
         import_rows(page, server, workspace.path)
