@@ -1,87 +1,69 @@
-#!/usr/bin/env python3
-"""Three `hiqlite serve` on this machine make a backup of a database of some size, while a program writes single rows: how long it takes beside
-`zstd` and `curl`, how much memory it wants, and how long the writes take meanwhile.
-
-usage: bench/backup.py [BUILD_DIR] [--mib N]      BUILD_DIR: default build/release; N: default 1024
-       With HQL_S3_URL, HQL_S3_BUCKET, HQL_S3_KEY and HQL_S3_SECRET in the environment it goes to that server as well.
+#!/usr/bin/python3
+"""Three `hiqlite serve` on this machine make a full backup, while a program writes single rows: how long it takes beside `zstd` and `curl` on the
+same file, and beside Litestream's first copy; how much memory it wants; and how long the writes take meanwhile.
 """
 import argparse
 import os
-import subprocess
-import sys
-import threading
 import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
 
-repo = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-arguments = argparse.ArgumentParser(usage=__doc__.split("usage: ")[1])
-arguments.add_argument("build", nargs="?", default=os.path.join(repo, "build", "release"))
-arguments.add_argument("--mib", type=int, default=1024)
-options = arguments.parse_args()
-os.environ["HQL_BUILD"] = os.path.abspath(options.build)
-os.environ.setdefault("TMPDIR", "/var/tmp")  # a disk, where /tmp may be memory
-sys.path[:0] = [os.path.join(repo, "tests", "cluster"), os.path.join(repo, "bench")]
-from harness import STEADY, Cluster, Workspace  # noqa: E402
-from test_large_copy import grow  # noqa: E402
-from writes import Writes  # noqa: E402
+from backup_setup import PATIENCE, Litestream, memory_mib, of_tests, pack_and_send, parse, s3_server, watch
+
+BACKUPS = {"to S3": """SELECT hql_backup('{"target":"s3"}')""", "to the folder and S3": "SELECT hql_backup()"}
 
 
-def memory(server):
-    """MiB that the process has for itself, without pages of files."""
-    with open(f"/proc/{server.process.pid}/status", encoding="utf-8") as file:
-        return next(int(line.split()[1]) for line in file if line.startswith("RssAnon")) / 1024
+def beside(writes: Any, what: str, work: Callable[..., Any], *arguments: object) -> Any:
+    os.sync()  # nothing is to wait for the writes of the step before it
+    print(f"{what}:", flush=True)
+    return writes.during(lambda: work(*arguments))
 
 
-class Peak(threading.Thread):
-    def __init__(self, server):
-        super().__init__(daemon=True)
-        self.server, self.most, self.ended = server, 0, threading.Event()
-
-    def run(self):
-        while not self.ended.wait(0.05):
-            self.most = max(self.most, memory(self.server))
+def back_up(worker: Any, sql: str) -> tuple[float, float]:
+    """Its seconds, and how many MiB the node took for it, without pages of files."""
+    before = memory_mib(worker.process.pid, "RssAnon")
+    seconds, most = watch(worker.process.pid, "RssAnon", lambda: worker.run("exec", "--timeout", str(PATIENCE * 1000), sql, timeout=PATIENCE))
+    return seconds, most - before
 
 
-def timed(work):
-    began = time.monotonic()
-    work()
-    return time.monotonic() - began
+def compare(folder: Path, s3: Any, worker: Any, writes: Any, options: argparse.Namespace) -> None:
+    beside(writes, "without a backup", time.sleep, options.quiet_seconds)
+    others = {"zstd and curl": beside(writes, "zstd and curl", pack_and_send, s3, folder / "plain.db")}
+    print(f"  {others['zstd and curl']:.2f} s")
+    if options.litestream:
+        litestream = Litestream(folder, s3, options.litestream, file=folder / "plain.db")
+        others["Litestream"], mib = beside(writes, "Litestream", litestream.store_once)
+        print(f"  {others['Litestream']:.2f} s, peak RSS {mib:.0f} MiB")
+    for name, sql in BACKUPS.items():
+        seconds, mib = beside(writes, f"a backup {name}, with its check", back_up, worker, sql)
+        ratios = ", ".join(f"{seconds / theirs:.2f} times {other}" for other, theirs in others.items())
+        print(f"  {seconds:.2f} s: {ratios}; {mib:.0f} MiB more RssAnon", flush=True)
 
 
-def by_hand(folder):
-    """The same file, packed and sent by the usual tools."""
-    packed = os.path.join(folder, "plain.db.zst")
-    subprocess.run(["zstd", "-q", "-f", os.path.join(folder, "plain.db"), "-o", packed], check=True)
-    if "HQL_S3_URL" in os.environ:
-        subprocess.run(["curl", "-sSf", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{os.environ['HQL_S3_KEY']}:{os.environ['HQL_S3_SECRET']}",
-                        "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "-T", packed,
-                        f"{os.environ['HQL_S3_URL']}/{os.environ['HQL_S3_BUCKET']}/by-hand.zst"], check=True)
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--mib", type=int, default=1024, help="of the database")
+    parser.add_argument("--quiet-seconds", type=float, default=10, help="of writes without a backup")
+    options = parse(parser)
+    harness = of_tests("harness")
+    with s3_server() as (folder, s3):
+        settings = harness.STEADY + "scrub_interval_ms = 0\n" + "".join(f'{key} = "{value}"\n' for key, value in s3.settings().items())
+        cluster = harness.Cluster(argparse.Namespace(path=str(folder)), 3, settings).start().wait_healthy()
+        leader, worker = cluster.leader(), min(cluster.followers(), key=lambda server: server.node_id)
+        leader.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
+        of_tests("test_large_copy").grow(leader, options.mib << 20)
+        cluster.wait_equal()
+        worker.run("exec", f"SELECT hql_export('hiqlite.db', '{folder}/plain.db')", timeout=PATIENCE)
+        writes = __import__("writes").Writes(folder, leader)  # it needs the path that parse() has set
+        harness.Server.started.append(writes.host.process)
+        writes.start()
+        try:
+            compare(folder, s3, worker, writes, options)
+        finally:
+            writes.ended = True
+            writes.join()
 
 
-workspace = Workspace("bench-backup")
-cluster = Cluster(workspace, 3, STEADY + 'scrub_interval_ms = 0\n').start().wait_healthy()
-try:
-    leader = cluster.leader()
-    worker = min(cluster.followers(), key=lambda server: server.node_id)
-    leader.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
-    grow(leader, options.mib << 20)
-    cluster.wait_equal()
-    worker.run("exec", f"SELECT hql_export('hiqlite.db', '{workspace.path}/plain.db')", timeout=600)
-    writes = Writes(workspace.path, leader)
-    writes.start()
-    print("without a backup:", flush=True)
-    writes.during(lambda: time.sleep(15))  # tidy: allow(sleep) the time that is measured
-    print("beside a backup:", flush=True)
-    before, peak = memory(worker), Peak(worker)
-    peak.start()
-    took = writes.during(lambda: timed(lambda: worker.run("backup", timeout=3600)))
-    peak.ended.set()
-    print(f"  {options.mib} MiB in {took:.1f} s, {peak.most - before:.0f} MiB more memory", flush=True)
-    print("beside zstd and curl:", flush=True)
-    hand = writes.during(lambda: timed(lambda: by_hand(workspace.path)))
-    print(f"  {hand:.1f} s; a backup takes {took / hand:.1f} times as long, with its check; load average {os.getloadavg()[0]:.1f}")
-    writes.ended = True
-    writes.join()
-    cluster.stop()
-finally:
-    cluster.kill()
-    workspace.clean(False)
+if __name__ == "__main__":
+    main()
