@@ -107,6 +107,12 @@ Result<Inventory> Catalog::list() {
       return std::tie(a.manifest.catalogue.at.index, a.manifest.id) <
              std::tie(b.manifest.catalogue.at.index, b.manifest.id);
     });
+    const base::MutexLock lock(mutex_);
+    witnesses_.erase(cluster);
+    for (const StoredBackup& each : history.backups)
+      if (const std::string key = shared_key(each.manifest.id);
+          !each.manifest.key.empty() && each.sizes.count(key) != 0)
+        witnesses_[cluster] = {key, each.sizes.at(key)};
   }
   return inventory;
 }
@@ -222,11 +228,28 @@ Result<PieceEnd> Catalog::read_through(const LogObject& piece) {
   };
   Status whole = read();
   if (!whole && whole.error().code == Code::kCorrupt) whole = read();  // the way from the store may have changed it
-  if (!whole && whole.error().code == Code::kCorrupt) mark_damaged(piece.key, whole.error().message);
+  if (!whole && whole.error().code == Code::kCorrupt) return judge_damage(piece, whole.error());
   if (!whole) return whole.error();
   const base::MutexLock lock(mutex_);
   if (ends_.size() == kEndsMax) ends_.clear();
   return ends_[{piece.key, piece.bytes}] = end;
+}
+
+// A wrong key looks like damage. If it does not open the cluster's newest backup either, the key is the likelier cause, and nothing is marked.
+base::Error Catalog::judge_damage(const LogObject& piece, const base::Error& why) {
+  std::vector<Object> witness;
+  {
+    const base::MutexLock lock(mutex_);
+    if (const auto found = witnesses_.find(cluster_in(piece.key).value_or(0)); found != witnesses_.end())
+      witness.push_back(found->second);
+  }
+  Download download(store_, std::move(witness));
+  Discard discard;
+  const Status opened = download.next() ? unpack(download, discard, keys_) : base::ok();
+  if (!opened)
+    return opened.error().code == Code::kCorrupt ? base::make_error(Code::kConfig, why.message) : opened.error();
+  mark_damaged(piece.key, why.message);
+  return why;
 }
 
 Result<Range> Catalog::range_of(const Span& span) {

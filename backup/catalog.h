@@ -44,7 +44,7 @@ class Catalog {
   [[nodiscard]] const Keys& keys() const { return keys_; }
   // An error when the store does not answer. Damaged manifests are in the result.
   base::Result<Inventory> list();
-  // Reads the piece. kNotFound: it was compacted or has expired. kCorrupt: from now on it counts as damaged. kConfig: unknown key.
+  // Reads the piece. kNotFound: it was compacted or has expired. kCorrupt: from now on it counts as damaged. kConfig: unknown or wrong key.
   base::Result<PieceEnd> end_of(const LogObject& piece);
   // The same, without relying on an earlier read.
   base::Result<PieceEnd> read_through(const LogObject& piece);
@@ -61,6 +61,7 @@ class Catalog {
   using Version = std::pair<std::string, std::uint64_t>;  // key and size of an object
   using Hole = std::pair<std::uint64_t, base::Index>;     // cluster, and the entry before missing ones
 
+  base::Error judge_damage(const LogObject& piece, const base::Error& why);
   Damage damage_in(const std::vector<Object>& objects);
   base::Status list_backups(Inventory& inventory);
   base::Result<std::vector<base::Result<Manifest>>> fetch_manifests(const std::vector<Object>& objects);
@@ -75,6 +76,8 @@ class Catalog {
   std::map<Version, PieceEnd> ends_ GUARDED_BY(mutex_);
   std::set<Hole> holes_ GUARDED_BY(mutex_);  // of the last listing
   Damage damaged_ GUARDED_BY(mutex_);
+  std::map<std::uint64_t, Object> witnesses_
+      GUARDED_BY(mutex_);  // by cluster: an object of its newest backup, if that is encrypted
 };
 
 // The id in a key below kBackups.

@@ -62,7 +62,7 @@ Result<bool> Compactor::compact(std::uint64_t cluster, const History& history) {
   joined.key = log_key(cluster, joined.first, joined.last);
   const Status stored = !count ? count.error() : *count > 1 ? store(joined, path) : base::ok();
   static_cast<void>(env_.remove(path));
-  HQL_TRY(stored);
+  if (!stored) return stored.error();
   std::vector<std::string> keys;
   for (const LogObject& piece : history.log)
     if (*count > 1 && piece.first >= joined.first && piece.last <= joined.last && piece.key != joined.key)
@@ -99,7 +99,7 @@ Result<std::size_t> Compactor::write_joined(const std::vector<LogObject>& run, c
     if (!read && read.error().code == Code::kConfig) seams_.insert({run[count].first, run[count].last.next()});
     if (!read && read.error().code == Code::kCorrupt)
       static_cast<void>(catalog_.read_through(run[count]));  // marks it, if it stays so
-    HQL_TRY(read);
+    if (!read) return read.error();
     if (seam) break;
     if (next == run[count].last.next()) continue;
     const std::string why = download.name() + " is damaged: it lacks entries that its name promises";

@@ -21,6 +21,11 @@ class Output {
   virtual base::Status write(base::ByteView bytes) = 0;
 };
 
+class Discard final : public Output {
+ public:
+  base::Status write(base::ByteView) override { return {}; }
+};
+
 class FileOutput final : public Output {
  public:
   // Begins the file anew.

@@ -44,7 +44,7 @@ base::Status list_ranges(Catalog& catalog, const std::string& target, base::Json
       }
     return {};
   });
-  HQL_TRY(listed);
+  if (!listed) return listed.error();
   std::stable_sort(ranges.begin(), ranges.end(),
                    [](const auto& a, const auto& b) { return a.second.from_time < b.second.from_time; });
   for (const auto& [cluster, range] : ranges)

@@ -82,6 +82,8 @@ class Attempt {
 
   // The object that run() was reading when it failed; "": none.
   [[nodiscard]] const std::string& reading() const { return reading_; }
+  // A wrong key looks like damage, until it has decrypted something.
+  [[nodiscard]] bool key_is_right() const { return manifest_.key.empty() || replay_.has_value(); }
 
  private:
   void begin_download(std::vector<Object> objects, const std::vector<LogObject>& log) {
@@ -126,7 +128,7 @@ class Attempt {
     while (!reached_ && download_->next()) {
       reading_ = download_->object().key;
       const Index before = at();
-      const Status read =
+      Status read =
           read_entries(*download_, catalog_.keys(),
                        [this](const EntriesHead& head, const base::Entry& entry) { return apply(head, entry); });
       if (read) continue;
@@ -203,6 +205,7 @@ Result<Restored> restore(base::Env& env, Store& store, const Keys& keys, const s
   Catalog catalog(store, keys);
   std::set<std::string> suspects;  // read once with an error; the way from the store may have caused it
   std::vector<std::string> damage;
+  Damage untold;
   for (int number = 1;; ++number) {
     HQL_ASSIGN(inventory, catalog.list());
     const auto plan = plan_restore(catalog, inventory, wish);
@@ -211,6 +214,11 @@ Result<Restored> restore(base::Env& env, Store& store, const Keys& keys, const s
     if (!plan) return plan.error();
     Attempt attempt(env, catalog, folder, wish, hooks, *plan);
     auto restored = attempt.run();
+    const auto tell = [&] {
+      if (!hooks.damaged || !attempt.key_is_right()) return;
+      for (const auto& [key, why] : std::exchange(untold, {})) hooks.damaged(key, why);
+    };
+    tell();
     if (restored) {
       if (damage.empty() && !plan->passed_over.empty()) damage.push_back(plan->passed_over);
       restored->damage = std::move(damage);
@@ -222,7 +230,8 @@ Result<Restored> restore(base::Env& env, Store& store, const Keys& keys, const s
     if (!may_pass || attempt.reading().empty() || number == kAttemptsMax) return error;
     if (error.code == Code::kNotFound || suspects.insert(attempt.reading()).second) continue;
     catalog.mark_damaged(attempt.reading(), error.message);
-    if (hooks.damaged) hooks.damaged(attempt.reading(), error.message);
+    untold.emplace(attempt.reading(), error.message);
+    tell();
     damage.push_back(error.message);
   }
 }

@@ -136,7 +136,7 @@ Result<int> remove_old(Catalog& catalog, std::uint64_t own, base::Micros before)
     count = static_cast<int>(expired.ids.size());
     return remove(catalog.store(), inventory, std::move(expired));
   });
-  HQL_TRY(removed);
+  if (!removed) return removed.error();
   return count;
 }
 

@@ -58,7 +58,7 @@ Result<Index> Shipper::resume(Index floor) {
                          ": the log holds them no longer; a larger log_keep bridges longer outages");
         return {};
       });
-  HQL_TRY(resumed);
+  if (!resumed) return resumed.error();
   position_ = after;
   return after;
 }

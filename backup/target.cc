@@ -313,7 +313,7 @@ void Target::found_damaged(const std::string& key, const std::string& why) {
   refresh();
 }
 
-void Target::upload(std::shared_ptr<const PackedBackup> backup, std::function<void(const Status&)> done) {
+void Target::upload(std::shared_ptr<const PackedBackup> backup, const std::function<void(const Status&)>& done) {
   auto store = [this, backup = std::move(backup), done]() mutable {
     const Status stored =
         backup::upload(*backup, *params_.patient, params_.keys, params_.folder, [this](const std::string& what) {

@@ -73,7 +73,7 @@ class Target {
   [[nodiscard]] bool expects_backup() const;
   // A scheduled backup was left out, because the one before is still on its way. It is made up for.
   void skip_backup();
-  void upload(std::shared_ptr<const PackedBackup> backup, std::function<void(const base::Status&)> done);
+  void upload(std::shared_ptr<const PackedBackup> backup, const std::function<void(const base::Status&)>& done);
   void backup_failed(const base::Error& why);
   // A restore could not read this object. It is marked in the store, and the leader makes a new backup if need be.
   void found_damaged(const std::string& key, const std::string& why);

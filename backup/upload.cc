@@ -15,11 +15,6 @@ using base::Code;
 using base::Status;
 using Say = std::function<Status(const std::string&)>;
 
-class Discard final : public Output {
- public:
-  Status write(base::ByteView) override { return {}; }
-};
-
 Status check_next(Download& download, const PackedFile& file, const Keys& keys) {
   download.next();
   if (!file.database) {
@@ -71,7 +66,7 @@ Status store_all(const PackedBackup& backup, Store& store, const Keys& keys, con
   if (!same && same.error().code == Code::kCorrupt)
     return base::make_error(
         Code::kCorrupt, same.error().message + "; the backup does not count; check the store, and make another one");
-  HQL_TRY(same);
+  if (!same) return same.error();
   HQL_TRY(check_listed(backup, store));
   return put_text(store, manifest_key(backup.manifest.id), to_json(backup.manifest), folder);
 }

@@ -154,7 +154,7 @@ Status restore(const Parsed& parsed, const node::Config& config, const std::stri
   const Status done =
       parsed.has("dry-run") ? explain(catalog, work.path(), wish) : write_file(parsed, catalog, work.path(), wish);
   if (!done && interrupted) return base::make_error(Code::kStopped, "the restore was interrupted; nothing was written");
-  HQL_TRY(done);
+  if (!done) return done.error();
   if (!config.embedded() && !is_server(config, parsed.get("from")) && wish.id.empty() && !wish.moment.index)
     warn({"unless all nodes share the " + store->name() +
           ", another node may have a later state; look at the last leader too"});

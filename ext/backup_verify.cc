@@ -32,7 +32,7 @@ Result<backup::Restored> restore_and_check(BackupSite& site, backup::Target& tar
     const Status checked =
         site.stopping ? base::make_error(Code::kStopped, "the node is stopping") : exec::check_file(path, name);
     site.restoring.say("");
-    HQL_TRY(checked);
+    if (!checked) return checked.error();
   }
   return std::move(restored);
 }
@@ -68,24 +68,24 @@ Result<std::optional<std::uint64_t>> own_digest(backup::Source& source, const no
 Result<Json> compare(BackupSite& site, const node::Catalogue& restored, const std::string& place) {
   backup::Source source(site.node, site.stopping);
   auto live = live_databases(site.node);
-  const std::string at = " at entry " + std::to_string(restored.at.index.value);
-  const std::string advice = "; make a new backup, and verify again";
+  const auto differs = [&](const std::string& how) {
+    return base::make_error(Code::kDiverged, place + how + " at entry " + std::to_string(restored.at.index.value) +
+                                                 "; make a new backup, and verify again");
+  };
   Json rows = Json::array();
   for (const node::CatalogueRow& row : restored.rows) {
     const auto found = live.extract(row.id);
     HQL_ASSIGN(digest, own_digest(source, row, found ? &found.mapped() : nullptr));
     if (digest && *digest != row.digest)
-      return base::make_error(Code::kDiverged, place + " restores database \"" + row.name + "\" with digest " +
-                                                   base::hex16(row.digest) + ", but the cluster had " +
-                                                   base::hex16(*digest) + at + advice);
+      return differs(" restores database \"" + row.name + "\" with digest " + base::hex16(row.digest) +
+                     ", but the cluster had " + base::hex16(*digest));
     rows.push_back({{"name", row.name},
                     {"digest", base::hex16(row.digest)},
                     {"compared_with", digest ? "cluster" : "recorded digest"}});
   }
   for (const auto& [id, database] : live)
     if (id.value <= restored.at.index.value && database.image.state == pages::ImageState::kOk)
-      return base::make_error(Code::kDiverged,
-                              place + " lacks database \"" + database.name + "\", which the cluster had" + at + advice);
+      return differs(" lacks database \"" + database.name + "\", which the cluster had");
   return rows;
 }
 

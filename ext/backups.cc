@@ -207,7 +207,7 @@ Result<base::Index> Backups::last_stored() {
 
 // --- full backups --------------------------------------------------------------------------------------------------------------
 
-void Backups::make_backup(Targets targets, Made done) {
+void Backups::make_backup(Targets targets, const Made& done) {
   if (site_.stopping) return done(stopping());
   for (backup::Target* const target : targets) target->expect_backup();
   const auto make = [this, targets = std::move(targets), done] {

@@ -53,7 +53,7 @@ class Backups {
   Backups(node::Node& node, base::Lane& loop, const base::ThreadLane::FailureHandler& on_failure);
 
   // `done` on any thread, when all of `targets` have the backup or have failed.
-  void make_backup(Targets targets, Made done);
+  void make_backup(Targets targets, const Made& done);
   void hand_out(const Targets& targets, const std::shared_ptr<const backup::PackedBackup>& backup, const Made& done);
   Text run(const Call& call);
   Text list(const Call& call);

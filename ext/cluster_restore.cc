@@ -128,7 +128,7 @@ Result<bool> ClusterRestore::probe() {
     if (!plan.backup.manifest.key.empty()) HQL_TRY(site_.keys.find(plan.backup.manifest.key));
     return {};
   });
-  HQL_TRY(listed);
+  if (!listed) return listed.error();
   return found;
 }
 

@@ -116,6 +116,20 @@ def damage_and_wrong_keys(workspace):
     assert damaged in server.run("restore", "-o", path).stderr and restored(server) == "1,2", "the backup before it, and the log"
     text = refused(node(workspace, {"enc_keys": [other]}))
     assert "shared.zst" in text and 'key "k" in enc_keys' in text, text
+    # A node with the wrong key takes nothing for damaged, and does not go on with that key.
+    before = pieces(os.path.join(server.data_dir, "backup"))
+    wrong = node(workspace, {"enc_keys": [other], "backup_continuous": True}).start()
+    wait_until(lambda: "storing the log" in state(wrong)["error"] and 'key "k" in enc_keys' in state(wrong)["error"], "the alarm")
+    assert wrong.execute(f"SELECT hql_backup_verify('{newest}')", check=False).returncode != 0
+    wrong.kill()
+    assert not glob.glob(server.data_dir + "/backup/**/*.damaged", recursive=True) and pieces(os.path.join(server.data_dir, "backup")) == before
+    # With the right key, a damaged last piece is marked, and the log goes on.
+    spoil(before[-1])
+    server = node(workspace, {"enc_keys": [key], "backup_continuous": True}).start()
+    write(server, 3)
+    wait_until(lambda: os.path.exists(before[-1] + ".damaged"), "the mark")
+    server.stop()
+    assert restored(server) == "1,2,3"
     text = refused(node(workspace, {}))
     assert "shared.zst" in text and "not in enc_keys" in text, text
 
