@@ -155,7 +155,7 @@ def data_directory_rolled_back(workspace):
     for value in range(5, 9):
         wait_until(lambda: "rolled back" in state(server)["error"], "the alarm")
         server.execute(f"INSERT INTO t VALUES ({value})")
-    assert state(server)["restorable_time"] is None
+    wait_until(lambda: "listing" in server.tail() and state(server)["restorable_time"] is None, "the leader's next listing")
     assert pieces(folder) == before and restored(server) == "1"
     server.execute("SELECT hql_backup_delete('cluster:" + server.status()["cluster_id"] + "')")
     restorable(server)
