@@ -6,6 +6,7 @@
 
 #include "backup/moment.h"
 #include "base/log.h"
+#include "base/utc_time.h"
 
 namespace backup {
 
@@ -20,7 +21,7 @@ base::Status list_backups(Catalog& catalog, const std::string& target, base::Jso
     const Manifest& manifest = each->manifest;
     rows.push_back({{"id", manifest.id},
                     {"target", target},
-                    {"time", time_text(rounded_up(manifest.made))},
+                    {"time", base::time_text(rounded_up(manifest.made))},
                     {"index", each->index().value},
                     {"node", manifest.node.value},
                     {"databases", manifest.catalogue.rows.size()},
@@ -50,8 +51,8 @@ base::Status list_ranges(Catalog& catalog, const std::string& target, base::Json
   for (const auto& [cluster, range] : ranges)
     rows.push_back({{"target", target},
                     {"cluster", base::hex16(cluster)},
-                    {"from_time", time_text(range.from_time)},
-                    {"to_time", time_text(range.to_time)},
+                    {"from_time", base::time_text(range.from_time)},
+                    {"to_time", base::time_text(range.to_time)},
                     {"from_index", range.from_index.value},
                     {"to_index", range.to_index.value}});
   return {};

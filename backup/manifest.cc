@@ -8,6 +8,7 @@
 #include "backup/moment.h"
 #include "base/file_names.h"
 #include "base/json.h"
+#include "base/utc_time.h"
 
 namespace backup {
 namespace {
@@ -34,7 +35,7 @@ std::string to_json(const Manifest& manifest) {
   const node::Catalogue& all = manifest.catalogue;
   Json json = {{"format", kVersion},
                {"id", manifest.id},
-               {"time", time_text(manifest.made)},
+               {"time", base::time_text(manifest.made)},
                {"made_us", manifest.made},
                {"clock_us", manifest.clock},
                {"cluster", base::hex16(manifest.cluster)},
@@ -103,7 +104,7 @@ Result<Manifest> parse_manifest(const std::string& text, const std::string& wher
 }
 
 std::string backup_id(base::Micros made, base::Index index) {
-  std::string time = time_text(made);
+  std::string time = base::time_text(made);
   std::erase_if(time, [](char letter) { return letter == '-' || letter == ':' || letter == '.'; });
   return time + "-" + std::to_string(index.value);
 }
@@ -113,7 +114,7 @@ std::optional<base::Micros> time_of_id(const std::string& id) {
   std::size_t taken = 0;
   for (char& letter : text)
     if (letter != '-' && letter != ':' && letter != '.' && taken < id.size()) letter = id[taken++];
-  const auto time = parse_time(text);
+  const auto time = base::parse_time(text);
   return time ? std::optional(*time) : std::nullopt;
 }
 

@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "backup/succession.h"
+#include "base/utc_time.h"
 
 namespace backup {
 namespace {
@@ -21,7 +22,7 @@ bool is_before(const StoredBackup& backup, const Moment& moment) {
 
 std::string text_of(const Moment& moment) {
   if (moment.index) return "entry " + std::to_string(moment.index->value);
-  return moment.time ? time_text(*moment.time) : "now";
+  return moment.time ? base::time_text(*moment.time) : "now";
 }
 
 class Planner {
@@ -93,7 +94,7 @@ class Planner {
     if (!history.backups.empty())
       return base::make_error(Code::kNotFound, place_ + " has no backup before " + text_of(wish_.moment) +
                                                    "; the oldest is of " +
-                                                   time_text(rounded_up(history.backups.front().manifest.made)));
+                                                   base::time_text(rounded_up(history.backups.front().manifest.made)));
     if (!inventory_.unreadable.empty())
       return base::make_error(Code::kCorrupt, inventory_.unreadable.back().why +
                                                   "; there is no other backup; try another place with --from");
@@ -120,7 +121,7 @@ class Planner {
           ->first;
     const Succession succession = begun.count(wish_.own) != 0 ? Succession{wish_.own, 0} : succession_of(begun);
     const auto describe = [&](std::uint64_t cluster) {
-      return base::hex16(cluster) + " (last seen " + time_text(candidates.at(cluster).alive) + ")";
+      return base::hex16(cluster) + " (last seen " + base::time_text(candidates.at(cluster).alive) + ")";
     };
     if (succession.rival != 0)
       return base::make_error(Code::kArgument,
@@ -160,7 +161,7 @@ class Planner {
 
   [[nodiscard]] base::Error gap(const History& history, Index last, base::Micros last_time) const {
     const std::string index = std::to_string(last.value);
-    const std::string time = time_text(last_time);
+    const std::string time = base::time_text(last_time);
     std::string text = place_ + (last < history.log_end() ? " has the log without a gap" : " has the log") +
                        " only up to entry " + index + ", of " + time;
     if (wish_.moment.index || wish_.moment.time) text += ", which is before " + text_of(wish_.moment);
@@ -168,7 +169,7 @@ class Planner {
     const auto next = std::find_if(history.backups.begin(), history.backups.end(),
                                    [&](const StoredBackup& each) { return each.index() > last && is_complete(each); });
     if (next != history.backups.end())
-      text += "; the next moment that restores is " + time_text(rounded_up(next->manifest.made));
+      text += "; the next moment that restores is " + base::time_text(rounded_up(next->manifest.made));
     if (!catalog_.store().is_server()) text += "; if each node has a folder of its own, look in that of the leader";
     return base::make_error(Code::kNotFound, text);
   }

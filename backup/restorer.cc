@@ -9,6 +9,7 @@
 #include "backup/packed.h"
 #include "backup/replay.h"
 #include "backup/work_folder.h"
+#include "base/utc_time.h"
 #include "cache/saved.h"
 
 namespace backup {
@@ -170,11 +171,12 @@ class Attempt {
     }
     if (restored.files.empty() && !wish_.database.empty())
       return base::make_error(Code::kNotFound,
-                              "there was no database \"" + wish_.database + "\" at " + time_text(restored.time));
+                              "there was no database \"" + wish_.database + "\" at " + base::time_text(restored.time));
     const bool has_all = wish_.own == manifest_.cluster && wish_.committed;
     if (wish_.moment.time && !reached_ && !has_all && *wish_.moment.time > restored.time)
-      restored.notes.push_back(catalog_.store().name() + " has nothing between " + time_text(restored.time) + " and " +
-                               time_text(*wish_.moment.time) + "; if something was written then, it is missing");
+      restored.notes.push_back(catalog_.store().name() + " has nothing between " + base::time_text(restored.time) +
+                               " and " + base::time_text(*wish_.moment.time) +
+                               "; if something was written then, it is missing");
     return restored;
   }
 

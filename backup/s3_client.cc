@@ -11,6 +11,7 @@
 
 #include "backup/s3_signature.h"
 #include "base/log.h"
+#include "base/percent.h"
 #include "base/posix_env.h"
 
 namespace backup {
@@ -178,8 +179,8 @@ Result<S3Answer> S3Client::send(const S3Call& call, HttpRequest request, const s
   std::string path = place_.path_style ? "/" + place_.bucket : "";
   if (!call.key.empty()) path += "/" + place_.prefix + call.key;
   if (path.empty()) path = "/";
-  request.url =
-      scheme_ + "://" + host + url_escape(path, true) + (call.query.empty() ? "" : "?" + url_query(call.query));
+  request.url = scheme_ + "://" + host + base::encode_percent(path, "/") +
+                (call.query.empty() ? "" : "?" + url_query(call.query));
   request.headers = sign({call.method, host, path, call.query, body_hash, call.headers},
                          {place_.region, credentials.key, credentials.secret, credentials.session_token},
                          env_.wall_clock() / base::kSecond + server_ahead_);

@@ -11,6 +11,7 @@
 #include "backup/s3_xml.h"
 #include "base/file_names.h"
 #include "base/json.h"
+#include "base/utc_time.h"
 
 namespace backup {
 namespace {
@@ -26,7 +27,7 @@ std::optional<Credentials> usable(Credentials found, const std::string& expirati
   if (found.key.empty() || found.secret.empty()) return std::nullopt;
   if (!fits_header(found.key) || !fits_header(found.session_token)) return std::nullopt;
   if (expiration.empty()) return found;
-  const auto time = parse_time(expiration);
+  const auto time = base::parse_time(expiration);
   if (!time) return std::nullopt;
   found.expiration = *time;
   return found;

@@ -6,13 +6,13 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
-#include <ctime>
 #include <memory>
 #include <span>
 
 #include "base/check.h"
 #include "base/hex.h"
+#include "base/percent.h"
+#include "base/utc_time.h"
 
 namespace backup {
 namespace {
@@ -38,39 +38,13 @@ Hash hmac(std::string_view key, std::string_view text) {
 
 std::string_view view(const Hash& hash) { return {reinterpret_cast<const char*>(hash.data()), hash.size()}; }
 
-std::string compact_time(std::int64_t seconds) {
-  const std::time_t at = seconds;
-  std::tm parts{};
-  ::gmtime_r(&at, &parts);
-  char text[32];
-  return {text, std::strftime(text, sizeof text, "%Y%m%dT%H%M%SZ", &parts)};
-}
-
 }  // namespace
-
-std::string url_escape(const std::string& text, bool is_path) {
-  constexpr char kDigits[] = "0123456789ABCDEF";
-  std::string out;
-  out.reserve(text.size());
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if ((byte < 128 && std::isalnum(byte) != 0) || c == '-' || c == '.' || c == '_' || c == '~' ||
-        (is_path && c == '/')) {
-      out += c;
-    } else {
-      out += '%';
-      out += kDigits[byte >> 4U];
-      out += kDigits[byte & 15U];
-    }
-  }
-  return out;
-}
 
 std::string url_query(const std::map<std::string, std::string>& query) {
   std::string out;
   for (const auto& [name, value] : query) {
     if (!out.empty()) out += '&';
-    out.append(url_escape(name, false)).append("=").append(url_escape(value, false));
+    out.append(base::encode_percent(name)).append("=").append(base::encode_percent(value));
   }
   return out;
 }
@@ -96,7 +70,7 @@ base::Result<std::string> payload_hash_of_file(const HttpRequest& request) {
 }
 
 std::vector<std::string> sign(const S3Request& request, const S3Identity& identity, std::int64_t seconds) {
-  const std::string time = compact_time(seconds);
+  const std::string time = base::utc_text(seconds, "%Y%m%dT%H%M%SZ");
   const std::string day = time.substr(0, 8);
   std::map<std::string, std::string> headers = request.headers;
   headers["host"] = request.host;
@@ -104,7 +78,7 @@ std::vector<std::string> sign(const S3Request& request, const S3Identity& identi
   headers["x-amz-date"] = time;
   if (!identity.session_token.empty()) headers["x-amz-security-token"] = identity.session_token;
   std::string canonical =
-      request.method + "\n" + url_escape(request.path, true) + "\n" + url_query(request.query) + "\n";
+      request.method + "\n" + base::encode_percent(request.path, "/") + "\n" + url_query(request.query) + "\n";
   std::string names;
   std::vector<std::string> lines;
   for (const auto& [name, value] : headers) {

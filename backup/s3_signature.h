@@ -26,8 +26,6 @@ struct S3Identity {
   std::string session_token = {};  // empty: the key is permanent
 };
 
-// `text` as it stands in a URL: letters, digits and -._~ stay, and '/' when it is a path.
-std::string url_escape(const std::string& text, bool is_path);
 std::string url_query(const std::map<std::string, std::string>& query);  // without the '?'
 // SHA-256 in hex.
 std::string payload_hash(base::ByteView body);

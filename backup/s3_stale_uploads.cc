@@ -10,6 +10,7 @@
 #include "backup/moment.h"
 #include "backup/own_keys.h"
 #include "base/log.h"
+#include "base/utc_time.h"
 
 namespace backup {
 namespace {
@@ -54,7 +55,7 @@ Result<std::optional<S3Answer>> ask_if_served(S3Client& client, const S3Call& ca
 
 // A time that cannot be read counts as recent.
 bool is_long_ago(const Xml& time, const S3Answer& answer) {
-  const auto then = parse_time(time.text);
+  const auto then = base::parse_time(time.text);
   return then && answer.http.date * base::kSecond - *then > kIdleMax;
 }
 

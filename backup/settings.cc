@@ -4,6 +4,7 @@
 #include "backup/keys.h"
 #include "backup/manifest.h"
 #include "base/posix_env.h"
+#include "base/utc_time.h"
 
 namespace backup {
 
@@ -21,7 +22,7 @@ base::Result<RestoreSetting> restore_setting(const node::Config& config) {
   if (kind == "file") {
     setting.file = value;
   } else if (kind == "time") {
-    const auto time = parse_time(value);
+    const auto time = base::parse_time(value);
     if (!time) return wrong(time.error().message);
     setting.moment.time = *time;
   } else if (kind == "cluster") {

@@ -18,7 +18,7 @@ constexpr std::size_t kEntriesBytes = std::size_t{4} << 20;
 
 base::Status Source::may_go_on() const {
   if (!stopping_.load()) return {};
-  return base::make_error(base::Code::kStopped, "the node is stopping; this was not completed");
+  return interrupted_by_stop();
 }
 
 Result<node::BackupRecord> Source::begin() {

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "backup/answer.h"
 #include "backup/cluster_data.h"
 #include "backup/moment.h"
 #include "backup/own_history.h"
@@ -13,6 +14,7 @@
 #include "backup/upload.h"
 #include "base/log.h"
 #include "base/posix_env.h"
+#include "base/utc_time.h"
 
 namespace backup {
 namespace {
@@ -250,7 +252,7 @@ void Target::judge() {
   const std::string place = params_.quick->name();
   if (judges && node_.config().backup_continuous && has_gap(*survey)) {
     alarms_.raise(Cause::kGap, place + " restores only up to entry " + std::to_string(survey->restorable->index.value) +
-                                   ", of " + time_text(survey->restorable->time) +
+                                   ", of " + base::time_text(survey->restorable->time) +
                                    "; a new full backup follows by itself");
   } else {
     alarms_.clear(Cause::kGap);
@@ -318,9 +320,7 @@ void Target::upload(std::shared_ptr<const PackedBackup> backup, const std::funct
     const Status stored =
         backup::upload(*backup, *params_.patient, params_.keys, params_.folder, [this](const std::string& what) {
           say(what);
-          return params_.stopping
-                     ? Status(base::make_error(Code::kStopped, "the node is stopping; this was not completed"))
-                     : base::ok();
+          return params_.stopping ? Status(interrupted_by_stop()) : base::ok();
         });
     backup.reset();
     if (stored && !params_.stopping) {
@@ -331,7 +331,7 @@ void Target::upload(std::shared_ptr<const PackedBackup> backup, const std::funct
     end_backup(stored);
     done(stored);
   };
-  if (!upload_lane_.post(std::move(store))) done(base::make_error(Code::kStopped, "the node is stopping"));
+  if (!upload_lane_.post(std::move(store))) done(interrupted_by_stop());
 }
 
 void Target::backup_failed(const base::Error& why) { end_backup(why); }

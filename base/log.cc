@@ -15,6 +15,7 @@
 #include "base/json.h"
 #include "base/mutex.h"
 #include "base/posix_env.h"
+#include "base/utc_time.h"
 
 namespace base {
 namespace {
@@ -55,14 +56,8 @@ State& state() {
 }
 
 // "2026-11-21T03:52:10.123456Z"
-std::string time_text(Micros wall_clock) {
-  const auto seconds = static_cast<time_t>(wall_clock / kSecond);
-  struct tm utc {};
-  ::gmtime_r(&seconds, &utc);
-  std::array<char, 80> text{};
-  std::snprintf(text.data(), text.size(), "%04d-%02d-%02dT%02d:%02d:%02d.%06dZ", utc.tm_year + 1900, utc.tm_mon + 1,
-                utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec, static_cast<int>(wall_clock % kSecond));
-  return text.data();
+std::string stamp_of(Micros wall_clock) {
+  return utc_text(wall_clock / kSecond) + "." + std::to_string(kSecond + wall_clock % kSecond).substr(1) + "Z";
 }
 
 // A text may contain bytes from peers or files. Replace control bytes
@@ -75,7 +70,7 @@ void append_clean(std::string& line, std::string_view text) {
 }
 
 std::string line_of(Level level, const std::string& text) {
-  const std::string when = time_text(posix_env().wall_clock());
+  const std::string when = stamp_of(posix_env().wall_clock());
   std::string clean;
   append_clean(clean, text);
   if (g_format == LogFormat::kText)

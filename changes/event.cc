@@ -6,8 +6,8 @@
 #include <map>
 #include <utility>
 
-#include "backup/moment.h"
 #include "base/sqlite.h"
+#include "base/utc_time.h"
 #include "exec/json.h"
 
 namespace changes {
@@ -109,7 +109,7 @@ bool concerns(const Event& event, const TableNames& tables) {
 
 std::string to_json(const Event& event, const std::string& database, const TableNames& tables) {
   std::string out =
-      "{\"index\":" + std::to_string(event.index.value) + ",\"time\":\"" + backup::time_text(event.time) + "\",\"db\":";
+      "{\"index\":" + std::to_string(event.index.value) + ",\"time\":\"" + base::time_text(event.time) + "\",\"db\":";
   out.reserve(event.size + 200);
   exec::append_text(out, database);
   if (!event.schema.empty()) append_items(out, "schema", event.schema, tables);

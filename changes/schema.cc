@@ -11,6 +11,7 @@
 #include <unordered_map>
 #include <utility>
 
+#include "base/percent.h"
 #include "base/sqlite.h"
 #include "exec/statements.h"
 #include "vfs/shim.h"
@@ -40,22 +41,6 @@ Result<Handle> open_plain(const std::string& uri) {
   Handle db(raw);
   if (rc != SQLITE_OK) return error_of(raw, uri);
   return db;
-}
-
-// The path as it has to be written in a URI.
-std::string uri_path(const std::string& path) {
-  std::string out;
-  for (const char letter : path) {
-    if (letter == '%' || letter == '?' || letter == '#') {
-      constexpr std::string_view kDigits = "0123456789ABCDEF";
-      out += '%';
-      out += kDigits[static_cast<unsigned char>(letter) >> 4];
-      out += kDigits[static_cast<unsigned char>(letter) & 15];
-    } else {
-      out += letter;
-    }
-  }
-  return out;
 }
 
 std::string text_at(sqlite3_stmt* row, int column) {
@@ -165,7 +150,7 @@ Status read_columns(sqlite3* db, const std::set<std::string>& indexes, Table& ta
 
 Result<Schema> load_schema(const std::string& path, const Schema& known) {
   if (vfs::sqlite_is_gone()) return base::make_error(Code::kStopped, "the program has taken SQLite down");
-  HQL_ASSIGN(db, open_plain("file:" + uri_path(path) + "?immutable=1&mode=ro"));
+  HQL_ASSIGN(db, open_plain("file:" + base::encode_percent(path, "/") + "?immutable=1&mode=ro"));
   Schema schema;
   schema.tables.push_back({"sqlite_schema", "", 1, true, true, -1, 0, {}, {}});
   std::set<std::string> virtual_tables;

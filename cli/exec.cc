@@ -10,9 +10,9 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "base/base64.h"
 #include "base/json_scan.h"
 #include "cli/command.h"
-#include "exec/base64.h"
 #include "exec/request.h"
 #include "ext/call.h"
 
@@ -114,7 +114,7 @@ class RowPrinter final : public base::JsonHandler {
   // {"$blob":"base64"}
   static std::string bytes_of(const std::string& base64) {
     base::Bytes bytes;
-    exec::decode_base64(base64, bytes);
+    base::decode_base64(base64, bytes);
     return std::string(base::text_of(bytes));
   }
 

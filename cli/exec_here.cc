@@ -8,9 +8,9 @@
 #include <cstring>
 #include <memory>
 
+#include "base/base64.h"
 #include "base/json.h"
 #include "cli/command.h"
-#include "exec/base64.h"
 #include "exec/sql_outline.h"
 
 namespace cli {
@@ -91,7 +91,7 @@ std::string cell(sqlite3_stmt* statement, int column) {
       return base::json_string({reinterpret_cast<const char*>(sqlite3_column_text(statement, column)), size});
     case SQLITE_BLOB:
       return "{\"$blob\":\"" +
-             exec::base64({static_cast<const std::byte*>(sqlite3_column_blob(statement, column)), size}) + "\"}";
+             base::base64({static_cast<const std::byte*>(sqlite3_column_blob(statement, column)), size}) + "\"}";
     default:
       return "null";
   }

@@ -12,6 +12,7 @@
 #include "backup/restorer.h"
 #include "backup/work_folder.h"
 #include "base/posix_env.h"
+#include "base/utc_time.h"
 #include "cli/backup_store.h"
 #include "cli/command.h"
 #include "cli/node_files.h"
@@ -40,7 +41,7 @@ Result<backup::RestoreWish> wish_of(const Parsed& parsed, const node::Config& co
   wish.database = parsed.get("db", config.filename_db);
   HQL_TRY(pages::valid_database_name(wish.database));
   if (parsed.has("time")) {
-    HQL_ASSIGN(time, backup::parse_time(parsed.get("time")));
+    HQL_ASSIGN(time, base::parse_time(parsed.get("time")));
     wish.moment.time = time;
   }
   if (parsed.has("index"))
@@ -97,7 +98,7 @@ Status explain(backup::Catalog& catalog, const std::string& folder, const backup
   warn(plan.notes);
   std::printf("from      %s\ncluster   %s\nbackup    %s, of %s\n", catalog.store().name().c_str(),
               base::hex16(manifest.cluster).c_str(), manifest.id.c_str(),
-              backup::time_text(backup::rounded_up(manifest.made)).c_str());
+              base::time_text(backup::rounded_up(manifest.made)).c_str());
   for (const node::CatalogueRow& row : rows)
     std::printf("database  %s, %llu bytes\n", row.name.c_str(),
                 static_cast<unsigned long long>(row.size) * row.page_size);
@@ -134,7 +135,7 @@ Status write_file(const Parsed& parsed, backup::Catalog& catalog, const std::str
   warn(restored.damage, "; this restore did without it, and is complete");
   warn(restored.notes);
   std::printf("%s: %s as it was at %s, entry %llu\n", out.c_str(), wish.database.c_str(),
-              backup::time_text(restored.time).c_str(),
+              base::time_text(restored.time).c_str(),
               static_cast<unsigned long long>(restored.catalogue.at.index.value));
   return {};
 }

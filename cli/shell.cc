@@ -7,6 +7,7 @@
 #include <cstring>
 #include <vector>
 
+#include "base/percent.h"
 #include "cli/command.h"
 
 namespace cli {
@@ -37,11 +38,7 @@ bool can_write(const node::Config& config, const std::string& name) {
 }  // namespace
 
 // In a URI `?`, `#` and `%` have a special meaning.
-std::string read_only_uri(const std::string& path) {
-  std::string out = "file:";
-  for (const char c : path) out += c == '?' ? "%3f" : c == '#' ? "%23" : c == '%' ? "%25" : std::string(1, c);
-  return out + "?mode=ro";
-}
+std::string read_only_uri(const std::string& path) { return "file:" + base::encode_percent(path, "/") + "?mode=ro"; }
 
 int run_shell(const Parsed& parsed) {
   const auto config = load_config(parsed);

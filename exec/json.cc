@@ -24,7 +24,8 @@ base::Result<Value> value_of(const Json& json, const std::string& where) {
   if (json.is_string()) return Value(json.get<std::string>());
   if (json.is_object() && json.size() == 1 && json.contains("$blob") && json["$blob"].is_string()) {
     base::Bytes bytes;
-    if (!decode_base64(json["$blob"].get<std::string>(), bytes)) return argument(where + ": \"$blob\" is not base64");
+    if (!base::decode_base64(json["$blob"].get<std::string>(), bytes))
+      return argument(where + ": \"$blob\" is not base64");
     return Value(Blob{std::move(bytes)});
   }
   return argument(where + ": expected null, a number, a string, true, false or {\"$blob\":\"base64\"}");
@@ -62,7 +63,7 @@ void append_value(std::string& out, const Value& value) {
   } else if (const auto* text = std::get_if<std::string>(&value)) {
     append_text(out, *text);
   } else if (const auto* blob = std::get_if<Blob>(&value)) {
-    out += "{\"$blob\":\"" + base64(blob->bytes) + "\"}";
+    out += "{\"$blob\":\"" + base::base64(blob->bytes) + "\"}";
   } else {
     out += "null";
   }
@@ -91,7 +92,7 @@ void append_row(std::string& out, sqlite3_stmt* statement) {
       case SQLITE_BLOB: {
         const auto* data = static_cast<const std::byte*>(sqlite3_column_blob(statement, i));
         const auto size = static_cast<std::size_t>(sqlite3_column_bytes(statement, i));
-        out += "{\"$blob\":\"" + base64({data, size}) + "\"}";
+        out += "{\"$blob\":\"" + base::base64({data, size}) + "\"}";
         break;
       }
       default:

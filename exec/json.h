@@ -4,10 +4,10 @@
 
 #include <string>
 
+#include "base/base64.h"
 #include "base/bytes.h"
 #include "base/result.h"
 #include "base/sqlite.h"
-#include "exec/base64.h"
 #include "exec/request.h"
 
 namespace exec {

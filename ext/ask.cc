@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "base/mutex.h"
+#include "base/future.h"
 #include "base/posix_env.h"
 
 namespace ext {
@@ -21,29 +21,8 @@ using base::Result;
 constexpr std::uint32_t kGraceMs = 10'000;
 constexpr Micros kMeanwhileEvery = 50 * base::kMillisecond;
 
-// The answer of one call. The waiting thread and the callback on the loop lane share it, because either may end last.
-struct Answer {
-  base::Mutex mutex;
-  base::CondVar ready;
-  std::optional<Result<Bytes>> reply GUARDED_BY(mutex);
-
-  void give(Result<Bytes> first) {
-    {
-      const base::MutexLock lock(mutex);
-      if (reply) return;
-      reply = std::move(first);
-    }
-    // After the mutex was released, because the thread that wakes needs it. The caller's reference keeps this object alive.
-    ready.notify_one();
-  }
-  // Whether there is one by then.
-  bool wait(Micros until) {
-    const base::MutexLock lock(mutex);
-    while (!reply)
-      if (!ready.wait_until(mutex, until)) break;
-    return reply.has_value();
-  }
-};
+// The answer of one call.
+using Answer = base::Future<Result<Bytes>>;
 
 bool writes(Op op) {
   return op == Op::kExecute || op == Op::kDrop || op == Op::kApply || op == Op::kLock || op == Op::kKvPut;
@@ -58,11 +37,7 @@ base::Error stopped_early(Op op) {
 class Here final : public Pending {
  public:
   explicit Here(std::shared_ptr<Answer> answer) : answer_(std::move(answer)) {}
-  std::optional<Result<Bytes>> take(Micros until) override {
-    if (!answer_->wait(until)) return std::nullopt;
-    const base::MutexLock lock(answer_->mutex);
-    return std::move(answer_->reply);
-  }
+  std::optional<Result<Bytes>> take(Micros until) override { return answer_->poll_until(until); }
 
  private:
   const std::shared_ptr<Answer> answer_;  // shared with the callback on the loop lane
@@ -94,9 +69,9 @@ base::Error no_answer(Op op) {
 Result<std::unique_ptr<Pending>> ask_later(OwnedNode& node, std::uint64_t asker, const Call& request) {
   const auto answer = std::make_shared<Answer>();
   // A lane that stops destroys its tasks. Then the caller gets an answer at once and not only at its deadline.
-  const auto on_destroyed = [answer, op = request.op](void*) { answer->give(stopped_early(op)); };
+  const auto on_destroyed = [answer, op = request.op](void*) { answer->set(stopped_early(op)); };
   Answered done = [answer, destroyed = std::shared_ptr<void>(nullptr, on_destroyed)](Result<Bytes> reply) {
-    answer->give(std::move(reply));
+    answer->set(std::move(reply));
   };
   if (!node.answer(asker, encode(request), std::move(done)))
     return base::make_error(Code::kNotStarted, "the node was stopped; call hql_start() again");

@@ -12,6 +12,7 @@
 #include "base/file_names.h"
 #include "base/json.h"
 #include "base/posix_env.h"
+#include "base/utc_time.h"
 #include "exec/copy.h"
 #include "vfs/names.h"
 
@@ -66,7 +67,7 @@ Result<Wish> parse_wish(const std::string& text, const std::string& filename_db)
     } else if (key == "cluster" && backup::parse_cluster(given)) {
       wish.restore.cluster = backup::parse_cluster(given).value_or(0);
     } else if (key == "time") {
-      HQL_ASSIGN(time, backup::parse_time(given));
+      HQL_ASSIGN(time, base::parse_time(given));
       wish.restore.moment.time = time;
     } else if (key == "index" && value.is_number_unsigned()) {
       wish.restore.moment.index = base::Index(value.get<std::uint64_t>());
@@ -91,7 +92,7 @@ Result<backup::Restored> restore_stored(BackupSite& site, backup::Target& target
 Status wait_until_stored(BackupSite& site, backup::Target& target, backup::RestoreWish& wish) {
   base::Env& env = base::posix_env();
   if (wish.moment.time && *wish.moment.time > backup::rounded_up(env.wall_clock()))
-    return base::make_error(Code::kArgument, backup::time_text(*wish.moment.time) + " is still to come (UTC)");
+    return base::make_error(Code::kArgument, base::time_text(*wish.moment.time) + " is still to come (UTC)");
   backup::Source source(site.node, site.stopping);
   wish.own = source.cluster();
   const bool is_own = wish.own != 0 && (wish.cluster == 0 || wish.cluster == wish.own);
@@ -123,9 +124,9 @@ Result<std::string> restore_as_database(BackupSite& site, const std::string& opt
   site.restoring.say("");
   if (!pages) return pages.error();
   site.node.note("backup",
-                 "restored " + wish.restore.database + " of " + backup::time_text(restored.time) + " as " + wish.as);
+                 "restored " + wish.restore.database + " of " + base::time_text(restored.time) + " as " + wish.as);
   return base::dump_json({{"db", wish.as},
-                          {"time", backup::time_text(restored.time)},
+                          {"time", base::time_text(restored.time)},
                           {"index", restored.catalogue.at.index.value},
                           {"pages", *pages}});
 }
@@ -139,7 +140,7 @@ Result<std::string> restore_past(BackupSite& site, const std::string& name, cons
   if (there) return path;
   backup::RestoreWish wish;
   wish.database = name;
-  HQL_ASSIGN(time, backup::parse_time(at));
+  HQL_ASSIGN(time, base::parse_time(at));
   wish.moment.time = time;
   HQL_ASSIGN(work, backup::WorkFolder::inside(folder));
   HQL_ASSIGN(known, env.list(folder));

@@ -1,6 +1,7 @@
 // See backup_site.h.
 #include "ext/backup_site.h"
 
+#include "backup/answer.h"
 #include "backup/settings.h"
 #include "base/log.h"
 #include "base/posix_env.h"
@@ -61,7 +62,7 @@ Result<backup::Restored> BackupSite::restore(base::Env& files, backup::Target& t
   const auto progress = [this](const backup::Progress& how_far) -> Status {
     restoring.say(to_string(how_far));
     if (!stopping) return {};
-    return base::make_error(base::Code::kStopped, "the node is stopping; this was not completed");
+    return backup::interrupted_by_stop();
   };
   const auto damaged = [&target](const std::string& key, const std::string& why) { target.found_damaged(key, why); };
   auto restored = backup::restore(files, target.store(), keys, folder, wish, {progress, damaged});

@@ -5,7 +5,9 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "backup/answer.h"
 #include "base/json.h"
+#include "base/utc_time.h"
 #include "exec/copy.h"
 #include "ext/backup_restores.h"
 
@@ -29,8 +31,7 @@ Result<backup::Restored> restore_and_check(BackupSite& site, backup::Target& tar
         restored.damage.front() + "; an older backup and the log still lead to this state; make a new backup");
   for (const auto& [name, path] : restored.files) {
     site.restoring.say("checking " + name);
-    const Status checked =
-        site.stopping ? base::make_error(Code::kStopped, "the node is stopping") : exec::check_file(path, name);
+    const Status checked = site.stopping ? backup::interrupted_by_stop() : exec::check_file(path, name);
     site.restoring.say("");
     if (!checked) return checked.error();
   }
@@ -101,7 +102,7 @@ Result<std::string> verify_latest(BackupSite& site, backup::Target& target) {
   HQL_ASSIGN(databases, compare(site, restored.catalogue, target.store().name()));
   return base::dump_json({{"target", target.name()},
                           {"place", target.store().name()},
-                          {"time", backup::time_text(restored.time)},
+                          {"time", base::time_text(restored.time)},
                           {"index", restored.catalogue.at.index.value},
                           {"databases", databases}});
 }

@@ -12,6 +12,7 @@
 #include "backup/settings.h"
 #include "base/json.h"
 #include "base/posix_env.h"
+#include "base/utc_time.h"
 #include "exec/copy.h"
 #include "ext/backup_restores.h"
 #include "ext/backup_verify.h"
@@ -371,7 +372,7 @@ std::string Backups::status() const {
     const auto& restorable = report.restorable;
     targets.push_back({{"target", target->name()},
                        {"place", target->store().name()},
-                       {"restorable_time", text_or_null(restorable ? backup::time_text(restorable->time) : "")},
+                       {"restorable_time", text_or_null(restorable ? base::time_text(restorable->time) : "")},
                        {"restorable_index", restorable ? Json(restorable->index.value) : Json(nullptr)},
                        {"restorable_lag_ms", report.lag ? Json(*report.lag / base::kMillisecond) : Json(nullptr)},
                        {"error", report.error}});
@@ -384,7 +385,7 @@ std::string Backups::status() const {
   Json json = {{"running", text_or_null(running)}, {"last", text_or_null(last_)}, {"error", error}};
   for (const char* const key : {"restorable_time", "restorable_index", "restorable_lag_ms"})
     json[key] = targets.back()[key];
-  json["verified_time"] = text_or_null(verified_at_ != 0 ? backup::time_text(verified_at_) : "");
+  json["verified_time"] = text_or_null(verified_at_ != 0 ? base::time_text(verified_at_) : "");
   json["log_index"] = shipped ? Json(shipped.value) : Json(nullptr);
   json["log_lag_ms"] = shipped ? Json((base::posix_env().now() - shipped_at) / base::kMillisecond) : Json(nullptr);
   json["targets"] = std::move(targets);

@@ -11,6 +11,7 @@
 #include "backup/cluster_data.h"
 #include "base/log.h"
 #include "base/posix_env.h"
+#include "base/utc_time.h"
 #include "exec/copy.h"
 #include "node/door.h"
 
@@ -268,7 +269,7 @@ Status ClusterRestore::write_databases() {
   HQL_TRY(is_newest());
   HQL_TRY(write_shared(*restored.shared));
   tell("the cluster begins with " + std::to_string(restored.files.size()) + " databases of cluster " +
-       base::hex16(restored.cluster) + ", as they were at " + backup::time_text(restored.time));
+       base::hex16(restored.cluster) + ", as they were at " + base::time_text(restored.time));
   return {};
 }
 

@@ -4,6 +4,7 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
+#include "base/future.h"
 #include "base/json.h"
 #include "base/posix_env.h"
 #include "ext/caller.h"
@@ -92,34 +93,17 @@ Result<KvRequest> options_of(const Arguments& arguments, int position, const cha
 
 // --- a node of this process --------------------------------------------------------------------------------------------------
 
-// The answer to one call. The waiting thread and the callback share it, because either may end last.
-struct Waiting {
-  base::Mutex mutex;
-  base::CondVar ready;
-  std::optional<Result<kv::Outcome>> outcome GUARDED_BY(mutex);
-};
-
 // `begin` gives the store a request with the callback. Waits for its answer.
 template <class Begin>
 Result<kv::Outcome> ask_here(OwnedNode& owned, Begin begin) {
-  const auto waiting = std::make_shared<Waiting>();
-  const auto finish = [waiting](Result<kv::Outcome> outcome) {
-    {
-      const base::MutexLock lock(waiting->mutex);
-      waiting->outcome = std::move(outcome);
-    }
-    waiting->ready.notify_one();
-  };
+  const auto future = std::make_shared<base::Future<Result<kv::Outcome>>>();
+  const auto finish = [future](Result<kv::Outcome> outcome) { future->set(std::move(outcome)); };
   if (!owned.use([&](node::Node& node) { begin(node.key_values(), finish); }))
     return base::make_error(Code::kStopped, "the node was stopped; call hql_start() again");
-  const base::MutexLock lock(waiting->mutex);
-  if (!waiting->outcome) {
-    const base::Micros until = base::posix_env().now() + kv::kRequestTime + kGrace;
-    while (!waiting->outcome)
-      if (!waiting->ready.wait_until(waiting->mutex, until) && !waiting->outcome)
-        return base::make_error(Code::kUnknownOutcome, "the node did not answer in time");
-  }
-  return std::move(*waiting->outcome);
+  auto outcome = future->poll();  // without a look at the clock, when the store had it at hand
+  if (!outcome) outcome = future->poll_until(base::now() + kv::kRequestTime + kGrace);
+  if (!outcome) return base::make_error(Code::kUnknownOutcome, "the node did not answer in time");
+  return std::move(*outcome);
 }
 
 Status put(Caller& caller, const std::string& key, KvRequest request) {

@@ -11,10 +11,10 @@
 #include <string_view>
 #include <utility>
 
+#include "base/base64.h"
 #include "base/json.h"
 #include "base/posix_env.h"
 #include "cache/answers.h"
-#include "exec/base64.h"
 #include "ext/ask.h"
 #include "http/upgrade.h"
 
@@ -116,7 +116,7 @@ Status read_options(const std::string& text, RemoteSettings& settings) {
   }
   if (!secret.empty() && !user.empty()) return wrong("give either \"secret\", or \"user\" and \"password\"");
   if (!secret.empty()) settings.authorization = "Bearer " + secret;
-  if (!user.empty()) settings.authorization = "Basic " + exec::base64(base::view_of(user + ":" + password));
+  if (!user.empty()) settings.authorization = "Basic " + base::base64(base::view_of(user + ":" + password));
   if (settings.authorization.find_first_of("\r\n") != std::string::npos) return wrong("a secret has a line break");
   return {};
 }

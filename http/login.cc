@@ -8,8 +8,8 @@
 #include <cctype>
 #include <utility>
 
+#include "base/base64.h"
 #include "base/bytes.h"
-#include "exec/base64.h"
 
 namespace http {
 namespace {
@@ -77,7 +77,7 @@ std::optional<Login::Given> Login::read_authorization(const std::string& header)
   }
   if (scheme != "basic") return std::nullopt;
   base::Bytes decoded;
-  if (!exec::decode_base64(rest, decoded)) return std::nullopt;
+  if (!base::decode_base64(rest, decoded)) return std::nullopt;
   const std::string text(base::text_of(decoded));
   const std::size_t colon = text.find(':');
   if (colon == std::string::npos) return std::nullopt;

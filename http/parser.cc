@@ -5,37 +5,14 @@
 #include <cctype>
 #include <utility>
 
+#include "base/percent.h"
+
 namespace http {
 namespace {
-
-int digit_of(char letter) {
-  if (letter >= '0' && letter <= '9') return letter - '0';
-  if (letter >= 'a' && letter <= 'f') return letter - 'a' + 10;
-  if (letter >= 'A' && letter <= 'F') return letter - 'A' + 10;
-  return -1;
-}
 
 Parser& parser_of(http_parser* raw) { return *static_cast<Parser*>(raw->data); }
 
 }  // namespace
-
-bool decode_percent(std::string_view text, bool plus_is_space, std::string& out) {
-  out.clear();
-  out.reserve(text.size());
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      out += text[i] == '+' && plus_is_space ? ' ' : text[i];
-      continue;
-    }
-    if (i + 2 >= text.size()) return false;
-    const int high = digit_of(text[i + 1]);
-    const int low = digit_of(text[i + 2]);
-    if (high < 0 || low < 0) return false;
-    out += static_cast<char>(high * 16 + low);
-    i += 2;
-  }
-  return true;
-}
 
 Parser::Parser(const Limits& limits) : limits_(limits) {
   http_parser_init(&parser_, HTTP_REQUEST);
@@ -125,7 +102,7 @@ bool Parser::read_target() {
     return there ? std::string_view(target_).substr(url.field_data[field].off, url.field_data[field].len)
                  : std::string_view();
   };
-  if (!decode_percent(part(UF_PATH), false, request_.path)) return false;
+  if (!base::decode_percent(part(UF_PATH), false, request_.path)) return false;
   if (request_.path.empty()) request_.path = "/";
   std::string_view rest = part(UF_QUERY);
   while (!rest.empty()) {
@@ -135,8 +112,8 @@ bool Parser::read_target() {
     const std::size_t equals = std::min(pair.find('='), pair.size());
     std::string name;
     std::string value;
-    if (!decode_percent(pair.substr(0, equals), true, name)) return false;
-    if (!decode_percent(pair.substr(std::min(equals + 1, pair.size())), true, value)) return false;
+    if (!base::decode_percent(pair.substr(0, equals), true, name)) return false;
+    if (!base::decode_percent(pair.substr(std::min(equals + 1, pair.size())), true, value)) return false;
     request_.query.emplace(std::move(name), std::move(value));  // of several, the first counts
   }
   return true;

@@ -74,7 +74,4 @@ class Parser {
   std::string why_;
 };
 
-// "%41+b" -> "A b" (a plus is a space only in a query). False: a percent sign without two hexadecimal digits.
-bool decode_percent(std::string_view text, bool plus_is_space, std::string& out);
-
 }  // namespace http

@@ -1,7 +1,7 @@
 // See sql_options.h.
 #include "http/sql_options.h"
 
-#include "exec/base64.h"
+#include "base/base64.h"
 #include "http/caller.h"
 #include "http/duration.h"
 #include "net/crypto.h"
@@ -71,7 +71,7 @@ base::Result<std::string> once_of(const Request& request) {
   if (key->second.empty())
     return base::make_error(base::Code::kArgument, "the header Idempotency-Key is empty; nothing was applied");
   HQL_ASSIGN(digest, net::sha256(base::view_of(request.caller->user().name + '\0' + key->second)));
-  return "http " + exec::base64(digest);
+  return "http " + base::base64(digest);
 }
 
 }  // namespace http

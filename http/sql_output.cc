@@ -35,7 +35,7 @@ void SqlOutput::add_text(std::string_view text) {
 void SqlOutput::add_base64(std::string_view bytes, Padding padding) {
   add("\"");
   for (std::size_t at = 0; at < bytes.size() && wanted_; at += kPiece) {
-    std::string encoded = exec::base64(base::view_of(bytes.substr(at, kPiece)));
+    std::string encoded = base::base64(base::view_of(bytes.substr(at, kPiece)));
     while (padding == Padding::kWithout && encoded.back() == '=') encoded.pop_back();
     add(encoded);
   }

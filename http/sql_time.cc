@@ -1,7 +1,7 @@
 // See sql_time.h.
 #include "http/sql_time.h"
 
-#include <ctime>
+#include "base/utc_time.h"
 
 namespace http {
 namespace {
@@ -85,12 +85,7 @@ std::string as_time(std::int64_t number) {
     }
   }
   if (number > kSecondsMax || number < kSecondsMin) return "";
-  const std::time_t seconds = number;
-  std::tm parts{};
-  ::gmtime_r(&seconds, &parts);
-  char text[40];
-  const std::size_t size = std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &parts);
-  std::string out(text, size);
+  std::string out = base::utc_text(number);
   if (thousandths != 0) {
     std::string fraction = std::to_string(thousandths + 1000).substr(1);
     while (fraction.back() == '0') fraction.pop_back();

@@ -47,7 +47,7 @@ base::Status ChainWriter::send_part() {
   const Grant& grant = connection_.grant;
   pages::TxPart part{connection_.database_id, origin_, grant.term, grant.lease, parts_++, std::exchange(patches_, {})};
   bytes_ = 0;
-  const auto answer = std::make_shared<Slot<base::Status>>();
+  const auto answer = std::make_shared<base::Future<base::Status>>();
   under_way_.push_back(answer);
   gate.submit_part(std::move(part), gate.now() + gate.commit_timeout(),
                    [answer](base::Status status) { answer->set(std::move(status)); });

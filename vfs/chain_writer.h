@@ -7,9 +7,9 @@
 #include <memory>
 #include <vector>
 
+#include "base/future.h"
 #include "pages/tx.h"
 #include "vfs/shim_connection.h"
-#include "vfs/slot.h"
 
 namespace vfs {
 
@@ -38,7 +38,7 @@ class ChainWriter {
   void committed() { parts_ = 0; }
 
  private:
-  using Answer = std::shared_ptr<Slot<base::Status>>;  // shared with the callback
+  using Answer = std::shared_ptr<base::Future<base::Status>>;  // shared with the callback
 
   // An error when nobody wants the transaction any more: it is doomed or interrupted, or the node stops.
   base::Status may_go_on() const;

@@ -8,9 +8,9 @@
 
 #include <memory>
 
+#include "base/future.h"
 #include "base/posix_env.h"
 #include "vfs/database_impl.h"
-#include "vfs/slot.h"
 
 namespace vfs {
 namespace {
@@ -26,7 +26,7 @@ constexpr base::Micros kReaderPoll = base::kMillisecond / 10;
 // which it does not get. A moment later the header is complete. So try again.
 constexpr int kTornHeaderTriesMax = 100;
 
-base::Status wait_for(Slot<base::Status>& slot, base::Micros deadline, const std::string& too_late) {
+base::Status wait_for(base::Future<base::Status>& slot, base::Micros deadline, const std::string& too_late) {
   const auto answer = slot.wait(
       deadline, [] { return base::posix_env().now(); }, [] { return false; });
   return answer ? *answer : base::make_error(base::Code::kTimeout, too_late);
@@ -46,7 +46,7 @@ void DatabaseImpl::checkpoint(std::function<void(base::Status)> done) {
 base::Status DatabaseImpl::hold_log(base::Micros deadline) {
   Gate* const gate = params_.gate;
   if (gate == nullptr) return base::ok();
-  const auto slot = std::make_shared<Slot<base::Status>>([gate](const base::Status& late) {
+  const auto slot = std::make_shared<base::Future<base::Status>>([gate](const base::Status& late) {
     if (late) gate->release_log();
   });
   gate->hold_log([slot](base::Status held) { slot->set(std::move(held)); });
@@ -59,7 +59,7 @@ base::Status DatabaseImpl::run_checkpoint(base::Micros deadline) {
     HQL_TRY(usable());
   }
   HQL_TRY(hold_log(deadline));
-  const auto slot = std::make_shared<Slot<base::Status>>();
+  const auto slot = std::make_shared<base::Future<base::Status>>();
   post(params_.maintenance, [this, slot, deadline] {
     base::Status status = is_at_rest() ? base::ok() : checkpoint_now(deadline);
     if (params_.gate != nullptr) params_.gate->release_log();

@@ -16,12 +16,12 @@
 #include <string>
 
 #include "base/entry.h"
+#include "base/future.h"
 #include "pages/sums.h"
 #include "vfs/boundary.h"
 #include "vfs/chain_writer.h"
 #include "vfs/last_error.h"
 #include "vfs/shim_connection.h"
-#include "vfs/slot.h"
 
 namespace vfs {
 namespace {
@@ -185,7 +185,7 @@ base::Status before_proposal(ShimConnection& connection) {
 
 Outcome propose(ShimConnection& connection, pages::Tx tx, base::Micros deadline) {
   Gate& gate = connection.node->gate();
-  auto slot = std::make_shared<Slot<Outcome>>();
+  auto slot = std::make_shared<base::Future<Outcome>>();
   Submission submission;
   submission.tx = std::move(tx);
   submission.deadline = deadline;

@@ -8,11 +8,11 @@
 #include <string>
 #include <utility>
 
+#include "base/future.h"
 #include "vfs/child_file.h"
 #include "vfs/last_error.h"
 #include "vfs/names.h"
 #include "vfs/shim_connection.h"
-#include "vfs/slot.h"
 
 namespace vfs {
 namespace {
@@ -85,7 +85,7 @@ bool plain_file_exists(sqlite3_vfs* lower, const std::string& name, const std::s
 base::Status wait_until_recovered(BoundNode& node, const std::string& name, const OpenRequest& request) {
   Gate& gate = node.gate();
   const base::Micros deadline = gate.now() + request.timeout.value_or(gate.commit_timeout());
-  auto slot = std::make_shared<Slot<base::Status>>();
+  auto slot = std::make_shared<base::Future<base::Status>>();
   gate.when_recovered(name, deadline, [slot](base::Status status) { slot->set(std::move(status)); });
   const auto answer = slot->wait(
       deadline, [&gate] { return gate.now(); }, [&node] { return node.stopped(); });
@@ -110,7 +110,7 @@ base::Result<ShimDatabase*> create_database(sqlite3_vfs* lower, BoundNode& node,
                                 (by_path ? "as file:" + beside + "?vfs=unix" : "without vfs=hiqlite"));
   Gate& gate = node.gate();
   const base::Micros deadline = gate.now() + request.timeout.value_or(gate.commit_timeout());
-  auto slot = std::make_shared<Slot<base::Result<base::DatabaseId>>>();
+  auto slot = std::make_shared<base::Future<base::Result<base::DatabaseId>>>();
   gate.create_database(make_create(name, request.page_size, request.auto_vacuum), deadline,
                        [slot](base::Result<base::DatabaseId> id) { slot->set(std::move(id)); });
   auto created = slot->wait(

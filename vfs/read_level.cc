@@ -7,9 +7,9 @@
 
 #include <memory>
 
+#include "base/future.h"
 #include "vfs/last_error.h"
 #include "vfs/shim_connection.h"
-#include "vfs/slot.h"
 
 namespace vfs {
 
@@ -24,10 +24,11 @@ Freshness freshen(ShimConnection& connection) {
   Gate& gate = connection.node->gate();
   const base::Micros deadline = answer_deadline(connection);
   const WalIndexBytes before = wal_index_header(connection);
-  auto slot = std::make_shared<Slot<base::Status>>();
+  auto slot = std::make_shared<base::Future<base::Status>>();
   gate.freshen(connection.level.age_max, deadline, [slot](base::Status status) { slot->set(std::move(status)); });
   const auto answer = slot->wait(
-      deadline + kWaitSlice, [&gate] { return gate.now(); }, [&connection] { return connection.node->stopped(); });
+      deadline + base::kWaitSlice, [&gate] { return gate.now(); },
+      [&connection] { return connection.node->stopped(); });
   if (!answer || !*answer) {
     const base::Error why = base::make_error(
         answer ? answer->error().code : base::Code::kNoQuorum,

@@ -15,9 +15,9 @@
 #include <memory>
 #include <utility>
 
+#include "base/future.h"
 #include "base/posix_env.h"
 #include "vfs/shim_connection.h"
-#include "vfs/slot.h"
 
 namespace vfs {
 namespace {
@@ -63,7 +63,7 @@ void catch_up(ShimConnection& connection) {
   if (!use) return;
   Gate& gate = connection.node->gate();
   if (gate.is_current(connection.database_id) || !can_write(connection)) return;
-  auto slot = std::make_shared<Slot<bool>>();
+  auto slot = std::make_shared<base::Future<bool>>();
   gate.when_current(connection.database_id, [slot] { slot->set(true); });
   static_cast<void>(slot->wait(
       gate.now() + gate.commit_timeout(), [&gate] { return gate.now(); },

@@ -10,11 +10,11 @@
 #include <thread>
 #include <utility>
 
+#include "base/future.h"
 #include "base/posix_env.h"
 #include "vfs/boundary.h"
 #include "vfs/last_error.h"
 #include "vfs/shim_connection.h"
-#include "vfs/slot.h"
 
 namespace vfs {
 namespace {
@@ -130,10 +130,10 @@ void let_go(ShimConnection& connection) {
   connection.clear_doom();
 }
 
-std::shared_ptr<Slot<base::Result<Grant>>> ask_for_lease(const ShimConnection& connection) {
+std::shared_ptr<base::Future<base::Result<Grant>>> ask_for_lease(const ShimConnection& connection) {
   Gate& gate = connection.node->gate();
   const base::DatabaseId id = connection.database_id;
-  auto slot = std::make_shared<Slot<base::Result<Grant>>>([&gate, id](base::Result<Grant> late) {
+  auto slot = std::make_shared<base::Future<base::Result<Grant>>>([&gate, id](base::Result<Grant> late) {
     if (late) gate.release_lease(id, late->lease, {});
   });
   gate.acquire_lease(id, [slot](base::Result<Grant> granted) { slot->set(std::move(granted)); });
@@ -160,7 +160,8 @@ class StaleWait {
 };
 
 // Who begins to write does not hold WRITER while it waits. So the applier can reach the index that the grant names.
-base::Result<Grant> wait_for_grant(ShimConnection& connection, Slot<base::Result<Grant>>& slot, base::Micros deadline) {
+base::Result<Grant> wait_for_grant(ShimConnection& connection, base::Future<base::Result<Grant>>& slot,
+                                   base::Micros deadline) {
   Gate& gate = connection.node->gate();
   const StaleWait stale(connection);
   auto answer = slot.wait(
@@ -180,7 +181,7 @@ base::Status lock_after_grant(ShimConnection& connection, base::LogId through, b
   Gate& gate = connection.node->gate();
   const StaleWait stale(connection);
   while (true) {
-    const base::Micros slice = std::min(deadline, gate.now() + kWaitSlice);
+    const base::Micros slice = std::min(deadline, gate.now() + base::kWaitSlice);
     auto locked = connection.database->lock_writer_after(connection, through, slice);
     if (locked || locked.error().code != base::Code::kTimeout || gate.now() >= deadline) return locked;
     if (connection.node->stopped()) return connection.node->stopped_error();
@@ -472,7 +473,7 @@ int busy_handler(void* context, int count) noexcept {
     }
     // The executor writes for many callers, and they all wait. So the next unlock reserves WRITER for it.
     const base::Micros patience = main->is_executor() ? 0 : kPatience;
-    if (wanted.queue) wait_for_turn(wanted, std::min(left, kWaitSlice), patience);
+    if (wanted.queue) wait_for_turn(wanted, std::min(left, base::kWaitSlice), patience);
     // a reader behind a recovery or an install
     else
       sqlite3_sleep(1);

@@ -1,6 +1,7 @@
 // dump and verify: print and check a log directory, for people and for scripts. Read-only. They continue after damage.
 #include <algorithm>
 
+#include "base/hex.h"
 #include "wal/format1.h"
 #include "wal/recovery.h"
 
@@ -11,16 +12,6 @@ namespace {
 using Line = std::function<void(const std::string&)>;
 
 std::string id_text(LogId id) { return std::to_string(id.term.value) + ":" + std::to_string(id.index.value); }
-
-std::string hex_text(ByteView bytes) {
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string text;
-  for (const std::byte byte : bytes) {
-    text += kDigits[std::to_integer<unsigned>(byte) >> 4];
-    text += kDigits[std::to_integer<unsigned>(byte) & 15];
-  }
-  return text;
-}
 
 const char* kind_text(base::EntryKind kind) {
   switch (kind) {
@@ -48,7 +39,7 @@ std::string flags_text(std::uint8_t flags) {
 
 std::string time_text(base::Micros time) { return " time=" + std::to_string(time); }
 
-std::string hard_state_text(ByteView bytes) { return bytes.empty() ? "" : " hard_state=" + hex_text(bytes); }
+std::string hard_state_text(ByteView bytes) { return bytes.empty() ? "" : " hard_state=" + base::hex(bytes); }
 
 void dump_header(const SegmentHeader& header, const Line& line) {
   line("  header sequence=" + std::to_string(header.sequence) + " size=" + std::to_string(header.segment_size) +
@@ -67,7 +58,7 @@ void dump_record(const Record& record, const Line& line) {
   std::string text = std::string("    ") + to_string(header.type);
   switch (header.type) {
     case RecordType::kHardState:
-      text += " bytes=" + hex_text(record.payload);
+      text += " bytes=" + base::hex(record.payload);
       break;
     case RecordType::kTruncate:
       text += " from=" + std::to_string(header.index.value);

@@ -4,8 +4,8 @@
 #include <charconv>
 #include <utility>
 
+#include "base/base64.h"
 #include "base/json_scan.h"
-#include "exec/base64.h"
 #include "http/sql_body.h"
 
 namespace http::hrana {
@@ -105,7 +105,7 @@ std::optional<Value> value_of(Written written) {
     std::string& text = *written.base64;
     while (text.size() % 4 != 0) text += '=';  // clients leave the padding out
     exec::Blob blob;
-    if (!exec::decode_base64(text, blob.bytes)) return std::nullopt;
+    if (!base::decode_base64(text, blob.bytes)) return std::nullopt;
     return Value(std::move(blob));
   }
   const auto* const number = std::get_if<std::int64_t>(&written.value);

@@ -5,7 +5,7 @@
 #include <charconv>
 #include <cmath>
 
-#include "exec/base64.h"
+#include "base/base64.h"
 #include "exec/json.h"
 #include "exec/rows.h"
 
@@ -45,7 +45,7 @@ void add_value(std::string& out, const exec::Cell& cell) {
       exec::append_text(out, cell.text);
       break;
     case SQLITE_BLOB: {
-      std::string encoded = exec::base64(base::view_of(cell.text));
+      std::string encoded = base::base64(base::view_of(cell.text));
       while (!encoded.empty() && encoded.back() == '=') encoded.pop_back();
       out += R"({"type":"blob","base64":")" + encoded + "\"}";
       return;

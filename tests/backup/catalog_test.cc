@@ -1,5 +1,6 @@
 // What a store keeps, and what a restore finds in it (backup/retention.h, backup/restore_plan.h, backup/succession.h), in a real folder.
 #include "backup/succession.h"
+#include "base/utc_time.h"
 #include "tests/backup/stored.h"
 
 namespace backup {
@@ -95,7 +96,7 @@ TEST_F(Plan, GapBeforeLaterBackup) {
   log(1, 11, 30, 8);
   EXPECT_TRUE(plan(5));
   backup(1, 2, 60);  // so there were entries 31 to 60
-  EXPECT_TRUE(refused(plan(5), "time:" + time_text(ago(8))));
+  EXPECT_TRUE(refused(plan(5), "time:" + base::time_text(ago(8))));
   EXPECT_TRUE(plan(8)) << "the moment that the error names";
   EXPECT_TRUE(plan(1));
 }

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "backup/moment.h"
+#include "base/utc_time.h"
 
 namespace backup {
 namespace {
@@ -11,8 +12,8 @@ namespace {
 std::string after(const std::string& cron, const std::string& time) {
   const auto parsed = Cron::parse(cron);
   if (!parsed) return parsed.error().message;
-  const auto next = parsed->next(*parse_time(time));
-  return next ? time_text(*next) : "never";
+  const auto next = parsed->next(*base::parse_time(time));
+  return next ? base::time_text(*next) : "never";
 }
 
 TEST(Cron, Next) {

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "backup/s3_signature.h"
+#include "base/percent.h"
 
 namespace backup {
 namespace {
@@ -32,7 +33,7 @@ TEST(Signature, Range) {
 }
 
 TEST(Signature, Escapes) {
-  EXPECT_EQ(url_escape("/a b/ü~*", true), "/a%20b/%C3%BC~%2A");
+  EXPECT_EQ(base::encode_percent("/a b/ü~*", "/"), "/a%20b/%C3%BC~%2A");
   EXPECT_EQ(url_query({{"prefix", "a/b"}, {"list-type", "2"}}), "list-type=2&prefix=a%2Fb");
 }
 

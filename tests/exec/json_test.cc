@@ -32,7 +32,7 @@ TEST(Json, Statements_WrongElement_ErrorNamesIt) {
 TEST(Json, Base64_EveryRemainder_RoundTrips) {
   base::Bytes bytes;
   for (int i = 0; i < 20; ++i) {
-    const auto statements = statements_of_json(R"x([["SELECT ?", {"$blob":")x" + base64(bytes) + R"x("}]])x");
+    const auto statements = statements_of_json(R"x([["SELECT ?", {"$blob":")x" + base::base64(bytes) + R"x("}]])x");
     ASSERT_TRUE(statements) << i;
     EXPECT_EQ((*statements)[0].params.at(0), Value(Blob{bytes}));
     bytes.push_back(static_cast<std::byte>(i * 37));

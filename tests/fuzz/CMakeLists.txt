@@ -22,8 +22,8 @@ function(fuzz_code folder)
   endif()
 endfunction()
 
-fuzz_code(base SOURCES bytes.cc check.cc checksum.cc code.cc env.cc error_bytes.cc fault.cc json.cc log.cc posix_env.cc result.cc
-          thread_lane.cc value.cc)
+fuzz_code(base SOURCES base64.cc bytes.cc check.cc checksum.cc code.cc env.cc error_bytes.cc fault.cc json.cc log.cc posix_env.cc result.cc
+          percent.cc thread_lane.cc utc_time.cc value.cc LIBS PkgConfig::SSL)
 fuzz_code(raft SOURCES configuration.cc hard_state.cc message.cc DEPS base)
 fuzz_code(pages SOURCES body.cc name.cc patch.cc sums.cc sums_file.cc tx.cc DEPS base LIBS PkgConfig::LZ4)
 fuzz_code(wal SOURCES batch.cc dump.cc format.cc format1.cc log.cc migration.cc open.cc recovery.cc replay.cc segment.cc DEPS base)
@@ -33,9 +33,9 @@ fuzz_code(node SOURCES config.cc config_text.cc config_value.cc config_variables
           DEPS cache raft wal pages base)
 fuzz_code(cache SOURCES caches.cc command.cc counters.cc locks.cc removals.cc saved.cc state.cc table.cc topics.cc DEPS base LIBS PkgConfig::ZSTD)
 fuzz_code(kv SOURCES clock.cc comparison.cc core.cc message.cc placement.cc requests.cc store.cc DEPS base)
-fuzz_code(exec APART SOURCES base64.cc json.cc request.cc results.cc sql_outline.cc DEPS base)
+fuzz_code(exec APART SOURCES json.cc request.cc results.cc sql_outline.cc DEPS base)
 fuzz_code(http SOURCES sql_body.cc users.cc hrana/body.cc DEPS exec)
-fuzz_code(backup SOURCES moment.cc s3_credential_source.cc s3_range.cc s3_xml.cc DEPS base)
+fuzz_code(backup SOURCES s3_credential_source.cc s3_range.cc s3_xml.cc DEPS base)
 fuzz_code(tests/wal SOURCES disk_env.cc DEPS base)
 add_library(fuzz_disk ALIAS fuzz_tests_wal)
 fuzz_code(tests/sim SOURCES sim_disk.cc sim_env.cc sim_file.cc DEPS base)

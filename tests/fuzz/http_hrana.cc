@@ -4,7 +4,7 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
-#include "exec/base64.h"
+#include "base/base64.h"
 #include "http/hrana/body.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -77,7 +77,7 @@ Json write(const exec::Value& value) {
   if (const auto* real = std::get_if<double>(&value)) return {{"type", "float"}, {"value", *real}};
   if (const auto* text = std::get_if<std::string>(&value)) return {{"type", "text"}, {"value", *text}};
   if (const auto* blob = std::get_if<exec::Blob>(&value))
-    return {{"type", "blob"}, {"base64", exec::base64(blob->bytes)}};
+    return {{"type", "blob"}, {"base64", base::base64(blob->bytes)}};
   return {{"type", "null"}};
 }
 

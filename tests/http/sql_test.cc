@@ -120,7 +120,7 @@ TEST(SqlOutput, LongValues_AreTheSameInPiecesAsWhole) {
     output.end();
     std::string whole;
     exec::append_text(whole, text);
-    EXPECT_TRUE(body == whole + '"' + exec::base64(base::view_of(text)) + '"') << skipped;
+    EXPECT_TRUE(body == whole + '"' + base::base64(base::view_of(text)) + '"') << skipped;
   }
 }
 

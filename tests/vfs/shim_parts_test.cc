@@ -7,7 +7,6 @@
 
 #include "base/posix_env.h"
 #include "vfs/capture.h"
-#include "vfs/slot.h"
 #include "vfs/writer_queue.h"
 
 namespace shim_test {
@@ -180,18 +179,6 @@ TEST(WriterQueue, HolderThatComesBackAtOnce_GivesWayAfterAWhile) {
   }
   EXPECT_LT(base::posix_env().now(), deadline) << again;
   EXPECT_TRUE(queue.may_ask(&b));
-}
-
-TEST(Slot, LateAnswer_GoesToTheLateFunction) {
-  int late = 0;
-  vfs::Slot<int> slot([&late](int value) { late = value; });
-  const auto now = [] { return base::posix_env().now(); };
-  EXPECT_FALSE(slot.wait(now() + base::kMillisecond, now, [] { return false; }));
-  slot.set(7);
-  EXPECT_EQ(late, 7);
-  vfs::Slot<int> answered;
-  answered.set(3);
-  EXPECT_EQ(answered.wait(now(), now, [] { return true; }), 3);
 }
 
 }  // namespace

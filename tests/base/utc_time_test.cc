@@ -1,9 +1,9 @@
 // Times as people write them.
-#include "backup/moment.h"
+#include "base/utc_time.h"
 
 #include <gtest/gtest.h>
 
-namespace backup {
+namespace base {
 namespace {
 
 base::Micros time_of(const std::string& text) {
@@ -25,4 +25,4 @@ TEST(Moment, Times) {
 }
 
 }  // namespace
-}  // namespace backup
+}  // namespace base

@@ -1,14 +1,12 @@
-// See moment.h.
-#include "backup/moment.h"
+// See utc_time.h.
+#include "base/utc_time.h"
 
 #include <cmath>
 #include <cstdio>
 #include <ctime>
 
-namespace backup {
+namespace base {
 namespace {
-
-using base::Code;
 
 // Days from 1970-01-01, for any year of the Gregorian calendar.
 std::int64_t days_of(int year, int month, int day) {
@@ -21,18 +19,20 @@ std::int64_t days_of(int year, int month, int day) {
 
 }  // namespace
 
-std::string time_text(base::Micros time) {
-  const std::time_t seconds = time / base::kSecond;
+std::string utc_text(std::int64_t seconds, const char* format) {
+  const std::time_t at = seconds;
   std::tm parts{};
-  ::gmtime_r(&seconds, &parts);
+  ::gmtime_r(&at, &parts);
   char text[40];
-  const std::size_t size = std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &parts);
-  std::snprintf(text + size, sizeof text - size, ".%03dZ", static_cast<int>(time % base::kSecond / base::kMillisecond));
-  return text;
+  return {text, std::strftime(text, sizeof text, format, &parts)};
 }
 
-base::Result<base::Micros> parse_time(const std::string& text) {
-  const auto wrong = base::make_error(Code::kArgument, "\"" + text + "\" is no time; write it as 2026-12-01T10:00:00Z");
+std::string time_text(Micros time) {
+  return utc_text(time / kSecond) + "." + std::to_string(1000 + time % kSecond / kMillisecond).substr(1) + "Z";
+}
+
+Result<Micros> parse_time(const std::string& text) {
+  const auto wrong = make_error(Code::kArgument, "\"" + text + "\" is no time; write it as 2026-12-01T10:00:00Z");
   int year = 0;
   int month = 0;
   int day = 0;
@@ -40,7 +40,7 @@ base::Result<base::Micros> parse_time(const std::string& text) {
   if (std::sscanf(text.c_str(), "%4d-%2d-%2d%n", &year, &month, &day, &used) != 3 || used != 10) return wrong;
   if (year < 1970 || month < 1 || month > 12 || day < 1) return wrong;
   if (days_of(year, month, day) >= days_of(year, month + 1, 1)) return wrong;
-  base::Micros time = days_of(year, month, day) * 86400 * base::kSecond;
+  Micros time = days_of(year, month, day) * 86400 * kSecond;
   const char* rest = text.c_str() + used;
   if (*rest == '\0') return time;
   int hour = 0;
@@ -54,15 +54,15 @@ base::Result<base::Micros> parse_time(const std::string& text) {
   }
   if (hour < 0 || hour > 23 || minute < 0 || minute > 59 || std::isnan(second) || second < 0 || second >= 61)
     return wrong;
-  const auto span = [](int hours, int minutes) { return (base::Micros{hours} * 60 + minutes) * 60 * base::kSecond; };
-  time += span(hour, minute) + std::llround(second * static_cast<double>(base::kSecond));
+  const auto span = [](int hours, int minutes) { return (Micros{hours} * 60 + minutes) * 60 * kSecond; };
+  time += span(hour, minute) + std::llround(second * static_cast<double>(kSecond));
   const std::string zone = rest;
   if (zone.empty() || zone == "Z") return time;
   if (std::sscanf(rest + 1, "%2d:%2d%n", &hour, &minute, &used) != 2 || rest[1 + used] != '\0' ||
       (*rest != '+' && *rest != '-'))
     return wrong;
-  const base::Micros shift = span(hour, minute);
+  const Micros shift = span(hour, minute);
   return *rest == '+' ? time - shift : time + shift;
 }
 
-}  // namespace backup
+}  // namespace base
