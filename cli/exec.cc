@@ -14,6 +14,7 @@
 #include "base/json_scan.h"
 #include "cli/command.h"
 #include "exec/request.h"
+#include "exec/sql_outline.h"
 #include "ext/call.h"
 
 namespace cli {
@@ -67,11 +68,7 @@ exec::Value parameter_of(const std::string& word) {
 // Such a statement is sent as kExecute (exec/request.h). Its
 // outcome is then known even if the leader that ran it has gone.
 bool returns_no_rows(const std::string& sql) {
-  if (::strcasestr(sql.c_str(), "returning") != nullptr) return false;
-  const char* const start = sql.c_str() + std::min(sql.find_first_not_of(" \t\r\n"), sql.size());
-  for (const char* const verb : {"INSERT", "UPDATE", "DELETE", "REPLACE", "CREATE", "DROP", "ALTER"})
-    if (::strncasecmp(start, verb, std::strlen(verb)) == 0) return true;
-  return false;
+  return exec::surely_writes(sql) && ::strcasestr(sql.c_str(), "returning") == nullptr;
 }
 
 // Prints the rows of one statement as the sqlite3 shell does in its modes list and csv. Input: the answer to a

@@ -157,8 +157,9 @@ base::Status refuse_acting_checks(std::string_view sql) {
 
 base::Status refuse_harmful_schema(sqlite3_stmt* statement, Sees sees) {
   const std::string_view sql = statement != nullptr ? sqlite3_sql(statement) : "";
-  const bool alters = begins_with_word(sql, "ALTER");
-  if (sees == Sees::kDatabase && sql.size() > kDefinitionMax && (alters || begins_with_word(sql, "CREATE")))
+  const Verb verb = verb_of(sql);
+  const bool alters = verb == Verb::kAlter;
+  if (sees == Sees::kDatabase && sql.size() > kDefinitionMax && (alters || verb == Verb::kCreate))
     return base::make_error(base::Code::kTooLarge, "CREATE and ALTER of this user may have 64 KiB, and this one has " +
                                                        std::to_string(sql.size()) + " bytes; nothing was changed");
   return alters ? refuse_acting_checks(sql) : base::ok();

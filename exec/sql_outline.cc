@@ -3,6 +3,8 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <initializer_list>
+#include <utility>
 
 namespace exec {
 namespace {
@@ -17,7 +19,7 @@ struct Token {
 };
 
 bool is_digit(char letter) { return letter >= '0' && letter <= '9'; }
-bool is_space(char letter) { return static_cast<unsigned char>(letter) <= ' '; }
+bool is_space_or_control(char letter) { return static_cast<unsigned char>(letter) <= ' '; }
 bool is_of_word(char letter) {
   const int small = static_cast<unsigned char>(letter) | 0x20;
   return is_digit(letter) || (small >= 'a' && small <= 'z') || small >= 0x80 || letter == '_' || letter == '$';
@@ -29,10 +31,12 @@ Token first_token(std::string_view sql) {
     return sql.substr(0, std::min(sql.find(end, from), sql.size()) + end.size());
   };
   const char first = sql.front();
-  if (is_space(first)) return {Token::Kind::kSpace, sql.substr(0, 1)};
+  if (first == ' ' ||
+      (first >= '\t' && first <= '\r' && first != '\v'))  // as in SQLite, \v can only continue white space
+    return {Token::Kind::kSpace, sql.substr(0, sql.find_first_not_of(" \t\n\v\f\r"))};
   if (sql.starts_with("\xef\xbb\xbf")) return {Token::Kind::kSpace, sql.substr(0, 3)};  // a byte order mark
-  if (sql.starts_with("--")) return {Token::Kind::kSpace, through("\n", 2)};
-  if (sql.starts_with("/*")) return {Token::Kind::kSpace, through("*/", 2)};
+  if (sql.starts_with("--")) return {Token::Kind::kSpace, sql.substr(0, sql.find('\n'))};
+  if (sql.starts_with("/*") && sql.size() > 2) return {Token::Kind::kSpace, through("*/", 2)};
   if (first == '\'') return {Token::Kind::kValue, through("'", 1)};
   if (first == '"' || first == '`') return {Token::Kind::kOther, through(sql.substr(0, 1), 1)};
   if (first == '[') return {Token::Kind::kOther, through("]", 1)};
@@ -53,7 +57,31 @@ std::string_view take_token(std::string_view& sql) {
 
 bool is_word(std::string_view token, std::string_view capitals) {
   return std::equal(token.begin(), token.end(), capitals.begin(), capitals.end(),
-                    [](char letter, char capital) { return (letter & ~0x20) == capital; });
+                    [](char letter, char capital) { return (letter >= 'a' ? letter & ~0x20 : letter) == capital; });
+}
+
+// The first token of the first statement.
+std::string_view take_first_token(std::string_view& sql) {
+  std::string_view token = take_token(sql);
+  while (token == ";") token = take_token(sql);
+  return token;
+}
+
+enum class Match : std::uint8_t { kWord, kPart };
+
+// Whether one of the next three tokens of this statement is one of these words, or has it as a part.
+bool follows(std::string_view sql, Match how, std::initializer_list<std::string_view> capitals) {
+  constexpr std::size_t kWordMax = 32;       // longer than every keyword and pragma
+  for (int count = 0; count < 3; ++count) {  // ROLLBACK TRANSACTION name TO; PRAGMA main . index_list
+    const std::string_view token = take_token(sql).substr(0, kWordMax);
+    if (token == ";") break;
+    for (const std::string_view word : capitals) {
+      if (is_word(token, word)) return true;
+      for (std::size_t at = 0; how == Match::kPart && at < token.size(); ++at)
+        if (is_word(token.substr(at, word.size()), word)) return true;
+    }
+  }
+  return false;
 }
 
 }  // namespace
@@ -70,7 +98,7 @@ std::string outline_of(std::string_view sql) {
       out += token.kind == Token::Kind::kValue ? '?' : ' ';
     before = token.kind;
   }
-  std::replace_if(out.begin(), out.end(), is_space, ' ');  // a name may have a line break
+  std::replace_if(out.begin(), out.end(), is_space_or_control, ' ');  // a name may have a line break
   return out;
 }
 
@@ -82,25 +110,37 @@ std::size_t count_statements(std::string_view sql) {
   return std::max<std::size_t>(count, 1);
 }
 
-bool begins_with_word(std::string_view sql, std::string_view word) {
-  std::string_view token = take_token(sql);
-  while (token == ";") token = take_token(sql);
-  return is_word(token, word);
+bool is_blank(std::string_view sql) { return take_first_token(sql).empty(); }
+
+Verb verb_of(std::string_view sql) {
+  constexpr std::pair<std::string_view, Verb> kVerbs[] = {
+      {"SELECT", Verb::kSelect},     {"INSERT", Verb::kChangeRows},  {"UPDATE", Verb::kChangeRows},
+      {"DELETE", Verb::kChangeRows}, {"REPLACE", Verb::kChangeRows}, {"CREATE", Verb::kCreate},
+      {"ALTER", Verb::kAlter},       {"DROP", Verb::kDrop},          {"EXPLAIN", Verb::kDescribe},
+      {"COMMIT", Verb::kCommit},     {"END", Verb::kCommit}};
+  const std::string_view first = take_first_token(sql);
+  for (const auto& [word, verb] : kVerbs)
+    if (is_word(first, word)) return verb;
+  if (is_word(first, "PRAGMA") && follows(sql, Match::kPart, {"TABLE_", "INDEX_", "FOREIGN_KEY_"}))
+    return Verb::kDescribe;
+  if (is_word(first, "ROLLBACK")) return follows(sql, Match::kWord, {"TO"}) ? Verb::kRollbackTo : Verb::kRollback;
+  if (!is_word(first, "BEGIN")) return Verb::kOther;
+  if (follows(sql, Match::kWord, {"READONLY"})) return Verb::kBeginReadOnly;
+  return follows(sql, Match::kWord, {"IMMEDIATE", "EXCLUSIVE"}) ? Verb::kBeginWriting : Verb::kBegin;
 }
 
-std::string first_words(std::string_view sql, std::size_t count) {
-  constexpr std::size_t kWordMax = 32;  // longer than every keyword and pragma
-  std::string_view token = take_token(sql);
-  while (token == ";") token = take_token(sql);
-  std::string words;
-  while (count > 0 && !token.empty() && token != ";") {
-    if (!words.empty()) words += ' ';
-    words += token.substr(0, kWordMax);
-    if (--count > 0) token = take_token(sql);
-  }
-  for (char& letter : words)
-    if (letter >= 'a' && letter <= 'z') letter = static_cast<char>(letter - 'a' + 'A');
-  return words;
+bool surely_writes(std::string_view sql) {
+  const Verb verb = verb_of(sql);
+  return verb == Verb::kChangeRows || verb == Verb::kCreate || verb == Verb::kAlter || verb == Verb::kDrop;
+}
+
+std::string_view without_dump_pragma(std::string_view sql) {
+  std::string_view rest = sql;
+  if (!is_word(take_first_token(rest), "PRAGMA") || !is_word(take_token(rest), "FOREIGN_KEYS") ||
+      take_token(rest) != "=")
+    return sql;
+  const std::string_view value = take_token(rest);
+  return (is_word(value, "OFF") || is_word(value, "ON")) && take_token(rest) == ";" ? rest : sql;
 }
 
 bool has_transaction_control(std::string_view sql) {
@@ -116,7 +156,7 @@ std::vector<std::string> calls_in_checks(std::string_view sql) {
   std::string text(sql);
   for (char& letter : text) {
     if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
-    if (is_space(letter) || static_cast<unsigned char>(letter) >= 0x80) letter = ' ';
+    if (is_space_or_control(letter) || static_cast<unsigned char>(letter) >= 0x80) letter = ' ';
   }
   constexpr char kOfName[] = "abcdefghijklmnopqrstuvwxyz0123456789_";
   std::vector<std::string> names;

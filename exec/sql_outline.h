@@ -1,7 +1,9 @@
-// What can be said of an SQL text without compiling it. Any text is taken, also one that is no SQL. Any thread.
+// What can be said of an SQL text without compiling it: the only tokenizer beside SQLite's.
+// Any text is taken, also one that is no SQL. Any thread.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -12,10 +14,30 @@ namespace exec {
 std::string outline_of(std::string_view sql);
 // How many statements it has, at least 1. Those in the body of a trigger count too.
 std::size_t count_statements(std::string_view sql);
-// Whether its first statement begins with that word, which is given in capital letters.
-bool begins_with_word(std::string_view sql, std::string_view word);
-// The first `count` tokens of its first statement, in capital letters, with one space between them. A long token is cut off.
-std::string first_words(std::string_view sql, std::size_t count);
+// Whether it has only white space, comments and semicolons.
+bool is_blank(std::string_view sql);
+
+// What the first statement is, by its first words. Only SQLite knows more: a statement that begins with WITH is kOther, and may write.
+enum class Verb : std::uint8_t {
+  kOther,
+  kSelect,
+  kChangeRows,  // INSERT, UPDATE, DELETE, REPLACE
+  kCreate,
+  kAlter,
+  kDrop,
+  kDescribe,  // EXPLAIN, and the pragmas about tables and indexes: SQLite does not check that their schema is current
+  kBegin,
+  kBeginWriting,   // IMMEDIATE, EXCLUSIVE
+  kBeginReadOnly,  // libSQL has that; SQLite has not
+  kCommit,
+  kRollback,  // of the whole transaction
+  kRollbackTo,
+};
+Verb verb_of(std::string_view sql);
+// Whether the first statement changes rows or the schema, by its verb.
+bool surely_writes(std::string_view sql);
+// If the first statement is the PRAGMA foreign_keys that a dump has for the shell that reads it, the text behind it; else `sql`.
+std::string_view without_dump_pragma(std::string_view sql);
 // Whether one of its statements begins with BEGIN, COMMIT, ROLLBACK, SAVEPOINT or RELEASE. END does not count: it also ends a trigger.
 bool has_transaction_control(std::string_view sql);
 // In small letters: all functions that its CHECK constraints call, and other words. It knows nothing of quotes and comments, so none can hide a call.

@@ -41,23 +41,6 @@ base::Status check_text(const std::string& sql) {
                                                      " others: pass such a value as a parameter");
 }
 
-bool only_space(const char* text) {
-  for (; *text != '\0'; ++text)
-    if (std::strchr(" \t\r\n;", *text) == nullptr) return false;
-  return true;
-}
-
-// Behind the statement at `text` if a dump has it only for the shell that reads it; else null.
-const char* behind_frame(const char* text) {
-  constexpr const char* kFrames[] = {"PRAGMA foreign_keys=OFF;", "PRAGMA foreign_keys=ON;"};
-  text += std::strspn(text, " \t\r\n;");
-  for (const char* const frame : kFrames) {
-    const auto size = static_cast<int>(std::strlen(frame));
-    if (sqlite3_strnicmp(text, frame, size) == 0) return text + size;
-  }
-  return nullptr;
-}
-
 }  // namespace
 
 int bind_value(sqlite3_stmt* statement, int position, const Value& value) {
@@ -295,7 +278,7 @@ base::Result<sqlite3_stmt*> Statements::prepare(const std::string& sql) {
   const char* tail = nullptr;
   if (compile(sql.c_str(), keep ? SQLITE_PREPARE_PERSISTENT : 0, &statement, &tail) != SQLITE_OK) return sqlite_error();
   if (statement == nullptr) return base::make_error(base::Code::kArgument, "the SQL text holds no statement");
-  if (!only_space(tail)) {
+  if (!is_blank(tail)) {
     sqlite3_stmt* second = nullptr;  // a comment after the statement is allowed
     const int rc = compile(tail, 0, &second, nullptr);
     const bool more = rc != SQLITE_OK || second != nullptr;
@@ -388,9 +371,10 @@ base::Status Statements::run_script(const std::string& script, RequestKind kind,
   text_ = Text::kScript;
   const char* at = script.c_str();
   answer.json = "[";
-  while (!only_space(at)) {
+  for (const char* const end = at + script.size(); !is_blank({at, end});) {
     HQL_TRY(may_go_on());
-    if (const char* const behind = kind == RequestKind::kDump ? behind_frame(at) : nullptr; behind != nullptr) {
+    if (const char* const behind = kind == RequestKind::kDump ? without_dump_pragma({at, end}).data() : at;
+        behind != at) {
       at = behind;
       continue;
     }

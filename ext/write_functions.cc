@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "exec/json.h"
 #include "exec/request.h"
+#include "exec/sql_outline.h"
 #include "ext/answers.h"
 #include "ext/caller.h"
 #include "ext/failed_commands.h"
@@ -115,8 +116,7 @@ Result<Call> call_of(sqlite3* db, Request& request, const Options& options) {
 bool surely_reads(const Request& request) {
   const exec::Statement& first = request.statements.front();
   const bool one = request.kind == RequestKind::kExecute || request.kind == RequestKind::kReturning;
-  return one && sqlite3_strnicmp(first.sql.c_str(), "SELECT", 6) == 0 &&
-         sqlite3_strlike("%hql_%", first.sql.c_str(), 0) != 0;
+  return one && exec::verb_of(first.sql) == exec::Verb::kSelect && sqlite3_strlike("%hql_%", first.sql.c_str(), 0) != 0;
 }
 
 // A process that does not run the node sends a request again when the answer is lost: through another node, or to the next owner. It needs a key

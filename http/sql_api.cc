@@ -18,7 +18,6 @@
 #include "http/sql_meter.h"
 #include "http/sql_output.h"
 #include "http/sql_results.h"
-#include "http/sql_text.h"
 
 namespace http {
 namespace {
@@ -258,7 +257,7 @@ void SqlApi::read(const Shared& call, SqlConnections& connections) {
 
 void SqlApi::either(const Shared& call) {
   // A text that surely writes needs no look at the database.
-  if (call->statements.empty() || surely_writes(call->statements.front().sql)) return execute(call);
+  if (call->statements.empty() || exec::surely_writes(call->statements.front().sql)) return execute(call);
   // Nothing is compiled for who may do neither: query() refuses it.
   const Caller& caller = *call->request.caller;
   if (!caller.may(Permission::kQuery, call->database) && !caller.may(Permission::kExecute, call->database))

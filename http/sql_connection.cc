@@ -7,6 +7,7 @@
 
 #include "exec/leftovers.h"
 #include "exec/rows.h"
+#include "exec/sql_outline.h"
 #include "exec/statements.h"
 #include "exec/text_functions.h"
 #include "pages/tx.h"
@@ -18,8 +19,6 @@ namespace {
 constexpr int kProgressInstructions = 4000;  // some ten microseconds
 constexpr int kValueSizeMax = 256 << 20;     // as the executor has it
 constexpr std::size_t kOpenMax = 8;          // databases of one thread
-
-bool only_space(const char* text) { return text[std::strspn(text, " \t\r\n;")] == '\0'; }
 
 // These change no result, and an idle stream could keep any amount of memory by them.
 bool asks_for_memory(const char* pragma) {
@@ -170,7 +169,7 @@ base::Result<SqlConnection::Handle> SqlConnection::prepare(const std::string& sq
     return base::make_error(base::Code::kArgument, "the SQL text has a zero byte: pass such a value as a parameter");
   const char* tail = sql.c_str();
   HQL_ASSIGN(statement, next(tail));
-  if (only_space(tail)) return std::move(statement);
+  if (exec::is_blank(tail)) return std::move(statement);
   HQL_ASSIGN(second, next(tail));  // a comment may follow
   if (!second) return std::move(statement);
   return base::make_error(base::Code::kArgument, "an SQL text may have only one statement here; send each by itself");

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/release.h"
+#include "exec/sql_outline.h"
 #include "exec/submit.h"
 #include "http/caller.h"
 #include "http/hrana/requests.h"
@@ -20,7 +21,6 @@
 #include "http/sql_body.h"
 #include "http/sql_options.h"
 #include "http/sql_output.h"
-#include "http/sql_text.h"
 
 namespace http::hrana {
 namespace {
@@ -82,7 +82,7 @@ std::size_t size_in_memory(const Body& body) {
 bool writes(const Body& body) {
   for (const StreamRequest& request : body.requests)
     for (const Step& step : request.steps)
-      if (surely_writes(step.statement.source.sql)) return true;
+      if (exec::surely_writes(step.statement.source.sql)) return true;
   return false;
 }
 

@@ -2,8 +2,8 @@
 #include "http/hrana/single_write.h"
 
 #include "exec/request.h"
+#include "exec/sql_outline.h"
 #include "http/hrana/results.h"
-#include "http/sql_text.h"
 
 namespace http::hrana {
 
@@ -20,7 +20,7 @@ Statement* single_write(Body& body) {
     if (kind != (is_last ? Kind::kClose : Kind::kGetAutocommit)) return nullptr;
   }
   Statement& statement = first.steps.front().statement;
-  return surely_changes_rows(statement.source.sql) ? &statement : nullptr;
+  return exec::verb_of(statement.source.sql) == exec::Verb::kChangeRows ? &statement : nullptr;
 }
 
 base::Result<std::string> result_of(const Statement& statement, const base::Result<node::ExecuteReply>& reply,

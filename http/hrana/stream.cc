@@ -6,25 +6,18 @@
 
 #include "exec/sql_outline.h"
 #include "exec/statements.h"
-#include "http/sql_text.h"
 #include "vfs/shim.h"
 
 namespace http::hrana {
 namespace {
+
+using exec::Verb;
 
 constexpr std::size_t kStoredMax = std::size_t{16} << 20;  // bytes of SQL; clients keep some dozens of texts
 constexpr std::size_t kStoredOfSharerMax = std::size_t{1} << 20;
 constexpr std::size_t kStoredCountMax = 10'000;
 // How long a transaction may be open, in limits of a statement. Meanwhile the WAL of its database can only grow.
 constexpr base::Micros kTransactionTimes = 10;
-
-// The first words of a statement that begins with `word`, such as "BEGIN IMMEDIATE". "": it begins with something else.
-std::string words_after(const char* word, std::string_view sql) {
-  constexpr std::size_t kWords = 4;  // ROLLBACK TRANSACTION name TO
-  return exec::begins_with_word(sql, word) ? exec::first_words(sql, kWords) + " " : "";
-}
-
-bool has(const std::string& words, const char* word) { return words.find(word) != std::string::npos; }
 
 class NoRows final : public exec::ResultSink {
  public:
@@ -174,10 +167,11 @@ base::Result<const std::string*> Stream::sql_of(const Statement& statement) cons
 // After an error has ended the transaction: what still belongs to it fails, until the client ends it too.
 base::Status Stream::leave_aborted(std::string_view sql) {
   if (!aborted_) return {};
-  const std::string word = exec::first_words(sql, 1);
-  const bool commits = word == "COMMIT" || word == "END";
-  const bool rolls_back = word == "ROLLBACK" && !has(words_after("ROLLBACK", sql), " TO ");
-  aborted_ = !commits && !rolls_back && word != "BEGIN";
+  const Verb verb = exec::verb_of(sql);
+  const bool commits = verb == Verb::kCommit;
+  const bool rolls_back = verb == Verb::kRollback;
+  aborted_ =
+      !commits && !rolls_back && verb != Verb::kBegin && verb != Verb::kBeginWriting && verb != Verb::kBeginReadOnly;
   if (rolls_back) sqlite3_exec(connection_->db(), "BEGIN", nullptr, nullptr, nullptr);  // so that there is one to end
   if (!aborted_ && !commits) return {};
   base::Error error = base::make_error(
@@ -191,8 +185,8 @@ base::Status Stream::leave_aborted(std::string_view sql) {
 // A write is computed on the newest state anyway, so it need not wait for fresh data first. DDL must wait: with IF EXISTS or IF NOT EXISTS
 // it may only read.
 void Stream::choose_level(std::string_view sql) {
-  const std::string begin = words_after("BEGIN", sql);
-  const bool writes = surely_changes_rows(sql) || has(begin, " IMMEDIATE ") || has(begin, " EXCLUSIVE ");
+  const Verb verb = exec::verb_of(sql);
+  const bool writes = verb == Verb::kChangeRows || verb == Verb::kBeginWriting;
   static_cast<void>(vfs::set_read_level(connection_->db(), writes ? "local" : wishes_.level));
 }
 
@@ -207,7 +201,7 @@ base::Status Stream::refresh_schema(std::string_view sql) {
 // A statement that compiles with an old schema is compiled again when it runs. So the schema is refreshed only where that does not help:
 // a refresh costs a read of its own, and perhaps a question to the leader.
 base::Result<SqlConnection::Handle> Stream::compile_current(std::string_view sql, const Compile& compile) {
-  if (!describes_schema(sql)) {
+  if (exec::verb_of(sql) != Verb::kDescribe) {
     auto compiled = compile();
     if (compiled || compiled.error().code != base::Code::kSql || compiled.error().sqlite_code != SQLITE_ERROR)
       return compiled;
@@ -236,7 +230,9 @@ base::Status Stream::step(sqlite3_stmt* statement, const exec::Statement& source
 
 // `sql` begins with the statement that `work` compiles and runs.
 base::Status Stream::take_turn(std::string_view sql, const Answer& client, const std::function<base::Status()>& work) {
-  if (is_late() && !exec::begins_with_word(sql, "ROLLBACK")) return out_of_time();
+  const Verb verb = exec::verb_of(sql);
+  const bool rolls_back = verb == Verb::kRollback || verb == Verb::kRollbackTo;
+  if (is_late() && !rolls_back) return out_of_time();
   const bool was_aborted = aborted_;
   HQL_TRY(leave_aborted(sql));
   choose_level(sql);
@@ -253,8 +249,7 @@ base::Status Stream::take_turn(std::string_view sql, const Answer& client, const
   if (is_busy) error.message += ": another transaction writes; nothing of this one was applied, run it again";
   // A ROLLBACK or BEGIN that has failed does not end the aborted transaction.
   if (was_aborted && in_transaction()) sqlite3_exec(connection_->db(), "ROLLBACK", nullptr, nullptr, nullptr);
-  const std::string word = exec::first_words(sql, 1);
-  aborted_ = was_aborted || (was_open && !in_transaction() && word != "COMMIT" && word != "END" && word != "ROLLBACK");
+  aborted_ = was_aborted || (was_open && !in_transaction() && verb != Verb::kCommit && !rolls_back);
   return error;
 }
 
@@ -262,9 +257,8 @@ base::Status Stream::run(Statement& statement, const Answer& client, exec::Resul
   HQL_ASSIGN(sql, sql_of(statement));
   exec::Statement source = std::move(statement.source);
   if (statement.sql_id) source.sql = *sql;
-  // libSQL has that; SQLite has not.
   const bool begins_reading =
-      has(words_after("BEGIN", source.sql), " READONLY ") && exec::count_statements(source.sql) == 1;
+      exec::verb_of(source.sql) == Verb::kBeginReadOnly && exec::count_statements(source.sql) == 1;
   if (begins_reading) source.sql = "BEGIN";
   base::Status status = take_turn(source.sql, client, [&]() -> base::Status {
     HQL_ASSIGN(compiled, compile_current(source.sql, [&] { return connection_->prepare(source.sql); }));

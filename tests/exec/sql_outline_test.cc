@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "base/sqlite.h"
+
 namespace exec {
 namespace {
 
@@ -19,10 +21,37 @@ TEST(SqlOutline, Count_IgnoresWhatIsQuotedOrEmpty) {
   EXPECT_EQ(count_statements("SELECT 1;SELECT 2; SELECT 3"), 3u);
 }
 
-TEST(SqlOutline, FirstWords_SkipCommentsAndEndWithTheStatement) {
-  EXPECT_EQ(first_words("; -- BEGIN\n rollback/* x */\tTo\n\"a b\" more", 3), "ROLLBACK TO \"A B\"");
-  EXPECT_EQ(first_words("begin; readonly", 4), "BEGIN");
-  EXPECT_EQ(first_words("/* nothing", 1), "");
+TEST(SqlOutline, Verb_SkipsCommentsAndEndsWithTheStatement) {
+  EXPECT_EQ(verb_of("; -- BEGIN\n rollback/* x */\tTo\n\"a b\" more"), Verb::kRollbackTo);
+  EXPECT_EQ(verb_of("ROLLBACK TRANSACTION a TO b"), Verb::kRollbackTo);
+  EXPECT_EQ(verb_of("ROLLBACK; TO"), Verb::kRollback);
+  EXPECT_EQ(verb_of("begin; readonly"), Verb::kBegin);
+  EXPECT_EQ(verb_of("begin transaction readonly"), Verb::kBeginReadOnly);
+  EXPECT_EQ(verb_of("BEGIN/**/immediate"), Verb::kBeginWriting);
+  EXPECT_EQ(verb_of("pragma main.index_list(t)"), Verb::kDescribe);
+  EXPECT_EQ(verb_of("PRAGMA foreign_keys"), Verb::kOther);
+  EXPECT_EQ(verb_of("/* nothing"), Verb::kOther);
+}
+
+TEST(SqlOutline, DumpPragma_IsSkippedInEverySpelling) {
+  EXPECT_EQ(without_dump_pragma("-- a dump\npragma foreign_keys = off;BEGIN;"), "BEGIN;");
+  EXPECT_EQ(without_dump_pragma("PRAGMA foreign_keys;"), "PRAGMA foreign_keys;");
+}
+
+// SQLite is the judge, for all short texts of the characters that matter.
+TEST(SqlOutline, Blank_AsSqliteSeesIt) {
+  sqlite3* db = nullptr;
+  ASSERT_EQ(sqlite3_open(":memory:", &db), SQLITE_OK);
+  const std::string letters = " \v\n\x01;-/*";
+  for (std::size_t number = 0; number < 1U << 15; ++number) {
+    std::string sql;
+    for (std::size_t rest = number; rest > 0; rest /= letters.size()) sql += letters[rest % letters.size()];
+    sqlite3_stmt* statement = nullptr;
+    const bool nothing =
+        sqlite3_prepare_v2(db, sql.c_str(), -1, &statement, nullptr) == SQLITE_OK && statement == nullptr;
+    ASSERT_EQ(is_blank(sql), nothing) << testing::PrintToString(sql);
+  }
+  sqlite3_close(db);
 }
 
 TEST(SqlOutline, TransactionControl_IsFoundOnlyWhereAStatementBegins) {
@@ -37,8 +66,8 @@ TEST(SqlOutline, Checks_AreFoundInEverySpelling) {
       "; /**/\xef\xbb\xbf"
       "alter TABLE t ADD c text(1) \xef\xbb\xbf"
       "cHeCk(one/**/(1) + \"two\" (2) + $a(') + [Three]())";
-  EXPECT_TRUE(begins_with_word(sql, "ALTER"));
-  EXPECT_FALSE(begins_with_word("ALTERS", "ALTER"));
+  EXPECT_EQ(verb_of(sql), Verb::kAlter);
+  EXPECT_EQ(verb_of("ALTERS"), Verb::kOther);
   EXPECT_EQ(calls_in_checks(sql), (std::vector<std::string>{"check", "one", "two", "a", "three"}));
   EXPECT_TRUE(calls_in_checks("CREATE TABLE hql_migrations(checksum, hql_note TEXT)").empty());
 }

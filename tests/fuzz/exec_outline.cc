@@ -9,17 +9,18 @@
 
 void fuzz::run(base::ByteView input) {
   const std::string sql(base::text_of(input));
-  const std::string words = exec::first_words(sql, 3);
+  const exec::Verb verb = exec::verb_of(sql);
   const bool control = exec::has_transaction_control(sql);
-  if (!words.empty()) accepted();
-  for (const char* const comment : {"/* ; BEGIN ' */", "-- ; COMMIT \"\n"}) {
+  if (!exec::is_blank(sql)) accepted();
+  for (const char* const comment : {"/* ; BEGIN ' */", "/* a */ -- ; COMMIT \"\n/**/"}) {
     const std::string commented = comment + sql;
-    FUZZ_REQUIRE(exec::first_words(commented, 3) == words);
+    FUZZ_REQUIRE(exec::verb_of(commented) == verb);
+    FUZZ_REQUIRE(exec::is_blank(commented) == exec::is_blank(sql));
     FUZZ_REQUIRE(exec::has_transaction_control(commented) == control);
     FUZZ_REQUIRE(exec::count_statements(commented) == exec::count_statements(sql));
   }
   FUZZ_REQUIRE(exec::has_transaction_control("SELECT ';';" + sql) == control);
-  FUZZ_REQUIRE(control || exec::first_words(sql, 1) != "ROLLBACK");
+  FUZZ_REQUIRE(control || verb != exec::Verb::kRollback);
   FUZZ_CANARY(exec::count_statements(sql) > 3);
 }
 
