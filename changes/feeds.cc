@@ -34,8 +34,6 @@ base::Error no_database(const std::string& name) {
   return base::make_error(Code::kNotFound, "there is no database \"" + name + "\"");
 }
 
-base::Error stopping() { return base::make_error(Code::kStopped, "the node is stopping; ask another one"); }
-
 Result<std::optional<Index>> position_of(const http::Request& request) {
   std::string text = request.parameter("from");
   if (const auto last = request.headers.find("last-event-id"); text.empty() && last != request.headers.end())
@@ -128,19 +126,20 @@ void Feeds::handle(const http::Request& request, const std::shared_ptr<http::Ans
     if (!last) return stream->end(last.error());
     if (*stream->from() <= *last) return listen(database, stream);
     const std::string why = "the log of this cluster has no entry " + std::to_string(stream->from()->value) + " yet";
-    if (!post([this, database, stream, why] { refuse(database, stream, why); })) stream->end(stopping());
+    if (!post([this, database, stream, why] { refuse(database, stream, why); })) stream->end(http::node_is_stopping());
   });
 }
 
 void Feeds::listen(const std::string& database, const SharedConsumer& consumer) {
-  if (!post([this, database, consumer] { place(database, consumer); })) consumer->end(stopping());
+  if (!post([this, database, consumer] { place(database, consumer); })) consumer->end(http::node_is_stopping());
 }
 
 // Any thread. kBusy passes when the standby is made again, or the node has installed its snapshot.
 void Feeds::place_later(const std::string& database, const SharedConsumer& consumer, const base::Error& why) {
   if (why.code != Code::kBusy || consumer->gone() || consumer->count_attempt() > kAttemptsMax)
     return consumer->end(why);
-  if (!post([this, database, consumer] { place(database, consumer); }, kAttemptPause)) consumer->end(stopping());
+  if (!post([this, database, consumer] { place(database, consumer); }, kAttemptPause))
+    consumer->end(http::node_is_stopping());
 }
 
 // The position that the consumer gets instead must work. So there is a standby before it is named.

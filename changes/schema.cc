@@ -13,8 +13,9 @@
 
 #include "base/percent.h"
 #include "base/sqlite.h"
-#include "exec/statements.h"
-#include "vfs/shim.h"
+#include "base/sqlite_handle.h"
+#include "exec/connection.h"
+#include "exec/rows.h"
 
 namespace changes {
 namespace {
@@ -23,43 +24,21 @@ using base::Code;
 using base::Result;
 using base::Status;
 
-struct CloseDatabase {
-  void operator()(sqlite3* db) const { sqlite3_close_v2(db); }
-};
-using Handle = std::unique_ptr<sqlite3, CloseDatabase>;
-
-base::Error error_of(sqlite3* db, const std::string& what) {
-  base::Error error = base::make_error(Code::kSql, what + ": " + sqlite3_errmsg(db));
-  error.sqlite_code = sqlite3_extended_errcode(db);
-  return error;
-}
-
-Result<Handle> open_plain(const std::string& uri) {
-  sqlite3* raw = nullptr;
-  const int rc =
-      sqlite3_open_v2(uri.c_str(), &raw, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI, "unix");
-  Handle db(raw);
-  if (rc != SQLITE_OK) return error_of(raw, uri);
-  return db;
-}
-
-std::string text_at(sqlite3_stmt* row, int column) {
-  const auto* const text = sqlite3_column_text(row, column);
-  return text == nullptr ? "" : std::string(reinterpret_cast<const char*>(text));
+Result<base::Connection> open_plain(const std::string& uri) {
+  return exec::open_connection(uri, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI, "unix", uri);
 }
 
 // Calls `each` for every row. The parameters of the statement are all `value`.
 Status for_rows(sqlite3* db, const char* sql, const std::string& value,
                 const std::function<void(sqlite3_stmt*)>& each) {
-  sqlite3_stmt* statement = nullptr;
-  if (sqlite3_prepare_v2(db, sql, -1, &statement, nullptr) != SQLITE_OK) return error_of(db, sql);
+  const base::Compiled compiled = base::compile(db, sql);
+  sqlite3_stmt* const statement = compiled.get();
+  if (!compiled) return base::sqlite_error(db, sql);
   for (int i = 1; i <= sqlite3_bind_parameter_count(statement); ++i)
     sqlite3_bind_text(statement, i, value.c_str(), -1, SQLITE_TRANSIENT);
   int rc = SQLITE_OK;
   while ((rc = sqlite3_step(statement)) == SQLITE_ROW) each(statement);
-  Status done = rc == SQLITE_DONE ? base::ok() : Status(error_of(db, sql));
-  sqlite3_finalize(statement);
-  return done;
+  return rc == SQLITE_DONE ? base::ok() : Status(base::sqlite_error(db, sql));
 }
 
 std::string upper(std::string text) {
@@ -116,18 +95,18 @@ Status read_columns(sqlite3* db, const std::set<std::string>& indexes, Table& ta
                      constexpr int kComputedWhenRead = 2;
                      if (sqlite3_column_int(row, 4) == kComputedWhenRead) return place.push_back(-1);
                      place.push_back(static_cast<int>(table.columns.size()));
-                     Column column{text_at(row, 0), is_real(text_at(row, 1)), {}};
+                     Column column{base::column_text(row, 0), is_real(base::column_text(row, 1)), {}};
                      if (sqlite3_column_type(row, 2) != SQLITE_NULL && sqlite3_column_int(row, 4) == 0)
-                       column.absent = default_value(text_at(row, 1), text_at(row, 2));
+                       column.absent = default_value(base::column_text(row, 1), base::column_text(row, 2));
                      if (sqlite3_column_int(row, 3) > 0) {
                        keys.push_back(place.back());
-                       key_type = upper(text_at(row, 1));
+                       key_type = upper(base::column_text(row, 1));
                      }
                      table.columns.push_back(std::move(column));
                    }));
   std::string key_index;
   HQL_TRY(for_rows(db, "SELECT name FROM pragma_index_list(?) WHERE origin = 'pk'", table.name,
-                   [&](sqlite3_stmt* row) { key_index = text_at(row, 0); }));
+                   [&](sqlite3_stmt* row) { key_index = base::column_text(row, 0); }));
   if (!key_index.empty()) {
     // The primary key of a table WITHOUT ROWID is the table: no index of that name is in the schema.
     table.has_rowid = indexes.count(key_index) != 0;
@@ -149,7 +128,7 @@ Status read_columns(sqlite3* db, const std::set<std::string>& indexes, Table& ta
 }  // namespace
 
 Result<Schema> load_schema(const std::string& path, const Schema& known) {
-  if (vfs::sqlite_is_gone()) return base::make_error(Code::kStopped, "the program has taken SQLite down");
+  if (base::sqlite_is_gone()) return base::make_error(Code::kStopped, "the program has taken SQLite down");
   HQL_ASSIGN(db, open_plain("file:" + base::encode_percent(path, "/") + "?immutable=1&mode=ro"));
   Schema schema;
   schema.tables.push_back({"sqlite_schema", "", 1, true, true, -1, 0, {}, {}});
@@ -157,7 +136,8 @@ Result<Schema> load_schema(const std::string& path, const Schema& known) {
   std::set<std::string> automatic_indexes;
   HQL_TRY(for_rows(db.get(), "SELECT type, name, tbl_name, sql, rootpage FROM main.sqlite_master ORDER BY type, name",
                    "", [&](sqlite3_stmt* row) {
-                     SchemaObject object{text_at(row, 0), text_at(row, 1), text_at(row, 2), text_at(row, 3)};
+                     SchemaObject object{base::column_text(row, 0), base::column_text(row, 1),
+                                         base::column_text(row, 2), base::column_text(row, 3)};
                      const auto root = static_cast<pages::PageNo>(sqlite3_column_int64(row, 4));
                      if (object.type == "table" && root == 0) virtual_tables.insert(object.name);
                      if (object.type == "index" && object.sql.empty()) automatic_indexes.insert(object.name);

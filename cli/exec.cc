@@ -1,7 +1,5 @@
 // exec: one SQL statement, run by the leader. The rows arrive as JSON (exec/request.h)
 // and are printed while it is parsed, so a large result is not copied.
-// This file includes sqlite3.h to print numbers as SQLite does; it may, because this program is a host (cli/serve.cc).
-#include <sqlite3.h>
 #include <strings.h>
 
 #include <algorithm>
@@ -13,6 +11,7 @@
 #include "base/base64.h"
 #include "base/json_scan.h"
 #include "cli/command.h"
+#include "cli/host.h"
 #include "exec/request.h"
 #include "exec/sql_outline.h"
 #include "ext/call.h"
@@ -173,6 +172,7 @@ int run_exec(const Parsed& parsed) {
   if (parsed.words.empty()) return usage_error(*parsed.command, "one SQL statement is wanted");
   if (parsed.has("json") && (parsed.has("csv") || parsed.has("header")))
     return usage_error(*parsed.command, "--json goes without --csv and --header");
+  use_sqlite();
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   const long timeout = parsed.number("timeout", config->commit_timeout_ms, 1, kTimeoutMsMax);

@@ -334,17 +334,6 @@ base::Result<node::Config> load_config(const Parsed& parsed) {
   return config;
 }
 
-std::string extension_path() {
-  char self[4096];
-  const ssize_t length = ::readlink("/proc/self/exe", self, sizeof self - 1);
-  const std::string path(self, length > 0 ? static_cast<std::size_t>(length) : 0);
-  const std::string bin = path.substr(0, path.rfind('/'));
-  const std::string lib = bin.substr(0, bin.rfind('/')) + "/lib/";
-  for (const std::string& place : {lib + "libhiqlite.so", lib + HQL_ARCHITECTURE "/libhiqlite.so"})
-    if (::access(place.c_str(), R_OK) == 0) return place;
-  return "libhiqlite.so";  // where the system looks for libraries
-}
-
 }  // namespace cli
 
 int main(int count, char** words) { return cli::run(count, words); }

@@ -1,6 +1,4 @@
 // restore: makes a plain SQLite file from a backup. It needs no node, only the configuration that says where backups are.
-// This file includes sqlite3.h; it may, because this program is a host (cli/serve.cc).
-#include <sqlite3.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -15,8 +13,10 @@
 #include "base/utc_time.h"
 #include "cli/backup_store.h"
 #include "cli/command.h"
+#include "cli/host.h"
 #include "cli/node_files.h"
 #include "cli/progress_line.h"
+#include "exec/damage.h"
 
 namespace cli {
 namespace {
@@ -57,23 +57,6 @@ Result<backup::RestoreWish> wish_of(const Parsed& parsed, const node::Config& co
 
 void warn(const std::vector<std::string>& texts, const char* more = "") {
   for (const std::string& text : texts) std::fprintf(stderr, "warning: %s%s\n", text.c_str(), more);
-}
-
-base::Status check_with_sqlite(const std::string& path) {
-  sqlite3* db = nullptr;
-  std::string found;
-  int rc = sqlite3_open_v2(path.c_str(), &db, SQLITE_OPEN_READONLY, nullptr);
-  if (rc == SQLITE_OK)
-    rc = sqlite3_exec(
-        db, "PRAGMA integrity_check",
-        [](void* out, int, char** values, char**) {
-          static_cast<std::string*>(out)->append(values[0] != nullptr ? values[0] : "").append("\n");
-          return 0;
-        },
-        &found, nullptr);
-  if (rc != SQLITE_OK) found = sqlite3_errmsg(db);
-  sqlite3_close(db);
-  return found == "ok\n" ? base::ok() : base::Status(base::make_error(Code::kCorrupt, path + ": " + found));
 }
 
 Result<backup::Restored> restore_into(const std::string& folder, backup::Catalog& catalog,
@@ -128,7 +111,10 @@ Status write_file(const Parsed& parsed, backup::Catalog& catalog, const std::str
   const std::string out = parsed.get("output");
   HQL_ASSIGN(restored, restore_into(folder, catalog, wish));
   const std::string& path = restored.files.front().second;
-  if (parsed.has("integrity-check")) HQL_TRY(check_with_sqlite(path));
+  if (parsed.has("integrity-check")) {
+    use_sqlite();
+    HQL_TRY(exec::check_file(path, wish.database));
+  }
   HQL_TRY(base::posix_env().rename(path, out));
   const std::string parent = std::filesystem::path(out).parent_path();
   HQL_TRY(base::posix_env().sync_dir(parent.empty() ? "." : parent));

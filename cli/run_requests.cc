@@ -1,13 +1,13 @@
 // run-requests: the process in which a node runs statements that a leader may have died of (exec/jail.h). Nobody else calls it, so it is not in
-// the table of commands. This file includes sqlite3.h; it may, because this program is a host (cli/serve.cc).
+// the table of commands.
 #include <malloc.h>
-#include <sqlite3.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include <cstdio>
 
 #include "cli/command.h"
+#include "cli/host.h"
 
 namespace cli {
 
@@ -22,15 +22,11 @@ int run_requests(const std::string& data_dir) {
     std::fputs("1000", score);
     std::fclose(score);
   }
-  sqlite3* db = nullptr;
-  sqlite3_open(":memory:", &db);
-  sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 1, nullptr);
-  char* message = nullptr;
-  if (sqlite3_load_extension(db, extension_path().c_str(), nullptr, &message) == SQLITE_OK) {
-    char* const sql = sqlite3_mprintf("SELECT hql_remote(%Q, '{\"run_requests\":true}')", ("unix:" + data_dir).c_str());
-    sqlite3_exec(db, sql, nullptr, nullptr, &message);  // does not return when it has begun
-  }
-  std::fprintf(stderr, "hiqlite run-requests: %s\n", message != nullptr ? message : "out of memory");
+  const auto db = open_host();
+  // It does not return when it has begun.
+  const auto ran =
+      db ? ask_sql(db->get(), "SELECT hql_remote(?1, '{\"run_requests\":true}')", "unix:" + data_dir) : db.error();
+  if (!ran) std::fprintf(stderr, "hiqlite run-requests: %s\n", base::to_string(ran.error()).c_str());
   return kFailed;
 }
 

@@ -1,6 +1,5 @@
 // hiqlite serve: the node as a daemon. It is an ordinary SQLite program that loads the extension and calls hql_start().
 // So the daemon runs the same code as an application. It may include sqlite3.h because it is the host.
-#include <sqlite3.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -22,6 +21,7 @@
 #include "cli/client_stack.h"
 #include "cli/command.h"
 #include "cli/free_memory.h"
+#include "cli/host.h"
 #include "cli/restart.h"
 #include "ext/mark.h"
 
@@ -31,31 +31,11 @@ namespace {
 constexpr char kDefaultAddress[] = "127.0.0.1:8200";  // as `hiqlite generate-config` gives it to the first node
 constexpr rlim_t kDescriptorsWanted = 65536;
 
-// The exit code for an extended SQLite code of ours: `primary | (number << 8)`, from the table in base/code.h.
-int exit_of(int extended) {
-  for (int i = 0; i < base::code_count(); ++i)
-    if (base::extended_code(base::code_at(i)) == extended) return exit_code(base::code_at(i));
-  return kFailed;
-}
-
 // Runs a query and returns one value as text. On failure it prints SQLite's message and sets `failed` to the exit code.
-std::string query(sqlite3* db, const std::string& sql, const std::string& parameter, int& failed) {
-  sqlite3_stmt* statement = nullptr;
-  std::string text;
-  failed = kOk;
-  int rc = sqlite3_prepare_v2(db, sql.c_str(), -1, &statement, nullptr);
-  if (rc == SQLITE_OK && sqlite3_bind_parameter_count(statement) == 1)
-    sqlite3_bind_text(statement, 1, parameter.data(), static_cast<int>(parameter.size()), SQLITE_TRANSIENT);
-  if (rc == SQLITE_OK) rc = sqlite3_step(statement);
-  if (rc == SQLITE_ROW) {
-    const auto* value = reinterpret_cast<const char*>(sqlite3_column_text(statement, 0));
-    text = value != nullptr ? value : "";
-  } else {
-    std::fprintf(stderr, "%s\n", sqlite3_errmsg(db));
-    failed = exit_of(sqlite3_extended_errcode(db));
-  }
-  sqlite3_finalize(statement);
-  return text;
+std::string query(sqlite3* db, const char* sql, const std::string& parameter, int& failed) {
+  const auto text = ask_sql(db, sql, parameter);
+  failed = text ? kOk : report(text.error());
+  return text ? *text : "";
 }
 
 // What systemd wants to know of a service of Type=notify (sd_notify(3)). Nothing, when it has not started this process.
@@ -196,14 +176,9 @@ int run_serve(const Parsed& parsed) {
     static_cast<void>(mark.set());
   }
   limit_client_memory();
-  sqlite3* db = nullptr;
-  sqlite3_open(":memory:", &db);
-  sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 1, nullptr);
-  char* message = nullptr;
-  if (sqlite3_load_extension(db, extension_path().c_str(), nullptr, &message) != SQLITE_OK) {
-    std::fprintf(stderr, "hiqlite: cannot load %s: %s\n", extension_path().c_str(), message != nullptr ? message : "");
-    return kFailed;
-  }
+  const auto host = open_host();
+  if (!host) return report(host.error());
+  sqlite3* const db = host->get();
   int failed = kOk;
   // hql_start() must find the same configuration as we did above. Without -c it
   // follows the same rules, and load_config() has put --data-dir into the environment.
@@ -227,7 +202,6 @@ int run_serve(const Parsed& parsed) {
   if (anew) begin_anew();
   // A statement does not end; its message is printed. The node has stopped all the same, and the system ends the rest.
   if (failed == exit_code(base::Code::kTimeout)) ::_exit(anew ? kFailed : kOk);
-  sqlite3_close(db);
   return failed;
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/percent.h"
 #include "cli/command.h"
+#include "cli/host.h"
 
 namespace cli {
 namespace {

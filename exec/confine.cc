@@ -57,12 +57,15 @@ bool is_in(std::span<const char* const> names, const char* name) {
 std::string place_of(Confined how) {
   return how == Confined::kForwarded ? "forwarded SQL"
          : how == Confined::kReading ? "a read over HTTP"
+         : how == Confined::kQuery   ? "hql_query()"
                                      : "a stream over HTTP";
 }
 
+bool only_reads(Confined how) { return how == Confined::kReading || how == Confined::kQuery; }
+
 std::string refused_pragma(Confined how, const std::string& where, const char* name, const char* value) {
   const std::string pragma = std::string("PRAGMA ") + name;
-  if (how == Confined::kReading) {
+  if (only_reads(how)) {
     if (value != nullptr && !is_in(kPragmasAboutSomething, name)) return pragma + " can only be read in " + where;
     return is_in(kPragmas, name) || is_in(kPragmasToRead, name) ? "" : pragma + " is not possible in " + where;
   }
@@ -78,7 +81,7 @@ std::string only_its_databases(const char* name) {
 }
 
 std::string refused_table(Confined how, Sees sees, const char* name) {
-  // It runs SQL on a connection of its own, which nobody confines.
+  // It runs SQL on a connection of its own, which sees all and has no time limit.
   if (sqlite3_stricmp(name, "hql_query") == 0) return "hql_query() is not possible in " + place_of(how);
   if (is_in(kRevealing, name))
     return std::string(name) + " is not possible in " + place_of(how) + ": it shows what others do";
@@ -89,7 +92,7 @@ std::string refused_function(Confined how, Sees sees, const std::string& where, 
   if (is_in(kForeignCode, name)) return std::string(name) + "() is not possible in " + where;
   if (sqlite3_strnicmp(name, "hql_", 4) != 0) return "";
   if (sees == Sees::kDatabase && sqlite3_stricmp(name, "hql_version") != 0) return only_its_databases(name);
-  if (how == Confined::kReading || sees == Sees::kNodeToRead)
+  if (only_reads(how) || sees == Sees::kNodeToRead)
     return is_in(kLooking, name) ? "" : std::string(name) + "() is not possible in " + where + ", which only reads";
   if (how == Confined::kStream) {
     if (is_in(kLooking, name) || is_in(kJoining, name) || sqlite3_stricmp(name, "hql_fence") == 0) return "";
@@ -107,6 +110,7 @@ std::string refused_function(Confined how, Sees sees, const std::string& where, 
 }  // namespace
 
 std::string refusal(Confined how, Sees sees, int action, const char* one, const char* two) {
+  if (how == Confined::kOperator) return "";
   // Nearly all calls, one for each column of a statement.
   if (action == SQLITE_READ || action == SQLITE_INSERT || action == SQLITE_UPDATE || action == SQLITE_DELETE)
     return one == nullptr ? "" : refused_table(how, sees, one);
@@ -118,6 +122,7 @@ std::string refusal(Confined how, Sees sees, int action, const char* one, const 
       if (how == Confined::kStream && one != nullptr && *one == '\0') return "";
       return "ATTACH and DETACH are not possible in " + where +
              (how == Confined::kForwarded ? ": it runs on the leader, in one replicated database"
+              : how == Confined::kQuery   ? ""
                                           : ": name the database in the address");
     case SQLITE_TRANSACTION:
     case SQLITE_SAVEPOINT:
@@ -125,7 +130,8 @@ std::string refusal(Confined how, Sees sees, int action, const char* one, const 
       return "BEGIN, COMMIT, ROLLBACK and SAVEPOINT are not possible in " + where +
              (how == Confined::kForwarded
                   ? " of one statement: send the whole transaction in one request, such as hql_txn or hql_batch"
-                  : ": use the parameter \"transaction\"");
+              : how == Confined::kQuery ? ""
+                                        : ": use the parameter \"transaction\"");
     case SQLITE_PRAGMA:
       return refused_pragma(how, where, one, two);
     case SQLITE_FUNCTION:

@@ -1,5 +1,5 @@
 // What SQL that comes from elsewhere may not do: it stays inside its one database, and leaves nothing on the connection that runs it.
-// For the authorizers of the executor (exec/statements.h) and of connections for HTTP clients (http/sql_connection.h). Any thread.
+// exec/sandbox.h enforces it. Any thread.
 #pragma once
 
 #include <cstdint>
@@ -15,6 +15,8 @@ enum class Confined : std::uint8_t {
   kForwarded,  // run by the leader's executor, perhaps twice
   kReading,    // run on a read-only connection of a node
   kStream,     // run on a connection that one HTTP client has for itself, with its transactions and settings
+  kQuery,      // hql_query(), on a read-only connection in its caller's process
+  kOperator,   // `hiqlite exec` calls functions of the node, as any program of its user may: nothing is refused
 };
 
 enum class Sees : std::uint8_t {

@@ -4,9 +4,8 @@
 #include <unistd.h>
 
 #include <functional>
-#include <memory>
 
-#include "base/sqlite.h"
+#include "exec/connection.h"
 #include "pages/tx.h"
 #include "vfs/shim.h"
 
@@ -19,38 +18,15 @@ using base::Status;
 
 constexpr int kImportWaitMs = 10'000;  // for other writers
 
-struct Close {
-  void operator()(sqlite3* db) const { sqlite3_close_v2(db); }
-};
-using Handle = std::unique_ptr<sqlite3, Close>;
-
-base::Error error_of(sqlite3* db, const std::string& what) {
-  base::Error ours = vfs::last_error();
-  if (!ours.message.empty()) return ours;
-  base::Error error = base::make_error(Code::kSql, what + ": " + sqlite3_errmsg(db));
-  error.sqlite_code = sqlite3_extended_errcode(db);
-  return error;
-}
-
-Result<Handle> open(const std::string& name, int flags, const char* vfs_name) {
-  sqlite3* raw = nullptr;
-  vfs::set_last_error({});
-  const int rc = sqlite3_open_v2(name.c_str(), &raw, flags, vfs_name);
-  Handle db(raw);
-  if (rc != SQLITE_OK) return error_of(raw, name);
-  return db;
-}
-
-// A process may own several nodes.
-std::string uri_of(const std::string& name, const std::optional<base::NodeId>& node) {
-  return "file:" + name + "?vfs=hiqlite" + (node ? "&node=" + std::to_string(node->value) : "");
+Result<base::Connection> open(const std::string& name, int flags, const char* vfs_name) {
+  return open_connection(name, flags, vfs_name, name);
 }
 
 // Copies all pages in one step, which is one transaction on the destination. `allowed` is asked when nobody else can write that any more.
 Status copy(sqlite3* to, sqlite3* from, const std::string& what, const std::function<Status()>& allowed = base::ok) {
   vfs::set_last_error({});
   sqlite3_backup* backup = sqlite3_backup_init(to, "main", from, "main");
-  if (backup == nullptr) return error_of(to, what);
+  if (backup == nullptr) return last_error(to, what);
   int step = sqlite3_backup_step(backup, 0);  // takes the write lock
   Status may = step == SQLITE_OK ? allowed() : base::ok();
   if (step == SQLITE_OK && may) step = sqlite3_backup_step(backup, -1);
@@ -65,13 +41,9 @@ Status copy(sqlite3* to, sqlite3* from, const std::string& what, const std::func
 }
 
 Result<std::int64_t> pragma(sqlite3* db, const char* sql, const std::string& what) {
-  sqlite3_stmt* statement = nullptr;
-  if (sqlite3_prepare_v2(db, sql, -1, &statement, nullptr) != SQLITE_OK) return error_of(db, what);
-  const int rc = sqlite3_step(statement);
-  const std::int64_t value = rc == SQLITE_ROW ? sqlite3_column_int64(statement, 0) : 0;
-  sqlite3_finalize(statement);
-  if (rc != SQLITE_ROW) return error_of(db, what);
-  return value;
+  const base::Compiled statement = base::compile(db, sql);
+  if (!statement || sqlite3_step(statement.get()) != SQLITE_ROW) return last_error(db, what);
+  return std::int64_t{sqlite3_column_int64(statement.get(), 0)};
 }
 
 // Open connections cannot follow a change of the page size or of the encoding.
@@ -141,29 +113,9 @@ Result<std::int64_t> export_file(const std::string& name, const std::string& pat
   HQL_ASSIGN(to, open(path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, "unix"));
   HQL_TRY(copy(to.get(), from.get(), "hql_export(): " + path));
   if (sqlite3_exec(to.get(), "PRAGMA journal_mode=DELETE", nullptr, nullptr, nullptr) != SQLITE_OK)
-    return error_of(to.get(), path);
+    return last_error(to.get(), path);
   HQL_ASSIGN(page_count, pragma(to.get(), "PRAGMA page_count", path));
   return page_count;
-}
-
-Status check_file(const std::string& path, const std::string& name) {
-  HQL_ASSIGN(db, open(path, SQLITE_OPEN_READWRITE, "unix"));
-  // A CHECK may call any function (exec/confine.h), and a row that fails one is no damage of the file.
-  if (sqlite3_exec(db.get(), "PRAGMA ignore_check_constraints = ON", nullptr, nullptr, nullptr) != SQLITE_OK)
-    return error_of(db.get(), path);
-  sqlite3_stmt* statement = nullptr;
-  int rc = sqlite3_prepare_v2(db.get(), "PRAGMA integrity_check(1)", -1, &statement, nullptr);
-  if (rc == SQLITE_OK) rc = sqlite3_step(statement);
-  // A function or collation of the application, which this connection does not have: that is no damage, and ends the check.
-  if (rc == SQLITE_ERROR) {
-    sqlite3_finalize(statement);
-    return {};
-  }
-  const auto* const text = rc == SQLITE_ROW ? sqlite3_column_text(statement, 0) : nullptr;
-  const std::string found = text != nullptr ? reinterpret_cast<const char*>(text) : sqlite3_errmsg(db.get());
-  sqlite3_finalize(statement);
-  if (found == "ok") return {};
-  return base::make_error(Code::kCorrupt, "database \"" + name + "\": " + found);
 }
 
 }  // namespace exec

@@ -23,7 +23,4 @@ base::Result<std::int64_t> import_file(const std::string& path, const std::strin
 base::Result<std::int64_t> export_file(const std::string& name, const std::string& path,
                                        const std::optional<base::NodeId>& node);
 
-// Looks into a plain SQLite file that nobody else uses (PRAGMA integrity_check). kCorrupt names the database and what is wrong.
-base::Status check_file(const std::string& path, const std::string& name);
-
 }  // namespace exec

@@ -22,8 +22,11 @@
 #include "base/log.h"
 #include "base/mutex.h"
 #include "base/sqlite.h"
+#include "base/sqlite_handle.h"
+#include "exec/connection.h"
 #include "exec/jail.h"
 #include "exec/request.h"
+#include "exec/rows.h"
 #include "exec/sql_outline.h"
 #include "exec/statements.h"
 #include "exec/thread_clock.h"
@@ -37,9 +40,6 @@ using node::BatchResult;
 using node::ExecuteRequest;
 using node::ExecuteResult;
 
-// The longest value, row or statement. SQLite's own limit is a gigabyte each: with
-// it, one statement of a client could use up the memory of one leader after another.
-constexpr int kValueSizeMax = 256 << 20;
 constexpr std::size_t kAnswersMax = std::size_t{32} << 20;  // of a batch; then its requests run one by one
 
 // One request of the batch that is running.
@@ -182,7 +182,7 @@ class SqlExecutor final : public node::Executor {
   const base::DatabaseId database_id_;
   const std::shared_ptr<Busy> busy_;
   std::unique_ptr<base::ThreadLane> lane_;
-  sqlite3* db_ = nullptr;  // executor lane
+  sqlite3* db_ = nullptr;  // of statements_; executor lane
   std::atomic<bool> interrupted_{false};
   base::Mutex mutex_;
   std::unique_ptr<Statements> statements_ GUARDED_BY(mutex_);  // other threads call interrupt()
@@ -215,44 +215,28 @@ base::Status SqlExecutor::open() {
     return records;
   };
   const vfs::ExecutorScope scope(&mark_);
-  const std::string uri = "file:" + database_ + "?vfs=hiqlite&node=" + std::to_string(params_.node.value);
-  const int rc =
-      sqlite3_open_v2(uri.c_str(), &db_, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX, "hiqlite");
-  if (rc != SQLITE_OK || !disarm(db_)) {
-    const base::Error error = vfs_error(rc != SQLITE_OK ? rc : SQLITE_NOMEM);
-    sqlite3_close(db_);
-    db_ = nullptr;
-    return error;
-  }
-  sqlite3_extended_result_codes(db_, 1);
-  sqlite3_limit(db_, SQLITE_LIMIT_LENGTH, kValueSizeMax);
-  base::MutexLock lock(mutex_);
-  statements_ = std::make_unique<Statements>(db_, *params_.gate);
-  run_ = statements_.get();
+  HQL_ASSIGN(db, open_connection(uri_of(database_, params_.node),
+                                 SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX));
+  auto statements = std::make_unique<Statements>(std::move(db));
+  if (statements->broken()) return base::Error{base::Code::kSql, "out of memory", SQLITE_NOMEM};
+  run_ = statements.get();
+  db_ = run_->db();
+  const base::MutexLock lock(mutex_);
+  statements_ = std::move(statements);
   return {};
 }
 
 void SqlExecutor::close() {
-  {
-    base::MutexLock lock(mutex_);
-    if (vfs::sqlite_is_gone()) {
-      static_cast<void>(statements_.release());
-      db_ = nullptr;
-    }
-    statements_.reset();
-    run_ = nullptr;
-  }
-  if (db_ != nullptr) sqlite3_close_v2(db_);
+  std::unique_ptr<Statements> closing;  // after the mutex was released: a close may take long
+  const base::MutexLock lock(mutex_);
+  closing.swap(statements_);
+  run_ = nullptr;
   db_ = nullptr;
 }
 
 // The shim's error if it has one, otherwise SQLite's.
 base::Error SqlExecutor::vfs_error(int rc) const {
-  base::Error ours = vfs::last_error();
-  if (!ours.message.empty() && (rc & 0xff) != SQLITE_ERROR) return ours;
-  base::Error error = base::make_error(base::Code::kSql, db_ != nullptr ? sqlite3_errmsg(db_) : "out of memory");
-  error.sqlite_code = rc;
-  return error;
+  return (rc & 0xff) == SQLITE_ERROR ? base::sqlite_error(db_) : last_error(db_);
 }
 
 base::Status SqlExecutor::begin() {
@@ -316,7 +300,7 @@ void SqlExecutor::run_job(Job& job, std::size_t place) {
   const bool savepoint =
       job.careful || may_have_several(request) || request.foreign_keys == 1 || request.fence || !request.once.empty();
   if (savepoint && run_->control("SAVEPOINT hql_request") != SQLITE_OK) {
-    job.answer = run_->sqlite_error();
+    job.answer = error_of(db_);
     return;
   }
   const int changes_before = sqlite3_total_changes(db_);
@@ -406,7 +390,7 @@ BatchResult SqlExecutor::run_batch(std::vector<ExecuteRequest> batch) {
     }
     jobs.push_back(std::move(job));
   }
-  if (vfs::sqlite_is_gone())
+  if (base::sqlite_is_gone())
     return refused(jobs, vfs::OutcomeKind::kNotApplied,
                    base::make_error(base::Code::kMisuse,
                                     "the process of this node has shut SQLite down (sqlite3_shutdown), so "

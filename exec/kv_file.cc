@@ -8,7 +8,7 @@
 #include <unordered_set>
 #include <utility>
 
-#include "exec/statements.h"
+#include "exec/rows.h"
 
 namespace exec {
 namespace {
@@ -22,17 +22,6 @@ constexpr char kStoreSchema[] =
     "PRAGMA synchronous=NORMAL;"
     "CREATE TABLE IF NOT EXISTS entries(key TEXT PRIMARY KEY, value, time INTEGER NOT NULL, node INTEGER NOT NULL, "
     "expires_ms INTEGER NOT NULL, copies INTEGER NOT NULL, removed INTEGER NOT NULL) WITHOUT ROWID;";
-
-struct EndOfRows {
-  void operator()(sqlite3_stmt* statement) const { sqlite3_finalize(statement); }
-};
-using Prepared = std::unique_ptr<sqlite3_stmt, EndOfRows>;
-
-Prepared prepared(sqlite3* db, const char* sql) {
-  sqlite3_stmt* raw = nullptr;
-  static_cast<void>(sqlite3_prepare_v2(db, sql, -1, &raw, nullptr));
-  return Prepared(raw);
-}
 
 // Null: no entry that a node may have, because somebody has changed the file.
 kv::SharedEntry entry_of(sqlite3_stmt* row) {
@@ -57,11 +46,7 @@ KvFile::KvFile(std::string folder, base::ThreadLane::FailureHandler on_failure)
     : folder_(std::move(folder)),
       lane_(base::ThreadLane::start("hql-kv", std::move(on_failure), base::ThreadLane::Urgency::kPatient)) {}
 
-base::Error KvFile::error() const {
-  base::Error error = base::make_error(base::Code::kSql, folder_ + "/store.db: " + sqlite3_errmsg(db_.get()));
-  error.sqlite_code = sqlite3_extended_errcode(db_.get());
-  return error;
-}
+base::Error KvFile::error() const { return base::sqlite_error(db_.get(), folder_ + "/store.db"); }
 
 base::Status KvFile::open() {
   if (db_ != nullptr) return {};
@@ -90,7 +75,8 @@ void KvFile::load(std::function<void(std::vector<kv::SharedEntry>)> some, std::f
 
 base::Status KvFile::read(const std::function<void(std::vector<kv::SharedEntry>)>& some) {
   HQL_TRY(open());
-  const Prepared all = prepared(db_.get(), "SELECT key, value, time, node, expires_ms, copies, removed FROM entries");
+  const base::Compiled all =
+      base::compile(db_.get(), "SELECT key, value, time, node, expires_ms, copies, removed FROM entries");
   if (all == nullptr) return error();
   std::vector<kv::SharedEntry> entries;
   int rc = SQLITE_ROW;
@@ -127,8 +113,8 @@ base::Status KvFile::write_rows(const kv::Changes& changes) {
   sqlite3* const db = db_.get();
   const char* const begin = changes.afresh ? "BEGIN IMMEDIATE; DELETE FROM entries" : "BEGIN IMMEDIATE";
   if (sqlite3_exec(db, begin, nullptr, nullptr, nullptr) != SQLITE_OK) return error();
-  const Prepared put = prepared(db, "INSERT OR REPLACE INTO entries VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)");
-  const Prepared erase = prepared(db, "DELETE FROM entries WHERE key = ?1");
+  const base::Compiled put = base::compile(db, "INSERT OR REPLACE INTO entries VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)");
+  const base::Compiled erase = base::compile(db, "DELETE FROM entries WHERE key = ?1");
   if (put == nullptr || erase == nullptr) return error();
   std::unordered_set<std::string_view> written;
   for (auto change = changes.list.rbegin(); change != changes.list.rend(); ++change) {

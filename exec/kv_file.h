@@ -6,7 +6,7 @@
 #include <string>
 
 #include "base/lane.h"
-#include "base/sqlite.h"
+#include "base/sqlite_handle.h"
 #include "kv/file.h"
 
 namespace exec {
@@ -26,9 +26,6 @@ class KvFile final : public kv::File {
   }
 
  private:
-  struct Close {
-    void operator()(sqlite3* db) const { sqlite3_close_v2(db); }
-  };
   base::Status open();
   base::Status read(const std::function<void(std::vector<kv::SharedEntry>)>& some);
   base::Status write_group(const kv::Changes& changes);
@@ -37,8 +34,8 @@ class KvFile final : public kv::File {
   [[nodiscard]] base::Error error() const;
 
   const std::string folder_;
-  std::unique_ptr<sqlite3, Close> db_;  // on the lane; null: not open
-  bool doubtful_ = false;               // on the lane: the last call has failed
+  base::Connection db_;    // on the lane; null: not open
+  bool doubtful_ = false;  // on the lane: the last call has failed
   std::unique_ptr<base::ThreadLane> lane_;
 };
 

@@ -5,6 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "base/sqlite_handle.h"
+
 namespace exec {
 namespace {
 
@@ -20,9 +22,6 @@ constexpr const char* kNextTemporary =
 
 constexpr const char* kAnyTemporary = "SELECT 1 FROM sqlite_temp_master";
 
-struct Finalize {
-  void operator()(sqlite3_stmt* statement) const { sqlite3_finalize(statement); }
-};
 struct Free {
   void operator()(char* text) const { sqlite3_free(text); }
 };
@@ -40,11 +39,6 @@ std::int64_t total_changes_of(sqlite3* db) {
 Leftovers::Leftovers(sqlite3* db) : db_(db) {
   sqlite3_create_function_v2(db_, "changes", 0, kFunctionFlags, this, changes, nullptr, nullptr, nullptr);
   sqlite3_create_function_v2(db_, "total_changes", 0, kFunctionFlags, this, total_changes, nullptr, nullptr, nullptr);
-}
-
-Leftovers::~Leftovers() {
-  for (const char* name : {"changes", "total_changes"})
-    sqlite3_create_function_v2(db_, name, 0, kFunctionFlags, nullptr, nullptr, nullptr, nullptr, nullptr);
 }
 
 // changes() returns what the last INSERT, UPDATE or DELETE did. It
@@ -72,10 +66,7 @@ void Leftovers::end_deferral() {
 }
 
 base::Error Leftovers::failed() const {
-  base::Error error = base::make_error(
-      base::Code::kSql, std::string("the request's temporary objects cannot be dropped: ") + sqlite3_errmsg(db_));
-  error.sqlite_code = sqlite3_extended_errcode(db_);
-  return error;
+  return base::sqlite_error(db_, "the request's temporary objects cannot be dropped");
 }
 
 base::Result<int> Leftovers::drop_temporary() {
@@ -88,10 +79,9 @@ base::Result<int> Leftovers::drop_temporary() {
   for (;;) {
     std::unique_ptr<char, Free> drop;
     {
-      sqlite3_stmt* raw = nullptr;
-      if (sqlite3_prepare_v2(db_, kNextTemporary, -1, &raw, nullptr) != SQLITE_OK) return failed();
-      const std::unique_ptr<sqlite3_stmt, Finalize> next(raw);
-      const int rc = sqlite3_step(raw);
+      const base::Compiled next = base::compile(db_, kNextTemporary);
+      sqlite3_stmt* const raw = next.get();
+      const int rc = next ? sqlite3_step(raw) : SQLITE_ERROR;
       if (rc == SQLITE_DONE) break;
       if (rc != SQLITE_ROW) return failed();
       drop.reset(sqlite3_mprintf("DROP %s temp.\"%w\"", sqlite3_column_text(raw, 0), sqlite3_column_text(raw, 1)));
@@ -101,10 +91,9 @@ base::Result<int> Leftovers::drop_temporary() {
     ++count;
   }
   if (count == 0) return 0;
-  sqlite3_stmt* raw = nullptr;
-  if (sqlite3_prepare_v2(db_, kAnyTemporary, -1, &raw, nullptr) != SQLITE_OK) return failed();
-  const std::unique_ptr<sqlite3_stmt, Finalize> any(raw);
-  stays_ = sqlite3_step(raw) == SQLITE_ROW;
+  const base::Compiled any = base::compile(db_, kAnyTemporary);
+  if (!any) return failed();
+  stays_ = sqlite3_step(any.get()) == SQLITE_ROW;
   return count;
 }
 

@@ -15,9 +15,8 @@ namespace exec {
 class Leftovers {
  public:
   // Replaces changes() and total_changes() of `db` by functions that
-  // count from the beginning of a request. `db` must outlive this object.
+  // count from the beginning of a request. Run nothing on `db` after this object.
   explicit Leftovers(sqlite3* db);
-  ~Leftovers();
   Leftovers(const Leftovers&) = delete;
   Leftovers& operator=(const Leftovers&) = delete;
 

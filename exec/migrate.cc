@@ -13,6 +13,7 @@
 #include "base/hex.h"
 #include "base/json.h"
 #include "base/posix_env.h"
+#include "exec/connection.h"
 #include "exec/transaction.h"
 #include "vfs/shim.h"
 
@@ -29,17 +30,6 @@ constexpr int kBusyMs = 60'000;  // another node may be at work on a long one
 constexpr char kTable[] =
     "CREATE TABLE IF NOT EXISTS _migrations (id INTEGER NOT NULL PRIMARY KEY, name TEXT NOT NULL, ts INTEGER NOT NULL, "
     "hash TEXT NOT NULL)";
-
-struct Close {
-  void operator()(sqlite3* db) const { sqlite3_close_v2(db); }
-  void operator()(sqlite3_stmt* statement) const { sqlite3_finalize(statement); }
-};
-using Compiled = std::unique_ptr<sqlite3_stmt, Close>;
-
-std::string text_of(sqlite3_stmt* statement, int column) {
-  const auto* const text = sqlite3_column_text(statement, column);
-  return text != nullptr ? reinterpret_cast<const char*>(text) : "";
-}
 
 std::string hash_of(const std::string& sql) {
   std::array<unsigned char, 32> hash{};
@@ -63,18 +53,12 @@ Result<std::vector<Migration>> in_order(std::vector<Migration> all) {
   return all;
 }
 
-Result<std::unique_ptr<sqlite3, Close>> open_database(const std::string& database,
-                                                      const std::optional<base::NodeId>& node, int flags) {
-  const std::string uri = "file:" + database + "?vfs=hiqlite" + (node ? "&node=" + std::to_string(node->value) : "");
-  sqlite3* raw = nullptr;
-  vfs::set_last_error({});
-  const int rc = sqlite3_open_v2(uri.c_str(), &raw, flags | SQLITE_OPEN_URI, "hiqlite");
-  std::unique_ptr<sqlite3, Close> db(raw);
-  if (rc != SQLITE_OK)
-    return vfs::last_error().message.empty() ? base::make_error(Code::kSql, sqlite3_errstr(rc)) : vfs::last_error();
-  sqlite3_extended_result_codes(raw, 1);
-  sqlite3_busy_timeout(raw, kBusyMs);
-  return db;
+Result<base::Connection> open_database(const std::string& database, const std::optional<base::NodeId>& node,
+                                       int flags) {
+  HQL_ASSIGN(db, open_connection(uri_of(database, node), flags | SQLITE_OPEN_URI, "hiqlite"));
+  sqlite3_extended_result_codes(db.get(), 1);
+  sqlite3_busy_timeout(db.get(), kBusyMs);
+  return std::move(db);
 }
 
 // Of the value of a PRAGMA.
@@ -119,9 +103,10 @@ class Migrating {
     sqlite3_bind_int64(find.get(), 1, migration.id);
     const std::string hash = hash_of(migration.sql);
     if (sqlite3_step(find.get()) == SQLITE_ROW) {
-      if (text_of(find.get(), 1) == hash) return false;
+      if (base::column_text(find.get(), 1) == hash) return false;
       return base::make_error(Code::kRefused,
-                              title(migration) + " was applied with another text (as \"" + text_of(find.get(), 0) +
+                              title(migration) + " was applied with another text (as \"" +
+                                  base::column_text(find.get(), 0) +
                                   "\"); give it back its text, and put the change into a new migration");
     }
     find.reset();
@@ -162,18 +147,14 @@ class Migrating {
     if (!savepoints_.empty() && control.verb == Control::Verb::kRelease) savepoints_.pop_back();
   }
 
-  Result<Compiled> prepare(const char* sql) {
-    sqlite3_stmt* statement = nullptr;
-    if (sqlite3_prepare_v2(db_, sql, -1, &statement, nullptr) != SQLITE_OK) return error("_migrations");
-    return Compiled(statement);
+  Result<base::Compiled> prepare(const char* sql) {
+    base::Compiled statement = base::compile(db_, sql);
+    if (!statement) return error("_migrations");
+    return statement;
   }
 
   [[nodiscard]] base::Error error(const std::string& what) const {
-    base::Error ours = vfs::last_error();
-    if (ours.message.empty()) {
-      ours = base::make_error(Code::kSql, sqlite3_errmsg(db_));
-      ours.sqlite_code = sqlite3_extended_errcode(db_);
-    }
+    base::Error ours = last_error(db_);
     ours.message = what + ": " + ours.message;
     return ours;
   }
@@ -237,16 +218,13 @@ Result<int> migrate(sqlite3* caller, const std::string& database, const std::opt
 }
 
 Result<std::string> applied_migrations(sqlite3* db) {
-  sqlite3_stmt* statement = nullptr;
   Json rows = Json::array();
-  if (sqlite3_prepare_v2(db, "SELECT id, name, hash, ts FROM main._migrations ORDER BY id", -1, &statement, nullptr) !=
-      SQLITE_OK)
-    return base::dump_json(rows);
-  const Compiled compiled(statement);
-  while (sqlite3_step(statement) == SQLITE_ROW)
+  const base::Compiled compiled = base::compile(db, "SELECT id, name, hash, ts FROM main._migrations ORDER BY id");
+  sqlite3_stmt* const statement = compiled.get();
+  while (compiled && sqlite3_step(statement) == SQLITE_ROW)
     rows.push_back({{"id", sqlite3_column_int64(statement, 0)},
-                    {"name", text_of(statement, 1)},
-                    {"hash", text_of(statement, 2)},
+                    {"name", base::column_text(statement, 1)},
+                    {"hash", base::column_text(statement, 2)},
                     {"applied_at", sqlite3_column_int64(statement, 3)}});
   return base::dump_json(rows);
 }

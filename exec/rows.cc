@@ -8,6 +8,72 @@
 
 namespace exec {
 
+int bind_value(sqlite3_stmt* statement, int position, const Value& value) {
+  if (const auto* integer = std::get_if<std::int64_t>(&value)) return sqlite3_bind_int64(statement, position, *integer);
+  if (const auto* real = std::get_if<double>(&value)) return sqlite3_bind_double(statement, position, *real);
+  if (const auto* text = std::get_if<std::string>(&value))
+    return sqlite3_bind_text64(statement, position, text->data(), text->size(), SQLITE_STATIC, SQLITE_UTF8);
+  if (const auto* blob = std::get_if<Blob>(&value)) {
+    if (blob->bytes.empty()) return sqlite3_bind_zeroblob(statement, position, 0);
+    return sqlite3_bind_blob64(statement, position, blob->bytes.data(), blob->bytes.size(), SQLITE_STATIC);
+  }
+  return sqlite3_bind_null(statement, position);
+}
+
+Value value_at(sqlite3_stmt* row, int column) {
+  switch (sqlite3_column_type(row, column)) {
+    case SQLITE_INTEGER:
+      return static_cast<std::int64_t>(sqlite3_column_int64(row, column));
+    case SQLITE_FLOAT:
+      return sqlite3_column_double(row, column);
+    case SQLITE_TEXT: {
+      const auto* const text = reinterpret_cast<const char*>(sqlite3_column_text(row, column));
+      return std::string(text, static_cast<std::size_t>(sqlite3_column_bytes(row, column)));
+    }
+    case SQLITE_BLOB: {
+      const auto* const bytes = static_cast<const std::byte*>(sqlite3_column_blob(row, column));
+      return Blob{base::Bytes(bytes, bytes + sqlite3_column_bytes(row, column))};
+    }
+    default:
+      return {};
+  }
+}
+
+namespace {
+
+// The place of a parameter that is written :name, @name, $name or ?name; 0: there is none.
+int place_of(sqlite3_stmt* statement, const std::string& name) {
+  for (const char sign : {':', '@', '$', '?'})
+    if (const int place = sqlite3_bind_parameter_index(statement, (sign + name).c_str()); place > 0) return place;
+  return sqlite3_bind_parameter_index(statement, name.c_str());
+}
+
+}  // namespace
+
+base::Status bind_all(sqlite3_stmt* statement, const Statement& source) {
+  const auto wanted = static_cast<std::size_t>(sqlite3_bind_parameter_count(statement));
+  if (source.names.empty() && wanted != source.params.size())
+    return base::make_error(base::Code::kArgument, "the statement has " + std::to_string(wanted) + " parameters, " +
+                                                       std::to_string(source.params.size()) + " values were given");
+  std::vector<bool> bound(source.names.empty() ? 0 : wanted + 1);
+  for (std::size_t i = 0; i < source.params.size(); ++i) {
+    int place = static_cast<int>(i) + 1;
+    if (!source.names.empty()) {
+      if (!source.names[i].empty()) place = place_of(statement, source.names[i]);
+      if (place == 0 || static_cast<std::size_t>(place) > wanted) continue;  // one object may be for several statements
+      bound[static_cast<std::size_t>(place)] = true;
+    }
+    if (bind_value(statement, place, source.params[i]) != SQLITE_OK) return error_of(sqlite3_db_handle(statement));
+  }
+  for (std::size_t place = 1; place < bound.size(); ++place) {
+    if (bound[place]) continue;
+    const char* const name = sqlite3_bind_parameter_name(statement, static_cast<int>(place));
+    return base::make_error(base::Code::kArgument, "no value was given for the parameter " +
+                                                       (name != nullptr ? name : "?" + std::to_string(place)));
+  }
+  return {};
+}
+
 std::vector<Column> columns_of(sqlite3_stmt* statement, ColumnNames names) {
   const bool with_table = names == ColumnNames::kWithTable && sqlite3_api->column_table_name != nullptr;
   std::vector<Column> columns;

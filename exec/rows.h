@@ -1,4 +1,5 @@
-// What a compiled statement returns, as exec/results.h has it: its columns, and its current row. On the thread of the statement.
+// Values into and out of a compiled statement: its parameters, its columns, and its current row (exec/results.h).
+// On the thread of the statement.
 #pragma once
 
 #include <vector>
@@ -8,6 +9,13 @@
 #include "exec/results.h"
 
 namespace exec {
+
+// Binds a parameter, 1 is the first. The value must live as long as it is bound. Returns the SQLite code.
+int bind_value(sqlite3_stmt* statement, int position, const Value& value);
+// The value of a column of the row at hand, 0 is the first.
+Value value_at(sqlite3_stmt* row, int column);
+// Binds all parameters, by place or by name; they must live as long as they are bound. kArgument: a value is missing.
+base::Status bind_all(sqlite3_stmt* statement, const Statement& source);
 
 // A SQLite that was built without SQLITE_ENABLE_COLUMN_METADATA knows no tables of columns: its names are always plain.
 std::vector<Column> columns_of(sqlite3_stmt* statement, ColumnNames names);

@@ -3,16 +3,12 @@
 
 #include <utility>
 
-#include "base/sqlite.h"
+#include "exec/connection.h"
 #include "exec/request.h"
 #include "exec/statements.h"
 
 namespace exec {
 namespace {
-
-struct CloseDatabase {
-  void operator()(sqlite3* each) const { sqlite3_close(each); }
-};
 
 // Only CREATE writes to an empty database. `sql` may have several statements.
 bool any_creates(const char* sql) { return sqlite3_strlike("%CREATE%", sql, 0) == 0; }
@@ -44,13 +40,10 @@ void Scratch::stop() {
 base::Result<bool> Scratch::examine(base::ByteView request, base::Micros deadline) {
   HQL_ASSIGN(decoded, decode_request(request));
   if (decoded.kind == RequestKind::kDump) return true;
-  sqlite3* raw = nullptr;
-  const int opened = sqlite3_open_v2(":memory:", &raw, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, nullptr);
-  const std::unique_ptr<sqlite3, CloseDatabase> database(raw);
-  if (opened != SQLITE_OK) return base::make_error(base::Code::kInternal, "SQLite cannot open a database in memory");
+  HQL_ASSIGN(db, open_connection(":memory:", SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE));
   // Nobody watches this thread, and a long statement can keep the compiler for ever.
-  sqlite3_limit(raw, SQLITE_LIMIT_SQL_LENGTH, static_cast<int>(kDefinitionMax));
-  Statements statements(raw, gate_);
+  sqlite3_limit(db.get(), SQLITE_LIMIT_SQL_LENGTH, static_cast<int>(kDefinitionMax));
+  Statements statements(std::move(db));
   for (const Statement& each : decoded.statements) {
     for (const char* at = each.sql.c_str(); *at != '\0';) {
       if (stopping_) return base::make_error(base::Code::kInterrupted, "the node is stopping; not applied");

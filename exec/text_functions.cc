@@ -9,6 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/sqlite_handle.h"
+
 namespace exec {
 namespace {
 
@@ -148,13 +150,8 @@ void trim(sqlite3_context* context, int, sqlite3_value** values) noexcept {
 
 // What replace(1, '', '') is: a text since some version of SQLite.
 bool empty_gives_text(sqlite3* db) {
-  sqlite3_stmt* statement = nullptr;
-  bool text = false;
-  if (sqlite3_prepare_v2(db, "SELECT typeof(replace(1, '', '')) = 'text'", -1, &statement, nullptr) == SQLITE_OK &&
-      sqlite3_step(statement) == SQLITE_ROW)
-    text = sqlite3_column_int(statement, 0) != 0;
-  sqlite3_finalize(statement);
-  return text;
+  const base::Compiled statement = base::compile(db, "SELECT typeof(replace(1, '', '')) = 'text'");
+  return statement && sqlite3_step(statement.get()) == SQLITE_ROW && sqlite3_column_int(statement.get(), 0) != 0;
 }
 
 }  // namespace

@@ -6,9 +6,9 @@ hql_library(ext
           backup_schedule.cc backup_site.cc backup_verify.cc backups.cc cache_functions.cc call.cc
           caller.cc certificates.cc cluster_restore.cc data_dir_access.cc data_dir_lock.cc data_dir_place.cc entry.cc explain_writes.cc failed_commands.cc file_functions.cc find_config.cc functions.cc host.cc
           joined_list.cc joining.cc kv_call.cc kv_put.cc kv_functions.cc kv_set.cc lease_page.cc lifecycle.cc lock_functions.cc mark.cc member_functions.cc
-          message_functions.cc misses.cc new_owner.cc node_functions.cc owned_node.cc planned.cc query_connections.cc query_set.cc remote.cc remote_service.cc
+          message_functions.cc misses.cc new_owner.cc node_functions.cc owned_node.cc query_connections.cc query_set.cc remote.cc remote_service.cc
           runtime.cc secrets.cc service.cc sets.cc shared_service.cc single_copy.cc sql_function.cc start_room.cc
-          status_json.cc status_reply.cc tickets.cc write_functions.cc
+          status_json.cc status_reply.cc table_function.cc tickets.cc write_functions.cc
   DEPS changes backup http exec node net vfs wal raft pages cache base)
 
 # The core. The sanitizers' runtimes leave symbols for the program

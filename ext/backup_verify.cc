@@ -8,7 +8,7 @@
 #include "backup/answer.h"
 #include "base/json.h"
 #include "base/utc_time.h"
-#include "exec/copy.h"
+#include "exec/damage.h"
 #include "ext/backup_restores.h"
 
 namespace ext {

@@ -13,7 +13,7 @@
 #include "base/json.h"
 #include "base/posix_env.h"
 #include "base/utc_time.h"
-#include "exec/copy.h"
+#include "exec/damage.h"
 #include "ext/backup_restores.h"
 #include "ext/backup_verify.h"
 

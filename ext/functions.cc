@@ -65,8 +65,7 @@ base::Status register_functions(sqlite3* db) {
   HQL_TRY(register_joining(db));
   HQL_TRY(register_sets(db));
   HQL_TRY(register_kv_sets(db));
-  HQL_TRY(register_query(db));
-  return register_planned(db);
+  return register_query(db);
 }
 
 }  // namespace ext

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/mutex.h"
-#include "exec/statements.h"
+#include "exec/connection.h"
 #include "ext/lifecycle.h"
 #include "vfs/shim.h"
 
@@ -35,9 +35,6 @@ QueryConnection take_kept(const void* caller) {
   return found ? std::move(found.mapped()) : QueryConnection{nullptr, "", kept.stops};
 }
 
-// Reads the schema if it has changed. Fails after a fork, a stop of the node, and a drop of the database.
-bool probe_schema(sqlite3* db) { return sqlite3_exec(db, exec::kSchemaProbe, nullptr, nullptr, nullptr) == SQLITE_OK; }
-
 }  // namespace
 
 void watch_query_connections() {
@@ -47,32 +44,23 @@ void watch_query_connections() {
                  }});
 }
 
-base::Error query_error(sqlite3* db) {
-  base::Error ours = vfs::last_error();
-  if (!ours.message.empty()) return ours;
-  base::Error error = base::make_error(base::Code::kSql, sqlite3_errmsg(db));
-  error.sqlite_code = sqlite3_extended_errcode(db);
-  return error;
-}
-
 base::Result<QueryConnection> take_query_connection(const void* caller, const std::string& uri,
                                                     const std::string& level) {
   QueryConnection connection = take_kept(caller);
-  const bool reused = connection.db && connection.uri == uri && vfs::set_read_level(connection.db.get(), "local") &&
-                      probe_schema(connection.db.get());
-  if (!reused) connection.db.reset();
-  vfs::clear_last_error();
+  std::unique_ptr<exec::Sandbox>& sandbox = connection.sandbox;
+  // The refresh fails after a fork, a stop of the node, and a drop of the database.
+  const bool reused =
+      sandbox && connection.uri == uri && vfs::set_read_level(sandbox->db(), "local") && sandbox->refresh_schema();
   if (!reused) {
-    sqlite3* raw = nullptr;
-    const int opened = sqlite3_open_v2(uri.c_str(), &raw, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, nullptr);
-    connection.db.reset(raw);
+    sandbox.reset();
+    HQL_ASSIGN(db, exec::open_connection(uri, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI));
+    sandbox = std::make_unique<exec::Sandbox>(std::move(db), exec::Sandbox::Policy{exec::Confined::kQuery});
     connection.uri = uri;
-    if (opened != SQLITE_OK) return query_error(raw);
   }
   if (level.empty() || level == "local") return connection;
-  HQL_TRY(vfs::set_read_level(connection.db.get(), level));
+  HQL_TRY(vfs::set_read_level(sandbox->db(), level));
   // The schema must be as fresh as the rows. A new connection reads it at this level anyway.
-  if (reused && !probe_schema(connection.db.get())) return query_error(connection.db.get());
+  if (reused) HQL_TRY(sandbox->refresh_schema());
   return connection;
 }
 
@@ -83,7 +71,7 @@ void keep_query_connection(const void* caller, QueryConnection connection) {
   if (connection.stops == kept.stops) std::swap(kept.by_caller[caller], connection);
 }
 
-void close_query_connection(const void* caller) noexcept { take_kept(caller).db.reset(); }
+void close_query_connection(const void* caller) noexcept { take_kept(caller).sandbox.reset(); }
 
 void close_query_connections() {
   std::map<const void*, QueryConnection> all;

@@ -7,15 +7,12 @@
 #include <string>
 
 #include "base/result.h"
-#include "base/sqlite.h"
+#include "exec/sandbox.h"
 
 namespace ext {
 
 struct QueryConnection {
-  struct Close {
-    void operator()(sqlite3* each) const { sqlite3_close_v2(each); }
-  };
-  std::unique_ptr<sqlite3, Close> db;
+  std::unique_ptr<exec::Sandbox> sandbox;
   std::string uri;
   std::uint64_t stops = 0;  // calls of close_query_connections() before it was opened
 };
@@ -32,8 +29,5 @@ void keep_query_connection(const void* caller, QueryConnection connection);
 void close_query_connection(const void* caller) noexcept;
 // Before a node stops: no file of it stays open because of a finished hql_query().
 void close_query_connections();
-
-// Our error if there is one on this thread, else SQLite's.
-base::Error query_error(sqlite3* db);
 
 }  // namespace ext

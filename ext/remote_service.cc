@@ -9,7 +9,6 @@
 #include "base/posix_env.h"
 #include "exec/json.h"
 #include "exec/rows.h"
-#include "exec/statements.h"
 #include "http/caller.h"
 #include "http/reply.h"
 #include "http/upgrade.h"

@@ -1,16 +1,16 @@
-// The table-valued functions, such as hql_members and hql_caches. They share one read-only
-// module. Its rows are the objects of a JSON array that the node answers, or of several, one
-// after the other. There are no side effects, so SQLite may call them several times.
+// The table-valued functions whose rows are the objects of a JSON array that the node answers, or of several, one after the other:
+// hql_members, hql_caches and so on. SQL threads.
 #include <algorithm>
-#include <cstring>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "base/json.h"
 #include "exec/migrate.h"
 #include "ext/runtime.h"
 #include "ext/shared_service.h"
 #include "ext/sql_function.h"
+#include "ext/table_function.h"
 
 namespace ext {
 namespace {
@@ -19,7 +19,6 @@ using base::Json;
 
 constexpr std::uint32_t kQuickMs = 5'000;
 constexpr std::uint32_t kSlowMs = 600'000;  // a server far away is asked
-constexpr int kArgumentsMax = 2;
 
 struct Set {
   const char* name;
@@ -124,238 +123,97 @@ const std::vector<Set>& all_sets() {
   return *sets;
 }
 
-struct FreeValue {
-  void operator()(sqlite3_value* value) const { sqlite3_value_free(value); }
-};
-using OwnValue = std::unique_ptr<sqlite3_value, FreeValue>;
+class SetRows final : public TableRows {
+ public:
+  SetRows(const Set& set, const TableCall& call) : set_(set), call_(call) {}
 
-struct Table {
-  sqlite3_vtab base;  // must be first, for SQLite
-  sqlite3* db;
-  const Set* set;
-};
-struct Cursor {
-  sqlite3_vtab_cursor base{};
-  Json rows;
-  std::size_t at = 0;
-  sqlite3_int64 rowid = 1;
-  std::uint64_t next = 0;    // where the answer goes on; 0: it is complete
-  bool node_matches = true;  // false: the node is of a release that takes no pattern
-  OwnValue arguments[kArgumentsMax];
-};
-
-int set_error(sqlite3_vtab* table, const base::Error& error) {
-  sqlite3_free(table->zErrMsg);
-  table->zErrMsg = sqlite3_mprintf("%s", base::to_string(error).c_str());
-  return error.code == base::Code::kSql ? error.sqlite_code : base::extended_code(error.code);
-}
-
-int x_connect(sqlite3* db, void* aux, int, const char* const*, sqlite3_vtab** out, char**) noexcept {
-  const auto* set = static_cast<const Set*>(aux);
-  const int rc = sqlite3_declare_vtab(db, set->schema);
-  if (rc != SQLITE_OK) return rc;
-  auto* table = new (std::nothrow) Table{{}, db, set};
-  if (table == nullptr) return SQLITE_NOMEM;
-  *out = &table->base;
-  return SQLITE_OK;
-}
-
-int x_disconnect(sqlite3_vtab* table) noexcept {
-  delete reinterpret_cast<Table*>(table);
-  return SQLITE_OK;
-}
-
-// Bit i of idxNum: argument i is given. SQLite passes their values to xFilter in that order.
-int x_best_index(sqlite3_vtab* raw, sqlite3_index_info* info) noexcept {
-  const Set& set = *reinterpret_cast<Table*>(raw)->set;
-  info->estimatedCost = 1000;
-  info->idxNum = 0;
-  int given = 0;
-  for (int argument = 0; argument < set.arguments; ++argument) {
-    bool unusable = false;
-    for (int i = 0; i < info->nConstraint; ++i) {
-      const auto& constraint = info->aConstraint[i];
-      if (constraint.iColumn != static_cast<int>(set.columns.size()) + argument ||
-          constraint.op != SQLITE_INDEX_CONSTRAINT_EQ)
-        continue;
-      unusable = constraint.usable == 0;
-      if (unusable) continue;
-      // This is the argument. With `hql_events(3) WHERE since = 4` SQLite itself checks the second condition.
-      info->aConstraintUsage[i].argvIndex = ++given;
-      info->aConstraintUsage[i].omit = 1;
-      info->idxNum |= 1 << argument;
-      break;
+  base::Result<bool> next() override {
+    for (++at_; at_ >= rows_.size(); at_ = 0) {
+      if (std::exchange(asked_, true) && next_ == 0) return false;
+      HQL_TRY(fetch());
     }
-    if (unusable) return SQLITE_CONSTRAINT;
+    return true;
   }
-  return SQLITE_OK;
-}
 
-int x_open(sqlite3_vtab*, sqlite3_vtab_cursor** out) noexcept {
-  auto* cursor = new (std::nothrow) Cursor;
-  if (cursor == nullptr) return SQLITE_NOMEM;
-  *out = &cursor->base;
-  return SQLITE_OK;
-}
-
-int x_close(sqlite3_vtab_cursor* cursor) noexcept {
-  delete reinterpret_cast<Cursor*>(cursor);
-  return SQLITE_OK;
-}
-
-std::string text_of(sqlite3_value* value) {
-  const auto* const text = value != nullptr ? sqlite3_value_text(value) : nullptr;
-  return text != nullptr ? reinterpret_cast<const char*>(text) : "";
-}
-
-// hql_cache_keys: the keys that are like the second argument.
-void keep_matching(Cursor& cursor) {
-  if (cursor.arguments[1] == nullptr) return;
-  const std::string glob = text_of(cursor.arguments[1].get());
-  Json kept = Json::array();
-  for (Json& row : cursor.rows)
-    if (sqlite3_strglob(glob.c_str(), row["key"].get_ref<const std::string&>().c_str()) == 0)
-      kept.push_back(std::move(row));
-  cursor.rows = std::move(kept);
-}
-
-// Gets the next rows: all, or as many as the node gives at a time.
-base::Status fetch(const Table& table, Cursor& cursor) {
-  const Set& set = *table.set;
-  Call request{.op = set.op, .number = cursor.next};
-  sqlite3_value* const first = cursor.arguments[0].get();
-  if (set.missing != nullptr) {
-    request.text = text_of(first);
-    if (request.text.empty()) return base::make_error(base::Code::kArgument, set.missing);
-  } else if (set.op == Op::kBackups || set.op == Op::kBackupRanges) {
-    request.text = text_of(first);
-  } else if (first != nullptr) {
-    request.number = static_cast<std::uint64_t>(std::max<sqlite3_int64>(0, sqlite3_value_int64(first)));
-  }
-  const std::string glob = text_of(cursor.arguments[1].get());
-  const bool sends_glob = cursor.arguments[1] != nullptr && cursor.node_matches && glob.size() <= kGlobSizeMax;
-  if (sends_glob) request.text += '\0' + glob;
-  std::string answer;
-  if (set.local != nullptr) {
-    HQL_TRY(refuse_remote());
-    HQL_ASSIGN(text, set.local(table.db));
-    answer = text;
-  } else {
-    HQL_ASSIGN(reply, call(table.db, request, set.timeout_ms));
-    answer = base::text_of(reply);
-  }
-  HQL_ASSIGN(json, base::read_json(answer, set.name));
-  if (sends_glob && !json.contains("glob")) {  // it has taken the pattern for a part of the cache's name
-    cursor.node_matches = false;
-    return fetch(table, cursor);
-  }
-  cursor.next = json.is_object() ? json.value("next", std::uint64_t{0}) : 0;
-  if (set.array != nullptr && json.is_object()) json = std::move(json[set.array]);
-  cursor.rows = json.is_array() ? std::move(json) : Json::array({json});
-  cursor.at = 0;
-  keep_matching(cursor);
-  return {};
-}
-
-int fetch_rows(sqlite3_vtab_cursor* raw) {
-  auto& cursor = *reinterpret_cast<Cursor*>(raw);
-  do {
-    const auto fetched = fetch(*reinterpret_cast<Table*>(raw->pVtab), cursor);
-    if (!fetched) return set_error(raw->pVtab, fetched.error());
-  } while (cursor.rows.empty() && cursor.next != 0);
-  return SQLITE_OK;
-}
-
-int x_filter(sqlite3_vtab_cursor* raw, int index, const char*, int, sqlite3_value** values) noexcept {
-  try {
-    auto& cursor = *reinterpret_cast<Cursor*>(raw);
-    cursor.next = 0;
-    cursor.rowid = 1;
-    int given = 0;
-    for (int argument = 0; argument < kArgumentsMax; ++argument)
-      cursor.arguments[argument].reset((index >> argument & 1) != 0 ? sqlite3_value_dup(values[given++]) : nullptr);
-    return fetch_rows(raw);
-  } catch (...) {
-    return SQLITE_NOMEM;
-  }
-}
-
-int x_next(sqlite3_vtab_cursor* raw) noexcept {
-  try {
-    auto& cursor = *reinterpret_cast<Cursor*>(raw);
-    ++cursor.rowid;
-    return ++cursor.at < cursor.rows.size() || cursor.next == 0 ? SQLITE_OK : fetch_rows(raw);
-  } catch (...) {
-    return SQLITE_NOMEM;
-  }
-}
-
-int x_eof(sqlite3_vtab_cursor* raw) noexcept {
-  const auto& cursor = *reinterpret_cast<Cursor*>(raw);
-  return cursor.at >= cursor.rows.size() ? 1 : 0;
-}
-
-int x_column(sqlite3_vtab_cursor* raw, sqlite3_context* context, int column) noexcept {
-  try {
-    const auto& cursor = *reinterpret_cast<Cursor*>(raw);
-    const Set& set = *reinterpret_cast<Table*>(raw->pVtab)->set;
-    if (const int argument = column - static_cast<int>(set.columns.size()); argument >= 0) {
-      if (sqlite3_value* const value = cursor.arguments[argument].get()) sqlite3_result_value(context, value);
-      return SQLITE_OK;
+  void give(sqlite3_context* context, int column) const override {
+    if (const int argument = column - static_cast<int>(set_.columns.size()); argument >= 0) {
+      if (sqlite3_value* const value = call_.argument(argument)) sqlite3_result_value(context, value);
+      return;
     }
-    const Json& row = cursor.rows[cursor.at];
-    const auto found = row.is_object() ? row.find(set.columns[static_cast<std::size_t>(column)]) : row.end();
+    const Json& row = rows_[at_];
+    const auto found = row.is_object() ? row.find(set_.columns[static_cast<std::size_t>(column)]) : row.end();
     if (found == row.end() || found->is_null()) {
       sqlite3_result_null(context);
     } else if (found->is_boolean()) {
       sqlite3_result_int(context, found->get<bool>() ? 1 : 0);
     } else if (found->is_number_integer()) {
       sqlite3_result_int64(context, found->get<sqlite3_int64>());
-    } else if (found->is_string()) {
-      give_text(context, found->get<std::string>());
     } else {
-      give_text(context, base::dump_json(*found));
+      give_text(context, found->is_string() ? found->get<std::string>() : base::dump_json(*found));
     }
-    return SQLITE_OK;
-  } catch (...) {
-    return SQLITE_NOMEM;
   }
-}
 
-int x_rowid(sqlite3_vtab_cursor* raw, sqlite3_int64* out) noexcept {
-  *out = reinterpret_cast<Cursor*>(raw)->rowid;
-  return SQLITE_OK;
-}
+ private:
+  base::Result<std::string> ask(const Call& request) {
+    if (set_.local != nullptr) {
+      HQL_TRY(refuse_remote());
+      return set_.local(call_.db);
+    }
+    HQL_ASSIGN(reply, call(call_.db, request, set_.timeout_ms));
+    return std::string(base::text_of(reply));
+  }
 
-// Without xCreate the table cannot be created; a statement can only name it.
-const sqlite3_module& module() {
-  static sqlite3_module made = [] {
-    sqlite3_module m;
-    std::memset(&m, 0, sizeof m);
-    m.xConnect = x_connect;
-    m.xBestIndex = x_best_index;
-    m.xDisconnect = x_disconnect;
-    m.xOpen = x_open;
-    m.xClose = x_close;
-    m.xFilter = x_filter;
-    m.xNext = x_next;
-    m.xEof = x_eof;
-    m.xColumn = x_column;
-    m.xRowid = x_rowid;
-    return m;
-  }();
-  return made;
+  // Gets the next rows: all, or as many as the node gives at a time.
+  base::Status fetch() {
+    Call request{.op = set_.op, .number = next_};
+    if (set_.missing != nullptr || set_.op == Op::kBackups || set_.op == Op::kBackupRanges) {
+      request.text = call_.text(0);
+      if (request.text.empty() && set_.missing != nullptr) return base::make_error(base::Code::kArgument, set_.missing);
+    } else if (call_.argument(0) != nullptr) {
+      request.number = static_cast<std::uint64_t>(std::max<sqlite3_int64>(0, sqlite3_value_int64(call_.argument(0))));
+    }
+    const bool has_glob = call_.argument(1) != nullptr;  // hql_cache_keys
+    const std::string glob = call_.text(1);
+    const bool sends_glob = has_glob && node_matches_ && glob.size() <= kGlobSizeMax;
+    if (sends_glob) request.text += '\0' + glob;
+    HQL_ASSIGN(answer, ask(request));
+    HQL_ASSIGN(json, base::read_json(answer, set_.name));
+    if (sends_glob && !json.contains("glob")) {  // it has taken the pattern for a part of the cache's name
+      node_matches_ = false;
+      return fetch();
+    }
+    next_ = json.is_object() ? json.value("next", std::uint64_t{0}) : 0;
+    if (set_.array != nullptr && json.is_object()) json = std::move(json[set_.array]);
+    rows_ = json.is_array() ? std::move(json) : Json::array({json});
+    if (has_glob)
+      std::erase_if(rows_.get_ref<Json::array_t&>(),
+                    [&](const Json& row) { return sqlite3_strglob(glob.c_str(), row.value("key", "").c_str()) != 0; });
+    return {};
+  }
+
+  const Set& set_;
+  const TableCall& call_;
+  Json rows_;
+  std::size_t at_ = 0;
+  std::uint64_t next_ = 0;  // where the answer goes on; 0: it is complete
+  bool asked_ = false;
+  bool node_matches_ = true;  // false: the node is of a release that takes no pattern
+};
+
+base::Result<std::unique_ptr<TableRows>> open_set(const TableFunction& function, const TableCall& call) {
+  return std::unique_ptr<TableRows>(std::make_unique<SetRows>(*static_cast<const Set*>(function.details), call));
 }
 
 }  // namespace
 
 base::Status register_sets(sqlite3* db) {
-  for (const Set& set : all_sets()) {
-    const int rc = sqlite3_create_module_v2(db, set.name, &module(), const_cast<Set*>(&set), nullptr);
-    if (rc != SQLITE_OK)
-      return base::make_error(base::Code::kInternal,
-                              std::string("cannot register ") + set.name + ": " + sqlite3_errstr(rc));
-  }
+  static const auto* const functions = [] {
+    auto* const all = new std::vector<TableFunction>;  // never destroyed (R2)
+    for (const Set& set : all_sets())
+      all->push_back({set.name, set.schema, static_cast<int>(set.columns.size()), set.arguments, open_set, &set});
+    return all;
+  }();
+  for (const TableFunction& function : *functions) HQL_TRY(register_table_function(db, function));
   return {};
 }
 

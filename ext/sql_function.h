@@ -38,7 +38,6 @@ std::span<const SqlFunction> kv_functions();       // kv_functions.cc
 base::Status register_sets(sqlite3* db);           // sets.cc: the eponymous tables
 base::Status register_kv_sets(sqlite3* db);        // kv_set.cc: hql_kv_scan, hql_kv_siblings
 base::Status register_query(sqlite3* db);          // query_set.cc: hql_query
-base::Status register_planned(sqlite3* db);        // planned.cc: functions that are not built yet
 
 // Makes `error` the error of the statement: "hiqlite: HQL_X:
 // text" and the extended code. hql_last_error() shows it too.

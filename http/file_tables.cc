@@ -12,8 +12,9 @@
 
 #include "base/json.h"
 #include "base/posix_env.h"
-#include "base/sqlite.h"
+#include "base/sqlite_handle.h"
 #include "exec/confine.h"
+#include "exec/damage.h"
 
 namespace http {
 namespace {
@@ -72,20 +73,15 @@ Result<Handle> open(const PlainFile& plain) {
 // Calls `take` with the texts of each row. `value`: bound to ?1.
 Status each_row(sqlite3* db, const std::string& sql, const std::string& value,
                 const std::function<Status(const Row&)>& take) {
-  sqlite3_stmt* raw = nullptr;
-  const int compiled = sqlite3_prepare_v2(db, sql.c_str(), -1, &raw, nullptr);
-  const std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)> statement(
-      raw, [](sqlite3_stmt* it) { return sqlite3_finalize(it); });
-  if (compiled != SQLITE_OK) return error_of(db);
+  const base::Compiled statement = base::compile(db, sql.c_str());
+  sqlite3_stmt* const raw = statement.get();
+  if (raw == nullptr) return error_of(db);
   if (sqlite3_bind_parameter_count(raw) > 0)
     sqlite3_bind_text(raw, 1, value.c_str(), static_cast<int>(value.size()), SQLITE_TRANSIENT);
   int rc = 0;
   while ((rc = sqlite3_step(raw)) == SQLITE_ROW) {
     Row row;
-    for (int i = 0; i < sqlite3_column_count(raw); ++i) {
-      const auto* const text = reinterpret_cast<const char*>(sqlite3_column_text(raw, i));
-      row.emplace_back(text != nullptr ? text : "");
-    }
+    for (int i = 0; i < sqlite3_column_count(raw); ++i) row.push_back(base::column_text(raw, i));
     HQL_TRY(take(row));
   }
   return rc == SQLITE_DONE ? base::ok() : Status(error_of(db));
@@ -312,20 +308,10 @@ Status check_sent_file(const PlainFile& plain) {
   }));
   HQL_TRY(each_row(db.get(), "SELECT sql FROM sqlite_master", "",
                    [](const Row& row) { return exec::refuse_acting_checks(row[0]); }));
-  // Constraints and the order of indexes are not looked at. So any collation can stand for one that only the application has.
-  sqlite3_collation_needed(db.get(), nullptr, [](void*, sqlite3* of, int encoding, const char* name) {
-    sqlite3_create_collation(of, name, encoding, nullptr, [](void*, int, const void*, int, const void*) { return 0; });
-  });
-  sqlite3_exec(db.get(), "PRAGMA ignore_check_constraints = ON", nullptr, nullptr, nullptr);
-  Status sound;
-  Status ran = each_row(db.get(), "PRAGMA quick_check(1)", "", [&](const Row& row) {
-    if (row[0] != "ok")
-      sound = base::make_error(Code::kSql, "the SQLite file is damaged: " + row[0] + "; nothing was changed");
-    return base::ok();
-  });
-  // SQLITE_ERROR: it needs a function that only the application has. That is no damage.
-  if (!ran && ran.error().sqlite_code != SQLITE_ERROR) return ran;
-  return sound;
+  const auto damage = exec::find_damage(db.get(), exec::Check::kQuick);
+  if (!damage) return error_of(db.get());
+  if (damage->empty()) return {};
+  return base::make_error(Code::kSql, "the SQLite file is damaged: " + *damage + "; nothing was changed");
 }
 
 }  // namespace http

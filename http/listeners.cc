@@ -50,9 +50,9 @@ void Listeners::begin(const std::string& topic, const std::string& user, const s
   {
     const base::MutexLock lock(mutex_);
     if (stopped_ || all_.size() >= kCountMax)
-      return send_error(*answer, 503,
-                        stopped_ ? "the node is stopping; ask another one"
-                                 : std::to_string(kCountMax) + " clients listen at this node, the most there can be");
+      return send_error(
+          *answer, 503,
+          stopped_ ? kStopping : std::to_string(kCountMax) + " clients listen at this node, the most there can be");
     all_[id] = listener;
   }
   node_.listen(listener->connection, topic, [this, id, listener, answer](const base::Status& listens) {
@@ -144,7 +144,7 @@ void Listeners::tick() {
 void Listeners::stop() {
   const base::MutexLock lock(mutex_);
   stopped_ = true;
-  while (!all_.empty()) close(Shared(all_.begin()->second), "the node is stopping; ask another one");
+  while (!all_.empty()) close(Shared(all_.begin()->second), kStopping);
 }
 
 void Listeners::add_routes(Routes& routes) {

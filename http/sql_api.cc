@@ -144,8 +144,7 @@ void SqlApi::parse(const Shared& call, Step then) {
 }
 
 void SqlApi::on_reader(const Shared& call, SqlReaders::Work work) {
-  if (!readers_.run(std::move(work), call->request.caller->sharer()))
-    send_error(*call->answer, 503, "the node is stopping; ask another one");
+  if (!readers_.run(std::move(work), call->request.caller->sharer())) send_error(*call->answer, 503, kStopping);
 }
 
 void SqlApi::execute(const Shared& call) {

@@ -2,23 +2,17 @@
 #include "http/sql_connection.h"
 
 #include <algorithm>
-#include <cstring>
 #include <utility>
 
-#include "exec/leftovers.h"
+#include "base/sqlite_handle.h"
+#include "exec/connection.h"
 #include "exec/rows.h"
-#include "exec/sql_outline.h"
-#include "exec/statements.h"
-#include "exec/text_functions.h"
 #include "pages/tx.h"
-#include "vfs/shim.h"
 
 namespace http {
 namespace {
 
-constexpr int kProgressInstructions = 4000;  // some ten microseconds
-constexpr int kValueSizeMax = 256 << 20;     // as the executor has it
-constexpr std::size_t kOpenMax = 8;          // databases of one thread
+constexpr std::size_t kOpenMax = 8;  // databases of one thread
 
 // These change no result, and an idle stream could keep any amount of memory by them.
 bool asks_for_memory(const char* pragma) {
@@ -31,148 +25,93 @@ exec::Sees sees_of(const SqlOptions& options) {
   return options.own_database ? exec::Sees::kDatabase : exec::Sees::kNode;
 }
 
+base::Result<base::Compiled> with_short_names(base::Result<base::Compiled> statement) {
+  if (statement) HQL_TRY(exec::check_columns(statement->get()));
+  return statement;
+}
+
 }  // namespace
 
-base::Error out_of_time() {
-  return base::make_error(
-      base::Code::kTimeout,
-      "the statement ran longer than its limit (db_timeout, statement_timeout_ms, or `time_ms` of the user)");
+SqlConnection::SqlConnection(base::Connection db, std::string database, SqlSite site, exec::Confined how)
+    : database_(std::move(database)),
+      site_(site),
+      sandbox_(std::move(db), {how,
+                               [this](const exec::Sandbox::Action& action, const std::string& refused) {
+                                 return refused.empty() ? authorize(action) : SQLITE_DENY;
+                               },
+                               [this] { return may_go_on(); }}) {
+  sqlite3_commit_hook(sandbox_.db(), veto_commit, this);
 }
 
-SqlConnection::SqlConnection(sqlite3* db, std::string database, SqlSite site, exec::Confined how)
-    : db_(db), database_(std::move(database)), site_(site), how_(how) {
-  given_up_ = !exec::disarm(db_);
-  sqlite3_extended_result_codes(db_, 1);
-  sqlite3_limit(db_, SQLITE_LIMIT_LENGTH, kValueSizeMax);
-  sqlite3_set_authorizer(db_, authorize, this);
-  sqlite3_progress_handler(db_, kProgressInstructions, progress, this);
-  sqlite3_commit_hook(db_, veto_commit, this);
-  exec::replace_text_functions(db_, progress, this);
+int SqlConnection::authorize(const exec::Sandbox::Action& action) {
+  const int code = action.code;
+  const bool sets = code == SQLITE_PRAGMA && action.two != nullptr;
+  if (sets && asks_for_memory(action.one)) return SQLITE_IGNORE;
+  // SQLite does not say "temporary" of CREATE TRIGGER temp.r, nor of a virtual table.
+  const bool makes = code == SQLITE_CREATE_TEMP_TABLE || code == SQLITE_CREATE_TEMP_VIEW ||
+                     code == SQLITE_CREATE_TEMP_TRIGGER || code == SQLITE_CREATE_TRIGGER ||
+                     code == SQLITE_CREATE_VTABLE || code == SQLITE_ATTACH;
+  if (sets || makes) has_traces_ = true;
+  return SQLITE_OK;
 }
 
-SqlConnection::~SqlConnection() {
-  end_turn();  // an exception may have ended the last one
-  if (!vfs::sqlite_is_gone()) sqlite3_close_v2(db_);
-}
-
-int SqlConnection::authorize(void* self, int action, const char* one, const char* two, const char*,
-                             const char*) noexcept {
-  auto& connection = *static_cast<SqlConnection*>(self);
-  if (!connection.confined_) return SQLITE_OK;
-  std::string why = exec::refusal(connection.how_, connection.sees_, action, one, two);
-  if (why.empty()) {
-    const bool sets = action == SQLITE_PRAGMA && two != nullptr;
-    if (sets && asks_for_memory(one)) return SQLITE_IGNORE;
-    // SQLite does not say "temporary" of CREATE TRIGGER temp.r, nor of a virtual table.
-    const bool makes = action == SQLITE_CREATE_TEMP_TABLE || action == SQLITE_CREATE_TEMP_VIEW ||
-                       action == SQLITE_CREATE_TEMP_TRIGGER || action == SQLITE_CREATE_TRIGGER ||
-                       action == SQLITE_CREATE_VTABLE || action == SQLITE_ATTACH;
-    if (sets || makes) connection.has_traces_ = true;
-    return SQLITE_OK;
-  }
-  connection.denied_ = std::move(why);
-  return SQLITE_DENY;
-}
-
-int SqlConnection::progress(void* self) noexcept {
-  const auto& connection = *static_cast<SqlConnection*>(self);
-  // SQLite asks once more after the commit, and would report it as interrupted.
-  if (!connection.confined_ || connection.commits_) return 0;
-  if (connection.site_.stopping) return 1;
-  if (connection.client_ != nullptr && connection.client_->gone()) return 1;
-  return connection.deadline_ != 0 && connection.site_.node.now() > connection.deadline_ ? 1 : 0;
+base::Status SqlConnection::may_go_on() const {
+  if (site_.stopping) return node_is_stopping();
+  return client_ != nullptr && client_->gone() ? out_of_time() : base::ok();
 }
 
 // A commit takes the time that it needs. But the client of a runaway was told that there is none.
 int SqlConnection::veto_commit(void* self) noexcept {
   auto& connection = *static_cast<SqlConnection*>(self);
   if (connection.watched_ == nullptr || !connection.ends_with_commit_) return 0;
-  connection.commits_ = connection.watched_->end();
-  return connection.commits_ ? 0 : 1;
+  if (!connection.watched_->end()) return 1;
+  connection.sandbox_.let_finish();
+  return 0;
 }
 
 template <class Work>
-base::Status SqlConnection::watched(const char* sql, const Work& work) {
+auto SqlConnection::watched(const char* sql, const Work& work) -> decltype(work()) {
   if (given_up_) return out_of_time();
-  SqlWatch::Watched statement(site_.watch, {db_, sql, database_, user_, client_, deadline_, has_written_});
-  const exec::Confinement confinement(how_, sees_);
+  SqlWatch::Watched statement(site_.watch, {db(), sql, database_, user_, client_, sandbox_.deadline(), has_written_});
   watched_ = &statement;
   given_up_ = true;  // it stays so after an exception
-  const base::Status status = work();
+  auto result = work();
   watched_ = nullptr;
-  ends_with_commit_ = commits_ = false;
+  ends_with_commit_ = false;
   given_up_ = !statement.end();
-  return given_up_ ? out_of_time() : status;
-}
-
-base::Error SqlConnection::error() {
-  if (!denied_.empty()) return base::make_error(base::Code::kRefused, std::exchange(denied_, {}));
-  const int code = sqlite3_extended_errcode(db_);
-  if ((code & 0xff) == SQLITE_INTERRUPT) {
-    if (site_.stopping) return base::make_error(base::Code::kStopped, "the node is stopping; ask another one");
-    return out_of_time();
-  }
-  base::Error ours = vfs::last_error();
-  broken_ = broken_ || !ours.message.empty();
-  if (!ours.message.empty()) return ours;
-  return exec::error_of(db_);
+  if (given_up_) return out_of_time();
+  return result;
 }
 
 void SqlConnection::serve(const std::string& user, exec::Sees sees) {
   user_ = user;
-  sees_ = sees;
+  sandbox_.set_sees(sees);
 }
 
 void SqlConnection::begin_turn(const Answer& client, base::Micros limit) {
-  has_written_ = has_written_ && sqlite3_get_autocommit(db_) == 0;
+  has_written_ = has_written_ && sqlite3_get_autocommit(db()) == 0;
   client_ = &client;
-  deadline_ = site_.node.now() + (limit > 0 ? limit : base::Micros{site_.node.config().statement_timeout_ms} * 1000);
-  confined_ = true;
+  sandbox_.set_deadline(site_.node.now() +
+                        (limit > 0 ? limit : base::Micros{site_.node.config().statement_timeout_ms} * 1000));
 }
 
 void SqlConnection::end_turn() {
-  confined_ = false;
   watched_ = nullptr;
   client_ = nullptr;
-  deadline_ = 0;
+  sandbox_.set_deadline(0);
 }
 
 base::Status SqlConnection::refresh_schema() {
-  // The probe would give a deferred transaction its snapshot, and its first write could then not wait for another writer. When a table is
-  // not found, SQLite checks the schema too, and keeps no lock (schemaIsValid() in prepare.c).
-  const bool deferred = sqlite3_get_autocommit(db_) == 0 && sqlite3_txn_state(db_, "main") == SQLITE_TXN_NONE;
-  const char* const sql = deferred ? "SELECT 1 FROM main.sqlite_hql_absent" : exec::kSchemaProbe;
-  denied_.clear();
-  vfs::clear_last_error();
-  const int rc = sqlite3_exec(db_, sql, nullptr, nullptr, nullptr);
-  if (rc == SQLITE_OK || (deferred && rc == SQLITE_ERROR && !vfs::has_last_error())) return {};
-  return error();
+  HQL_TRY(sandbox_.refresh_schema());
+  return {};
 }
 
-base::Result<SqlConnection::Handle> SqlConnection::next(const char*& sql) {
-  denied_.clear();
-  vfs::clear_last_error();
-  Handle compiled;
-  HQL_TRY(watched(sql, [&]() -> base::Status {
-    sqlite3_stmt* statement = nullptr;
-    while (*sql != '\0' && statement == nullptr)
-      if (sqlite3_prepare_v2(db_, sql, -1, &statement, &sql) != SQLITE_OK) return error();
-    compiled.reset(statement);
-    HQL_TRY(exec::refuse_harmful_schema(statement, sees_));
-    return exec::check_columns(statement);
-  }));
-  return compiled;
+base::Result<base::Compiled> SqlConnection::next(const char*& sql) {
+  return watched(sql, [&] { return with_short_names(sandbox_.next(sql)); });
 }
 
-base::Result<SqlConnection::Handle> SqlConnection::prepare(const std::string& sql) {
-  if (sql.find('\0') != std::string::npos)
-    return base::make_error(base::Code::kArgument, "the SQL text has a zero byte: pass such a value as a parameter");
-  const char* tail = sql.c_str();
-  HQL_ASSIGN(statement, next(tail));
-  if (exec::is_blank(tail)) return std::move(statement);
-  HQL_ASSIGN(second, next(tail));  // a comment may follow
-  if (!second) return std::move(statement);
-  return base::make_error(base::Code::kArgument, "an SQL text may have only one statement here; send each by itself");
+base::Result<base::Compiled> SqlConnection::prepare(const std::string& sql) {
+  return watched(sql.c_str(), [&] { return with_short_names(sandbox_.prepare(sql)); });
 }
 
 base::Status SqlConnection::step(sqlite3_stmt* statement, exec::ResultSink& sink, exec::ColumnNames names) {
@@ -185,30 +124,29 @@ base::Status SqlConnection::step(sqlite3_stmt* statement, exec::ResultSink& sink
 base::Status SqlConnection::step_rows(sqlite3_stmt* statement, exec::ResultSink& sink, exec::ColumnNames names) {
   const base::Micros began = site_.node.now();
   const bool reads = sqlite3_stmt_readonly(statement) != 0;
-  const std::int64_t changes = exec::total_changes_of(db_);
-  int rc = sqlite3_step(statement);
-  // Not earlier: SQLite compiles the statement again when the schema has changed, and `*` may mean more columns then.
-  const bool ran = rc == SQLITE_ROW || rc == SQLITE_DONE;
-  if (ran && sqlite3_column_count(statement) > 0) sink.columns(exec::columns_of(statement, names));
+  // Not before the first step: SQLite compiles the statement again when the schema has changed, and `*` may mean more columns then.
+  bool described = false;
+  const auto describe = [&] {
+    if (!std::exchange(described, true) && sqlite3_column_count(statement) > 0)
+      sink.columns(exec::columns_of(statement, names));
+  };
   std::vector<exec::Cell> cells;
-  for (bool wanted = true; rc == SQLITE_ROW; rc = sqlite3_step(statement)) {
-    if (!wanted) continue;
+  bool wanted = true;
+  const auto add = [&]() -> base::Status {
+    if (!wanted) return {};
+    describe();
     exec::read_row(statement, cells);
     wanted = sink.row(cells);
-    if (!wanted && reads) return base::make_error(base::Code::kInterrupted, "the client wants no more rows");
-  }
-  if (rc != SQLITE_DONE) return error();
-  exec::Done done{.time = site_.node.now() - began};
-  if (!reads) {
-    done.rows_changed = exec::total_changes_of(db_) == changes ? 0 : exec::changes_of(db_);
-    done.last_rowid = sqlite3_last_insert_rowid(db_);
-  }
-  sink.done(done);
+    return wanted || !reads ? base::ok() : base::make_error(base::Code::kInterrupted, "the client wants no more rows");
+  };
+  HQL_ASSIGN(changed, sandbox_.run(statement, add));
+  describe();
+  sink.done({reads ? 0 : changed, reads ? 0 : sqlite3_last_insert_rowid(db()), site_.node.now() - began});
   return {};
 }
 
 base::Status SqlConnection::run(const exec::Statement& source, exec::ResultSink& sink, exec::ColumnNames names) {
-  if (site_.node.now() > deadline_) return out_of_time();  // a short statement ends before SQLite asks
+  HQL_TRY(sandbox_.may_go_on());
   HQL_ASSIGN(statement, prepare(source.sql));
   if (!statement) {
     sink.done({});  // a comment
@@ -224,17 +162,17 @@ base::Status SqlConnection::run(const exec::Statement& source, exec::ResultSink&
 void SqlConnection::read(const std::vector<exec::Statement>& statements, const SqlOptions& options,
                          const SqlOutput& client, exec::ResultSink& sink) {
   // One transaction sees one state of the database.
-  if (options.transaction) sqlite3_exec(db_, "BEGIN", nullptr, nullptr, nullptr);
+  if (options.transaction) sqlite3_exec(db(), "BEGIN", nullptr, nullptr, nullptr);
   const base::Micros end = options.time_max > 0 ? site_.node.now() + options.time_max : INT64_MAX;
   serve(options.user, sees_of(options));
   for (const exec::Statement& source : statements) {
     begin_turn(client.answer(), options.db_timeout);
-    deadline_ = std::min(deadline_, end);
+    sandbox_.set_deadline(std::min(sandbox_.deadline(), end));
     if (const auto ran = run(source, sink, options.column_names); !ran) sink.failed(base::to_string(ran.error()));
     if (client.gone()) break;
   }
   end_turn();
-  if (sqlite3_get_autocommit(db_) == 0) sqlite3_exec(db_, "ROLLBACK", nullptr, nullptr, nullptr);
+  if (sqlite3_get_autocommit(db()) == 0) sqlite3_exec(db(), "ROLLBACK", nullptr, nullptr, nullptr);
 }
 
 bool SqlConnection::only_reads(const std::vector<exec::Statement>& statements, const SqlOptions& options,
@@ -242,7 +180,7 @@ bool SqlConnection::only_reads(const std::vector<exec::Statement>& statements, c
   serve(options.user, sees_of(options));
   begin_turn(client, options.time_max);
   const bool reads = std::all_of(statements.begin(), statements.end(), [this](const exec::Statement& source) {
-    if (progress(this) != 0) return false;
+    if (!sandbox_.may_go_on()) return false;
     const auto statement = prepare(source.sql);
     return statement && (!*statement || sqlite3_stmt_readonly(statement->get()) != 0);
   });
@@ -251,7 +189,7 @@ bool SqlConnection::only_reads(const std::vector<exec::Statement>& statements, c
 }
 
 base::Result<SqlConnection*> SqlConnections::open(std::string database) {
-  if (vfs::sqlite_is_gone())
+  if (base::sqlite_is_gone())
     return base::make_error(base::Code::kStopped, "the process of this node has shut SQLite down; restart it");
   if (database.empty()) database = site_.node.config().filename_db;
   HQL_TRY(pages::valid_database_name(database));
@@ -261,26 +199,12 @@ base::Result<SqlConnection*> SqlConnections::open(std::string database) {
   Open& place = open_[database];
   if (place.connection && place.id == id && !place.connection->broken() && place.connection->refresh_schema())
     return place.connection.get();
-  const std::string uri =
-      id ? "file:" + database + "?vfs=hiqlite&mode=ro&node=" + std::to_string(site_.node.config().node_id.value)
-         : "file::memory:?vfs=unix";
-  place.connection.reset();
-  vfs::clear_last_error();
-  sqlite3* raw = nullptr;
-  const int rc =
-      sqlite3_open_v2(uri.c_str(), &raw, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX, nullptr);
-  if (rc == SQLITE_OK) {
-    place = {id, std::make_unique<SqlConnection>(raw, database, site_)};
-    return place.connection.get();
-  }
   open_.erase(database);
-  base::Error error = vfs::last_error();
-  if (error.message.empty()) {
-    error = base::make_error(base::Code::kSql, raw != nullptr ? sqlite3_errmsg(raw) : "out of memory");
-    error.sqlite_code = rc;
-  }
-  sqlite3_close(raw);
-  return error;
+  const std::string uri =
+      id ? exec::uri_of(database, site_.node.config().node_id) + "&mode=ro" : "file::memory:?vfs=unix";
+  HQL_ASSIGN(db, exec::open_connection(uri, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX));
+  open_[database] = {id, std::make_unique<SqlConnection>(std::move(db), database, site_)};
+  return open_[database].connection.get();
 }
 
 void SqlConnections::tidy() {

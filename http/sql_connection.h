@@ -1,4 +1,4 @@
-// A connection for HTTP clients, and how a statement runs on it: confined to its database, with a time limit, ended when its client has gone.
+// A connection for HTTP clients: what they add to the sandbox. A statement ends when its client has gone, and a runaway commits nothing.
 // http/sql_readers.h owns read-only ones, http/hrana/stream.h one that writes; all on that thread.
 #pragma once
 
@@ -10,10 +10,9 @@
 #include <vector>
 
 #include "base/result.h"
-#include "base/sqlite.h"
-#include "exec/confine.h"
 #include "exec/request.h"
 #include "exec/results.h"
+#include "exec/sandbox.h"
 #include "http/sql_options.h"
 #include "http/sql_output.h"
 #include "http/sql_watch.h"
@@ -28,19 +27,12 @@ struct SqlSite {
   const std::atomic<bool>& stopping;  // ends every statement
 };
 
-// kTimeout, with the names of the limits.
-base::Error out_of_time();
+inline base::Error out_of_time() { return exec::out_of_time(exec::Confined::kReading); }
 
 class SqlConnection {
  public:
-  struct End {
-    void operator()(sqlite3_stmt* statement) const { sqlite3_finalize(statement); }
-  };
-  using Handle = std::unique_ptr<sqlite3_stmt, End>;
-
-  // `db` belongs to this object. `database`: its name. `how`: kReading or kStream.
-  SqlConnection(sqlite3* db, std::string database, SqlSite site, exec::Confined how = exec::Confined::kReading);
-  ~SqlConnection();
+  // `database`: its name. `how`: kReading or kStream.
+  SqlConnection(base::Connection db, std::string database, SqlSite site, exec::Confined how = exec::Confined::kReading);
   SqlConnection(const SqlConnection&) = delete;
   SqlConnection& operator=(const SqlConnection&) = delete;
 
@@ -49,7 +41,7 @@ class SqlConnection {
             exec::ResultSink& sink);
   // Whether all of them only read. False also when one cannot be compiled here.
   bool only_reads(const std::vector<exec::Statement>& statements, const SqlOptions& options, const Answer& client);
-  [[nodiscard]] sqlite3* db() const { return db_; }
+  [[nodiscard]] sqlite3* db() const { return sandbox_.db(); }
 
   // --- for a caller that runs the statements itself ---
   // Whose SQL comes from now on, and what it sees.
@@ -60,46 +52,37 @@ class SqlConnection {
   // Makes the connection see the schema that a read would see now. It leaves a transaction as it is.
   base::Status refresh_schema();
   // Compiles the next statement at `sql` and moves `sql` behind it. Null: there were only spaces and comments.
-  base::Result<Handle> next(const char*& sql);
+  base::Result<base::Compiled> next(const char*& sql);
   // The same for a text that may have only one.
-  base::Result<Handle> prepare(const std::string& sql);
+  base::Result<base::Compiled> prepare(const std::string& sql);
   // Runs a compiled statement whose values are bound. One that writes runs to its end, also when `sink` wants no more rows.
   base::Status step(sqlite3_stmt* statement, exec::ResultSink& sink,
                     exec::ColumnNames names = exec::ColumnNames::kPlain);
   // SQL of the client has set something that lasts: a pragma, a temporary table. So the next client should not get this connection.
   [[nodiscard]] bool has_traces() const { return has_traces_; }
   // An error of the database or of the node, after which the connection should not be used again.
-  [[nodiscard]] bool broken() const { return broken_ || given_up_; }
+  [[nodiscard]] bool broken() const { return sandbox_.broken() || given_up_; }
 
  private:
-  static int authorize(void* self, int action, const char* one, const char* two, const char* database,
-                       const char* trigger) noexcept;
-  static int progress(void* self) noexcept;
+  int authorize(const exec::Sandbox::Action& action);
+  [[nodiscard]] base::Status may_go_on() const;
   static int veto_commit(void* self) noexcept;
   // Calls `work`, which compiles or runs `sql`, under the eyes of the watch.
   template <class Work>
-  base::Status watched(const char* sql, const Work& work);
+  auto watched(const char* sql, const Work& work) -> decltype(work());
   base::Status step_rows(sqlite3_stmt* statement, exec::ResultSink& sink, exec::ColumnNames names);
   base::Status run(const exec::Statement& source, exec::ResultSink& sink, exec::ColumnNames names);
-  base::Error error();
 
-  sqlite3* const db_;
   const std::string database_;
   const SqlSite site_;
-  const exec::Confined how_;
+  exec::Sandbox sandbox_;
   std::string user_;
-  exec::Sees sees_ = exec::Sees::kNode;   // what that client may see
   const Answer* client_ = nullptr;        // of the statement that runs
-  base::Micros deadline_ = 0;             // of the statement that runs; 0: none
   SqlWatch::Watched* watched_ = nullptr;  // the statement that runs
-  bool confined_ = false;                 // SQL of a client is being prepared or run
   bool ends_with_commit_ = false;  // if it has one. A SELECT goes on after that of a function, such as optimize()
-  bool commits_ = false;
-  bool has_written_ = false;  // in the open transaction
+  bool has_written_ = false;       // in the open transaction
   bool has_traces_ = false;
   bool given_up_ = false;  // it had a runaway, and runs nothing more
-  bool broken_ = false;
-  std::string denied_;  // why the authorizer refused
 };
 
 class SqlConnections {

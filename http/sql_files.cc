@@ -107,7 +107,7 @@ void SqlFiles::begin(Request request, std::shared_ptr<Answer> answer, Step then)
   call->answer = std::move(answer);
   const auto run = [this, call, then] {
     if (!readers_.run([this, call, then](SqlConnections&) { (this->*then)(call); }, call->request.caller->sharer()))
-      send_error(*call->answer, 503, "the node is stopping; ask another one");
+      send_error(*call->answer, 503, kStopping);
   };
   if (!call->options.age_max || call->request.has("noleader") || then == &SqlFiles::load) return run();
   const base::Micros timeout = call->options.timeout > 0 ? call->options.timeout : node_.commit_timeout();

@@ -10,6 +10,7 @@
 
 #include "base/future.h"
 #include "base/posix_env.h"
+#include "base/sqlite_handle.h"
 #include "vfs/database_impl.h"
 
 namespace vfs {
@@ -72,7 +73,7 @@ base::Status DatabaseImpl::checkpoint_now(base::Micros writer_deadline) {
   // First record the base. Afterwards the WAL may be restarted, but then everything in it is in the database.
   const auto base = sync_point_now();
   if (!base) return base.error();
-  if (sqlite_is_gone()) return base::ok();
+  if (base::sqlite_is_gone()) return base::ok();
   const bool is_too_long = wal_file_is_too_long();
   const Backfill left = backfill_left();
   if (left == Backfill::kNothing && !is_too_long) return base::ok();
@@ -188,7 +189,7 @@ base::Result<bool> DatabaseImpl::backfill(int mode) {
       if (frames < 0 && attempt < kTornHeaderTriesMax) continue;
       return false;
     }
-    base::Error error = named(sqlite_error(connection_.get(), rc, "checkpoint"));
+    base::Error error = named(base::sqlite_error(connection_.get(), "checkpoint"));
     if ((rc & 0xff) == SQLITE_FULL) error.code = base::Code::kFull;
     // We do not know which write or sync has failed, so none is tried again (R13).
     if ((rc & 0xff) == SQLITE_IOERR) note_failed_sync();

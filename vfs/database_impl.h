@@ -19,6 +19,7 @@
 #include <set>
 
 #include "base/mutex.h"
+#include "base/sqlite_handle.h"
 #include "vfs/database.h"
 #include "vfs/internal.h"
 #include "vfs/keeper.h"
@@ -201,7 +202,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
   class View;
   struct Moment;
   base::Result<std::shared_ptr<pages::PageView>> view_now();
-  base::Result<std::shared_ptr<pages::PageView>> try_view(InternalConnection& connection,
+  base::Result<std::shared_ptr<pages::PageView>> try_view(base::Connection& connection,
                                                           std::unique_ptr<WalIndex>& index);
   [[nodiscard]] bool is_quiet() const REQUIRES(mutex_);
   void end_views();
@@ -244,7 +245,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
   // Set while the files are opened; constant until they rest. The order matters:
   // the connection is closed before the keeper closes its descriptors.
   Keeper keeper_;
-  InternalConnection connection_;
+  base::Connection connection_;
   std::unique_ptr<WalIndex> index_;  // the holder of WRITER uses the pages in it
   int wal_fd_ = -1;
   int wal_writeback_fd_ = -1;         // the same file; nobody syncs this one

@@ -11,6 +11,7 @@
 
 #include "base/result.h"
 #include "base/sqlite.h"
+#include "base/sqlite_handle.h"
 #include "vfs/shim.h"
 
 namespace vfs {
@@ -33,18 +34,10 @@ class InternalHooks {
 // Whether this thread is opening an internal connection right now. Any thread.
 bool internal_open_active();
 
-struct CloseConnection {
-  void operator()(sqlite3* db) const {
-    if (!sqlite_is_gone()) sqlite3_close(db);
-  }
-};
-using InternalConnection = std::unique_ptr<sqlite3, CloseConnection>;
-
 // Opens `path` on the internal VFS without reading it. The hooks must outlive the connection.
 // Errors: kSql with SQLite's code and message, kRefused when the process has no unix VFS.
-base::Result<InternalConnection> open_internal(const std::string& path, InternalHooks& hooks);
+base::Result<base::Connection> open_internal(const std::string& path, InternalHooks& hooks);
 // Runs statements without results. kSql on failure.
 base::Status execute(sqlite3* db, const char* sql);
-base::Error sqlite_error(sqlite3* db, int rc, const std::string& what);
 
 }  // namespace vfs

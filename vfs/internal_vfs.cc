@@ -6,6 +6,7 @@
 
 #include "base/fault.h"
 #include "base/mutex.h"
+#include "base/sqlite_handle.h"
 #include "vfs/internal.h"
 
 namespace vfs {
@@ -216,21 +217,14 @@ class OpenScope {
 
 bool internal_open_active() { return t_opening != nullptr; }
 
-base::Error sqlite_error(sqlite3* db, int rc, const std::string& what) {
-  base::Error error =
-      base::make_error(base::Code::kSql, what + ": " + (db != nullptr ? sqlite3_errmsg(db) : sqlite3_errstr(rc)));
-  error.sqlite_code = db != nullptr ? sqlite3_extended_errcode(db) : rc;
-  return error;
-}
-
-base::Result<InternalConnection> open_internal(const std::string& path, InternalHooks& hooks) {
+base::Result<base::Connection> open_internal(const std::string& path, InternalHooks& hooks) {
   HQL_TRY(register_internal_vfs());
   const OpenScope scope(hooks);
   sqlite3* raw = nullptr;
   const int rc = sqlite3_open_v2(path.c_str(), &raw, SQLITE_OPEN_READWRITE | SQLITE_OPEN_FULLMUTEX, kVfsName);
-  InternalConnection db(raw);
+  base::Connection db(raw);
   if (rc != SQLITE_OK) {
-    base::Error error = sqlite_error(raw, rc, "open " + path);
+    base::Error error = base::sqlite_error(raw, "open " + path);
     const int number = raw != nullptr ? sqlite3_system_errno(raw) : 0;
     if (number == EMFILE || number == ENFILE) error.code = base::Code::kFull;  // it can pass
     return error;
@@ -241,7 +235,7 @@ base::Result<InternalConnection> open_internal(const std::string& path, Internal
 
 base::Status execute(sqlite3* db, const char* sql) {
   const int rc = sqlite3_exec(db, sql, nullptr, nullptr, nullptr);
-  if (rc != SQLITE_OK) return sqlite_error(db, rc, sql);
+  if (rc != SQLITE_OK) return base::sqlite_error(db, sql);
   return base::ok();
 }
 

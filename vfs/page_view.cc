@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "base/posix_env.h"
+#include "base/sqlite_handle.h"
 #include "vfs/database_impl.h"
 
 namespace vfs {
@@ -26,7 +27,7 @@ struct DatabaseImpl::Moment {
 
 class DatabaseImpl::View final : public pages::PageView {
  public:
-  View(InternalConnection connection, std::unique_ptr<WalIndex> index, const Moment& moment, pages::PageSums sums,
+  View(base::Connection connection, std::unique_ptr<WalIndex> index, const Moment& moment, pages::PageSums sums,
        int wal_fd, int database_fd, std::uint32_t page_size)
       : moment_(moment),
         sums_(std::move(sums)),
@@ -69,7 +70,7 @@ class DatabaseImpl::View final : public pages::PageView {
   const std::uint32_t page_size_;
   bool in_database_ = false;  // no page needs the -wal
   base::Mutex mutex_;
-  InternalConnection connection_ GUARDED_BY(mutex_);
+  base::Connection connection_ GUARDED_BY(mutex_);
   std::unique_ptr<WalIndex> index_ GUARDED_BY(mutex_);
 };
 
@@ -98,7 +99,7 @@ base::Result<std::shared_ptr<pages::PageView>> DatabaseImpl::view_now() {
 }
 
 // Null: something was published in between. Takes connection and index only when it succeeds.
-base::Result<std::shared_ptr<pages::PageView>> DatabaseImpl::try_view(InternalConnection& connection,
+base::Result<std::shared_ptr<pages::PageView>> DatabaseImpl::try_view(base::Connection& connection,
                                                                       std::unique_ptr<WalIndex>& index) {
   const std::shared_ptr<pages::PageView> none;
   Moment moment;

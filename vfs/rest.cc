@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/posix_env.h"
+#include "base/sqlite_handle.h"
 #include "vfs/database_impl.h"
 #include "vfs/open_files.h"
 
@@ -119,7 +120,7 @@ void DatabaseImpl::rest_now() {
 
 // With WRITER. False: a reader needs the `-wal`, or something is wrong, which the next checkpoint says.
 bool DatabaseImpl::empty_wal() {
-  if (!sync_point_now() || sqlite_is_gone()) return false;
+  if (!sync_point_now() || base::sqlite_is_gone()) return false;
   struct stat wal {};
   if (::fstat(wal_fd_, &wal) != 0) return false;
   if (wal.st_size > 0) {

@@ -65,10 +65,6 @@ std::uint64_t error_count();
 // Call it when the process ends: no more errors go to the host's
 // log callback, because that may use something that is gone.
 void forget_host_log();
-// Whether the host has called sqlite3_shutdown(), as some do before they end. Then
-// the node's own connections are left as they are, and this question is the only
-// call into SQLite. Recovery does what a checkpoint would have done. Any thread.
-bool sqlite_is_gone();
 // The last error on a connection of ours, from any thread. Its message is empty when there was none.
 base::Error last_error_of(void* db);
 

@@ -132,7 +132,7 @@ void Api::begin(Request request, std::shared_ptr<Answer> answer, const std::stri
   call->request = std::move(request);
   if (call->json.size() <= kParsedOnLoop) return parse(call);
   if (!readers_.run([this, call](SqlConnections&) { parse(call); }, call->request.caller->sharer()))
-    send_trouble(*call->answer, base::make_error(base::Code::kStopped, "the node is stopping; ask another one"));
+    send_trouble(*call->answer, node_is_stopping());
 }
 
 // Who may only read gets a stream that only reads.

@@ -4,8 +4,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/sqlite_handle.h"
+#include "exec/connection.h"
+#include "exec/rows.h"
 #include "exec/sql_outline.h"
-#include "exec/statements.h"
 #include "vfs/shim.h"
 
 namespace http::hrana {
@@ -64,34 +66,22 @@ class Rows final : public exec::ResultSink {
 
 base::Status Stream::connect(const Wishes& wishes) {
   const std::string& database = wishes.database;
-  if (vfs::sqlite_is_gone())
+  if (base::sqlite_is_gone())
     return base::make_error(base::Code::kStopped, "the process of this node has shut SQLite down; restart it");
   const auto id = site_.node.database_id(database);
   const bool same =
       wishes_.database == database && wishes_.user == wishes.user && wishes_.may_write == wishes.may_write;
   if (connection_ && same && connected_id_ == id) return {};
   connection_.reset();
-  const std::string uri = "file:" + database +
-                          "?vfs=hiqlite&node=" + std::to_string(site_.node.config().node_id.value) +
+  const std::string uri = exec::uri_of(database, site_.node.config().node_id) +
                           "&timeout_ms=" + std::to_string(kWriterPatience / base::kMillisecond);
-  vfs::clear_last_error();
-  sqlite3* db = nullptr;
   // A SELECT can write too: optimize() of a full-text table.
   const int flags = (wishes.may_write ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY) |
                     SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX;
-  const int rc = sqlite3_open_v2(uri.c_str(), &db, flags, nullptr);
-  if (rc != SQLITE_OK) {
-    base::Error error = vfs::last_error();
-    if (error.message.empty()) {
-      error = base::make_error(base::Code::kSql, db != nullptr ? sqlite3_errmsg(db) : "out of memory");
-      error.sqlite_code = rc;
-    }
-    sqlite3_close(db);
-    return error;
-  }
+  HQL_ASSIGN(db, exec::open_connection(uri, flags));
   // libSQL enforces them unless the client says no.
-  sqlite3_exec(db, "PRAGMA foreign_keys = ON", nullptr, nullptr, nullptr);
-  connection_ = std::make_unique<SqlConnection>(db, database, site_, exec::Confined::kStream);
+  sqlite3_exec(db.get(), "PRAGMA foreign_keys = ON", nullptr, nullptr, nullptr);
+  connection_ = std::make_unique<SqlConnection>(std::move(db), database, site_, exec::Confined::kStream);
   connected_id_ = site_.node.database_id(database);
   return {};
 }
@@ -140,7 +130,7 @@ void Stream::close() {
   is_open_ = only_reads_ = aborted_ = false;
   stored_.clear();
   stored_size_ = 0;
-  if (!connection_ || vfs::sqlite_is_gone()) return;
+  if (!connection_ || base::sqlite_is_gone()) return;
   connection_->end_turn();  // an exception may have ended the last one
   if (sqlite3_get_autocommit(connection_->db()) == 0)
     sqlite3_exec(connection_->db(), "ROLLBACK", nullptr, nullptr, nullptr);
@@ -200,7 +190,7 @@ base::Status Stream::refresh_schema(std::string_view sql) {
 
 // A statement that compiles with an old schema is compiled again when it runs. So the schema is refreshed only where that does not help:
 // a refresh costs a read of its own, and perhaps a question to the leader.
-base::Result<SqlConnection::Handle> Stream::compile_current(std::string_view sql, const Compile& compile) {
+base::Result<base::Compiled> Stream::compile_current(std::string_view sql, const Compile& compile) {
   if (exec::verb_of(sql) != Verb::kDescribe) {
     auto compiled = compile();
     if (compiled || compiled.error().code != base::Code::kSql || compiled.error().sqlite_code != SQLITE_ERROR)
@@ -276,8 +266,7 @@ base::Status Stream::run(Statement& statement, const Answer& client, exec::Resul
 base::Status Stream::run_script(Statement& statement, const Answer& client) {
   HQL_ASSIGN(sql, sql_of(statement));
   const std::string& script = *sql;
-  if (script.find('\0') != std::string::npos)
-    return base::make_error(base::Code::kArgument, "the SQL text has a zero byte: pass such a value as a parameter");
+  HQL_TRY(exec::refuse_zero_byte(script));
   caller_->account().add_statements(caller_->limits(), exec::count_statements(script) - 1, site_.node.now());
   NoRows rows;
   for (const char* at = script.c_str(); *at != '\0';) {
@@ -294,7 +283,7 @@ base::Status Stream::run_script(Statement& statement, const Answer& client) {
   return {};
 }
 
-base::Result<SqlConnection::Handle> Stream::compile(Statement& statement, const Answer& client) {
+base::Result<base::Compiled> Stream::compile(Statement& statement, const Answer& client) {
   if (is_late()) return out_of_time();
   HQL_ASSIGN(sql, sql_of(statement));
   HQL_TRY(refresh_schema(*sql));

@@ -65,7 +65,7 @@ class Stream {
   base::Status run(Statement& statement, const Answer& client, exec::ResultSink& sink);
   base::Status run_script(Statement& statement, const Answer& client);
   // Compiles it and does not run it.
-  base::Result<SqlConnection::Handle> compile(Statement& statement, const Answer& client);
+  base::Result<base::Compiled> compile(Statement& statement, const Answer& client);
   base::Status store(Statement& statement);
   void forget(std::int32_t sql_id);
 
@@ -79,8 +79,8 @@ class Stream {
   void begin_turn(const Answer& client);
   void choose_level(std::string_view sql);
   base::Status refresh_schema(std::string_view sql);
-  using Compile = std::function<base::Result<SqlConnection::Handle>()>;
-  base::Result<SqlConnection::Handle> compile_current(std::string_view sql, const Compile& compile);
+  using Compile = std::function<base::Result<base::Compiled>()>;
+  base::Result<base::Compiled> compile_current(std::string_view sql, const Compile& compile);
   base::Status take_turn(std::string_view sql, const Answer& client, const std::function<base::Status()>& work);
   base::Status step(sqlite3_stmt* statement, const exec::Statement& source, exec::ResultSink& sink);
 

@@ -81,7 +81,7 @@ base::Status Streams::give(Place& place, Work work, Begins begins) {
 
 base::Status Streams::run(const std::string& baton, const Account* user, Work work) {
   const base::MutexLock lock(mutex_);
-  if (stopping_) return base::make_error(base::Code::kStopped, "the node is stopping; ask another one");
+  if (stopping_) return node_is_stopping();
   if (!baton.empty()) {
     HQL_ASSIGN(place, find(baton));
     return give(*place, std::move(work), Begins::kNo);

@@ -14,7 +14,7 @@
 
 #include "base/posix_env.h"
 #include "base/sqlite.h"
-#include "exec/statements.h"
+#include "exec/rows.h"
 #include "tests/support/scale.h"
 
 namespace changes {

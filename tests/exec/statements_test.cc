@@ -37,13 +37,9 @@ class ClockGate final : public vfs::Gate {
 struct Requests : ::testing::Test {
   Requests() {
     EXPECT_EQ(sqlite3_open_v2(":memory:", &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, nullptr), SQLITE_OK);
-    statements = std::make_unique<Statements>(db, gate);
+    statements = std::make_unique<Statements>(base::Connection(db));
     EXPECT_EQ(statements->control("BEGIN IMMEDIATE"), SQLITE_OK);
     EXPECT_EQ(run({"CREATE TABLE t(id INTEGER PRIMARY KEY, x)"}), "");
-  }
-  ~Requests() override {
-    statements.reset();
-    EXPECT_EQ(sqlite3_close(db), SQLITE_OK);
   }
   // The rows of the last statement as JSON, or the error.
   std::string run(std::vector<std::string> sql, bool batch = false) {

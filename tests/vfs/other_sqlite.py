@@ -33,8 +33,6 @@ libsqlite3-sys = { version = "*", default-features = false }
 """
 # (binary, tests). The other tests of the shim's binary want functions that extensions cannot call in 3.35.
 TESTS = {"newest": (("test_vfs", "*"), ("test_ext", "Join*")), "oldest": (("test_vfs", "Shim*:Capture.*"), ("test_ext", "Join*"))}
-# SQLite before 3.38 does not say where in a statement an error is, and has a text of its own for a virtual table that cannot be opened.
-SCRIPTS_LEFT_OUT = {"newest": (), "oldest": ("planned",)}
 
 
 def run(words, folder):
@@ -119,7 +117,7 @@ def main():
         failed |= subprocess.run(words, env=env, check=False).returncode != 0
     names = [os.path.splitext(os.path.basename(path))[0] for path in glob.glob(os.path.join(HERE, "..", "..", "sql", "acceptance", "*.sql"))]
     words = [sys.executable, "-B", os.path.join(HERE, "..", "acceptance", "acceptance.py")]
-    words += sorted(name for name in names if name not in SCRIPTS_LEFT_OUT[sys.argv[1]])
+    words += sorted(names)
     scripts = subprocess.run(words, env=env, check=False)
     return 1 if failed or scripts.returncode else 0
 

@@ -1,0 +1,22 @@
+// The command line as a host program: it links SQLite, and loads the extension like any other. Main thread.
+#pragma once
+
+#include <string>
+
+#include "base/result.h"
+#include "base/sqlite_handle.h"
+
+namespace cli {
+
+// Call it before any other use of SQLite: base/sqlite.h calls through a table of routines, also here. It initialises SQLite.
+void use_sqlite();
+// The extension that belongs to this program: beside it, as it is built and as it is installed.
+std::string extension_path();
+// Opens a connection, and loads the extension into it. kNotFound: that failed.
+base::Result<base::Connection> open_host(const std::string& uri = ":memory:");
+// The first value of the statement's first row, as text. `parameter` is bound to ?1 if there is that. Errors: as restore_code().
+base::Result<std::string> ask_sql(sqlite3* db, const char* sql, const std::string& parameter = "");
+// An error of the extension comes through SQLite as kSql. Gives it back its own code.
+base::Error restore_code(const base::Error& error);
+
+}  // namespace cli
