@@ -25,11 +25,10 @@
 #include "base/sqlite_handle.h"
 #include "exec/connection.h"
 #include "exec/jail.h"
+#include "exec/overrun.h"
 #include "exec/request.h"
 #include "exec/rows.h"
-#include "exec/sql_outline.h"
 #include "exec/statements.h"
-#include "exec/thread_clock.h"
 #include "exec/transaction.h"
 #include "vfs/shim.h"
 
@@ -144,21 +143,15 @@ class SqlExecutor final : public node::Executor {
 
   std::optional<Overdue> overdue(base::Micros now) override {
     const base::MutexLock lock(mutex_);
-    if (!running_ || now <= running_->until + kReactMax) return std::nullopt;
-    const base::Micros used = running_->clock.used();
-    if (!running_->used_at_limit) running_->used_at_limit = used;
-    const std::vector<Statement>& statements = running_->what->statements;
-    return Overdue{running_->place, statements.empty() ? "" : outline_of(statements.front().sql), running_->until,
-                   used - *running_->used_at_limit};
+    auto overdue = running_ ? running_->overrun.look(now - kReactMax) : std::nullopt;
+    if (overdue) overdue->request = running_->place;
+    return overdue;
   }
 
  private:
   struct Running {
-    std::size_t place = 0;
-    const Request* what = nullptr;
-    base::Micros until = 0;
-    ThreadClock clock = {};  // of the lane
-    std::optional<base::Micros> used_at_limit = {};
+    std::size_t place;
+    Overrun overrun;
   };
   void set_running(std::optional<Running> running) {
     const base::MutexLock lock(mutex_);
@@ -313,7 +306,8 @@ void SqlExecutor::run_job(Job& job, std::size_t place) {
   if (fenced) {
     tell(Stage::kRuns, place, until);
     const BusyScope busy(*busy_);
-    set_running(Running{place, &request, until});
+    set_running(Running{
+        place, Overrun(request.statements.empty() ? std::string_view() : request.statements.front().sql, until)});
     // After an interrupt nothing may begin: the node may be waiting for the end of what runs (wait_for_end()).
     if (interrupted_.load())
       job.answer = base::make_error(base::Code::kInterrupted, "the batch was interrupted");

@@ -1,7 +1,6 @@
 // See sql_watch.h.
 #include "http/sql_watch.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -13,7 +12,6 @@ namespace {
 // Processor time since the limit. A statement that waits, for its client or for a lock, has limits of its own.
 constexpr base::Micros kInterruptAfter = 20 * base::kMillisecond;
 constexpr base::Micros kRunawayAfter = 200 * base::kMillisecond;
-constexpr base::Micros kBlocksAfter = 2 * base::kSecond;
 
 // No status of 500 or more: clients would send the statement to the next node.
 constexpr int kRunawayStatus = 400;
@@ -24,7 +22,8 @@ constexpr char kRunawayError[] =
 
 }  // namespace
 
-SqlWatch::Watched::Watched(SqlWatch& watch, const Statement& statement) : watch_(watch), statement_(statement) {
+SqlWatch::Watched::Watched(SqlWatch& watch, const Statement& statement)
+    : watch_(watch), statement_(statement), overrun_(statement.sql, statement.deadline) {
   const base::MutexLock lock(watch_.mutex_);
   watch_.all_.push_back(this);
 }
@@ -41,14 +40,13 @@ bool SqlWatch::Watched::end() {
 bool SqlWatch::becomes_runaway(Watched& watched, base::Micros now) {
   using State = Watched::State;
   const Statement& statement = watched.statement_;
-  if (watched.state_ == State::kInTime && (now > statement.deadline || statement.client->gone())) {
-    watched.state_ = State::kLate;
-    watched.late_since_ = std::min(now, statement.deadline);
-    watched.used_in_time_ = watched.clock_.used();
-  } else if (watched.state_ == State::kLate && watched.spent() >= kInterruptAfter) {
+  if (statement.client->gone()) watched.overrun_.shorten(now);
+  const auto late = watched.overrun_.look(now);
+  if (!late) return false;
+  if (watched.state_ == State::kRuns && late->spent >= kInterruptAfter) {
     watched.state_ = State::kInterrupted;
     sqlite3_interrupt(statement.db);  // the parser and count(*) look at this, and ask no progress handler
-  } else if (watched.state_ == State::kInterrupted && watched.spent() >= kRunawayAfter) {
+  } else if (watched.state_ == State::kInterrupted && late->spent >= kRunawayAfter) {
     watched.state_ = State::kRunaway;
     return true;
   }
@@ -62,11 +60,10 @@ void SqlWatch::look() {
     for (Watched* const watched : all_) {
       if (!becomes_runaway(*watched, node_.now())) continue;
       const Statement& statement = watched->statement_;
-      watched->outline_ = exec::outline_of(statement.sql);
       statement.client->give_up(kRunawayStatus, kRunawayError);
       news.push_back("database " + std::string(statement.database) + ": a statement" +
                      (statement.user.empty() ? "" : " of user \"" + std::string(statement.user) + "\"") +
-                     " is past its limit, and cannot be interrupted where it is: " + watched->outline_);
+                     " is past its limit, and cannot be interrupted where it is: " + exec::outline_of(statement.sql));
     }
   }
   for (const std::string& what : news) {
@@ -78,11 +75,13 @@ void SqlWatch::look() {
 std::vector<SqlWatch::Runaway> SqlWatch::runaways() const {
   std::vector<Runaway> found;
   const base::MutexLock lock(mutex_);
-  for (const Watched* const watched : all_) {
+  for (Watched* const watched : all_) {
     if (watched->state_ != Watched::State::kRunaway) continue;
     const Statement& statement = watched->statement_;
-    found.push_back({std::string(statement.database), std::string(statement.user), watched->outline_,
-                     node_.now() - watched->late_since_, statement.writes && watched->spent() >= kBlocksAfter});
+    const base::Micros now = node_.now();
+    const auto late = watched->overrun_.look(now);
+    found.push_back({std::string(statement.database), std::string(statement.user), late->sql, now - late->since,
+                     statement.writes && late->spent >= node::Executor::Overdue::kBlocksAfter});
   }
   return found;
 }

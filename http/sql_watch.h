@@ -1,4 +1,4 @@
-// SqlWatch: finds runaways among the statements that this node runs for its HTTP clients (ARCHITECTURE 5.4). A runaway is past its time limit and
+// SqlWatch: ends runaways among the statements that this node runs for its HTTP clients (ARCHITECTURE 5.4). A runaway is past its time limit and
 // computes on, inside a function of SQLite that cannot be interrupted. Its client gets an error, it can commit nothing, and the status shows it.
 //
 //   in time --limit is over, or client has gone--> late --computes on--> interrupted --computes on--> runaway
@@ -11,7 +11,7 @@
 
 #include "base/mutex.h"
 #include "base/sqlite.h"
-#include "exec/thread_clock.h"
+#include "exec/overrun.h"
 #include "http/request.h"
 #include "node/node.h"
 
@@ -23,7 +23,7 @@ class SqlWatch {
 
   struct Statement {
     sqlite3* db = nullptr;
-    const char* sql = nullptr;
+    const char* sql = "";
     std::string_view database;
     std::string_view user;
     const Answer* client = nullptr;
@@ -50,18 +50,14 @@ class SqlWatch {
 
    private:
     friend class SqlWatch;
-    enum class State : std::uint8_t { kInTime, kLate, kInterrupted, kRunaway };
-    [[nodiscard]] base::Micros spent() const { return clock_.used() - used_in_time_; }
+    enum class State : std::uint8_t { kRuns, kInterrupted, kRunaway };
 
     SqlWatch& watch_;
     const Statement statement_;
-    const exec::ThreadClock clock_;
     bool ended_ = false;
     // Under the mutex of the watch:
-    State state_ = State::kInTime;
-    base::Micros late_since_ = 0;
-    base::Micros used_in_time_ = 0;  // processor time of the thread until then
-    std::string outline_;
+    State state_ = State::kRuns;
+    exec::Overrun overrun_;
   };
 
   // `node` must outlive this object.

@@ -25,7 +25,6 @@ constexpr base::Micros kExecutorIdle = 60 * base::kSecond;  // then its thread a
 constexpr base::Micros kRunAgainDelay = 5 * base::kMillisecond;
 constexpr base::Micros kSuspectAfter = base::kSecond;  // a batch that runs for longer may be what ends its leader
 // Past its limit for so long, a statement may never end.
-constexpr base::Micros kBlockedAfter = 2 * base::kSecond;  // of processor time
 constexpr base::Micros kAsleepAfter =
     15 * base::kSecond;                     // of any time: it waits for something, or the machine is very busy
 constexpr std::size_t kSmallAnswer = 1024;  // not counted: what is known of its request weighs as much
@@ -415,7 +414,7 @@ void Execution::watch(DatabaseId db, Line& line) {
                          "the statement ran longer than its limit (statement_timeout_ms, or timeout_ms of the call), "
                          "and cannot be interrupted where it is; not applied"));
   }
-  if (line.blocked || (overdue->spent < kBlockedAfter && now - overdue->since < kAsleepAfter)) return;
+  if (line.blocked || (overdue->spent < Executor::Overdue::kBlocksAfter && now - overdue->since < kAsleepAfter)) return;
   const Ledger::Database* database = hooks_.ledger().find(db);
   line.blocked = Blocked{database != nullptr ? database->name : std::string(), overdue->sql, overdue->since};
   hooks_.blocked(*line.blocked);

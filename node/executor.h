@@ -57,6 +57,8 @@ class Executor {
   virtual void interrupt() = 0;
   // A request of the batch that runs is past its time, and does not end: it is inside a function of SQLite that nobody can interrupt.
   struct Overdue {
+    // After so much processor time it may never end.
+    static constexpr base::Micros kBlocksAfter = 2 * base::kSecond;
     std::size_t request = 0;
     std::string sql;         // its beginning
     base::Micros since = 0;  // the end of its time
