@@ -199,7 +199,8 @@ void RemoteCaller::query(Call call, const Done& done) {
   if (request->statements.size() != 1) return done(base::make_error(Code::kProtocol, "a query has one statement"));
   const auto level = vfs::parse_read_level(call.key.empty() ? "local" : call.key);
   if (!level) return done(level.error());
-  if (readers_.full()) return done(base::make_error(Code::kBusy, "too many reads wait on this node; try again later"));
+  if (readers_.full(nullptr))
+    return done(base::make_error(Code::kBusy, "too many reads wait on this node; try again later"));
   const Micros deadline = deadline_in(service_.node, call.timeout_ms);
   const base::Index seen(call.number);
   // The node may keep this until its end, and must not be the last to hold a caller.

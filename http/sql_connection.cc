@@ -213,6 +213,4 @@ void SqlConnections::tidy() {
                                                                                                     : std::next(each);
 }
 
-void SqlConnections::close() { open_.clear(); }
-
 }  // namespace http

@@ -85,7 +85,24 @@ class SqlConnection {
   bool given_up_ = false;  // it had a runaway, and runs nothing more
 };
 
-class SqlConnections {
+// What one thread of http/sql_threads.h keeps between its requests.
+class SqlSession {
+ public:
+  virtual ~SqlSession() = default;
+  // The next request is of another client.
+  virtual void begin_client() {}
+  // Closes its connections.
+  virtual void rest() = 0;
+  // Whether it waits for the next request of its client, and with an open transaction.
+  [[nodiscard]] virtual bool is_open() const { return false; }
+  [[nodiscard]] virtual bool in_transaction() const { return false; }
+};
+template <class Session>
+std::unique_ptr<SqlSession> make_session(SqlSite site) {
+  return std::make_unique<Session>(site);
+}
+
+class SqlConnections final : public SqlSession {
  public:
   explicit SqlConnections(SqlSite site) : site_(site) {}
 
@@ -94,7 +111,7 @@ class SqlConnections {
   base::Result<SqlConnection*> open(std::string database);
   // Closes those that should not be used again.
   void tidy();
-  void close();
+  void rest() override { open_.clear(); }
 
  private:
   struct Open {

@@ -210,9 +210,10 @@ void Api::execute(const Shared& call, Statement& write) {
 }
 
 void Api::run(const Shared& call) {
-  const base::Status taken =
-      streams_.run(call->body.baton, call->request.caller->sharer(),
-                   [this, call](Stream& stream, const std::string& baton) { return serve(*call, stream, baton); });
+  const base::Status taken = streams_.run(call->body.baton, call->request.caller->sharer(),
+                                          [this, call](SqlSession& session, const std::string& baton) {
+                                            return serve(*call, static_cast<Stream&>(session), baton);
+                                          });
   if (taken) return;
   if (taken.error().code == base::Code::kNotFound) return send_expired(*call->answer, taken.error());
   send_trouble(*call->answer, taken.error());

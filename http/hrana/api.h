@@ -1,5 +1,5 @@
 // Api: the endpoints of Hrana over HTTP, so that libSQL's clients work with a node of ours: /v2/pipeline, /v3/pipeline, /v3/cursor, and the older
-// /v1/execute and /v1/batch; with /db/<name> before them for another database (docs/HTTP.md, "libSQL"). Requests run on http/hrana/streams.h.
+// /v1/execute and /v1/batch; with /db/<name> before them for another database (docs/HTTP.md, "libSQL"). Requests run on http/sql_threads.h.
 #pragma once
 
 #include <memory>
@@ -9,11 +9,11 @@
 #include "exec/scratch.h"
 #include "http/hrana/body.h"
 #include "http/hrana/stream.h"
-#include "http/hrana/streams.h"
 #include "http/refusal.h"
 #include "http/request.h"
 #include "http/routes.h"
 #include "http/sql_readers.h"
+#include "http/sql_threads.h"
 #include "node/node.h"
 
 namespace http::hrana {
@@ -22,7 +22,10 @@ class Api {
  public:
   // All must outlive this object, and this object every answer of the node.
   Api(node::Node& node, exec::Scratch& scratch, SqlReaders& readers, SqlWatch& watch)
-      : node_(node), scratch_(scratch), readers_(readers), streams_(node, watch) {}
+      : node_(node),
+        scratch_(scratch),
+        readers_(readers),
+        streams_({"hql-http-stream", 128, true, make_session<Stream>}, node, watch) {}
 
   void add_routes(Routes& routes);
   // For the same paths behind /db/<name>. False: this is none of them.
@@ -52,7 +55,7 @@ class Api {
   node::Node& node_;
   exec::Scratch& scratch_;
   SqlReaders& readers_;
-  Streams streams_;
+  SqlThreads streams_;
 };
 
 }  // namespace http::hrana

@@ -1,5 +1,5 @@
 // Stream: what one client of libSQL has of a node: a connection through the VFS `hiqlite`, with its transaction, settings and stored SQL.
-// So a client writes through any node as a program on that machine would. http/hrana/streams.h gives it a thread; all calls on that one.
+// So a client writes through any node as a program on that machine would. http/sql_threads.h gives it a thread; all calls on that one.
 #pragma once
 
 #include <cstddef>
@@ -22,7 +22,7 @@
 
 namespace http::hrana {
 
-// How long a write waits for another's transaction. Longer than a stream may stand idle (kIdleMax, http/hrana/streams.h), so that a client which
+// How long a write waits for another's transaction. Longer than a stream may stand idle (kIdleMax, http/sql_threads.h), so that a client which
 // went away in the middle of its transaction costs the others time, but no error.
 inline constexpr base::Micros kWriterPatience = 15 * base::kSecond;
 
@@ -35,7 +35,7 @@ struct Wishes {
   base::Micros time_max = 0;    // for each statement; 0: statement_timeout_ms
 };
 
-class Stream {
+class Stream final : public SqlSession {
  public:
   // In the answer to the present request.
   struct Given {
@@ -53,11 +53,12 @@ class Stream {
   // The client has ended, or is given up: its transaction is rolled back. The connection stays for the same user if nothing is left on it.
   void close();
   // Closes the connection too.
-  void rest();
-  [[nodiscard]] bool is_open() const { return is_open_; }
+  void rest() override;
+  void begin_client() override { close(); }
+  [[nodiscard]] bool is_open() const override { return is_open_; }
 
   // The SQL of the client has not ended its transaction.
-  [[nodiscard]] bool in_transaction() const;
+  [[nodiscard]] bool in_transaction() const override;
   // Of the log: everything up to it can be read here.
   [[nodiscard]] base::Index index() const { return site_.node.applied(); }
   // --- requests, while it is open. `client` is the one who waits: without it, statements end early ---

@@ -1,5 +1,8 @@
-// Streams: the streams of all clients of this node, each on a thread of its own: while one waits for the end of another's transaction, that one
-// still gets its COMMIT. A client names its stream by a baton, which is good for one request. Streams that stand idle are given up.
+// SqlThreads: threads that run SQL of HTTP clients, each with a session of its own, and the queue in front of them. They start when they are
+// needed. A user gets only its share of the threads and of the queue (http/share.h): a statement may never end, and the others must go on.
+//
+// A session that stays open behind its request is a stream. While one waits for the end of another's transaction, that one still gets its
+// COMMIT. A client names its stream by a baton, which is good for one request. Streams that stand idle are given up.
 //
 //   free --first request--> busy --answered--> idle --next request--> busy
 //                             |                  |
@@ -21,39 +24,48 @@
 #include "base/lane.h"
 #include "base/mutex.h"
 #include "base/result.h"
-#include "http/hrana/stream.h"
+#include "http/sql_connection.h"
 #include "node/node.h"
 
-namespace http::hrana {
+namespace http {
 
-inline constexpr std::size_t kStreamsMax = 128;  // each has a thread and a connection: some megabytes at most
 inline constexpr base::Micros kIdleMax =
-    10 * base::kSecond;                           // an open transaction keeps others from writing for so long
-inline constexpr std::size_t kWaitingMax = 1000;  // requests that wait for a stream to become free
+    10 * base::kSecond;  // an open transaction keeps others from writing for so long
 
-class Streams {
+class Account;
+
+class SqlThreads {
  public:
-  // Runs on the thread of the stream. `baton` is for the next request. What it returns is called when the stream may have that: it sends the answer.
-  using Work = std::function<base::Task(Stream& stream, const std::string& baton)>;
+  struct Kind {
+    const char* thread_name;
+    std::size_t threads_max;  // each takes some megabytes at most, with its connections
+    bool has_batons;
+    std::unique_ptr<SqlSession> (*make_session)(SqlSite);
+  };
+  // Runs on the thread of the session. `baton` is for the next request. What it returns, if anything, is called when the session may have that:
+  // it sends the answer.
+  using Work = std::function<base::Task(SqlSession& session, const std::string& baton)>;
 
-  // Both must outlive this object.
-  Streams(node::Node& node, SqlWatch& watch) : node_(node), watch_(watch) {}
-  ~Streams() { stop(INT64_MAX); }
-  Streams(const Streams&) = delete;
-  Streams& operator=(const Streams&) = delete;
+  // `node` and `watch` must outlive this object.
+  SqlThreads(const Kind& kind, node::Node& node, SqlWatch& watch) : kind_(kind), node_(node), watch_(watch) {}
+  ~SqlThreads() { stop(INT64_MAX); }
+  SqlThreads(const SqlThreads&) = delete;
+  SqlThreads& operator=(const SqlThreads&) = delete;
 
-  // Any thread; never waits. `baton` empty: on a closed stream, as soon as there is one. Errors: kNotFound: there is no stream with this baton any
-  // more; kBusy: too many wait; kStopped. `user`: Caller::sharer(); it gets its share of the streams and of the queue (http/share.h).
+  // So much waits that no new request should be taken.
+  [[nodiscard]] bool full(const Account* user);
+  // Any thread; never waits. `baton` empty: on a closed session, as soon as there is one. `user`: Caller::sharer(). Errors: kStopped. With
+  // batons also kNotFound: there is no stream with this baton any more; kBusy: it would have to wait, and the queue is full().
   base::Status run(const std::string& baton, const Account* user, Work work);
-  // Ends what runs, rolls back, closes the connections and joins the threads. Idempotent. False: as for SqlReaders::stop().
+  // Interrupts what runs, drops what waits, rolls back, closes the connections and joins the threads. Idempotent. False: at `deadline` a statement
+  // still runs, inside a function that cannot be interrupted. Then this object, and all that it uses, must stay as long as the process.
   bool stop(base::Micros deadline);
 
  private:
   enum class Begins : std::uint8_t { kYes, kNo };  // a new client
   struct Place {
-    explicit Place(SqlSite site) : stream(site) {}
     std::unique_ptr<base::ThreadLane> lane;
-    Stream stream;  // on the lane
+    std::unique_ptr<SqlSession> session;  // on the lane
     // Under the mutex:
     std::size_t number = 0;
     std::string secret;             // of its next baton; empty: free
@@ -81,6 +93,7 @@ class Streams {
   void look(Place& place);
   [[nodiscard]] bool any_busy() const REQUIRES(mutex_);
 
+  const Kind kind_;
   node::Node& node_;
   SqlWatch& watch_;
   std::atomic<bool> stopping_{false};
@@ -90,4 +103,4 @@ class Streams {
   std::deque<Waiting> waiting_ GUARDED_BY(mutex_);
 };
 
-}  // namespace http::hrana
+}  // namespace http

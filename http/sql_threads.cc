@@ -1,5 +1,5 @@
-// See streams.h. A baton is "<node>.<number of the stream>.<32 random hexadecimal digits>".
-#include "http/hrana/streams.h"
+// See sql_threads.h. A baton is "<node>.<number of the stream>.<32 random hexadecimal digits>".
+#include "http/sql_threads.h"
 
 #include <algorithm>
 #include <array>
@@ -11,8 +11,10 @@
 #include "http/share.h"
 #include "net/crypto.h"
 
-namespace http::hrana {
+namespace http {
 namespace {
+
+constexpr std::size_t kWaitingMax = 1000;  // requests; each holds its statements in memory
 
 base::Result<std::string> new_secret() {
   std::array<std::byte, 16> bytes{};
@@ -22,7 +24,7 @@ base::Result<std::string> new_secret() {
 
 }  // namespace
 
-base::Result<Streams::Place*> Streams::find(const std::string& baton) {
+base::Result<SqlThreads::Place*> SqlThreads::find(const std::string& baton) {
   const std::string node = std::to_string(node_.config().node_id.value);
   if (baton.rfind(node + ".", 0) != 0)
     return base::make_error(base::Code::kNotFound, "this stream is not on node " + node +
@@ -38,7 +40,7 @@ base::Result<Streams::Place*> Streams::find(const std::string& baton) {
                               " s, or the node was restarted; what it had not committed was rolled back, run it again");
 }
 
-bool Streams::has_its_share(const Account* user) const {
+bool SqlThreads::has_its_share(const Account* user) const {
   if (user == nullptr) return false;
   std::size_t held = 0;
   std::size_t used = 0;  // not those of others that only stand idle: they give way
@@ -46,11 +48,11 @@ bool Streams::has_its_share(const Account* user) const {
     if (place->is_held_by(user)) ++held;
     if (place->is_held_by(user) || place->requests > 0 || place->in_transaction) ++used;
   }
-  return has_share(held, used, kStreamsMax);
+  return has_share(held, used, kind_.threads_max);
 }
 
 // The one that was used last: its connection is open. Else a new one; else one that only stands idle.
-Streams::Place* Streams::free_place(const Account* user) {
+SqlThreads::Place* SqlThreads::free_place(const Account* user) {
   const bool only_its_own = has_its_share(user);
   Place* free = nullptr;
   Place* idle = nullptr;
@@ -61,25 +63,33 @@ Streams::Place* Streams::free_place(const Account* user) {
       idle = place.get();
   }
   if (free != nullptr) return free;
-  if (only_its_own || places_.size() >= kStreamsMax) return idle;
-  auto place = std::make_unique<Place>(SqlSite{node_, watch_, stopping_});
+  if (only_its_own || places_.size() >= kind_.threads_max) return idle;
+  auto place = std::make_unique<Place>();
+  place->session = kind_.make_session({node_, watch_, stopping_});
   place->number = places_.size() + 1;
-  place->lane = base::ThreadLane::start("hql-http-stream");
+  place->lane = base::ThreadLane::start(kind_.thread_name);
   places_.push_back(std::move(place));
   return places_.back().get();
 }
 
-base::Status Streams::give(Place& place, Work work, Begins begins) {
-  HQL_ASSIGN(secret, new_secret());
-  place.secret = std::move(secret);
+base::Status SqlThreads::give(Place& place, Work work, Begins begins) {
+  std::string baton;
+  if (kind_.has_batons) {
+    HQL_ASSIGN(secret, new_secret());
+    place.secret = std::move(secret);
+    baton = std::to_string(node_.config().node_id.value) + "." + std::to_string(place.number) + "." + place.secret;
+  }
   ++place.requests;
-  const std::string baton =
-      std::to_string(node_.config().node_id.value) + "." + std::to_string(place.number) + "." + place.secret;
   place.lane->post([this, &place, work = std::move(work), baton, begins] { serve(place, work, baton, begins); });
   return {};
 }
 
-base::Status Streams::run(const std::string& baton, const Account* user, Work work) {
+bool SqlThreads::full(const Account* user) {
+  const base::MutexLock lock(mutex_);
+  return has_share_of_queue(waiting_, user, kWaitingMax);
+}
+
+base::Status SqlThreads::run(const std::string& baton, const Account* user, Work work) {
   const base::MutexLock lock(mutex_);
   if (stopping_) return node_is_stopping();
   if (!baton.empty()) {
@@ -90,7 +100,7 @@ base::Status Streams::run(const std::string& baton, const Account* user, Work wo
     place->user = user;
     return give(*place, std::move(work), Begins::kYes);
   }
-  if (has_share_of_queue(waiting_, user, kWaitingMax))
+  if (kind_.has_batons && has_share_of_queue(waiting_, user, kWaitingMax))
     return base::make_error(base::Code::kBusy, "the streams of this node are busy, and " +
                                                    std::to_string(waiting_.size()) +
                                                    " requests wait for one; nothing was applied, try again later");
@@ -98,28 +108,28 @@ base::Status Streams::run(const std::string& baton, const Account* user, Work wo
   return {};
 }
 
-void Streams::serve(Place& place, const Work& work, const std::string& baton, Begins begins) {
+void SqlThreads::serve(Place& place, const Work& work, const std::string& baton, Begins begins) {
   // No memory: the client sees its connection end, and the node goes on.
   const auto guarded = [&place](const base::Task& task) {
     try {
       task();
     } catch (const std::exception& error) {
-      base::log_warn(std::string("http: a stream was given up: ") + error.what());
-      place.stream.rest();
+      base::log_warn(std::string("http: a request was given up: ") + error.what());
+      place.session->rest();
     }
   };
   base::Task answer;
   guarded([&] {
-    if (begins == Begins::kYes) place.stream.close();
+    if (begins == Begins::kYes) place.session->begin_client();
     answer = work(place.stream, baton);
   });
   ended(place);
   if (answer) guarded(answer);
 }
 
-void Streams::ended(Place& place) {
-  const bool is_open = place.stream.is_open();
-  const bool in_transaction = place.stream.in_transaction();
+void SqlThreads::ended(Place& place) {
+  const bool is_open = place.session->is_open();
+  const bool in_transaction = place.session->in_transaction();
   const base::MutexLock lock(mutex_);
   --place.requests;
   one_ended_.notify_all();
@@ -128,11 +138,11 @@ void Streams::ended(Place& place) {
   place.idle_since = node_.now();
   if (place.requests > 0) return;
   if (!in_transaction) serve_waiting(place);
-  if (!std::exchange(place.watched, true))
+  if (kind_.has_batons && !std::exchange(place.watched, true))
     place.lane->post_at(place.idle_since + kIdleMax, [this, &place] { look(place); });
 }
 
-void Streams::serve_waiting(Place& place) {
+void SqlThreads::serve_waiting(Place& place) {
   auto next = waiting_.begin();
   while (next != waiting_.end() && !place.is_held_by(next->user) && has_its_share(next->user)) ++next;
   if (stopping_ || next == waiting_.end()) return;
@@ -143,7 +153,7 @@ void Streams::serve_waiting(Place& place) {
       give(place, std::move(work), Begins::kYes));  // without random numbers, the client is told to come again
 }
 
-void Streams::look(Place& place) {
+void SqlThreads::look(Place& place) {
   {
     const base::MutexLock lock(mutex_);
     place.watched = false;
@@ -157,16 +167,16 @@ void Streams::look(Place& place) {
     place.secret.clear();
     place.in_transaction = false;
   }
-  place.stream.rest();
+  place.session->rest();
   const base::MutexLock lock(mutex_);
   if (place.requests == 0) serve_waiting(place);
 }
 
-bool Streams::any_busy() const {
+bool SqlThreads::any_busy() const {
   return std::any_of(places_.begin(), places_.end(), [](const auto& place) { return place->requests > 0; });
 }
 
-bool Streams::stop(base::Micros deadline) {
+bool SqlThreads::stop(base::Micros deadline) {
   std::vector<std::unique_ptr<Place>> places;
   std::deque<Waiting> dropped;
   {
@@ -178,10 +188,10 @@ bool Streams::stop(base::Micros deadline) {
     places.swap(places_);
   }
   for (const auto& place : places) {
-    place->lane->post([&place] { place->stream.rest(); });
+    place->lane->post([&place] { place->session->rest(); });
     place->lane->stop();
   }
   return true;
 }
 
-}  // namespace http::hrana
+}  // namespace http
