@@ -6,31 +6,22 @@
 #include <map>
 #include <utility>
 
+#include "base/json_writer.h"
 #include "base/sqlite.h"
 #include "base/utc_time.h"
-#include "exec/json.h"
 
 namespace changes {
 namespace {
 
-void append_row_values(std::string& out, const char* name, const Row& row) {
-  out += ",\"";
-  out += name;
-  out += "\":";
+void write_values(base::JsonWriter& out, const std::string& name, const Row& row) {
+  out.key(name);
   if (row.values.empty()) {  // too large
-    out += "null,\"";
-    out += name;
-    out += "_bytes\":" + std::to_string(row.size);
+    out.null().key(name + "_bytes").number(row.size);
     return;
   }
-  out += '{';
-  for (std::size_t i = 0; i < row.values.size(); ++i) {
-    if (i > 0) out += ',';
-    exec::append_text(out, row.table->columns[i].name);
-    out += ':';
-    exec::append_value(out, row.values[i]);
-  }
-  out += '}';
+  out.begin_object();
+  for (std::size_t i = 0; i < row.values.size(); ++i) out.key(row.table->columns[i].name).value(row.values[i]);
+  out.end_object();
 }
 
 void add_item(Event& event, std::vector<EventItem>& items, EventItem item) {
@@ -38,17 +29,11 @@ void add_item(Event& event, std::vector<EventItem>& items, EventItem item) {
   items.push_back(std::move(item));
 }
 
-void append_items(std::string& out, const char* name, const std::vector<EventItem>& items, const TableNames& tables) {
-  out += ",\"";
-  out += name;
-  out += "\":[";
-  bool first = true;
-  for (const EventItem& item : items) {
-    if (!tables.empty() && tables.count(item.table) == 0) continue;
-    if (!std::exchange(first, false)) out += ',';
-    out += item.json;
-  }
-  out += ']';
+void write_items(base::JsonWriter& out, const std::vector<EventItem>& items, const TableNames& tables) {
+  out.begin_array();
+  for (const EventItem& item : items)
+    if (tables.empty() || tables.count(item.table) != 0) out.raw(item.json);
+  out.end_array();
 }
 
 }  // namespace
@@ -56,14 +41,13 @@ void append_items(std::string& out, const char* name, const std::vector<EventIte
 void add_row(Event& event, const RowChange& change) {
   constexpr const char* kOps[] = {"insert", "update", "delete"};
   const Row& any = change.after ? *change.after : *change.before;
-  EventItem item{any.table->name, "{\"table\":"};
-  exec::append_text(item.json, any.table->name);
-  item.json += std::string(",\"op\":\"") + kOps[static_cast<std::size_t>(change.op)] + '"';
-  if (change.rowid) item.json += ",\"rowid\":" + std::to_string(*change.rowid);
-  if (change.before) append_row_values(item.json, "before", *change.before);
-  if (change.after) append_row_values(item.json, "after", *change.after);
-  item.json += '}';
-  add_item(event, event.rows, std::move(item));
+  base::JsonText json;
+  json.begin_object().key("table").text(any.table->name).key("op").text(kOps[static_cast<std::size_t>(change.op)]);
+  if (change.rowid) json.key("rowid").number(*change.rowid);
+  if (change.before) write_values(json, "before", *change.before);
+  if (change.after) write_values(json, "after", *change.after);
+  json.end_object();
+  add_item(event, event.rows, {any.table->name, json.take()});
 }
 
 void add_schema(Event& event, const std::vector<SchemaObject>& before, const std::vector<SchemaObject>& after) {
@@ -78,22 +62,12 @@ void add_schema(Event& event, const std::vector<SchemaObject>& before, const std
     const auto& [was, is] = versions;
     if (was != nullptr && is != nullptr && *was == *is) continue;
     const SchemaObject& any = is != nullptr ? *is : *was;
-    EventItem item{any.table, "{\"type\":"};
-    exec::append_text(item.json, any.type);
-    item.json += ",\"name\":";
-    exec::append_text(item.json, any.name);
-    item.json += ",\"table\":";
-    exec::append_text(item.json, any.table);
-    if (was != nullptr) {
-      item.json += ",\"before\":";
-      exec::append_text(item.json, was->sql);
-    }
-    if (is != nullptr) {
-      item.json += ",\"after\":";
-      exec::append_text(item.json, is->sql);
-    }
-    item.json += '}';
-    add_item(event, event.schema, std::move(item));
+    base::JsonText json;
+    json.begin_object().key("type").text(any.type).key("name").text(any.name).key("table").text(any.table);
+    if (was != nullptr) json.key("before").text(was->sql);
+    if (is != nullptr) json.key("after").text(is->sql);
+    json.end_object();
+    add_item(event, event.schema, {any.table, json.take()});
   }
 }
 
@@ -108,20 +82,21 @@ bool concerns(const Event& event, const TableNames& tables) {
 }
 
 std::string to_json(const Event& event, const std::string& database, const TableNames& tables) {
-  std::string out =
-      "{\"index\":" + std::to_string(event.index.value) + ",\"time\":\"" + base::time_text(event.time) + "\",\"db\":";
-  out.reserve(event.size + 200);
-  exec::append_text(out, database);
-  if (!event.schema.empty()) append_items(out, "schema", event.schema, tables);
-  if (!event.rows.empty() || event.schema.empty()) append_items(out, "changes", event.rows, tables);
-  if (!event.reset.empty()) {
-    out += ",\"reset\":";
-    exec::append_text(out, event.reset);
-  }
-  if (event.part > 1 || event.more) out += ",\"part\":" + std::to_string(event.part);
-  if (event.more) out += ",\"more\":true";
-  out += '}';
-  return out;
+  base::JsonText out;
+  out.begin_object()
+      .key("index")
+      .number(event.index.value)
+      .key("time")
+      .text(base::time_text(event.time))
+      .key("db")
+      .text(database);
+  if (!event.schema.empty()) write_items(out.key("schema"), event.schema, tables);
+  if (!event.rows.empty() || event.schema.empty()) write_items(out.key("changes"), event.rows, tables);
+  if (!event.reset.empty()) out.key("reset").text(event.reset);
+  if (event.part > 1 || event.more) out.key("part").number(event.part);
+  if (event.more) out.key("more").boolean(true);
+  out.end_object();
+  return out.take();
 }
 
 }  // namespace changes

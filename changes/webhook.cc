@@ -12,11 +12,11 @@
 #include "backup/answer.h"
 #include "base/check.h"
 #include "base/hex.h"
+#include "base/json_writer.h"
 #include "base/log.h"
 #include "base/posix_env.h"
 #include "cache/answers.h"
 #include "changes/followed.h"
-#include "exec/json.h"
 
 namespace changes {
 
@@ -192,11 +192,11 @@ void Webhook::turn() {
   // Before the first request: if this node dies in it, the next leader must not begin later.
   if (!remembered_ && batch.begun && !remember(batch.begun)) return leave();
   if (!batch.events.empty()) {
-    std::string body = "{\"db\":";
-    exec::append_text(body, settings_.database);
-    body += ",\"events\":[";
-    for (std::size_t i = 0; i < batch.events.size(); ++i) body += (i > 0 ? "," : "") + batch.events[i];
-    body += "]}";
+    base::JsonText json;
+    json.begin_object().key("db").text(settings_.database).key("events").begin_array();
+    for (const std::string& event : batch.events) json.raw(event);
+    json.end_array().end_object();
+    const std::string body = json.take();
     if (!post_until_taken(body)) return leave();  // what was in the batch comes again
   }
   const bool due = !batch.events.empty() || now() - remembered_at_ > kIdleRemembered;
@@ -230,11 +230,17 @@ void Webhook::report_loss(const Gap& gap) {
                            " of the log could not be posted: the log was compacted (log_keep, free space)";
   node_.note("webhook", what);
   base::log_warn("webhook: " + what);
-  std::string body = "{\"db\":";
-  exec::append_text(body, settings_.database);
-  body += ",\"events\":[],\"lost\":{\"after\":" + std::to_string(remembered_.value) +
-          ",\"until\":" + std::to_string(gap.from.value) + "}}";
-  if (post_until_taken(body)) remember(gap.from);
+  base::JsonText body;
+  body.begin_object()
+      .key("db")
+      .text(settings_.database)
+      .key("events")
+      .begin_array()
+      .end_array()
+      .key("lost")
+      .begin_object();
+  body.key("after").number(remembered_.value).key("until").number(gap.from.value).end_object().end_object();
+  if (post_until_taken(body.take())) remember(gap.from);
 }
 
 // False: this node leads no more, or stops. Then the position stays, and who leads next posts it.

@@ -41,14 +41,15 @@ base::Result<std::optional<std::string>> exec_here(const node::Config& config, c
   // The leader tells what is wrong with the others.
   if (!statement || !calls || sqlite3_stmt_readonly(statement->get()) == 0 || !exec::bind_all(statement->get(), source))
     return not_here;
-  std::string rows;
+  base::JsonText rows;
+  rows.begin_array();
   const auto ran = sandbox.run(statement->get(), [&] {
-    if (!rows.empty()) rows += ',';
-    exec::append_row(rows, statement->get());
+    exec::write_row(rows, statement->get());
     return base::ok();
   });
   if (!ran) return restore_code(ran.error());
-  return std::optional("[" + rows + "]");
+  rows.end_array();
+  return std::optional(rows.take());
 }
 
 }  // namespace cli

@@ -1,10 +1,9 @@
 // See json.h.
 #include "exec/json.h"
 
-#include <algorithm>
-#include <cmath>
 #include <nlohmann/json.hpp>
 
+#include "base/base64.h"
 #include "base/json.h"
 
 namespace exec {
@@ -33,73 +32,27 @@ base::Result<Value> value_of(const Json& json, const std::string& where) {
 
 }  // namespace
 
-void append_text(std::string& out, std::string_view text) {
-  // Text that needs no escape, as nearly all is, is taken as it is.
-  const bool plain = std::none_of(text.begin(), text.end(), [](char letter) {
-    const auto code = static_cast<unsigned char>(letter);
-    return code < 0x20 || code >= 0x7f || letter == '"' || letter == '\\';
-  });
-  if (plain) {
-    out += '"';
-    out += text;
-    out += '"';
-    return;
-  }
-  out += base::json_string(text);
-}
-
-std::string_view whole_characters(std::string_view text, std::size_t size_max) {
-  if (text.size() <= size_max) return text;
-  for (std::size_t end = size_max; end + 4 > size_max; --end)
-    if ((static_cast<unsigned char>(text[end]) & 0xc0) != 0x80) return text.substr(0, end);
-  return text.substr(0, size_max);  // no UTF-8
-}
-
-void append_value(std::string& out, const Value& value) {
-  if (const auto* integer = std::get_if<std::int64_t>(&value)) {
-    out += std::to_string(*integer);
-  } else if (const auto* real = std::get_if<double>(&value); real != nullptr && std::isfinite(*real)) {
-    out += base::json_number(*real);
-  } else if (const auto* text = std::get_if<std::string>(&value)) {
-    append_text(out, *text);
-  } else if (const auto* blob = std::get_if<Blob>(&value)) {
-    out += "{\"$blob\":\"" + base::base64(blob->bytes) + "\"}";
-  } else {
-    out += "null";
-  }
-}
-
-void append_row(std::string& out, sqlite3_stmt* statement) {
-  out += '{';
-  const int count = sqlite3_column_count(statement);
-  for (int i = 0; i < count; ++i) {
-    if (i > 0) out += ',';
-    const char* name = sqlite3_column_name(statement, i);
-    append_text(out, name != nullptr ? name : "");
-    out += ':';
-    switch (sqlite3_column_type(statement, i)) {
-      case SQLITE_INTEGER:
-        out += std::to_string(sqlite3_column_int64(statement, i));
-        break;
-      case SQLITE_FLOAT:
-        out += base::json_number(sqlite3_column_double(statement, i));
-        break;
-      case SQLITE_TEXT: {
-        const auto* text = reinterpret_cast<const char*>(sqlite3_column_text(statement, i));
-        append_text(out, {text, static_cast<std::size_t>(sqlite3_column_bytes(statement, i))});
-        break;
-      }
-      case SQLITE_BLOB: {
-        const auto* data = static_cast<const std::byte*>(sqlite3_column_blob(statement, i));
-        const auto size = static_cast<std::size_t>(sqlite3_column_bytes(statement, i));
-        out += "{\"$blob\":\"" + base::base64({data, size}) + "\"}";
-        break;
-      }
-      default:
-        out += "null";
+void write_row(base::JsonWriter& out, sqlite3_stmt* statement) {
+  out.begin_object();
+  for (int i = 0, count = sqlite3_column_count(statement); i < count; ++i) {
+    const char* const name = sqlite3_column_name(statement, i);
+    out.key(name != nullptr ? name : "");
+    const int type = sqlite3_column_type(statement, i);
+    if (type == SQLITE_INTEGER) {
+      out.number(sqlite3_column_int64(statement, i));
+    } else if (type == SQLITE_FLOAT) {
+      out.value(sqlite3_column_double(statement, i));
+    } else if (type == SQLITE_NULL) {
+      out.null();
+    } else {
+      const void* const data =
+          type == SQLITE_TEXT ? sqlite3_column_text(statement, i) : sqlite3_column_blob(statement, i);
+      const std::string_view bytes(static_cast<const char*>(data),
+                                   static_cast<std::size_t>(sqlite3_column_bytes(statement, i)));
+      type == SQLITE_TEXT ? out.text(bytes) : out.blob(bytes);
     }
   }
-  out += '}';
+  out.end_object();
 }
 
 base::Result<std::vector<Statement>> statements_of_json(const std::string& text) {
@@ -131,7 +84,7 @@ base::Result<std::vector<Statement>> statements_of_json(const std::string& text)
 base::Result<std::vector<Value>> parameters_of_json(const std::string& text, const std::string& what) {
   HQL_ASSIGN(json, base::read_json(text, what));
   if (!json.is_array())
-    return argument(what + ": \"" + std::string(whole_characters(text, 200)) +
+    return argument(what + ": \"" + std::string(base::whole_characters(text, 200)) +
                     "\" is no JSON array, such as '[7, \"text\"]'");
   std::vector<Value> parameters;
   for (const Json& item : json) {

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include "exec/json.h"
+#include "base/json_writer.h"
 
 namespace exec {
 
@@ -143,7 +143,7 @@ std::size_t json_size_of(const std::vector<Cell>& cells) {
 base::Error error_of(sqlite3* db) {
   constexpr std::size_t kMessageMax = 2000;
   const std::string_view message = sqlite3_errmsg(db);
-  base::Error error = base::make_error(base::Code::kSql, std::string(whole_characters(message, kMessageMax)) +
+  base::Error error = base::make_error(base::Code::kSql, std::string(base::whole_characters(message, kMessageMax)) +
                                                              (message.size() > kMessageMax ? "..." : ""));
   error.sqlite_code = sqlite3_extended_errcode(db);
   if ((error.sqlite_code & 0xff) == SQLITE_NOMEM)

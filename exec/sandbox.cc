@@ -4,8 +4,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/json_writer.h"
 #include "base/posix_env.h"
-#include "exec/json.h"
 #include "exec/leftovers.h"
 #include "exec/rows.h"
 #include "exec/sql_outline.h"
@@ -147,7 +147,7 @@ base::Result<base::Compiled> Sandbox::prepare(const std::string& sql, unsigned f
   several_ = true;
   return base::make_error(
       base::Code::kArgument,
-      "one statement expected, more follow at \"" + std::string(whole_characters(rest, 40)) +
+      "one statement expected, more follow at \"" + std::string(base::whole_characters(rest, 40)) +
           "\": " + (policy_.how == Confined::kForwarded ? "use hql_batch or hql_txn" : "send each by itself"));
 }
 

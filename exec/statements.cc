@@ -175,20 +175,35 @@ base::Status Statements::run_control(const Control& control, sqlite3_stmt* state
   return applied;
 }
 
-base::Status Statements::run_statement(sqlite3_stmt* statement, const Statement& source, std::string* rows,
-                                       Answer& answer) {
-  if (rows == nullptr) return step_all(statement, source, {}, answer);
-  std::string list = "[";
+// Writes its rows as an array.
+base::Status Statements::run_for_rows(sqlite3_stmt* statement, const Statement& source, base::JsonText& rows,
+                                      Answer& answer) {
   std::vector<Cell> cells;
   const auto add = [&] {
     read_row(statement, cells);
     if (json_size_of(cells) > kRowsMax) return false;
-    if (list.size() > 1) list += ',';
-    append_row(list, statement);
-    return answer_size_ + list.size() <= kRowsMax;
+    write_row(rows, statement);
+    return answer_size_ + rows.size() <= kRowsMax;
   };
+  rows.begin_array();
   HQL_TRY(step_all(statement, source, add, answer));
-  *rows = list + "]";
+  rows.end_array();
+  return {};
+}
+
+// One of several statements: writes what it has done as an object, and counts that in `answer`.
+base::Status Statements::run_listed(sqlite3_stmt* statement, const Statement& source, base::JsonText& list,
+                                    Answer& answer) {
+  answer_size_ = list.size();
+  const bool with_rows = sqlite3_column_count(statement) > 0;
+  Answer one;
+  base::JsonText rows;
+  HQL_TRY(with_rows ? run_for_rows(statement, source, rows, one) : step_all(statement, source, {}, one));
+  list.begin_object().key("rows_changed").number(one.rows_changed).key("last_rowid").number(one.last_rowid);
+  if (with_rows) list.key("rows").raw(rows.take());
+  list.end_object();
+  answer.rows_changed += one.rows_changed;
+  answer.last_rowid = one.last_rowid;
   return {};
 }
 
@@ -197,7 +212,8 @@ base::Status Statements::run_script(const std::string& script, RequestKind kind,
   HQL_TRY(refresh_schema());
   text_ = Text::kScript;
   const char* at = script.c_str();
-  answer.json = "[";
+  base::JsonText list;
+  list.begin_array();
   for (const char* const end = at + script.size(); !is_blank({at, end});) {
     HQL_TRY(sandbox_.may_go_on());
     if (const char* const behind = kind == RequestKind::kDump ? without_dump_pragma({at, end}).data() : at;
@@ -205,27 +221,17 @@ base::Status Statements::run_script(const std::string& script, RequestKind kind,
       at = behind;
       continue;
     }
-    answer_size_ = answer.json.size();
     asked_.reset();
     HQL_ASSIGN(statement, sandbox_.next(at));
     if (!statement) continue;
-    Answer one;
-    std::string rows;
-    const bool returns = sqlite3_column_count(statement.get()) > 0;
-    HQL_TRY(run_statement(statement.get(), {}, returns ? &rows : nullptr, one));
+    HQL_TRY(run_listed(statement.get(), {}, list, answer));
     if (kind == RequestKind::kDump && asked_ && asked_->verb == Control::Verb::kRollback)
       return base::make_error(base::Code::kRefused,
                               "the text has a ROLLBACK, as a dump has that failed while it was written; make the dump "
                               "again; nothing was changed");
-    if (answer.json.size() > 1) answer.json += ',';
-    answer.json +=
-        "{\"rows_changed\":" + std::to_string(one.rows_changed) + ",\"last_rowid\":" + std::to_string(one.last_rowid);
-    if (returns) answer.json += ",\"rows\":" + rows;
-    answer.json += "}";
-    answer.rows_changed += one.rows_changed;
-    answer.last_rowid = one.last_rowid;
   }
-  answer.json += "]";
+  list.end_array();
+  answer.json = list.take();
   return {};
 }
 
@@ -258,27 +264,22 @@ base::Result<Answer> Statements::run_request(const Request& request) {
   }
   if (request.kind == RequestKind::kEach || request.kind == RequestKind::kAll) return run_for_results(request);
   const bool many = request.kind == RequestKind::kTransaction;
-  if (many) answer.json = "[";
-  for (std::size_t i = 0; i < request.statements.size(); ++i) {
-    const Statement& source = request.statements[i];
+  base::JsonText json;
+  if (many) json.begin_array();
+  for (const Statement& source : request.statements) {
     HQL_TRY(sandbox_.may_go_on());
-    answer_size_ = answer.json.size();
     HQL_ASSIGN(statement, prepare(source.sql));
-    Answer one;
-    std::string rows;
-    const bool wants_rows = returns_rows(request) && sqlite3_column_count(statement) > 0;
-    HQL_TRY(run_statement(statement, source, wants_rows ? &rows : nullptr, one));
-    answer.rows_changed += one.rows_changed;
-    answer.last_rowid = one.last_rowid;
-    if (request.kind == RequestKind::kReturning) answer.json = rows.empty() ? "[]" : rows;
-    if (!many) continue;
-    if (i > 0) answer.json += ',';
-    answer.json +=
-        "{\"rows_changed\":" + std::to_string(one.rows_changed) + ",\"last_rowid\":" + std::to_string(one.last_rowid);
-    if (wants_rows) answer.json += ",\"rows\":" + rows;
-    answer.json += "}";
+    if (many) {
+      HQL_TRY(run_listed(statement, source, json, answer));
+    } else if (request.kind == RequestKind::kReturning) {
+      json.rewind(0);
+      HQL_TRY(run_for_rows(statement, source, json, answer));
+    } else {
+      HQL_TRY(step_all(statement, source, {}, answer));
+    }
   }
-  if (many) answer.json += "]";
+  if (many) json.end_array();
+  answer.json = json.take();
   return answer;
 }
 
@@ -324,7 +325,7 @@ base::Status Statements::run_one(const Statement& source, ColumnNames names, Res
   const auto statement = prepare(source.sql);
   if (!statement) {
     if (!several_ || !source.params.empty()) return statement.error();
-    answer_size_ = 0;  // a script in one text: only what it has changed is told
+    // A script in one text: only what it has changed is told.
     return run_script(source.sql, RequestKind::kBatch, answer);
   }
   if (sqlite3_column_count(*statement) == 0) return step_all(*statement, source, {}, answer);

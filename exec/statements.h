@@ -10,6 +10,7 @@
 #include <string>
 #include <unordered_map>
 
+#include "base/json_writer.h"
 #include "base/result.h"
 #include "exec/leftovers.h"
 #include "exec/request.h"
@@ -58,7 +59,8 @@ class Statements {
   base::Result<Answer> run_request(const Request& request);
   base::Status refresh_schema();
   base::Result<sqlite3_stmt*> prepare(const std::string& sql);
-  base::Status run_statement(sqlite3_stmt* statement, const Statement& source, std::string* rows, Answer& answer);
+  base::Status run_for_rows(sqlite3_stmt* statement, const Statement& source, base::JsonText& rows, Answer& answer);
+  base::Status run_listed(sqlite3_stmt* statement, const Statement& source, base::JsonText& list, Answer& answer);
   // `on_row` is called for each row and may be empty. kTooLarge when it returns false.
   base::Status step_all(sqlite3_stmt* statement, const Statement& source, const std::function<bool()>& on_row,
                         Answer& answer);

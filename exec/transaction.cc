@@ -4,7 +4,7 @@
 #include <string_view>
 #include <utility>
 
-#include "exec/json.h"
+#include "base/json_writer.h"
 #include "exec/rows.h"
 
 namespace exec {
@@ -101,7 +101,7 @@ base::Result<std::size_t> Transaction::level_of(const std::string& name) const {
     const std::optional<std::string>& each = levels_[level];
     if (each && sqlite3_stricmp(each->c_str(), name.c_str()) == 0) return level;
   }
-  return statement_error("no such savepoint: " + std::string(whole_characters(name, kShownMax)));
+  return statement_error("no such savepoint: " + std::string(base::whole_characters(name, kShownMax)));
 }
 
 }  // namespace exec

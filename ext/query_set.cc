@@ -64,9 +64,9 @@ class QueryRows final : public TableRows {
     if (column == 0) return sqlite3_result_int64(context, number_);
     if (column > 1) return give_text(context, call_.text(column - 2));
     if (!statement_) return give_text(context, fetched_.substr(begin_, end_ - begin_));
-    std::string row;
-    exec::append_row(row, statement_.get());
-    give_text(context, row);
+    base::JsonText row;
+    exec::write_row(row, statement_.get());
+    give_text(context, row.take());
   }
 
  private:

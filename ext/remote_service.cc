@@ -76,19 +76,19 @@ class Rows final : public exec::ResultSink {
   bool row(const std::vector<exec::Cell>& cells) override {
     too_large_ = exec::json_size_of(cells) > kRowsSizeMax;
     if (too_large_) return false;
-    exec::append_row(text_, statement_);
-    text_ += '\n';
+    exec::write_row(text_, statement_);
+    text_.end_line();
     too_large_ = text_.size() > kRowsSizeMax;
     return !too_large_;
   }
   void done(const exec::Done&) override {}
   void failed(const std::string&) override {}
-  [[nodiscard]] const std::string& text() const { return text_; }
+  std::string take() { return text_.take(); }
   [[nodiscard]] bool too_large() const { return too_large_; }
 
  private:
   sqlite3_stmt* const statement_;
-  std::string text_;
+  base::JsonText text_;
   bool too_large_ = false;
 };
 
@@ -108,7 +108,7 @@ Result<Bytes> read(http::SqlConnections& connections, const Call& call, const ex
       return base::make_error(Code::kTooLarge,
                               "the rows have more than 32 MiB as JSON; read them in parts, with LIMIT and a condition");
     if (!ran) return ran.error();
-    return base::copy_of(base::view_of(rows.text()));
+    return base::copy_of(base::view_of(rows.take()));
   };
   auto result = run();
   connection->end_turn();

@@ -7,9 +7,9 @@
 #include <nlohmann/json.hpp>
 
 #include "base/json.h"
+#include "base/json_writer.h"
 #include "base/sqlite.h"
 #include "cache/answers.h"
-#include "exec/json.h"
 
 namespace ext {
 namespace {
@@ -83,13 +83,19 @@ void check_lock(node::Node& node, const Call& call, Answered done) {
 }
 
 std::string json_of(const node::Delivery& delivery) {
-  std::string json = "{\"topic\":";
-  exec::append_text(json, delivery.topic);
-  if (delivery.message == nullptr) return json + ",\"lost\":" + std::to_string(delivery.lost) + "}";
-  json += ",\"number\":" + std::to_string(delivery.message->position) +
-          ",\"index\":" + std::to_string(delivery.message->index.value) + ",\"payload\":";
-  exec::append_value(json, delivery.message->payload);
-  return json + "}";
+  base::JsonText json;
+  json.begin_object().key("topic").text(delivery.topic);
+  if (const auto& message = delivery.message)
+    json.key("number")
+        .number(message->position)
+        .key("index")
+        .number(message->index.value)
+        .key("payload")
+        .value(message->payload);
+  else
+    json.key("lost").number(delivery.lost);
+  json.end_object();
+  return json.take();
 }
 
 void poll(node::Node& node, std::uint64_t asker, const Call& call, Answered done) {

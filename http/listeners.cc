@@ -6,8 +6,8 @@
 #include <variant>
 #include <vector>
 
+#include "base/json_writer.h"
 #include "base/posix_env.h"
-#include "exec/json.h"
 #include "http/caller.h"
 #include "http/reply.h"
 
@@ -28,17 +28,17 @@ std::string cut(const std::string& text, std::size_t size) {
 
 std::string json_of(const cache::Message& message) {
   base::Value payload = message.payload;
-  std::string more;
-  if (const std::size_t size = base::size_of(payload); size > Listeners::kPayloadMax) {
-    more = ",\"bytes\":" + std::to_string(size);
+  const std::size_t size = base::size_of(payload);
+  if (size > Listeners::kPayloadMax) {
     if (auto* const text = std::get_if<std::string>(&payload)) *text = cut(*text, Listeners::kPayloadMax);
     if (auto* const blob = std::get_if<base::Blob>(&payload)) blob->bytes.resize(Listeners::kPayloadMax);
   }
-  std::string json = "{\"number\":" + std::to_string(message.position) +
-                     ",\"time_ms\":" + std::to_string(base::posix_env().wall_clock() / base::kMillisecond) +
-                     ",\"payload\":";
-  exec::append_value(json, payload);
-  return json + more + "}";
+  base::JsonText json;
+  json.begin_object().key("number").number(message.position);
+  json.key("time_ms").number(base::posix_env().wall_clock() / base::kMillisecond).key("payload").value(payload);
+  if (size > Listeners::kPayloadMax) json.key("bytes").number(size);
+  json.end_object();
+  return json.take();
 }
 
 }  // namespace

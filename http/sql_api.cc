@@ -208,7 +208,8 @@ void SqlApi::answer_write(const Shared& call, const base::Result<node::ExecuteRe
     Summary summary;
     const bool good = status && exec::read_results(answer.json, summary) && !summary.has_failed;
     if (good) {
-      output.add("{\"results\":[],\"sequence_number\":" + std::to_string(next_sequence(node_.now())) + "}");
+      output.begin_object().key("results").begin_array().end_array();
+      output.key("sequence_number").number(next_sequence(node_.now())).end_object();
       return output.end();
     }
   }

@@ -1,14 +1,11 @@
 // See sql_output.h.
 #include "http/sql_output.h"
 
-#include "exec/json.h"
-
 namespace http {
 namespace {
 
 constexpr std::size_t kPart = std::size_t{64} << 10;
-constexpr std::size_t kPiece = std::size_t{48} << 10;  // of a value; base64 takes three bytes at a time
-constexpr std::size_t kIndent = 4;                     // as rqlite has it
+constexpr std::size_t kIndent = 4;  // as rqlite has it
 
 }  // namespace
 
@@ -18,28 +15,6 @@ void SqlOutput::add(std::string_view json) {
   else
     for (const char letter : json) add_pretty(letter);
   if (flow_ == Flow::kWaits && text_.size() >= kPart) flow();
-}
-
-void SqlOutput::add_text(std::string_view text) {
-  std::size_t skipped = 0;  // only the first piece keeps its opening quote, and only the last one its closing quote
-  do {
-    const std::string_view piece = exec::whole_characters(text, kPiece);
-    text.remove_prefix(piece.size());
-    piece_.clear();
-    exec::append_text(piece_, piece);
-    if (!text.empty()) piece_.pop_back();
-    add(std::string_view(piece_).substr(std::exchange(skipped, 1)));
-  } while (!text.empty() && wanted_);
-}
-
-void SqlOutput::add_base64(std::string_view bytes, Padding padding) {
-  add("\"");
-  for (std::size_t at = 0; at < bytes.size() && wanted_; at += kPiece) {
-    std::string encoded = base::base64(base::view_of(bytes.substr(at, kPiece)));
-    while (padding == Padding::kWithout && encoded.back() == '=') encoded.pop_back();
-    add(encoded);
-  }
-  add("\"");
 }
 
 void SqlOutput::new_line() {

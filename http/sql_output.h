@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/json_writer.h"
 #include "http/reply.h"
 #include "http/request.h"
 
@@ -16,29 +17,24 @@ namespace http {
 
 enum class Layout : std::uint8_t { kCompact, kPretty };
 
-class SqlOutput {
+class SqlOutput final : public base::JsonWriter {
  public:
   // kWaits: each call may send what has come together, and wait for the client then. So never on a loop.
   enum class Flow : std::uint8_t { kWaits, kNever };
   SqlOutput(std::shared_ptr<Answer> answer, Layout layout, Flow flow, const char* content_type = kJson)
       : answer_(std::move(answer)), layout_(layout), flow_(flow), content_type_(content_type) {}
 
-  // Appends a part of the JSON text.
-  void add(std::string_view json);
-  // These append one JSON string, piece by piece.
-  void add_text(std::string_view text);
-  enum class Padding : std::uint8_t { kWith, kWithout };
-  void add_base64(std::string_view bytes, Padding padding);
   // Sends the rest.
   void end();
   // False: the client had gone when the last part was sent. Cheaper than gone().
-  [[nodiscard]] bool wanted() const { return wanted_; }
+  [[nodiscard]] bool wanted() const override { return wanted_; }
   // Of all that was added, in bytes.
   [[nodiscard]] std::size_t size() const { return flown_ + text_.size(); }
   [[nodiscard]] bool gone() const { return answer_->gone(); }
   [[nodiscard]] Answer& answer() const { return *answer_; }
 
  private:
+  void add(std::string_view json) override;
   void flow();
   void add_pretty(char letter);
   void new_line();
@@ -49,7 +45,6 @@ class SqlOutput {
   const char* const content_type_;
   std::string text_;
   std::size_t flown_ = 0;  // bytes that text_ has had before
-  std::string piece_;      // of add_text(), which reuses its memory
   bool begun_ = false;
   bool wanted_ = true;
   // kPretty: where in the JSON the last letter was.

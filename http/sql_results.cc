@@ -5,25 +5,11 @@
 //   {"error":"..."}   also behind rows that came before the error
 #include "http/sql_results.h"
 
-#include <charconv>
-#include <cmath>
-
-#include "exec/json.h"
+#include "base/sqlite.h"
 #include "http/sql_time.h"
 
 namespace http {
 namespace {
-
-using exec::append_text;
-
-void append_real(std::string& out, double number) {
-  char text[32];
-  const auto end = std::to_chars(text, text + sizeof text, number);
-  if (std::isfinite(number))
-    out.append(text, end.ptr);
-  else
-    out += "null";  // JSON has no infinity
-}
 
 // The type of an expression is that of its value in the first row.
 std::string type_of(const exec::Cell& cell) {
@@ -54,12 +40,7 @@ bool is_text(const std::string& type) {
 }  // namespace
 
 SqlResults::SqlResults(SqlOutput& output, const SqlOptions& options) : output_(output), options_(options) {
-  output_.add("{\"results\":[");
-}
-
-void SqlResults::next() {
-  if (!first_) output_.add(",");
-  first_ = false;
+  output_.begin_object().key("results").begin_array();
 }
 
 void SqlResults::columns(const std::vector<exec::Column>& columns) {
@@ -72,125 +53,95 @@ void SqlResults::columns(const std::vector<exec::Column>& columns) {
 }
 
 void SqlResults::begin_rows(const std::vector<exec::Cell>* first) {
-  next();
-  std::string types;
-  std::string names;
+  const bool associative = options_.associative;
+  output_.begin_object();
+  if (!associative) {
+    output_.key("columns").begin_array();
+    for (const exec::Column& column : columns_) output_.text(column.name);
+    output_.end_array();
+  }
+  output_.key("types");
+  associative ? output_.begin_object() : output_.begin_array();
   for (std::size_t i = 0; i < columns_.size(); ++i) {
     const std::string& type = columns_[i].type;
-    if (i > 0) types += ',';
-    if (i > 0) names += ',';
-    append_text(names, columns_[i].name);
-    if (options_.associative) {
-      append_text(types, columns_[i].name);
-      types += ':';
-    }
-    append_text(types, type.empty() && first != nullptr ? type_of((*first)[i]) : type);
+    if (associative) output_.key(columns_[i].name);
+    output_.text(type.empty() && first != nullptr ? type_of((*first)[i]) : type);
   }
-  if (options_.associative)
-    output_.add("{\"types\":{" + types + "},\"rows\":[");
-  else
-    output_.add("{\"columns\":[" + names + "],\"types\":[" + types + "]" + (first != nullptr ? ",\"values\":[" : ""));
+  associative ? output_.end_object() : output_.end_array();
+  if (associative || first != nullptr) output_.key(associative ? "rows" : "values").begin_array();
 }
 
 bool SqlResults::row(const std::vector<exec::Cell>& cells) {
   if (!has_rows_) begin_rows(&cells);
-  if (has_rows_) output_.add(",");
   has_rows_ = true;
-  output_.add(options_.associative ? "{" : "[");
+  options_.associative ? output_.begin_object() : output_.begin_array();
   for (std::size_t i = 0; i < cells.size(); ++i) {
-    if (i > 0) output_.add(",");
-    if (options_.associative) {
-      output_.add_text(columns_[i].name);
-      output_.add(":");
-    }
+    if (options_.associative) output_.key(columns_[i].name);
     add_value(cells[i], columns_[i]);
   }
-  output_.add(options_.associative ? "}" : "]");
+  options_.associative ? output_.end_object() : output_.end_array();
   return output_.wanted();
 }
 
 void SqlResults::add_value(const exec::Cell& cell, const exec::Column& column) {
-  switch (cell.type) {
-    case SQLITE_INTEGER:
-      if (column.type == "boolean") {
-        output_.add(cell.integer > 0 ? "true" : "false");
-      } else if (const std::string time = is_time(column.type) ? as_time(cell.integer) : ""; !time.empty()) {
-        output_.add_text(time);
-      } else {
-        output_.add(std::to_string(cell.integer));
-      }
-      return;
-    case SQLITE_FLOAT: {
-      std::string number;
-      append_real(number, cell.real);
-      return output_.add(number);
-    }
-    case SQLITE_TEXT: {
-      const std::string time = is_time(column.type) ? as_time(cell.text) : "";
-      return output_.add_text(time.empty() ? cell.text : std::string_view(time));
-    }
-    case SQLITE_BLOB:
-      return is_text(column.type) ? output_.add_text(cell.text) : add_blob(cell.text);
-    default:
-      output_.add("null");
+  if (cell.type == SQLITE_INTEGER && column.type == "boolean") {
+    output_.boolean(cell.integer > 0);
+  } else if (cell.type == SQLITE_INTEGER) {
+    const std::string time = is_time(column.type) ? as_time(cell.integer) : "";
+    time.empty() ? output_.number(cell.integer) : output_.text(time);
+  } else if (cell.type == SQLITE_FLOAT) {
+    output_.real(cell.real);
+  } else if (cell.type == SQLITE_TEXT) {
+    const std::string time = is_time(column.type) ? as_time(cell.text) : "";
+    output_.text(time.empty() ? cell.text : std::string_view(time));
+  } else if (cell.type != SQLITE_BLOB) {
+    output_.null();
+  } else if (is_text(column.type)) {
+    output_.text(cell.text);
+  } else if (!options_.blob_array) {
+    output_.base64(cell.text);
+  } else {
+    output_.begin_array();
+    for (std::size_t i = 0; i < cell.text.size() && output_.wanted(); ++i)
+      output_.number(static_cast<unsigned char>(cell.text[i]));
+    output_.end_array();
   }
-}
-
-void SqlResults::add_blob(std::string_view bytes) {
-  if (!options_.blob_array) return output_.add_base64(bytes, SqlOutput::Padding::kWith);
-  output_.add("[");
-  for (std::size_t i = 0; i < bytes.size() && output_.wanted(); ++i) {
-    if (i > 0) output_.add(",");
-    output_.add(std::to_string(static_cast<unsigned char>(bytes[i])));
-  }
-  output_.add("]");
 }
 
 void SqlResults::add_time(base::Micros time) {
-  if (!options_.timings) return;
-  std::string text = ",\"time\":";
-  append_real(text, static_cast<double>(time > 0 ? time : 1) / static_cast<double>(base::kSecond));
-  output_.add(text);
+  if (options_.timings)
+    output_.key("time").real(static_cast<double>(time > 0 ? time : 1) / static_cast<double>(base::kSecond));
 }
 
 void SqlResults::done(const exec::Done& done) {
   if (returns_rows_) {
     if (!has_rows_) begin_rows(nullptr);
-    if (has_rows_ || options_.associative) output_.add("]");
-    add_time(done.time);
-    output_.add("}");
-    returns_rows_ = false;
-    return;
+    if (has_rows_ || options_.associative) output_.end_array();
+  } else {
+    output_.begin_object();
+    if (done.last_rowid != 0) output_.key("last_insert_id").number(done.last_rowid);
+    if (done.rows_changed != 0) output_.key("rows_affected").number(done.rows_changed);
+    if (options_.associative) output_.key("rows").null();
   }
-  next();
-  std::string text;
-  if (done.last_rowid != 0) text += ",\"last_insert_id\":" + std::to_string(done.last_rowid);
-  if (done.rows_changed != 0) text += ",\"rows_affected\":" + std::to_string(done.rows_changed);
-  if (options_.associative) text += ",\"rows\":null";
-  if (options_.timings) {
-    text += ",\"time\":";
-    append_real(text, static_cast<double>(done.time > 0 ? done.time : 1) / static_cast<double>(base::kSecond));
-  }
-  output_.add("{" + (text.empty() ? text : text.substr(1)) + "}");
+  add_time(done.time);
+  output_.end_object();
+  returns_rows_ = false;
 }
 
 void SqlResults::failed(const std::string& message) {
-  std::string text;
-  append_text(text, message);
-  if (returns_rows_ && has_rows_) {
-    output_.add("],\"error\":" + text + "}");
-  } else {
-    next();
-    output_.add("{\"error\":" + text + "}");
-  }
+  if (returns_rows_ && has_rows_)
+    output_.end_array();
+  else
+    output_.begin_object();
+  output_.key("error").text(message).end_object();
   returns_rows_ = false;
 }
 
 void SqlResults::end(base::Index index, base::Micros time) {
-  output_.add("]");
+  output_.end_array();
   add_time(time);
-  if (options_.raft_index) output_.add(",\"raft_index\":" + std::to_string(index.value));
-  output_.add("}");
+  if (options_.raft_index) output_.key("raft_index").number(index.value);
+  output_.end_object();
   output_.end();
 }
 

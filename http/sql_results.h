@@ -24,16 +24,13 @@ class SqlResults final : public exec::ResultSink {
   void end(base::Index index, base::Micros time);
 
  private:
-  void next();
   void begin_rows(const std::vector<exec::Cell>* first);
   void add_value(const exec::Cell& cell, const exec::Column& column);
-  void add_blob(std::string_view bytes);
   void add_time(base::Micros time);
 
   SqlOutput& output_;
   const SqlOptions& options_;
   std::vector<exec::Column> columns_;
-  bool first_ = true;          // no result yet
   bool returns_rows_ = false;  // the current statement has columns
   bool has_rows_ = false;      // and at least one row
 };

@@ -43,9 +43,7 @@ void send_trouble(Answer& answer, const base::Error& error) {
 
 // A client that sees this code begins a new stream.
 void send_expired(Answer& answer, const base::Error& error) {
-  std::string body = error_json(error);
-  const std::size_t code = body.rfind("\"code\":");
-  answer.send(410, kPlainJson, body.substr(0, code) + "\"code\":\"STREAM_EXPIRED\"}");
+  answer.send(410, kPlainJson, error_json(error, "STREAM_EXPIRED"));
 }
 
 void say_version(const std::string& action, Answer& answer) {
@@ -193,9 +191,7 @@ void Api::execute(const Shared& call, Statement& write) {
   request.statements.push_back(std::move(write.source));
   const auto reply_to = [call, &write](const base::Result<node::ExecuteReply>& reply) {
     const base::Result<std::string> result = result_of(write, reply, *call->answer);
-    if (call->action != "v1/execute")
-      return call->answer->send(
-          200, kPlainJson, "{\"results\":[" + results_of(call->body, result) + "],\"baton\":null,\"base_url\":null}");
+    if (call->action != "v1/execute") return call->answer->send(200, kPlainJson, results_of(call->body, result));
     if (!result) return send_trouble(*call->answer, result.error());
     call->answer->send(200, kPlainJson, "{\"result\":" + *result + "}");
   };
@@ -232,25 +228,24 @@ base::Task Api::serve(Call& call, Stream& stream, const std::string& baton) {
   if (call.action == "v3/cursor") {
     const auto output =
         std::make_shared<SqlOutput>(answer, Layout::kCompact, SqlOutput::Flow::kWaits, "application/x-ndjson");
-    output->add("{\"baton\":\"" + baton + "\",\"base_url\":null}\n");
+    output->begin_object().key("baton").text(baton).key("base_url").null().end_object().end_line();
     run_cursor(stream, requests.front().steps, *output);
     return [output] { output->end(); };
   }
-  std::string out = "{";
+  base::JsonText out;
+  out.begin_object();
   if (call.action[1] == '1') {  // one request, without a stream for more
     const base::Status ran = run_request(stream, requests.front(), *answer, out);
     stream.close();
     if (!ran) return [answer, why = ran.error()] { send_trouble(*answer, why); };
-    return [answer, body = out + "}"] { answer->send(200, kPlainJson, body); };
+  } else {
+    out.key("results").begin_array();
+    for (StreamRequest& request : requests) run_in_pipeline(stream, request, *answer, out);
+    if (answer->gone()) stream.close();  // nobody has the baton
+    out.end_array().key("baton").text_or_null(stream.is_open() ? baton.c_str() : nullptr).key("base_url").null();
   }
-  out += "\"results\":[";
-  for (StreamRequest& request : requests) {
-    if (&request != requests.data()) out += ',';
-    run_in_pipeline(stream, request, *answer, out);
-  }
-  if (answer->gone()) stream.close();  // nobody has the baton
-  out += "],\"baton\":" + (stream.is_open() ? "\"" + baton + "\"" : "null") + ",\"base_url\":null}";
-  return [answer, body = std::move(out)]() mutable { answer->send(200, kPlainJson, std::move(body)); };
+  out.end_object();
+  return [answer, body = out.take()]() mutable { answer->send(200, kPlainJson, std::move(body)); };
 }
 
 }  // namespace http::hrana

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <utility>
 
-#include "exec/json.h"
 #include "http/hrana/results.h"
 
 namespace http::hrana {
@@ -41,7 +40,7 @@ bool holds(const Condition& condition, const std::vector<Went>& steps, const Str
 
 Rows rows_of(const Statement& statement) { return statement.wants_rows ? Rows::kWanted : Rows::kNotWanted; }
 
-base::Status run_statement(Stream& stream, Statement& statement, const Answer& client, std::string& out) {
+base::Status run_statement(Stream& stream, Statement& statement, const Answer& client, base::JsonText& out) {
   StatementResult result(out, rows_of(statement), client);
   base::Status ran = stream.run(statement, client, result);
   if (!result.too_large().empty())
@@ -52,74 +51,52 @@ base::Status run_statement(Stream& stream, Statement& statement, const Answer& c
 }
 
 // Behind much else, an error has only the beginning of its message.
-std::string error_after(const std::string& before, base::Error error) {
+std::string error_after(const base::JsonText& before, base::Error error) {
   constexpr std::size_t kShort = 160;
-  if (before.size() > kMuch) error.message.resize(exec::whole_characters(error.message, kShort).size());
+  if (before.size() > kMuch) error.message.resize(base::whole_characters(error.message, kShort).size());
   return error_json(error);
 }
 
-void run_batch(Stream& stream, std::vector<Step>& steps, const Answer& client, std::string& out) {
+void run_batch(Stream& stream, std::vector<Step>& steps, const Answer& client, base::JsonText& out) {
   std::vector<Went> went;
   went.reserve(steps.size());
-  std::string errors;
-  out += R"("result":{"step_results":[)";
+  base::JsonText errors;
+  errors.begin_array();
+  out.key("result").begin_object().key("step_results").begin_array();
   for (Step& step : steps) {
-    if (!went.empty()) {
-      out += ',';
-      errors += ',';
-    }
     const bool runs = !step.condition || holds(*step.condition, went, stream);
     const base::Status ran = runs ? run_statement(stream, step.statement, client, out) : base::ok();
-    if (!runs || !ran) out += "null";
-    errors += ran ? "null" : error_after(errors, ran.error());
+    if (!runs || !ran) out.null();
+    ran ? errors.null() : errors.raw(error_after(errors, ran.error()));
     went.push_back(!runs ? Went::kSkipped : ran ? Went::kWell : Went::kWrong);
   }
-  out += R"(],"step_errors":[)" + errors + "]}";
+  errors.end_array();
+  out.end_array().key("step_errors").raw(errors.take()).end_object();
 }
 
-void add_name(std::string& out, const char* name) {
-  if (name == nullptr)
-    out += "null";
-  else
-    exec::append_text(out, name);
-}
-
-void describe(sqlite3_stmt* statement, std::string& out) {
-  out += R"("result":{"params":[)";
-  const int params = sqlite3_bind_parameter_count(statement);
-  for (int i = 1; i <= params; ++i) {
-    out += i == 1 ? "{\"name\":" : ",{\"name\":";
-    add_name(out, sqlite3_bind_parameter_name(statement, i));
-    out += '}';
+void describe(sqlite3_stmt* statement, base::JsonText& out) {
+  out.key("result").begin_object().key("params").begin_array();
+  for (int i = 1; i <= sqlite3_bind_parameter_count(statement); ++i)
+    out.begin_object().key("name").text_or_null(sqlite3_bind_parameter_name(statement, i)).end_object();
+  out.end_array().key("cols").begin_array();
+  for (int i = 0; i < sqlite3_column_count(statement); ++i) {
+    out.begin_object().key("name").text_or_null(sqlite3_column_name(statement, i));
+    out.key("decltype").text_or_null(sqlite3_column_decltype(statement, i)).end_object();
   }
-  out += R"(],"cols":[)";
-  const int columns = sqlite3_column_count(statement);
-  for (int i = 0; i < columns; ++i) {
-    out += i == 0 ? "{\"name\":" : ",{\"name\":";
-    add_name(out, sqlite3_column_name(statement, i));
-    out += ",\"decltype\":";
-    add_name(out, sqlite3_column_decltype(statement, i));
-    out += '}';
-  }
-  const auto boolean = [](bool is) { return is ? "true" : "false"; };
-  out += std::string("],\"is_explain\":") + boolean(sqlite3_stmt_isexplain(statement) != 0) +
-         ",\"is_readonly\":" + boolean(sqlite3_stmt_readonly(statement) != 0) + "}";
+  out.end_array().key("is_explain").boolean(sqlite3_stmt_isexplain(statement) != 0);
+  out.key("is_readonly").boolean(sqlite3_stmt_readonly(statement) != 0).end_object();
 }
 
 }  // namespace
 
-base::Status run_request(Stream& stream, StreamRequest& request, const Answer& client, std::string& out) {
+base::Status run_request(Stream& stream, StreamRequest& request, const Answer& client, base::JsonText& out) {
   switch (request.kind) {
     case Kind::kClose:
       stream.close();
       return {};
-    case Kind::kExecute: {
-      const std::size_t begin = out.size();
-      out += "\"result\":";
-      base::Status ran = run_statement(stream, request.steps.front().statement, client, out);
-      if (!ran) out.resize(begin);
-      return ran;
-    }
+    case Kind::kExecute:
+      out.key("result");
+      return run_statement(stream, request.steps.front().statement, client, out);
     case Kind::kBatch:
       run_batch(stream, request.steps, client, out);
       return {};
@@ -139,26 +116,24 @@ base::Status run_request(Stream& stream, StreamRequest& request, const Answer& c
       stream.forget(*request.steps.front().statement.sql_id);
       return {};
     case Kind::kGetAutocommit:
-      out += std::string("\"is_autocommit\":") + (stream.in_transaction() ? "false" : "true");
+      out.key("is_autocommit").boolean(!stream.in_transaction());
       return {};
   }
   return {};
 }
 
-void run_in_pipeline(Stream& stream, StreamRequest& request, const Answer& client, std::string& out) {
+void run_in_pipeline(Stream& stream, StreamRequest& request, const Answer& client, base::JsonText& out) {
   const std::size_t begin = out.size();
-  out += R"({"type":"ok","response":{"type":")" + std::string(name_of(request.kind)) + "\"";
-  const std::size_t members = out.size();
-  out += ',';
+  out.begin_object().key("type").text("ok").key("response").begin_object().key("type").text(name_of(request.kind));
   const base::Status ran = stream.is_open() ? run_request(stream, request, client, out)
                                             : base::make_error(base::Code::kMisuse, "the stream was closed before");
-  if (out.size() == members + 1) out.resize(members);
   if (ran) {
-    out += "}}";
+    out.end_object().end_object();
     return;
   }
-  out.resize(begin);
-  out += R"({"type":"error","error":)" + error_after(out, ran.error()) + "}";
+  out.rewind(begin);
+  const std::string error = error_after(out, ran.error());
+  out.begin_object().key("type").text("error").key("error").raw(error).end_object();
 }
 
 void run_cursor(Stream& stream, std::vector<Step>& steps, SqlOutput& output) {

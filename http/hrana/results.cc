@@ -2,11 +2,8 @@
 #include "http/hrana/results.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 
-#include "base/base64.h"
-#include "exec/json.h"
 #include "exec/rows.h"
 
 namespace http::hrana {
@@ -21,78 +18,53 @@ std::string code_name(int code) {
   return std::string("SQLITE_") + (primary < std::size(kNames) ? kNames[primary] : "UNKNOWN");
 }
 
-void add_real(std::string& out, double number) {
-  char text[32];
-  // JSON has no infinity. Most parsers read this as one.
-  if (!std::isfinite(number)) {
-    out += number < 0 ? "-1e999" : "1e999";
-    return;
-  }
-  out.append(text, std::to_chars(text, text + sizeof text, number).ptr);
-}
-
-void add_value(std::string& out, const exec::Cell& cell) {
-  switch (cell.type) {
-    case SQLITE_INTEGER:
-      out += R"({"type":"integer","value":")" + std::to_string(cell.integer) + "\"}";
-      return;
-    case SQLITE_FLOAT:
-      out += R"({"type":"float","value":)";
-      add_real(out, cell.real);
-      break;
-    case SQLITE_TEXT:
-      out += R"({"type":"text","value":)";
-      exec::append_text(out, cell.text);
-      break;
-    case SQLITE_BLOB: {
-      std::string encoded = base::base64(base::view_of(cell.text));
-      while (!encoded.empty() && encoded.back() == '=') encoded.pop_back();
-      out += R"({"type":"blob","base64":")" + encoded + "\"}";
-      return;
-    }
-    default:
-      out += R"({"type":"null"})";
-      return;
-  }
-  out += '}';
-}
-
-void add_row(std::string& out, const std::vector<exec::Cell>& cells) {
-  out += '[';
+void write_row(base::JsonWriter& out, const std::vector<exec::Cell>& cells) {
+  out.begin_array();
   for (const exec::Cell& cell : cells) {
-    if (&cell != cells.data()) out += ',';
-    add_value(out, cell);
-  }
-  out += ']';
-}
-
-void add_columns(std::string& out, const std::vector<exec::Column>& columns) {
-  out += "\"cols\":[";
-  for (const exec::Column& column : columns) {
-    out += &column == columns.data() ? "{\"name\":" : ",{\"name\":";
-    exec::append_text(out, column.name);
-    out += ",\"decltype\":";
-    if (column.type.empty())
-      out += "null";
+    out.begin_object().key("type");
+    if (cell.type == SQLITE_INTEGER)
+      out.text("integer").key("value").text(std::to_string(cell.integer));
+    else if (cell.type == SQLITE_FLOAT && std::isfinite(cell.real))
+      out.text("float").key("value").real(cell.real);
+    else if (cell.type == SQLITE_FLOAT)  // JSON has no infinity. Most parsers read this as one.
+      out.text("float").key("value").raw(cell.real < 0 ? "-1e999" : "1e999");
+    else if (cell.type == SQLITE_TEXT)
+      out.text("text").key("value").text(cell.text);
+    else if (cell.type == SQLITE_BLOB)
+      out.text("blob").key("base64").base64(cell.text, base::JsonWriter::Padding::kWithout);
     else
-      exec::append_text(out, column.type);
-    out += '}';
+      out.text("null");
+    out.end_object();
   }
-  out += ']';
+  out.end_array();
 }
 
-std::string numbers(const exec::Done& done) {
-  std::string out = "\"affected_row_count\":" + std::to_string(done.rows_changed) + ",\"last_insert_rowid\":";
-  return out + (done.last_rowid == 0 ? "null" : "\"" + std::to_string(done.last_rowid) + "\"");
+void write_columns(base::JsonWriter& out, const std::vector<exec::Column>& columns) {
+  out.key("cols").begin_array();
+  for (const exec::Column& column : columns) {
+    out.begin_object().key("name").text(column.name);
+    out.key("decltype").text_or_null(column.type.empty() ? nullptr : column.type.c_str()).end_object();
+  }
+  out.end_array();
+}
+
+void write_numbers(base::JsonWriter& out, const exec::Done& done) {
+  out.key("affected_row_count").number(done.rows_changed).key("last_insert_rowid");
+  done.last_rowid == 0 ? out.null() : out.text(std::to_string(done.last_rowid));
 }
 
 }  // namespace
 
-std::string error_json(const base::Error& error) {
-  const int code = error.code == base::Code::kSql ? error.sqlite_code : base::code_info(error.code).sqlite;
-  std::string out = "{\"message\":";
-  exec::append_text(out, base::to_string(error));
-  return out + ",\"code\":\"" + code_name(code) + "\"}";
+std::string error_json(const base::Error& error, const std::string& code) {
+  const int number = error.code == base::Code::kSql ? error.sqlite_code : base::code_info(error.code).sqlite;
+  base::JsonText out;
+  out.begin_object()
+      .key("message")
+      .text(base::to_string(error))
+      .key("code")
+      .text(code.empty() ? code_name(number) : code)
+      .end_object();
+  return out.take();
 }
 
 bool StatementResult::has_room_for(std::size_t more) {
@@ -105,14 +77,13 @@ bool StatementResult::has_room_for(std::size_t more) {
     too_large_ = "the rows of one request are limited to 32 MiB of JSON";
   else if (steps > 0 && !client_.hold(steps * kStep))
     too_large_ = "too many large answers are under way to keep these rows";
-  if (!too_large_.empty()) out_.resize(begin_);
+  if (!too_large_.empty()) out_.rewind(begin_);
   return too_large_.empty();
 }
 
 void StatementResult::columns(const std::vector<exec::Column>& columns) {
-  out_ += '{';
-  add_columns(out_, columns);
-  out_ += ",\"rows\":[";
+  write_columns(out_.begin_object(), columns);
+  out_.key("rows").begin_array();
   has_columns_ = true;
   has_room_for(0);
 }
@@ -120,64 +91,47 @@ void StatementResult::columns(const std::vector<exec::Column>& columns) {
 bool StatementResult::row(const std::vector<exec::Cell>& cells) {
   if (rows_ == Rows::kNotWanted) return true;
   if (!has_room_for(exec::json_size_of(cells))) return false;
-  if (has_rows_) out_ += ',';
-  has_rows_ = true;
-  add_row(out_, cells);
+  write_row(out_, cells);
   return has_room_for(0);
 }
 
 void StatementResult::done(const exec::Done& done) {
   if (!too_large_.empty()) return;
-  if (!has_columns_) out_ += R"({"cols":[],"rows":[)";
-  out_ += "]," + numbers(done) + ",\"query_duration_ms\":";
-  add_real(out_, static_cast<double>(done.time) / static_cast<double>(base::kMillisecond));
+  if (!has_columns_) out_.begin_object().key("cols").raw("[]").key("rows").begin_array();
+  write_numbers(out_.end_array(), done);
+  out_.key("query_duration_ms").real(static_cast<double>(done.time) / static_cast<double>(base::kMillisecond));
 }
 
-void StatementResult::failed(const std::string&) { out_.resize(begin_); }
+void StatementResult::failed(const std::string&) { out_.rewind(begin_); }
 
 void StatementResult::end(base::Index index) {
-  out_ += ",\"replication_index\":\"" + std::to_string(index.value) + "\"}";
+  out_.key("replication_index").text(std::to_string(index.value)).end_object();
 }
+
+base::JsonWriter& CursorEntries::begin_entry(const char* type) { return output_.begin_object().key("type").text(type); }
 
 void CursorEntries::columns(const std::vector<exec::Column>& columns) {
   begun_ = true;
-  std::string line = R"({"type":"step_begin","step":)" + std::to_string(step_) + ",";
-  add_columns(line, columns);
-  output_.add(line + "}\n");
+  write_columns(begin_entry("step_begin").key("step").number(step_), columns);
+  output_.end_object().end_line();
 }
 
 bool CursorEntries::row(const std::vector<exec::Cell>& cells) {
   if (rows_ == StatementResult::Rows::kNotWanted) return !output_.gone();
-  output_.add(R"({"type":"row","row":[)");
-  for (const exec::Cell& cell : cells) {
-    if (&cell != cells.data()) output_.add(",");
-    if (cell.type == SQLITE_TEXT) {
-      output_.add(R"({"type":"text","value":)");
-      output_.add_text(cell.text);
-      output_.add("}");
-    } else if (cell.type == SQLITE_BLOB) {
-      output_.add(R"({"type":"blob","base64":)");
-      output_.add_base64(cell.text, SqlOutput::Padding::kWithout);
-      output_.add("}");
-    } else {
-      text_.clear();
-      add_value(text_, cell);
-      output_.add(text_);
-    }
-  }
-  output_.add("]}\n");
-  return output_.wanted();
+  write_row(begin_entry("row").key("row"), cells);
+  return output_.end_object().end_line().wanted();
 }
 
 void CursorEntries::done(const exec::Done& done) {
   if (!begun_) columns({});
-  output_.add(R"({"type":"step_end",)" + numbers(done) + "}\n");
+  write_numbers(begin_entry("step_end"), done);
+  output_.end_object().end_line();
 }
 
 void CursorEntries::failed(const std::string&) {}
 
 void CursorEntries::error(const base::Error& error) {
-  output_.add(R"({"type":"step_error","step":)" + std::to_string(step_) + ",\"error\":" + error_json(error) + "}\n");
+  begin_entry("step_error").key("step").number(step_).key("error").raw(error_json(error)).end_object().end_line();
 }
 
 }  // namespace http::hrana

@@ -17,15 +17,15 @@ namespace http::hrana {
 // The rows of all requests of one pipeline together, in bytes of JSON. A cursor has no limit.
 inline constexpr std::size_t kResultsMax = std::size_t{32} << 20;
 
-// {"message":"...","code":"SQLITE_BUSY"}: the code is the name of SQLite's primary code, as in libSQL.
-std::string error_json(const base::Error& error);
+// {"message":"...","code":"SQLITE_BUSY"}: without `code`, it is the name of SQLite's primary code, as in libSQL.
+std::string error_json(const base::Error& error, const std::string& code = "");
 
 // {"cols":[...],"rows":[...],"affected_row_count":1,"last_insert_rowid":"7", ...} at the end of `out`.
 class StatementResult final : public exec::ResultSink {
  public:
   enum class Rows : std::uint8_t { kWanted, kNotWanted };
   // `out` and `client` must outlive this object.
-  StatementResult(std::string& out, Rows rows, const Answer& client)
+  StatementResult(base::JsonText& out, Rows rows, const Answer& client)
       : out_(out), client_(client), begin_(out.size()), held_(out.size()), rows_(rows) {}
 
   void columns(const std::vector<exec::Column>& columns) override;
@@ -42,13 +42,12 @@ class StatementResult final : public exec::ResultSink {
  private:
   bool has_room_for(std::size_t more);
 
-  std::string& out_;
+  base::JsonText& out_;
   const Answer& client_;
   const std::size_t begin_;
   std::size_t held_;  // the size of `out_` that client_ knows of
   const Rows rows_;
   bool has_columns_ = false;
-  bool has_rows_ = false;
   std::string too_large_;
 };
 
@@ -68,11 +67,12 @@ class CursorEntries final : public exec::ResultSink {
   void error(const base::Error& error);
 
  private:
+  base::JsonWriter& begin_entry(const char* type);
+
   SqlOutput& output_;
   const std::size_t step_;
   const StatementResult::Rows rows_;
   bool begun_ = false;
-  std::string text_;  // of the current value
 };
 
 }  // namespace http::hrana

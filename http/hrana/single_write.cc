@@ -30,33 +30,36 @@ base::Result<std::string> result_of(const Statement& statement, const base::Resu
   if (answer.json.empty())
     return base::make_error(base::Code::kCommitted,
                             "committed, but what it returned is not available: the leader that ran it has gone");
-  std::string out;
+  base::JsonText out;
   StatementResult result(out, statement.wants_rows ? StatementResult::Rows::kWanted : StatementResult::Rows::kNotWanted,
                          client);
   HQL_TRY(exec::read_results(answer.json, result));
   if (!result.too_large().empty())
     return base::make_error(base::Code::kCommitted, "committed, but " + result.too_large());
   result.end(reply->committed.index);
-  return out;
+  return out.take();
 }
 
 std::string results_of(const Body& body, const base::Result<std::string>& result) {
-  std::string out;
+  base::JsonText out;
+  out.begin_object().key("results").begin_array();
   for (const StreamRequest& request : body.requests) {
-    if (!out.empty()) out += ',';
+    out.begin_object().key("type");
     if (request.kind == Kind::kExecute && !result) {
-      out += R"({"type":"error","error":)" + error_json(result.error()) + "}";
+      out.text("error").key("error").raw(error_json(result.error())).end_object();
       continue;
     }
-    out += R"({"type":"ok","response":{"type":")" + std::string(name_of(request.kind)) + "\"";
-    if (request.kind == Kind::kExecute) out += ",\"result\":" + *result;
-    if (request.kind == Kind::kBatch)
-      out += R"(,"result":{"step_results":[)" + (result ? *result : "null") + R"(],"step_errors":[)" +
-             (result ? "null" : error_json(result.error())) + "]}";
-    if (request.kind == Kind::kGetAutocommit) out += ",\"is_autocommit\":true";
-    out += "}}";
+    out.text("ok").key("response").begin_object().key("type").text(name_of(request.kind));
+    if (request.kind == Kind::kExecute) out.key("result").raw(*result);
+    if (request.kind == Kind::kBatch) {
+      out.key("result").begin_object().key("step_results").begin_array().raw(result ? *result : "null").end_array();
+      out.key("step_errors").begin_array().raw(result ? "null" : error_json(result.error())).end_array().end_object();
+    }
+    if (request.kind == Kind::kGetAutocommit) out.key("is_autocommit").boolean(true);
+    out.end_object().end_object();
   }
-  return out;
+  out.end_array().key("baton").null().key("base_url").null().end_object();
+  return out.take();
 }
 
 }  // namespace http::hrana

@@ -16,7 +16,7 @@ Statement* single_write(Body& body);
 // What `statement` did, as StatementResult writes it. Errors: the statement's own, and those of node::Node::execute().
 base::Result<std::string> result_of(const Statement& statement, const base::Result<node::ExecuteReply>& reply,
                                     const Answer& client);
-// The results of a pipeline for such a `body`.
+// The answer to a pipeline for such a `body`.
 std::string results_of(const Body& body, const base::Result<std::string>& result);
 
 }  // namespace http::hrana

@@ -22,7 +22,7 @@ function(fuzz_code folder)
   endif()
 endfunction()
 
-fuzz_code(base SOURCES base64.cc bytes.cc check.cc checksum.cc code.cc env.cc error_bytes.cc fault.cc json.cc log.cc posix_env.cc result.cc
+fuzz_code(base SOURCES base64.cc bytes.cc check.cc checksum.cc code.cc env.cc error_bytes.cc fault.cc json.cc json_writer.cc log.cc posix_env.cc result.cc
           percent.cc thread_lane.cc utc_time.cc value.cc LIBS PkgConfig::SSL)
 fuzz_code(raft SOURCES configuration.cc hard_state.cc message.cc DEPS base)
 fuzz_code(pages SOURCES body.cc name.cc patch.cc sums.cc sums_file.cc tx.cc DEPS base LIBS PkgConfig::LZ4)

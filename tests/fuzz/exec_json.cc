@@ -5,12 +5,19 @@
 #include <bit>
 #include <cstdio>
 
+#include "base/base64.h"
 #include "exec/json.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace {
 
 using exec::Value;
+
+std::string in_quotes(const std::string& text) {
+  base::JsonText out;
+  out.text(text);
+  return out.take();
+}
 
 std::string write(const Value& value) {
   if (const auto* integer = std::get_if<std::int64_t>(&value)) return std::to_string(*integer);
@@ -21,7 +28,7 @@ std::string write(const Value& value) {
     return number.find_first_of(".e") == std::string::npos ? number + ".0" : number;
   }
   std::string out;
-  if (const auto* text = std::get_if<std::string>(&value)) exec::append_text(out, *text);
+  if (const auto* text = std::get_if<std::string>(&value)) out = in_quotes(*text);
   if (const auto* blob = std::get_if<exec::Blob>(&value)) out = "{\"$blob\":\"" + base::base64(blob->bytes) + "\"}";
   return out.empty() ? "null" : out;
 }
@@ -71,7 +78,7 @@ void check_statements(const std::string& text) {
   std::string written;
   for (const exec::Statement& statement : *statements) {
     written += written.empty() ? "[[" : ",[";
-    exec::append_text(written, statement.sql);
+    written += in_quotes(statement.sql);
     if (!statement.params.empty()) written += "," + write(statement.params);
     written += "]";
   }
@@ -83,8 +90,7 @@ void check_statements(const std::string& text) {
 }
 
 void check_text(const std::string& text) {
-  std::string written;
-  exec::append_text(written, text);
+  const std::string written = in_quotes(text);
   const auto read = values_of("[" + written + "]");
   FUZZ_REQUIRE_OK(read);
   FUZZ_REQUIRE(read->size() == 1 && std::holds_alternative<std::string>((*read)[0]));
@@ -93,9 +99,7 @@ void check_text(const std::string& text) {
   if (back == text) return;
   // Something was not UTF-8: it was replaced, and what was written says the same again.
   FUZZ_REQUIRE(back.find("\xEF\xBF\xBD") != std::string::npos);
-  std::string rewritten;
-  exec::append_text(rewritten, back);
-  FUZZ_REQUIRE(rewritten == written);
+  FUZZ_REQUIRE(in_quotes(back) == written);
 }
 
 }  // namespace

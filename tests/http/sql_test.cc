@@ -5,7 +5,8 @@
 #include <memory>
 #include <string>
 
-#include "exec/json.h"
+#include "base/base64.h"
+#include "base/json.h"
 #include "http/sql_body.h"
 #include "http/sql_options.h"
 #include "http/sql_results.h"
@@ -114,13 +115,11 @@ TEST(SqlOutput, LongValues_AreTheSameInPiecesAsWhole) {
     const std::string_view text = std::string_view(value).substr(skipped);
     std::string body;
     SqlOutput output(std::make_shared<Kept>(body), Layout::kCompact, SqlOutput::Flow::kWaits);
-    output.add_text(text);
+    output.text(text);
     EXPECT_FALSE(body.empty());
-    output.add_base64(text, SqlOutput::Padding::kWith);
+    output.base64(text);
     output.end();
-    std::string whole;
-    exec::append_text(whole, text);
-    EXPECT_TRUE(body == whole + '"' + base::base64(base::view_of(text)) + '"') << skipped;
+    EXPECT_TRUE(body == base::json_string(text) + ",\"" + base::base64(base::view_of(text)) + '"') << skipped;
   }
 }
 
