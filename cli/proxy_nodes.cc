@@ -11,7 +11,6 @@ namespace cli {
 namespace {
 
 constexpr base::Micros kAnswerMax = 2 * base::kSecond;
-constexpr std::size_t kAnswerSizeMax = std::size_t{16} << 10;
 
 using base::now;
 
@@ -100,30 +99,25 @@ std::shared_ptr<ProxyStream> ProxyNodes::dial(ProxyNode& node, ProxyStream::Owne
 
 void ProxyNodes::send_question(ProxyNode& node) {
   node.asked_at = now();
-  node.answer.clear();
+  node.answer = {};
   const std::string question = "GET /ready HTTP/1.1\r\nHost: " + net::to_string(node.address) + "\r\n\r\n";
   node.line->write(base::view_of(question));
 }
 
 void ProxyNodes::take_answer(ProxyNode& node, base::ByteView bytes) {
   if (bytes.empty()) return set_trouble(node, "it has closed the connection");
-  node.answer += base::text_of(bytes);
-  const std::size_t head = node.answer.find("\r\n\r\n");
-  const std::size_t length = node.answer.find("Content-Length: ");
-  if (node.answer.size() > kAnswerSizeMax || (head != std::string::npos && length > head))
-    return set_trouble(node, "what answers there is no node of hiqlite");
-  if (head == std::string::npos) return;
-  const auto size = std::strtoull(node.answer.c_str() + length + std::strlen("Content-Length: "), nullptr, 10);
-  if (node.answer.size() < head + 4 + size) return;
-  const std::string answer = std::exchange(node.answer, {});
+  const auto state = node.answer.feed(base::text_of(bytes));
+  if (state == net::HttpResponse::State::kWrong) return set_trouble(node, "what answers there is no node of hiqlite");
+  if (state == net::HttpResponse::State::kMore) return;
+  const net::HttpResponse answer = std::exchange(node.answer, {});
   node.asked_at = 0;
-  if (!answer.starts_with("HTTP/1.1 200 ")) {
+  if (answer.status() != 200) {
     node.ready = node.leader = false;
-    node.trouble = answer.substr(9, 3) + ": " + answer.substr(head + 4, size);
+    node.trouble = std::to_string(answer.status()) + ": " + answer.body();
     node.trouble.erase(node.trouble.find_last_not_of('\n') + 1);
     return;
   }
-  node.leader = answer.find("\"leader\":true") != std::string::npos;
+  node.leader = answer.body().find("\"leader\":true") != std::string::npos;
   node.trouble.clear();
   if (!std::exchange(node.ready, true)) changed_();
 }

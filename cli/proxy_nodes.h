@@ -15,6 +15,7 @@
 #include "base/ids.h"
 #include "cli/proxy_stream.h"
 #include "net/address.h"
+#include "net/http_response.h"
 #include "net/loop_lane.h"
 #include "net/tls_context.h"
 
@@ -33,7 +34,7 @@ struct ProxyNode {
   // The question for /ready.
   std::shared_ptr<ProxyStream> line;  // null: dial again
   bool looking = false;               // its name is being looked up
-  std::string answer;
+  net::HttpResponse answer;
   base::Micros asked_at = 0;  // 0: nothing is on its way
 };
 

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <nlohmann/json.hpp>
 #include <optional>
@@ -17,6 +18,7 @@
 #include "cache/answers.h"
 #include "ext/ask.h"
 #include "http/upgrade.h"
+#include "net/http_response.h"
 
 namespace ext {
 namespace {
@@ -32,8 +34,6 @@ constexpr std::uint32_t kTimeoutMs = 10'000;     // without the option `timeout_
 constexpr Micros kDialMax = 3 * base::kSecond;   // for one address; the next one may answer
 constexpr Micros kIdleMax = 60 * base::kSecond;  // half of what the node allows
 constexpr std::size_t kIdleCountMax = 16;
-constexpr std::size_t kHeadMax = std::size_t{16} << 10;
-constexpr std::size_t kReasonMax = 2000;
 constexpr std::size_t kCaSizeMax = std::size_t{1} << 20;
 constexpr long kLookAgainNs = 100'000'000;
 
@@ -121,19 +121,11 @@ Status read_options(const std::string& text, RemoteSettings& settings) {
   return {};
 }
 
-// What went wrong, in the words of the server: {"error": "..."}. "": it said nothing that helps.
-std::string reason_in(net::ClientSocket& socket, const std::string& head) {
-  std::string body;
-  static_cast<void>(socket.read_to("}\n", kReasonMax, body, now() + base::kSecond));
-  const auto json = base::read_json_or_discard(body);
-  const bool ours =
-      head.find("application/json") != std::string::npos && json.contains("error") && json["error"].is_string();
-  return ours ? json["error"].get<std::string>() : "";
-}
-
-base::Error refusal(net::ClientSocket& socket, const std::string& head) {
-  const std::string status = head.starts_with("HTTP/1.1 ") ? head.substr(9, 3) : "";
-  const std::string reason = reason_in(socket, head);
+base::Error refusal(const net::HttpResponse& response) {
+  const std::string status = response.status() != 0 ? std::to_string(response.status()) : "";
+  const auto json = base::read_json_or_discard(response.body());
+  const std::string reason =
+      json.contains("error") && json["error"].is_string() ? json["error"].get<std::string>() : "";
   const std::string said = status + (reason.empty() || status == "401" ? "" : ": " + reason);
   if (status == "401" || status == "403" || status == "429")
     return base::make_error(Code::kAuth, "it refuses the login (" + said +
@@ -185,15 +177,18 @@ Result<Remote::Line> Remote::dial(const net::Address& address, Micros deadline) 
                         "\r\nConnection: Upgrade\r\nUpgrade: " + http::kServiceProtocol +
                         "\r\nUser-Agent: hiqlite/" HQL_VERSION "\r\n";
   if (!settings_->authorization.empty()) request += "Authorization: " + settings_->authorization + "\r\n";
-  std::string head;
+  net::HttpResponse response;
+  auto read = net::HttpResponse::State::kMore;
   Io state = socket->write_all(base::view_of(request + "\r\n"), deadline);
-  if (state == Io::kDone) state = socket->read_to("\r\n\r\n", kHeadMax, head, deadline);
+  // Byte by byte: what follows an answer 101 is not HTTP.
+  for (std::array<std::byte, 1> next{}; state == Io::kDone && read == net::HttpResponse::State::kMore;)
+    if ((state = socket->read_all(next, deadline)) == Io::kDone) read = response.feed(base::text_of(next));
+  if (read == net::HttpResponse::State::kWrong && response.status() == 0)
+    return base::make_error(Code::kProtocol, "what answers there does not speak HTTP");
+  if (response.status() != 0 && response.status() != 101) return refusal(response);
   if (state == Io::kLate) return base::make_error(Code::kTimeout, "it did not answer in time");
-  if (state == Io::kClosed)
-    return base::make_error(
-        head.empty() ? Code::kIo : Code::kProtocol,
-        head.empty() ? "it has closed the connection without an answer" : "what answers there does not speak HTTP");
-  if (!head.starts_with("HTTP/1.1 101 ")) return refusal(*socket, head);
+  if (read != net::HttpResponse::State::kWhole)
+    return base::make_error(Code::kIo, "it has closed the connection without an answer");
   return std::make_unique<net::LocalClient>((settings_->tls ? "https://" : "http://") + net::to_string(address),
                                             std::move(socket));
 }

@@ -198,16 +198,6 @@ ClientSocket::Io ClientSocket::read_all(base::MutableByteView out, base::Micros 
   return Io::kDone;
 }
 
-ClientSocket::Io ClientSocket::read_to(std::string_view end, std::size_t size_max, std::string& out,
-                                       base::Micros deadline) {
-  while (!out.ends_with(end)) {
-    if (out.size() >= size_max) return Io::kClosed;
-    if (const Io state = wait(deadline); state != Io::kDone) return state;
-    out += static_cast<char>(input_[taken_++]);
-  }
-  return Io::kDone;
-}
-
 ClientSocket::Io ClientSocket::write_all(base::ByteView bytes, base::Micros deadline) {
   if (!tls_) return send_bytes(bytes, deadline);
   if (!tls_->send({&bytes, 1})) return Io::kClosed;

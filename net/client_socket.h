@@ -39,8 +39,6 @@ class ClientSocket {
   };
   Io write_all(base::ByteView bytes, base::Micros deadline);
   Io read_all(base::MutableByteView out, base::Micros deadline);
-  // Appends to `out` up to `end`. kClosed also when more than `size_max` bytes came without it.
-  Io read_to(std::string_view end, std::size_t size_max, std::string& out, base::Micros deadline);
   // kDone: there is something to read. Looks at least once, also when the deadline has passed.
   Io wait(base::Micros deadline);
 
