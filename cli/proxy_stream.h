@@ -11,12 +11,11 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
-#include "net/loop_lane.h"
-#include "net/tls_stream.h"
+#include "net/stream.h"
 
 namespace cli {
 
-class ProxyStream final : public std::enable_shared_from_this<ProxyStream> {
+class ProxyStream final : public net::Stream::Owner, public std::enable_shared_from_this<ProxyStream> {
  public:
   struct Owner {
     std::function<void()> connected = {};               // dial() has succeeded, with its TLS
@@ -26,7 +25,9 @@ class ProxyStream final : public std::enable_shared_from_this<ProxyStream> {
   };
 
   // `tls`: null for a plain connection.
-  ProxyStream(net::LoopLane& lane, std::unique_ptr<net::TlsStream> tls) : lane_(lane), tls_(std::move(tls)) {}
+  ProxyStream(net::LoopLane& lane, std::unique_ptr<net::TlsStream> tls) : stream_(lane) {
+    stream_.set_tls(std::move(tls));
+  }
   ProxyStream(const ProxyStream&) = delete;
   ProxyStream& operator=(const ProxyStream&) = delete;
 
@@ -38,32 +39,27 @@ class ProxyStream final : public std::enable_shared_from_this<ProxyStream> {
   // Nothing more is written: the other side hears it when all has left.
   void finish();
   // What was written and has not left.
-  [[nodiscard]] std::size_t unsent() const { return unsent_; }
-  void read(bool wanted);
-  void close();
-  [[nodiscard]] bool closed() const { return closed_; }
+  [[nodiscard]] std::size_t unsent() const { return stream_.unsent(); }
+  void read(bool wanted) { stream_.read(wanted); }
+  void close() { stream_.close(); }
+  [[nodiscard]] bool closed() const { return stream_.closed(); }
 
  private:
-  struct Write;
-  bool open(Owner owner);
-  void on_read(ssize_t count, const char* bytes);
-  void on_connected();
+  void on_connected(int status) override;
+  void on_bytes(base::ByteView bytes) override;
+  void on_end(int status) override;
+  void on_written(std::size_t size, int status) override;
+  // Not earlier: the owner's functions may be running when they call close().
+  void on_closed() noexcept override { owner_ = {}; }
   void secured();
-  void send(base::Bytes bytes);
+  void check(int status);
   void break_off(const std::string& why);
 
-  net::LoopLane& lane_;
-  std::unique_ptr<net::TlsStream> tls_;
+  net::Stream stream_;
   Owner owner_;
-  uv_tcp_t tcp_{};
-  uv_connect_t connect_{};
-  std::shared_ptr<ProxyStream> self_;  // while the handle is open
-  std::size_t unsent_ = 0;
   bool dialled_ = false;
-  bool reading_ = false;
   bool told_ = false;  // connected()
   bool finished_ = false;
-  bool closed_ = false;
 };
 
 }  // namespace cli

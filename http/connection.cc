@@ -2,7 +2,6 @@
 #include "http/connection.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 #include <vector>
 
@@ -12,20 +11,12 @@
 #include "http/reply.h"
 #include "http/upload.h"
 #include "net/client_socket.h"
-#include "net/descriptors.h"
 
 namespace http {
 namespace {
 
-constexpr std::size_t kReadBufferSize = std::size_t{64} << 10;
 constexpr int kUntakenMs = 30'000;                        // of answers to a connection on which locks may hang
 constexpr std::size_t kAheadMax = std::size_t{64} << 10;  // of pipelined requests; above this, reading pauses
-
-// One buffer is enough: libuv asks for it right before it reads, and returns it right after.
-void give_read_buffer(uv_handle_t*, std::size_t, uv_buf_t* out) {
-  thread_local std::array<char, kReadBufferSize> buffer;
-  *out = uv_buf_init(buffer.data(), static_cast<unsigned>(buffer.size()));
-}
 
 using base::now;
 
@@ -45,14 +36,6 @@ void Hall::make_room(const Connection* spared) {
   }
 }
 
-struct Connection::Write {
-  uv_write_t request{};
-  std::vector<std::string> parts;
-  base::Bytes encrypted;  // instead of `parts`
-  std::size_t size = 0;
-  std::shared_ptr<Connection> connection;
-};
-
 // What throws (no memory) has left this connection in the middle of something.
 template <class Work>
 void Connection::guard(const Work& work) noexcept {
@@ -66,21 +49,18 @@ void Connection::guard(const Work& work) noexcept {
 }
 
 bool Connection::accept(uv_stream_t* listener) {
-  if (uv_tcp_init(hall_.lane->loop(), &tcp_) != 0) return false;
-  tcp_.data = this;
-  self_ = shared_from_this();
-  if (uv_accept(listener, stream()) != 0) return false;
-  if (uv_fileno(reinterpret_cast<uv_handle_t*>(&tcp_), &fd_) == 0) net::track_descriptor(fd_);
-  uv_tcp_nodelay(&tcp_, 1);
+  if (stream_.open(shared_from_this()) != 0 || stream_.accept(listener) != 0) return false;
+  uv_tcp_nodelay(stream_.tcp(), 1);
   sockaddr_storage peer{};
   int size = sizeof peer;
-  if (uv_tcp_getpeername(&tcp_, reinterpret_cast<sockaddr*>(&peer), &size) != 0) return false;  // it has gone already
+  if (uv_tcp_getpeername(stream_.tcp(), reinterpret_cast<sockaddr*>(&peer), &size) != 0)
+    return false;  // it has gone already
   address_ = client_address(reinterpret_cast<const sockaddr*>(&peer));
   if (hall_.login.needed()) hall_.strangers.add(this, address_);
   if (hall_.tls) {
     auto tls = hall_.tls->accept();
     if (!tls) return false;
-    tls_ = std::move(*tls);
+    stream_.set_tls(std::move(*tls));
   }
   since_ = now();
   update_reading();
@@ -98,77 +78,37 @@ void Connection::close_as(Closing how) {
   count_for(nullptr);
   phase_ = Phase::kClosed;
   hall_.connections.erase(shared_from_this());
-  if (!self_) return;
-  if (tls_ && !answering) say_goodbye();  // half an answer must not look like a whole one
-  net::untrack_descriptor(fd_);
-  const uv_close_cb closed = [](uv_handle_t* handle) {
-    const std::shared_ptr<Connection> last = std::move(static_cast<Connection*>(handle->data)->self_);
-  };
-  if (how == Closing::kReset && uv_tcp_close_reset(&tcp_, closed) == 0) return;
-  uv_close(reinterpret_cast<uv_handle_t*>(&tcp_), closed);
-}
-
-// Best effort: tells a client that waits for it that TLS ends here.
-void Connection::say_goodbye() {
-  tls_->finish();
-  base::Bytes last = tls_->take_output();
-  const uv_buf_t buffer = uv_buf_init(reinterpret_cast<char*>(last.data()), static_cast<unsigned>(last.size()));
-  if (!last.empty()) uv_try_write(stream(), &buffer, 1);
+  if (!answering) stream_.say_goodbye();  // half an answer must not look like a whole one
+  stream_.close(how);
 }
 
 void Connection::update_reading() {
   const auto& upload = parser_.request().upload;
   const bool room = line_ ? line_has_room() : upload ? upload->has_room() : ahead_.size() - ahead_taken_ < kAheadMax;
-  const bool wanted = phase_ != Phase::kClosed && !client_ended_ && room;
-  if (wanted == reading_) return;
-  reading_ = wanted;
-  if (phase_ == Phase::kClosed) return;
-  if (!wanted) {
-    uv_read_stop(stream());
-    return;
-  }
-  const int rc = uv_read_start(stream(), give_read_buffer, [](uv_stream_t* tcp, ssize_t count, const uv_buf_t* buffer) {
-    auto& connection = *static_cast<Connection*>(tcp->data);
-    connection.guard([&] { connection.on_bytes(count, buffer->base); });
-  });
-  if (rc != 0) close();
+  if (stream_.read(!client_ended_ && room) != 0) close();
 }
 
-// What the socket has read: with TLS it is encrypted.
-void Connection::on_bytes(ssize_t count, const char* bytes) {
-  const bool over = phase_ == Phase::kFarewell || phase_ == Phase::kClosed;
-  if (!tls_ || count <= 0 || over) return on_read(count, bytes);
-  const base::ByteView read = base::view_of(std::string_view(bytes, static_cast<std::size_t>(count)));
-  if (!std::exchange(heard_, true) && !net::begins_tls(read.front())) {
-    tls_.reset();  // only for this answer
+void Connection::on_bytes(base::ByteView bytes) {
+  if (stream_.tls() == nullptr || phase_ == Phase::kFarewell) return on_plain(base::text_of(bytes));
+  if (!std::exchange(heard_, true) && !net::begins_tls(bytes.front())) {
+    stream_.set_tls(nullptr);  // only for this answer
     return refuse({400, "this address speaks https://, not http://; nothing was applied", {}}, false);
   }
-  decrypt(read);
-}
-
-void Connection::decrypt(base::ByteView bytes) {
-  const auto keep = shared_from_this();
-  const base::Status done = tls_->receive(bytes, [this](base::ByteView plain) {
-    on_read(static_cast<ssize_t>(plain.size()), base::text_of(plain).data());
-    return phase_ != Phase::kClosed;
-  });
+  const base::Status done = stream_.decrypt(bytes, [this](base::ByteView plain) { on_plain(base::text_of(plain)); });
   if (phase_ == Phase::kClosed) return;
-  if (tls_->has_output()) write({}, 0);  // the handshake goes on, or the client hears what was wrong with it
   if (!done) return phase_ == Phase::kReading ? farewell() : close();
-  if (tls_->finished_by_peer() && !client_ended_) on_read(UV_EOF, nullptr);
+  if (stream_.tls()->finished_by_peer() && !client_ended_) on_end(UV_EOF);
 }
 
-void Connection::on_read(ssize_t count, const char* bytes) {
-  const auto keep = shared_from_this();
-  if (phase_ == Phase::kClosed || count == 0) return;
-  if (count < 0) {
-    client_ended_ = true;
-    // A client may end its side and still wait for the answer.
-    if (count != UV_EOF || line_ || (phase_ != Phase::kAnswering && phase_ != Phase::kLogin)) return close();
-    return update_reading();
-  }
-  if (phase_ == Phase::kFarewell) return;
-  std::string_view data(bytes, static_cast<std::size_t>(count));
+void Connection::on_end(int status) {
+  client_ended_ = true;
+  // A client may end its side and still wait for the answer.
+  if (status != UV_EOF || line_ || (phase_ != Phase::kAnswering && phase_ != Phase::kLogin)) return close();
+  update_reading();
+}
+
+void Connection::on_plain(std::string_view data) {
+  if (phase_ == Phase::kFarewell || data.empty()) return;
   if (phase_ == Phase::kReading) take(data);
   if (line_) return feed_line(data);
   if (phase_ == Phase::kAnswering || phase_ == Phase::kLogin) {
@@ -458,48 +398,19 @@ void Connection::write(std::vector<std::string> parts, std::size_t size) {
     since_ = now();
     unread_ = 0;
   }
-  auto write = std::make_unique<Write>();
-  write->parts = std::move(parts);
-  write->size = size;
-  write->connection = shared_from_this();
-  write->request.data = write.get();
-  if (tls_ && !encrypt(*write)) return close();
-  std::vector<uv_buf_t> buffers;
-  buffers.reserve(write->parts.size() + 1);
-  if (!write->encrypted.empty())
-    buffers.push_back(
-        uv_buf_init(reinterpret_cast<char*>(write->encrypted.data()), static_cast<unsigned>(write->encrypted.size())));
-  for (std::string& part : write->parts)
-    buffers.push_back(uv_buf_init(part.data(), static_cast<unsigned>(part.size())));
-  const int rc = uv_write(&write->request, stream(), buffers.data(), static_cast<unsigned>(buffers.size()),
-                          [](uv_write_t* request, int status) {
-                            const std::unique_ptr<Write> done(static_cast<Write*>(request->data));
-                            done->connection->guard([&] { done->connection->on_written(done->size, status); });
-                          });
-  if (rc != 0) return close();
+  const auto kept = std::make_shared<std::vector<std::string>>(std::move(parts));
+  std::vector<base::ByteView> views;
+  views.reserve(kept->size());
+  for (const std::string& part : *kept) views.push_back(base::view_of(part));
+  if (stream_.write(views, kept, size) != 0) return close();
   writing_ += size;
-  static_cast<void>(write.release());  // the callback deletes it
-}
-
-// Puts what TLS makes of the parts in their place, behind what it has to say itself.
-bool Connection::encrypt(Write& write) {
-  if (!write.parts.empty()) {
-    if (!tls_->ready()) return false;
-    std::vector<base::ByteView> plain;
-    plain.reserve(write.parts.size());
-    for (const std::string& part : write.parts) plain.push_back(base::view_of(part));
-    if (!tls_->send(plain)) return false;
-    write.parts = {};
-  }
-  write.encrypted = tls_->take_output();
-  return true;
 }
 
 void Connection::on_written(std::size_t size, int status) {
   writing_ -= size;
   if (phase_ == Phase::kClosed) return;
   if (status < 0) return close();
-  if (size == 0) return;  // "100 Continue"
+  if (size == 0) return;  // "100 Continue", or TLS
   outbox_->sent(size);
   line_ ? on_outbox() : answered();
 }
@@ -530,7 +441,7 @@ void Connection::begin_line(std::shared_ptr<Upgraded> line) {
   ++hall_.upgraded;
   whole_at_ = 0;  // it is no answer whose time would say something
   // Locks may hang on the connection, and a host that has gone does not close it.
-  net::notice_gone_hosts(fd_, kUntakenMs);
+  net::notice_gone_hosts(stream_.fd(), kUntakenMs);
 }
 
 bool Connection::line_has_room() const {
@@ -552,20 +463,12 @@ void Connection::farewell() {
   since_ = now();
   base::release(ahead_);
   ahead_taken_ = 0;
-  if (tls_) {
-    tls_->finish();
-    if (tls_->has_output()) write({}, 0);
-    if (phase_ == Phase::kClosed) return;
-  }
-  if (client_ended_) return close();
-  auto request = std::make_unique<uv_shutdown_t>();
-  if (uv_shutdown(request.get(), stream(), [](uv_shutdown_t* done, int) { delete done; }) != 0) return close();
-  static_cast<void>(request.release());
+  if (stream_.finish() != 0 || client_ended_) return close();
   update_reading();
 }
 
 void Connection::turn_away(int status, const std::string& why) {
-  if (tls_) return close();  // to tell it why would cost a handshake
+  if (stream_.tls() != nullptr) return close();  // to tell it why would cost a handshake
   refuse({status, why, {{"Retry-After", "1"}}}, false);
 }
 
@@ -587,7 +490,7 @@ void Connection::check_time(base::Micros time) {
       if (waited > limits.farewell_time) close();
       return;
     case Phase::kAnswering: {
-      const std::size_t unread = uv_stream_get_write_queue_size(stream());
+      const std::size_t unread = uv_stream_get_write_queue_size(stream_.raw());
       if (unread == 0 || unread != unread_) {
         unread_ = unread;
         since_ = time;
@@ -600,10 +503,10 @@ void Connection::check_time(base::Micros time) {
     case Phase::kReading:
       break;
   }
-  if (parser_.request().upload && !reading_) {
+  if (parser_.request().upload && !stream_.reading()) {
     since_ = time;  // the disk is slow, not the client
   } else if (!parser_.begun()) {
-    if (waited > (tls_ && !tls_->ready() ? limits.head_time : limits.idle_time)) close();
+    if (waited > (stream_.tls() != nullptr && !stream_.tls()->ready() ? limits.head_time : limits.idle_time)) close();
   } else if (!head_seen_) {
     if (waited > limits.head_time) refuse({408, "the headers of the request did not arrive in time", {}}, false);
   } else if (waited > limits.body_time + static_cast<base::Micros>(body_size_ / limits.body_rate) * base::kSecond) {

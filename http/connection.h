@@ -34,8 +34,8 @@
 #include "http/strangers.h"
 #include "http/upgrade.h"
 #include "net/loop_lane.h"
+#include "net/stream.h"
 #include "net/tls_context.h"
-#include "net/tls_stream.h"
 
 namespace http {
 
@@ -84,9 +84,9 @@ struct Hall {
   Counts counts;
 };
 
-class Connection final : public std::enable_shared_from_this<Connection> {
+class Connection final : public net::Stream::Owner, public std::enable_shared_from_this<Connection> {
  public:
-  explicit Connection(Hall& hall) : hall_(hall), parser_(hall.limits) {}
+  explicit Connection(Hall& hall) : hall_(hall), parser_(hall.limits), stream_(*hall.lane) {}
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
@@ -103,19 +103,16 @@ class Connection final : public std::enable_shared_from_this<Connection> {
 
  private:
   enum class Phase : std::uint8_t { kReading, kLogin, kAnswering, kFarewell, kClosed };
-  enum class Closing : std::uint8_t { kOrderly, kReset };
-  struct Write;
+  using Closing = net::Stream::Closing;
 
   template <class Work>
   void guard(const Work& work) noexcept;
   void close_as(Closing how);
-  uv_stream_t* stream() { return reinterpret_cast<uv_stream_t*>(&tcp_); }
   void update_reading();
-  void on_bytes(ssize_t count, const char* bytes);
-  void decrypt(base::ByteView bytes);
-  bool encrypt(Write& write);
-  void say_goodbye();
-  void on_read(ssize_t count, const char* bytes);
+  void on_bytes(base::ByteView bytes) override;
+  void on_end(int status) override;
+  void on_exception() override { close(); }
+  void on_plain(std::string_view data);
   void take(std::string_view& data);
   void take_ahead();
   void on_head();
@@ -137,7 +134,7 @@ class Connection final : public std::enable_shared_from_this<Connection> {
   void on_whole();
   void on_outbox();
   void write(std::vector<std::string> parts, std::size_t size);
-  void on_written(std::size_t size, int status);
+  void on_written(std::size_t size, int status) override;
   void answered();
   void farewell();
   void begin_line(std::shared_ptr<Upgraded> line);
@@ -146,13 +143,9 @@ class Connection final : public std::enable_shared_from_this<Connection> {
 
   Hall& hall_;
   Parser parser_;
-  uv_tcp_t tcp_{};
-  std::unique_ptr<net::TlsStream> tls_;  // null: plain
-  bool heard_ = false;                   // the first byte of the client
-  std::shared_ptr<Connection> self_;     // while the handle is open
-  int fd_ = -1;
+  net::Stream stream_;
+  bool heard_ = false;  // the first byte of the client
   Phase phase_ = Phase::kReading;
-  bool reading_ = false;
   bool client_ended_ = false;  // it sends nothing more, but may still read
   bool head_seen_ = false;     // of the request that is being read
   std::string address_;        // client_address()

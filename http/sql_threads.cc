@@ -121,7 +121,7 @@ void SqlThreads::serve(Place& place, const Work& work, const std::string& baton,
   base::Task answer;
   guarded([&] {
     if (begins == Begins::kYes) place.session->begin_client();
-    answer = work(place.stream, baton);
+    answer = work(*place.session, baton);
   });
   ended(place);
   if (answer) guarded(answer);

@@ -11,13 +11,10 @@
 #include "base/posix_env.h"
 #include "base/release.h"
 #include "net/address.h"
-#include "net/descriptors.h"
 
 namespace net {
 namespace {
 
-constexpr std::size_t kReadBufferSize = std::size_t{64} << 10;
-constexpr std::ptrdiff_t kReadBudget = std::ptrdiff_t{256} << 10;
 // How much one turn of the loop seals and writes (ARCHITECTURE 11).
 constexpr std::size_t kSliceBytes = std::size_t{64} << 10;
 constexpr std::size_t kBuffersMax = 512;  // below IOV_MAX; three per frame
@@ -32,23 +29,9 @@ constexpr unsigned kKeepaliveSeconds = 30;
 
 using base::now;
 
-Connection& self_of(void* data) { return *static_cast<Connection*>(data); }
-
-// libuv asks for a buffer right before it reads, and returns it
-// right after. So one buffer per thread serves all connections.
-void give_read_buffer(uv_handle_t*, std::size_t, uv_buf_t* out) {
-  thread_local std::array<char, kReadBufferSize> buffer;
-  *out = uv_buf_init(buffer.data(), static_cast<unsigned>(buffer.size()));
-}
-
-uv_buf_t buffer_of(base::ByteView bytes) {
-  return uv_buf_init(reinterpret_cast<char*>(const_cast<std::byte*>(bytes.data())),
-                     static_cast<unsigned>(bytes.size()));
-}
-
-std::size_t size_of(const std::vector<uv_buf_t>& buffers) {
+std::size_t size_of(const std::vector<base::ByteView>& parts) {
   std::size_t total = 0;
-  for (const uv_buf_t& buffer : buffers) total += buffer.len;
+  for (const base::ByteView part : parts) total += part.size();
   return total;
 }
 
@@ -60,29 +43,17 @@ Connection::Connection(LoopLane& lane, ConnectionOwner& owner, Handshake handsha
       handshake_(std::move(handshake)),
       tls_(std::move(tls)),
       begun_at_(now()),
-      last_received_(begun_at_) {}
+      last_received_(begun_at_),
+      stream_(lane) {}
 
 Connection::~Connection() = default;
-
-base::Status Connection::open_handle() {
-  if (const int rc = uv_tcp_init(lane_.loop(), &tcp_); rc != 0)
-    return base::make_error(base::Code::kIo, uv_strerror(rc));
-  tcp_.data = this;
-  self_ = shared_from_this();
-  return base::ok();
-}
 
 base::Result<std::shared_ptr<Connection>> Connection::dial(LoopLane& lane, ConnectionOwner& owner, Handshake handshake,
                                                            const sockaddr* address, Tls tls) {
   std::shared_ptr<Connection> connection(new Connection(lane, owner, std::move(handshake), std::move(tls)));
-  HQL_TRY(connection->open_handle());
-  connection->connect_request_.data = connection.get();
   connection->remote_ = address_text(address);
-  const int rc =
-      uv_tcp_connect(&connection->connect_request_, &connection->tcp_, address, [](uv_connect_t* request, int status) {
-        Connection& self = self_of(request->data);
-        self.lane_.guard([&] { self.on_connected(status); });
-      });
+  int rc = connection->stream_.open(connection);
+  if (rc == 0) rc = connection->stream_.connect(address);
   if (rc != 0) {
     connection->close();
     return base::make_error(base::Code::kIo, "cannot connect to " + connection->remote_ + ": " + uv_strerror(rc));
@@ -94,11 +65,9 @@ base::Result<std::shared_ptr<Connection>> Connection::accept(LoopLane& lane, Con
                                                              Handshake handshake, int fd, const sockaddr* remote,
                                                              Tls tls) {
   std::shared_ptr<Connection> connection(new Connection(lane, owner, std::move(handshake), std::move(tls)));
-  if (const base::Status opened = connection->open_handle(); !opened) {
-    ::close(fd);
-    return opened.error();
-  }
-  if (const int rc = uv_tcp_open(&connection->tcp_, fd); rc != 0) {
+  int rc = connection->stream_.open(connection);
+  if (rc == 0) rc = connection->stream_.adopt(fd);
+  if (rc != 0) {
     ::close(fd);
     connection->close();
     return base::make_error(base::Code::kIo, std::string("cannot accept a connection: ") + uv_strerror(rc));
@@ -113,20 +82,16 @@ base::Result<std::shared_ptr<Connection>> Connection::accept(LoopLane& lane, Con
 
 // The socket is connected: sets its options and begins to read.
 base::Status Connection::connected() {
-  if (uv_fileno(reinterpret_cast<uv_handle_t*>(&tcp_), &fd_) == 0) track_descriptor(fd_);
-  uv_tcp_nodelay(&tcp_, 1);
-  uv_tcp_keepalive(&tcp_, 1, kKeepaliveSeconds);
+  uv_tcp_nodelay(stream_.tcp(), 1);
+  uv_tcp_keepalive(stream_.tcp(), 1, kKeepaliveSeconds);
   state_ = tls_ ? State::kSecuring : State::kGreeting;
   read_budget_ = kReadBudget;
   last_received_ = now();
-  start_reading();
-  if (!reading_) return base::make_error(base::Code::kIo, "cannot read from " + remote_);
+  if (stream_.read(true) != 0) return base::make_error(base::Code::kIo, "cannot read from " + remote_);
   return base::ok();
 }
 
 void Connection::on_connected(int status) {
-  if (state_ != State::kConnecting) return;  // it was closed in the meantime
-  const auto keep = shared_from_this();
   if (status < 0) return break_off(base::Code::kIo, "cannot connect to " + remote_ + ": " + uv_strerror(status));
   if (auto ready = connected(); !ready) return break_off(ready.error().code, ready.error().message);
   return tls_ ? decrypt({}) : greet();
@@ -139,45 +104,29 @@ void Connection::greet() {
 
 // ---- reading ----
 
-void Connection::start_reading() {
-  if (reading_) return;
-  reading_ = uv_read_start(reinterpret_cast<uv_stream_t*>(&tcp_), give_read_buffer,
-                           [](uv_stream_t* stream, ssize_t count, const uv_buf_t* buffer) {
-                             Connection& self = self_of(stream->data);
-                             self.lane_.guard([&] { self.on_read(count, buffer); });
-                           }) == 0;
-}
-
-void Connection::stop_reading() {
-  if (reading_) uv_read_stop(reinterpret_cast<uv_stream_t*>(&tcp_));
-  reading_ = false;
-}
-
 void Connection::restart_reading() {
   if (state_ == State::kClosed || state_ == State::kLingering || holding_) return;
   read_budget_ = kReadBudget;
-  start_reading();
+  stream_.read(true);
 }
 
-void Connection::on_read(ssize_t count, const uv_buf_t* buffer) {
-  const auto keep = shared_from_this();
-  if (state_ == State::kClosed || count == 0) return;
-  if (count < 0) {
-    if (state_ == State::kLingering) return close();
-    const std::string why = count == UV_EOF ? "closed by the peer" : uv_strerror(static_cast<int>(count));
-    return break_off(base::Code::kIo, "connection to " + remote_ + ": " + why);
-  }
-  const auto size = static_cast<std::size_t>(count);
+void Connection::on_end(int status) {
+  if (state_ == State::kLingering) return close();
+  const std::string why = status == UV_EOF ? "closed by the peer" : uv_strerror(status);
+  break_off(base::Code::kIo, "connection to " + remote_ + ": " + why);
+}
+
+void Connection::on_bytes(base::ByteView bytes) {
   if (state_ == State::kLingering) {
-    lingered_ += size;
+    lingered_ += bytes.size();
     if (lingered_ > kLingerBytesMax) close();
     return;
   }
   last_received_ = now();
-  take_bytes({reinterpret_cast<const std::byte*>(buffer->base), size});
-  read_budget_ -= count;
-  if (read_budget_ <= 0 && reading_ && owner_ != nullptr) {
-    stop_reading();
+  take_bytes(bytes);
+  read_budget_ -= static_cast<std::ptrdiff_t>(bytes.size());
+  if (read_budget_ <= 0 && stream_.reading() && owner_ != nullptr) {
+    stream_.read(false);
     owner_->want_reading(*this);
   }
 }
@@ -217,7 +166,7 @@ void Connection::consume(base::ByteView bytes) {
   consuming_ = false;
   if (holding_ && state_ != State::kClosed) {
     held_.insert(held_.end(), bytes.begin(), bytes.end());
-    stop_reading();
+    stream_.read(false);
   }
 }
 
@@ -384,20 +333,21 @@ void Connection::flush() {
   if (writing_ || state_ == State::kConnecting || state_ == State::kClosed) return;
   const auto keep = shared_from_this();
   std::size_t budget = kSliceBytes;
-  buffers_.clear();
+  parts_.clear();
   for (OutFrame& frame : queue_) {
     if (!seal_some(frame, budget)) return break_off(base::Code::kInternal, "cannot make the check value of a frame");
     add_buffers(frame);
-    if (frame.progress != OutFrame::Progress::kSealed || budget == 0 || buffers_.size() + 3 > kBuffersMax) break;
+    if (frame.progress != OutFrame::Progress::kSealed || budget == 0 || parts_.size() + 3 > kBuffersMax) break;
   }
-  const std::size_t plain = size_of(buffers_);
+  const std::size_t plain = size_of(parts_);
   if (tls_) {
     if (auto done = encrypt(); !done) return break_off(done.error().code, done.error().message);
   }
-  if (buffers_.empty()) return shut_down();
-  const std::size_t total = size_of(buffers_);
-  auto* const stream = reinterpret_cast<uv_stream_t*>(&tcp_);
-  const int taken = uv_try_write(stream, buffers_.data(), static_cast<unsigned>(buffers_.size()));
+  if (parts_.empty()) return shut_down();
+  const std::size_t total = size_of(parts_);
+  buffers_.clear();
+  for (const base::ByteView part : parts_) buffers_.push_back(buffer_of(part));
+  const int taken = uv_try_write(stream_.raw(), buffers_.data(), static_cast<unsigned>(buffers_.size()));
   if (taken < 0 && taken != UV_EAGAIN) {
     return break_off(base::Code::kIo, "connection to " + remote_ + ": " + uv_strerror(taken));
   }
@@ -405,27 +355,19 @@ void Connection::flush() {
   const bool all = skip == total;
   // Half of what is encrypted says nothing about the frames in it.
   const std::size_t counted = all ? plain : tls_ ? 0 : skip;
-  in_flight_ = plain - counted;
   written(counted);
   if (all) {
     encrypted_ = {};
     return queue_.empty() ? shut_down() : wake_writer();
   }
   // The kernel's buffer is full. libuv waits until there is room and writes the rest.
-  auto first = buffers_.begin();
-  while (skip >= first->len) skip -= (first++)->len;
-  *first = uv_buf_init(first->base + skip, static_cast<unsigned>(first->len - skip));
-  write_request_.data = this;
-  writing_ = true;
-  const int rc = uv_write(&write_request_, stream, &*first, static_cast<unsigned>(buffers_.end() - first),
-                          [](uv_write_t* request, int status) {
-                            Connection& self = self_of(request->data);
-                            self.lane_.guard([&] { self.on_write_done(status); });
-                          });
-  if (rc != 0) {
-    writing_ = false;
-    break_off(base::Code::kIo, "connection to " + remote_ + ": " + uv_strerror(rc));
-  }
+  auto first = parts_.begin();
+  while (skip >= first->size()) skip -= (first++)->size();
+  *first = first->subspan(skip);
+  const int rc =
+      stream_.write({first, parts_.end()}, nullptr, plain - counted);  // queue_ and encrypted_ keep the bytes
+  writing_ = rc == 0;
+  if (rc != 0) break_off(base::Code::kIo, "connection to " + remote_ + ": " + uv_strerror(rc));
 }
 
 // Computes the check value for at most `budget` further bytes. False: libcrypto failed.
@@ -455,7 +397,7 @@ void Connection::add_buffers(const OutFrame& frame) {
   const auto add = [&](base::ByteView part) {
     const std::size_t skipped = std::min(skip, part.size());
     skip -= skipped;
-    if (skipped < part.size()) buffers_.push_back(buffer_of(part.subspan(skipped)));
+    if (skipped < part.size()) parts_.push_back(part.subspan(skipped));
   };
   add(base::ByteView(frame.header).first(frame.header_size));
   add(base::view_of(frame.payload).first(frame.sealed));
@@ -477,8 +419,7 @@ void Connection::written(std::size_t count) {
   CHECK(count == 0);
 }
 
-void Connection::on_write_done(int status) {
-  const auto keep = shared_from_this();
+void Connection::on_written(std::size_t size, int status) {
   writing_ = false;
   if (state_ == State::kClosed) return;
   if (status < 0) {
@@ -486,8 +427,7 @@ void Connection::on_write_done(int status) {
     return break_off(base::Code::kIo, "connection to " + remote_ + ": " + uv_strerror(status));
   }
   last_drained_ = now();
-  written(in_flight_);
-  in_flight_ = 0;
+  written(size);
   encrypted_ = {};
   if (!has_output()) return shut_down();
   wake_writer();
@@ -498,10 +438,7 @@ void Connection::on_write_done(int status) {
 // After the last frame of a refused connection: sends FIN, then waits until the peer closes too. If we closed while
 // bytes of the peer are still unread, the kernel would reset the connection, and the peer might not get the refusal.
 void Connection::shut_down() {
-  if (state_ != State::kLingering || shutting_down_) return;
-  shutting_down_ = true;
-  const int rc = uv_shutdown(&shutdown_request_, reinterpret_cast<uv_stream_t*>(&tcp_), [](uv_shutdown_t*, int) {});
-  if (rc != 0) close();
+  if (state_ == State::kLingering && stream_.finish() != 0) close();
 }
 
 void Connection::refuse(Refusal refusal, const std::string& text) {
@@ -534,7 +471,7 @@ void Connection::begin_lingering() {
   if (ConnectionOwner* const owner = std::exchange(owner_, nullptr)) owner->on_lingering(*this);
   flush_wanted_ = false;
   holding_ = false;
-  start_reading();
+  stream_.read(true);
   lane_.post_at(now() + kLingerTime, [weak = weak_from_this()] {
     if (const auto connection = weak.lock()) connection->close();
   });
@@ -542,16 +479,8 @@ void Connection::begin_lingering() {
 
 void Connection::close() {
   owner_ = nullptr;
-  if (state_ == State::kClosed) return;
   state_ = State::kClosed;
-  reading_ = false;
-  untrack_descriptor(fd_);
-  fd_ = -1;
-  if (!self_) return;
-  uv_close(reinterpret_cast<uv_handle_t*>(&tcp_), [](uv_handle_t* handle) {
-    // This may be the last reference. Then the connection is destroyed here.
-    const std::shared_ptr<Connection> last = std::move(self_of(handle->data).self_);
-  });
+  stream_.close();
 }
 
 void Connection::break_off(base::Code code, const std::string& text) {

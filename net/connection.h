@@ -27,6 +27,7 @@
 #include "net/crypto.h"
 #include "net/handshake.h"
 #include "net/loop_lane.h"
+#include "net/stream.h"
 #include "net/tls_stream.h"
 #include "net/wire.h"
 
@@ -60,7 +61,7 @@ class ConnectionOwner {
   virtual void want_reading(Connection& connection) = 0;
 };
 
-class Connection : public std::enable_shared_from_this<Connection> {
+class Connection final : public Stream::Owner, public std::enable_shared_from_this<Connection> {
  public:
   using Tls = std::unique_ptr<TlsStream>;  // null: plain
   // Errors: kIo.
@@ -69,7 +70,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // Takes `fd`, also when it fails.
   static base::Result<std::shared_ptr<Connection>> accept(LoopLane& lane, ConnectionOwner& owner, Handshake handshake,
                                                           int fd, const sockaddr* remote, Tls tls);
-  ~Connection();
+  ~Connection() override;
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
@@ -104,6 +105,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   [[nodiscard]] const std::string& remote() const { return remote_; }
 
  private:
+  static constexpr std::ptrdiff_t kReadBudget = std::ptrdiff_t{256} << 10;
   enum class State : std::uint8_t {
     kConnecting,
     kSecuring,       // the handshake of TLS
@@ -126,13 +128,12 @@ class Connection : public std::enable_shared_from_this<Connection> {
   };
 
   Connection(LoopLane& lane, ConnectionOwner& owner, Handshake handshake, Tls tls);
-  base::Status open_handle();
   base::Status connected();
-  void on_connected(int status);
-  void on_read(ssize_t count, const uv_buf_t* buffer);
+  void on_connected(int status) override;
+  void on_bytes(base::ByteView bytes) override;
+  void on_end(int status) override;
+  void on_written(std::size_t size, int status) override;
   void greet();
-  void start_reading();
-  void stop_reading();
   void take_bytes(base::ByteView bytes);
   void decrypt(base::ByteView bytes);
   void secured();
@@ -149,7 +150,6 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool seal_some(OutFrame& frame, std::size_t& budget);
   void add_buffers(const OutFrame& frame);
   void written(std::size_t count);
-  void on_write_done(int status);
   void shut_down();
   void break_off(base::Code code, const std::string& text);
   void break_off(const HandshakeFailure& failure);
@@ -168,18 +168,12 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool ready_ = false;    // dialler: the acceptor has said so
   bool holding_ = false;  // dialler: this channel is ready, the other one is not yet
   bool consuming_ = false;
-  bool reading_ = false;
   base::Micros begun_at_ = 0;
   base::Micros last_received_ = 0;
   base::Micros last_drained_ = 0;
   std::string remote_;
 
-  uv_tcp_t tcp_{};
-  int fd_ = -1;
-  std::shared_ptr<Connection> self_;  // the loop's reference, while the handle is open
-  uv_connect_t connect_request_{};
-  uv_write_t write_request_{};
-  uv_shutdown_t shutdown_request_{};
+  Stream stream_;  // without TLS of its own: frames are sealed and encrypted in slices
 
   std::array<std::byte, kFrameHeaderSize> header_bytes_{};
   std::size_t header_have_ = 0;
@@ -194,12 +188,11 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   std::deque<OutFrame> queue_;  // a deque: elements do not move while the kernel reads them
   std::size_t queued_bytes_ = 0;
-  std::vector<uv_buf_t> buffers_;
-  base::Bytes encrypted_;  // what buffers_ is over TLS
+  std::vector<base::ByteView> parts_;  // of one write
+  std::vector<uv_buf_t> buffers_;      // the same for libuv
+  base::Bytes encrypted_;              // what parts_ is over TLS
   bool writing_ = false;
   bool flush_wanted_ = false;
-  bool shutting_down_ = false;
-  std::size_t in_flight_ = 0;
 };
 
 }  // namespace net

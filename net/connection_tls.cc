@@ -41,20 +41,12 @@ void Connection::secured() {
   if (handshake_.dials()) greet();
 }
 
-// Encrypts what buffers_ holds, and puts it there, behind what TLS itself has to say.
+// Encrypts what parts_ holds, and puts it there, behind what TLS itself has to say.
 base::Status Connection::encrypt() {
-  if (!buffers_.empty()) {
-    std::vector<base::ByteView> parts;
-    parts.reserve(buffers_.size());
-    for (const uv_buf_t& buffer : buffers_)
-      parts.push_back({reinterpret_cast<const std::byte*>(buffer.base), buffer.len});
-    HQL_TRY(tls_->send(parts));
-    buffers_.clear();
-  }
+  if (!parts_.empty()) HQL_TRY(tls_->send(parts_));
+  parts_.clear();
   encrypted_ = tls_->take_output();
-  if (!encrypted_.empty())
-    buffers_.push_back(
-        uv_buf_init(reinterpret_cast<char*>(encrypted_.data()), static_cast<unsigned>(encrypted_.size())));
+  if (!encrypted_.empty()) parts_.emplace_back(encrypted_);
   return {};
 }
 

@@ -19,6 +19,7 @@
 #include "net/descriptors.h"
 #include "net/local_wire.h"
 #include "net/request_stream.h"
+#include "net/stream.h"
 
 namespace net {
 namespace {
@@ -28,13 +29,6 @@ constexpr int kBacklog = 128;
 constexpr std::size_t kClientsMax = 65536;
 constexpr std::size_t kPendingMax = 64;  // requests of one client without a reply; above this, reading pauses
 constexpr std::size_t kUnreadRepliesMax = std::size_t{128} << 20;  // a client that does not read its replies is closed
-constexpr std::size_t kReadBufferSize = std::size_t{64} << 10;
-
-// One buffer is enough: libuv asks for it right before it reads, and returns it right after.
-void give_read_buffer(uv_handle_t*, std::size_t, uv_buf_t* out) {
-  thread_local std::array<char, kReadBufferSize> buffer;
-  *out = uv_buf_init(buffer.data(), static_cast<unsigned>(buffer.size()));
-}
 
 }  // namespace
 
@@ -83,42 +77,25 @@ class LocalServer::Impl : public std::enable_shared_from_this<LocalServer::Impl>
   bool stopped_ = false;
 };
 
-// One connection. The server, the loop (while the handle is open)
-// and running writes share it. Replies hold only a weak reference.
-class LocalServer::Impl::Client : public std::enable_shared_from_this<LocalServer::Impl::Client> {
+// One connection. The server and the loop (while the handle is open) share it. Replies hold only a weak reference.
+class LocalServer::Impl::Client final : public Stream::Owner,
+                                        public std::enable_shared_from_this<LocalServer::Impl::Client> {
  public:
-  Client(Impl& server, LoopLane& lane, std::uint64_t number) : server_(&server), lane_(lane), number_(number) {}
+  Client(Impl& server, LoopLane& lane, std::uint64_t number)
+      : server_(&server), lane_(lane), number_(number), stream_(lane) {}
 
   bool accept(uv_stream_t* listener) {
-    if (uv_pipe_init(lane_.loop(), &pipe_, 0) != 0) return false;
-    pipe_.data = this;
-    self_ = shared_from_this();
-    if (uv_accept(listener, stream()) != 0) return false;
-    if (uv_fileno(reinterpret_cast<uv_handle_t*>(&pipe_), &fd_) == 0) track_descriptor(fd_);
+    if (stream_.open(shared_from_this(), Stream::Kind::kUnix) != 0 || stream_.accept(listener) != 0) return false;
     update_reading();
     return true;
   }
 
   void close() {
     server_ = nullptr;
-    if (std::exchange(closed_, true) || !self_) return;
-    untrack_descriptor(fd_);
-    uv_close(reinterpret_cast<uv_handle_t*>(&pipe_), [](uv_handle_t* handle) {
-      const std::shared_ptr<Client> last = std::move(static_cast<Client*>(handle->data)->self_);
-    });
+    stream_.close();
   }
 
  private:
-  enum class After : std::uint8_t { kGoOn, kClose };
-  struct Write {
-    uv_write_t request{};
-    ReplyFrame frame;
-    std::shared_ptr<Client> client;
-    After after = After::kGoOn;
-  };
-
-  uv_stream_t* stream() { return reinterpret_cast<uv_stream_t*>(&pipe_); }
-
   // Removes this client from the server and closes it.
   void end() {
     const auto keep = shared_from_this();
@@ -129,44 +106,30 @@ class LocalServer::Impl::Client : public std::enable_shared_from_this<LocalServe
   }
 
   void update_reading() {
-    const bool wanted = !closed_ && !refused_ && pending_ < kPendingMax;
-    if (wanted == reading_) return;
-    reading_ = wanted;
-    if (closed_) return;
-    if (!wanted) {
-      uv_read_stop(stream());
-      return;
-    }
-    const int rc =
-        uv_read_start(stream(), give_read_buffer, [](uv_stream_t* pipe, ssize_t count, const uv_buf_t* buffer) {
-          auto& client = *static_cast<Client*>(pipe->data);
-          client.lane_.guard([&] { client.on_read(count, buffer); });
-        });
-    if (rc != 0) end();
+    if (stream_.read(!refused_ && pending_ < kPendingMax) != 0) end();
   }
 
-  void on_read(ssize_t count, const uv_buf_t* buffer) {
-    const auto keep = shared_from_this();
-    if (closed_ || count == 0) return;
-    if (count < 0) return end();
-    input_.add({reinterpret_cast<const std::byte*>(buffer->base), static_cast<std::size_t>(count)});
+  void on_end(int) override { end(); }
+
+  void on_bytes(base::ByteView bytes) override {
+    input_.add(bytes);
     take_requests();
   }
 
   void take_requests() {
-    while (!closed_ && !refused_ && pending_ < kPendingMax) {
+    while (!stream_.closed() && !refused_ && pending_ < kPendingMax) {
       const RequestStream::Next next = input_.next();
       if (next.kind == RequestStream::Next::Kind::kMore) break;
       if (next.kind == RequestStream::Next::Kind::kWrong) return end();
       if (next.kind == RequestStream::Next::Kind::kTooLarge) {
         refused_ = true;
         update_reading();
-        return answer(next.id, too_large(next.size), After::kClose);
+        return answer(next.id, too_large(next.size));
       }
       ++pending_;
       server_->handler_(number_, next.bytes, make_reply(next.id));
     }
-    if (closed_) return;
+    if (stream_.closed()) return;
     input_.tidy();
     update_reading();
   }
@@ -178,7 +141,7 @@ class LocalServer::Impl::Client : public std::enable_shared_from_this<LocalServe
       const auto client = weak.lock();
       if (std::exchange(*used, true) || !client) return;
       CHECK(client->lane_.is_current());
-      client->answer(id, std::move(result), After::kGoOn);
+      client->answer(id, std::move(result));
       client->replied();
     };
   }
@@ -187,51 +150,31 @@ class LocalServer::Impl::Client : public std::enable_shared_from_this<LocalServe
   // are handled by a task of the loop, not inside the caller's call.
   void replied() {
     --pending_;
-    if (closed_ || pending_ + 1 != kPendingMax) return;
+    if (stream_.closed() || pending_ + 1 != kPendingMax) return;
     lane_.post([weak = weak_from_this()] {
       const auto client = weak.lock();
-      if (client && !client->closed_) client->take_requests();
+      if (client && !client->stream_.closed()) client->take_requests();
     });
   }
 
-  void answer(std::uint64_t id, base::Result<base::Bytes> result, After after) {
-    if (closed_) return;
-    auto write = std::make_unique<Write>();
-    write->frame = frame_of(id, std::move(result));
-    write->client = shared_from_this();
-    write->after = after;
-    write->request.data = write.get();
-    unread_ += write->frame.payload.size();
-    if (unread_ > kUnreadRepliesMax) return end();
-    const std::array<uv_buf_t, 2> buffers = {uv_buf_init(reinterpret_cast<char*>(write->frame.header.data()),
-                                                         static_cast<unsigned>(write->frame.header.size())),
-                                             uv_buf_init(reinterpret_cast<char*>(write->frame.payload.data()),
-                                                         static_cast<unsigned>(write->frame.payload.size()))};
-    const int rc = uv_write(&write->request, stream(), buffers.data(), 2, [](uv_write_t* request, int status) {
-      const std::unique_ptr<Write> done(static_cast<Write*>(request->data));
-      done->client->lane_.guard([&] { done->client->on_written(*done, status); });
-    });
-    if (rc != 0) return end();
-    static_cast<void>(write.release());  // the callback deletes it
+  void answer(std::uint64_t id, base::Result<base::Bytes> result) {
+    if (stream_.closed()) return;
+    const auto frame = std::make_shared<ReplyFrame>(frame_of(id, std::move(result)));
+    const std::array<base::ByteView, 2> parts = {frame->header, frame->payload};
+    if (stream_.unsent() + frame->payload.size() > kUnreadRepliesMax || stream_.write(parts, frame) != 0) end();
   }
 
-  void on_written(const Write& write, int status) {
-    unread_ -= write.frame.payload.size();
-    if (!closed_ && (status < 0 || write.after == After::kClose)) end();
+  void on_written(std::size_t, int status) override {
+    if (!stream_.closed() && (status < 0 || (refused_ && stream_.unsent() == 0))) end();
   }
 
   Impl* server_;  // null after close()
   LoopLane& lane_;
   const std::uint64_t number_;
-  uv_pipe_t pipe_{};
-  int fd_ = -1;
-  std::shared_ptr<Client> self_;
+  Stream stream_;
   RequestStream input_;
   std::size_t pending_ = 0;
-  std::size_t unread_ = 0;
-  bool reading_ = false;
-  bool refused_ = false;
-  bool closed_ = false;
+  bool refused_ = false;  // it ends when it has heard why
 };
 
 void LocalServer::Impl::start(Handler handler, Ended ended) {

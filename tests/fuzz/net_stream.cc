@@ -97,8 +97,8 @@ std::string receive(ByteView frames, ByteView lengths) {
     const Pair pair;
     std::shared_ptr<net::Connection> connection(
         new net::Connection(lane(), owner, net::Handshake::accept(identity(2), {}), nullptr));
-    FUZZ_REQUIRE_OK(connection->open_handle());
-    FUZZ_REQUIRE(uv_tcp_open(&connection->tcp_, pair.ours) == 0);
+    FUZZ_REQUIRE(connection->stream_.open(connection) == 0);
+    FUZZ_REQUIRE(connection->stream_.adopt(pair.ours) == 0);
     FUZZ_REQUIRE_OK(connection->connected());
     // The peer: the same handshake without a socket.
     net::Handshake peer = net::Handshake::dial(identity(1), {}, base::NodeId(2), Channel::kData, 1);
@@ -163,19 +163,17 @@ std::string serve(ByteView stream, ByteView lengths) {
       replies.push_back(std::move(reply));
     };
     const auto client = std::make_shared<net::LocalServer::Impl::Client>(*server, lane(), 1);
-    FUZZ_REQUIRE(uv_pipe_init(lane().loop(), &client->pipe_, 0) == 0);
-    client->pipe_.data = client.get();
-    client->self_ = client;
-    FUZZ_REQUIRE(uv_pipe_open(&client->pipe_, pair.ours) == 0);
+    FUZZ_REQUIRE(client->stream_.open(client, net::Stream::Kind::kUnix) == 0);
+    FUZZ_REQUIRE(uv_pipe_open(&client->stream_.handle_.pipe, pair.ours) == 0);
     client->update_reading();
     server->clients_.insert(client);
     // A client that is not read from any more keeps the bytes for later; the socket would.
     split(stream, lengths, [&](ByteView piece) {
-      Bytes copy = base::copy_of(piece);
-      const uv_buf_t buffer = uv_buf_init(reinterpret_cast<char*>(copy.data()), static_cast<unsigned>(copy.size()));
-      client->on_read(static_cast<ssize_t>(copy.size()), &buffer);
+      if (!piece.empty() && !client->stream_.closed()) client->on_bytes(piece);
     });
-    told += client->closed_ ? "closed" : client->refused_ ? "refused" : "open " + std::to_string(client->input_.size());
+    told += client->stream_.closed() ? "closed"
+            : client->refused_       ? "refused"
+                                     : "open " + std::to_string(client->input_.size());
     // A length that was only announced takes no more than the limit.
     FUZZ_REQUIRE(client->input_.capacity() <= 2 * (net::kLocalHeaderSize + net::kLocalRequestMax));
     server->stop();
