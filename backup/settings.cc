@@ -1,12 +1,12 @@
 // See settings.h.
 #include "backup/settings.h"
 
-#include "backup/keys.h"
 #include "backup/manifest.h"
 #include "base/posix_env.h"
 #include "base/utc_time.h"
 
 namespace backup {
+namespace {
 
 base::Result<RestoreSetting> restore_setting(const node::Config& config) {
   const std::string& text = config.backup_restore;
@@ -41,38 +41,37 @@ base::Result<RestoreSetting> restore_setting(const node::Config& config) {
   return setting;
 }
 
-base::Result<std::optional<Cron>> cron_setting(const std::string& key, const std::string& text) {
-  if (text.empty()) return std::optional<Cron>();
+base::Status read_cron(const std::string& key, const std::string& text, std::optional<Cron>& out,
+                       std::vector<std::string>& doubts) {
+  if (text.empty()) return {};
   const auto cron = Cron::parse(text);
   if (!cron) return base::make_error(cron.error().code, key + ": " + cron.error().message);
-  return std::optional(*cron);
+  if (!cron->next(base::posix_env().wall_clock()))
+    doubts.push_back(key + ": \"" + text + "\" names no time in the next five years; check its day and month");
+  out = *cron;
+  return {};
+}
+
+}  // namespace
+
+base::Result<Settings> read_settings(const node::Config& config) {
+  Settings settings;
+  HQL_ASSIGN(keys, Keys::parse(config.enc_keys, config.enc_key_active));
+  settings.keys = keys;
+  HQL_TRY(read_cron("backup_cron", config.backup_cron, settings.backups, settings.doubts));
+  HQL_TRY(read_cron("backup_verify_cron", config.backup_verify_cron, settings.verifications, settings.doubts));
+  if (!config.backup_restore.empty()) {
+    HQL_ASSIGN(restore, restore_setting(config));
+    settings.restore = restore;
+  }
+  if (config.s3_bucket.find('/') != std::string::npos)
+    settings.doubts.push_back("s3_bucket: \"" + config.s3_bucket +
+                              "\" is no name of a bucket; give only the name, and a folder in s3_prefix");
+  return settings;
 }
 
 std::string backup_folder(const node::Config& config) {
   return config.backup_dir.empty() ? config.data_dir + "/backup" : config.backup_dir;
-}
-
-base::Status check_settings(const node::Config& config) {
-  HQL_TRY(Keys::parse(config.enc_keys, config.enc_key_active));
-  HQL_TRY(cron_setting("backup_cron", config.backup_cron));
-  HQL_TRY(cron_setting("backup_verify_cron", config.backup_verify_cron));
-  if (!config.backup_restore.empty()) HQL_TRY(restore_setting(config));
-  return {};
-}
-
-std::vector<std::string> doubtful_settings(const node::Config& config) {
-  std::vector<std::string> doubts;
-  const auto look_at = [&](const std::string& key, const std::string& text) {
-    const auto cron = Cron::parse(text);
-    if (cron && !cron->next(base::posix_env().wall_clock()))
-      doubts.push_back(key + ": \"" + text + "\" names no time in the next five years; check its day and month");
-  };
-  look_at("backup_cron", config.backup_cron);
-  look_at("backup_verify_cron", config.backup_verify_cron);
-  if (config.s3_bucket.find('/') != std::string::npos)
-    doubts.push_back("s3_bucket: \"" + config.s3_bucket +
-                     "\" is no name of a bucket; give only the name, and a folder in s3_prefix");
-  return doubts;
 }
 
 }  // namespace backup

@@ -1,10 +1,12 @@
 // The keys of the configuration that only backup/ can read. For a node that starts, and for `hiqlite check-config`. Any thread.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "backup/cron.h"
+#include "backup/keys.h"
 #include "backup/moment.h"
 #include "base/result.h"
 #include "node/config.h"
@@ -20,17 +22,18 @@ struct RestoreSetting {
   std::uint64_t cluster = 0;  // RestoreWish::cluster
   bool or_empty = false;      // a store without any backup is no error
 };
-// Of `backup_restore`, which is set. kConfig.
-base::Result<RestoreSetting> restore_setting(const node::Config& config);
 
-// The value of `backup_cron` or `backup_verify_cron`, which `key` names. Nothing: it is empty. kConfig.
-base::Result<std::optional<Cron>> cron_setting(const std::string& key, const std::string& text);
+struct Settings {
+  Keys keys;                              // `enc_keys`, `enc_key_active`
+  std::optional<Cron> backups;            // `backup_cron`
+  std::optional<Cron> verifications;      // `backup_verify_cron`
+  std::optional<RestoreSetting> restore;  // `backup_restore`
+  std::vector<std::string> doubts;        // for people: what is allowed, but will not do what it seems to
+};
+// kConfig names the key that is wrong.
+base::Result<Settings> read_settings(const node::Config& config);
+
 // `backup_dir`, or its default.
 std::string backup_folder(const node::Config& config);
-
-// Reads `backup_cron`, `backup_verify_cron`, `backup_restore`, `enc_keys` and `enc_key_active`. kConfig names the one that is wrong.
-base::Status check_settings(const node::Config& config);
-// For people: settings that are allowed, but will not do what they seem to.
-std::vector<std::string> doubtful_settings(const node::Config& config);
 
 }  // namespace backup

@@ -87,8 +87,9 @@ int run_check_config(const Parsed& parsed) {
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   if (const auto files = ext::Certificates::load(*config); !files) return report(files.error());
-  if (const auto settings = backup::check_settings(*config); !settings) return report(settings.error());
-  std::vector<std::string> doubts = backup::doubtful_settings(*config);
+  const auto settings = backup::read_settings(*config);
+  if (!settings) return report(settings.error());
+  std::vector<std::string> doubts = settings->doubts;
   if (!config->s3_url.empty()) {  // no error: the node may get more from its environment
     const auto server = backup::open_s3(base::posix_env(), backup::s3_place(*config));
     if (!server) doubts.push_back(server.error().message + "; a node does not start like this");

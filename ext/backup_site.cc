@@ -14,12 +14,10 @@ using base::Status;
 BackupSite::BackupSite(node::Node& given)
     : node(given), env(base::posix_env(), given.config().data_dir), alarms(given, "") {}
 
-Status BackupSite::open(const base::ThreadLane::FailureHandler& on_failure) {
+Status BackupSite::open(const backup::Settings& settings, const base::ThreadLane::FailureHandler& on_failure) {
   const node::Config& config = node.config();
-  HQL_TRY(backup::check_settings(config));
-  HQL_ASSIGN(parsed, backup::Keys::parse(config.enc_keys, config.enc_key_active));
-  keys = parsed;
-  for (const std::string& doubt : backup::doubtful_settings(config)) base::log_warn("backup: " + doubt);
+  keys = settings.keys;
+  for (const std::string& doubt : settings.doubts) base::log_warn("backup: " + doubt);
   const auto add = [&](const char* name, int days, std::unique_ptr<backup::Store> patient,
                        std::unique_ptr<backup::Store> quick) {
     const std::string folder = room("ship-work-" + std::to_string(targets.size()));

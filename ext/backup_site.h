@@ -8,6 +8,7 @@
 
 #include "backup/alarms.h"
 #include "backup/restorer.h"
+#include "backup/settings.h"
 #include "backup/target.h"
 #include "base/spare_room.h"
 
@@ -34,7 +35,7 @@ class BackupSite {
  public:
   explicit BackupSite(node::Node& given);
   // Touches no store. kConfig: a key or a value of the configuration is wrong.
-  base::Status open(const base::ThreadLane::FailureHandler& on_failure);
+  base::Status open(const backup::Settings& settings, const base::ThreadLane::FailureHandler& on_failure);
 
   // The target of that name; with "", all of them. kArgument.
   [[nodiscard]] base::Result<std::vector<backup::Target*>> targets_named(const std::string& name) const;

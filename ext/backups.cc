@@ -32,7 +32,6 @@ constexpr Micros kTick = base::kSecond;
 constexpr Micros kRestoreTick = 100 * base::kMillisecond;
 constexpr Micros kVerifyRetry = 600 * base::kSecond;
 
-base::Error stopping() { return base::make_error(Code::kStopped, "the node is stopping"); }
 bool leads_or_might(const node::NodeStatus& status) { return !status.leader_id || status.leader_id == status.node_id; }
 
 // Which targets have a backup, while they store it.
@@ -61,23 +60,20 @@ Backups::~Backups() {
 Result<std::unique_ptr<Backups>> Backups::make(node::Node& node, base::Lane& loop,
                                                const base::ThreadLane::FailureHandler& on_failure) {
   std::unique_ptr<Backups> made(new Backups(node, loop, on_failure));
-  const node::Config& config = node.config();
-  HQL_TRY(made->site_.open(on_failure));
+  HQL_ASSIGN(settings, backup::read_settings(node.config()));
+  HQL_TRY(made->site_.open(settings, on_failure));
   remove_past(made->site_);
   for (const char* const left : {"backup-work", "restore-work", "verify-work", "begin-work"})
     backup::remove_leftovers(base::posix_env(), made->site_.room(left));
-  if (!config.backup_restore.empty()) {
-    HQL_ASSIGN(setting, backup::restore_setting(config));
-    made->first_.emplace(made->site_, setting).begin();
+  if (settings.restore) {
+    made->first_.emplace(made->site_, *settings.restore).begin();
     made->restoring_ = true;
   } else if (backup::restore_term(node)) {
     node.close_door();
     made->restoring_ = true;
   }
-  HQL_ASSIGN(backups, backup::cron_setting("backup_cron", config.backup_cron));
-  if (backups) made->backups_.emplace(*backups);
-  HQL_ASSIGN(verifications, backup::cron_setting("backup_verify_cron", config.backup_verify_cron));
-  if (verifications) made->verifications_.emplace(*verifications);
+  if (settings.backups) made->backups_.emplace(*settings.backups);
+  if (settings.verifications) made->verifications_.emplace(*settings.verifications);
   return made;
 }
 
@@ -126,11 +122,11 @@ void Backups::serve(Call call, const Answered& done) {
     return targets ? make_backup(*targets, answer) : done(targets.error());
   }
   backup::LazyLane& lane = call.op == Op::kRestore || call.op == Op::kVerifyBackup ? restore_lane_ : list_lane_;
-  if (!lane.post([this, call = std::move(call), answer] { answer(run(call)); })) done(stopping());
+  if (!lane.post([this, call = std::move(call), answer] { answer(run(call)); })) done(backup::interrupted_by_stop());
 }
 
 Backups::Text Backups::run(const Call& call) {
-  if (site_.stopping) return stopping();
+  if (site_.stopping) return backup::interrupted_by_stop();
   switch (call.op) {
     case Op::kRestore:
       return restore_as_database(site_, call.text);
@@ -190,7 +186,8 @@ Status Backups::remove(const std::string& what) {
 
 void Backups::log_read(const std::function<void(Result<base::Index>)>& done) {
   if (!site_.node.config().backup_continuous) return done(base::Index(UINT64_MAX));
-  if (!list_lane_.post([this, done] { loop_.post([done, last = last_stored()] { done(last); }); })) done(stopping());
+  if (!list_lane_.post([this, done] { loop_.post([done, last = last_stored()] { done(last); }); }))
+    done(backup::interrupted_by_stop());
 }
 
 // Any member may lead next, and goes on where each store ends. A store that the log no longer continues needs a new backup anyway.
@@ -209,20 +206,20 @@ Result<base::Index> Backups::last_stored() {
 // --- full backups --------------------------------------------------------------------------------------------------------------
 
 void Backups::make_backup(Targets targets, const Made& done) {
-  if (site_.stopping) return done(stopping());
+  if (site_.stopping) return done(backup::interrupted_by_stop());
   for (backup::Target* const target : targets) target->expect_backup();
   const auto make = [this, targets = std::move(targets), done] {
     backup::Source source(site_.node, site_.stopping);
     const backup::MakerParams params{site_.room("backup-work"), site_.keys, exec::check_file,
                                      [this](const std::string& what) { site_.making.say(what); }};
-    auto packed = site_.stopping ? stopping() : backup::make_backup(site_.env, source, params);
+    auto packed = site_.stopping ? backup::interrupted_by_stop() : backup::make_backup(site_.env, source, params);
     if (packed) hand_out(targets, std::make_shared<const backup::PackedBackup>(std::move(*packed)), done);
     site_.making.say("");
     if (packed) return;
     for (backup::Target* const target : targets) target->backup_failed(packed.error());
     done(packed.error());
   };
-  if (!maker_lane_.post(make)) done(stopping());
+  if (!maker_lane_.post(make)) done(backup::interrupted_by_stop());
 }
 
 // The targets share `backup`. Its files go when the last of them has stored it.
