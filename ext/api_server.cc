@@ -85,14 +85,14 @@ void ApiServer::listen(node::Node& node, const node::Config& config, std::string
   address_.address = server_->address();
 }
 
-void ApiServer::start(const Service& service, http::PeerLine* line, base::Lane& maintenance) {
+void ApiServer::start(const Service& service, base::Lane& maintenance) {
   node::Node& node = service.node;
   feeds_->watch(maintenance);
   webhook_ = std::make_unique<changes::Webhook>(node, *feeds_);
   webhook_->start();
   if (!server_) return;
   http::Routes routes;
-  vitals_ = std::make_unique<http::Vitals>(node, *server_, line, maintenance);
+  vitals_ = std::make_unique<http::Vitals>(node, *server_, maintenance);
   http::add_node_routes(routes, {node, *server_, [service] { return status_json(service); }, *vitals_,
                                  [&backups = service.backups] { return backups.health(); }});
   vitals_->add_routes(routes);

@@ -30,9 +30,9 @@ class ApiServer {
   [[nodiscard]] const ApiAddress& address() const { return address_; }
   [[nodiscard]] const http::SqlWatch& watch() const { return watch_; }
   [[nodiscard]] const changes::Feeds& feeds() const { return *feeds_; }
-  // Accepts clients, and tells what has changed. What `service` refers to must outlive stop(). `line`: to the other nodes, or null; outlives stop().
+  // Accepts clients, and tells what has changed. What `service` refers to must outlive stop().
   // `maintenance`: a lane that may wait for the disk; it must have stopped before this object goes.
-  void start(const Service& service, http::PeerLine* line, base::Lane& maintenance);
+  void start(const Service& service, base::Lane& maintenance);
   // See http/server.h.
   void finish();
   // `reads`: the deadline for statements that run. False: as for http::SqlReaders::stop().

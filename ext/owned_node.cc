@@ -32,7 +32,6 @@
 #include "ext/new_owner.h"
 #include "ext/service.h"
 #include "ext/start_room.h"
-#include "http/peer_line.h"
 #include "net/descriptors.h"
 #include "net/local_server.h"
 #include "net/loop_lane.h"
@@ -145,7 +144,6 @@ class RealNode final : public OwnedNode {
   std::atomic<node::Node*> failing_{nullptr};  // the same as node_, for lanes whose task has thrown
   std::unique_ptr<Certificates> certificates_;
   std::unique_ptr<net::TcpTransport> transport_;
-  std::unique_ptr<http::PeerLine> line_;  // null: no transport
   std::unique_ptr<vfs::Images> images_;
   std::unique_ptr<exec::ExecutorFactory> executors_;
   std::unique_ptr<exec::Scratch> scratch_;
@@ -289,8 +287,7 @@ Status RealNode::run(node::Config config) {
   executors_ = exec::make_executors(executor_params());
   scratch_ = std::make_unique<exec::Scratch>(*node_, *loop_, failure_of("hql-scratch"));
   writers_ = std::make_unique<AttachedWriters>(*node_, *images_, *loop_, *apply_, *maintenance_);
-  if (transport_) line_ = std::make_unique<http::PeerLine>(*transport_, *loop_);
-  HQL_TRY(node_->attach(*images_, *executors_, line_.get()));
+  HQL_TRY(node_->attach(*images_, *executors_, transport_.get()));
   HQL_TRY(writers_->hold_for_commits_in_doubt(data_dir()));  // before the node applies anything
   HQL_ASSIGN(backups, Backups::make(*node_, *loop_, failure_of("hql-backup")));
   backups_ = std::move(backups);
@@ -305,7 +302,7 @@ Status RealNode::run(node::Config config) {
   HQL_TRY(serve_processes());
   certificates_->watch(*maintenance_, [this](const std::string& what) { node_->note("tls", what); });
   node_->start();
-  api_->start(service(), line_.get(), *maintenance_);
+  api_->start(service(), *maintenance_);
   backups_->start();
   const base::MutexLock lock(use_mutex_);
   used_ = node_.get();
@@ -365,7 +362,6 @@ Status RealNode::stop(base::Micros deadline) {
   if (loop_) loop_->stop();
   server_.reset();
   transport_.reset();
-  line_.reset();
   end_use();
   failing_ = nullptr;
   api_.reset();

@@ -60,8 +60,8 @@ T value_of(const Json& json, const char* key, T otherwise) {
 
 }  // namespace
 
-Vitals::Vitals(node::Node& node, Server& server, PeerLine* line, base::Lane& disk)
-    : node_(node), server_(server), line_(line), disk_(node.config().data_dir, disk) {}
+Vitals::Vitals(node::Node& node, Server& server, base::Lane& disk)
+    : node_(node), server_(server), disk_(node.config().data_dir, disk) {}
 
 Moment Vitals::look(const node::NodeStatus& status, base::Micros now) {
   const AnswerTimes& answers = server_.counts().answers;
@@ -135,11 +135,9 @@ void Vitals::tick() {
   const std::string own = own_word(status, now);
   for (auto& [id, told] : nodes_) told.here = false;
   hear(status.node_id, own);
-  if (line_ != nullptr) {
-    for (const auto& [id, word] : line_->heard())
-      if (!word.empty()) hear(id, word);
-    line_->tell(own);
-  }
+  for (const auto& [id, word] : node_.peer_vitals())
+    if (!word.empty()) hear(id, word);
+  node_.tell_vitals(own);
   const auto leader = nodes_.find(status.leader_id);
   for (auto& [id, told] : nodes_) {
     // What its log lacks, only the leader knows; what is in it and cannot be read yet, the node has said.

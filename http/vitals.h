@@ -1,5 +1,5 @@
 // Vitals: what every node of the cluster says of itself, for people: version, disk, lag, and the numbers of the last hour. Each node looks at itself
-// once a second and tells the others (http/peer_line.h), so any of them can show all. On the loop of the server.
+// once a second and tells the others (node/peer_vitals.h), so any of them can show all. On the loop of the server.
 //
 // The word of a node is JSON. What is missing or of another type is not known; what is not known here is left alone: nodes may be of other versions.
 #pragma once
@@ -15,7 +15,6 @@
 #include "http/answer_times.h"
 #include "http/disk_use.h"
 #include "http/history.h"
-#include "http/peer_line.h"
 #include "http/routes.h"
 #include "http/server.h"
 #include "node/node.h"
@@ -28,8 +27,8 @@ class Vitals {
   static constexpr base::Micros kSilent = 3 * kEvery;  // a connected node without a word for so long stands still
   static constexpr std::size_t kNodesMax = 32;         // whose last hour is kept
 
-  // All outlive this object, and this object every answer of the node. `line`: to the other nodes, or null. `disk`: a lane that may wait.
-  Vitals(node::Node& node, Server& server, PeerLine* line, base::Lane& disk);
+  // All outlive this object, and this object every answer of the node. `disk`: a lane that may wait.
+  Vitals(node::Node& node, Server& server, base::Lane& disk);
 
   void tick();
   void add_routes(Routes& routes);
@@ -56,7 +55,6 @@ class Vitals {
 
   node::Node& node_;
   Server& server_;
-  PeerLine* const line_;
   DiskUse disk_;
   std::uint64_t sequence_ = 0;
   struct Before {

@@ -135,6 +135,21 @@ Result<Frame> parse_frame(base::ByteView bytes) {
   return frame;
 }
 
+base::SharedBytes make_vitals(std::string_view word) {
+  Writer out;
+  out.u8(kWireVersion);
+  out.u8(static_cast<std::uint8_t>(FrameKind::kAnnouncement));
+  out.raw(base::view_of(word));
+  return base::share(out.take());
+}
+
+std::optional<std::string_view> decode_vitals(base::ByteView bytes) {
+  Reader in(bytes);
+  if (in.u8() != kWireVersion || in.u8() != static_cast<std::uint8_t>(FrameKind::kAnnouncement) || in.u8() == 0)
+    return std::nullopt;
+  return base::text_of(bytes.subspan(2));
+}
+
 base::SharedBytes make_announcement(base::Format known) {
   Writer body;
   body.u8(known);

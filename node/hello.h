@@ -3,7 +3,9 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include "base/bytes.h"
 #include "base/format.h"
@@ -62,7 +64,7 @@ enum class FrameKind : std::uint8_t {
   kProposal = 12,
   kProposalRefusal = 13,
   kKeyValues = 14,     // kv/message.h
-  kAnnouncement = 15,  // of no cluster; with JSON in place of the cluster id it is for http/peer_line.h
+  kAnnouncement = 15,  // of no cluster; with JSON in place of the cluster id it has vitals
 };
 
 struct Frame {
@@ -73,6 +75,11 @@ struct Frame {
 base::SharedBytes make_frame(FrameKind kind, std::uint64_t cluster, base::ByteView body);
 // kProtocol; hostile input (R18). The body is a view into `bytes`.
 base::Result<Frame> parse_frame(base::ByteView bytes);
+
+// Vitals (node/peer_vitals.h): u8 version, u8 kAnnouncement, JSON. An announcement has a zero byte where the JSON begins.
+base::SharedBytes make_vitals(std::string_view word);
+// Nothing: it is another frame.
+std::optional<std::string_view> decode_vitals(base::ByteView bytes);
 
 // The newest format that the sender understands. A node that has never heard of announcements ignores this frame.
 base::SharedBytes make_announcement(base::Format known);

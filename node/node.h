@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -254,6 +255,9 @@ class Node : public vfs::Gate, public base::TransportHandler {
   virtual std::vector<Event> events(std::uint64_t since) = 0;
   // Any thread: adds an event of whoever runs the node.
   virtual void note(std::string kind, std::string text) = 0;
+  // Any thread: what this node says of itself to all that are connected, as JSON for people; and what each of them has said last.
+  virtual void tell_vitals(const std::string& word) = 0;
+  virtual std::map<base::NodeId, std::string> peer_vitals() const = 0;
   virtual raft::Status raft_status() = 0;
   virtual const Config& config() const = 0;
   // Name or "" and the id of a database; for messages.

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "node/door.h"
+#include "node/peer_vitals.h"
 #include "node/rate_limit.h"
 #include "node/rooms.h"
 
@@ -71,6 +72,8 @@ class NodeImpl final : public Node, public Hub {
   base::Micros replicated_now() override { return rooms_->databases.replicated_now(); }
   base::Index applied() override { return rooms_->databases.applied(); }
   std::vector<Event> events(std::uint64_t since) override { return site_.events.since(since); }
+  void tell_vitals(const std::string& word) override;
+  std::map<base::NodeId, std::string> peer_vitals() const override { return vitals_.all(); }
   void note(std::string kind, std::string text) override { site_.events.add(std::move(kind), std::move(text)); }
   raft::Status raft_status() override;
   const Config& config() const override { return site_.config; }
@@ -143,6 +146,7 @@ class NodeImpl final : public Node, public Hub {
   std::unique_ptr<Rooms> rooms_;           // from attach() on
   std::atomic<base::Micros> fresh_at_{0};  // everything that was acknowledged before this time is applied here
   Door door_;
+  PeerVitals vitals_;
   RateLimit database_rate_;
   RateLimit cache_rate_;
   base::Micros members_checked_at_ = 0;

@@ -28,6 +28,7 @@ Status NodeImpl::on_up(const base::PeerInfo& peer) {
   }
   const Member member{peer.id, peer.incarnation};
   rooms_->peers.add(member, *hello);
+  vitals_.peer_up(peer.id);
   rooms_->peers.announce();
   rooms_->takeover.forget(peer.id);
   rooms_->bootstrap.peer_up(member, hello->cluster, hello->promise);
@@ -43,6 +44,7 @@ Status NodeImpl::on_up(const base::PeerInfo& peer) {
 }
 
 void NodeImpl::on_down(base::NodeId peer) {
+  vitals_.peer_down(peer);
   const Member member = rooms_->peers.remove(peer);
   if (!member || site_.life.over()) return;
   site_.events.add("peer", site_.node_name(peer) + " disconnected");
@@ -61,6 +63,11 @@ void NodeImpl::on_down(base::NodeId peer) {
   role_changed();
 }
 
+void NodeImpl::tell_vitals(const std::string& word) {
+  if (word.size() <= PeerVitals::kSizeMax)
+    site_.post([this, frame = make_vitals(word)] { rooms_->peers.send_to_all(frame); });
+}
+
 void NodeImpl::peer_trouble(const base::Error& why) {
   const std::string text = explain_refusal(base::to_string(why));
   if (site_.life.over() || text == site_.events.last_error()) return;  // it comes again with every attempt
@@ -72,6 +79,7 @@ void NodeImpl::peer_trouble(const base::Error& why) {
 void NodeImpl::on_frame(base::NodeId from, base::Channel, base::ByteView bytes) {
   const auto known = rooms_->peers.all().find(from);
   if (known == rooms_->peers.all().end() || site_.life.over()) return;
+  if (const auto word = decode_vitals(bytes)) return vitals_.hear(from, *word);
   const Peer peer = known->second;  // it may be gone before this call ends
   const auto frame = parse_frame(bytes);
   if (!frame) return rooms_->peers.reject(from, frame.error().message);

@@ -60,6 +60,9 @@ class Peers {
   // False: it surely did not leave.
   bool send(base::NodeId to, base::Channel channel, FrameKind kind, base::ByteView body);
   void send(const raft::Message& message);
+  void send_to_all(const base::SharedBytes& frame) {
+    for (const auto& [id, peer] : peers_) transport_->send(id, base::Channel::kControl, frame);
+  }
   // Tells the connected nodes that have not been told yet which formats this node understands.
   void announce();
   void disconnect(base::NodeId id) { transport_->disconnect(id); }
