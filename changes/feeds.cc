@@ -2,23 +2,17 @@
 #include "changes/feeds.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "backup/work_folder.h"
 #include "base/file_names.h"
 #include "base/log.h"
 #include "base/posix_env.h"
-#include "changes/event_stream.h"
-#include "http/caller.h"
-#include "http/reply.h"
-#include "pages/tx.h"
 
 namespace changes {
 
 using base::Code;
 using base::Index;
-using base::Result;
 
 namespace {
 
@@ -30,31 +24,10 @@ constexpr int kAttemptsMax = 30;  // to find a feed while the log moves; then th
 // The clients of a dead node come with positions that are near each other. A feed makes events from so many entries before the first one's.
 constexpr std::uint64_t kEntriesBefore = 1000;
 
+base::Error stopping() { return base::make_error(Code::kStopped, "the node is stopping; ask another one"); }
+
 base::Error no_database(const std::string& name) {
   return base::make_error(Code::kNotFound, "there is no database \"" + name + "\"");
-}
-
-Result<std::optional<Index>> position_of(const http::Request& request) {
-  std::string text = request.parameter("from");
-  if (const auto last = request.headers.find("last-event-id"); text.empty() && last != request.headers.end())
-    text = last->second;
-  if (text.empty()) return std::optional<Index>();
-  std::uint64_t number = 0;
-  const auto read = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (read.ec != std::errc() || read.ptr != text.data() + text.size())
-    return base::make_error(Code::kArgument,
-                            "from=" + text + " is no position; send the `id` of the last event, or nothing");
-  return std::optional(Index(number));
-}
-
-TableNames names_in(const std::string& list) {
-  TableNames out;
-  for (std::size_t begin = 0; begin < list.size();) {
-    const std::size_t end = std::min(list.find(',', begin), list.size());
-    if (end > begin) out.insert(list.substr(begin, end - begin));
-    begin = end + 1;
-  }
-  return out;
 }
 
 }  // namespace
@@ -103,43 +76,26 @@ bool Feeds::post(base::Task task, base::Micros delay) {
   return true;
 }
 
-void Feeds::add_routes(http::Routes& routes) {
-  const http::Handler handler = [this](const http::Request& request, const std::shared_ptr<http::Answer>& answer) {
-    handle(request, answer);
-  };
-  routes.add("GET", "/changes", handler, http::Access::kAsks);
-}
-
-void Feeds::handle(const http::Request& request, const std::shared_ptr<http::Answer>& answer) {
-  const std::string database = request.has("db") ? request.parameter("db") : node_.config().filename_db;
-  if (const auto valid = pages::valid_database_name(database); !valid)
-    return http::send_error(*answer, 400, valid.error().message);
-  if (const auto refusal = http::admit(request, http::Permission::kQuery, database, 1))
-    return http::send_refusal(*answer, *refusal);
-  if (request.method == "HEAD") return answer->send(200, "text/event-stream", "");
-  const auto from = position_of(request);
-  if (!from) return http::send_error(*answer, 400, from.error().message);
-  const auto stream = std::make_shared<EventStream>(answer, database, names_in(request.parameter("tables")), *from);
-  if (!*from || **from <= node_.applied()) return listen(database, stream);
+void Feeds::listen_from(const std::string& database, const SharedConsumer& stream) {
+  if (!stream->from() || *stream->from() <= node_.applied()) return listen(database, stream);
   // Either this node is behind, or the position is one of another log: after a restore, the cluster counts anew.
   node_.barrier(node_.now() + node_.commit_timeout(), [this, database, stream](const base::Result<base::Index>& last) {
     if (!last) return stream->end(last.error());
     if (*stream->from() <= *last) return listen(database, stream);
     const std::string why = "the log of this cluster has no entry " + std::to_string(stream->from()->value) + " yet";
-    if (!post([this, database, stream, why] { refuse(database, stream, why); })) stream->end(http::node_is_stopping());
+    if (!post([this, database, stream, why] { refuse(database, stream, why); })) stream->end(stopping());
   });
 }
 
 void Feeds::listen(const std::string& database, const SharedConsumer& consumer) {
-  if (!post([this, database, consumer] { place(database, consumer); })) consumer->end(http::node_is_stopping());
+  if (!post([this, database, consumer] { place(database, consumer); })) consumer->end(stopping());
 }
 
 // Any thread. kBusy passes when the standby is made again, or the node has installed its snapshot.
 void Feeds::place_later(const std::string& database, const SharedConsumer& consumer, const base::Error& why) {
   if (why.code != Code::kBusy || consumer->gone() || consumer->count_attempt() > kAttemptsMax)
     return consumer->end(why);
-  if (!post([this, database, consumer] { place(database, consumer); }, kAttemptPause))
-    consumer->end(http::node_is_stopping());
+  if (!post([this, database, consumer] { place(database, consumer); }, kAttemptPause)) consumer->end(stopping());
 }
 
 // The position that the consumer gets instead must work. So there is a standby before it is named.

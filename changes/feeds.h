@@ -1,4 +1,4 @@
-// Feeds: the streams of changes of one node: which databases are followed, and who hears of them. GET /changes begins here.
+// Feeds: the streams of changes of one node: which databases are followed, and who hears of them.
 // ext/api_server.cc starts and stops it. The rest comes from the loop of the HTTP server.
 #pragma once
 
@@ -12,7 +12,6 @@
 #include "base/mutex.h"
 #include "changes/feed.h"
 #include "changes/followed.h"
-#include "http/routes.h"
 #include "node/node.h"
 
 namespace changes {
@@ -25,8 +24,6 @@ class Feeds {
   Feeds(const Feeds&) = delete;
   Feeds& operator=(const Feeds&) = delete;
 
-  // Once, before the server starts.
-  void add_routes(http::Routes& routes);
   // Once. Looks about once a second whether the cluster follows databases, and keeps standbys of them then (changes/followed.h). `lane` must have
   // stopped before this object goes.
   void watch(base::Lane& lane);
@@ -34,11 +31,12 @@ class Feeds {
   void stop();
   // Any thread. The consumer is begun or ended later, on the thread of a feed.
   void listen(const std::string& database, const SharedConsumer& consumer);
+  // The same for a position that a client has named: it may be one that this node has not reached yet.
+  void listen_from(const std::string& database, const SharedConsumer& stream);
   // Any thread. As Followed::log_read().
   [[nodiscard]] base::Index log_read() const { return followed_.log_read(); }
 
  private:
-  void handle(const http::Request& request, const std::shared_ptr<http::Answer>& answer);
   void place(const std::string& database, const SharedConsumer& consumer);
   void start_feed(const std::string& database, const SharedConsumer& consumer);
   void place_later(const std::string& database, const SharedConsumer& consumer, const base::Error& why);

@@ -8,8 +8,10 @@
 #include "base/log.h"
 #include "ext/backups.h"
 #include "ext/remote_service.h"
+#include "http/changes_route.h"
 #include "http/dashboard.h"
 #include "http/node_routes.h"
+#include "http/reply.h"
 #include "http/session_routes.h"
 #include "net/address.h"
 
@@ -29,6 +31,19 @@ bool is_loopback(const net::Address& address) {
   if (address.host == "localhost") return true;
   const auto numeric = net::numeric_address(address);
   return numeric && net::is_loopback(reinterpret_cast<const sockaddr*>(&*numeric));
+}
+
+// What neither rqlite's API nor libSQL's takes.
+void add_unknown_database_routes(http::Routes& routes) {
+  for (const std::string method : {"GET", "POST"}) {
+    const auto refuse = [method](const http::Request& request, const std::shared_ptr<http::Answer>& answer) {
+      http::send_error(
+          *answer, 404,
+          method + " " + request.path +
+              " is nothing here; for SQL there are /db/execute, /db/query and /db/request, or /db/<name>/query");
+    };
+    routes.add(method, "/db/*", refuse, http::Access::kAsks);
+  }
 }
 
 }  // namespace
@@ -99,16 +114,20 @@ void ApiServer::start(const Service& service, base::Lane& maintenance) {
   listeners_ = std::make_unique<http::Listeners>(node);
   listeners_->add_routes(routes);
   http::add_session_routes(routes, *server_);
-  sql_ = std::make_unique<http::SqlApi>(node, service.scratch, watch_);
-  sql_->add_routes(routes);
-  feeds_->add_routes(routes);
+  readers_ = std::make_unique<http::SqlReaders>(node, watch_);
+  hrana_ = std::make_unique<http::hrana::Api>(node, service.scratch, *readers_, watch_);
+  rqlite_ = std::make_unique<http::SqlApi>(node, service.scratch, *readers_, watch_);
+  add_unknown_database_routes(routes);
+  hrana_->add_routes(routes);
+  rqlite_->add_routes(routes);
+  http::add_changes_route(routes, node, *feeds_);
   http::add_dashboard_routes(routes);
   server_->repeat(http::Vitals::kEvery, [this] {
     vitals_->tick();
     listeners_->tick();
   });
   server_->repeat(http::SqlWatch::kLookEvery, [this] { watch_.look(); });
-  add_remote_routes(routes, service, sql_->readers());
+  add_remote_routes(routes, service, *readers_);
   server_->start(std::move(routes));
 }
 
@@ -121,7 +140,9 @@ void ApiServer::finish() {
 
 bool ApiServer::stop(base::Micros deadline, base::Micros reads) {
   if (server_) server_->stop(deadline);
-  return !sql_ || sql_->stop(reads);
+  if (!readers_) return true;
+  const bool streams = hrana_->stop(reads);
+  return readers_->stop(reads) && streams;
 }
 
 }  // namespace ext

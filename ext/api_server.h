@@ -11,6 +11,7 @@
 #include "changes/feeds.h"
 #include "changes/webhook.h"
 #include "ext/service.h"
+#include "http/hrana/api.h"
 #include "http/listeners.h"
 #include "http/server.h"
 #include "http/sql_api.h"
@@ -43,7 +44,9 @@ class ApiServer {
 
   ApiAddress address_;
   http::SqlWatch watch_;
-  std::unique_ptr<http::SqlApi> sql_;
+  std::unique_ptr<http::SqlApi> rqlite_;
+  std::unique_ptr<http::hrana::Api> hrana_;
+  std::unique_ptr<http::SqlReaders> readers_;  // its threads use those two
   std::unique_ptr<http::Listeners> listeners_;
   std::unique_ptr<http::Vitals> vitals_;  // uses the server
   std::unique_ptr<changes::Feeds> feeds_;

@@ -3,12 +3,23 @@
 
 #include <utility>
 
+#include "base/check.h"
+
 namespace http {
 
 void Routes::add(const std::string& method, const std::string& path, Handler handler, Access access) {
   const bool prefix = path.size() >= 2 && path.compare(path.size() - 2, 2, "/*") == 0;
   Methods& methods = prefix ? below_[path.substr(0, path.size() - 1)] : exact_[path];
   methods[method] = Route{std::move(handler), access};
+}
+
+void Routes::add_in_front(const std::string& method, const std::string& path, Take take) {
+  const Found behind = find(method, path);
+  CHECK(behind.handler != nullptr);
+  Handler both = [take = std::move(take), next = *behind.handler](Request request, std::shared_ptr<Answer> answer) {
+    if (!take(request, answer)) next(std::move(request), std::move(answer));
+  };
+  add(method, path, std::move(both), behind.access);
 }
 
 const Routes::Methods* Routes::methods_of(const std::string& path) const {

@@ -24,6 +24,10 @@ class Routes {
   // shorter one. GET answers HEAD too. A route that is added again replaces the first.
   void add(const std::string& method, const std::string& path, Handler handler, Access access = Access::kLogin);
 
+  // For a path that several APIs share. `take` is asked before the handlers that were added so far. False: the request is not for it.
+  using Take = std::function<bool(Request&, const std::shared_ptr<Answer>&)>;
+  void add_in_front(const std::string& method, const std::string& path, Take take);
+
   struct Found {
     const Handler* handler = nullptr;  // null: no such path, or not with this method
     Access access = Access::kLogin;

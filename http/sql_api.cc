@@ -83,10 +83,9 @@ void SqlApi::add_routes(Routes& routes) {
   add("POST", "query", &SqlApi::query);
   add("GET", "query", &SqlApi::query);
   files_.add_routes(routes);
-  hrana_.add_routes(routes);
   // "/db/<name>/execute" and so on.
   for (const std::string method : {"GET", "POST"}) {
-    const Handler handler = [this, method](Request request, std::shared_ptr<Answer> answer) {
+    const Routes::Take handler = [this, method](Request& request, const std::shared_ptr<Answer>& answer) {
       const std::string action = request.path.substr(request.path.rfind('/') + 1);
       const auto slashes = std::count(request.path.begin(), request.path.end(), '/');
       const Step then = action == "query"     ? &SqlApi::query
@@ -94,14 +93,12 @@ void SqlApi::add_routes(Routes& routes) {
                         : action == "execute" ? &SqlApi::execute
                         : action == "request" ? &SqlApi::either
                                               : nullptr;
-      if (slashes == 3 && then != nullptr) return take(std::move(request), std::move(answer), then);
-      if (slashes == 3 && files_.take(action, request, answer)) return;
-      if (hrana_.take(request, answer)) return;
-      send_error(*answer, 404,
-                 method + " " + request.path +
-                     " is nothing here; for SQL there are /db/execute, /db/query and /db/request, or /db/<name>/query");
+      if (slashes != 3) return false;
+      if (then == nullptr) return files_.take(action, request, answer);
+      take(std::move(request), answer, then);
+      return true;
     };
-    routes.add(method, "/db/*", handler, Access::kAsks);
+    routes.add_in_front(method, "/db/*", handler);
   }
 }
 

@@ -1,5 +1,5 @@
 // SqlApi: /db/execute, /db/query and /db/request, with the bodies, parameters and answers of rqlite, so that its clients work with a node of ours
-// (docs/HTTP.md, "SQL"). Writes go to the leader as hql_execute() does; reads run on threads of this node. The endpoints of libSQL: http/hrana/api.h.
+// (docs/HTTP.md, "SQL"). Writes go to the leader as hql_execute() does; reads run on threads of this node.
 #pragma once
 
 #include <memory>
@@ -8,7 +8,6 @@
 
 #include "exec/request.h"
 #include "exec/scratch.h"
-#include "http/hrana/api.h"
 #include "http/routes.h"
 #include "http/sql_files.h"
 #include "http/sql_options.h"
@@ -20,22 +19,11 @@ namespace http {
 class SqlApi {
  public:
   // All must outlive this object, and this object every answer of the node.
-  SqlApi(node::Node& node, exec::Scratch& scratch, SqlWatch& watch)
-      : node_(node),
-        scratch_(scratch),
-        readers_(node, watch),
-        files_(node, scratch, readers_, watch),
-        hrana_(node, scratch, readers_, watch) {}
+  SqlApi(node::Node& node, exec::Scratch& scratch, SqlReaders& readers, SqlWatch& watch)
+      : node_(node), scratch_(scratch), readers_(readers), files_(node, scratch, readers, watch) {}
 
-  // Once, before the server starts.
+  // Once, before the server starts. There must be a route "/db/*" already.
   void add_routes(Routes& routes);
-  // For others who read databases for clients.
-  SqlReaders& readers() { return readers_; }
-  // Reads and streams end, and later requests are refused. Before the node's databases are closed. False: as for SqlReaders::stop().
-  bool stop(base::Micros deadline) {
-    const bool streams = hrana_.stop(deadline);
-    return readers_.stop(deadline) && streams;
-  }
 
  private:
   // One request on its way. Shared by the steps that it takes one after the other.
@@ -62,9 +50,8 @@ class SqlApi {
 
   node::Node& node_;
   exec::Scratch& scratch_;
-  SqlReaders readers_;
+  SqlReaders& readers_;
   SqlFiles files_;
-  hrana::Api hrana_;
 };
 
 }  // namespace http

@@ -94,6 +94,10 @@ void Api::add_routes(Routes& routes) {
           begin(std::move(request), std::move(answer), name);
         },
         Access::kAsks);
+  for (const char* const method : {"GET", "POST"})
+    routes.add_in_front(method, "/db/*", [this](const Request& request, const std::shared_ptr<Answer>& answer) {
+      return take(request, answer);
+    });
   // Clients ask for the version before they log in.
   for (const std::string name : {"v2", "v3", "v3-protobuf"})
     routes.add(

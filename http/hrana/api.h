@@ -27,9 +27,8 @@ class Api {
         readers_(readers),
         streams_({"hql-http-stream", 128, true, make_session<Stream>}, node, watch) {}
 
+  // There must be a route "/db/*" already.
   void add_routes(Routes& routes);
-  // For the same paths behind /db/<name>. False: this is none of them.
-  bool take(const Request& request, const std::shared_ptr<Answer>& answer);
   // Streams end, and later requests are refused. Before the node's databases are closed.
   bool stop(base::Micros deadline) { return streams_.stop(deadline); }
 
@@ -45,6 +44,8 @@ class Api {
   };
   using Shared = std::shared_ptr<Call>;
 
+  // For the same paths behind /db/<name>. False: this is none of them.
+  bool take(const Request& request, const std::shared_ptr<Answer>& answer);
   void begin(Request request, std::shared_ptr<Answer> answer, const std::string& action);
   void parse(const Shared& call);
   static std::optional<Refusal> may_run(Call& call);
