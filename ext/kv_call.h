@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "base/sqlite.h"
+#include "base/bytes.h"
+#include "base/result.h"
 #include "base/value.h"
-#include "ext/service.h"
 #include "kv/request.h"
 
 namespace ext {
@@ -34,14 +34,7 @@ struct KvRows {
   std::vector<KvRow> rows;
   bool more = false;  // there are others behind the last one
 };
-KvRows rows_of(node::Node& node, const kv::Outcome& outcome);
 base::Bytes encode(const KvRows& rows);
 base::Result<KvRows> decode_kv_rows(base::ByteView bytes);  // kProtocol
-
-// Asks the node of a connection for the keys behind `after` that begin with `prefix`; empty: from the first one on. Defined in kv_functions.cc.
-base::Result<KvRows> kv_scan(sqlite3* db, const std::string& prefix, const std::string& after);
-
-// The operations kKvPut, kKvGet and kKvScan, for other processes.
-void serve_kv(node::Node& node, Call call, Answered done);
 
 }  // namespace ext

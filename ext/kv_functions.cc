@@ -1,5 +1,7 @@
 // hql_kv_put, hql_kv_get, hql_kv_del and the set hql_kv_scan (docs/SQL.md, docs/KV.md): the store that needs no leader. With a node in this
 // process they go straight to it: a read of a key that is here takes no message, and no other thread.
+#include "ext/kv_functions.h"
+
 #include <algorithm>
 #include <cstring>
 #include <nlohmann/json.hpp>
@@ -8,7 +10,6 @@
 #include "base/json.h"
 #include "base/posix_env.h"
 #include "ext/caller.h"
-#include "ext/kv_call.h"
 #include "ext/kv_put.h"
 #include "ext/owned_node.h"
 #include "ext/runtime.h"

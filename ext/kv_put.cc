@@ -77,4 +77,44 @@ void kv_put(node::KeyValues& store, const std::string& key, KvRequest request, k
   go_on(all);
 }
 
+KvRows rows_of(node::Node& node, const kv::Outcome& outcome) {
+  const std::int64_t now = static_cast<std::int64_t>(node.key_values().milliseconds());
+  KvRows rows;
+  rows.more = outcome.more;
+  for (const kv::SharedEntry& entry : outcome.rows) {
+    KvRow& row = rows.rows.emplace_back();
+    row.key = entry->key;
+    row.value = entry->value;
+    row.copies = entry->copies;
+    if (entry->expires_ms != 0)
+      row.expires_in_ms = std::max<std::int64_t>(0, static_cast<std::int64_t>(entry->expires_ms) - now);
+  }
+  return rows;
+}
+
+void serve_kv(node::Node& node, Call call, Answered done) {
+  node::KeyValues& store = node.key_values();
+  if (call.op == Op::kKvScan) {
+    return store.scan(std::move(call.text), std::move(call.key), kv::kScanMax,
+                      [&node, done = std::move(done)](const base::Result<kv::Outcome>& outcome) {
+                        if (!outcome) return done(outcome.error());
+                        done(encode(rows_of(node, *outcome)));
+                      });
+  }
+  auto request = decode_kv_request(call.request);
+  if (request && kv::is_sibling(call.key)) request = malformed();
+  if (!request) return done(request.error());
+  if (call.op == Op::kKvPut) {
+    return kv_put(store, call.key, std::move(*request),
+                  [done = std::move(done)](const base::Result<kv::Outcome>& outcome) {
+                    if (!outcome) return done(outcome.error());
+                    done(base::Bytes());
+                  });
+  }
+  store.get(std::move(call.key), request->options, [done = std::move(done)](const base::Result<kv::Outcome>& outcome) {
+    if (!outcome) return done(outcome.error());
+    done(encode_value(outcome->entry != nullptr ? outcome->entry->value : base::Value()));
+  });
+}
+
 }  // namespace ext

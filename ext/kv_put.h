@@ -1,14 +1,19 @@
-// Writes to the key/value store, also of siblings (kv/siblings.h), as SQL functions and other processes ask for them. Any thread.
+// The key/value store as SQL functions and other processes ask for it, also with siblings (kv/siblings.h). Any thread.
 #pragma once
 
 #include <string>
 
 #include "ext/kv_call.h"
+#include "ext/service.h"
 #include "node/key_values.h"
 
 namespace ext {
 
 // `finish` as in node/key_values.h. With `replaces` the value becomes a sibling of those that stay, and is what hql_kv_get() gives.
 void kv_put(node::KeyValues& store, const std::string& key, KvRequest request, kv::Finish finish);
+
+KvRows rows_of(node::Node& node, const kv::Outcome& outcome);
+// The operations kKvPut, kKvGet and kKvScan, for other processes.
+void serve_kv(node::Node& node, Call call, Answered done);
 
 }  // namespace ext

@@ -3,7 +3,7 @@
 #include <memory>
 #include <utility>
 
-#include "ext/kv_call.h"
+#include "ext/kv_functions.h"
 #include "ext/sql_function.h"
 #include "ext/table_function.h"
 #include "kv/siblings.h"

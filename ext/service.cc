@@ -10,7 +10,7 @@
 #include "exec/submit.h"
 #include "ext/attached_writers.h"
 #include "ext/backups.h"
-#include "ext/kv_call.h"
+#include "ext/kv_put.h"
 #include "ext/shared_service.h"
 #include "node/key_values.h"
 #include "node/member_order.h"

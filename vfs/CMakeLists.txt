@@ -4,7 +4,7 @@ hql_library(vfs
   SOURCES
     sqlite_api.cc
     # the image
-    checkpoint.cc database_impl.cc held_file.cc images.cc internal_vfs.cc keeper.cc lock_file.cc open_files.cc page_view.cc publish.cc rest.cc rot.cc recovery.cc sync_point.cc wal_index.cc wal_room.cc wal_writer.cc writeback.cc
+    checkpoint.cc database_impl.cc database_writer.cc database_view.cc database_digest.cc held_file.cc images.cc internal_vfs.cc keeper.cc lock_file.cc open_files.cc page_view.cc publish.cc rest.cc rot.cc recovery.cc sync_point.cc wal_index.cc wal_room.cc wal_writer.cc writeback.cc
     # the shim
     attached_database.cc attached_node.cc capture.cc chain_writer.cc child_file.cc connection_table.cc default_names.cc fork.cc held_commit.cc interrupt.cc last_error.cc mapped_index.cc names.cc open_check.cc open_file.cc
     read_level.cc read_level_name.cc read_turn.cc

@@ -1,8 +1,9 @@
 // DatabaseImpl: vfs::Database on a SQLite file (vfs/database.h describes what it promises). By operation:
-//   database_impl.cc  WRITER, bookkeeping, status, close     publish.cc     the applier
-//   sync_point.cc     base in .sums, WAL restarts            checkpoint.cc  SQLite's own checkpoint, three syncs
-//   recovery.cc       create, open, position by digest       page_view.cc   a state for copies
-//   rot.cc            pages with other bytes than were written  rest.cc  files that nobody uses are closed
+//   database_impl.cc    state, status, drop, close               publish.cc        the applier
+//   database_writer.cc  WRITER                                   checkpoint.cc     SQLite's own checkpoint, three syncs
+//   database_digest.cc  the committed state and its hashes       sync_point.cc     base in .sums, WAL restarts
+//   database_view.cc    a state for snapshots and backups        recovery.cc       create, open, position by digest
+//   rest.cc             files that nobody uses are closed        rot.cc            pages with other bytes than were written
 //
 // WRITER (R4) is one value, `holder_`, which changes under mutex_. Its holder owns the files and the wal-index. Three
 // kinds of users take it: connections through the shim, the apply lane, and the maintenance lane (RESTART checkpoints).
@@ -23,6 +24,7 @@
 #include "vfs/database.h"
 #include "vfs/internal.h"
 #include "vfs/keeper.h"
+#include "vfs/page_view.h"
 #include "vfs/wal_index.h"
 #include "vfs/wal_room.h"
 #include "vfs/wal_writer.h"
@@ -198,9 +200,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
   base::Result<bool> recheck_now(const std::vector<pages::PageNo>& pages);
   base::Result<bool> recheck_locked(const std::vector<pages::PageNo>& pages);
 
-  // page_view.cc; maintenance lane
-  class View;
-  struct Moment;
+  // database_view.cc; maintenance lane
   base::Result<std::shared_ptr<pages::PageView>> view_now();
   base::Result<std::shared_ptr<pages::PageView>> try_view(base::Connection& connection,
                                                           std::unique_ptr<WalIndex>& index);
@@ -277,7 +277,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
   // Until it is published, only the applier can get WRITER.
   std::optional<base::LogId> owed_ GUARDED_BY(mutex_);
   std::set<Connection*> attached_ GUARDED_BY(mutex_);
-  std::vector<std::weak_ptr<View>> views_ GUARDED_BY(mutex_);
+  std::vector<std::weak_ptr<WalView>> views_ GUARDED_BY(mutex_);
   pages::PageSums sums_ GUARDED_BY(mutex_);
   base::LogId applied_ GUARDED_BY(mutex_);
   base::LogId published_ GUARDED_BY(mutex_);  // the last transaction that the applier wrote
