@@ -7,14 +7,11 @@
 #include "kv/siblings.h"
 
 namespace ext {
-namespace {
 
-base::Error malformed() {
+base::Error malformed_kv() {
   return base::make_error(base::Code::kProtocol,
                           "malformed request to the key/value store: use the program and the library of one version");
 }
-
-}  // namespace
 
 bool is_version(const std::string& text) {
   return text.size() == kv::kVersionSize && text.find_first_not_of("0123456789abcdef") == std::string::npos;
@@ -53,7 +50,7 @@ base::Result<KvRequest> decode_kv_request(base::ByteView bytes) {
   const auto [least, most] = std::minmax({options.copies, options.acks, options.reads});
   if (!in.at_end() || std::max(has_value, has_siblings) > 1 || least < 1 || most > kv::kCopiesMax ||
       options.ttl_ms > kv::kTtlMaxMs)
-    return malformed();
+    return malformed_kv();
   return request;
 }
 
@@ -81,7 +78,7 @@ base::Result<KvRows> decode_kv_rows(base::ByteView bytes) {
     row.copies = in.u8();
     if (in.u8() == 1) row.expires_in_ms = static_cast<std::int64_t>(in.u64());
   }
-  if (!in.ok() || (rows.more && rows.rows.empty())) return malformed();
+  if (!in.ok() || (rows.more && rows.rows.empty())) return malformed_kv();
   return rows;
 }
 

@@ -20,6 +20,7 @@ struct KvRequest {
   std::optional<std::vector<std::string>> replaces;
 };
 inline constexpr std::size_t kReplacesMax = 1000;
+base::Error malformed_kv();  // kProtocol
 bool is_version(const std::string& text);
 base::Bytes encode(const KvRequest& request);
 base::Result<KvRequest> decode_kv_request(base::ByteView bytes);  // kProtocol; hostile input (R18)

@@ -102,7 +102,7 @@ void serve_kv(node::Node& node, Call call, Answered done) {
                       });
   }
   auto request = decode_kv_request(call.request);
-  if (request && kv::is_sibling(call.key)) request = malformed();
+  if (request && kv::is_sibling(call.key)) request = malformed_kv();
   if (!request) return done(request.error());
   if (call.op == Op::kKvPut) {
     return kv_put(store, call.key, std::move(*request),

@@ -1,0 +1,288 @@
+// How this process comes to a node: it starts one, attaches to that of another process, or uses those of other hosts (ext/runtime.h).
+#include <unistd.h>
+
+#include <charconv>
+#include <exception>
+#include <new>
+#include <nlohmann/json.hpp>
+#include <system_error>
+
+#include "base/json.h"
+#include "base/log.h"
+#include "base/posix_env.h"
+#include "ext/ask.h"
+#include "ext/attached_owner.h"
+#include "ext/find_config.h"
+#include "ext/lifecycle.h"
+#include "ext/node_table.h"
+#include "vfs/fork.h"
+#include "vfs/shim.h"
+
+namespace ext {
+namespace {
+
+using base::Code;
+using base::Result;
+using base::Status;
+
+constexpr base::Micros kOwnerMax = 10 * base::kSecond;  // for a process that owns the data directory to answer
+constexpr useconds_t kLookAgainUs = 20'000;
+
+// Held by the thread that has set `starting`. The end of the scope resets
+// it, also after an exception; otherwise no node could be started any more.
+class StartTurn {
+ public:
+  StartTurn() = default;
+  ~StartTurn() {
+    NodeTable& all = node_table();
+    const base::MutexLock lock(all.mutex);
+    if (!started_) --all.present;
+    all.starting = false;
+    all.started.reset();
+    all.settled.notify_all();
+  }
+  StartTurn(const StartTurn&) = delete;
+  StartTurn& operator=(const StartTurn&) = delete;
+  void started() { started_ = true; }
+
+ private:
+  bool started_ = false;
+};
+
+void hook_process() {
+  watch_forks();
+  NodeTable& all = node_table();
+  {
+    const base::MutexLock lock(all.mutex);
+    if (all.hooked) return;
+    all.hooked = true;
+  }
+  register_stop([] { stop_all_nodes(); });
+}
+
+// Parts may throw instead of returning an error. That also makes
+// the start fail. Only std::bad_alloc goes on to the caller.
+Result<Owned> start_owned(node::Config config) {
+  const std::string failed =
+      "node " + std::to_string(config.node_id.value) + ", data_dir \"" + config.data_dir + "\", could not be started: ";
+  try {
+    HQL_ASSIGN(started, OwnedNode::start(std::move(config)));
+    return Owned(std::move(started));
+  } catch (const std::bad_alloc&) {
+    throw;                                    // tidy: allow(throw) the caller turns it into SQLITE_NOMEM
+  } catch (const std::system_error& error) {  // thrown by std::thread
+    return base::make_error(Code::kInternal, failed + error.what() + "; allow the process more threads (ulimit -u)");
+  } catch (const std::exception& error) {
+    return base::make_error(Code::kInternal, failed + error.what());
+  }
+}
+
+// The node that another process runs on a data directory, and the directory's real path. kNotStarted: there is none.
+Result<std::pair<base::NodeId, std::string>> node_behind(const std::string& data_dir) {
+  HQL_ASSIGN(reply, ask(data_dir, {Op::kStatus}, 0));
+  HQL_ASSIGN(status, base::read_json(base::text_of(reply), data_dir + "/sock"));
+  if (!status.is_object()) return base::make_error(Code::kProtocol, data_dir + "/sock: the answer is no status");
+  return std::pair(base::NodeId(status.value("node_id", std::uint64_t{0})), status.value("data_dir", data_dir));
+}
+
+// The owner's filename_db and commit_timeout_ms.
+Result<CallDefaults> defaults_behind(const std::string& data_dir) {
+  HQL_ASSIGN(reply, ask(data_dir, {Op::kConfig}, 0));
+  CallDefaults defaults;
+  for (const auto& row : base::read_json_or_discard(base::text_of(reply))) {
+    if (!row.is_object()) continue;
+    const std::string key = row.value("key", "");
+    const std::string value = row.value("value", "");
+    if (key == "filename_db") defaults.database = value;
+    if (key == "commit_timeout_ms") std::from_chars(value.data(), value.data() + value.size(), defaults.timeout_ms);
+  }
+  return defaults;
+}
+
+// A forked child uses the node of its parent, or the one that it names. It never runs one itself: SQLite has taken over the parent's files here
+// (vfs::inherits_files()). If nobody runs that node, a process of its own does.
+Result<base::NodeId> use_in_child(const std::optional<std::string>& given) {
+  NodeTable& all = node_table();
+  std::optional<Home> home;
+  {
+    base::MutexLock lock(all.mutex);
+    while (all.starting) all.settled.wait(all.mutex);
+    if (!given && all.attached_id) return all.attached_id;  // another thread was faster
+    if (!given && !all.parents.empty()) home = all.parents.back();
+    all.starting = true;
+    ++all.present;
+  }
+  const StartTurn turn;
+  if (!home) {
+    HQL_ASSIGN(config, find_config(given));
+    home = home_of(given, config);
+  }
+  const auto nobody = [](const base::Error& error) {
+    return error.code == Code::kNotStarted || error.code == Code::kStopped || error.code == Code::kUnknownOutcome;
+  };
+  const base::Micros deadline = base::posix_env().now() + kOwnerMax;
+  auto used = attach_to_owner(home->place);
+  while (!used && nobody(used.error()) && base::posix_env().now() < deadline) {
+    HQL_TRY(find_new_owner(home->place, deadline));
+    used = attach_to_owner(home->place);
+  }
+  return used;
+}
+
+bool is_attached_to(const node::Config& config) {
+  NodeTable& all = node_table();
+  const base::MutexLock lock(all.mutex);
+  return all.attached_id == config.node_id && same_directory(all.attached, config.data_dir);
+}
+
+}  // namespace
+
+Status join_parents_node() {
+  NodeTable& all = node_table();
+  {
+    const base::MutexLock lock(all.mutex);
+    if (!all.joins) return {};
+  }
+  HQL_TRY(use_in_child(std::nullopt));
+  return {};
+}
+
+Result<base::NodeId> start_node(const std::optional<std::string>& given) {
+  if (vfs::inherits_files()) return use_in_child(given);
+  std::vector<std::string> warnings;
+  HQL_ASSIGN(config, find_config(given, Secrets::kNeeded, &warnings));
+  if (const auto level = base::parse_level(config.log_level)) base::set_level(*level);
+  base::set_log_format(config.log_format == "json" ? base::LogFormat::kJson : base::LogFormat::kText);
+  warn_of_readable_secrets(config);
+  hook_process();
+  std::optional<Home> home = home_of(given, config);
+  if (is_attached_to(config)) {  // it never becomes the owner (ARCHITECTURE 9)
+    HQL_TRY(find_new_owner(home->place, base::posix_env().now() + kOwnerMax));
+    return config.node_id;
+  }
+  NodeTable& all = node_table();
+  {
+    base::MutexLock lock(all.mutex);
+    while (all.starting || all.stopping > 0) all.settled.wait(all.mutex);
+    for (const Owned& owned : all.nodes) {
+      if (same_directory(owned->data_dir(), config.data_dir)) {
+        if (owned->id() == config.node_id) return owned->id();
+        return base::make_error(Code::kOwned, "data_dir \"" + config.data_dir + "\" is used by node " +
+                                                  std::to_string(owned->id().value) + " of this process; node " +
+                                                  std::to_string(config.node_id.value) + " needs its own data_dir");
+      }
+      if (owned->id() == config.node_id)
+        return base::make_error(Code::kOwned, "node " + std::to_string(config.node_id.value) +
+                                                  " already runs in this process with data_dir \"" + owned->data_dir() +
+                                                  "\"; give the other node another node_id, or call hql_stop() first");
+    }
+    // Reserve first. Otherwise a node could run and not be in the table, because memory ran out.
+    all.nodes.reserve(all.nodes.size() + 1);
+    all.homes.reserve(all.homes.size() + 1);
+    all.starting = true;
+    all.ended = false;
+    all.started.swap(home);
+    ++all.present;
+  }
+  StartTurn turn;
+  for (const std::string& warning : warnings) base::log_warn(warning);
+  auto running = start_owned(config);
+  // Another process owns the node, or is just starting or stopping it.
+  const base::Micros deadline = base::posix_env().now() + kOwnerMax;
+  while (!running && running.error().code == Code::kOwned) {
+    if (const auto owner = node_behind(config.data_dir)) {
+      if (owner->first != config.node_id) break;
+      return attach_to_owner(home_of(given, config).place);
+    }
+    if (base::posix_env().now() >= deadline) break;
+    ::usleep(kLookAgainUs);  // tidy: allow(sleep) another process cannot tell this one
+    running = start_owned(config);
+  }
+  if (!running) return running.error();
+  Owned started = std::move(*running);
+  const base::NodeId id = started->id();
+  const base::MutexLock lock(all.mutex);
+  all.nodes.push_back(std::move(started));
+  all.homes.push_back(std::move(*all.started));
+  all.remote = nullptr;
+  targets_changed();
+  turn.started();
+  return id;
+}
+
+Status start_for_open() {
+  HQL_TRY(refuse_remote());
+  {
+    NodeTable& all = node_table();
+    const base::MutexLock lock(all.mutex);
+    if (all.ended && all.nodes.empty())
+      return base::make_error(Code::kStopped, "the node of this process was stopped; call hql_start() again");
+  }
+  HQL_TRY(start_node(std::nullopt));
+  return {};
+}
+
+Result<base::NodeId> attach_to_owner(NodePlace place) {
+  HQL_ASSIGN(owner, node_behind(place.data_dir));
+  const auto& [id, data_dir] = owner;
+  place.data_dir = data_dir;
+  HQL_ASSIGN(defaults, defaults_behind(data_dir));
+  watch_forks();
+  NodeTable& all = node_table();
+  base::NodeId before;
+  {
+    const base::MutexLock lock(all.mutex);
+    if (all.attached == data_dir) return id;
+    before = all.attached_id;
+  }
+  auto watch = watch_owner(place);
+  if (before) vfs::unbind_node(before);
+  auto node =
+      vfs::AttachedNode::make(make_owner(place, base::Micros{defaults.timeout_ms} * base::kMillisecond), data_dir);
+  const vfs::NodeBinding binding = node->binding(id);
+  vfs::bind_node(binding);
+  {
+    const base::MutexLock lock(all.mutex);
+    all.attached = data_dir;
+    all.attached_id = id;
+    all.remote = nullptr;
+    all.joins = false;
+    forget(all.homes, before);
+    all.homes.insert(all.homes.begin(), Home{id, place});  // after it come those that this process runs
+    all.attached_node.swap(node);
+    all.attached_place = std::make_shared<const NodePlace>(place);
+    all.attached_defaults = defaults;
+    all.owner_watch.swap(watch);
+    all.attached_gate = binding.gate;
+    all.user_mark = std::make_unique<Mark>(data_dir, kUsers);
+    static_cast<void>(all.user_mark->set());  // without it an owner may end early, and is started again
+    targets_changed();
+  }
+  // An attached process reads the files itself. For a moment after the owner's start they may be behind the log.
+  const Call all_known{.op = Op::kWaitIndex, .number = 0, .timeout_ms = CallDefaults().timeout_ms};
+  HQL_TRY(ask(data_dir, all_known, all_known.timeout_ms));
+  return id;
+}
+
+Status use_remote(const std::string& addresses, const std::string& options) {
+  auto read = read_remote(addresses, options);
+  if (!read) return base::make_error(read.error().code, "hql_remote(): " + read.error().message);
+  const std::shared_ptr<const RemoteSettings> settings = std::move(*read);
+  const auto remote = std::make_shared<Remote>(settings);
+  NodeTable& all = node_table();
+  const auto in_use = [&all]() -> Status {
+    const base::MutexLock lock(all.mutex);
+    if (all.nodes.empty() && all.attached.empty() && !all.joins) return {};
+    return base::make_error(Code::kMisuse,
+                            "hql_remote(): this process uses a node of this host; call hql_stop() before");
+  };
+  HQL_TRY(in_use());
+  watch_forks();
+  HQL_TRY(remote->reach());
+  const base::MutexLock lock(all.mutex);
+  all.remote = remote;
+  targets_changed();
+  return {};
+}
+
+}  // namespace ext
