@@ -8,7 +8,7 @@ add_library(hql_dashboard STATIC ${dashboard_source})
 target_link_libraries(hql_dashboard PUBLIC hql_flags)
 
 hql_library(http
-  SOURCES account.cc caller.cc connection.cc copy_file.cc dashboard.cc disk_use.cc duration.cc file_tables.cc gzip.cc history.cc listeners.cc
+  SOURCES account.cc admission.cc caller.cc connection.cc copy_file.cc dashboard.cc disk_use.cc duration.cc file_tables.cc gzip.cc history.cc listeners.cc
           login.cc metrics.cc node_routes.cc origin.cc outbox.cc parser.cc passwords.cc process.cc reply.cc reply_writer.cc routes.cc
           server.cc session_routes.cc sessions.cc sql_api.cc sql_body.cc sql_connection.cc sql_files.cc sql_meter.cc sql_options.cc sql_output.cc
           sql_results.cc sql_threads.cc sql_time.cc sql_watch.cc strangers.cc upload.cc users.cc users_file.cc vitals.cc
