@@ -2,7 +2,7 @@
 #include "backup/alarms.h"
 
 #include "base/log.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace backup {
 namespace {

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/future.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "base/result.h"
 
 namespace backup {

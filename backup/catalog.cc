@@ -11,7 +11,7 @@
 #include "backup/succession.h"
 #include "backup/work_folder.h"
 #include "base/file_names.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace backup {
 namespace {

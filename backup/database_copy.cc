@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace backup {
 namespace {

@@ -10,7 +10,7 @@
 #include <memory>
 #include <optional>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace backup {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "backup/moment.h"
 #include "base/log.h"
-#include "base/utc_time.h"
+#include "base/text/utc_time.h"
 
 namespace backup {
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "backup/catalog.h"
-#include "base/json.h"
+#include "base/text/json.h"
 
 namespace backup {
 

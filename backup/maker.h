@@ -15,7 +15,7 @@
 #include "backup/manifest.h"
 #include "backup/source.h"
 #include "backup/work_folder.h"
-#include "base/spare_room.h"
+#include "base/os/spare_room.h"
 
 namespace backup {
 

@@ -7,8 +7,8 @@
 
 #include "backup/moment.h"
 #include "base/file_names.h"
-#include "base/json.h"
-#include "base/utc_time.h"
+#include "base/text/json.h"
+#include "base/text/utc_time.h"
 
 namespace backup {
 namespace {

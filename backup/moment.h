@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "base/ids.h"
-#include "base/utc_time.h"
+#include "base/text/utc_time.h"
 
 namespace backup {
 

@@ -5,7 +5,7 @@
 #include <cstdlib>
 
 #include "backup/succession.h"
-#include "base/utc_time.h"
+#include "base/text/utc_time.h"
 
 namespace backup {
 namespace {

@@ -9,7 +9,7 @@
 #include "backup/packed.h"
 #include "backup/replay.h"
 #include "backup/work_folder.h"
-#include "base/utc_time.h"
+#include "base/text/utc_time.h"
 #include "cache/saved.h"
 
 namespace backup {

@@ -8,7 +8,7 @@
 #include "backup/own_keys.h"
 #include "backup/succession.h"
 #include "backup/workers.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace backup {
 namespace {

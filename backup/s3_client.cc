@@ -11,8 +11,8 @@
 
 #include "backup/s3_signature.h"
 #include "base/log.h"
-#include "base/percent.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
+#include "base/text/percent.h"
 
 namespace backup {
 namespace {

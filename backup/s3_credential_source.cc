@@ -10,8 +10,8 @@
 #include "backup/moment.h"
 #include "backup/s3_xml.h"
 #include "base/file_names.h"
-#include "base/json.h"
-#include "base/utc_time.h"
+#include "base/text/json.h"
+#include "base/text/utc_time.h"
 
 namespace backup {
 namespace {

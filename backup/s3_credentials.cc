@@ -8,7 +8,7 @@
 #include "backup/s3_signature.h"
 #include "backup/s3_xml.h"
 #include "base/log.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace backup {
 namespace {

@@ -10,9 +10,9 @@
 #include <span>
 
 #include "base/check.h"
-#include "base/hex.h"
-#include "base/percent.h"
-#include "base/utc_time.h"
+#include "base/text/hex.h"
+#include "base/text/percent.h"
+#include "base/text/utc_time.h"
 
 namespace backup {
 namespace {

@@ -10,7 +10,7 @@
 #include "backup/moment.h"
 #include "backup/own_keys.h"
 #include "base/log.h"
-#include "base/utc_time.h"
+#include "base/text/utc_time.h"
 
 namespace backup {
 namespace {

@@ -2,8 +2,8 @@
 #include "backup/settings.h"
 
 #include "backup/manifest.h"
-#include "base/posix_env.h"
-#include "base/utc_time.h"
+#include "base/os/posix_env.h"
+#include "base/text/utc_time.h"
 
 namespace backup {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "backup/own_history.h"
 #include "base/log.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace backup {
 

@@ -4,7 +4,7 @@
 #include <poll.h>
 
 #include "backup/answer.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace backup {
 

@@ -13,8 +13,8 @@
 #include "backup/succession.h"
 #include "backup/upload.h"
 #include "base/log.h"
-#include "base/posix_env.h"
-#include "base/utc_time.h"
+#include "base/os/posix_env.h"
+#include "base/text/utc_time.h"
 
 namespace backup {
 namespace {

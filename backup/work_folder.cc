@@ -3,7 +3,7 @@
 
 #include "backup/file_copy.h"
 #include "base/file_names.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace backup {
 namespace {

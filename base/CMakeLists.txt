@@ -1,2 +1,6 @@
-hql_library(base SOURCES base64.cc bytes.cc check.cc checksum.cc code.cc env.cc error_bytes.cc fault.cc json.cc json_writer.cc log.cc percent.cc posix_env.cc
-                         result.cc spare_room.cc spawn.cc thread_lane.cc utc_time.cc value.cc LIBS PkgConfig::SSL)
+hql_library(base
+  SOURCES
+    bytes.cc check.cc checksum.cc code.cc env.cc error_bytes.cc fault.cc log.cc result.cc thread_lane.cc value.cc
+    os/posix_env.cc os/spare_room.cc os/spawn.cc
+    text/base64.cc text/json.cc text/json_writer.cc text/percent.cc text/utc_time.cc
+  LIBS PkgConfig::SSL)

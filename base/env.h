@@ -1,5 +1,5 @@
 // Env and File: the only way to files, clocks and random numbers for raft, wal, pages, cache and node (R1).
-// Real: base/posix_env.h. Simulated: tests/sim. Paths are UTF-8, '/'-separated.
+// Real: base/os/posix_env.h. Simulated: tests/sim. Paths are UTF-8, '/'-separated.
 // Any thread. Two threads must not use one File at the same time, unless the caller has a rule that makes it safe.
 #pragma once
 

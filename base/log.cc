@@ -11,11 +11,11 @@
 #include <cstdio>
 #include <system_error>
 
-#include "base/forked_mutex.h"
-#include "base/json.h"
 #include "base/mutex.h"
-#include "base/posix_env.h"
-#include "base/utc_time.h"
+#include "base/os/forked_mutex.h"
+#include "base/os/posix_env.h"
+#include "base/text/json.h"
+#include "base/text/utc_time.h"
 
 namespace base {
 namespace {

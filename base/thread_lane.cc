@@ -13,8 +13,8 @@
 
 #include "base/lane.h"
 #include "base/mutex.h"
-#include "base/posix_env.h"
-#include "base/signals_blocked.h"
+#include "base/os/posix_env.h"
+#include "base/os/signals_blocked.h"
 
 namespace base {
 namespace {

@@ -6,9 +6,9 @@
 #include <map>
 #include <utility>
 
-#include "base/json_writer.h"
 #include "base/sqlite.h"
-#include "base/utc_time.h"
+#include "base/text/json_writer.h"
+#include "base/text/utc_time.h"
 
 namespace changes {
 namespace {

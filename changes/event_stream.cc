@@ -1,7 +1,7 @@
 // See event_stream.h.
 #include "changes/event_stream.h"
 
-#include "base/json.h"
+#include "base/text/json.h"
 #include "http/reply.h"
 
 namespace changes {

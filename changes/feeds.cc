@@ -7,7 +7,7 @@
 #include "backup/work_folder.h"
 #include "base/file_names.h"
 #include "base/log.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace changes {
 

@@ -6,7 +6,7 @@
 
 #include "backup/work_folder.h"
 #include "base/log.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "cache/answers.h"
 #include "changes/log_reading.h"
 #include "pages/tx.h"

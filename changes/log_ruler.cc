@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "changes/log_reading.h"
 
 namespace changes {

@@ -11,9 +11,9 @@
 #include <unordered_map>
 #include <utility>
 
-#include "base/percent.h"
 #include "base/sqlite.h"
 #include "base/sqlite_handle.h"
+#include "base/text/percent.h"
 #include "exec/connection.h"
 #include "exec/rows.h"
 

@@ -5,7 +5,7 @@
 
 #include "backup/database_copy.h"
 #include "backup/work_folder.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "cache/joined.h"
 
 namespace changes {

@@ -7,7 +7,7 @@
 #include "backup/file_copy.h"
 #include "backup/work_folder.h"
 #include "base/checksum.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "changes/log_reading.h"
 
 namespace changes {

@@ -11,10 +11,10 @@
 
 #include "backup/answer.h"
 #include "base/check.h"
-#include "base/hex.h"
-#include "base/json_writer.h"
 #include "base/log.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
+#include "base/text/hex.h"
+#include "base/text/json_writer.h"
 #include "cache/answers.h"
 #include "changes/followed.h"
 

@@ -6,7 +6,7 @@
 
 #include "backup/listing.h"
 #include "backup/workers.h"
-#include "base/json.h"
+#include "base/text/json.h"
 #include "cli/backup_store.h"
 #include "cli/command.h"
 #include "cli/progress_line.h"

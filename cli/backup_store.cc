@@ -2,7 +2,7 @@
 #include "cli/backup_store.h"
 
 #include "backup/settings.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace cli {
 

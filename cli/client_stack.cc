@@ -13,7 +13,7 @@
 #include <cstdlib>
 #include <memory>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace cli {
 namespace {

@@ -8,7 +8,7 @@
 #include "backup/settings.h"
 #include "backup/store.h"
 #include "base/fault.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "cli/command.h"
 #include "ext/certificates.h"
 #include "http/passwords.h"

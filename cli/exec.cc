@@ -8,8 +8,8 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "base/base64.h"
-#include "base/json_scan.h"
+#include "base/text/base64.h"
+#include "base/text/json_scan.h"
 #include "cli/command.h"
 #include "cli/host.h"
 #include "exec/request.h"

@@ -1,7 +1,7 @@
 // dump, verify, rebuild: the files of a stopped node.
 #include <cstdio>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "cli/command.h"
 #include "cli/node_files.h"
 #include "ext/data_dir_lock.h"

@@ -6,7 +6,7 @@
 
 #include <cstdio>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace cli {
 namespace {

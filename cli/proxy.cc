@@ -8,10 +8,10 @@
 #include <future>
 #include <nlohmann/json.hpp>
 
-#include "base/json.h"
 #include "base/log.h"
-#include "base/posix_env.h"
-#include "base/spawn.h"
+#include "base/os/posix_env.h"
+#include "base/os/spawn.h"
+#include "base/text/json.h"
 #include "cli/command.h"
 #include "cli/proxy_client.h"
 #include "ext/remote.h"

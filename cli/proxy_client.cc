@@ -5,7 +5,7 @@
 #include <string_view>
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "http/reply.h"
 #include "net/tls_stream.h"
 

@@ -5,7 +5,7 @@
 #include <cstring>
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace cli {
 namespace {

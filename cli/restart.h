@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/ids.h"
-#include "base/json.h"
+#include "base/text/json.h"
 
 namespace cli {
 

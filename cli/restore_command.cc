@@ -9,8 +9,8 @@
 
 #include "backup/restorer.h"
 #include "backup/work_folder.h"
-#include "base/posix_env.h"
-#include "base/utc_time.h"
+#include "base/os/posix_env.h"
+#include "base/text/utc_time.h"
 #include "cli/backup_store.h"
 #include "cli/command.h"
 #include "cli/host.h"

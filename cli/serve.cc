@@ -15,8 +15,8 @@
 #include <string>
 #include <vector>
 
-#include "base/json.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
+#include "base/text/json.h"
 #include "cli/client_memory.h"
 #include "cli/client_stack.h"
 #include "cli/command.h"

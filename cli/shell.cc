@@ -7,7 +7,7 @@
 #include <cstring>
 #include <vector>
 
-#include "base/percent.h"
+#include "base/text/percent.h"
 #include "cli/command.h"
 #include "cli/host.h"
 

@@ -13,8 +13,8 @@
 #include <cstring>
 #include <utility>
 
-#include "base/posix_env.h"
-#include "base/spawn.h"
+#include "base/os/posix_env.h"
+#include "base/os/spawn.h"
 #include "exec/jailed.h"
 
 namespace exec {

@@ -3,8 +3,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "base/base64.h"
-#include "base/json.h"
+#include "base/text/base64.h"
+#include "base/text/json.h"
 
 namespace exec {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 
 #include "base/bytes.h"
-#include "base/json_writer.h"
 #include "base/result.h"
 #include "base/sqlite.h"
+#include "base/text/json_writer.h"
 #include "exec/request.h"
 
 namespace exec {

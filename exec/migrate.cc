@@ -10,9 +10,9 @@
 #include <nlohmann/json.hpp>
 #include <span>
 
-#include "base/hex.h"
-#include "base/json.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
+#include "base/text/hex.h"
+#include "base/text/json.h"
 #include "exec/connection.h"
 #include "exec/transaction.h"
 #include "vfs/shim.h"

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include "base/json_writer.h"
+#include "base/text/json_writer.h"
 
 namespace exec {
 

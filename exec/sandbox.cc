@@ -4,8 +4,8 @@
 #include <string_view>
 #include <utility>
 
-#include "base/json_writer.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
+#include "base/text/json_writer.h"
 #include "exec/leftovers.h"
 #include "exec/rows.h"
 #include "exec/sql_outline.h"

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "exec/json.h"
 #include "exec/rows.h"
 #include "exec/sql_outline.h"

@@ -10,8 +10,8 @@
 #include <string>
 #include <unordered_map>
 
-#include "base/json_writer.h"
 #include "base/result.h"
+#include "base/text/json_writer.h"
 #include "exec/leftovers.h"
 #include "exec/request.h"
 #include "exec/results.h"

@@ -4,7 +4,7 @@
 #include <string_view>
 #include <utility>
 
-#include "base/json_writer.h"
+#include "base/text/json_writer.h"
 #include "exec/rows.h"
 
 namespace exec {

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "cache/answers.h"
 #include "ext/ask.h"
 #include "ext/joining.h"

@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "ext/ask.h"
 #include "ext/attached_call.h"
 #include "ext/lease_page.h"

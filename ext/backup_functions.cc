@@ -1,7 +1,7 @@
 // hql_backup and its family (docs/SQL.md, "Backups"). The node does the work (ext/backups.h).
 #include <nlohmann/json.hpp>
 
-#include "base/json.h"
+#include "base/text/json.h"
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
 

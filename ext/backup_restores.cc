@@ -10,9 +10,9 @@
 #include "backup/cluster_data.h"
 #include "base/checksum.h"
 #include "base/file_names.h"
-#include "base/json.h"
-#include "base/posix_env.h"
-#include "base/utc_time.h"
+#include "base/os/posix_env.h"
+#include "base/text/json.h"
+#include "base/text/utc_time.h"
 #include "exec/copy.h"
 #include "vfs/names.h"
 

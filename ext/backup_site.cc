@@ -4,7 +4,7 @@
 #include "backup/answer.h"
 #include "backup/settings.h"
 #include "base/log.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace ext {
 

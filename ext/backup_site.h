@@ -10,7 +10,7 @@
 #include "backup/restorer.h"
 #include "backup/settings.h"
 #include "backup/target.h"
-#include "base/spare_room.h"
+#include "base/os/spare_room.h"
 
 namespace ext {
 

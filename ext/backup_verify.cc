@@ -6,8 +6,8 @@
 #include <nlohmann/json.hpp>
 
 #include "backup/answer.h"
-#include "base/json.h"
-#include "base/utc_time.h"
+#include "base/text/json.h"
+#include "base/text/utc_time.h"
 #include "exec/damage.h"
 #include "ext/backup_restores.h"
 

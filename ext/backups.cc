@@ -6,7 +6,7 @@
 
 #include "backup/cluster_data.h"
 #include "backup/settings.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "ext/backup_restores.h"
 
 namespace ext {

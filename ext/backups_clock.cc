@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "backup/cluster_data.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "ext/backups.h"
 
 namespace ext {

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "backup/answer.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "exec/damage.h"
 #include "ext/backups.h"
 

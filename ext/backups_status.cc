@@ -2,9 +2,9 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "base/json.h"
-#include "base/posix_env.h"
-#include "base/utc_time.h"
+#include "base/os/posix_env.h"
+#include "base/text/json.h"
+#include "base/text/utc_time.h"
 #include "ext/backups.h"
 
 namespace ext {

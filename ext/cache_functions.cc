@@ -2,7 +2,7 @@
 // or joins the open write transaction (ext/joining.h).
 #include <optional>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "cache/answers.h"
 #include "ext/caller.h"
 #include "ext/joining.h"

@@ -5,7 +5,7 @@
 #include <exception>
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "ext/ask.h"
 #include "ext/remote.h"
 #include "ext/runtime.h"

@@ -10,8 +10,8 @@
 #include "backup/answer.h"
 #include "backup/cluster_data.h"
 #include "base/log.h"
-#include "base/posix_env.h"
-#include "base/utc_time.h"
+#include "base/os/posix_env.h"
+#include "base/text/utc_time.h"
 #include "exec/copy.h"
 #include "node/door.h"
 

@@ -7,9 +7,9 @@
 #include <exception>
 #include <string>
 
-#include "base/forked_mutex.h"
 #include "base/log.h"
 #include "base/mutex.h"
+#include "base/os/forked_mutex.h"
 #include "base/result.h"
 #include "ext/functions.h"
 #include "ext/host.h"

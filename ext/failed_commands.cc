@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "base/json.h"
+#include "base/text/json.h"
 #include "ext/call.h"
 #include "ext/runtime.h"
 #include "node/node.h"

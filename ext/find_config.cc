@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/posix_env.h"
-#include "base/spawn.h"
+#include "base/os/posix_env.h"
+#include "base/os/spawn.h"
 #include "ext/data_dir_place.h"
 #include "ext/secrets.h"
 #include "node/config_variables.h"

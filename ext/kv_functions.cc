@@ -7,8 +7,8 @@
 #include <nlohmann/json.hpp>
 
 #include "base/future.h"
-#include "base/json.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
+#include "base/text/json.h"
 #include "ext/caller.h"
 #include "ext/kv_put.h"
 #include "ext/owned_node.h"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/bytes.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "kv/siblings.h"
 
 namespace ext {

@@ -11,8 +11,8 @@
 #include <cstring>
 #include <utility>
 
-#include "base/file_owner.h"
-#include "base/posix_env.h"
+#include "base/os/file_owner.h"
+#include "base/os/posix_env.h"
 #include "ext/call.h"
 #include "ext/mark.h"
 

@@ -10,8 +10,8 @@
 #include <filesystem>
 #include <system_error>
 
-#include "base/file_owner.h"
-#include "base/posix_env.h"
+#include "base/os/file_owner.h"
+#include "base/os/posix_env.h"
 #include "net/descriptors.h"
 
 namespace ext {

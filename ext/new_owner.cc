@@ -16,8 +16,8 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/posix_env.h"
-#include "base/spawn.h"
+#include "base/os/posix_env.h"
+#include "base/os/spawn.h"
 #include "ext/ask.h"
 #include "ext/mark.h"
 

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "base/json.h"
+#include "base/text/json.h"
 #include "exec/jailed.h"
 #include "ext/answers.h"
 #include "ext/explain_writes.h"

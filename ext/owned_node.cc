@@ -13,11 +13,11 @@
 #include <optional>
 
 #include "base/fault.h"
-#include "base/json.h"
 #include "base/lane.h"
 #include "base/log.h"
 #include "base/mutex.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
+#include "base/text/json.h"
 #include "exec/executor.h"
 #include "exec/kv_file.h"
 #include "ext/answers.h"

@@ -12,9 +12,9 @@
 #include <string_view>
 #include <utility>
 
-#include "base/base64.h"
-#include "base/json.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
+#include "base/text/base64.h"
+#include "base/text/json.h"
 #include "cache/answers.h"
 #include "ext/ask.h"
 #include "http/upgrade.h"

@@ -6,7 +6,7 @@
 #include <memory>
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "exec/json.h"
 #include "exec/rows.h"
 #include "http/caller.h"

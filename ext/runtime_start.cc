@@ -7,9 +7,9 @@
 #include <nlohmann/json.hpp>
 #include <system_error>
 
-#include "base/json.h"
 #include "base/log.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
+#include "base/text/json.h"
 #include "ext/ask.h"
 #include "ext/attached_owner.h"
 #include "ext/find_config.h"

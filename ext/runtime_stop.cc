@@ -3,7 +3,7 @@
 #include <exception>
 
 #include "base/log.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "ext/node_table.h"
 #include "vfs/shim.h"
 

@@ -7,7 +7,7 @@
 #include <cstdlib>
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace ext {
 namespace {

@@ -5,7 +5,7 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
-#include "base/json.h"
+#include "base/text/json.h"
 #include "changes/feeds.h"
 #include "exec/submit.h"
 #include "ext/attached_writers.h"

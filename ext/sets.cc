@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "base/json.h"
+#include "base/text/json.h"
 #include "exec/migrate.h"
 #include "ext/runtime.h"
 #include "ext/shared_service.h"

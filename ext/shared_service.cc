@@ -6,9 +6,9 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
-#include "base/json.h"
-#include "base/json_writer.h"
 #include "base/sqlite.h"
+#include "base/text/json.h"
+#include "base/text/json_writer.h"
 #include "cache/answers.h"
 
 namespace ext {

@@ -3,7 +3,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "base/json.h"
+#include "base/text/json.h"
 #include "ext/backups.h"
 #include "ext/service.h"
 #include "http/sql_watch.h"

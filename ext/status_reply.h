@@ -7,8 +7,8 @@
 #include <functional>
 
 #include "base/bytes.h"
-#include "base/json.h"
 #include "base/result.h"
+#include "base/text/json.h"
 #include "ext/call.h"
 
 namespace ext {

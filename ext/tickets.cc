@@ -5,7 +5,7 @@
 #include <exception>
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "ext/runtime.h"
 #include "vfs/fork.h"
 #include "vfs/interrupt.h"

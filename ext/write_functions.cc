@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 
-#include "base/json.h"
+#include "base/text/json.h"
 #include "exec/json.h"
 #include "exec/request.h"
 #include "exec/sql_outline.h"

@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "http/connection.h"
 #include "http/origin.h"
 #include "http/reply.h"

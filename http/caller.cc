@@ -1,7 +1,7 @@
 // See caller.h.
 #include "http/caller.h"
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "http/request.h"
 
 namespace http {

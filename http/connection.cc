@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "base/release.h"
 #include "http/origin.h"
 #include "http/reply.h"

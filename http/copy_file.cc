@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "base/file_names.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace http {
 namespace {

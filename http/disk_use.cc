@@ -7,7 +7,7 @@
 
 #include <string_view>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace http {
 namespace {

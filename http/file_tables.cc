@@ -10,9 +10,9 @@
 #include <nlohmann/json.hpp>
 #include <vector>
 
-#include "base/json.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "base/sqlite_handle.h"
+#include "base/text/json.h"
 #include "exec/confine.h"
 #include "exec/damage.h"
 

@@ -6,8 +6,8 @@
 #include <variant>
 #include <vector>
 
-#include "base/json_writer.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
+#include "base/text/json_writer.h"
 #include "http/caller.h"
 #include "http/reply.h"
 

@@ -8,8 +8,8 @@
 #include <cctype>
 #include <utility>
 
-#include "base/base64.h"
 #include "base/bytes.h"
+#include "base/text/base64.h"
 
 namespace http {
 namespace {

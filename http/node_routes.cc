@@ -7,8 +7,8 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "base/json.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
+#include "base/text/json.h"
 #include "http/caller.h"
 #include "http/duration.h"
 #include "http/metrics.h"

@@ -5,7 +5,7 @@
 #include <cctype>
 #include <utility>
 
-#include "base/percent.h"
+#include "base/text/percent.h"
 
 namespace http {
 namespace {

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "http/users.h"
 
 namespace http {

@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "http/reply.h"
 
 namespace http {

@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mutex.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "http/connection.h"
 #include "net/address.h"
 #include "net/descriptors.h"

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <utility>
 
-#include "base/hex.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
+#include "base/text/hex.h"
 
 namespace http {
 namespace {

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "base/json_scan.h"
+#include "base/text/json_scan.h"
 
 namespace http {
 namespace {

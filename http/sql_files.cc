@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/posix_env.h"
-#include "base/spare_room.h"
+#include "base/os/posix_env.h"
+#include "base/os/spare_room.h"
 #include "exec/copy.h"
 #include "exec/request.h"
 #include "exec/submit.h"

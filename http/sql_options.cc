@@ -1,7 +1,7 @@
 // See sql_options.h.
 #include "http/sql_options.h"
 
-#include "base/base64.h"
+#include "base/text/base64.h"
 #include "http/caller.h"
 #include "http/duration.h"
 #include "net/crypto.h"

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <utility>
 
-#include "base/json_writer.h"
+#include "base/text/json_writer.h"
 #include "http/reply.h"
 #include "http/request.h"
 

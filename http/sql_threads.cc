@@ -6,8 +6,8 @@
 #include <exception>
 #include <utility>
 
-#include "base/hex.h"
 #include "base/log.h"
+#include "base/text/hex.h"
 #include "http/share.h"
 #include "net/crypto.h"
 

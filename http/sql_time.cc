@@ -1,7 +1,7 @@
 // See sql_time.h.
 #include "http/sql_time.h"
 
-#include "base/utc_time.h"
+#include "base/text/utc_time.h"
 
 namespace http {
 namespace {

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "base/mutex.h"
-#include "base/posix_env.h"
-#include "base/spare_room.h"
+#include "base/os/posix_env.h"
+#include "base/os/spare_room.h"
 #include "http/copy_file.h"
 
 namespace http {

@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "http/passwords.h"
 
 namespace http {

@@ -9,8 +9,8 @@
 #include <type_traits>
 #include <utility>
 
-#include "base/json.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
+#include "base/text/json.h"
 #include "http/caller.h"
 #include "http/connection.h"
 #include "http/process.h"

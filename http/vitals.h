@@ -10,8 +10,8 @@
 #include <memory>
 #include <string>
 
-#include "base/json.h"
 #include "base/lane.h"
+#include "base/text/json.h"
 #include "http/answer_times.h"
 #include "http/disk_use.h"
 #include "http/history.h"

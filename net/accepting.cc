@@ -10,7 +10,7 @@
 
 #include <algorithm>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "net/address.h"
 #include "net/transport_impl.h"
 

@@ -17,7 +17,7 @@
 #include <array>
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "net/descriptors.h"
 #include "net/local_wire.h"
 #include "net/tls_errors.h"

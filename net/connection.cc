@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "net/address.h"
 
 namespace net {

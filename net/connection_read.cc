@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "base/release.h"
 #include "net/connection.h"
 

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <array>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "net/local_wire.h"
 #include "net/request_stream.h"
 

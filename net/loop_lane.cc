@@ -10,8 +10,8 @@
 #include <cerrno>
 
 #include "base/check.h"
-#include "base/posix_env.h"
-#include "base/signals_blocked.h"
+#include "base/os/posix_env.h"
+#include "base/os/signals_blocked.h"
 
 namespace net {
 namespace {

@@ -7,7 +7,7 @@
 #include <future>
 
 #include "base/check.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "net/address.h"
 #include "net/descriptors.h"
 #include "net/listener.h"

@@ -81,8 +81,8 @@ BANNED = [
     ("atfork", r"\bpthread_atfork\s*\(", outside("ext/lifecycle.cc", "vfs", "tests"), "ext/lifecycle.h, or vfs/fork.h for descriptors"),
     ("json", r"\b\w*[jJ]son(?:<[^;()]*>)?::(?:parse|accept|from_(?:cbor|msgpack|ubjson|bjdata|bson))\b|\b(?:sax_parse|json_sax|json_literals)\b"
              r"|(?<![\w.])_json\b|\bnlohmann::(?:json|ordered_json|basic_json|detail)\b|(?:\.|->)dump\s*\(",
-     outside("base/json.h", "base/json.cc", "tests"),
-     "base::Json, read_json() and dump_json() (base/json.h), or scan_json(): they have limits, and are compiled once"),
+     outside("base/text/json.h", "base/text/json.cc", "tests"),
+     "base::Json, read_json() and dump_json() (base/text/json.h), or scan_json(): they have limits, and are compiled once"),
     ("cxx20", r"\bstd::(?:format|expected|ranges|views|source_location)\b", everywhere, "not in both g++ 12 and clang 14 with libstdc++ 12"),
 ]
 
@@ -95,9 +95,9 @@ BANNED_INCLUDES = [
      "this folder runs in the simulator: files, time, threads and peers only through base/env.h, lane.h, transport.h (R1)"),
     ("cxx20", r"ranges|format|expected|source_location", everywhere, "not in both g++ 12 and clang 14 with libstdc++ 12"),
     ("heavy", r"spdlog/.*|msgpack\.hpp", everywhere, "costs up to 45 s per file to compile: base/log.h, or the C interface"),
-    ("json", r"nlohmann/json\.hpp", lambda path: path.endswith(".h"), "include base/json.h here, and the library in the .cc that needs it"),
+    ("json", r"nlohmann/json\.hpp", lambda path: path.endswith(".h"), "include base/text/json.h here, and the library in the .cc that needs it"),
     ("json", r"(?:rapidjson|json-c|jsoncpp|json|cjson|boost/json)/.*|(?:simdjson|jansson|yyjson)\.h|boost/json\.hpp", everywhere,
-     "base/json.h is the one JSON reader"),
+     "base/text/json.h is the one JSON reader"),
     ("assert", r"cassert|assert\.h", everywhere, "CHECK (base/check.h)"),
 ]
 

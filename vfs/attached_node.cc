@@ -3,7 +3,7 @@
 #include <map>
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "vfs/attached_database.h"
 
 namespace vfs {

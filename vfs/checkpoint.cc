@@ -9,7 +9,7 @@
 #include <memory>
 
 #include "base/future.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "base/sqlite_handle.h"
 #include "vfs/database_impl.h"
 

@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/file_owner.h"
+#include "base/os/file_owner.h"
 #include "vfs/boundary.h"
 #include "vfs/lock_file.h"
 

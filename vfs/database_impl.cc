@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "vfs/open_files.h"
 
 namespace vfs {

@@ -1,7 +1,7 @@
 // Finds a moment for a view of the database (vfs/page_view.h), and ends the views when it closes. Maintenance lane.
 #include <algorithm>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "vfs/database_impl.h"
 #include "vfs/page_view.h"
 

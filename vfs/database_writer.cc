@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "vfs/database_impl.h"
 #include "vfs/open_files.h"
 

@@ -5,8 +5,8 @@
 #include <cstring>
 #include <utility>
 
-#include "base/forked_mutex.h"
 #include "base/mutex.h"
+#include "base/os/forked_mutex.h"
 #include "pages/tx.h"
 
 namespace vfs {

@@ -8,7 +8,7 @@
 #include <atomic>
 #include <string>
 
-#include "base/forked_mutex.h"
+#include "base/os/forked_mutex.h"
 #include "base/sqlite.h"
 
 namespace vfs {

@@ -12,7 +12,7 @@
 
 #include "base/check.h"
 #include "base/mutex.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "vfs/lock_file.h"
 #include "vfs/wal_index.h"
 

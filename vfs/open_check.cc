@@ -5,8 +5,8 @@
 #include <set>
 #include <string>
 
-#include "base/forked_mutex.h"
 #include "base/mutex.h"
+#include "base/os/forked_mutex.h"
 #include "vfs/connection_table.h"
 #include "vfs/internal.h"
 #include "vfs/last_error.h"

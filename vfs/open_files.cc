@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "vfs/database.h"
 
 namespace vfs {

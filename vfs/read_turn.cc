@@ -16,7 +16,7 @@
 #include <utility>
 
 #include "base/future.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "vfs/shim_connection.h"
 
 namespace vfs {

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "base/sqlite_handle.h"
 #include "vfs/database_impl.h"
 #include "vfs/open_files.h"

@@ -1,5 +1,5 @@
 // Pages that are suspected to have other bytes than were written (R11). Maintenance lane.
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "vfs/database_impl.h"
 
 namespace vfs {

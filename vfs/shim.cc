@@ -8,8 +8,8 @@
 #include <string>
 #include <utility>
 
-#include "base/forked_mutex.h"
 #include "base/mutex.h"
+#include "base/os/forked_mutex.h"
 #include "vfs/boundary.h"
 #include "vfs/default_names.h"
 #include "vfs/last_error.h"

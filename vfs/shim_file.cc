@@ -7,7 +7,7 @@
 #include <cerrno>
 #include <string>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "vfs/boundary.h"
 #include "vfs/child_file.h"
 #include "vfs/last_error.h"

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "base/future.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "vfs/boundary.h"
 #include "vfs/last_error.h"
 #include "vfs/shim_connection.h"

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace vfs {
 

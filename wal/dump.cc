@@ -1,7 +1,7 @@
 // dump and verify: print and check a log directory, for people and for scripts. Read-only. They continue after damage.
 #include <algorithm>
 
-#include "base/hex.h"
+#include "base/text/hex.h"
 #include "wal/format1.h"
 #include "wal/recovery.h"
 

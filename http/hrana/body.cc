@@ -4,8 +4,8 @@
 #include <charconv>
 #include <utility>
 
-#include "base/base64.h"
-#include "base/json_scan.h"
+#include "base/text/base64.h"
+#include "base/text/json_scan.h"
 #include "http/sql_body.h"
 
 namespace http::hrana {

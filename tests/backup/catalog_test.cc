@@ -1,6 +1,6 @@
 // What a store keeps, and what a restore finds in it (backup/retention.h, backup/restore_plan.h, backup/succession.h), in a real folder.
 #include "backup/succession.h"
-#include "base/utc_time.h"
+#include "base/text/utc_time.h"
 #include "tests/backup/stored.h"
 
 namespace backup {

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "backup/moment.h"
-#include "base/utc_time.h"
+#include "base/text/utc_time.h"
 
 namespace backup {
 namespace {

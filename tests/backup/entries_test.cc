@@ -6,7 +6,7 @@
 #include <cstdlib>
 
 #include "backup/manifest.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace backup {
 namespace {

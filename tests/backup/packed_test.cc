@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <random>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace backup {
 namespace {

@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "backup/s3_signature.h"
-#include "base/percent.h"
+#include "base/text/percent.h"
 
 namespace backup {
 namespace {

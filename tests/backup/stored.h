@@ -12,7 +12,7 @@
 #include "backup/restore_plan.h"
 #include "backup/retention.h"
 #include "backup/work_folder.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace backup {
 

@@ -6,7 +6,7 @@
 
 #include <set>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "tests/base/temp_dir.h"
 
 namespace base {

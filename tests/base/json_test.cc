@@ -1,5 +1,5 @@
 // The JSON reader: its limits, at the edge and beyond, and the tree that it builds.
-#include "base/json.h"
+#include "base/text/json.h"
 
 #include <gtest/gtest.h>
 

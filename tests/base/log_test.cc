@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "tests/base/temp_dir.h"
 
 namespace base {

@@ -1,5 +1,5 @@
-// base/posix_env.h and the helpers of base/env.h on a real file system.
-#include "base/posix_env.h"
+// base/os/posix_env.h and the helpers of base/env.h on a real file system.
+#include "base/os/posix_env.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

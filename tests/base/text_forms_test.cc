@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
-#include "base/base64.h"
-#include "base/percent.h"
+#include "base/text/base64.h"
+#include "base/text/percent.h"
 
 namespace base {
 namespace {

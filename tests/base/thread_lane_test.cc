@@ -12,7 +12,7 @@
 
 #include "base/lane.h"
 #include "base/mutex.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace base {
 namespace {

@@ -1,5 +1,5 @@
 // Times as people write them.
-#include "base/utc_time.h"
+#include "base/text/utc_time.h"
 
 #include <gtest/gtest.h>
 

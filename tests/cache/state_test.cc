@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <thread>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "base/random.h"
 #include "cache/saved.h"
 #include "tests/base/temp_dir.h"

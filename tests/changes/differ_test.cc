@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "base/sqlite.h"
 #include "exec/rows.h"
 #include "tests/support/scale.h"

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "base/checksum.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "node/data_dir.h"
 #include "node/format1.h"
 #include "pages/sums.h"

@@ -6,7 +6,7 @@
 
 #include <future>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "exec/scratch.h"
 
 namespace exec {

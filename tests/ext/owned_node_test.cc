@@ -6,7 +6,7 @@
 #include <future>
 #include <new>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "node/key_values.h"
 #include "tests/base/temp_dir.h"
 

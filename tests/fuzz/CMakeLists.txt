@@ -22,14 +22,16 @@ function(fuzz_code folder)
   endif()
 endfunction()
 
-fuzz_code(base SOURCES base64.cc bytes.cc check.cc checksum.cc code.cc env.cc error_bytes.cc fault.cc json.cc json_writer.cc log.cc posix_env.cc result.cc
-          percent.cc thread_lane.cc utc_time.cc value.cc LIBS PkgConfig::SSL)
+fuzz_code(base SOURCES text/base64.cc bytes.cc check.cc checksum.cc code.cc env.cc error_bytes.cc fault.cc text/json.cc text/json_writer.cc
+          log.cc os/posix_env.cc result.cc text/percent.cc thread_lane.cc text/utc_time.cc value.cc LIBS PkgConfig::SSL)
 fuzz_code(raft SOURCES configuration.cc hard_state.cc message.cc DEPS base)
 fuzz_code(pages SOURCES body.cc name.cc patch.cc sums.cc sums_file.cc tx.cc DEPS base LIBS PkgConfig::LZ4)
 fuzz_code(wal SOURCES batch.cc dump.cc format.cc format1.cc log.cc migration.cc open.cc recovery.cc replay.cc segment.cc DEPS base)
-fuzz_code(net SOURCES address.cc connection.cc connection_read.cc connection_tls.cc connection_write.cc crypto.cc descriptors.cc handshake.cc local_wire.cc loop_lane.cc request_stream.cc stream.cc tls_errors.cc tls_stream.cc wire.cc
+fuzz_code(net SOURCES address.cc connection.cc connection_read.cc connection_tls.cc connection_write.cc crypto.cc descriptors.cc handshake.cc
+          local_wire.cc loop_lane.cc request_stream.cc stream.cc tls_errors.cc tls_stream.cc wire.cc
           DEPS base LIBS PkgConfig::UV PkgConfig::SSL)
-fuzz_code(node SOURCES config.cc config_file.cc config_keys.cc config_text.cc config_value.cc config_variables.cc data_dir.cc format1.cc hello.cc identity.cc meta.cc migration.cc shared_file.cc
+fuzz_code(node SOURCES config.cc config_file.cc config_keys.cc config_text.cc config_value.cc config_variables.cc data_dir.cc format1.cc
+          hello.cc identity.cc meta.cc migration.cc shared_file.cc
           DEPS cache raft wal pages base)
 fuzz_code(cache SOURCES caches.cc command.cc counters.cc locks.cc removals.cc saved.cc state.cc table.cc topics.cc DEPS base LIBS PkgConfig::ZSTD)
 fuzz_code(kv SOURCES clock.cc comparison.cc core.cc message.cc placement.cc requests.cc store.cc DEPS base)

@@ -1,4 +1,4 @@
-// Fuzz target: the JSON reader (base/json.h). Within the limits it accepts what the library's own tree builder accepts,
+// Fuzz target: the JSON reader (base/text/json.h). Within the limits it accepts what the library's own tree builder accepts,
 // and builds the same tree. Beyond the limit of depth it refuses.
 //
 // input: levels u8 | text; the text is put inside that many arrays, and read with and without them
@@ -6,7 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
-#include "base/json.h"
+#include "base/text/json.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace {

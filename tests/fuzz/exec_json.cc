@@ -5,7 +5,7 @@
 #include <bit>
 #include <cstdio>
 
-#include "base/base64.h"
+#include "base/text/base64.h"
 #include "exec/json.h"
 #include "tests/fuzz/fuzz.h"
 

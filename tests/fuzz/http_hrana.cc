@@ -4,7 +4,7 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
-#include "base/base64.h"
+#include "base/text/base64.h"
 #include "http/hrana/body.h"
 #include "tests/fuzz/fuzz.h"
 

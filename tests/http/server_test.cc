@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "client.h"
 #include "http/session_routes.h"
 #include "http/upgrade.h"

@@ -5,8 +5,8 @@
 #include <memory>
 #include <string>
 
-#include "base/base64.h"
-#include "base/json.h"
+#include "base/text/base64.h"
+#include "base/text/json.h"
 #include "http/sql_body.h"
 #include "http/sql_options.h"
 #include "http/sql_results.h"

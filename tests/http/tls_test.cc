@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "base/random.h"
 #include "client.h"
 #include "http/server.h"

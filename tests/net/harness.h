@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "base/mutex.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "net/loop_lane.h"
 #include "net/tcp_transport.h"
 

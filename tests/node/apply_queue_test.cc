@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "tests/node/no_images.h"
 
 namespace node {

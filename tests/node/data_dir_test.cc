@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 #include "base/checksum.h"
 #include "base/fault.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "tests/base/temp_dir.h"
 
 namespace node {

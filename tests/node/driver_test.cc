@@ -12,7 +12,7 @@
 #include <variant>
 #include <vector>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 
 namespace node {
 namespace {

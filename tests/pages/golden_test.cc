@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "pages/sums.h"
 #include "pages/tx.h"
 #include "tests/base/temp_dir.h"

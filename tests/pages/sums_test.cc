@@ -5,7 +5,7 @@
 
 #include <random>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "tests/base/temp_dir.h"
 #include "tests/pages/samples.h"
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/lane.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "base/sqlite.h"
 #include "pages/sums.h"
 #include "tests/base/temp_dir.h"

@@ -5,7 +5,7 @@
 #include <thread>
 #include <vector>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "vfs/capture.h"
 #include "vfs/writer_queue.h"
 

@@ -15,7 +15,7 @@
 
 #include "base/lane.h"
 #include "base/mutex.h"
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "base/sqlite.h"
 #include "pages/tx.h"
 #include "tests/base/temp_dir.h"

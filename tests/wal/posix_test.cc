@@ -8,7 +8,7 @@
 #include <filesystem>
 #include <thread>
 
-#include "base/posix_env.h"
+#include "base/os/posix_env.h"
 #include "tests/wal/model.h"
 #include "wal/format.h"
 

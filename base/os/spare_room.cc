@@ -1,5 +1,5 @@
 // See spare_room.h.
-#include "base/spare_room.h"
+#include "base/os/spare_room.h"
 
 namespace base {
 namespace {

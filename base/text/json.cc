@@ -1,5 +1,5 @@
-// Implements base/json.h and base/json_scan.h. The only file that instantiates the parser and the serializer of nlohmann/json.
-#include "base/json.h"
+// Implements base/text/json.h and base/text/json_scan.h. The only file that instantiates the parser and the serializer of nlohmann/json.
+#include "base/text/json.h"
 
 #include <cstdint>
 #include <limits>
@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/json_scan.h"
+#include "base/text/json_scan.h"
 
 namespace base {
 namespace {

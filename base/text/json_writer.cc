@@ -1,12 +1,12 @@
 // See json_writer.h.
-#include "base/json_writer.h"
+#include "base/text/json_writer.h"
 
 #include <algorithm>
 #include <charconv>
 #include <cmath>
 
-#include "base/base64.h"
-#include "base/json.h"
+#include "base/text/base64.h"
+#include "base/text/json.h"
 
 namespace base {
 namespace {

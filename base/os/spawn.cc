@@ -1,5 +1,5 @@
 // See spawn.h.
-#include "base/spawn.h"
+#include "base/os/spawn.h"
 
 #include <dlfcn.h>
 #include <spawn.h>

@@ -1,4 +1,4 @@
-// JSON as a tree, and JSON text for output. This file and base/json_scan.h are the only ways to parse JSON (tests/tidy.py).
+// JSON as a tree, and JSON text for output. This file and base/text/json_scan.h are the only ways to parse JSON (tests/tidy.py).
 // Any thread. Parsing does not recurse. Copying and writing a tree do, so kJsonDepthMax also bounds their use of the host's stack.
 // A file that looks into a tree includes <nlohmann/json.hpp> itself. A file that only writes a few values does not need it.
 #pragma once

@@ -1,5 +1,5 @@
 // See utc_time.h.
-#include "base/utc_time.h"
+#include "base/text/utc_time.h"
 
 #include <cmath>
 #include <cstdio>

@@ -1,5 +1,5 @@
-// The Linux implementation of base/posix_env.h. Every interrupted system call is repeated, except sync (R13).
-#include "base/posix_env.h"
+// The Linux implementation of base/os/posix_env.h. Every interrupted system call is repeated, except sync (R13).
+#include "base/os/posix_env.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 // Parses JSON without building a tree: the parser calls a handler for each part. For HTTP bodies and result rows, which can be large.
-// Any thread. Nothing recurses. base/json.cc implements it, with the same parser as base/json.h.
+// Any thread. Nothing recurses. base/text/json.cc implements it, with the same parser as base/text/json.h.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // See base64.h.
-#include "base/base64.h"
+#include "base/text/base64.h"
 
 #include <openssl/evp.h>
 

@@ -1,5 +1,5 @@
 // See percent.h.
-#include "base/percent.h"
+#include "base/text/percent.h"
 
 #include <cctype>
 #include <charconv>
