@@ -9,11 +9,11 @@
 #include <string>
 #include <vector>
 
-#include "backup/http.h"
 #include "backup/s3_credentials.h"
 #include "backup/s3_xml.h"
 #include "backup/store.h"
 #include "base/mutex.h"
+#include "net/http_client.h"
 
 namespace backup {
 

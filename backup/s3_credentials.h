@@ -8,9 +8,9 @@
 #include <string_view>
 #include <utility>
 
-#include "backup/http.h"
 #include "backup/s3_credential_source.h"
 #include "base/mutex.h"
+#include "net/http_client.h"
 
 namespace backup {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "backup/http.h"
+#include "net/http_client.h"
 
 namespace backup {
 

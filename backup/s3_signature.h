@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "backup/http.h"
 #include "base/bytes.h"
 #include "base/result.h"
+#include "net/http_client.h"
 
 namespace backup {
 

@@ -13,12 +13,12 @@
 #include <string>
 #include <vector>
 
-#include "backup/http.h"
 #include "base/lane.h"
 #include "base/mutex.h"
 #include "changes/consumer.h"
 #include "changes/feeds.h"
 #include "changes/webhook_place.h"
+#include "net/http_client.h"
 #include "node/node.h"
 
 namespace changes {

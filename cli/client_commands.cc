@@ -12,7 +12,7 @@
 #include "cli/command.h"
 #include "ext/call.h"
 #include "ext/status_reply.h"
-#include "net/local_client.h"
+#include "net/local/local_client.h"
 
 namespace cli {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "base/os/posix_env.h"
 #include "http/reply.h"
-#include "net/tls_stream.h"
+#include "net/tls/tls_stream.h"
 
 namespace cli {
 namespace {

@@ -17,7 +17,7 @@
 #include "net/address.h"
 #include "net/http_response.h"
 #include "net/loop_lane.h"
-#include "net/tls_context.h"
+#include "net/tls/tls_context.h"
 
 namespace cli {
 

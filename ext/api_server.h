@@ -17,7 +17,7 @@
 #include "http/sql_api.h"
 #include "http/sql_watch.h"
 #include "http/vitals.h"
-#include "net/tls_context.h"
+#include "net/tls/tls_context.h"
 #include "node/config.h"
 #include "node/node.h"
 

@@ -9,7 +9,7 @@
 #include "base/result.h"
 #include "ext/call.h"
 #include "ext/owned_node.h"
-#include "net/local_client.h"
+#include "net/local/local_client.h"
 
 namespace ext {
 

@@ -19,7 +19,7 @@ namespace {
 using base::Index;
 using base::Result;
 
-// The identities of other processes' connections are small numbers (net/local_server.h).
+// The identities of other processes' connections are small numbers (net/local/local_server.h).
 constexpr std::uint64_t kOfThisProcess = std::uint64_t{1} << 63;
 constexpr char kTopic[] = "topic ";  // how ext/message_functions.cc names what it keeps
 

@@ -15,7 +15,7 @@
 #include "ext/call.h"
 #include "ext/misses.h"
 #include "ext/tickets.h"
-#include "net/local_client.h"
+#include "net/local/local_client.h"
 
 namespace ext {
 

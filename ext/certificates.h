@@ -11,7 +11,7 @@
 #include "base/lane.h"
 #include "base/result.h"
 #include "net/crypto.h"
-#include "net/tls_context.h"
+#include "net/tls/tls_context.h"
 #include "node/config.h"
 
 namespace ext {

@@ -13,7 +13,7 @@
 #include "base/bytes.h"
 #include "base/mutex.h"
 #include "base/result.h"
-#include "net/local_client.h"
+#include "net/local/local_client.h"
 #include "vfs/gate.h"
 
 namespace ext {

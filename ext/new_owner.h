@@ -11,7 +11,7 @@
 #include "base/lane.h"
 #include "base/result.h"
 #include "ext/call.h"
-#include "net/local_client.h"
+#include "net/local/local_client.h"
 
 namespace ext {
 

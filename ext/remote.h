@@ -14,8 +14,8 @@
 #include "base/result.h"
 #include "ext/call.h"
 #include "net/address.h"
-#include "net/local_client.h"
-#include "net/tls_context.h"
+#include "net/local/local_client.h"
+#include "net/tls/tls_context.h"
 
 namespace ext {
 

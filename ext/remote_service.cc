@@ -12,7 +12,7 @@
 #include "http/caller.h"
 #include "http/reply.h"
 #include "http/upgrade.h"
-#include "net/request_stream.h"
+#include "net/local/request_stream.h"
 #include "vfs/read_level.h"
 
 namespace ext {

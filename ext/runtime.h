@@ -13,7 +13,7 @@
 #include "base/sqlite.h"
 #include "ext/call.h"
 #include "ext/new_owner.h"
-#include "net/local_client.h"
+#include "net/local/local_client.h"
 #include "node/config.h"
 #include "vfs/gate.h"
 

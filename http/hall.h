@@ -16,7 +16,7 @@
 #include "http/routes.h"
 #include "http/strangers.h"
 #include "net/loop_lane.h"
-#include "net/tls_context.h"
+#include "net/tls/tls_context.h"
 
 namespace http {
 

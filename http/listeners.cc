@@ -15,7 +15,7 @@ namespace http {
 namespace {
 
 constexpr std::string_view kPath = "/topics/";
-// Connections of other processes have small numbers (net/local_server.h).
+// Connections of other processes have small numbers (net/local/local_server.h).
 constexpr std::uint64_t kOfThisProcess = std::uint64_t{1} << 63;
 
 using base::now;

@@ -13,7 +13,7 @@
 #include "http/routes.h"
 #include "http/users_file.h"
 #include "net/listener.h"
-#include "net/tls_context.h"
+#include "net/tls/tls_context.h"
 
 namespace http {
 

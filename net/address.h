@@ -1,4 +1,4 @@
-// "host:port" texts and socket addresses. Callers: net/tcp_transport.cc, net/connection.cc, node/. Any thread;
+// "host:port" texts and socket addresses. Callers: net/peer/tcp_transport.cc, net/peer/connection.cc, node/. Any thread;
 // parse_address() and address_text() do not block.
 #pragma once
 

@@ -19,8 +19,8 @@
 
 #include "base/os/posix_env.h"
 #include "net/descriptors.h"
-#include "net/local_wire.h"
-#include "net/tls_errors.h"
+#include "net/local/local_wire.h"
+#include "net/tls/tls_errors.h"
 
 namespace net {
 namespace {

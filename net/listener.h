@@ -1,6 +1,6 @@
 // Opens the socket that a node listens on. It uses plain system calls
 // before any loop runs, so that a wrong address makes the start fail.
-// Caller: net/tcp_transport.cc. Any thread. Looks up a host name, which blocks.
+// Caller: net/peer/tcp_transport.cc. Any thread. Looks up a host name, which blocks.
 #pragma once
 
 #include <cstdint>

@@ -14,7 +14,7 @@
 #include "base/bytes.h"
 #include "base/result.h"
 #include "net/loop_lane.h"
-#include "net/tls_stream.h"
+#include "net/tls/tls_stream.h"
 
 namespace net {
 

@@ -71,7 +71,7 @@ def node_restarts_in_a_flood(workspace):
     wait_until(lambda: leads(two), "node 2 to lead")
     ports = [f"127.0.0.1:{port}" for port in links.ports]
     every_kind = [JUNK, SILENCE, forged_greeting(links)]
-    # Forged greetings from the host of the peers do keep a node out (net/accepting.cc).
+    # Forged greetings from the host of the peers do keep a node out (net/peer/accepting.cc).
     for name, sources, messages in (("many hosts", MANY_HOSTS, every_kind), ("one host", ONE_HOST, every_kind),
                                     ("host of the peers", HOST_OF_PEERS, [JUNK, SILENCE])):
         # A small machine reaches the rate at one port only: the one that takes the session with the leader.

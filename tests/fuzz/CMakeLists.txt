@@ -27,8 +27,9 @@ fuzz_code(base SOURCES text/base64.cc bytes.cc check.cc checksum.cc code.cc env.
 fuzz_code(raft SOURCES configuration.cc hard_state.cc message.cc DEPS base)
 fuzz_code(pages SOURCES body.cc name.cc patch.cc sums.cc sums_file.cc tx.cc DEPS base LIBS PkgConfig::LZ4)
 fuzz_code(wal SOURCES batch.cc dump.cc format.cc format1.cc log.cc migration.cc open.cc recovery.cc replay.cc segment.cc DEPS base)
-fuzz_code(net SOURCES address.cc connection.cc connection_read.cc connection_tls.cc connection_write.cc crypto.cc descriptors.cc handshake.cc
-          local_wire.cc loop_lane.cc request_stream.cc stream.cc tls_errors.cc tls_stream.cc wire.cc
+fuzz_code(net SOURCES address.cc peer/connection.cc peer/connection_read.cc peer/connection_tls.cc peer/connection_write.cc crypto.cc
+          descriptors.cc peer/handshake.cc local/local_wire.cc loop_lane.cc local/request_stream.cc stream.cc tls/tls_errors.cc
+          tls/tls_stream.cc peer/wire.cc
           DEPS base LIBS PkgConfig::UV PkgConfig::SSL)
 fuzz_code(node SOURCES config.cc config_file.cc config_keys.cc config_text.cc config_value.cc config_variables.cc data_dir.cc format1.cc
           hello.cc identity.cc meta.cc migration.cc shared_file.cc

@@ -1,5 +1,5 @@
-// Fuzz target: the streams that net/ cuts into frames: a connection between two nodes behind its handshake (net/connection.cc), and a client of
-// the local socket (net/local_server.cc). However the bytes are split, the same frames come out and the same end. Compiled without access
+// Fuzz target: the streams that net/ cuts into frames: a connection between two nodes behind its handshake (net/peer/connection.cc), and a client of
+// the local socket (net/local/local_server.cc). However the bytes are split, the same frames come out and the same end. Compiled without access
 // control: the bytes go straight to what a read callback calls, on the loop lane, over a socket pair on which nothing else is sent.
 //
 // input: choice u8 (even: node, odd: local) | splits u8 count, u8 each | stream
@@ -10,8 +10,8 @@
 #include <cstdio>
 #include <future>
 
-#include "net/connection.h"
-#include "net/local_server.cc"  // its connections have no header
+#include "net/local/local_server.cc"  // its connections have no header
+#include "net/peer/connection.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace {

@@ -12,7 +12,7 @@
 #include <thread>
 
 #include "base/random.h"
-#include "net/wire.h"
+#include "net/peer/wire.h"
 #include "tests/net/harness.h"
 #include "tests/net/proxy.h"
 

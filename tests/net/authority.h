@@ -9,8 +9,8 @@
 #include <memory>
 #include <string>
 
-#include "net/certificate.h"
-#include "net/tls_context.h"
+#include "net/tls/certificate.h"
+#include "net/tls/tls_context.h"
 
 namespace net_test {
 

@@ -3,9 +3,9 @@
 
 #include <gtest/gtest.h>
 
-#include "net/handshake.h"
-#include "net/local_wire.h"
-#include "net/wire.h"
+#include "net/local/local_wire.h"
+#include "net/peer/handshake.h"
+#include "net/peer/wire.h"
 #include "tests/net/harness.h"
 #include "tests/net/proxy.h"
 

@@ -1,12 +1,12 @@
 // The handshake without sockets: agreement, and every way in which a stranger in the middle might bend it.
-#include "net/handshake.h"
+#include "net/peer/handshake.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 #include <vector>
 
-#include "net/wire.h"
+#include "net/peer/wire.h"
 
 namespace net {
 namespace {

@@ -17,7 +17,7 @@
 #include "base/mutex.h"
 #include "base/os/posix_env.h"
 #include "net/loop_lane.h"
-#include "net/tcp_transport.h"
+#include "net/peer/tcp_transport.h"
 
 namespace net_test {
 

@@ -10,9 +10,9 @@
 #include <future>
 #include <thread>
 
-#include "net/local_client.h"
-#include "net/local_server.h"
-#include "net/local_wire.h"
+#include "net/local/local_client.h"
+#include "net/local/local_server.h"
+#include "net/local/local_wire.h"
 #include "tests/base/temp_dir.h"
 #include "tests/net/harness.h"
 

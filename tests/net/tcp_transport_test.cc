@@ -1,5 +1,5 @@
 // Sessions between transports of one process: up, down, frames, limits, reconnects, refusals.
-#include "net/tcp_transport.h"
+#include "net/peer/tcp_transport.h"
 
 #include <gtest/gtest.h>
 

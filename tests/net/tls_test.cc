@@ -5,7 +5,7 @@
 #include <map>
 
 #include "base/random.h"
-#include "net/wire.h"
+#include "net/peer/wire.h"
 #include "tests/net/authority.h"
 #include "tests/net/harness.h"
 #include "tests/net/proxy.h"

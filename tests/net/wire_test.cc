@@ -1,5 +1,5 @@
 // Frame headers, greetings, refusals, addresses and the primitives of the handshake against known bytes.
-#include "net/wire.h"
+#include "net/peer/wire.h"
 
 #include <gtest/gtest.h>
 
@@ -8,7 +8,7 @@
 #include "base/random.h"
 #include "net/address.h"
 #include "net/crypto.h"
-#include "net/local_wire.h"
+#include "net/local/local_wire.h"
 
 namespace net {
 namespace {

@@ -1,5 +1,5 @@
 // TlsContext: what the TLS connections of one kind have in common: the certificate of this node, and how that of the other side is checked. It can
-// change while connections are open; they keep what they began with. TLS 1.3 only. Callers: ext/certificates.cc makes it, net/tcp_transport.cc and
+// change while connections are open; they keep what they began with. TLS 1.3 only. Callers: ext/certificates.cc makes it, net/peer/tcp_transport.cc and
 // http/connection.cc open streams. Any thread.
 #pragma once
 
@@ -10,8 +10,8 @@
 
 #include "base/mutex.h"
 #include "base/result.h"
-#include "net/certificate.h"
-#include "net/tls_stream.h"
+#include "net/tls/certificate.h"
+#include "net/tls/tls_stream.h"
 
 struct ssl_ctx_st;
 

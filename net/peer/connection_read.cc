@@ -1,10 +1,10 @@
-// What a connection to another node reads: it cuts the bytes into frames within their limits, and checks them (net/connection.h).
+// What a connection to another node reads: it cuts the bytes into frames within their limits, and checks them (net/peer/connection.h).
 #include <algorithm>
 #include <utility>
 
 #include "base/os/posix_env.h"
 #include "base/release.h"
-#include "net/connection.h"
+#include "net/peer/connection.h"
 
 namespace net {
 namespace {

@@ -1,5 +1,5 @@
-// See net/request_stream.h.
-#include "net/request_stream.h"
+// See net/local/request_stream.h.
+#include "net/local/request_stream.h"
 
 #include <string>
 #include <utility>

@@ -1,6 +1,6 @@
 // See http.h. libcurl's functions are looked up by name: nothing links it.
 // A transfer runs in our own loop over the multi interface, because curl_easy_perform() looks at a stop flag only once a second.
-#include "backup/http.h"
+#include "net/http_client.h"
 
 #include <curl/curl.h>
 #include <dlfcn.h>

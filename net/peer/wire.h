@@ -1,5 +1,5 @@
 // The bytes on a connection between two nodes: frame header, greeting, proof, refusal (docs/FORMATS.md, "Wire"). Pure
-// functions and values. Callers: net/handshake.cc, net/connection.cc, tests. Any thread.
+// functions and values. Callers: net/peer/handshake.cc, net/peer/connection.cc, tests. Any thread.
 #pragma once
 
 #include <array>

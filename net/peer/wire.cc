@@ -1,5 +1,5 @@
-// Frames and handshake messages in bytes; net/wire.h draws them.
-#include "net/wire.h"
+// Frames and handshake messages in bytes; net/peer/wire.h draws them.
+#include "net/peer/wire.h"
 
 #include <algorithm>
 #include <string_view>

@@ -1,5 +1,5 @@
 // The request/response protocol on <data_dir>/sock (docs/FORMATS.md, "Wire", "Local socket"), shared by
-// both ends: net/request_stream.cc and net/local_client.cc. Private to net/ and its tests.
+// both ends: net/local/request_stream.cc and net/local/local_client.cc. Private to net/ and its tests.
 #pragma once
 
 #include <array>

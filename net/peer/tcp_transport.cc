@@ -1,5 +1,5 @@
-// Sessions with peers: who dials, which attempt counts, when a peer is up; see net/tcp_transport.h. Loop lane.
-#include "net/tcp_transport.h"
+// Sessions with peers: who dials, which attempt counts, when a peer is up; see net/peer/tcp_transport.h. Loop lane.
+#include "net/peer/tcp_transport.h"
 
 #include <unistd.h>
 
@@ -11,7 +11,7 @@
 #include "net/address.h"
 #include "net/descriptors.h"
 #include "net/listener.h"
-#include "net/transport_impl.h"
+#include "net/peer/transport_impl.h"
 
 namespace net {
 namespace {

@@ -1,12 +1,12 @@
-// Blocking system calls with a deadline on <data_dir>/sock; see net/local_client.h. The caller's thread.
-#include "net/local_client.h"
+// Blocking system calls with a deadline on <data_dir>/sock; see net/local/local_client.h. The caller's thread.
+#include "net/local/local_client.h"
 
 #include <algorithm>
 #include <array>
 
 #include "base/os/posix_env.h"
-#include "net/local_wire.h"
-#include "net/request_stream.h"
+#include "net/local/local_wire.h"
+#include "net/local/request_stream.h"
 
 namespace net {
 namespace {

@@ -1,5 +1,5 @@
-// OpenSSL between two buffers; see net/tls_stream.h.
-#include "net/tls_stream.h"
+// OpenSSL between two buffers; see net/tls/tls_stream.h.
+#include "net/tls/tls_stream.h"
 
 #include <openssl/bio.h>
 #include <openssl/err.h>
@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "net/tls_errors.h"
+#include "net/tls/tls_errors.h"
 
 namespace net {
 namespace {

@@ -12,7 +12,7 @@
 
 #include "base/os/posix_env.h"
 #include "net/address.h"
-#include "net/transport_impl.h"
+#include "net/peer/transport_impl.h"
 
 namespace net {
 namespace {

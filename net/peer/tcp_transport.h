@@ -27,7 +27,7 @@
 #include "base/result.h"
 #include "base/transport.h"
 #include "net/loop_lane.h"
-#include "net/tls_context.h"
+#include "net/tls/tls_context.h"
 
 namespace net {
 

@@ -1,5 +1,5 @@
-// Reads and makes certificates with OpenSSL; see net/certificate.h.
-#include "net/certificate.h"
+// Reads and makes certificates with OpenSSL; see net/tls/certificate.h.
+#include "net/tls/certificate.h"
 
 #include <openssl/asn1.h>
 #include <openssl/bio.h>
@@ -19,7 +19,7 @@
 
 #include "net/address.h"
 #include "net/crypto.h"
-#include "net/tls_errors.h"
+#include "net/tls/tls_errors.h"
 
 namespace net {
 namespace {

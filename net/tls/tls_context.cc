@@ -1,5 +1,5 @@
-// Settings of OpenSSL; see net/tls_context.h.
-#include "net/tls_context.h"
+// Settings of OpenSSL; see net/tls/tls_context.h.
+#include "net/tls/tls_context.h"
 
 #include <openssl/ssl.h>
 #include <openssl/x509_vfy.h>
@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "net/address.h"
-#include "net/tls_errors.h"
+#include "net/tls/tls_errors.h"
 
 namespace net {
 namespace {

@@ -1,5 +1,5 @@
-// A mark in OpenSSL's queue of errors; see net/tls_errors.h.
-#include "net/tls_errors.h"
+// A mark in OpenSSL's queue of errors; see net/tls/tls_errors.h.
+#include "net/tls/tls_errors.h"
 
 #include <openssl/err.h>
 

@@ -1,5 +1,5 @@
-// Headers, errors and short paths for the local socket; see net/local_wire.h, which draws the frame.
-#include "net/local_wire.h"
+// Headers, errors and short paths for the local socket; see net/local/local_wire.h, which draws the frame.
+#include "net/local/local_wire.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
-// How a connection to another node begins and ends (net/connection.h).
-#include "net/connection.h"
+// How a connection to another node begins and ends (net/peer/connection.h).
+#include "net/peer/connection.h"
 
 #include <unistd.h>
 

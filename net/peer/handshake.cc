@@ -1,5 +1,5 @@
-// The handshake of R18 as a state machine without sockets; see net/handshake.h and docs/FORMATS.md, "Wire".
-#include "net/handshake.h"
+// The handshake of R18 as a state machine without sockets; see net/peer/handshake.h and docs/FORMATS.md, "Wire".
+#include "net/peer/handshake.h"
 
 #include <string_view>
 #include <utility>

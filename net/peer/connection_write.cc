@@ -1,9 +1,9 @@
-// What a connection to another node writes: it queues frames, seals them in slices, and writes several with one call (net/connection.h).
+// What a connection to another node writes: it queues frames, seals them in slices, and writes several with one call (net/peer/connection.h).
 #include <algorithm>
 #include <utility>
 
 #include "base/os/posix_env.h"
-#include "net/connection.h"
+#include "net/peer/connection.h"
 
 namespace net {
 namespace {

@@ -1,5 +1,5 @@
-// The Unix socket's server side on the loop lane; see net/local_server.h.
-#include "net/local_server.h"
+// The Unix socket's server side on the loop lane; see net/local/local_server.h.
+#include "net/local/local_server.h"
 
 #include <errno.h>
 #include <string.h>
@@ -17,8 +17,8 @@
 
 #include "base/check.h"
 #include "net/descriptors.h"
-#include "net/local_wire.h"
-#include "net/request_stream.h"
+#include "net/local/local_wire.h"
+#include "net/local/request_stream.h"
 #include "net/stream.h"
 
 namespace net {

@@ -1,5 +1,5 @@
 // The inside of TcpTransport: peers, their sessions, dialling, the
-// listener. Private to net/tcp_transport.cc, net/accepting.cc and net/dialling.cc.
+// listener. Private to net/peer/tcp_transport.cc, net/peer/accepting.cc and net/peer/dialling.cc.
 // Loop lane only, except last_error().
 #pragma once
 
@@ -18,10 +18,10 @@
 #include "base/mutex.h"
 #include "base/random.h"
 #include "base/transport.h"
-#include "net/connection.h"
-#include "net/handshake.h"
 #include "net/loop_lane.h"
-#include "net/tcp_transport.h"
+#include "net/peer/connection.h"
+#include "net/peer/handshake.h"
+#include "net/peer/tcp_transport.h"
 
 namespace net {
 

@@ -1,7 +1,7 @@
 // Connection: one TCP connection to another node, from connect or accept to close: handshake,
-// hello, sealed frames in both directions, a limited send queue. Caller: net/tcp_transport.cc,
+// hello, sealed frames in both directions, a limited send queue. Caller: net/peer/tcp_transport.cc,
 // which joins two of them to a session. Loop lane only. Format: docs/FORMATS.md, "Wire".
-// With TLS, all of that is inside it (net/connection_tls.cc).
+// With TLS, all of that is inside it (net/peer/connection_tls.cc).
 //
 // Reading and sealing are done in slices, so that a frame of 70 MiB on the data
 // channel never delays a heartbeat. One flush seals and writes at most kSliceBytes. A
@@ -25,11 +25,11 @@
 #include "base/result.h"
 #include "base/transport.h"
 #include "net/crypto.h"
-#include "net/handshake.h"
 #include "net/loop_lane.h"
+#include "net/peer/handshake.h"
+#include "net/peer/wire.h"
 #include "net/stream.h"
-#include "net/tls_stream.h"
-#include "net/wire.h"
+#include "net/tls/tls_stream.h"
 
 namespace net {
 

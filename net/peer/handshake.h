@@ -1,6 +1,6 @@
 // Handshake: the mutual challenge of R18 for one connection, as a state machine without sockets.
 // Its input is bare frames; its output is bare frames and, at the end, two keys. Caller:
-// net/connection.cc on the loop lane; tests. One thread at a time. Format: docs/FORMATS.md, "Wire".
+// net/peer/connection.cc on the loop lane; tests. One thread at a time. Format: docs/FORMATS.md, "Wire".
 //
 //   dialler                               acceptor
 //   kStart: greeting, nonce         -->   checks version, mode, ids, channel, cluster tag
@@ -33,7 +33,7 @@
 #include "base/result.h"
 #include "base/transport.h"
 #include "net/crypto.h"
-#include "net/wire.h"
+#include "net/peer/wire.h"
 
 namespace net {
 
@@ -76,7 +76,7 @@ class Handshake {
                         std::uint64_t session);
   static Handshake accept(const Identity& self, const Digest& cluster_tag);
 
-  // The connection is encrypted: `binding` is that of net/tls_stream.h. Before anything else.
+  // The connection is encrypted: `binding` is that of net/tls/tls_stream.h. Before anything else.
   void bind(const Digest& binding) { binding_ = base::copy_of(binding); }
   // The peer speaks TLS, and this node does not.
   [[nodiscard]] HandshakeFailure refuse_tls() const;
