@@ -1,4 +1,4 @@
-// What an attached process and the owner of the node say to each other about write transactions (vfs/attached.h). docs/FORMATS.md, "Service", draws
+// What an attached process and the owner of the node say to each other about write transactions (vfs/process/attached.h). docs/FORMATS.md, "Service", draws
 // the bytes. Value types, any thread. Errors of the decoders: kProtocol (hostile input, R18).
 #pragma once
 
@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
-#include "vfs/attached.h"
+#include "vfs/process/attached.h"
 
 namespace ext {
 

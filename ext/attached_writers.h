@@ -1,4 +1,4 @@
-// AttachedWriters: the write transactions of attached processes, on the side of the node's owner (vfs/attached.h). For each line of the local socket
+// AttachedWriters: the write transactions of attached processes, on the side of the node's owner (vfs/process/attached.h). For each line of the local socket
 // there is at most one. It holds WRITER as a connection of this process would. Loop lane: nothing here waits.
 #pragma once
 
@@ -12,8 +12,8 @@
 #include "base/lane.h"
 #include "ext/call.h"
 #include "ext/service.h"
-#include "vfs/attached.h"
-#include "vfs/images.h"
+#include "vfs/image/images.h"
+#include "vfs/process/attached.h"
 
 namespace ext {
 

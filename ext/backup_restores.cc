@@ -14,7 +14,7 @@
 #include "base/text/json.h"
 #include "base/text/utc_time.h"
 #include "exec/copy.h"
-#include "vfs/names.h"
+#include "vfs/shim/names.h"
 
 namespace ext {
 namespace {

@@ -43,7 +43,7 @@ enum class Op : std::uint8_t {
   kEntries = 26,      // text: cache (empty: the counters), number: where to go on (0: begin) -> JSON: rows, next
   kLocks = 27,        // -> JSON array
   kTopics = 28,       // -> JSON array
-  // For attached processes (vfs/attached.h); contents: ext/attached_call.h. A write transaction belongs to the client of the socket.
+  // For attached processes (vfs/process/attached.h); contents: ext/attached_call.h. A write transaction belongs to the client of the socket.
   kDatabase = 29,        // text: database -> its id and page size
   kCreateDatabase = 30,  // timeout, request: the entry -> number: id
   kCheckpoint = 31,      // text: database -> (nothing)

@@ -9,9 +9,9 @@
 #include "ext/ask.h"
 #include "ext/remote.h"
 #include "ext/runtime.h"
-#include "vfs/fork.h"
-#include "vfs/interrupt.h"
+#include "vfs/process/fork.h"
 #include "vfs/shim.h"
+#include "vfs/shim/interrupt.h"
 
 namespace ext {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/mutex.h"
-#include "vfs/fork.h"
+#include "vfs/process/fork.h"
 
 namespace ext {
 namespace {

@@ -2,7 +2,7 @@
 #include "ext/caller.h"
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
-#include "vfs/interrupt.h"
+#include "vfs/shim/interrupt.h"
 
 namespace ext {
 namespace {

@@ -3,7 +3,7 @@
 #include "ext/joining.h"
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
-#include "vfs/interrupt.h"
+#include "vfs/shim/interrupt.h"
 
 namespace ext {
 namespace {

@@ -15,7 +15,7 @@
 #include "ext/owned_node.h"
 #include "ext/remote.h"
 #include "ext/runtime.h"
-#include "vfs/attached.h"
+#include "vfs/process/attached.h"
 
 namespace ext {
 

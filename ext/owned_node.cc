@@ -37,7 +37,7 @@
 #include "net/loop_lane.h"
 #include "net/peer/tcp_transport.h"
 #include "node/key_values.h"
-#include "vfs/images.h"
+#include "vfs/image/images.h"
 #include "vfs/shim.h"
 
 namespace ext {

@@ -1,5 +1,5 @@
 // hql_query(sql[, parameters[, level]]): the rows of a SELECT, each as a JSON object, read with the freshness that the caller wants
-// (vfs/read_level.h). The statement runs on a connection of its own to the same database, on this node (ext/query_connections.h).
+// (vfs/shim/read_level.h). The statement runs on a connection of its own to the same database, on this node (ext/query_connections.h).
 // A process without a node asks one for all rows at once. SQL threads.
 #include <memory>
 #include <mutex>
@@ -14,8 +14,8 @@
 #include "ext/sql_function.h"
 #include "ext/table_function.h"
 #include "vfs/boundary.h"
-#include "vfs/read_level.h"
 #include "vfs/shim.h"
+#include "vfs/shim/read_level.h"
 
 namespace ext {
 namespace {

@@ -13,7 +13,7 @@
 #include "http/reply.h"
 #include "http/upgrade.h"
 #include "net/local/request_stream.h"
-#include "vfs/read_level.h"
+#include "vfs/shim/read_level.h"
 
 namespace ext {
 namespace {

@@ -26,7 +26,7 @@ class Remote;
 // then ./hiqlite.toml, then the embedded node (ARCHITECTURE 13).
 // Returns the node's id at once. If a node for this data directory runs
 // already, that is a success. For another directory it starts another node.
-// If another process owns that node, this one attaches to it (vfs/attached.h).
+// If another process owns that node, this one attaches to it (vfs/process/attached.h).
 // A process that was forked from one with a node only attaches: without a configuration to the node of its parent. If nobody runs
 // that node, it starts `hiqlite serve` (ext/new_owner.h).
 // Errors: kConfig, kOwned, kAddress, kCorrupt, kIo, kNotStarted, kPermission.

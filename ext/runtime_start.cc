@@ -15,7 +15,7 @@
 #include "ext/find_config.h"
 #include "ext/lifecycle.h"
 #include "ext/node_table.h"
-#include "vfs/fork.h"
+#include "vfs/process/fork.h"
 #include "vfs/shim.h"
 
 namespace ext {

@@ -7,9 +7,9 @@
 
 #include "base/os/posix_env.h"
 #include "ext/runtime.h"
-#include "vfs/fork.h"
-#include "vfs/interrupt.h"
+#include "vfs/process/fork.h"
 #include "vfs/shim.h"
+#include "vfs/shim/interrupt.h"
 
 namespace ext {
 namespace {

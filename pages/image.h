@@ -141,7 +141,7 @@ struct AheadOfLog {
 // its id. If it returns an error, the open fails with that error.
 using Adopt = std::function<base::Result<LogId>(const AheadOfLog& content)>;
 
-// Makes and opens the images of one node. Real: vfs/images.h. Simulated: tests/sim.
+// Makes and opens the images of one node. Real: vfs/image/images.h. Simulated: tests/sim.
 class ImageFactory {
  public:
   virtual ~ImageFactory() = default;

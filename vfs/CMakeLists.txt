@@ -1,13 +1,13 @@
-# The SQLite side: the image of each database (vfs/database.h), and
+# The SQLite side: the image of each database (vfs/image/database.h), and
 # the VFS `hiqlite` in front of it. Includes only pages/ and base/.
 hql_library(vfs
   SOURCES
-    sqlite_api.cc
-    # the image
-    checkpoint.cc database_impl.cc database_writer.cc database_view.cc database_digest.cc held_file.cc images.cc internal_vfs.cc keeper.cc lock_file.cc open_files.cc page_view.cc publish.cc rest.cc rot.cc recovery.cc sync_point.cc wal_index.cc wal_room.cc wal_writer.cc writeback.cc
-    # the shim
-    attached_database.cc attached_node.cc capture.cc chain_writer.cc child_file.cc connection_table.cc default_names.cc fork.cc held_commit.cc interrupt.cc last_error.cc mapped_index.cc names.cc open_check.cc open_file.cc
-    read_level.cc read_level_name.cc read_turn.cc
-    rechecksum.cc refusals.cc
-    shim.cc shim_connection.cc shim_file.cc wal_file.cc writer_lock.cc writer_queue.cc
+    shim.cc sqlite_api.cc
+    image/checkpoint.cc image/database_digest.cc image/database_impl.cc image/database_view.cc image/database_writer.cc image/held_file.cc
+    image/images.cc image/internal_vfs.cc image/keeper.cc image/lock_file.cc image/open_files.cc image/page_view.cc image/publish.cc image/recovery.cc
+    image/rest.cc image/rot.cc image/sync_point.cc image/wal_index.cc image/wal_room.cc image/wal_writer.cc image/writeback.cc
+    process/attached_database.cc process/attached_node.cc process/child_file.cc process/fork.cc process/mapped_index.cc
+    shim/capture.cc shim/chain_writer.cc shim/connection_table.cc shim/default_names.cc shim/held_commit.cc shim/interrupt.cc shim/last_error.cc
+    shim/names.cc shim/open_check.cc shim/open_file.cc shim/read_level.cc shim/read_level_name.cc shim/read_turn.cc shim/rechecksum.cc
+    shim/refusals.cc shim/shim_connection.cc shim/shim_file.cc shim/wal_file.cc shim/writer_lock.cc shim/writer_queue.cc
   DEPS pages base)

@@ -11,10 +11,10 @@
 #include "base/mutex.h"
 #include "base/os/forked_mutex.h"
 #include "vfs/boundary.h"
-#include "vfs/default_names.h"
-#include "vfs/last_error.h"
-#include "vfs/names.h"
-#include "vfs/shim_connection.h"
+#include "vfs/shim/default_names.h"
+#include "vfs/shim/last_error.h"
+#include "vfs/shim/names.h"
+#include "vfs/shim/shim_connection.h"
 
 namespace vfs {
 

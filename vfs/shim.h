@@ -11,7 +11,7 @@
 
 #include "base/result.h"
 #include "vfs/gate.h"
-#include "vfs/shim_database.h"
+#include "vfs/shim/shim_database.h"
 
 namespace vfs {
 
@@ -30,7 +30,7 @@ struct NodeBinding {
 // default. Idempotent. kRefused: the default VFS is another one.
 base::Status register_vfs();
 // For hql_default_vfs(0/1, ...). Plain paths stay plain files, except
-// those that `replicated` names (vfs/default_names.h). kArgument.
+// those that `replicated` names (vfs/shim/default_names.h). kArgument.
 base::Status set_default_vfs(bool on, std::vector<std::string> replicated = {});
 void bind_node(NodeBinding binding);
 // Waiters and new calls fail with kStopped. Returns when no SQL thread is inside a shim method that uses the node.
@@ -89,7 +89,7 @@ base::Index snapshot_of(void* db);
 bool writes_to(void* db, const std::string& name);
 // The same for any replicated database.
 bool writes_to_any(void* db);
-// hql_consistency(): how fresh the reads of the main database are (vfs/read_level.h), from the next transaction on. `level` empty: as it is.
+// hql_consistency(): how fresh the reads of the main database are (vfs/shim/read_level.h), from the next transaction on. `level` empty: as it is.
 // Returns the level. `db` is a sqlite3*; the caller is inside a call of it. kArgument: no level, or the main database is not replicated.
 base::Result<std::string> set_read_level(void* db, const std::string& level);
 // What the open write transaction on the main database carries for the shared state (pages::TxHeader::joined). Replaces

@@ -11,7 +11,7 @@
 #include <thread>
 
 #include "base/mutex.h"
-#include "vfs/fork.h"
+#include "vfs/process/fork.h"
 
 // The thread sanitizer takes threads of the parent, which a forked child does not have, for leaked ones.
 extern "C" __attribute__((visibility("default"))) const char* __tsan_default_options() {

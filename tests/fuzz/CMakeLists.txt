@@ -43,7 +43,7 @@ fuzz_code(tests/wal SOURCES disk_env.cc DEPS base)
 add_library(fuzz_disk ALIAS fuzz_tests_wal)
 fuzz_code(tests/sim SOURCES sim_disk.cc sim_env.cc sim_file.cc DEPS base)
 add_library(fuzz_sim ALIAS fuzz_tests_sim)
-fuzz_code(vfs APART SOURCES names.cc read_level_name.cc sqlite_api.cc DEPS pages base)
+fuzz_code(vfs APART SOURCES shim/names.cc shim/read_level_name.cc sqlite_api.cc DEPS pages base)
 
 # Between the targets and libFuzzer, without and with the planted bugs.
 foreach(suffix "" _canary)

@@ -1,4 +1,4 @@
-// Fuzz target: from the name that a program opens to a database (vfs/names.h), over the system's SQLite for URI parameters. A driver that knows
+// Fuzz target: from the name that a program opens to a database (vfs/shim/names.h), over the system's SQLite for URI parameters. A driver that knows
 // URIs and one that passes them literally mean the same; a name that is accepted is a file name of ours; page 1 of a new database is one that
 // SQLite opens, in WAL mode, empty and sound.
 //
@@ -8,7 +8,7 @@
 #include "base/sqlite.h"
 #include "pages/sums.h"
 #include "tests/fuzz/fuzz.h"
-#include "vfs/names.h"
+#include "vfs/shim/names.h"
 
 // The system's SQLite and not the table of routines, which a host would have filled.
 #undef sqlite3_auto_extension

@@ -1,5 +1,5 @@
-// The main file in a forked child (vfs/child_file.h), beside plain SQLite in other processes.
-#include "vfs/child_file.h"
+// The main file in a forked child (vfs/process/child_file.h), beside plain SQLite in other processes.
+#include "vfs/process/child_file.h"
 
 #include <gtest/gtest.h>
 

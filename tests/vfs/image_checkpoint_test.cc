@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "tests/vfs/image_fixture.h"
-#include "vfs/wal_index.h"
+#include "vfs/image/wal_index.h"
 
 namespace image_test {
 namespace {

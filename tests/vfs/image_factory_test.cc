@@ -6,7 +6,7 @@
 
 #include "base/fault.h"
 #include "tests/vfs/image_fixture.h"
-#include "vfs/images.h"
+#include "vfs/image/images.h"
 
 namespace image_test {
 namespace {

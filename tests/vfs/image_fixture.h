@@ -15,7 +15,7 @@
 #include "pages/sums.h"
 #include "tests/base/temp_dir.h"
 #include "tests/support/scale.h"
-#include "vfs/database.h"
+#include "vfs/image/database.h"
 
 #define ASSERT_OK(expression)                                                   \
   do {                                                                          \

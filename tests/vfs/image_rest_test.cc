@@ -7,8 +7,8 @@
 #include <future>
 
 #include "tests/vfs/image_fixture.h"
-#include "vfs/images.h"
-#include "vfs/open_files.h"
+#include "vfs/image/images.h"
+#include "vfs/image/open_files.h"
 
 namespace image_test {
 namespace {

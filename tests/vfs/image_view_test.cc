@@ -1,4 +1,4 @@
-// Views of a database for copies, and a state that comes from another node (vfs/page_view.cc, DatabaseImpl::replace).
+// Views of a database for copies, and a state that comes from another node (vfs/image/page_view.cc, DatabaseImpl::replace).
 #include <gtest/gtest.h>
 
 #include <algorithm>

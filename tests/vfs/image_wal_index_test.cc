@@ -7,8 +7,8 @@
 #include <fstream>
 
 #include "tests/vfs/image_fixture.h"
-#include "vfs/wal_index.h"
-#include "vfs/wal_writer.h"
+#include "vfs/image/wal_index.h"
+#include "vfs/image/wal_writer.h"
 
 namespace image_test {
 namespace {

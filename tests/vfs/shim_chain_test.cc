@@ -4,8 +4,8 @@
 #include <filesystem>
 
 #include "tests/vfs/shim_world.h"
-#include "vfs/chain_writer.h"
-#include "vfs/last_error.h"
+#include "vfs/shim/chain_writer.h"
+#include "vfs/shim/last_error.h"
 
 namespace shim_test {
 namespace {

@@ -11,7 +11,7 @@
 #include <thread>
 
 #include "tests/vfs/shim_world.h"
-#include "vfs/writer_queue.h"
+#include "vfs/shim/writer_queue.h"
 
 namespace shim_test {
 namespace {

@@ -1,9 +1,9 @@
-// Whether a function can see that its connection was interrupted (vfs/interrupt.h).
+// Whether a function can see that its connection was interrupted (vfs/shim/interrupt.h).
 // That reads the table of routines beyond the end that our header knows.
 #include <gtest/gtest.h>
 
 #include "tests/vfs/shim_world.h"
-#include "vfs/interrupt.h"
+#include "vfs/shim/interrupt.h"
 
 namespace shim_test {
 namespace {

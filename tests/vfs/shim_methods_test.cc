@@ -9,7 +9,7 @@
 #include <fstream>
 
 #include "tests/vfs/shim_world.h"
-#include "vfs/rechecksum.h"
+#include "vfs/shim/rechecksum.h"
 
 namespace shim_test {
 namespace {

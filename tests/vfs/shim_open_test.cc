@@ -7,8 +7,8 @@
 #include <fstream>
 
 #include "tests/vfs/shim_world.h"
-#include "vfs/fork.h"
-#include "vfs/names.h"
+#include "vfs/process/fork.h"
+#include "vfs/shim/names.h"
 
 namespace shim_test {
 namespace {

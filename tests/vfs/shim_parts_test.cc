@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/os/posix_env.h"
-#include "vfs/capture.h"
-#include "vfs/writer_queue.h"
+#include "vfs/shim/capture.h"
+#include "vfs/shim/writer_queue.h"
 
 namespace shim_test {
 namespace {

@@ -7,7 +7,7 @@
 #include <random>
 
 #include "tests/vfs/shim_world.h"
-#include "vfs/rechecksum.h"
+#include "vfs/shim/rechecksum.h"
 
 namespace shim_test {
 namespace {

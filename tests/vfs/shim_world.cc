@@ -11,7 +11,7 @@
 #include <future>
 
 #include "pages/sums.h"
-#include "vfs/names.h"
+#include "vfs/shim/names.h"
 
 namespace shim_test {
 namespace {

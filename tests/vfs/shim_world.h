@@ -20,7 +20,7 @@
 #include "pages/tx.h"
 #include "tests/base/temp_dir.h"
 #include "tests/support/scale.h"
-#include "vfs/images.h"
+#include "vfs/image/images.h"
 #include "vfs/shim.h"
 
 namespace shim_test {

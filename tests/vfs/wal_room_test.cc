@@ -1,5 +1,5 @@
 // WalRoom grows a file with zeros behind its end, seldom, and changes nothing of what is there.
-#include "vfs/wal_room.h"
+#include "vfs/image/wal_room.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -10,7 +10,7 @@
 #include <csignal>
 
 #include "tests/base/temp_dir.h"
-#include "vfs/wal_writer.h"
+#include "vfs/image/wal_writer.h"
 
 namespace vfs {
 namespace {

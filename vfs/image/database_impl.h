@@ -1,0 +1,306 @@
+// DatabaseImpl: vfs::Database on a SQLite file (vfs/image/database.h describes what it promises). By operation:
+//   database_impl.cc    state, status, drop, close               publish.cc        the applier
+//   database_writer.cc  WRITER                                   checkpoint.cc     SQLite's own checkpoint, three syncs
+//   database_digest.cc  the committed state and its hashes       sync_point.cc     base in .sums, WAL restarts
+//   database_view.cc    a state for snapshots and backups        recovery.cc       create, open, position by digest
+//   rest.cc             files that nobody uses are closed        rot.cc            pages with other bytes than were written
+//
+// WRITER (R4) is one value, `holder_`, which changes under mutex_. Its holder owns the files and the wal-index. Three
+// kinds of users take it: connections through the shim, the apply lane, and the maintenance lane (RESTART checkpoints).
+// When WRITER is released, a parked transaction comes first, then maintenance, then connections. But when the applier
+// releases it, maintenance comes first, so that it never waits for ever.
+//
+// Mutexes: mutex_ guards the state, and is never held during I/O, a SQLite call or a wait. sums_mutex_ orders the
+// writers of `.sums` and is held during their syncs; they are the maintenance lane and whoever restarts the WAL, and
+// nobody else waits for it. Take sums_mutex_ before mutex_.
+#pragma once
+
+#include <deque>
+#include <optional>
+#include <set>
+
+#include "base/mutex.h"
+#include "base/sqlite_handle.h"
+#include "vfs/image/database.h"
+#include "vfs/image/internal.h"
+#include "vfs/image/keeper.h"
+#include "vfs/image/page_view.h"
+#include "vfs/image/wal_index.h"
+#include "vfs/image/wal_room.h"
+#include "vfs/image/wal_writer.h"
+
+namespace vfs {
+
+// Bytes. Smaller files are read as a whole in no time when they are opened, whatever their time says.
+inline constexpr std::uint64_t kSmallFile = std::uint64_t{4} << 20;
+
+using ChangedPages = std::vector<std::pair<pages::PageNo, std::uint64_t>>;
+
+class DatabaseImpl final : public Database, private InternalHooks {
+ public:
+  explicit DatabaseImpl(DatabaseParams params);
+  // Without close(), recovery repairs everything, as after a crash. Waits for posted work.
+  ~DatabaseImpl() override;
+
+  // --- recovery.cc; before the object is shared ---
+  base::Status create_files(base::LogId id, const pages::CreateDatabase& create);
+  base::Status set_stranger_aside();
+  base::Status recover(const std::vector<RedoCandidate>& candidates, const pages::Adopt& adopt);
+
+  // --- rest.cc ---
+  // Before the object is shared, instead of recover(). False: the files have to be opened.
+  bool start_at_rest(const std::vector<RedoCandidate>& candidates);
+  std::optional<base::Micros> idle_since() override;
+  void rest() override;
+  bool will_rest() override;
+  base::Status wake() override;
+  base::Status attach_open(Connection& connection) override;
+  bool resting() override;
+  bool is_open() override;
+
+  // --- pages::DatabaseImage ---
+  void publish(pages::PublishJob job, std::function<void(base::Status)> done) override;
+  void sync_point(std::function<void(base::Result<base::LogId>)> done) override;
+  void checkpoint(std::function<void(base::Status)> done) override;
+  void view(std::function<void(base::Result<std::shared_ptr<pages::PageView>>)> done) override;
+  void hashes(std::function<void(base::Result<pages::PageSums>)> done) override;
+  void recheck(std::vector<pages::PageNo> pages, std::function<void(base::Result<bool>)> done) override;
+  void replace(pages::Replacement state, std::function<void(base::Status)> done) override;
+  void doom_local_writer(const base::Error& reason) override;
+  bool doom_overdue_writer(const pages::Overdue& overdue, const base::Error& reason) override;
+  void drop(std::function<void(base::Status)> done) override;
+  pages::ImageStatus status() override;
+
+  // --- Database ---
+  void close(base::Micros deadline) override;
+  const DatabaseParams& params() const override { return params_; }
+  std::string file_path() const override { return path_; }
+  void make_room() override;
+  base::Status attach(Connection& connection) override;
+  void detach(Connection& connection) override;
+  base::Status try_lock_writer(Connection& connection) override;
+  bool let_checkpoint_end() override;
+  base::Status lock_writer_after(Connection& connection, base::LogId through, base::Micros deadline) override;
+  void unlock_writer(Connection& connection) override;
+  base::Status run_checkpoint(base::Micros deadline) override;
+  CommittedState committed_state() override;
+  base::Status committed_page(pages::PageNo page, base::MutableByteView out) override;
+  std::uint64_t digest_with(const ChangedPages& changed, pages::PageNo size_after) override;
+  void commit_allowed(Connection& connection, base::LogId id, std::uint64_t digest_after, pages::PageNo size_after,
+                      ChangedPages changed) override;
+  base::Status wal_restarted(std::uint32_t salt1, std::uint32_t salt2) override;
+  base::Status reserve_wal(std::uint64_t end) override { return wal_room_.reserve(wal_fd_, end); }
+  void wrote_wal(Writeback& transaction, std::uint64_t offset, std::uint64_t size) override {
+    transaction.wrote(wal_writeback_fd_, offset, size);
+  }
+  void cut_wal() override;
+  bool may_truncate_wal() override {
+    wal_room_.forget();
+    return true;
+  }
+  std::uint64_t page_hash(pages::PageNo page) override;
+  std::optional<pages::PublishJob> next_transaction() override;
+
+ private:
+  enum class Backfill : std::uint8_t { kNothing, kSome, kUnknown };
+  enum class Holder : std::uint8_t { kNone, kConnection, kApplier, kMaintenance };
+  enum class Files : std::uint8_t { kOpen, kMoving, kAtRest };  // kMoving: one thread opens or closes them
+
+  // A commit that the log has made effective, kept until the wal-index shows it.
+  struct Allowed {
+    base::LogId id;
+    std::uint64_t digest_after = 0;
+    pages::PageNo size_after = 0;
+    ChangedPages changed;
+    WalIndexHeader before;  // the header before SQLite publishes the transaction
+    bool header_known = false;
+  };
+  struct Parked {
+    pages::PublishJob job;
+    std::function<void(base::Status)> done;
+    std::shared_ptr<const pages::Replacement> state = nullptr;  // instead of a transaction; shared with the lane's task
+  };
+  // A transaction whose frames are being written into the WAL. Shared by the tasks that do it, one after the other.
+  struct Publication;
+  using PublicationPtr = std::shared_ptr<Publication>;
+  // Counts the posted tasks that still exist, whether they have run or not.
+  // The object and the tasks share it, because either may live longer.
+  struct Outstanding {
+    base::Mutex mutex;
+    base::CondVar gone;
+    int count GUARDED_BY(mutex) = 0;
+  };
+  class Ticket;
+
+  // --- InternalHooks ---
+  int shm_mapped() override;
+  bool internal_lock_writer() override;
+  void internal_unlock_writer() override;
+  void internal_wrote(std::uint64_t offset, std::uint64_t size) override {
+    checkpoint_writeback_.wrote(keeper_.database_fd(), offset, size);
+  }
+
+  // database_impl.cc
+  base::Status usable() const REQUIRES(mutex_);
+  void hand_over() REQUIRES(mutex_);
+  void take_for(Connection& connection) REQUIRES(mutex_);
+  bool can_be_doomed() const REQUIRES(mutex_);
+  void doom_writer(const base::Error& reason) REQUIRES(mutex_);
+  void account(base::LogId id, pages::PageNo size_after, const ChangedPages& changed) REQUIRES(mutex_);
+  std::uint64_t digest_if(const ChangedPages& changed, pages::PageNo size_after) const REQUIRES(mutex_);
+  bool is_own(const pages::TxHeader& header) const REQUIRES(mutex_);
+  void fail_parked(base::Code code, const std::string& why) REQUIRES(mutex_);
+  // Waits for WRITER until `deadline`. True: maintenance has it.
+  bool lock_for_maintenance(base::Micros deadline);
+  void unlock_for_maintenance();
+  void post(base::Lane* lane, std::function<void()> work);
+  // For an answer that is awaited: as long as it exists, it counts like a posted task.
+  std::shared_ptr<Ticket> ticket();
+  // False: some still exist at the deadline.
+  bool wait_for_tickets(base::Micros deadline);
+  template <class Outcome>
+  void report(std::function<void(Outcome)> done, Outcome outcome) {
+    params_.loop->post([done = std::move(done), outcome = std::move(outcome)] { done(outcome); });
+  }
+  base::Error named(base::Error error) const;
+  void let_files_go();
+  void count_as_closed();
+  void close_wal();
+  void set_state(pages::ImageState state, const std::string& why) REQUIRES(mutex_);
+
+  // rest.cc
+  class Move;
+  bool is_unused() const REQUIRES(mutex_);
+  void rest_now();
+  bool empty_wal();
+  void close_files();
+  // Waits while another thread opens the files.
+  bool is_at_rest();
+
+  // publish.cc; WRITER held
+  void run_publish(const PublicationPtr& publication);
+  void next_part(const PublicationPtr& publication);
+  void end_or_go_on(const PublicationPtr& publication, const base::Status& status);
+  base::Status append_part(Publication& publication);
+  void end_publish(const Parked& parked, base::Status status);
+  base::Status begin(Publication& publication);
+  base::Status append(Publication& publication, const std::vector<pages::Patch>& patches);
+  base::Status finish(Publication& publication);
+  base::Status apply(const pages::Replacement& state);
+  void begin_publish(Parked parked) REQUIRES(mutex_);
+  void post_publish(Parked parked);
+  base::Result<WalIndexHeader> sound_header();
+  base::Result<WalIndexHeader> writable_header();
+  base::Result<WalIndexHeader> start_wal(WalIndexHeader header);
+  base::Status patch_page(const pages::Patch& patch, pages::PageNo size_after, base::MutableByteView image);
+  base::Status read_committed(const WalIndexHeader& header, pages::PageNo page, base::MutableByteView out);
+
+  // rot.cc
+  void found_rot(pages::PageNo page, std::uint64_t hash, const std::string& why) REQUIRES(mutex_);
+  base::Result<bool> recheck_now(const std::vector<pages::PageNo>& pages);
+  base::Result<bool> recheck_locked(const std::vector<pages::PageNo>& pages);
+
+  // database_view.cc; maintenance lane
+  base::Result<std::shared_ptr<pages::PageView>> view_now();
+  base::Result<std::shared_ptr<pages::PageView>> try_view(base::Connection& connection,
+                                                          std::unique_ptr<WalIndex>& index);
+  [[nodiscard]] bool is_quiet() const REQUIRES(mutex_);
+  void end_views();
+
+  // sync_point.cc; maintenance lane, close()
+  base::Result<base::LogId> sync_point_now();
+  base::Status sync_wal();
+  base::Status require_syncs_ok();
+  base::Status require_synced_log();
+  void note_failed_sync();
+
+  // checkpoint.cc; maintenance lane, close()
+  base::Status hold_log(base::Micros deadline);
+  base::Status checkpoint_now(base::Micros writer_deadline);
+  Backfill backfill_left() const;
+  [[nodiscard]] bool wal_is_long() const;
+  [[nodiscard]] bool much_is_left() const;
+  [[nodiscard]] bool wal_file_is_too_long() const;
+  base::Status truncate_wal();
+  base::Result<bool> backfill(int mode);
+  base::Result<bool> backfill_rest();
+  [[nodiscard]] bool applier_fills_wal();
+
+  // recovery.cc
+  base::Status open_internal_connection();
+  base::Status open_wal_state();
+  base::Status find_position(pages::SumsFile::Loaded& loaded, const std::vector<RedoCandidate>& candidates,
+                             bool all_pages, const pages::Adopt& adopt);
+  base::Result<bool> is_untouched(const pages::SumsRecord& record);
+  [[nodiscard]] bool is_as_closed(const pages::SumsRecord& record) const;
+  // For files of at least `size_min` bytes. False: not recorded.
+  bool record_closed(std::uint64_t size_min);
+  base::Status remember_salts();
+  base::Status write_initial(const pages::CreateDatabase& create);
+  pages::PageNo size_on_disk(const WalIndexHeader& header) const;
+
+  const DatabaseParams params_;
+  const std::string path_;
+
+  // Set while the files are opened; constant until they rest. The order matters:
+  // the connection is closed before the keeper closes its descriptors.
+  Keeper keeper_;
+  base::Connection connection_;
+  std::unique_ptr<WalIndex> index_;  // the holder of WRITER uses the pages in it
+  int wal_fd_ = -1;
+  int wal_writeback_fd_ = -1;         // the same file; nobody syncs this one
+  Writeback checkpoint_writeback_;    // maintenance lane and close()
+  std::optional<FrameNo> pinned_at_;  // maintenance lane: frames backfilled when a reader last outlasted the long wait
+  WalRoom wal_room_;                  // the holder of WRITER uses it
+  bool started_ = false;  // false while the files are opened: the internal connection may always take WRITER
+  // The result of the keeper's acquire(), which runs inside the first read of the internal connection.
+  base::Status keeper_status_;
+
+  base::Mutex sums_mutex_;
+  std::unique_ptr<pages::SumsFile> sums_file_ GUARDED_BY(sums_mutex_);
+
+  base::Mutex mutex_;
+  base::CondVar changed_;  // holder_, applied_ or state_ changed
+  Holder holder_ GUARDED_BY(mutex_) = Holder::kNone;
+  Connection* writer_ GUARDED_BY(mutex_) = nullptr;
+  base::Micros writer_since_ GUARDED_BY(mutex_) = 0;
+  bool doomed_ GUARDED_BY(mutex_) = false;            // the transaction of writer_ is doomed
+  base::Micros doomed_since_ GUARDED_BY(mutex_) = 0;  // pages::ImageStatus::doomed_since
+  int maintenance_waiting_ GUARDED_BY(mutex_) = 0;
+  bool maintenance_granted_ GUARDED_BY(mutex_) = false;
+  // holder_ is kMaintenance because SQLite asked for WRITER, not because of lock_for_maintenance().
+  bool internal_took_ GUARDED_BY(mutex_) = false;
+  std::optional<std::uint64_t> pending_digest_ GUARDED_BY(mutex_);
+  std::optional<Allowed> allowed_ GUARDED_BY(mutex_);
+  std::optional<Parked> parked_ GUARDED_BY(mutex_);
+  // A commit that was allowed and that SQLite has not published.
+  // Until it is published, only the applier can get WRITER.
+  std::optional<base::LogId> owed_ GUARDED_BY(mutex_);
+  std::set<Connection*> attached_ GUARDED_BY(mutex_);
+  std::vector<std::weak_ptr<WalView>> views_ GUARDED_BY(mutex_);
+  pages::PageSums sums_ GUARDED_BY(mutex_);
+  base::LogId applied_ GUARDED_BY(mutex_);
+  base::LogId published_ GUARDED_BY(mutex_);  // the last transaction that the applier wrote
+  base::LogId base_ GUARDED_BY(mutex_);
+  pages::ImageState state_ GUARDED_BY(mutex_) = pages::ImageState::kOk;
+  std::string state_reason_ GUARDED_BY(mutex_);
+  bool only_rot_ GUARDED_BY(mutex_) =
+      false;  // it has stopped because of rotten pages, and sums_ has the hashes of their bytes
+  bool names_gone_ GUARDED_BY(mutex_) = false;  // dropped, but its files are still open
+  bool stopping_ GUARDED_BY(mutex_) = false;
+  bool closed_ GUARDED_BY(mutex_) = false;
+  bool sync_failed_ GUARDED_BY(mutex_) = false;  // R13: a failed sync is never tried again
+  Files files_ GUARDED_BY(mutex_) = Files::kOpen;
+  bool rest_asked_ GUARDED_BY(mutex_) = false;
+  bool used_ GUARDED_BY(mutex_) = false;  // since the start of the node
+  base::Micros used_at_ GUARDED_BY(mutex_);
+  struct Content {
+    std::uint64_t digest = 0;
+    pages::PageNo size = 0;
+  };
+  std::optional<Content> content_at_rest_ GUARDED_BY(mutex_);  // instead of sums_, until the files are open again
+
+  const std::shared_ptr<Outstanding> outstanding_ = std::make_shared<Outstanding>();
+};
+
+}  // namespace vfs

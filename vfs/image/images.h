@@ -1,0 +1,23 @@
+// The real pages::ImageFactory: SQLite files in one directory. Start-up and the apply lane.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "pages/image.h"
+#include "vfs/image/database.h"
+
+namespace vfs {
+
+// `params`: leave name, id and page_size empty. The factory keeps a table of the open databases, for NodeBinding::find.
+class Images : public pages::ImageFactory {
+ public:
+  static std::unique_ptr<Images> make(DatabaseParams params);
+  // Any thread. Null when no database of that name is open. The pointer is valid until close_all().
+  virtual Database* find(const std::string& name) = 0;
+  // Stops all databases (Database::close). They share one deadline.
+  virtual void close_all(base::Micros deadline = INT64_MAX) = 0;
+};
+
+}  // namespace vfs

@@ -1,0 +1,356 @@
+// The applier makes effective transactions visible in the SQLite files (ARCHITECTURE 7). publish(), on the loop lane,
+// decides whether it can begin. The work runs on the apply lane, which then holds WRITER.
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "base/check.h"
+#include "base/fault.h"
+#include "base/log.h"
+#include "vfs/image/database_impl.h"
+
+namespace vfs {
+namespace {
+
+using PartsRead = base::Result<std::vector<base::SharedBytes>>;
+
+base::Error diverged(const std::string& what) { return base::make_error(base::Code::kDiverged, what); }
+
+// Several parts of a chain may patch the same page. The last one counts.
+void keep_last_of_each(ChangedPages& changed) {
+  std::stable_sort(changed.begin(), changed.end(),
+                   [](const auto& left, const auto& right) { return left.first < right.first; });
+  std::size_t kept = 0;
+  for (std::size_t i = 0; i < changed.size(); ++i) {
+    if (i + 1 < changed.size() && changed[i + 1].first == changed[i].first) continue;
+    changed[kept++] = changed[i];
+  }
+  changed.resize(kept);
+}
+
+}  // namespace
+
+void DatabaseImpl::publish(pages::PublishJob job, std::function<void(base::Status)> done) {
+  const base::MutexLock lock(mutex_);
+  if (const base::Status status = usable(); !status) {
+    report<base::Status>(std::move(done), status);
+    return;
+  }
+  if (job.id.index <= applied_.index) {  // published by the connection that made it, or found by recovery
+    report<base::Status>(std::move(done), base::ok());
+    return;
+  }
+  used_ = true;
+  begin_publish({std::move(job), std::move(done)});
+}
+
+void DatabaseImpl::replace(pages::Replacement state, std::function<void(base::Status)> done) {
+  const base::MutexLock lock(mutex_);
+  if (const base::Status status = usable(); !status && status.error().code != base::Code::kDiverged) {
+    report<base::Status>(std::move(done), status);
+    return;
+  }
+  pages::PublishJob job;
+  job.id = state.at;
+  begin_publish({std::move(job), std::move(done), std::make_shared<const pages::Replacement>(std::move(state))});
+}
+
+// Nobody sees the frames before finish(). If the object is destroyed earlier, they
+// are only bytes behind the last committed frame (vfs/image/wal_writer.h).
+struct DatabaseImpl::Publication {
+  explicit Publication(Parked what) : parked(std::move(what)) {}
+
+  const Parked parked;
+  WalIndexHeader start;
+  std::optional<WalAppender> appender;  // empty: there is nothing to publish
+  pages::PageNo size_before = 0;
+  ChangedPages changed;
+  base::Bytes image;
+  Writeback writeback;
+  std::uint32_t parts = 0;             // of a chain, appended so far
+  std::deque<base::SharedBytes> read;  // those after them
+};
+
+void DatabaseImpl::begin_publish(Parked parked) {
+  CHECK(!parked_);
+  if (holder_ != Holder::kNone) {
+    if (holder_ == Holder::kConnection && !is_own(parked.job.header) && !doomed_) {
+      doom_writer(base::make_error(base::Code::kLeaseLost, "another node's transaction came first in " + params_.name));
+    }
+    parked_.emplace(std::move(parked));
+    return;
+  }
+  holder_ = Holder::kApplier;
+  post_publish(std::move(parked));
+}
+
+void DatabaseImpl::post_publish(Parked parked) {
+  auto publication = std::make_shared<Publication>(std::move(parked));
+  post(params_.apply, [this, publication = std::move(publication)] { run_publish(publication); });
+}
+
+void DatabaseImpl::run_publish(const PublicationPtr& publication) {
+  const Parked& parked = publication->parked;
+  if (const base::Status awake = wake(); !awake) return end_publish(parked, awake);
+  if (parked.state) return end_publish(parked, apply(*parked.state));
+  const base::Status begun = begin(*publication);
+  if (!begun || !publication->appender) return end_publish(parked, begun);
+  next_part(publication);
+}
+
+// A chain may be long. So a few parts at a time are read, and each one is a task
+// of its own: in between the lane does what other databases have to do.
+void DatabaseImpl::next_part(const PublicationPtr& publication) {
+  const Parked& parked = publication->parked;
+  if (publication->parts >= parked.job.header.part_count) return end_publish(parked, finish(*publication));
+  if (!publication->read.empty())
+    return post(params_.apply, [this, publication] { end_or_go_on(publication, append_part(*publication)); });
+  parked.job.read_parts(publication->parts, [this, publication, ticket = ticket()](PartsRead parts) {
+    post(params_.apply, [this, publication, parts = std::move(parts)] {
+      if (parts) publication->read.assign(parts->begin(), parts->end());
+      end_or_go_on(publication, parts ? append_part(*publication) : base::Status(parts.error()));
+    });
+  });
+}
+
+void DatabaseImpl::end_or_go_on(const PublicationPtr& publication, const base::Status& status) {
+  if (!status) return end_publish(publication->parked, status);
+  next_part(publication);
+}
+
+base::Status DatabaseImpl::append_part(Publication& publication) {
+  {
+    const base::MutexLock lock(mutex_);
+    HQL_TRY(usable());
+  }
+  HQL_ASSIGN(part, pages::decode_tx_part(base::view_of(publication.read.front())));
+  publication.read.pop_front();
+  if (part.number != publication.parts || part.origin != publication.parked.job.header.origin)
+    return diverged("part " + std::to_string(part.number) + " is out of place");
+  ++publication.parts;
+  return append(publication, part.patches);
+}
+
+void DatabaseImpl::end_publish(const Parked& parked, base::Status status) {
+  if (!status) {
+    const base::Error& error = status.error();
+    const bool bytes_wrong = error.code == base::Code::kCorrupt || error.code == base::Code::kDiverged;
+    status = named(bytes_wrong ? diverged(error.message) : error);
+  }
+  base::Lane* const loop = params_.loop;
+  bool dropped = false;
+  {
+    const base::MutexLock lock(mutex_);
+    dropped = state_ == pages::ImageState::kDropped;
+    if (!status && status.error().code == base::Code::kDiverged && !parked.state)
+      set_state(pages::ImageState::kDiverged, status.error().message);
+    hand_over();
+  }
+  if (dropped) let_files_go();
+  loop->post_and_help([done = parked.done, status = std::move(status)] { done(status); });
+}
+
+// Leaves `appender` empty when the transaction is published already.
+base::Status DatabaseImpl::begin(Publication& publication) {
+  const pages::PublishJob& job = publication.parked.job;
+  const pages::TxHeader& header = job.header;
+  {
+    const base::MutexLock lock(mutex_);
+    if (state_ == pages::ImageState::kDropped) return usable();
+    if (job.id.index <= applied_.index) return base::ok();
+    if (header.digest_before != sums_.digest())
+      return diverged("the database's digest is " + base::hex16(sums_.digest()) + ", transaction " +
+                      std::to_string(job.id.index.value) + " was made on " + base::hex16(header.digest_before));
+    publication.size_before = sums_.page_count();
+  }
+  if (header.page_size != params_.page_size)
+    return diverged("a transaction has pages of " + std::to_string(header.page_size) + " bytes");
+  HQL_ASSIGN(start, writable_header());
+  if (header.part_count > 0)
+    HQL_TRY(WalRoom::expect(wal_fd_, frame_offset(start.max_frame + header.patch_count + 1, params_.page_size)));
+  publication.start = start;
+  publication.appender.emplace(wal_fd_, *index_, start, params_.page_size);
+  publication.image.resize(params_.page_size);
+  return base::ok();
+}
+
+base::Status DatabaseImpl::append(Publication& publication, const std::vector<pages::Patch>& patches) {
+  base::Bytes& image = publication.image;
+  for (const pages::Patch& patch : patches) {
+    HQL_TRY(patch_page(patch, publication.parked.job.header.size_after, image));
+    publication.changed.emplace_back(patch.page, pages::page_hash(patch.page, image));
+    HQL_TRY(publication.appender->add(patch.page, image));
+    wrote_wal(publication.writeback, frame_offset(publication.appender->last_frame(), params_.page_size), image.size());
+  }
+  return base::ok();
+}
+
+base::Status DatabaseImpl::finish(Publication& publication) {
+  const pages::PublishJob& job = publication.parked.job;
+  const pages::TxHeader& header = job.header;
+  WalAppender& appender = *publication.appender;
+  ChangedPages& changed = publication.changed;
+  HQL_ASSIGN(tx, pages::decode_tx(base::view_of(job.payload)));
+  HQL_TRY(append(publication, tx.patches));
+  if (changed.size() != header.patch_count)
+    return diverged("a transaction of " + std::to_string(header.patch_count) + " patches came with " +
+                    std::to_string(changed.size()));
+  if (header.part_count > 0) keep_last_of_each(changed);
+  {
+    const base::MutexLock lock(mutex_);
+    const std::uint64_t digest = digest_if(changed, header.size_after);
+    if (digest != header.digest_after)
+      return diverged("transaction " + std::to_string(job.id.index.value) + " gives digest " + base::hex16(digest) +
+                      " instead of " + base::hex16(header.digest_after));
+  }
+  // The database only became shorter. A commit mark needs a frame, so write page 1 again.
+  if (appender.frame_count() == 0 && header.size_after != publication.size_before) {
+    HQL_TRY(read_committed(publication.start, 1, publication.image));
+    HQL_TRY(appender.add(1, publication.image));
+  }
+  if (appender.frame_count() > 0) {
+    HQL_TRY(wal_room_.reserve(wal_fd_, frame_offset(appender.last_frame() + 1, params_.page_size)));
+    HQL_TRY(appender.commit(header.size_after));
+  }
+  const base::MutexLock lock(mutex_);
+  account(job.id, header.size_after, changed);
+  published_ = job.id;
+  return base::ok();
+}
+
+// All frames are in the WAL before the commit mark makes them visible; a crash in between leaves the old state.
+base::Status DatabaseImpl::apply(const pages::Replacement& state) {
+  {
+    const base::MutexLock lock(mutex_);
+    if (state_ == pages::ImageState::kDropped) return usable();
+  }
+  HQL_ASSIGN(start, writable_header());
+  WalAppender appender(wal_fd_, *index_, start, params_.page_size);
+  base::Bytes image(params_.page_size);
+  ChangedPages changed;
+  Writeback writeback;
+  for (const pages::PageNo page : state.pages) {
+    HQL_TRY(state.read(page, image));
+    changed.emplace_back(page, pages::page_hash(page, image));
+    HQL_TRY(appender.add(page, image));
+    wrote_wal(writeback, frame_offset(appender.last_frame(), params_.page_size), image.size());
+  }
+  pages::PageNo size_before = 0;
+  {
+    const base::MutexLock lock(mutex_);
+    size_before = sums_.page_count();
+    const std::uint64_t digest = digest_if(changed, state.size);
+    if (digest != state.digest)
+      return diverged("the state of entry " + std::to_string(state.at.index.value) + " gives digest " +
+                      base::hex16(digest) + " instead of " + base::hex16(state.digest));
+  }
+  if (appender.frame_count() == 0 && state.size != size_before) {
+    HQL_TRY(read_committed(start, 1, image));
+    HQL_TRY(appender.add(1, image));
+  }
+  if (appender.frame_count() > 0) {
+    HQL_TRY(wal_room_.reserve(wal_fd_, frame_offset(appender.last_frame() + 1, params_.page_size)));
+    HQL_TRY(appender.commit(state.size));
+  }
+  const base::MutexLock lock(mutex_);
+  account(state.at, state.size, changed);
+  state_ = pages::ImageState::kOk;
+  state_reason_.clear();
+  only_rot_ = false;
+  return base::ok();
+}
+
+base::Status DatabaseImpl::patch_page(const pages::Patch& patch, pages::PageNo size_after,
+                                      base::MutableByteView image) {
+  if (patch.page > size_after)
+    return diverged("page " + std::to_string(patch.page) + " lies beyond the end that its transaction leaves");
+  if (patch.page == pages::lock_byte_page(params_.page_size)) return diverged("a patch of the lock-byte page");
+  if (patch.kind == pages::PatchKind::kRuns) HQL_TRY(committed_page(patch.page, image));
+  return pages::apply_patch(patch, image);
+}
+
+base::Status DatabaseImpl::committed_page(pages::PageNo page, base::MutableByteView out) {
+  CHECK(out.size() == params_.page_size);
+  std::uint64_t expected = 0;
+  {
+    const base::MutexLock lock(mutex_);
+    if (page == 0 || page > sums_.page_count())
+      return base::make_error(base::Code::kNotFound,
+                              "page " + std::to_string(page) + " is beyond the end of " + params_.name);
+    expected = sums_.at(page);
+  }
+  HQL_ASSIGN(header, sound_header());
+  base::Status read = read_committed(header, page, out);
+  if (page == pages::lock_byte_page(params_.page_size) || (!read && read.error().code != base::Code::kIo)) return read;
+  const std::uint64_t hash = read ? pages::page_hash(page, out) : ~expected;  // unreadable: as bad as wrong
+  if (hash == expected) return base::ok();
+  const base::Error error = diverged("page " + std::to_string(page) + " of " + params_.name +
+                                     (read ? " has other bytes than its hash says" : ": " + read.error().message));
+  const base::MutexLock lock(mutex_);
+  found_rot(page, hash, error.message);
+  return error;
+}
+
+base::Status DatabaseImpl::read_committed(const WalIndexHeader& header, pages::PageNo page, base::MutableByteView out) {
+  HQL_ASSIGN(frame, index_->find(page, header.max_frame));
+  if (frame != 0)
+    return read_exact(wal_fd_, frame_offset(frame, params_.page_size) + kFrameHeaderSize, out, "read a frame");
+  return read_exact(keeper_.database_fd(), std::uint64_t{page - 1} * params_.page_size, out, "read a page");
+}
+
+// The header of the wal-index; call it with WRITER held. If more frames count as backfilled than there are, readers
+// would skip frames and read old pages from the database file. So that is an error.
+base::Result<WalIndexHeader> DatabaseImpl::sound_header() {
+  HQL_ASSIGN(header, index_->header());
+  const FrameNo done = index_->backfilled();
+  if (done <= header.max_frame) return header;
+  const base::Error error = diverged("the wal-index of " + params_.name + " counts " + std::to_string(done) +
+                                     " frames as backfilled of " + std::to_string(header.max_frame));
+  const base::MutexLock lock(mutex_);
+  set_state(pages::ImageState::kDiverged, error.message);
+  return error;
+}
+
+// The header of the wal-index, after a restart of the WAL if that is possible. It
+// is possible when everything in the WAL is in the database, which SQLite has
+// synced at the end of the backfill, and nobody reads from the WAL (walRestartLog).
+base::Result<WalIndexHeader> DatabaseImpl::writable_header() {
+  HQL_ASSIGN(header, sound_header());
+  if (header.max_frame > 0 && index_->backfilled() == header.max_frame && keeper_.lock_readers_out()) {
+    header.max_frame = 0;
+    base::store_be32(header.salt, header.salt1() + 1);
+    base::store_be32(header.salt + 4, static_cast<std::uint32_t>(params_.env->random()));
+    index_->publish(header);
+    index_->reset_marks();
+    keeper_.unlock_readers();
+  }
+  if (header.max_frame == 0) return start_wal(header);
+  return header;
+}
+
+base::Result<WalIndexHeader> DatabaseImpl::start_wal(WalIndexHeader header) {
+  base::Bytes old_bytes(kWalHeaderSize);
+  WalFileHeader wal;
+  if (read_exact(wal_fd_, 0, old_bytes, "read the WAL header"))
+    if (const auto old_header = decode_wal_header(old_bytes)) wal.checkpoint = old_header->checkpoint + 1;
+  wal.page_size = params_.page_size;
+  wal.salt1 = header.salt1() + 1;
+  wal.salt2 = static_cast<std::uint32_t>(params_.env->random());
+  const base::Bytes bytes = encode_wal_header(wal);
+  HQL_TRY(require_syncs_ok());
+  HQL_TRY(wal_restarted(wal.salt1, wal.salt2));
+  if (const auto fault = HQL_FAULT_POINT("image.wal_restart")) return fault->error("write the WAL header");
+  HQL_TRY(write_exact(wal_fd_, 0, bytes, "write the WAL header"));
+  // Sync the header before the first frame: if it were torn, all later commits would be lost.
+  HQL_TRY(sync_wal());
+  header.max_frame = 0;
+  header.big_endian_checksum = 0;
+  header.page_size_code = static_cast<std::uint16_t>((params_.page_size & 0xff00) | (params_.page_size >> 16));
+  std::copy_n(&bytes[16], sizeof header.salt, header.salt);
+  header.frame_checksum[0] = wal.checksum[0];
+  header.frame_checksum[1] = wal.checksum[1];
+  return header;
+}
+
+}  // namespace vfs

@@ -1,0 +1,119 @@
+// The gate of an attached process: every question goes to the owner of the node, and the calling thread waits for the answer. It would wait anyway.
+#include <atomic>
+#include <map>
+#include <utility>
+
+#include "base/os/posix_env.h"
+#include "vfs/process/attached_database.h"
+
+namespace vfs {
+namespace {
+
+class Attached final : public AttachedNode, private Gate {
+ public:
+  Attached(std::unique_ptr<Owner> owner, std::string data_dir)
+      : owner_(std::move(owner)), data_dir_(std::move(data_dir)) {}
+
+  NodeBinding binding(base::NodeId id) override {
+    return {id, data_dir_, this, [this](const std::string& name) { return find(name); }};
+  }
+
+ private:
+  // Each id once: a database that was dropped and created again is another one, and old connections still have the first.
+  ShimDatabase* find(const std::string& name) {
+    const auto info = owner_->find(name);
+    if (!info) return nullptr;
+    const base::MutexLock lock(mutex_);
+    auto& database = databases_[info->id];
+    if (!database) {
+      DatabaseParams params;
+      params.dir = data_dir_ + "/db";
+      params.name = name;
+      params.id = info->id;
+      params.page_size = info->page_size;
+      database = std::make_unique<AttachedDatabase>(*owner_, std::move(params));
+    }
+    return database.get();
+  }
+  AttachedDatabase* find(base::DatabaseId id) {
+    const base::MutexLock lock(mutex_);
+    const auto it = databases_.find(id);
+    return it == databases_.end() ? nullptr : it->second.get();
+  }
+  // The line of the chain that the calling thread writes.
+  OwnerLine* line_of(base::DatabaseId id) {
+    AttachedDatabase* const database = find(id);
+    return database == nullptr ? nullptr : database->writing_line();
+  }
+  static base::Error no_write() {
+    return base::make_error(base::Code::kLeaseLost, "there is no open write transaction; nothing was written");
+  }
+
+  // --- Gate ---
+  void acquire_lease(base::DatabaseId db, std::function<void(base::Result<Grant>)> done) override {
+    AttachedDatabase* const database = find(db);
+    done(database != nullptr ? database->lease() : no_write());
+  }
+  void release_lease(base::DatabaseId, base::LeaseId, base::LogId) override {}  // with WRITER
+  void submit(Submission submission, std::function<void(Outcome)> done) override {
+    AttachedDatabase* const database = find(submission.tx.header.db);
+    done(database != nullptr ? database->commit(submission) : Outcome{OutcomeKind::kNotApplied, {}, no_write()});
+  }
+  // Without an answer the owner refuses the parts.
+  base::Origin new_origin(base::DatabaseId db) override {
+    OwnerLine* const line = line_of(db);
+    const base::Result<base::Origin> origin = line != nullptr ? line->new_origin() : no_write();
+    return origin ? *origin : base::Origin{};
+  }
+  void submit_part(pages::TxPart part, base::Micros deadline, std::function<void(base::Status)> done) override {
+    OwnerLine* const line = line_of(part.db);
+    done(line != nullptr ? line->submit_part(part, deadline) : no_write());
+  }
+  void abort_chain(const pages::TxAbort& chain) override {
+    if (OwnerLine* const line = line_of(chain.db)) line->abort_chain(chain);
+  }
+  void create_database(pages::CreateDatabase create, base::Micros deadline,
+                       std::function<void(base::Result<base::DatabaseId>)> done) override {
+    done(owner_->create(create, deadline));
+  }
+  void barrier(base::Micros deadline, std::function<void(base::Result<base::Index>)> done) override {
+    done(owner_->barrier(deadline));
+  }
+  // As the node itself does it (NodeImpl::freshen()).
+  void freshen(base::Micros age_max, base::Micros deadline, std::function<void(base::Status)> done) override {
+    const base::Micros asked = now();
+    const base::Micros known = fresh_at_.load();
+    if (known != 0 && age_max > 0 && asked - known <= age_max) return done(base::ok());
+    const auto index = owner_->barrier(deadline);
+    if (index && fresh_at_.load() < asked) fresh_at_.store(asked);
+    done(index ? base::ok() : base::Status(index.error()));
+  }
+  bool is_current(base::DatabaseId db) override { return owner_->is_current(db); }
+  void when_current(base::DatabaseId db, std::function<void()> done) override {
+    owner_->catch_up(db);
+    done();
+  }
+  void when_recovered(const std::string&, base::Micros deadline, std::function<void(base::Status)> done) override {
+    done(owner_->when_recovered(deadline));
+  }
+  // Only the owner makes sync points and checkpoints.
+  void hold_log(std::function<void(base::Status)> held) override { held(no_write()); }
+  void release_log() override {}
+  bool log_synced() override { return false; }
+  base::Micros now() override { return base::posix_env().now(); }
+  base::Micros commit_timeout() override { return owner_->commit_timeout(); }
+
+  const std::unique_ptr<Owner> owner_;
+  const std::string data_dir_;
+  std::atomic<base::Micros> fresh_at_{0};
+  base::Mutex mutex_;
+  std::map<base::DatabaseId, std::unique_ptr<AttachedDatabase>> databases_ GUARDED_BY(mutex_);
+};
+
+}  // namespace
+
+std::unique_ptr<AttachedNode> AttachedNode::make(std::unique_ptr<Owner> owner, const std::string& data_dir) {
+  return std::make_unique<Attached>(std::move(owner), data_dir);
+}
+
+}  // namespace vfs

@@ -1,0 +1,81 @@
+// See chain_writer.h.
+#include "vfs/shim/chain_writer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "vfs/shim/interrupt.h"
+
+namespace vfs {
+namespace {
+
+constexpr std::size_t kPatchOverhead = 16;  // about what a patch takes besides its body
+// A patch counts for at least this part of its page. So a part never means
+// too much work at once for the appliers, which write whole pages.
+constexpr std::size_t kPageShare = 16;
+
+}  // namespace
+
+ChainWriter::~ChainWriter() {
+  if (parts_ == 0) return;
+  const Grant& grant = connection_.grant;
+  connection_.node->gate().abort_chain({connection_.database_id, origin_, grant.term, grant.lease});
+}
+
+base::Status ChainWriter::add(pages::Patch patch) {
+  if (bytes_ >= kPartBytesMax) HQL_TRY(send_part());
+  bytes_ += std::max<std::size_t>(patch.body.size() + kPatchOverhead, connection_.page_size / kPageShare);
+  patches_.push_back(std::move(patch));
+  ++all_patches_;
+  return base::ok();
+}
+
+base::Status ChainWriter::may_go_on() const {
+  if (connection_.doomed()) return connection_.doom_reason();
+  if (connection_.node->stopped()) return connection_.node->stopped_error();
+  if (connection_.db != nullptr && was_interrupted(connection_.db))
+    return base::make_error(base::Code::kInterrupted,
+                            "database " + connection_.name + ": the commit was interrupted; it was not applied");
+  return base::ok();
+}
+
+base::Status ChainWriter::send_part() {
+  while (under_way_.size() >= kPartsUnderWay) HQL_TRY(wait_for_oldest());
+  HQL_TRY(may_go_on());
+  Gate& gate = connection_.node->gate();
+  if (parts_ == 0) origin_ = gate.new_origin(connection_.database_id);
+  const Grant& grant = connection_.grant;
+  pages::TxPart part{connection_.database_id, origin_, grant.term, grant.lease, parts_++, std::exchange(patches_, {})};
+  bytes_ = 0;
+  const auto answer = std::make_shared<base::Future<base::Status>>();
+  under_way_.push_back(answer);
+  gate.submit_part(std::move(part), gate.now() + gate.commit_timeout(),
+                   [answer](base::Status status) { answer->set(std::move(status)); });
+  return base::ok();
+}
+
+base::Status ChainWriter::wait_for_oldest() {
+  Gate& gate = connection_.node->gate();
+  const Answer oldest = std::move(under_way_.front());
+  under_way_.pop_front();
+  const auto answer = oldest->wait(
+      gate.now() + gate.commit_timeout() + kOutcomeGrace, [&gate] { return gate.now(); },
+      [this] { return !may_go_on(); });
+  if (answer && *answer) return base::ok();
+  if (answer)
+    return base::make_error(answer->error().code, "database " + connection_.name + ": " + answer->error().message);
+  HQL_TRY(may_go_on());
+  return base::make_error(base::Code::kTimeout, "database " + connection_.name +
+                                                    ": no answer about a part of the transaction; it was not applied");
+}
+
+base::Status ChainWriter::finish(pages::Tx& tx) {
+  while (!under_way_.empty()) HQL_TRY(wait_for_oldest());
+  tx.header.origin = origin_;
+  tx.header.part_count = parts_;
+  tx.header.patch_count = all_patches_;
+  tx.patches = std::move(patches_);
+  return base::ok();
+}
+
+}  // namespace vfs

@@ -1,0 +1,56 @@
+// The last error of each thread, and the host's log (vfs/shim/last_error.h).
+#include "vfs/shim/last_error.h"
+
+#include <atomic>
+
+#include "base/log.h"
+#include "base/sqlite.h"
+#include "vfs/shim.h"
+#include "vfs/shim/shim_connection.h"
+
+namespace vfs {
+namespace {
+
+struct Kept {
+  bool any = false;
+  base::Error error;
+};
+thread_local Kept kept;
+thread_local std::uint64_t kept_count = 0;
+std::atomic<bool> host_log_gone{false};
+
+}  // namespace
+
+base::Error last_error() { return kept.error; }
+bool has_last_error() { return kept.any; }
+void set_last_error(const base::Error& error) {
+  ++kept_count;
+  kept.any = true;
+  kept.error = error;
+}
+void clear_last_error() {
+  ++kept_count;
+  kept = {};
+}
+std::uint64_t error_count() { return kept_count; }
+
+void forget_host_log() { host_log_gone.store(true); }
+
+int note(ShimConnection* connection, const base::Error& error, int code) {
+  set_last_error(error);
+  if (connection != nullptr) connection->remember(error);
+  if (!host_log_gone.load()) sqlite3_log(code, "%s", base::to_string(error).c_str());
+  return code;
+}
+
+int report(ShimConnection* connection, const base::Error& error, int code) {
+  const bool executor = connection != nullptr ? connection->is_executor() : executor_opens();
+  if (!executor) base::tell_once(base::to_string(error));
+  return note(connection, error, code);
+}
+
+int report(ShimConnection* connection, const base::Error& error) {
+  return report(connection, error, base::extended_code(error.code));
+}
+
+}  // namespace vfs

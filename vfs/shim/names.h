@@ -1,0 +1,63 @@
+// From the name that a program opens to a database of a node (ARCHITECTURE 4);
+// and page 1 of a new database. Pure functions, except those that read URIs.
+//   file:app.db?vfs=hiqlite[&node=2][&page_size=4096][&auto_vacuum=full][&timeout_ms=3000][&consistency=linearizable]
+// Drivers that open without SQLITE_OPEN_URI pass this text as a
+// file name. If our VFS is the default one, it means the same.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "base/bytes.h"
+#include "base/ids.h"
+#include "base/result.h"
+#include "pages/tx.h"
+#include "vfs/shim/read_level.h"
+
+namespace vfs {
+
+inline constexpr const char* kVfsName = "hiqlite";
+
+// How the names of files end that hold a database as it was (OpenRequest::at).
+inline constexpr std::string_view kPastSuffix = ".past";
+
+enum class AutoVacuum : std::uint8_t { kNone = 0, kFull = 1, kIncremental = 2 };
+
+struct OpenRequest {
+  bool ours = false;  // its own URI says vfs=hiqlite
+  std::string name;   // as written; node and directory are not known yet
+  std::string plain;  // the path that hql_default_vfs(1, ...) maps to this database, or empty
+  std::optional<base::NodeId> node;
+  std::uint32_t page_size = 4096;
+  AutoVacuum auto_vacuum = AutoVacuum::kNone;
+  std::optional<base::Micros> timeout;
+  ReadLevel level;
+  std::string at;  // a time: the database as it was then, to be read only; empty: as it is
+  // hql_import: a plain file of that name is allowed, because it is the file to copy.
+  bool importing = false;
+  // The first parameter that a replicated database cannot have ("cache=shared"), or empty.
+  std::string refused;
+};
+
+// `filename` comes from SQLite's pager, so that sqlite3_uri_parameter()
+// works with it (a sqlite3_filename); or it is null.
+// kArgument names the parameter with a bad value, but only when `ours`.
+base::Result<OpenRequest> parse_open_request(const char* filename);
+
+// The same for a name without vfs=hiqlite whose full path is `path`. The database has the name of the file.
+base::Result<OpenRequest> parse_plain_request(const char* filename, const std::string& path);
+
+// The first parameter in `filename` that a replicated database cannot
+// have, or empty. It does not matter whether the name says vfs=hiqlite.
+std::string refused_parameter(const char* filename);
+
+// The name of the database. `written` may be "app.db", "./app.db" or
+// "<db_dir>/app.db". kArgument for any other path, or a bad name.
+base::Result<std::string> database_name(const std::string& written, const std::string& db_dir);
+
+// Page 1 of an empty database in WAL mode. Every node writes the same bytes.
+base::Bytes make_first_page(std::uint32_t page_size, AutoVacuum auto_vacuum);
+pages::CreateDatabase make_create(const std::string& name, std::uint32_t page_size, AutoVacuum auto_vacuum);
+
+}  // namespace vfs
