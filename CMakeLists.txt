@@ -122,9 +122,9 @@ function(hql_common_headers target owner)
 endfunction()
 
 # The files that have planted bugs (base/planted_bug.h), or include a header that has some: sim_planted has others in their place.
-set(HQL_PLANTED cache/caches.cc cache/locks.cc node/catchup.cc node/command_batch.cc node/data_dir.cc node/driver.cc node/forward.cc node/inboxes.cc
-    node/lease.cc node/lease_desk.cc node/lease_exchange.cc node/ledger.cc node/lives.cc node/origins.cc node/scrub.cc node/site.cc
-    node/stuck_writers.cc node/upkeep.cc raft/replication.cc)
+set(HQL_PLANTED cache/caches.cc cache/locks.cc node/snapshot/catchup.cc node/forward/command_batch.cc node/storage/data_dir.cc node/driver.cc node/forward/forward.cc node/inboxes.cc
+    node/write/lease.cc node/write/lease_desk.cc node/write/lease_exchange.cc node/apply/ledger.cc node/cluster/lives.cc node/write/origins.cc node/storage/scrub.cc node/site.cc
+    node/write/stuck_writers.cc node/storage/upkeep.cc raft/replication.cc)
 list(TRANSFORM HQL_PLANTED PREPEND ${CMAKE_SOURCE_DIR}/)
 
 # Unity build (HQL_TOGETHER): files of one target whose own names differ are compiled as one unit. Their headers are then read once, and

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "node/meta.h"
+#include "node/storage/meta.h"
 
 namespace backup {
 

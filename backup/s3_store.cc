@@ -8,7 +8,7 @@
 #include "backup/s3_stale_uploads.h"
 #include "backup/s3_upload.h"
 #include "backup/store.h"
-#include "node/config.h"
+#include "node/config/config.h"
 
 namespace backup {
 namespace {

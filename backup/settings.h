@@ -9,7 +9,7 @@
 #include "backup/keys.h"
 #include "backup/moment.h"
 #include "base/result.h"
-#include "node/config.h"
+#include "node/config/config.h"
 
 namespace backup {
 

@@ -10,7 +10,7 @@ namespace base {
 enum class EntryKind : std::uint8_t {
   kNoop = 1,    // the first entry of a leader's term
   kConfig = 2,  // raft::Configuration; active on append
-  kData = 3,    // pages::Entry, or an entry of the node itself (node/ledger.h)
+  kData = 3,    // pages::Entry, or an entry of the node itself (node/apply/ledger.h)
 };
 
 struct Entry {

@@ -33,7 +33,7 @@ struct PeerInfo {
   NodeId id;
   Incarnation incarnation;
   std::uint64_t boot_nonce = 0;  // random per start of the process
-  Bytes hello;                   // opaque here: the node's own statement (node/hello.h)
+  Bytes hello;                   // opaque here: the node's own statement (node/cluster/hello.h)
 };
 
 class TransportHandler {

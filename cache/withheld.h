@@ -2,7 +2,7 @@
 // transaction. The rows follow later, on another thread. Until then the keys are marked here (R19).
 //
 // The loop lane changes the marks. A reader on any thread calls hides() before and after it looks at the table. If
-// either call says yes, the reader asks the node instead (node/reads.h). Marks are local to a node and are never saved.
+// either call says yes, the reader asks the node instead (node/apply/reads.h). Marks are local to a node and are never saved.
 #pragma once
 
 #include <atomic>

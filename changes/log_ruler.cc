@@ -18,7 +18,7 @@ constexpr std::uint64_t kEntryOverhead = 32;                   // about what the
 constexpr std::uint64_t kMarkBytes = std::uint64_t{64} << 10;  // between two marks, or a second
 constexpr std::size_t kMarksMax = 4096;                        // enough for kBehindBytesMax and kBehind
 
-// Half of the log's budget (node/log_budget.h). The other half is for what is written between two moves of a standby.
+// Half of the log's budget (node/storage/log_budget.h). The other half is for what is written between two moves of a standby.
 std::uint64_t bytes_behind_max(node::Node& node) {
   const std::uint64_t most = std::min(kBehindBytesMax, node.config().log_keep / 2);
   const auto free = base::posix_env().free_bytes(node.config().data_dir);

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "backup/store.h"
-#include "node/config.h"
+#include "node/config/config.h"
 
 namespace cli {
 

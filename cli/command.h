@@ -10,7 +10,7 @@
 #include "base/result.h"
 #include "exec/request.h"
 #include "ext/call.h"
-#include "node/config.h"
+#include "node/config/config.h"
 
 namespace cli {
 

@@ -6,10 +6,10 @@
 
 #include "cache/saved.h"
 #include "cache/state.h"
-#include "node/format1.h"
-#include "node/identity.h"
-#include "node/meta.h"
-#include "node/shared_file.h"
+#include "node/storage/format1.h"
+#include "node/storage/identity.h"
+#include "node/storage/meta.h"
+#include "node/storage/shared_file.h"
 #include "pages/sums.h"
 
 namespace cli {

@@ -11,7 +11,7 @@
 
 #include "base/lane.h"
 #include "base/sqlite.h"
-#include "node/executor.h"
+#include "node/forward/executor.h"
 #include "vfs/gate.h"
 
 namespace exec {

@@ -7,7 +7,7 @@
 
 #include "exec/executor.h"
 #include "exec/jail_process.h"
-#include "node/executor.h"
+#include "node/forward/executor.h"
 
 namespace exec {
 

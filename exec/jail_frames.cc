@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/error_bytes.h"
-#include "node/hello.h"
-#include "node/meta.h"
+#include "node/cluster/hello.h"
+#include "node/storage/meta.h"
 
 namespace exec {
 namespace {

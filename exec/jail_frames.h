@@ -9,7 +9,7 @@
 #include "base/bytes.h"
 #include "base/result.h"
 #include "exec/executor.h"
-#include "node/executor.h"
+#include "node/forward/executor.h"
 
 namespace exec {
 

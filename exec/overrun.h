@@ -13,7 +13,7 @@
 #include "base/check.h"
 #include "base/ids.h"
 #include "exec/sql_outline.h"
-#include "node/executor.h"
+#include "node/forward/executor.h"
 
 namespace exec {
 

@@ -46,7 +46,7 @@ void submit(node::Node& node, Scratch& scratch, std::string database, base::Byte
     return node.execute(database, std::move(request), deadline, std::move(done));
   // Shared by the steps, which run one after another.
   const auto kept = std::make_shared<Kept>(Kept{std::move(database), std::move(request), deadline, std::move(done)});
-  // It may be on its way from a backup (node/door.h).
+  // It may be on its way from a backup (node/apply/door.h).
   node.when_recovered(kept->database, deadline, [&node, &scratch, kept](const base::Status& passed) {
     if (!passed) return kept->done(passed.error());
     if (node.database_id(kept->database))

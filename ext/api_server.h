@@ -18,7 +18,7 @@
 #include "http/sql_watch.h"
 #include "http/vitals.h"
 #include "net/tls/tls_context.h"
-#include "node/config.h"
+#include "node/config/config.h"
 #include "node/node.h"
 
 namespace ext {

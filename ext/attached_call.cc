@@ -2,7 +2,7 @@
 #include "ext/attached_call.h"
 
 #include "base/error_bytes.h"
-#include "node/meta.h"
+#include "node/storage/meta.h"
 
 namespace ext {
 namespace {

@@ -27,7 +27,7 @@ enum class Op : std::uint8_t {
   kRaft = 11,        // -> JSON
   kConfig = 12,      // -> JSON array of rows
   kEvents = 13,      // number: since -> JSON array
-  kMember = 14,      // timeout, request: what to change (node/member_order.h) -> (nothing)
+  kMember = 14,      // timeout, request: what to change (node/cluster/member_order.h) -> (nothing)
   // Locks and topics belong to who asks: a connection of the owner's process, or a client of the socket.
   kApply = 15,        // timeout, request: a command (cache/command.h) -> value
   kCacheGet = 16,     // text: cache, key -> Found

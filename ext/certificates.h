@@ -12,7 +12,7 @@
 #include "base/result.h"
 #include "net/crypto.h"
 #include "net/tls/tls_context.h"
-#include "node/config.h"
+#include "node/config/config.h"
 
 namespace ext {
 

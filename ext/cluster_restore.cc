@@ -13,7 +13,7 @@
 #include "base/os/posix_env.h"
 #include "base/text/utc_time.h"
 #include "exec/copy.h"
-#include "node/door.h"
+#include "node/apply/door.h"
 
 namespace ext {
 namespace {

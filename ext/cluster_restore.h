@@ -1,5 +1,5 @@
 // ClusterRestore: a new cluster begins with the databases and caches of a backup (`backup_restore`). Its leader writes them as any client
-// would, so every node gets them. Meanwhile clients wait (node/door.h). Counters tell that it was done, so that it is never done twice:
+// would, so every node gets them. Meanwhile clients wait (node/apply/door.h). Counters tell that it was done, so that it is never done twice:
 //
 //   no counter, no data       the leader restores           hiqlite:restoring = 1, hiqlite:restore-term = its term
 //   it dies, or loses office  the next one starts again     hiqlite:restoring = 2

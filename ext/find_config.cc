@@ -1,4 +1,4 @@
-// See find_config.h. node/config.h describes the syntax.
+// See find_config.h. node/config/config.h describes the syntax.
 #include "ext/find_config.h"
 
 #include <stdlib.h>
@@ -12,7 +12,7 @@
 #include "base/os/spawn.h"
 #include "ext/data_dir_place.h"
 #include "ext/secrets.h"
-#include "node/config_variables.h"
+#include "node/config/config_variables.h"
 
 namespace ext {
 namespace {

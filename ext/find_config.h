@@ -8,13 +8,13 @@
 #include <vector>
 
 #include "base/result.h"
-#include "node/config.h"
+#include "node/config/config.h"
 
 namespace ext {
 
 // `given` is the path of a TOML file, or JSON text (which begins with "{"). Without it:
 // the file that HQL_CONFIG names, else ./hiqlite.toml if it exists, else the defaults.
-// HQL_<KEY> in the environment always overrides, and so do hiqlite's names (node/config_variables.h).
+// HQL_<KEY> in the environment always overrides, and so do hiqlite's names (node/config/config_variables.h).
 // kConfig names the file and the key.
 // A relative data_dir in a file is relative to the file's folder (data_dir_place.h has the exceptions);
 // in JSON text and in the environment, to the current directory.

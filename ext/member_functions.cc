@@ -3,8 +3,8 @@
 
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
-#include "node/config.h"
-#include "node/member_order.h"
+#include "node/cluster/member_order.h"
+#include "node/config/config.h"
 
 namespace ext {
 namespace {

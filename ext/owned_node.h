@@ -10,7 +10,7 @@
 
 #include "base/result.h"
 #include "ext/service.h"
-#include "node/config.h"
+#include "node/config/config.h"
 #include "node/node.h"
 
 namespace ext {

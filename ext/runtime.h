@@ -14,7 +14,7 @@
 #include "ext/call.h"
 #include "ext/new_owner.h"
 #include "net/local/local_client.h"
-#include "node/config.h"
+#include "node/config/config.h"
 #include "vfs/gate.h"
 
 namespace ext {

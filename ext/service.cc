@@ -12,8 +12,8 @@
 #include "ext/backups.h"
 #include "ext/kv_put.h"
 #include "ext/shared_service.h"
+#include "node/cluster/member_order.h"
 #include "node/key_values.h"
-#include "node/member_order.h"
 
 namespace ext {
 namespace {

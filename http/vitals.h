@@ -1,5 +1,5 @@
 // Vitals: what every node of the cluster says of itself, for people: version, disk, lag, and the numbers of the last hour. Each node looks at itself
-// once a second and tells the others (node/peer_vitals.h), so any of them can show all. On the loop of the server.
+// once a second and tells the others (node/cluster/peer_vitals.h), so any of them can show all. On the loop of the server.
 //
 // The word of a node is JSON. What is missing or of another type is not known; what is not known here is left alone: nodes may be of other versions.
 #pragma once

@@ -1,6 +1,16 @@
 # node: joins raft, wal, pages, images, executor and transport; the owner of the lanes' order of work.
-hql_library(node SOURCES ahead.cc apply_queue.cc bootstrap.cc catchup.cc chain_turns.cc command_batch.cc config.cc config_keys.cc config_file.cc config_text.cc config_value.cc config_variables.cc copy.cc copy_fetch.cc copy_server.cc data_dir.cc databases.cc disk_room.cc door.cc driver.cc execution.cc first_page.cc
-                         format1.cc formation.cc formats.cc forward.cc health.cc held_data.cc hello.cc identity.cc inboxes.cc key_values.cc leader_requests.cc leadership.cc lease.cc lease_desk.cc lease_exchange.cc lease_frames.cc ledger.cc lifecycle.cc lives.cc lock_keeper.cc log_budget.cc
-                         member_order.cc members.cc membership.cc meta.cc meta_store.cc migration.cc node_calls.cc node_impl.cc node_peers.cc origins.cc page_spool.cc peers.cc proposal.cc
-                         read_lease.cc reads.cc recovery.cc rooms.cc scrub.cc shared_file.cc shutdown.cc site.cc statements.cc status_board.cc stuck_writers.cc takeover.cc upkeep.cc
-            DEPS base raft wal pages cache kv)
+hql_library(node
+  SOURCES
+    driver.cc health.cc inboxes.cc key_values.cc lifecycle.cc lock_keeper.cc node_calls.cc node_impl.cc node_peers.cc rooms.cc shutdown.cc site.cc
+    status_board.cc
+    apply/apply_queue.cc apply/databases.cc apply/door.cc apply/ledger.cc apply/reads.cc
+    cluster/bootstrap.cc cluster/formation.cc cluster/formats.cc cluster/hello.cc cluster/leader_requests.cc cluster/leadership.cc cluster/lives.cc
+    cluster/member_order.cc cluster/members.cc cluster/membership.cc cluster/peers.cc cluster/takeover.cc
+    config/config.cc config/config_file.cc config/config_keys.cc config/config_text.cc config/config_value.cc config/config_variables.cc
+    forward/command_batch.cc forward/execution.cc forward/first_page.cc forward/forward.cc forward/statements.cc
+    snapshot/catchup.cc snapshot/copy.cc snapshot/copy_fetch.cc snapshot/copy_server.cc snapshot/page_spool.cc
+    storage/ahead.cc storage/data_dir.cc storage/disk_room.cc storage/format1.cc storage/held_data.cc storage/identity.cc storage/log_budget.cc
+    storage/meta.cc storage/meta_store.cc storage/migration.cc storage/recovery.cc storage/scrub.cc storage/shared_file.cc storage/upkeep.cc
+    write/chain_turns.cc write/lease.cc write/lease_desk.cc write/lease_exchange.cc write/lease_frames.cc write/origins.cc write/proposal.cc
+    write/read_lease.cc write/stuck_writers.cc
+  DEPS base raft wal pages cache kv)

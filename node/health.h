@@ -6,11 +6,11 @@
 #include <optional>
 #include <string>
 
-#include "node/databases.h"
+#include "node/apply/databases.h"
+#include "node/apply/reads.h"
 #include "node/driver.h"
-#include "node/reads.h"
+#include "node/forward/statements.h"
 #include "node/site.h"
-#include "node/statements.h"
 
 namespace node {
 

@@ -20,7 +20,7 @@ class Hub {
   virtual void role_changed() = 0;
   // More is applied here, or a database has changed.
   virtual void progressed() = 0;
-  // Connections wait for write leases that this node does not have; a lease may be due to be given back (node/lease.h).
+  // Connections wait for write leases that this node does not have; a lease may be due to be given back (node/write/lease.h).
   virtual void lease_missing() = 0;
   virtual void lease_due(base::DatabaseId db) = 0;
   // Why nothing can be written here now, for people.

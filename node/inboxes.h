@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "node/databases.h"
+#include "node/apply/databases.h"
 #include "node/node.h"
 #include "node/site.h"
 

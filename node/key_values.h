@@ -15,8 +15,8 @@
 #include "base/mutex.h"
 #include "kv/file.h"
 #include "kv/request.h"
-#include "node/members.h"
-#include "node/peers.h"
+#include "node/cluster/members.h"
+#include "node/cluster/peers.h"
 
 namespace kv {
 class Core;

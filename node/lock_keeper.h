@@ -11,10 +11,10 @@
 #include <utility>
 #include <vector>
 
-#include "node/databases.h"
+#include "node/apply/databases.h"
+#include "node/apply/reads.h"
+#include "node/forward/statements.h"
 #include "node/node.h"
-#include "node/reads.h"
-#include "node/statements.h"
 
 namespace node {
 

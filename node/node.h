@@ -16,10 +16,10 @@
 #include "base/lane.h"
 #include "base/transport.h"
 #include "cache/state.h"
-#include "node/config.h"
-#include "node/executor.h"
-#include "node/member_order.h"
-#include "node/meta.h"
+#include "node/cluster/member_order.h"
+#include "node/config/config.h"
+#include "node/forward/executor.h"
+#include "node/storage/meta.h"
 #include "pages/image.h"
 #include "raft/core.h"
 #include "vfs/gate.h"
@@ -221,7 +221,7 @@ class Node : public vfs::Gate, public base::TransportHandler {
   // Drops log entries that nobody needs, keeping at least the last `keep`; the new floor: the last entry that is gone. What a member
   // lacks stays, and so does what follows `read`: continuous backup and streams of changes have read that far.
   virtual void compact(std::uint64_t keep, base::Index read, std::function<void(base::Result<base::Index>)> done) = 0;
-  // While this node's databases are made again from a backup, clients wait before they open one or run hql_execute() (node/door.h).
+  // While this node's databases are made again from a backup, clients wait before they open one or run hql_execute() (node/apply/door.h).
   virtual void close_door() = 0;
   virtual void open_door() = 0;
 

@@ -67,7 +67,7 @@ Status NodeImpl::attach(pages::ImageFactory& images, ExecutorFactory& executors,
   return recover(images, belongs);
 }
 
-// A copy of another node was recorded, and the crash came before the log began after it (node/catchup.h).
+// A copy of another node was recorded, and the crash came before the log began after it (node/snapshot/catchup.h).
 Status NodeImpl::begin_copied_log(const Meta& meta, wal::Opened& opened) {
   wal::Recovered& log = opened.recovered;
   if (meta.floor.at.index <= log.floor.index || opened.damage) return base::ok();

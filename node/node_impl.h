@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "node/door.h"
-#include "node/peer_vitals.h"
-#include "node/rate_limit.h"
+#include "node/apply/door.h"
+#include "node/cluster/peer_vitals.h"
 #include "node/rooms.h"
+#include "node/write/rate_limit.h"
 
 namespace node {
 

@@ -4,11 +4,11 @@
 
 #include <functional>
 
-#include "node/databases.h"
+#include "node/apply/databases.h"
+#include "node/forward/statements.h"
 #include "node/hub.h"
 #include "node/lock_keeper.h"
-#include "node/statements.h"
-#include "node/upkeep.h"
+#include "node/storage/upkeep.h"
 #include "wal/log.h"
 
 namespace node {

@@ -6,11 +6,11 @@
 #include <string>
 #include <utility>
 
-#include "node/config.h"
+#include "node/config/config.h"
 #include "node/events.h"
 #include "node/lifecycle.h"
-#include "node/meta.h"
 #include "node/node.h"
+#include "node/storage/meta.h"
 
 namespace node {
 

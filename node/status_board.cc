@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/formation.h"
-#include "node/held_data.h"
+#include "node/cluster/formation.h"
+#include "node/storage/held_data.h"
 
 namespace node {
 namespace {

@@ -7,14 +7,14 @@
 #include <string>
 #include <vector>
 
-#include "node/catchup.h"
-#include "node/databases.h"
-#include "node/disk_room.h"
+#include "node/apply/databases.h"
+#include "node/cluster/members.h"
+#include "node/cluster/peers.h"
+#include "node/forward/statements.h"
 #include "node/health.h"
-#include "node/members.h"
 #include "node/node.h"
-#include "node/peers.h"
-#include "node/statements.h"
+#include "node/snapshot/catchup.h"
+#include "node/storage/disk_room.h"
 #include "wal/log.h"
 
 namespace node {

@@ -163,7 +163,7 @@ enum class InstallPlan : std::uint8_t {
   kReset,       // wal reset()
 };
 
-// For which members a snapshot is cheaper than the log. The node estimates that (node/log_budget.h).
+// For which members a snapshot is cheaper than the log. The node estimates that (node/storage/log_budget.h).
 struct SnapshotOffer {
   Index at;               // the snapshot covers the log at least up to here; 0: there is none
   bool to_empty = false;  // cheaper for a member whose log has at most the first entry

@@ -5,7 +5,7 @@
 // delays commits, never makes one earlier. So Raft's safety does not depend on it, nor on any clock.
 //
 // The request is a ReadRequest whose context has the upper 16 bits set. The answer names the leader's last entry. An
-// older leader answers it as a plain read and promises nothing. Callers: node/read_lease, through core.h. Loop lane.
+// older leader answers it as a plain read and promises nothing. Callers: node/write/read_lease, through core.h. Loop lane.
 //
 // The idea is that of quorum read leases (Moraru, Andersen, Kaminsky, SoCC 2014).
 #include <algorithm>

@@ -49,7 +49,7 @@ struct Submission {
   base::Micros deadline = 0;  // Env::now() scale
 };
 
-// Tells without a message whether a database on this node has every acknowledged transaction (node/read_lease.h).
+// Tells without a message whether a database on this node has every acknowledged transaction (node/write/read_lease.h).
 // The node writes it, any thread reads it. Attached processes map a copy (ext/lease_page.h), so the layout is fixed:
 //
 // 0       8           12

@@ -16,7 +16,7 @@ constexpr std::size_t kWindowSize = std::size_t{1} << 20;
 constexpr std::size_t kFillSlice = std::size_t{1} << 20;    // one call of prepare_slice()
 constexpr std::size_t kShortSize = std::size_t{256} << 10;  // first length of a segment that nobody prepared
 
-// A name of SegmentStore::next_name(), or the file with which the node probes a full disk (node/disk_room.cc).
+// A name of SegmentStore::next_name(), or the file with which the node probes a full disk (node/storage/disk_room.cc).
 bool is_spare(const std::string& name) {
   const std::string_view number = base::without_suffix(name, {".free", ".tmp"});
   return (number.size() < name.size() && base::is_decimal(number)) || name == "room.tmp";

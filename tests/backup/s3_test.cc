@@ -9,7 +9,7 @@
 #include "backup/s3_range.h"
 #include "backup/s3_upload.h"
 #include "backup/s3_xml.h"
-#include "node/config.h"
+#include "node/config/config.h"
 
 namespace backup {
 namespace {

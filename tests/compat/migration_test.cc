@@ -10,8 +10,8 @@
 
 #include "base/checksum.h"
 #include "base/os/posix_env.h"
-#include "node/data_dir.h"
-#include "node/format1.h"
+#include "node/storage/data_dir.h"
+#include "node/storage/format1.h"
 #include "pages/sums.h"
 #include "tests/sim/sim_env.h"
 #include "tests/support/checkout.h"

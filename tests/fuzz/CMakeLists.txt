@@ -31,8 +31,9 @@ fuzz_code(net SOURCES address.cc peer/connection.cc peer/connection_read.cc peer
           descriptors.cc peer/handshake.cc local/local_wire.cc loop_lane.cc local/request_stream.cc stream.cc tls/tls_errors.cc
           tls/tls_stream.cc peer/wire.cc
           DEPS base LIBS PkgConfig::UV PkgConfig::SSL)
-fuzz_code(node SOURCES config.cc config_file.cc config_keys.cc config_text.cc config_value.cc config_variables.cc data_dir.cc format1.cc
-          hello.cc identity.cc meta.cc migration.cc shared_file.cc
+fuzz_code(node SOURCES config/config.cc config/config_file.cc config/config_keys.cc config/config_text.cc config/config_value.cc
+          config/config_variables.cc storage/data_dir.cc storage/format1.cc cluster/hello.cc storage/identity.cc storage/meta.cc
+          storage/migration.cc storage/shared_file.cc
           DEPS cache raft wal pages base)
 fuzz_code(cache SOURCES caches.cc command.cc counters.cc locks.cc removals.cc saved.cc state.cc table.cc topics.cc DEPS base LIBS PkgConfig::ZSTD)
 fuzz_code(kv SOURCES clock.cc comparison.cc core.cc message.cc placement.cc requests.cc store.cc DEPS base)

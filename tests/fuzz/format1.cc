@@ -1,8 +1,8 @@
-// Fuzz target: the decoders of format 1 (node/format1.h, wal/format1.h). What they accept is valid in format 2 after the
+// Fuzz target: the decoders of format 1 (node/storage/format1.h, wal/format1.h). What they accept is valid in format 2 after the
 // conversion, and no meta slot or segment header is valid in both formats.
 //
 // input: mode u8 % 5: 0 body of a meta slot, 1 configuration, 2 data entry, 3 segment header, 4 batch; checksums are made right
-#include "node/format1.h"
+#include "node/storage/format1.h"
 
 #include "tests/fuzz/fuzz.h"
 #include "wal/format1.h"

@@ -1,10 +1,10 @@
-// Fuzz target: the identity of a data directory (node/data_dir.h, R10). A node lives through some starts, then bytes of its id file, its meta file
+// Fuzz target: the identity of a data directory (node/storage/data_dir.h, R10). A node lives through some starts, then bytes of its id file, its meta file
 // and its log change. The next start is refused, begins a new life, which an embedded node with databases never does, or is the same life with
 // the next boot number; the start after that one is the same life again.
 //
 // input: mode u8 (1: checksums of id and meta are made right, 2: embedded, 12: starts before) | { file u8 % 3: id, meta, log | offset u16
 //        (meta: bit 15 is the slot) | length u8 | bytes } ...
-#include "node/data_dir.h"
+#include "node/storage/data_dir.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/sim/sim_env.h"
 

@@ -1,6 +1,6 @@
 // The queue alone: what start-up enqueues is not handed to the images before start(). Their answers come on the loop, which runs already,
 // while start-up is still at work on another thread.
-#include "node/apply_queue.h"
+#include "node/apply/apply_queue.h"
 
 #include <gtest/gtest.h>
 

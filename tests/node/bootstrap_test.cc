@@ -1,6 +1,6 @@
 // The first start (ARCHITECTURE 6.2): named scenarios, and random schedules with disconnections, restarts and wipes in which no two living nodes
 // may ever belong to different clusters, and which end in one.
-#include "node/bootstrap.h"
+#include "node/cluster/bootstrap.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-// Nodes that lack more than the others' logs have: they copy the databases (node/catchup.h).
+// Nodes that lack more than the others' logs have: they copy the databases (node/snapshot/catchup.h).
 #include <gtest/gtest.h>
 
 #include <algorithm>

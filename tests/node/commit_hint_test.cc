@@ -2,7 +2,7 @@
 // state, and with a log whose damage brings back entries that had been cut off.
 #include <gtest/gtest.h>
 
-#include "node/recovery.h"
+#include "node/storage/recovery.h"
 #include "tests/node/no_images.h"
 #include "tests/wal/disk_env.h"
 

@@ -1,5 +1,5 @@
 // Identity of a data directory (R10), on the real file system: anything missing or different begins a new incarnation and is kept aside.
-#include "node/data_dir.h"
+#include "node/storage/data_dir.h"
 
 #include <gtest/gtest.h>
 

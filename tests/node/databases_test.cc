@@ -4,7 +4,7 @@
 #include <optional>
 #include <vector>
 
-#include "node/first_page.h"
+#include "node/forward/first_page.h"
 #include "tests/node/whole_nodes.h"
 
 namespace node_test {

@@ -1,6 +1,6 @@
 // Execution alone: what the leader does with forwarded requests when creation, the read index or a database fails it, and what it keeps of
 // its answers (ARCHITECTURE 5.3, R7). Time, ledger and executor are the test's.
-#include "node/execution.h"
+#include "node/forward/execution.h"
 
 #include <gtest/gtest.h>
 
@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/first_page.h"
+#include "node/forward/first_page.h"
 
 namespace node {
 namespace {

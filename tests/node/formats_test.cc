@@ -1,4 +1,4 @@
-// Whole nodes that understand different formats (node/formats.h), and what a node does with an entry or a frame that it does not know.
+// Whole nodes that understand different formats (node/cluster/formats.h), and what a node does with an entry or a frame that it does not know.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "cache/command.h"
-#include "node/hello.h"
-#include "node/ledger.h"
+#include "node/apply/ledger.h"
+#include "node/cluster/hello.h"
 #include "raft/message.h"
 #include "tests/node/whole_nodes.h"
 

@@ -1,5 +1,5 @@
 // The origin of forwarded requests: when it sends again, and what it takes for an outcome (R7).
-#include "node/forward.h"
+#include "node/forward/forward.h"
 
 #include <gtest/gtest.h>
 

@@ -3,10 +3,10 @@
 
 #include <gtest/gtest.h>
 
-#include "node/bootstrap.h"
-#include "node/hello.h"
-#include "node/identity.h"
-#include "node/meta.h"
+#include "node/cluster/bootstrap.h"
+#include "node/cluster/hello.h"
+#include "node/storage/identity.h"
+#include "node/storage/meta.h"
 #include "tests/sim/sim_env.h"
 
 namespace node {

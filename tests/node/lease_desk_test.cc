@@ -1,5 +1,5 @@
 // LeaseDesk: one node at a time, in the order of asking; each transaction taken once, and only with a valid lease.
-#include "node/lease_desk.h"
+#include "node/write/lease_desk.h"
 
 #include <gtest/gtest.h>
 

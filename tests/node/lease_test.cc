@@ -1,5 +1,5 @@
 // Leases: a node keeps what the leader gave it, passes it on between its connections, and gives it back when its turn is over.
-#include "node/lease.h"
+#include "node/write/lease.h"
 
 #include <gtest/gtest.h>
 

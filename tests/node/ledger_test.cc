@@ -1,10 +1,10 @@
 // The ledger: parent rule (R6), chains (R15), catalogue, outcomes of the origin (R7).
-#include "node/ledger.h"
+#include "node/apply/ledger.h"
 
 #include <gtest/gtest.h>
 
-#include "node/first_page.h"
-#include "node/origins.h"
+#include "node/forward/first_page.h"
+#include "node/write/origins.h"
 
 namespace node {
 namespace {

@@ -1,5 +1,5 @@
 // Whether a node is taken for an older copy of itself (R10).
-#include "node/lives.h"
+#include "node/cluster/lives.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // What the leader does about a configured node that is no voter (R10).
-#include "node/membership.h"
+#include "node/cluster/membership.h"
 
 #include <gtest/gtest.h>
 

@@ -1,9 +1,9 @@
 // The meta file: both slots, torn writes, hostile bytes.
-#include "node/meta.h"
+#include "node/storage/meta.h"
 
 #include <gtest/gtest.h>
 
-#include "node/hello.h"
+#include "node/cluster/hello.h"
 #include "tests/sim/sim_env.h"
 
 namespace node {

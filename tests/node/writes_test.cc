@@ -6,7 +6,7 @@
 #include <set>
 #include <string>
 
-#include "node/execution.h"
+#include "node/forward/execution.h"
 #include "tests/node/whole_nodes.h"
 
 namespace node_test {

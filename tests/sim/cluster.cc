@@ -5,8 +5,8 @@
 #include <cstdio>
 #include <utility>
 
-#include "node/first_page.h"
-#include "node/hello.h"
+#include "node/cluster/hello.h"
+#include "node/forward/first_page.h"
 
 namespace sim {
 namespace {

@@ -2,7 +2,7 @@
 #include "tests/sim/invariants.h"
 
 #include "base/checksum.h"
-#include "node/hello.h"
+#include "node/cluster/hello.h"
 
 namespace sim {
 namespace {

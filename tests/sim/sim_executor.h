@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "node/executor.h"
+#include "node/forward/executor.h"
 #include "tests/sim/sim_image.h"
 
 namespace sim {

@@ -1,0 +1,553 @@
+// Publishing in log order, per database.
+#include "node/apply/apply_queue.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "node/forward/first_page.h"
+
+namespace node {
+namespace {
+
+using base::Code;
+using base::DatabaseId;
+using base::Entry;
+using base::Index;
+using base::Result;
+using base::Status;
+
+// Payloads kept in memory for waiting items, over all databases; beyond it they are read from the log when their turn comes.
+constexpr std::size_t kKeptBytesMax = std::size_t{64} << 20;
+constexpr std::size_t kReadBytesMax = std::size_t{4} << 20;
+// A read of the log waits behind the syncs of new entries. One read per item would publish one item per sync.
+constexpr std::size_t kReadAheadMax = 4096;  // items
+constexpr std::uint64_t kReadWasteMax = 16;  // entries of other databases that are read with each item
+constexpr std::size_t kBacklogMin = 4;       // items; fewer are ordinary traffic, which never waits for a checkpoint
+constexpr base::Micros kRetry = 200 * base::kMillisecond;  // after a full disk or an I/O error
+constexpr std::uint64_t kFrameHeader = 24;
+constexpr base::Micros kLookEach = 50;  // per database, so that a look at all of them takes 1 % of the lane at most
+constexpr std::size_t kSetAsideMax = 1'000'000;  // items of a stopped database: the newest count
+
+std::size_t size_of(const base::SharedBytes& payload) { return payload ? payload->size() : 0; }
+
+base::Error lost(base::LogId id) {
+  return base::make_error(Code::kCorrupt, "the log no longer holds entry " + std::to_string(id.index.value));
+}
+
+}  // namespace
+
+ApplyQueue::ApplyQueue(base::Env& env, base::Lane& loop, base::Lane& apply, pages::ImageFactory& factory, Hooks hooks)
+    : env_(env), loop_(loop), apply_(apply), factory_(factory), hooks_(std::move(hooks)) {}
+
+void ApplyQueue::add_opened(const Ledger::Database& database, SharedImage image, pages::ImageState state,
+                            base::LogId applied) {
+  Database& entry = databases_[database.id];
+  entry.name = database.name;
+  entry.page_size = database.page_size;
+  entry.stopped = image == nullptr || state != pages::ImageState::kOk;
+  entry.image = std::move(image);
+  entry.state = state;
+  entry.applied = applied;
+  show(database.id);
+}
+
+void ApplyQueue::set_decided(Index index) { decided_ = index; }
+
+void ApplyQueue::enqueue(const Decision& decision) {
+  decided_ = decision.id.index;
+  const bool wanted =
+      decision.effect == Effect::kPublish || decision.effect == Effect::kCreate || decision.effect == Effect::kDrop;
+  if (!wanted) return;
+  Database& database = databases_[decision.db];
+  if (decision.effect == Effect::kCreate) {
+    if (database.image || database.stopped) return;  // recovered with the file
+    database.name = decision.name;
+    show(decision.db);
+  }
+  if (decision.effect == Effect::kPublish && decision.id.index <= database.applied.index)
+    return;  // recovered with the file
+  Item item{decision.id, decision.effect, decision.header, decision.payload, decision.parts, 0};
+  if (database.stopped && decision.effect != Effect::kDrop) {
+    set_aside(database, std::move(item));
+    return;
+  }
+  if (database.stopped) database.items.clear();
+  std::size_t size = size_of(item.payload);
+  for (const PartRef& part : item.parts) size += size_of(part.payload);
+  if (kept_bytes_ + size <= kKeptBytesMax || decision.effect == Effect::kCreate) {
+    item.bytes = size;
+    kept_bytes_ += size;
+  } else {
+    forget_payloads(item);
+  }
+  outstanding_.insert(decision.id.index);
+  database.items.push_back(std::move(item));
+  pump(decision.db);
+}
+
+void ApplyQueue::forget_payloads(Item& item) {
+  item.payload = nullptr;
+  for (PartRef& part : item.parts) part.payload = nullptr;
+  item.bytes = 0;
+}
+
+// A stopped database may be mended by a copy, and then go on from there. The payloads are read from the log then.
+void ApplyQueue::set_aside(Database& database, Item item) {
+  forget_payloads(item);
+  database.items.push_back(std::move(item));
+  if (database.items.size() > kSetAsideMax) database.items.pop_front();
+}
+
+void ApplyQueue::start() {
+  started_ = true;
+  for (const DatabaseId id : ids()) pump(id);
+}
+
+Index ApplyQueue::applied() const { return outstanding_.empty() ? decided_ : Index{outstanding_.begin()->value - 1}; }
+
+bool ApplyQueue::has_applied(const std::string& name, Index index) const {
+  return name.empty() ? applied() >= index : decided_ >= index && !owes(name, index);
+}
+
+bool ApplyQueue::owes(const std::string& name, Index index) const {
+  const auto named = named_.find(name);
+  if (named == named_.end()) return false;
+  return std::any_of(named->second.begin(), named->second.end(), [&](DatabaseId id) {
+    const Database& database = databases_.at(id);
+    return !database.stopped && !database.items.empty() && database.items.front().id.index <= index;
+  });
+}
+
+SharedImage ApplyQueue::image(DatabaseId id) const {
+  const auto it = databases_.find(id);
+  return it == databases_.end() ? nullptr : it->second.image;
+}
+
+bool ApplyQueue::stopped(DatabaseId id) const {
+  const auto it = databases_.find(id);
+  return it != databases_.end() && it->second.stopped;
+}
+
+std::uint64_t ApplyQueue::take_frames(DatabaseId id) {
+  const auto it = databases_.find(id);
+  if (it == databases_.end()) return 0;
+  const std::uint64_t bytes = std::exchange(it->second.frame_bytes, 0);
+  if (bytes >= frame_bytes_max_) pump(id);
+  return bytes;
+}
+
+void ApplyQueue::limit_frames(std::uint64_t bytes, std::function<void(DatabaseId)> reached) {
+  frame_bytes_max_ = bytes;
+  frames_reached_ = std::move(reached);
+}
+
+std::vector<DatabaseId> ApplyQueue::ids() const {
+  std::vector<DatabaseId> out;
+  for (const auto& [id, database] : databases_) out.push_back(id);
+  return out;
+}
+
+const std::vector<DatabaseId>& ApplyQueue::at_work() {
+  const base::Micros now = env_.now();
+  if (looked_at_ != 0 && now - looked_at_ < kLookEach * static_cast<base::Micros>(databases_.size())) return at_work_;
+  looked_at_ = now;
+  at_work_.clear();
+  for (const auto& [id, database] : databases_)
+    if (!database.image || database.stopped || !database.image->resting()) at_work_.push_back(id);
+  return at_work_;
+}
+
+std::vector<ImageRow> ApplyQueue::images(DatabaseId after, std::size_t max) const {
+  std::vector<ImageRow> out;
+  base::MutexLock lock(table_mutex_);
+  for (auto it = table_.upper_bound(after); it != table_.end() && out.size() < max; ++it) out.push_back(it->second);
+  return out;
+}
+
+std::vector<ImageRow> ApplyQueue::stopped_images() const {
+  std::vector<ImageRow> out;
+  base::MutexLock lock(table_mutex_);
+  for (const DatabaseId id : stopped_) out.push_back(table_.at(id));
+  return out;
+}
+
+std::size_t ApplyQueue::count() const {
+  base::MutexLock lock(table_mutex_);
+  return table_.size();
+}
+
+void ApplyQueue::show(DatabaseId id) {
+  const auto found = databases_.find(id);
+  const bool gone = found == databases_.end();
+  looked_at_ = 0;
+  base::MutexLock lock(table_mutex_);
+  stopped_.erase(id);
+  if (const auto row = table_.find(id); row != table_.end()) {
+    const auto named = named_.find(row->second.name);
+    named->second.erase(id);
+    if (named->second.empty()) named_.erase(named);
+    if (gone) table_.erase(row);
+  }
+  if (gone) return;
+  const Database& database = found->second;
+  table_[id] = {id, database.name, database.image, database.state};
+  named_[database.name].insert(id);
+  if (database.state != pages::ImageState::kOk) stopped_.insert(id);
+}
+
+void ApplyQueue::pump(DatabaseId id) {
+  const auto it = databases_.find(id);
+  if (!started_ || halted_ || it == databases_.end() || it->second.busy || it->second.items.empty()) return;
+  Database& database = it->second;
+  Item& item = database.items.front();
+  if (database.stopped && item.effect != Effect::kDrop) return;
+  // Files are known by name: the ones of a dropped namesake go first. done() of its drop pumps this one.
+  if (item.effect == Effect::kCreate && oldest_named(database.name) != id) return;
+  if (item.effect == Effect::kPublish && database.frame_bytes >= frame_bytes_max_ &&
+      database.items.size() >= kBacklogMin)
+    return frames_reached_(id);
+  database.busy = true;
+  switch (item.effect) {
+    // Files come and go durably, and new ones record their creation as base: the log must not forget it afterwards (R8).
+    case Effect::kCreate:
+      hooks_.sync_log([this, id] {
+        if (!halted_) create(id, databases_[id].items.front());
+      });
+      return;
+    case Effect::kDrop:
+      hooks_.sync_log([this, id] {
+        if (!halted_) drop(id);
+      });
+      return;
+    default:
+      break;
+  }
+  if (payload_ready(id, item)) publish(id, item);
+}
+
+DatabaseId ApplyQueue::oldest_named(const std::string& name) const {
+  const auto named = named_.find(name);
+  return named == named_.end() ? DatabaseId{} : *named->second.begin();
+}
+
+ApplyQueue::Item* ApplyQueue::first_item(DatabaseId id, base::LogId at) {
+  const auto it = databases_.find(id);
+  if (halted_ || it == databases_.end() || it->second.items.empty()) return nullptr;
+  Item& item = it->second.items.front();
+  return item.id == at ? &item : nullptr;
+}
+
+Index ApplyQueue::read_ahead_to(const Database& database) const {
+  const Index first = database.items.front().id.index;
+  Index last = first;
+  if (kept_bytes_ >= 2 * kKeptBytesMax) return last;
+  for (std::size_t i = 1; i < std::min(database.items.size(), kReadAheadMax); ++i) {
+    const Item& item = database.items[i];
+    if (item.effect != Effect::kPublish || item.id.index.value - first.value > i * kReadWasteMax) break;
+    if (!item.payload) last = item.id.index;
+  }
+  return last;
+}
+
+void ApplyQueue::keep_payloads(Database& database, const std::vector<Entry>& entries) {
+  const Index first = entries.front().id.index;
+  for (Item& item : database.items) {
+    const std::uint64_t place = item.id.index.value - first.value;
+    if (place >= entries.size()) break;
+    if (item.payload || item.id != entries[place].id) continue;
+    item.payload = entries[place].payload;
+    item.bytes += size_of(item.payload);
+    kept_bytes_ += size_of(item.payload);
+  }
+}
+
+bool ApplyQueue::payload_ready(DatabaseId id, Item& item) {
+  if (item.payload) return true;
+  hooks_.read_log(item.id.index, read_ahead_to(databases_[id]), kReadBytesMax,
+                  [this, id, at = item.id](Result<std::vector<Entry>> entries) {
+                    if (first_item(id, at) == nullptr) return;
+                    if (!entries || entries->empty() || entries->front().id != at) {
+                      done(id, entries ? lost(at) : entries.error());
+                      return;
+                    }
+                    keep_payloads(databases_[id], *entries);
+                    databases_[id].busy = false;
+                    pump(id);
+                  });
+  return false;
+}
+
+// It always answers: the image holds WRITER until then.
+void ApplyQueue::read_parts(DatabaseId id, base::LogId at, std::uint32_t first, const pages::PartsDone& done) {
+  const base::Error gone = base::make_error(Code::kStopped, "the chain is not published any more");
+  Item* const item = first_item(id, at);
+  if (item == nullptr) return done(gone);
+  if (first >= item->parts.size())
+    return done(base::make_error(Code::kDiverged, "the chain has only " + std::to_string(first) + " parts"));
+  std::vector<base::SharedBytes> kept;
+  for (std::size_t part = first; part < item->parts.size() && item->parts[part].payload; ++part)
+    kept.push_back(item->parts[part].payload);
+  if (!kept.empty()) return done(std::move(kept));
+  // Entries of other databases may stand between the parts.
+  const auto pick = [this, id, at, first, done, gone](const Result<std::vector<Entry>>& entries) {
+    const Item* const waiting = first_item(id, at);
+    if (waiting == nullptr) return done(gone);
+    if (!entries) return done(entries.error());
+    std::vector<base::SharedBytes> read;
+    std::size_t next = first;
+    for (const Entry& entry : *entries) {
+      if (next == waiting->parts.size() || entry.id != waiting->parts[next].id) continue;
+      read.push_back(entry.payload);
+      ++next;
+    }
+    if (read.empty()) return done(lost(waiting->parts[first].id));
+    done(std::move(read));
+  };
+  hooks_.read_log(item->parts[first].id.index, item->parts.back().id.index, kReadBytesMax, pick);
+}
+
+void ApplyQueue::create(DatabaseId id, Item& item) {
+  apply_.post([this, id, log_id = item.id, payload = item.payload] {
+    // The ledger decoded it before it called it effective.
+    auto created = pages::decode_create(*payload);
+    std::shared_ptr<Result<std::unique_ptr<pages::DatabaseImage>>> image;
+    if (created) {
+      image = std::make_shared<Result<std::unique_ptr<pages::DatabaseImage>>>(factory_.create(*created, log_id));
+    } else {
+      image = std::make_shared<Result<std::unique_ptr<pages::DatabaseImage>>>(created.error());
+    }
+    loop_.post([this, id, image] {
+      if (halted_) return;
+      if (!*image) {
+        done(id, image->error());
+        return;
+      }
+      const auto it = databases_.find(id);
+      it->second.image = SharedImage(std::move(**image));
+      show(id);
+      done(id, base::ok());
+    });
+  });
+}
+
+void ApplyQueue::publish(DatabaseId id, Item& item) {
+  pages::PublishJob job;
+  job.id = item.id;
+  job.header = item.header;
+  job.payload = item.payload;
+  if (item.header.part_count > 0)
+    job.read_parts = [this, id, at = item.id](std::uint32_t first, pages::PartsDone parts_done) {
+      loop_.post([this, id, at, first, parts_done = std::move(parts_done)] { read_parts(id, at, first, parts_done); });
+    };
+  databases_[id].image->publish(std::move(job), [this, id](const Status& status) { done(id, status); });
+}
+
+void ApplyQueue::drop(DatabaseId id) {
+  const SharedImage image = databases_[id].image;
+  if (!image) {
+    loop_.post([this, id] { done(id, base::ok()); });
+    return;
+  }
+  // The image is not destroyed inside its own callback.
+  image->drop([this, id, image](const Status&) {
+    loop_.post([image] {});
+    done(id, base::ok());
+  });
+}
+
+void ApplyQueue::done(DatabaseId id, const Status& status) {
+  const auto it = databases_.find(id);
+  if (halted_ || it == databases_.end() || it->second.items.empty()) return;
+  Database& database = it->second;
+  Item& item = database.items.front();
+  if (!status && (status.error().code == Code::kFull || status.error().code == Code::kIo)) {
+    if (status.error().code == Code::kFull) hooks_.met_full_disk();
+    loop_.post_at(env_.now() + kRetry, [this, id] {
+      const auto again = databases_.find(id);
+      if (again == databases_.end()) return;
+      again->second.busy = false;
+      pump(id);
+    });
+    return;
+  }
+  if (!status && status.error().code != Code::kDropped) {
+    stop(id, status.error());
+    return;
+  }
+  kept_bytes_ -= item.bytes;
+  outstanding_.erase(item.id.index);
+  const Effect effect = item.effect;
+  if (effect == Effect::kPublish) {
+    database.applied = item.id;
+    database.frame_bytes += item.header.patch_count * (database.page_size + kFrameHeader);
+    ++published_;
+  } else if (effect == Effect::kCreate) {
+    database.applied = item.id;
+  }
+  database.items.pop_front();
+  database.busy = false;
+  DatabaseId next = id;
+  if (effect == Effect::kDrop) {
+    const std::string name = std::move(database.name);
+    databases_.erase(it);
+    show(id);
+    next = oldest_named(name);  // its creation waits
+  }
+  hooks_.progressed();
+  pump(next);
+}
+
+// A database that cannot go on is left where it is; the node and its other databases go on (R11).
+void ApplyQueue::stop(DatabaseId id, const base::Error& why) {
+  Database& database = databases_[id];
+  database.stopped = true;
+  database.busy = false;
+  database.state = why.code == Code::kForeignWrite ? pages::ImageState::kForeignWrite : pages::ImageState::kDiverged;
+  const bool dropped = !database.items.empty() && database.items.back().effect == Effect::kDrop;
+  std::deque<Item> items = std::exchange(database.items, {});
+  for (Item& item : items) {
+    if (item.effect == Effect::kDrop) {
+      database.items.push_back(std::move(item));
+      continue;
+    }
+    kept_bytes_ -= item.bytes;
+    outstanding_.erase(item.id.index);
+    if (!dropped) set_aside(database, std::move(item));
+  }
+  // As at a start: its files are made again beside those that somebody else has changed.
+  if (database.state == pages::ImageState::kForeignWrite) database.image = nullptr;
+  show(id);
+  hooks_.stopped(database.name, why);
+  hooks_.progressed();
+  pump(id);
+}
+
+void ApplyQueue::notice_stopped() {
+  const std::vector<DatabaseId> ids = at_work();  // to stop one changes them
+  for (const DatabaseId id : ids) {
+    const SharedImage image = stopped(id) ? nullptr : this->image(id);
+    if (!image) continue;
+    const pages::ImageStatus now = image->status();
+    if (now.state == pages::ImageState::kDiverged || now.state == pages::ImageState::kForeignWrite)
+      distrust(id, base::make_error(now.state == pages::ImageState::kDiverged ? Code::kDiverged : Code::kForeignWrite,
+                                    now.apply_blocked_by));
+  }
+}
+
+bool ApplyQueue::distrust(DatabaseId id, const base::Error& why) {
+  const auto found = databases_.find(id);
+  if (found == databases_.end() || found->second.stopped) return true;
+  if (found->second.busy) return false;
+  stop(id, why);
+  return true;
+}
+
+// --- states of other nodes -----------------------------------------------------------------------------------------------------
+
+void ApplyQueue::install(const CatalogueRow& row, pages::Replacement state, std::function<void(Status)> done) {
+  make_way(std::make_shared<Installing>(Installing{row, std::move(state), std::move(done)}));
+}
+
+// Another database of that name goes first; and what is being applied ends.
+void ApplyQueue::make_way(const InstallingPtr& installing) {
+  const auto again = [this, installing] {
+    if (!halted_) make_way(installing);
+  };
+  const auto named = named_.find(installing->row.name);
+  const std::set<DatabaseId> namesakes = named != named_.end() ? named->second : std::set<DatabaseId>();
+  for (const DatabaseId id : namesakes) {
+    if (id == installing->row.id) continue;
+    const SharedImage image = databases_.at(id).image;
+    databases_.erase(id);
+    show(id);
+    if (!image) break;
+    image->drop([this, image, again](const Status&) { loop_.post([image, again] { again(); }); });
+    return;
+  }
+  Database& database = databases_[installing->row.id];
+  if (database.busy) return loop_.post_at(env_.now() + kRetry, again);
+  database.name = installing->row.name;
+  database.page_size = installing->row.page_size;
+  show(installing->row.id);
+  if (database.image) return take_state(installing);
+  make_files(installing);
+}
+
+void ApplyQueue::make_files(const InstallingPtr& installing) {
+  using Made = Result<std::unique_ptr<pages::DatabaseImage>>;
+  apply_.post([this, installing] {
+    const CatalogueRow& row = installing->row;
+    auto made = std::make_shared<Made>(base::make_error(Code::kInternal, ""));
+    // Of a database that could not be opened, or of one that was dropped: nothing is removed that may be somebody's.
+    if (const Status aside = factory_.set_aside(row.name, ".set-aside-" + base::hex16(env_.random())); !aside) {
+      *made = aside.error();
+    } else {
+      const pages::CreateDatabase create = empty_database(row.name, {}, {}, row.page_size);
+      *made = factory_.create(create, {row.created, Index{row.id.value}});
+    }
+    loop_.post([this, installing, made] {
+      if (halted_) return;
+      if (!*made) return installing->done(made->error());
+      databases_[installing->row.id].image = SharedImage(std::move(**made));
+      take_state(installing);
+    });
+  });
+}
+
+void ApplyQueue::take_state(const InstallingPtr& installing) {
+  Database& database = databases_[installing->row.id];
+  // The log has brought it further in the meantime.
+  if (!database.stopped && database.applied.index >= installing->state.at.index) return installing->done(base::ok());
+  database.busy = true;
+  const SharedImage image = database.image;
+  const base::LogId at = installing->state.at;
+  const auto over = [this, installing, at](const Status& status) {
+    if (halted_) return;
+    databases_[installing->row.id].busy = false;
+    if (status) resume(installing->row.id, at);
+    installing->done(status);
+  };
+  image->replace(std::move(installing->state), [image, over](const Status& status) {
+    if (!status) return over(status);
+    image->sync_point(
+        [image, over](const Result<base::LogId>& base) { over(base ? base::ok() : Status(base.error())); });
+  });
+}
+
+void ApplyQueue::resume(DatabaseId id, base::LogId at) {
+  Database& database = databases_[id];
+  const bool was_stopped = std::exchange(database.stopped, false);
+  database.state = pages::ImageState::kOk;
+  database.applied = at;
+  while (!database.items.empty() && database.items.front().id.index <= at.index) {
+    kept_bytes_ -= database.items.front().bytes;
+    outstanding_.erase(database.items.front().id.index);
+    database.items.pop_front();
+  }
+  if (was_stopped)
+    for (const Item& item : database.items) outstanding_.insert(item.id.index);
+  show(id);
+  pump(id);
+}
+
+void ApplyQueue::jump(const Catalogue& catalogue) {
+  outstanding_.clear();
+  kept_bytes_ = 0;
+  decided_ = catalogue.at.index;
+  std::set<DatabaseId> named;
+  for (const CatalogueRow& row : catalogue.rows) named.insert(row.id);
+  std::vector<DatabaseId> gone;
+  for (auto& [id, database] : databases_) {
+    database.items.clear();
+    if (named.count(id) == 0) gone.push_back(id);
+  }
+  for (const DatabaseId id : gone) {
+    Item drop;
+    drop.id = catalogue.at;
+    drop.effect = Effect::kDrop;
+    databases_[id].items.push_back(std::move(drop));
+    pump(id);
+  }
+}
+
+}  // namespace node

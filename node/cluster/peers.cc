@@ -1,0 +1,167 @@
+// Who is connected.
+#include "node/cluster/peers.h"
+
+#include <algorithm>
+
+#include "base/log.h"
+
+namespace node {
+
+using base::Member;
+using base::NodeId;
+using base::Status;
+
+Hello Peers::hello() const {
+  Hello hello;
+  hello.incarnation = site_.self.incarnation;
+  hello.boot = site_.boot;
+  hello.format = meta_.format();
+  hello.cluster = bootstrap_.cluster();
+  hello.promise = bootstrap_.promise();
+  if (driver_.has_core()) {
+    const raft::Status status = driver_.core().status();
+    hello.term = status.term;
+    hello.last = status.last;
+    hello.damaged = !status.may_vote;
+  }
+  hello.nodes_hash = nodes_hash(site_.config);
+  hello.unsynced = site_.config.sync_interval() > 0;
+  hello.joins = !site_.config.join.empty();
+  hello.learner_only = site_.config.learner_only;
+  hello.kv_weight = static_cast<std::uint8_t>(site_.config.kv_weight);
+  if (const NodeAddress* const own = site_.config.self()) {
+    hello.raft_addr = own->raft_addr;
+    hello.api_addr = own->api_addr;
+  }
+  return hello;
+}
+
+Status Peers::admit(const base::PeerInfo& peer, const Hello& hello) {
+  const std::string name = site_.node_name(peer.id, hello.raft_addr);
+  const std::string own = "node " + std::to_string(site_.self.id.value);
+  const auto refuse = [&](const std::string& why) { return base::make_error(base::Code::kRefused, name + why); };
+  if (hello.incarnation != peer.incarnation) return refuse(": its statement names another incarnation");
+  if (peer.id == site_.self.id) return refuse(": its id is that of " + own);
+  // R10: while one incarnation of an id is connected, another is refused.
+  if (const auto known = peers_.find(peer.id);
+      known != peers_.end() && known->second.member.incarnation != peer.incarnation)
+    return refuse(": id in use by another process");
+  const Ballot& cluster = bootstrap_.cluster();
+  if (hello.cluster && bootstrap_.belongs() && hello.cluster != cluster &&
+      hello.cluster.takeovers() == cluster.takeovers())
+    return refuse(" belongs to cluster " + base::hex16(cluster_id(hello.cluster)) + ", " + own + " to " +
+                  base::hex16(cluster_id(cluster)) + "; one of them must be wiped");
+  if (!bootstrap_.belongs() && !hello.cluster && hello.nodes_hash != nodes_hash(site_.config))
+    return refuse(" and " + own +
+                  " have different `nodes` lists; the first start needs the same list on every node, and a node "
+                  "with `join` comes when there is a cluster");
+  if (const Status life = lives_.check({peer.id, peer.incarnation}, peer.boot_nonce, hello); !life)
+    return refuse(": " + life.error().message);
+  return base::ok();
+}
+
+void Peers::add(Member member, const Hello& hello) {
+  peers_[member.id] = {member, hello, hello.format, site_.now()};  // it understands at least what it uses
+  site_.events.add("peer", site_.node_name(member.id) + " connected");
+}
+
+Member Peers::remove(NodeId id) {
+  const auto it = peers_.find(id);
+  if (it == peers_.end()) return {};
+  const Member member = it->second.member;
+  peers_.erase(it);
+  return member;
+}
+
+// Of others the core may know of a later moment than the statement that is on its way from them.
+void Peers::remember_held(Member member) {
+  const raft::Status status = driver_.core().status();
+  if (status.role == raft::Role::kLeader)
+    for (const raft::PeerStatus& peer : status.peers)
+      if (peer.member == member) lives_.held(member, std::min(peer.match, status.commit));
+  for (const auto& [voter, index] : status.heartbeat_held)
+    if (voter == member) lives_.held(member, index);
+}
+
+base::Member Peers::find(base::Incarnation incarnation) const {
+  for (const auto& [id, peer] : peers_)
+    if (peer.member.incarnation == incarnation) return peer.member;
+  return {};
+}
+
+bool Peers::reachable(Member member) const {
+  if (member == site_.self) return true;
+  const auto peer = peers_.find(member.id);
+  return peer != peers_.end() && peer->second.member == member;
+}
+
+base::Format Peers::format_of(Member member) const {
+  if (member == site_.self) return site_.parts.format;
+  return reachable(member) ? peers_.at(member.id).format : 0;
+}
+
+void Peers::announce() {
+  for (auto& [id, peer] : peers_)
+    if (!peer.told) peer.told = transport_->send(id, base::Channel::kControl, make_announcement(site_.parts.format));
+}
+
+void Peers::reject(NodeId id, const std::string& why) {
+  const std::string text =
+      site_.node_name(id) + " is disconnected: " + why + "; compare the versions of the nodes in hql_status()";
+  if (text != last_rejection_) {  // it may come again with every connection
+    last_rejection_ = text;
+    site_.events.add("refused", text);
+    base::log_warn("node: " + text);
+  }
+  disconnect(id);
+}
+
+void Peers::reject(NodeId id, const Frame& frame) {
+  reject(id, "its frame of kind " + std::to_string(static_cast<int>(frame.kind)) + " cannot be read");
+}
+
+Quorum Peers::quorum() const {
+  if (!driver_.has_core()) return {};
+  return quorum_of(driver_.core().status().configuration, [this](Member member) { return reachable(member); });
+}
+
+std::string Peers::text(const Quorum& votes) const {
+  std::string text = std::to_string(votes.reachable) + " of " + std::to_string(votes.voters) + " voters reachable, " +
+                     std::to_string(votes.needed) + " needed";
+  std::string who;
+  for (const raft::MemberInfo& info : votes.missing) {
+    who += (who.empty() ? "" : ", ") + site_.node_name(info.member.id, info.raft_addr);
+    const bool another = connected(info.member.id) && !reachable(info.member);
+    if (info.member.id == site_.self.id || another) who += ", which is back without its data";
+  }
+  return who.empty() ? text : text + "; missing: " + who;
+}
+
+std::uint64_t Peers::cluster() const {
+  return cluster_id(bootstrap_.belongs() ? bootstrap_.cluster() : bootstrap_.joining());
+}
+
+void Peers::connect_to(std::vector<base::PeerAddress> list) {
+  if (transport_ == nullptr || list == wanted_) return;
+  transport_->set_peers(list);
+  wanted_ = std::move(list);
+}
+
+void Peers::leave() {
+  if (transport_ == nullptr) return;
+  for (const auto& [id, peer] : peers_) transport_->disconnect(id);
+  connect_to({});
+}
+
+bool Peers::send(NodeId to, base::Channel channel, FrameKind kind, base::ByteView body) {
+  if (transport_ == nullptr || !connected(to)) return false;
+  return transport_->send(to, channel, make_frame(kind, cluster(), body));
+}
+
+void Peers::send(const raft::Message& message) {
+  if (message.to == site_.self || !reachable(message.to)) return;
+  const base::Channel channel = raft::is_control(message) ? base::Channel::kControl : base::Channel::kData;
+  send(message.to.id, channel, FrameKind::kRaft, raft::encode(message));
+}
+
+}  // namespace node

@@ -1,0 +1,91 @@
+// Peers: the nodes that are connected to this one: who may be, what they said of themselves, and the frames that go to them. Loop lane.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/transport.h"
+#include "node/cluster/bootstrap.h"
+#include "node/cluster/hello.h"
+#include "node/cluster/lives.h"
+#include "node/cluster/membership.h"
+#include "node/driver.h"
+#include "node/site.h"
+#include "node/storage/meta_store.h"
+
+namespace node {
+
+struct Peer {
+  base::Member member;
+  Hello hello;
+  base::Format format = base::kFormatBase;  // the newest that it understands
+  base::Micros since = 0;                   // when it connected
+  bool told = false;                        // this node has sent it its announcement
+};
+
+class Peers {
+ public:
+  // `transport`: null for a node alone.
+  Peers(Site& site, Driver& driver, const MetaStore& meta, const Bootstrap& bootstrap, base::Transport* transport)
+      : site_(site), driver_(driver), meta_(meta), bootstrap_(bootstrap), transport_(transport) {}
+
+  // What this node says of itself to whoever connects.
+  [[nodiscard]] Hello hello() const;
+  // Whether that node may talk to this one. The message is read on both sides, so it names both nodes. kRefused.
+  base::Status admit(const base::PeerInfo& peer, const Hello& hello);
+  void add(base::Member member, const Hello& hello);
+  // {}: it was not connected, or not admitted.
+  base::Member remove(base::NodeId id);
+  // Of a node that disconnects: what the core knows of the committed entries on its disk (R10).
+  void remember_held(base::Member member);
+  void has_term(base::Member member, base::Term term) { lives_.has_term(member, term); }
+  // A connected node has announced the newest format that it understands.
+  void understands(base::NodeId id, base::Format format) { peers_.at(id).format = format; }
+
+  [[nodiscard]] const std::map<base::NodeId, Peer>& all() const { return peers_; }
+  [[nodiscard]] bool connected(base::NodeId id) const { return peers_.count(id) != 0; }
+  // The connected node of this incarnation; {}: none.
+  [[nodiscard]] base::Member find(base::Incarnation incarnation) const;
+  // This very incarnation, or the node itself.
+  [[nodiscard]] bool reachable(base::Member member) const;
+  // The newest format that this member understands; 0: it is not reachable.
+  [[nodiscard]] base::Format format_of(base::Member member) const;
+  [[nodiscard]] base::Format cluster_format() const { return meta_.format(); }
+  // Which voters are reachable. All 0 without a core.
+  [[nodiscard]] Quorum quorum() const;
+  // "1 of 3 voters reachable, 2 needed; missing: node 2 (...)", for people.
+  [[nodiscard]] std::string text(const Quorum& votes) const;
+
+  // False: it surely did not leave.
+  bool send(base::NodeId to, base::Channel channel, FrameKind kind, base::ByteView body);
+  void send(const raft::Message& message);
+  void send_to_all(const base::SharedBytes& frame) {
+    for (const auto& [id, peer] : peers_) transport_->send(id, base::Channel::kControl, frame);
+  }
+  // Tells the connected nodes that have not been told yet which formats this node understands.
+  void announce();
+  void disconnect(base::NodeId id) { transport_->disconnect(id); }
+  // Disconnects a node whose frame this node cannot read, with a warning and an event.
+  void reject(base::NodeId id, const std::string& why);
+  void reject(base::NodeId id, const Frame& frame);
+  // Whom the transport keeps connected. Others may come by themselves (admit()).
+  void connect_to(std::vector<base::PeerAddress> list);
+  // At the end of this node: nobody takes it for reachable any more.
+  void leave();
+  // The short name of the cluster that this node belongs to or joins; 0: none.
+  [[nodiscard]] std::uint64_t cluster() const;
+
+ private:
+  Site& site_;
+  Driver& driver_;
+  const MetaStore& meta_;
+  const Bootstrap& bootstrap_;
+  base::Transport* const transport_;
+  std::map<base::NodeId, Peer> peers_;
+  std::vector<base::PeerAddress> wanted_;
+  Lives lives_;
+  std::string last_rejection_;
+};
+
+}  // namespace node

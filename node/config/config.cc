@@ -1,0 +1,241 @@
+// Parsing of the configuration: one table of keys drives TOML, JSON, the environment, hql_config and the error messages.
+// Called at start-up on the caller's thread. toml++ and nlohmann/json read the syntax; every rule about values stands here.
+#include "node/config/config.h"
+
+#include <algorithm>
+#include <charconv>
+#include <map>
+#include <set>
+#include <variant>
+
+#include "node/config/config_keys.h"
+#include "node/config/config_text.h"
+#include "node/config/config_value.h"
+
+namespace node {
+namespace {
+
+using base::Code;
+using base::Result;
+using base::Status;
+using Context = ConfigPlace;
+using Raw = ConfigValue;
+using Table = ConfigText;
+using config_value::number;
+using config_value::port_of;
+
+const ConfigKey* find_key(const std::string& name) {
+  for (const ConfigKey& key : config_keys())
+    if (name == key.name) return &key;
+  return nullptr;
+}
+
+std::string upper(std::string name) {
+  for (char& c : name) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+  return name;
+}
+
+base::Error unknown_key(const std::string& source, const std::string& name) {
+  const ConfigKey* best = nullptr;
+  std::size_t best_distance = 4;  // more typing errors than three are another word
+  for (const ConfigKey& key : config_keys()) {
+    const std::size_t d = config_value::edit_distance(name, key.name);
+    if (d < best_distance) {
+      best = &key;
+      best_distance = d;
+    }
+  }
+  std::string message = source + ": unknown key \"" + name + "\"";
+  message += best != nullptr ? std::string("; did you mean \"") + best->name + "\"?"
+                             : "; `hiqlite generate-config` prints all keys";
+  return base::make_error(Code::kConfig, message);
+}
+
+Status check_tls(const Config& config) {
+  const auto fail = [&](const std::string& message) {
+    return base::make_error(Code::kConfig, config.source + ": " + message);
+  };
+  const auto alone = [&](const std::string& one, const std::string& one_key, const std::string& other,
+                         const std::string& other_key) {
+    return one.empty() || !other.empty() ? Status() : Status(fail(one_key + ": " + other_key + " is missing"));
+  };
+  HQL_TRY(alone(config.tls_raft_key, "tls_raft_key", config.tls_raft_cert, "tls_raft_cert"));
+  HQL_TRY(alone(config.tls_raft_cert, "tls_raft_cert", config.tls_raft_key, "tls_raft_key"));
+  HQL_TRY(alone(config.tls_api_key, "tls_api_key", config.tls_api_cert, "tls_api_cert"));
+  HQL_TRY(alone(config.tls_api_cert, "tls_api_cert", config.tls_api_key, "tls_api_key"));
+  if (!config.tls_ca.empty() && config.tls_raft_cert.empty())
+    return fail("tls_ca: this node has no certificate of that authority; set tls_raft_key and tls_raft_cert");
+  if (!config.tls_ca.empty() && config.tls_raft_danger_tls_no_verify)
+    return fail("tls_ca: tls_raft_danger_tls_no_verify says that nothing is checked; remove one of them");
+  if (config.tls_raft_optional && !config.raft_tls())
+    return fail(
+        "tls_raft_optional: this node does not speak TLS; set tls_auto_certificates, or tls_raft_key and "
+        "tls_raft_cert");
+  return {};
+}
+
+Status check_whole(const Config& config) {
+  const auto fail = [&](const std::string& message) {
+    return base::make_error(Code::kConfig, config.source + ": " + message);
+  };
+  HQL_TRY(check_tls(config));
+  if (!config.nodes.empty() && config.self() == nullptr)
+    return fail("node_id: " + std::to_string(config.node_id.value) + " is not in nodes (" + join_nodes(config) + ")");
+  if (config.heartbeat_ms * 3 > config.election_timeout_ms)
+    return fail("heartbeat_ms: " + std::to_string(config.heartbeat_ms) +
+                " is more than a third of election_timeout_ms (" + std::to_string(config.election_timeout_ms) +
+                "): followers would campaign against a living leader");
+  const bool joins = !config.join.empty();
+  if (joins && config.nodes.empty())
+    return fail("nodes: a node that joins a cluster says here where it can be reached: nodes = [\"" +
+                std::to_string(config.node_id.value) + " HOST:PORT HOST:PORT\"]");
+  if (config.nodes.size() > 1 || joins) {
+    for (const auto& node : config.nodes)
+      if (port_of(node.raft_addr) == 0)
+        return fail("nodes: \"" + node.raft_addr + "\": port 0 is for a single node; the others must know the port");
+    // Any user of the machine could take the address of a node that is down, join in its name, and keep it out for ever.
+    const std::string count = std::to_string(std::max<std::size_t>(config.nodes.size(), 2));
+    if (config.secret_raft.empty())
+      return fail("secret_raft: missing; a cluster of " + count +
+                  " nodes needs one, the same on each: the output of `openssl rand -hex 32`, or let `hiqlite "
+                  "generate-config --nodes " +
+                  count + " --out DIR` write the files");
+  }
+  return {};
+}
+
+// "hiqlite-0" is node 1.
+Status take_id_from_host(Config& config, const Environment& environment) {
+  const std::string host = environment("HOSTNAME").value_or("");
+  const auto dash = host.rfind('-');
+  std::uint64_t number = 0;
+  if (dash != std::string::npos) {
+    const char* const last = host.data() + host.size();
+    const auto [end, ec] = std::from_chars(host.data() + dash + 1, last, number);
+    if (ec == std::errc() && end == last && end != host.data() + dash + 1 && number < 65535) {
+      config.node_id = base::NodeId(number + 1);
+      return {};
+    }
+  }
+  return base::make_error(Code::kConfig, config.source + ": node_id_from: HOSTNAME is \"" + host +
+                                             "\", expected a name with a number at its end, such as \"hiqlite-0\"; "
+                                             "or set node_id instead");
+}
+
+// The variables of AWS's own tools give what the configuration leaves open. An empty one counts as not set.
+void take_aws_variables(const Table& table, const Environment& environment, Config& config) {
+  const auto take = [&](const char* key, std::string& value, std::initializer_list<const char*> variables) {
+    const auto same_key = [key](const auto& row) { return row.first == key; };
+    if (config.overridden.count(key) != 0 || std::any_of(table.begin(), table.end(), same_key)) return;
+    for (const char* const variable : variables) {
+      const std::string given = environment(variable).value_or("");
+      if (given.empty()) continue;
+      value = given;
+      config.overridden.insert(key);
+      return;
+    }
+  };
+  if (config.s3_bucket.empty()) return;
+  // With s3_key, the variables may be those of the host application, for another server.
+  if (config.s3_key.empty()) take("s3_region", config.s3_region, {"AWS_REGION", "AWS_DEFAULT_REGION"});
+  take("s3_url", config.s3_url, {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"});
+}
+
+bool is_secret(const std::string& key) { return key == "secret_raft" || key == "secret_api"; }
+
+// The variable of the environment that "$SECRET_API" or "${SECRET_API}" means; "": it is the secret itself.
+std::string variable_of(const Raw& raw) {
+  const auto* const given = std::get_if<std::string>(&raw);
+  if (given == nullptr || given->size() < 2 || given->front() != '$') return "";
+  std::string name = given->substr(1);
+  if (name.front() == '{' && name.back() == '}') name = name.substr(1, name.size() - 2);
+  return name.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") == std::string::npos ? name : "";
+}
+
+Status find_secrets(const Table& table, const SecretSource& secrets, Config& config) {
+  for (const char* const name : {"secret_raft", "secret_api"}) {
+    const ConfigKey& key = *find_key(name);
+    if (!key.get(config).empty()) continue;
+    std::optional<FoundSecret> found;
+    if (secrets) {
+      HQL_ASSIGN(other, secrets(config, name));
+      found = std::move(other);
+    }
+    if (found) {
+      HQL_TRY(key.set({found->origin, name}, Raw(found->text), config));
+      config.secret_origins[name] = found->origin;
+      continue;
+    }
+    // The name of the variable is not quoted: it could be a secret after all.
+    for (const auto& [given, raw] : table)
+      if (given == name && !variable_of(raw).empty())
+        return Context{config.source, name}.error("it names a variable of the environment, and that is not set");
+  }
+  return {};
+}
+
+}  // namespace
+
+std::string Config::acknowledged_means() const {
+  const auto milliseconds = sync_interval() / base::kMillisecond;
+  if (milliseconds == 0) return "on disk on a quorum";
+  return "in memory on a quorum, on disk " + std::to_string(milliseconds) + " ms later";
+}
+
+const NodeAddress* Config::self() const {
+  for (const auto& node : nodes)
+    if (node.id == node_id) return &node;
+  return nullptr;
+}
+
+Result<Config> parse_config(const std::string& content, const std::string& source, const Environment& environment,
+                            const SecretSource& secrets) {
+  const auto known = [&](const std::string& key) {
+    return find_key(key) != nullptr ? base::ok() : Status(unknown_key(source, key));
+  };
+  HQL_ASSIGN(table, read_config_text(content, source, known));
+  Config config;
+  config.source = source;
+  for (const auto& [name, raw] : table) {
+    const std::string variable = is_secret(name) ? variable_of(raw) : "";
+    const Raw value = variable.empty() ? raw : Raw(environment(variable).value_or(""));
+    HQL_TRY(find_key(name)->set({source, name}, value, config));
+  }
+  for (const ConfigKey& key : config_keys()) {
+    const std::string variable = "HQL_" + upper(key.name);
+    const auto value = environment(variable);
+    if (!value) continue;
+    HQL_TRY(key.set({"environment", variable}, Raw(*value), config));
+    config.overridden.insert(key.name);
+  }
+  take_aws_variables(table, environment, config);
+  HQL_TRY(find_secrets(table, secrets, config));
+  if (config.node_id_from == "k8s") HQL_TRY(take_id_from_host(config, environment));
+  HQL_TRY(check_whole(config));
+  return config;
+}
+
+std::vector<ConfigRow> describe(const Config& config) {
+  const Config defaults;
+  std::vector<ConfigRow> rows;
+  for (const ConfigKey& key : config_keys()) {
+    const std::string value = key.get(config);
+    const bool overridden = config.overridden.count(key.name) != 0;
+    const auto elsewhere = config.secret_origins.find(key.name);
+    rows.push_back({key.name, value,
+                    overridden                                 ? "environment"
+                    : elsewhere != config.secret_origins.end() ? elsewhere->second
+                    : value == key.get(defaults)               ? "default"
+                                                               : config.source,
+                    key.description});
+  }
+  return rows;
+}
+
+Status valid_address(const std::string& what, const std::string& address) {
+  if (const auto port = port_of(address); port && *port != 0) return {};
+  return base::make_error(Code::kArgument,
+                          what + " \"" + address + "\": expected \"host:port\", such as \"10.0.0.4:8100\"");
+}
+
+}  // namespace node

@@ -1,0 +1,24 @@
+// The table of all keys of the configuration: how each is read and shown. Pure. For node/config/config.cc.
+#pragma once
+
+#include <span>
+#include <string>
+
+#include "node/config/config.h"
+#include "node/config/config_value.h"
+
+namespace node {
+
+struct ConfigKey {
+  const char* name;
+  const char* description;
+  base::Status (*set)(const ConfigPlace&, const ConfigValue&, Config&);
+  std::string (*get)(const Config&);
+};
+
+// In the order in which they are shown.
+std::span<const ConfigKey> config_keys();
+// `nodes` as text.
+std::string join_nodes(const Config& config);
+
+}  // namespace node

@@ -1,0 +1,32 @@
+// The environment as a source of configuration: hiqlite's names for our keys, and the variables that have no effect (docs/FROM-HIQLITE.md).
+// Pure. For ext/find_config.cc. No message quotes the value of a variable that may be a secret.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "node/config/config.h"
+
+namespace node {
+
+using Variables = std::map<std::string, std::string>;  // by name
+
+// parse_config() with `variables` as its environment. It also obeys hiqlite's names, and hiqlite's listen addresses, which have no port.
+// kConfig also when two names of one key have different values.
+base::Result<Config> parse_config_with(const std::string& text, const std::string& source, const Variables& variables,
+                                       const SecretSource& secrets = {});
+
+// One warning for each HQL_* variable that has no effect, and for each of hiqlite's names that overrides a key of the configuration `text`.
+std::vector<std::string> variable_warnings(const std::string& text, const std::string& source,
+                                           const Variables& variables);
+
+// The path in HQL_ENC_KEYS_FROM=file:PATH. Empty for "env" and when it is not set. kConfig: any other value.
+base::Result<std::string> key_file_path(const Variables& variables);
+
+// Adds ENC_KEYS and ENC_KEY_ACTIVE from the `text` of that file. It has lines NAME=VALUE; a value in quotes may span lines.
+// kConfig, naming `path`: wrong syntax, no ENC_KEYS, or the environment has another value for one of the two.
+base::Status add_key_file(const std::string& text, const std::string& path, Variables& variables);
+
+}  // namespace node

@@ -1,0 +1,114 @@
+// Commands into the log.
+#include "node/forward/command_batch.h"
+
+#include <utility>
+#include <vector>
+
+#include "base/planted_bug.h"
+
+namespace node {
+
+using base::Code;
+
+namespace {
+
+cache::Limits limits_of(const Config& config) {
+  return {config.cache_size_max, config.cache_size_each_max, config.cache_full == "evict"};
+}
+
+}  // namespace
+
+void CommandBatch::take(const base::Origin& origin, base::ByteView bytes, base::Micros deadline, Refuse refuse) {
+  auto command = cache::decode_command(bytes);
+  if (!command) return refuse(command.error());
+  waiting_.push_back({{origin, std::move(*command)}, bytes.size(), deadline, std::move(refuse)});
+  if (under_way() || std::exchange(posted_, true)) return;
+  site_.post([this] {
+    posted_ = false;
+    propose();
+  });
+}
+
+// When others wait already, the next entry waits until the loop has looked at its sockets: callers who were just answered come back meanwhile,
+// and share it.
+void CommandBatch::decided() {
+  if (waiting_.empty() || under_way() || std::exchange(posted_, true)) return;
+  site_.post_after(0, [this] {
+    posted_ = false;
+    propose();
+  });
+}
+
+// What the core refuses (leadership is on its way elsewhere, too much is uncommitted) waits for the next tick, or for the next leader.
+void CommandBatch::propose() {
+  if (under_way()) return;
+  while (databases_.active_term() && !waiting_.empty() && databases_.may_propose()) {
+    std::vector<cache::Request> batch;
+    std::size_t bytes = 0;
+    for (const Waiting& next : waiting_) {
+      if (batch.size() == cache::kBatchCountMax || bytes >= cache::kBatchBytesMax) break;
+      bytes += next.bytes;
+      batch.push_back(next.request);
+    }
+    const auto id = driver_.propose(base::share(cache::encode(batch)));
+    if (!id) break;
+    proposed_at_ = id->index;
+    waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(batch.size()));
+  }
+  driver_.pump();
+}
+
+void CommandBatch::tick() {
+  if (!databases_.active_term()) return;
+  refuse_late();
+  propose();
+  if (!databases_.active_term() || !databases_.may_propose()) return;
+  propose_limits();
+  propose_due();
+}
+
+void CommandBatch::refuse_late() {
+  std::deque<Waiting> late;
+  for (auto it = waiting_.begin(); it != waiting_.end();) {
+    if (it->deadline > site_.now()) {
+      ++it;
+      continue;
+    }
+    late.push_back(std::move(*it));
+    it = waiting_.erase(it);
+  }
+  if (late.empty()) return;
+  const base::Status may = databases_.may_propose();
+  const base::Error why =
+      may ? base::make_error(Code::kTimeout, "the leader could not write in time; not applied") : may.error();
+  for (const Waiting& each : late) each.refuse(why);
+}
+
+// The limits stand in the log, so that every node evicts the same entries.
+void CommandBatch::propose_limits() {
+  const cache::Limits wanted = limits_of(site_.config);
+  if (limits_set_in_ == databases_.active_term() || databases_.shared()->caches().limits() == wanted) return;
+  if (!driver_.propose(base::share(cache::encode({{site_.next_origin(), wanted}})))) return;
+  limits_set_in_ = databases_.active_term();
+  driver_.pump();
+}
+
+// Time passes by entries: when something is due and nobody writes, the leader writes an empty batch.
+void CommandBatch::propose_due() {
+  const auto due = databases_.shared()->next_due();
+  if (!due || *due > driver_.core().clock() || databases_.ledger().at().index < due_proposed_at_) return;
+  if (PLANTED_BUG("ends_by_own_clock"))
+    return databases_.shared()->advance(databases_.ledger().at().index, driver_.core().clock());
+  const auto id = driver_.propose(base::share(cache::encode(std::vector<cache::Request>())));
+  if (!id) return;
+  due_proposed_at_ = id->index;
+  driver_.pump();
+}
+
+// The next leader may not have what was proposed here last.
+void CommandBatch::clear() {
+  waiting_.clear();
+  proposed_at_ = due_proposed_at_ = {};
+}
+
+}  // namespace node

@@ -1,0 +1,617 @@
+// Batches on the leader.
+#include "node/forward/execution.h"
+
+#include <algorithm>
+#include <iterator>
+#include <set>
+#include <utility>
+
+#include "base/release.h"
+
+namespace node {
+namespace {
+
+using base::Code;
+using base::DatabaseId;
+using base::Error;
+using base::LogId;
+using base::Origin;
+using vfs::OutcomeKind;
+
+constexpr std::size_t kBatchCountMax = 1024;
+constexpr std::size_t kBatchBytesMax = std::size_t{1} << 20;
+constexpr std::size_t kQueuedBytesMax = kRequestBytesMax;   // per database; more is refused, surely not applied
+constexpr base::Micros kExecutorIdle = 60 * base::kSecond;  // then its thread and its connection end
+constexpr base::Micros kRunAgainDelay = 5 * base::kMillisecond;
+constexpr base::Micros kSuspectAfter = base::kSecond;  // a batch that runs for longer may be what ends its leader
+// Past its limit for so long, a statement may never end.
+constexpr base::Micros kAsleepAfter =
+    15 * base::kSecond;                     // of any time: it waits for something, or the machine is very busy
+constexpr std::size_t kSmallAnswer = 1024;  // not counted: what is known of its request weighs as much
+
+// The batch met somebody else, not an error of its own: the same requests may be run again within the term.
+bool passing(const Error& error) {
+  switch (error.code) {
+    case Code::kLeaseLost:
+    case Code::kBusy:
+    case Code::kTimeout:
+    case Code::kNotLeader:
+    case Code::kNoQuorum:
+      return true;
+    case Code::kSql:
+      return (error.sqlite_code & 0xFF) == base::code_info(Code::kBusy).sqlite;
+    default:
+      return false;
+  }
+}
+
+Error not_run_in_time() {
+  return base::make_error(Code::kTimeout, "the deadline passed before the statement was run; not applied");
+}
+
+Error blocked_by(const Execution::Blocked& blocked) {
+  return base::make_error(Code::kTimeout, "database " + blocked.database +
+                                              " is blocked by a statement that cannot be interrupted (\"blocked\" in "
+                                              "hql_status()); not applied");
+}
+
+}  // namespace
+
+// A full disk, and a database that has stopped, pass by a new leader: who waits hears nothing of it, since its origin sends the request there.
+bool Execution::may_pass(const Error& why) const {
+  const bool full = (why.code == Code::kSql ? why.sqlite_code & 0xFF : base::code_info(why.code).sqlite) ==
+                    base::code_info(Code::kFull).sqlite;
+  const bool stopped = why.code == Code::kDiverged ||
+                       (why.code == Code::kSql && why.sqlite_code == base::extended_code(Code::kDiverged));
+  return passing(why) || ((full || stopped) && hooks_.another_can_lead());
+}
+
+void Execution::activate(base::Term term) {
+  if (term_ == term) return;
+  deactivate();
+  term_ = term;
+}
+
+void Execution::give_back() {
+  std::set<Origin> suspects;
+  for (const auto& [db, line] : lines_)
+    if (line.running && hooks_.now() - line.since > kSuspectAfter)
+      suspects.insert(line.batch.begin(), line.batch.end());
+  std::vector<std::pair<Reply, ForwardReply>> words;  // sending them may change what is taken
+  for (const auto& [origin, taken] : taken_) {
+    if (taken.answered || suspects.count(origin) != 0) continue;
+    ForwardReply word;
+    word.origin = origin;
+    word.term = term_;
+    word.verdict = ForwardVerdict::kNotYours;
+    words.emplace_back(taken.reply, std::move(word));
+  }
+  for (const auto& [reply, word] : words) reply(word);
+}
+
+void Execution::deactivate() {
+  term_ = {};
+  taken_.clear();
+  kept_.clear();
+  kept_bytes_ = 0;
+  creating_.clear();
+  unchanged_.clear();
+  for (auto& [db, line] : lines_) {
+    line.queue.clear();
+    line.queued_bytes = 0;
+    // Its origins retry when the log shows that it is absent; a batch that has proposed waits for its own outcome.
+    if (line.running) line.last->interrupt();
+  }
+}
+
+void Execution::answer(const Origin& origin, ForwardReply reply) {
+  const auto it = taken_.find(origin);
+  if (it == taken_.end() || it->second.answered) return;
+  reply.origin = origin;
+  reply.term = term_;
+  it->second.answered = true;
+  it->second.answer = std::move(reply);
+  const Reply send = it->second.reply;
+  const ForwardReply copy = it->second.answer;
+  keep(origin, it->second);
+  send(copy);
+}
+
+void Execution::keep(const Origin& origin, Taken& taken) {
+  const std::size_t size = taken.answer.body.size();
+  if (size <= kSmallAnswer) return;
+  taken.kept = ++last_kept_;
+  kept_[taken.kept] = origin;
+  kept_bytes_ += size;
+  while (kept_bytes_ > kAnswerBytesMax) forget_body(taken_.at(kept_.begin()->second));
+}
+
+// What a repeat hears from now on. A committed answer is in the log with its small form, and the origin takes that. One that changed nothing
+// is refused and not run again: the origin may have had it and gone on while its repeat was on the way, and this time it might change
+// something.
+void Execution::forget_body(Taken& taken) {
+  kept_bytes_ -= taken.answer.body.size();
+  kept_.erase(std::exchange(taken.kept, 0));
+  base::release(taken.answer.body);
+  if (taken.answer.committed != LogId{}) {
+    taken.answer.verdict = ForwardVerdict::kNotYours;
+    return;
+  }
+  taken.answer.verdict = ForwardVerdict::kRefused;
+  taken.answer.error = base::make_error(
+      Code::kBusy, "the leader had no room to keep the rows until they were asked for again; nothing was changed");
+}
+
+void Execution::refuse(const Origin& origin, const Error& why) {
+  ForwardReply reply;
+  reply.verdict = ForwardVerdict::kRefused;
+  reply.error = why;
+  answer(origin, std::move(reply));
+}
+
+void Execution::answer_result(ExecuteResult result, LogId committed, base::Index apply_through) {
+  ForwardReply reply;
+  reply.verdict = result.body ? ForwardVerdict::kDone : ForwardVerdict::kFailed;
+  reply.committed = committed;
+  reply.apply_through = apply_through;
+  if (result.body) {
+    reply.body = std::move(*result.body);
+  } else {
+    reply.error = result.body.error();
+  }
+  answer(result.origin, std::move(reply));
+}
+
+bool Execution::forget_below(const Origin& origin, std::uint64_t lowest_pending) {
+  auto& lowest = lowest_[origin.incarnation];
+  lowest = std::max(lowest, std::pair{origin.boot, lowest_pending});
+  // Also everything of earlier boots of that incarnation: nobody waits for it any more.
+  auto it = taken_.lower_bound(Origin{origin.incarnation, 0, 0});
+  const Origin end{origin.incarnation, lowest.first, lowest.second};
+  while (it != taken_.end() && it->first < end) {
+    if (it->second.kept != 0) forget_body(it->second);
+    it = it->second.answered ? taken_.erase(it) : std::next(it);
+  }
+  return !(origin < end);
+}
+
+void Execution::take(Forward request, Reply reply) {
+  if (!term_ || request.term != term_) {
+    ForwardReply out;
+    out.origin = request.origin;
+    out.term = request.term;
+    out.verdict = ForwardVerdict::kNotYours;
+    reply(out);
+    return;
+  }
+  if (const auto it = taken_.find(request.origin); it != taken_.end()) {
+    it->second.reply = std::move(reply);
+    if (it->second.answered) {
+      const Reply send = it->second.reply;
+      const ForwardReply answer = it->second.answer;
+      send(answer);
+    }
+    return;
+  }
+  if (!forget_below(request.origin, request.lowest_pending)) return;
+  taken_[request.origin] = {false, {}, std::move(reply), 0};
+  if (ending_) {
+    refuse(request.origin, *ending_);
+    return;
+  }
+  if (const auto may = hooks_.may_take(); !may && !may_pass(may.error())) {
+    refuse(request.origin, may.error());
+    return;
+  }
+  Queued queued;
+  // A little earlier than its origin gives up, which then hears that it was not run.
+  queued.deadline = hooks_.now() + base::Micros{request.timeout_ms} * base::kMillisecond / 10 * 9;
+  queued.request = {request.origin, std::move(request.body), queued.deadline, request.deaths};
+  enqueue(request.database, std::move(queued));
+}
+
+void Execution::applied(const Origin& origin) {
+  const auto it = taken_.find(origin);
+  if (it == taken_.end() || it->second.answered) return;
+  it->second.answered = true;
+  it->second.answer.origin = origin;
+  it->second.answer.term = term_;
+  it->second.answer.verdict = ForwardVerdict::kNotYours;  // to a repeat: the log has said it
+}
+
+void Execution::enqueue(const std::string& database, Queued queued) {
+  if (database.empty()) {
+    const Origin origin = queued.request.origin;
+    hooks_.command(std::move(queued.request), queued.deadline,
+                   [this, origin](const Error& why) { refuse(origin, why); });
+    return;
+  }
+  const Ledger::Database* found = hooks_.ledger().find(database);
+  if (found == nullptr) {
+    const auto [creation, first] = creating_.try_emplace(database);
+    creation->second.waiting.push_back(std::move(queued));
+    if (first) ask_create(database);
+    return;
+  }
+  Line& line = lines_[found->id];
+  if (line.queued_bytes + queued.request.body.size() > kQueuedBytesMax) {
+    refuse(queued.request.origin,
+           base::make_error(Code::kBusy, "too many statements wait for database " + database + "; not applied"));
+    return;
+  }
+  line.queued_bytes += queued.request.body.size();
+  line.queue.push_back(std::move(queued));
+  pump(found->id);
+}
+
+void Execution::progressed() {
+  if (!term_) return;
+  std::vector<std::string> there;
+  for (const auto& [name, creation] : creating_) {
+    const Ledger::Database* found = hooks_.ledger().find(name);
+    if (found != nullptr && (hooks_.ready(found->id) || hooks_.stopped(found->id))) there.push_back(name);
+  }
+  for (const std::string& name : there) {
+    std::deque<Queued> waiting = std::move(creating_[name].waiting);
+    creating_.erase(name);
+    for (Queued& queued : waiting) enqueue(name, std::move(queued));
+  }
+  settle_unchanged();
+  std::vector<DatabaseId> ids;
+  for (const auto& [db, line] : lines_)
+    if (!line.running && !line.queue.empty()) ids.push_back(db);
+  for (const DatabaseId db : ids) pump(db);
+}
+
+void Execution::dropped(DatabaseId db) {
+  create_again();
+  const auto it = lines_.find(db);
+  if (it == lines_.end()) return;
+  refuse_queue(it->second, base::make_error(Code::kDropped, "the database was dropped"));
+  if (!it->second.running) erase(it);
+}
+
+void Execution::refuse_queue(Line& line, const Error& why) {
+  const std::deque<Queued> queue = std::exchange(line.queue, {});
+  line.queued_bytes = 0;
+  for (const Queued& queued : queue) refuse(queued.request.origin, why);
+}
+
+void Execution::ask_create(const std::string& name) {
+  const base::Status status = hooks_.create(name);  // a node alone commits, and comes to progressed(), inside it
+  const auto it = creating_.find(name);
+  if (status || it == creating_.end()) return;
+  it->second.refusal = status.error();
+  if (status.error().code != Code::kTooLarge) return;
+  const std::deque<Queued> waiting = std::move(it->second.waiting);  // no later leader would create it
+  creating_.erase(it);
+  for (const Queued& queued : waiting) refuse(queued.request.origin, status.error());
+}
+
+// The creation was refused, or it was dropped before it was ready: who waits for it waits for its next creation.
+void Execution::create_again() {
+  std::vector<std::string> gone;
+  for (const auto& [name, creation] : creating_)
+    if (hooks_.ledger().find(name) == nullptr) gone.push_back(name);
+  for (const std::string& name : gone) ask_create(name);
+}
+
+// Refuses what nobody waits for any more. The deadlines are in no order.
+bool Execution::expire(std::deque<Queued>& queue, const Error& why) {
+  const base::Micros now = hooks_.now();
+  const auto waits = [now](const Queued& queued) { return queued.deadline > now; };
+  if (std::all_of(queue.begin(), queue.end(), waits)) return false;
+  std::vector<Origin> late;
+  for (const Queued& queued : queue)
+    if (!waits(queued)) late.push_back(queued.request.origin);
+  queue.erase(std::stable_partition(queue.begin(), queue.end(), waits), queue.end());
+  for (const Origin& origin : late) refuse(origin, why);
+  return true;
+}
+
+void Execution::erase(std::map<DatabaseId, Line>::iterator line) {
+  for (std::unique_ptr<Executor>* const each : {&line->second.executor, &line->second.jail}) {
+    if (!*each) continue;
+    (*each)->retire();
+    hooks_.retire(std::move(*each));
+  }
+  lines_.erase(line);
+}
+
+void Execution::retire_idle(base::Micros idle, std::size_t count_max) {
+  const base::Micros now = hooks_.now();
+  auto oldest = lines_.end();
+  for (auto it = lines_.begin(); it != lines_.end();) {
+    const auto line = it++;
+    if (line->second.running || !line->second.queue.empty()) continue;
+    if (now - line->second.used_at >= idle) {
+      erase(line);
+    } else if (oldest == lines_.end() || line->second.used_at < oldest->second.used_at) {
+      oldest = line;
+    }
+  }
+  if (lines_.size() > count_max && oldest != lines_.end()) erase(oldest);
+}
+
+void Execution::pump(DatabaseId db) {
+  const auto it = lines_.find(db);
+  if (!term_ || it == lines_.end() || it->second.running || it->second.queue.empty()) return;
+  Line& line = it->second;
+  const Ledger::Database* database = hooks_.ledger().find(db);
+  if (database == nullptr) return;
+  if (const auto why = ending_ ? ending_ : hooks_.stopped(db)) {
+    if (ending_ || !may_pass(*why)) refuse_queue(line, *why);
+    return;
+  }
+  if (!hooks_.ready(db)) return;
+  line.used_at = hooks_.now();
+  if (!line.executor) {
+    retire_idle(kExecutorIdle, factory_.keep_max());  // not this one: something is queued
+    line.executor = factory_.make(database->name, db);
+  }
+  std::vector<Queued> batch = next_batch(line);
+  if (!batch.empty()) run(*database, std::move(batch));
+}
+
+std::vector<Execution::Queued> Execution::next_batch(Line& line) {
+  const base::Micros now = hooks_.now();
+  std::vector<Queued> batch;
+  std::size_t bytes = 0;
+  const std::size_t count_max = line.batch_max != 0 ? line.batch_max : kBatchCountMax;
+  bool complete = false;
+  while (!line.queue.empty() && batch.size() < count_max && !complete) {
+    Queued& next = line.queue.front();
+    const std::size_t size = next.request.body.size();
+    const bool alone = line.executor->needs_own_batch(next.request);
+    const bool elsewhere = !batch.empty() && (next.request.deaths == 0) != (batch.front().request.deaths == 0);
+    if (!batch.empty() && (alone || elsewhere || bytes + size > kBatchBytesMax)) break;
+    line.queued_bytes -= size;
+    if (next.deadline <= now) {
+      refuse(next.request.origin, not_run_in_time());
+    } else {
+      bytes += size;
+      complete = alone;
+      batch.push_back(std::move(next));
+    }
+    line.queue.pop_front();
+  }
+  line.batch_max = 0;
+  return batch;
+}
+
+void Execution::run(const Ledger::Database& database, std::vector<Queued> batch) {
+  Line& line = lines_[database.id];
+  std::vector<ExecuteRequest> requests;
+  requests.reserve(batch.size());
+  line.batch.clear();
+  for (const Queued& queued : batch) {
+    requests.push_back(queued.request);
+    line.batch.push_back(queued.request.origin);
+  }
+  const bool jailed = requests.front().deaths != 0;
+  if (jailed && !line.jail) line.jail = factory_.make_jail(database.name, database.id);
+  line.last = jailed && line.jail ? line.jail.get() : line.executor.get();
+  line.running = true;
+  line.running_term = term_;
+  line.since = hooks_.now();
+  line.last->run(std::move(requests),
+                 [this, db = database.id, term = term_, batch = std::move(batch)](BatchResult result) mutable {
+                   finished(db, term, std::move(batch), std::move(result));
+                 });
+}
+
+// A request that does not end at its limit is answered, and its batch can commit no more: so the answer is true whenever the function returns.
+void Execution::watch(DatabaseId db, Line& line) {
+  if (!line.running || line.batch.empty()) return;
+  const base::Micros now = hooks_.now();
+  const auto overdue = line.last->overdue(now);
+  if (!overdue || overdue->request >= line.batch.size()) return;
+  if (!std::exchange(line.given_up, true)) {
+    line.last->interrupt();
+    refuse(
+        line.batch[overdue->request],
+        base::make_error(Code::kTimeout,
+                         "the statement ran longer than its limit (statement_timeout_ms, or timeout_ms of the call), "
+                         "and cannot be interrupted where it is; not applied"));
+  }
+  if (line.blocked || (overdue->spent < Executor::Overdue::kBlocksAfter && now - overdue->since < kAsleepAfter)) return;
+  const Ledger::Database* database = hooks_.ledger().find(db);
+  line.blocked = Blocked{database != nullptr ? database->name : std::string(), overdue->sql, overdue->since};
+  hooks_.blocked(*line.blocked);
+  if (hooks_.another_can_lead()) return;  // which runs the others of the batch
+  const std::vector<Origin> batch = line.batch;
+  for (const Origin& origin : batch) refuse(origin, blocked_by(*line.blocked));
+}
+
+std::optional<Execution::Blocked> Execution::blocked() const {
+  for (const auto& [db, line] : lines_)
+    if (line.blocked) return line.blocked;
+  return std::nullopt;
+}
+
+void Execution::wind_down(Error why, base::Task idle) {
+  ending_ = std::move(why);
+  idle_ = std::move(idle);
+  for (auto& [db, line] : lines_) refuse_queue(line, *ending_);
+  for (auto& [name, creation] : std::exchange(creating_, {}))
+    for (const Queued& queued : creation.waiting) refuse(queued.request.origin, *ending_);
+  check_idle();
+}
+
+void Execution::check_idle() {
+  for (const auto& [db, line] : lines_)
+    if (line.running) return;
+  if (idle_) std::exchange(idle_, nullptr)();
+}
+
+void Execution::finished(DatabaseId db, base::Term term, std::vector<Queued> batch, BatchResult result) {
+  settle(db, term, std::move(batch), std::move(result));
+  check_idle();
+}
+
+void Execution::settle(DatabaseId db, base::Term term, std::vector<Queued> batch, BatchResult result) {
+  const auto it = lines_.find(db);
+  CHECK(it != lines_.end());
+  Line& line = it->second;
+  line.running = false;
+  line.batch.clear();
+  line.blocked.reset();
+  const bool given_up = std::exchange(line.given_up, false);
+  if (!term_ || term != term_) {
+    // The term it was taken in is over: its origins learn from the log what became of it. The executor proposes nothing again.
+    pump(db);
+    return;
+  }
+  if (hooks_.ledger().find(db) == nullptr) {
+    for (const Queued& queued : batch)
+      refuse(queued.request.origin, base::make_error(Code::kDropped, "the database was dropped"));
+    erase(it);
+    return;
+  }
+  if (given_up) {  // nothing of it was committed, and who did not end has its answer
+    std::erase_if(batch, [this](const Queued& queued) {
+      const auto taken = taken_.find(queued.request.origin);
+      return taken == taken_.end() || taken->second.answered;  // its origin may have forgotten it since
+    });
+    run_again(db, std::move(batch), 0);
+    return;
+  }
+  const bool complete = result.results.size() == batch.size();
+  const OutcomeKind kind = result.outcome.kind;
+  if (kind == OutcomeKind::kCommitted && complete) {
+    for (ExecuteResult& each : result.results)
+      answer_result(std::move(each), result.outcome.id, result.outcome.id.index);
+  } else if (kind == OutcomeKind::kNotApplied && !result.changed && complete && result.outcome.error.message.empty()) {
+    unchanged(db, std::move(batch), std::move(result));
+  } else if (kind == OutcomeKind::kNotApplied) {
+    not_applied(db, std::move(batch), result);
+    return;
+  }
+  // Unknown: never answered and never run again in this term; its origins wait for the log.
+  pump_after_pause(db);
+}
+
+void Execution::not_applied(DatabaseId db, std::vector<Queued> batch, const BatchResult& result) {
+  const Error& why = result.outcome.error;
+  if (result.culprit && *result.culprit < batch.size()) {
+    refuse(batch[*result.culprit].request.origin, why);
+    batch.erase(batch.begin() + static_cast<std::ptrdiff_t>(*result.culprit));
+    run_again(db, std::move(batch), 0);
+    return;
+  }
+  if (may_pass(why)) {
+    run_again(db, std::move(batch), kRunAgainDelay);
+    return;
+  }
+  if (why.code == Code::kTooLarge && batch.size() > 1) {
+    run_again(db, std::move(batch), 0);
+    lines_[db].batch_max = 1;
+    return;
+  }
+  for (const Queued& queued : batch) refuse(queued.request.origin, why);
+  pump_after_pause(db);
+}
+
+void Execution::pump_after_pause(DatabaseId db) {
+  Line& line = lines_[db];
+  if (line.queue.empty()) return;
+  line.running = true;  // nothing runs, and nothing else begins
+  line.last->pause([this, db] {
+    const auto it = lines_.find(db);
+    CHECK(it != lines_.end());
+    it->second.running = false;
+    if (hooks_.ledger().find(db) == nullptr)
+      erase(it);  // dropped() has emptied it
+    else
+      pump(db);
+    check_idle();
+  });
+}
+
+void Execution::run_again(DatabaseId db, std::vector<Queued> batch, base::Micros delay) {
+  Line& line = lines_[db];
+  for (auto it = batch.rbegin(); it != batch.rend(); ++it) {
+    line.queued_bytes += it->request.body.size();
+    line.queue.push_front(std::move(*it));
+  }
+  hooks_.after(delay, [this, db] { pump(db); });
+}
+
+// A batch that changed nothing made no entry, so nothing proves that this node still led when it ran: it needs a read index of this term,
+// begun after its requests arrived, and a snapshot that contains it (ARCHITECTURE 5.3).
+void Execution::unchanged(DatabaseId db, std::vector<Queued> batch, BatchResult result) {
+  auto waiting = std::make_shared<UnchangedBatch>();  // shared with the callback below alone
+  waiting->db = db;
+  waiting->term = term_;
+  waiting->snapshot = result.snapshot;
+  waiting->requests = std::move(batch);
+  waiting->results = std::move(result.results);
+  hooks_.read_index([this, waiting](base::Result<base::Index> index) {
+    if (waiting->term != term_) return;  // leadership is gone: the origins retry on absent
+    if (!index) {
+      // Nobody confirmed the leadership in time. Nobody contested it either, so no later term would tell the origins that it is absent.
+      run_unchanged_again(std::move(*waiting), kRunAgainDelay);
+      return;
+    }
+    waiting->read = *index;
+    unchanged_.push_back(std::move(*waiting));
+    settle_unchanged();
+  });
+}
+
+void Execution::settle_unchanged() {
+  const base::Index at = hooks_.ledger().at().index;
+  std::vector<UnchangedBatch> ready;
+  for (auto it = unchanged_.begin(); it != unchanged_.end();) {
+    if (it->read > at) {
+      ++it;
+      continue;
+    }
+    ready.push_back(std::move(*it));
+    it = unchanged_.erase(it);
+  }
+  for (UnchangedBatch& batch : ready) {
+    const Ledger::Database* database = hooks_.ledger().find(batch.db);
+    if (database != nullptr && database->last.index <= batch.snapshot.index) {
+      for (ExecuteResult& each : batch.results)
+        answer_result(std::move(each), {}, std::max(batch.snapshot.index, batch.read));
+    } else {
+      run_unchanged_again(std::move(batch), 0);
+    }
+  }
+}
+
+void Execution::run_unchanged_again(UnchangedBatch batch, base::Micros delay) {
+  if (hooks_.ledger().find(batch.db) != nullptr) {
+    run_again(batch.db, std::move(batch.requests), delay);
+    return;
+  }
+  for (const Queued& queued : batch.requests)
+    refuse(queued.request.origin, base::make_error(Code::kDropped, "the database was dropped"));
+}
+
+bool Execution::may_propose(DatabaseId db) const {
+  const auto it = lines_.find(db);
+  return term_ && it != lines_.end() && it->second.running && it->second.running_term == term_ && !it->second.given_up;
+}
+
+void Execution::tick() {
+  for (auto& [db, line] : lines_) watch(db, line);
+  if (!term_) return;
+  for (auto it = creating_.begin(); it != creating_.end();) {
+    const std::string why = it->second.refusal ? " (" + it->second.refusal->message + ")" : "";
+    expire(it->second.waiting, base::make_error(Code::kTimeout, "the database could not be created in time" + why +
+                                                                    "; the statement was not applied"));
+    it = it->second.waiting.empty() ? creating_.erase(it) : std::next(it);
+  }
+  create_again();
+  retire_idle(kExecutorIdle, lines_.size());
+  for (auto& [db, line] : lines_) {
+    const std::optional<Error> stopped = line.blocked ? blocked_by(*line.blocked) : hooks_.stopped(db);
+    if (!expire(line.queue, stopped ? *stopped : not_run_in_time())) continue;
+    line.queued_bytes = 0;
+    for (const Queued& queued : line.queue) line.queued_bytes += queued.request.body.size();
+  }
+}
+
+}  // namespace node

@@ -1,0 +1,77 @@
+// Statements: hql_execute and its family, and the commands of the shared state. A request begins on any node (Forwards) and travels to the
+// leader, which runs it (Execution) or puts it into the log (CommandBatch). Loop lane.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "node/apply/databases.h"
+#include "node/apply/reads.h"
+#include "node/cluster/peers.h"
+#include "node/forward/command_batch.h"
+#include "node/forward/execution.h"
+#include "node/forward/forward.h"
+#include "node/hub.h"
+
+namespace node {
+
+class Statements {
+ public:
+  Statements(Site& site, Hub& hub, Driver& driver, Peers& peers, Databases& databases, Reads& reads,
+             ExecutorFactory& executors);
+
+  // As Node::execute().
+  void begin(const std::string& database, base::Bytes body, base::Micros deadline, Forwards::Done done);
+  // Runs at its place in the log, exactly once; the answer is ExecuteReply::applied. Without an answer by `deadline`: kUnknownOutcome.
+  void begin(const cache::Command& command, base::Micros deadline, Forwards::Done done);
+  // Whether the batch that runs on `db` may still propose (R7).
+  [[nodiscard]] bool may_propose(base::DatabaseId db) const { return execution_.may_propose(db); }
+
+  // A statement that only the end of this process will end.
+  [[nodiscard]] std::optional<Execution::Blocked> blocked() const { return execution_.blocked(); }
+
+  // The leader and its term, when it is known, can be reached and serves.
+  [[nodiscard]] std::optional<Forwards::Target> target() const;
+
+  void on_forward(const Peer& from, const Frame& frame);
+  void on_forward_reply(const Peer& from, const Frame& frame);
+
+  void activate(base::Term term);
+  void deactivate();
+  void leader_changed() { forwards_.leader_changed(); }
+  void peer_connected(base::NodeId peer) { forwards_.peer_connected(peer); }
+  // The log, in order.
+  void reached_term(base::Term term) { forwards_.reached_term(term); }
+  void dropped(base::DatabaseId db) { execution_.dropped(db); }
+  void decided(const Decision& decision);
+  void progressed();
+
+  // The log begins anew after entries that were never seen here: requests that were sent may be among them.
+  void jumped() { forwards_.jumped(); }
+
+  void tick();
+  void abandon(const base::Error& why) { forwards_.abandon(why); }
+  void wind_down(base::Error why, base::Task idle) { execution_.wind_down(std::move(why), std::move(idle)); }
+
+ private:
+  [[nodiscard]] Execution::Hooks execution_hooks();
+  [[nodiscard]] Forwards::Hooks forward_hooks();
+  bool send(base::NodeId leader, Forward forward);
+  void take(Forward forward, Execution::Reply reply);
+
+  Site& site_;
+  Hub& hub_;
+  Driver& driver_;
+  Peers& peers_;
+  Databases& databases_;
+  Reads& reads_;
+  CommandBatch commands_;
+  Forwards forwards_;
+  Execution execution_;
+  std::deque<std::pair<Forward, Execution::Reply>> early_;  // for a term that this node leads and cannot serve yet
+};
+
+}  // namespace node

@@ -1,0 +1,86 @@
+// CopyServer: gives the databases of this node to others that lack them (node/snapshot/copy.h). Pages are read on the maintenance lane, beside readers and
+// writers. Loop lane.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "node/apply/databases.h"
+#include "node/cluster/members.h"
+#include "node/cluster/peers.h"
+#include "node/snapshot/copy.h"
+#include "node/storage/meta_store.h"
+
+namespace node {
+
+class CopyServer {
+ public:
+  CopyServer(Site& site, Driver& driver, const MetaStore& meta, Peers& peers, const Members& members,
+             Databases& databases)
+      : site_(site), driver_(driver), meta_(meta), peers_(peers), members_(members), databases_(databases) {}
+
+  void on_request(const Peer& from, const Frame& frame);
+  void peer_down(base::NodeId peer) { copies_.erase(peer); }
+  // A backup of this node takes databases as another node would. The record that it begins with; kBusy: there is none yet; kStopped: the
+  // backup was ended since it was wanted.
+  void want_backup() { backup_wanted_ = true; }
+  base::Result<Catalogue> begin_backup();
+  void end_backup() {
+    backup_wanted_ = false;
+    copies_.erase(kBackup);
+  }
+  void tick();  // forgets copies that nobody goes on with, and whose node has the log after them
+  // The log must keep what comes after this entry, and the file of the shared state of that plan: somebody copies. Nothing: nobody does.
+  [[nodiscard]] std::optional<Catalogue> in_use() const;
+  // Whether a copy waits for a newer record than there is: a database of it was dropped since. Once.
+  bool take_wish() { return std::exchange(wants_record_, false); }
+  // Pages that were not given away, because their bytes are not those of their hashes. Once.
+  struct Rotten {
+    base::DatabaseId db;
+    std::vector<pages::PageNo> pages;
+  };
+  std::optional<Rotten> take_rotten() { return std::exchange(rotten_, std::nullopt); }
+
+ private:
+  static constexpr base::NodeId kBackup{0};       // no node has this number
+  using View = std::shared_ptr<pages::PageView>;  // by the copy and by the task that reads
+  struct Held {
+    View view;
+    base::Micros since = 0;
+  };
+  struct Copy {
+    std::uint64_t id = 0;
+    bool fixed = false;
+    std::optional<Catalogue> plan;
+    std::map<base::DatabaseId, Held> views;
+    base::Micros used_at = 0;
+  };
+  using Answer = std::function<void(base::Result<base::Bytes>)>;
+
+  void plan(Copy& copy, const Answer& answer);
+  void hashes(const CopyRequest& request, const View& view, const Answer& answer);
+  void pages(const CopyRequest& request, const View& view, const Answer& answer);
+  void shared(const CopyRequest& request, const Copy& copy, const Answer& answer);
+  // Calls `use` with a view of the database: the copy's own when the request wants a fixed state, else a fresh one every moment.
+  void with_view(base::NodeId peer, const CopyRequest& request, const Answer& answer,
+                 std::function<void(const View&)> use);
+
+  // Whether the log has reached that node again.
+  [[nodiscard]] bool follows(base::NodeId peer, base::Index after) const;
+
+  Site& site_;
+  Driver& driver_;
+  const MetaStore& meta_;
+  Peers& peers_;
+  const Members& members_;
+  Databases& databases_;
+  std::map<base::NodeId, Copy> copies_;  // one for each peer
+  bool backup_wanted_ = false;
+  bool wants_record_ = false;
+  std::optional<Rotten> rotten_;
+};
+
+}  // namespace node

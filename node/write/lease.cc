@@ -1,0 +1,313 @@
+// The leases of this node, passed on between its connections.
+#include "node/write/lease.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/planted_bug.h"
+
+namespace node {
+namespace {
+
+using base::Code;
+using base::DatabaseId;
+using base::MutexLock;
+
+base::Error dropped() { return base::make_error(Code::kDropped, "the database was dropped"); }
+base::Error busy_elsewhere() {
+  return base::make_error(Code::kBusy, "another transaction is open on this database; nothing was written");
+}
+
+template <class Calls>
+void run(const Calls& calls) {
+  for (const auto& call : calls) call();
+}
+
+}  // namespace
+
+// Gives the lease to the next connection, or sees to it that this node gets it or gives it back.
+void Leases::serve(DatabaseId db, Cell& cell, Calls& calls) {
+  const bool free = cell.lease && !cell.used && !cell.proposed;
+  const bool turn_over = cell.called_back && hooks_.now() >= cell.keep_until;
+  if (free && !turn_over && !cell.waiters.empty()) {
+    cell.used = true;
+    const vfs::Grant grant{cell.term, cell.lease, cell.last};
+    calls.push_back([done = std::move(cell.waiters.front().done), grant] { done(grant); });
+    cell.waiters.pop_front();
+  } else if (free && cell.called_back) {
+    calls.push_back([this, db, at = cell.keep_until] { hooks_.review_at(db, at); });
+  } else if (!cell.lease && !cell.waiters.empty() && cell.asked_at == 0) {
+    calls.push_back([this, db] { hooks_.missing(db); });
+  }
+}
+
+void Leases::refuse_waiters(Cell& cell, const base::Error& why, Calls& calls) {
+  for (Waiter& waiter : cell.waiters) calls.push_back([done = std::move(waiter.done), why] { done(why); });
+  cell.waiters.clear();
+}
+
+void Leases::acquire(DatabaseId db, base::Micros deadline, Done done) {
+  Calls calls;
+  {
+    const MutexLock lock(mutex_);
+    const auto it = cells_.find(db);
+    if (closed_) {
+      calls.push_back([done, why = *closed_] { done(why); });
+    } else if (it == cells_.end()) {
+      calls.push_back([done] { done(dropped()); });
+    } else if (it->second.is_elsewhere()) {
+      calls.push_back([done] { done(busy_elsewhere()); });
+    } else {
+      it->second.waiters.push_back({deadline, std::move(done)});
+      wanting_.insert(db);
+      serve(db, it->second, calls);
+    }
+  }
+  run(calls);
+}
+
+void Leases::release(DatabaseId db, base::LeaseId lease, bool committed) {
+  Calls calls;
+  {
+    const MutexLock lock(mutex_);
+    const auto it = cells_.find(db);
+    if (it == cells_.end() || it->second.lease != lease) return;
+    Cell& cell = it->second;
+    cell.used = false;
+    const base::Micros now = hooks_.now();
+    cell.keep_until =
+        committed ? std::min(now + kPause, cell.since + kTurn) : std::min(now + kRetry, cell.since + kTurnMax);
+    serve(db, cell, calls);
+  }
+  run(calls);
+}
+
+bool Leases::is_elsewhere(DatabaseId db) const {
+  const MutexLock lock(mutex_);
+  const auto it = cells_.find(db);
+  return it != cells_.end() && it->second.is_elsewhere();
+}
+
+bool Leases::wanted(DatabaseId db) const {
+  const MutexLock lock(mutex_);
+  const auto it = cells_.find(db);
+  return it != cells_.end() && (it->second.called_back || !it->second.waiters.empty());
+}
+
+void Leases::add(DatabaseId db, base::LogId last) {
+  const MutexLock lock(mutex_);
+  cells_[db].last = last;
+}
+
+void Leases::remove(DatabaseId db) {
+  Calls calls;
+  {
+    const MutexLock lock(mutex_);
+    const auto it = cells_.find(db);
+    if (it == cells_.end()) return;
+    refuse_waiters(it->second, dropped(), calls);
+    cells_.erase(it);
+  }
+  run(calls);
+}
+
+void Leases::decided(DatabaseId db, base::LogId last) {
+  Calls calls;
+  {
+    const MutexLock lock(mutex_);
+    const auto it = cells_.find(db);
+    if (it == cells_.end()) return;
+    // A grant may have named a later one, which this node has not seen yet.
+    if (last.index > it->second.last.index) it->second.last = last;
+    if (std::exchange(it->second.proposed, false)) serve(db, it->second, calls);
+  }
+  run(calls);
+}
+
+bool Leases::holds(DatabaseId db, base::Term term, base::LeaseId lease) const {
+  const MutexLock lock(mutex_);
+  const auto it = cells_.find(db);
+  return it != cells_.end() && lease && it->second.lease == lease && it->second.term == term;
+}
+
+bool Leases::begin_proposal(DatabaseId db, base::Term term, base::LeaseId lease) {
+  const MutexLock lock(mutex_);
+  const auto it = cells_.find(db);
+  if (it == cells_.end() || !lease || it->second.lease != lease || it->second.term != term) return false;
+  if (PLANTED_BUG("next_before_decided")) return true;
+  return !std::exchange(it->second.proposed, true);
+}
+
+void Leases::cancel_proposal(DatabaseId db) {
+  Calls calls;
+  {
+    const MutexLock lock(mutex_);
+    const auto it = cells_.find(db);
+    if (it == cells_.end()) return;
+    if (std::exchange(it->second.proposed, false)) serve(db, it->second, calls);
+  }
+  run(calls);
+}
+
+std::vector<DatabaseId> Leases::to_ask() {
+  std::vector<DatabaseId> out;
+  const base::Micros now = hooks_.now();
+  const MutexLock lock(mutex_);
+  for (const DatabaseId db : wanting_) {
+    const auto it = cells_.find(db);
+    if (it == cells_.end()) continue;
+    Cell& cell = it->second;
+    if (cell.lease || (cell.waiters.empty() && !cell.queued)) continue;
+    if (cell.asked_at != 0 && now - cell.asked_at < kAskAgain) continue;
+    cell.asked_at = now;
+    out.push_back(db);
+  }
+  return out;
+}
+
+bool Leases::granted(DatabaseId db, const vfs::Grant& grant, bool others_wait) {
+  Calls calls;
+  {
+    const MutexLock lock(mutex_);
+    const auto it = cells_.find(db);
+    if (it == cells_.end()) return false;
+    Cell& cell = it->second;
+    if (grant.lease <= cell.newest) return true;  // the same frame again
+    drop_lease(cell);
+    cell.term = grant.term;
+    cell.lease = cell.newest = grant.lease;
+    if (grant.apply_through.index > cell.last.index && !PLANTED_BUG("grant_of_old_state"))
+      cell.last = grant.apply_through;
+    cell.called_back = others_wait;
+    cell.since = hooks_.now();
+    cell.keep_until = cell.since + kTurn;  // whoever was told to come back finds it here
+    serve(db, cell, calls);
+  }
+  run(calls);
+  return true;
+}
+
+void Leases::drop_lease(Cell& cell) {
+  cell.lease = {};
+  cell.used = cell.proposed = cell.called_back = cell.queued = false;
+  cell.asked_at = 0;
+}
+
+void Leases::queued(DatabaseId db) {
+  Calls calls;
+  {
+    const MutexLock lock(mutex_);
+    const auto it = cells_.find(db);
+    if (it == cells_.end() || it->second.lease) return;
+    it->second.queued = true;
+    wanting_.insert(db);
+    refuse_waiters(it->second, busy_elsewhere(), calls);
+  }
+  run(calls);
+}
+
+bool Leases::call_back(DatabaseId db, base::LeaseId lease) {
+  Calls calls;
+  {
+    const MutexLock lock(mutex_);
+    const auto it = cells_.find(db);
+    if (it == cells_.end() || it->second.lease != lease) return false;
+    it->second.called_back = true;
+    serve(db, it->second, calls);
+  }
+  run(calls);
+  return true;
+}
+
+void Leases::lose(DatabaseId db, base::LeaseId lease) {
+  Calls calls;
+  {
+    const MutexLock lock(mutex_);
+    const auto it = cells_.find(db);
+    if (it == cells_.end() || it->second.lease != lease) return;
+    drop_lease(it->second);
+    serve(db, it->second, calls);
+  }
+  run(calls);
+}
+
+std::optional<base::LeaseId> Leases::review(DatabaseId db) {
+  Calls calls;
+  std::optional<base::LeaseId> back;
+  {
+    const MutexLock lock(mutex_);
+    const auto it = cells_.find(db);
+    if (it == cells_.end()) return std::nullopt;
+    Cell& cell = it->second;
+    if (!cell.lease || cell.used || cell.proposed || !cell.called_back) return std::nullopt;
+    if (hooks_.now() >= cell.keep_until) {
+      back = cell.lease;
+      drop_lease(cell);
+    }
+    serve(db, cell, calls);
+  }
+  run(calls);
+  return back;
+}
+
+void Leases::forsake(DatabaseId db) {
+  Calls calls;
+  {
+    const MutexLock lock(mutex_);
+    const auto it = cells_.find(db);
+    if (it == cells_.end() || !it->second.used || it->second.proposed) return;
+    it->second.used = false;
+    it->second.keep_until = 0;
+    serve(db, it->second, calls);
+  }
+  run(calls);
+}
+
+void Leases::lose_all() {
+  if (PLANTED_BUG("lease_outlives_term")) return;
+  const MutexLock lock(mutex_);
+  for (auto& [db, cell] : cells_) drop_lease(cell);
+}
+
+void Leases::expire(base::Micros now, const std::function<base::Error()>& no_leader) {
+  std::vector<Done> busy;
+  std::vector<Done> leaderless;
+  {
+    const MutexLock lock(mutex_);
+    for (auto each = wanting_.begin(); each != wanting_.end();) {
+      const auto it = cells_.find(*each);
+      if (it == cells_.end() || (it->second.waiters.empty() && !it->second.queued)) {
+        each = wanting_.erase(each);
+        continue;
+      }
+      ++each;
+      Cell& cell = it->second;
+      std::vector<Done>& late = cell.lease || cell.asked_at != 0 ? busy : leaderless;
+      std::deque<Waiter> kept;
+      for (Waiter& waiter : cell.waiters) {
+        if (waiter.deadline > now) {
+          kept.push_back(std::move(waiter));
+        } else {
+          late.push_back(std::move(waiter.done));
+        }
+      }
+      cell.waiters = std::move(kept);
+    }
+  }
+  for (const Done& done : busy) done(busy_elsewhere());
+  if (leaderless.empty()) return;
+  const base::Error error = no_leader();
+  for (const Done& done : leaderless) done(error);
+}
+
+void Leases::close(const base::Error& why) {
+  Calls calls;
+  {
+    const MutexLock lock(mutex_);
+    closed_ = why;
+    for (auto& [db, cell] : cells_) refuse_waiters(cell, why, calls);
+  }
+  run(calls);
+}
+
+}  // namespace node

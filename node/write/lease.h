@@ -1,0 +1,131 @@
+// Leases: the write leases that this node has, and which of its connections uses them (ARCHITECTURE 5.2).
+//
+// The leader gives a lease to a node, not to a connection (node/write/lease_desk.h). The node keeps it, and gives it to one connection after the other
+// without a message, until the leader calls it back because another node wants to write:
+//
+//   acquire ---> the node has it and it is free ---------------------------------> the connection writes ---> release
+//      |                                                                              ^                         |
+//      +------> the node does not have it: ask the leader ... granted() --------------+                        |
+//                                                                                                              v
+//                          call_back() by the leader, and the turn of this node is over ---> review() gives it back
+//
+// A lost lease does no harm: the log takes no transaction without a valid one, and none that was made on an old state (R6).
+// acquire(), release() and wanted() from any thread; the rest on the loop lane. Callbacks and hooks run outside the mutex.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/result.h"
+#include "vfs/gate.h"
+
+namespace node {
+
+class Leases {
+ public:
+  using Done = std::function<void(base::Result<vfs::Grant>)>;
+  struct Hooks {
+    std::function<base::Micros()> now;
+    // A connection waits for a lease that this node does not have: ask() is due. By the thread that will wait.
+    std::function<void(base::DatabaseId)> missing;
+    // review() is due at that time.
+    std::function<void(base::DatabaseId, base::Micros)> review_at;
+  };
+  // While other nodes wait, this one goes on writing for so long. Otherwise every transaction would cost two messages more.
+  static constexpr base::Micros kTurn = 10 * base::kMillisecond;
+  // Between two transactions of one application, during its turn.
+  static constexpr base::Micros kPause = base::kMillisecond;
+  // Who took the lease and committed nothing has probably read an old state (SQLITE_BUSY_SNAPSHOT) and tries again. So the lease stays for
+  // this time, but not again and again: a turn ends after kTurnMax.
+  static constexpr base::Micros kRetry = 50 * base::kMillisecond;
+  static constexpr base::Micros kTurnMax = 200 * base::kMillisecond;
+  static constexpr base::Micros kAskAgain = base::kSecond;
+
+  explicit Leases(Hooks hooks) : hooks_(std::move(hooks)) {}
+
+  // --- connections -----------------------------------------------------------------------------------------------------------
+  // If this node has the lease and it is free, `done` is called inside the call. kBusy: a transaction of another node is open; this node keeps its
+  // place in the leader's queue.
+  void acquire(base::DatabaseId db, base::Micros deadline, Done done);
+  // Once for every grant. A lease that has ended meanwhile is ignored. `committed`: whether something was.
+  void release(base::DatabaseId db, base::LeaseId lease, bool committed);
+  // Whether an open transaction of another node has the lease, so that acquire() is kBusy at once.
+  [[nodiscard]] bool is_elsewhere(base::DatabaseId db) const;
+  // Whether anybody, here or on another node, waits for the lease of this database.
+  [[nodiscard]] bool wanted(base::DatabaseId db) const;
+
+  // --- the log -------------------------------------------------------------------------------------------------------------------
+  void add(base::DatabaseId db, base::LogId last);
+  void remove(base::DatabaseId db);
+  void decided(base::DatabaseId db, base::LogId last);  // effective or void: `last` is the last effective one
+  // Whether this node has the lease.
+  [[nodiscard]] bool holds(base::DatabaseId db, base::Term term, base::LeaseId lease) const;
+  // A transaction is proposed under the lease. The lease stays until it is decided, since a grant names only decided transactions. False: the
+  // lease is not (or no longer) that of this node.
+  bool begin_proposal(base::DatabaseId db, base::Term term, base::LeaseId lease);
+  // It never came into the log.
+  void cancel_proposal(base::DatabaseId db);
+
+  // --- the leader ------------------------------------------------------------------------------------------------------------------
+  // Which leases to ask for: somebody waits, and the leader has not been asked, or has not answered for kAskAgain.
+  std::vector<base::DatabaseId> to_ask();
+  // False: the database is not here; give the lease back.
+  bool granted(base::DatabaseId db, const vfs::Grant& grant, bool others_wait);
+  // An open transaction elsewhere has it.
+  void queued(base::DatabaseId db);
+  // Another node wants it. False: this node does not have that lease.
+  bool call_back(base::DatabaseId db, base::LeaseId lease);
+  // The leader has told that this lease is not valid any more.
+  void lose(base::DatabaseId db, base::LeaseId lease);
+  // The lease to give back now, if any.
+  std::optional<base::LeaseId> review(base::DatabaseId db);
+  // The transaction that uses it can no longer commit, but its application has not ended it: others need not wait for that.
+  void forsake(base::DatabaseId db);
+  // There is another leader, or none, or the connection to it was lost: no lease is valid any more.
+  void lose_all();
+
+  // --- time and end ------------------------------------------------------------------------------------------------------------------
+  // Answers who has waited too long: kBusy, or `no_leader` when there was nobody to ask.
+  void expire(base::Micros now, const std::function<base::Error()>& no_leader);
+  // Everybody who waits, and who comes later, gets this answer.
+  void close(const base::Error& why);
+
+ private:
+  struct Waiter {
+    base::Micros deadline = 0;
+    Done done;
+  };
+  struct Cell {
+    base::Term term;        // of the lease
+    base::LeaseId lease;    // 0: this node does not have it
+    base::LeaseId newest;   // of all that it had; frames that name an older one are late
+    base::LogId last;       // the last effective transaction that is known here
+    bool used = false;      // by a connection
+    bool proposed = false;  // and not decided
+    bool called_back = false;
+    base::Micros since = 0;       // this node has the lease since then
+    base::Micros keep_until = 0;  // called back and free, it stays for so long
+    base::Micros asked_at = 0;    // the leader; 0: it does not know that this node wants the lease
+    bool queued = false;          // the leader has said that it takes a while
+    std::deque<Waiter> waiters;
+    [[nodiscard]] bool is_elsewhere() const { return queued && !lease; }
+  };
+  using Calls = std::vector<std::function<void()>>;
+  void serve(base::DatabaseId db, Cell& cell, Calls& calls) REQUIRES(mutex_);
+  void refuse_waiters(Cell& cell, const base::Error& why, Calls& calls) REQUIRES(mutex_);
+  void drop_lease(Cell& cell) REQUIRES(mutex_);
+
+  const Hooks hooks_;
+  mutable base::Mutex mutex_;
+  std::optional<base::Error> closed_ GUARDED_BY(mutex_);
+  std::map<base::DatabaseId, Cell> cells_ GUARDED_BY(mutex_);
+  std::set<base::DatabaseId> wanting_ GUARDED_BY(mutex_);  // all cells that have waiters or are queued, and others
+};
+
+}  // namespace node

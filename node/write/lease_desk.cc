@@ -1,0 +1,152 @@
+// The leader's leases.
+#include "node/write/lease_desk.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/planted_bug.h"
+
+namespace node {
+
+using base::DatabaseId;
+using base::Member;
+
+// Nobody else can commit before an open chain is decided (R15).
+void LeaseDesk::end_lease(DatabaseId db, Cell& cell) {
+  if (cell.chain && term_) hooks_.abort(db, *cell.chain, cell.lease);
+  cell.chain.reset();
+  cell.holder = {};
+}
+
+void LeaseDesk::grant_next(DatabaseId db, Cell& cell) {
+  if (!term_ || cell.queue.empty()) return;
+  if (cell.holder && !PLANTED_BUG("lease_given_to_two")) return;
+  if (cell.undecided > 0 && !PLANTED_BUG("given_on_undecided")) return;
+  cell.holder = cell.queue.front().member;
+  cell.queue.pop_front();
+  cell.lease = base::LeaseId{++last_lease_};
+  const bool others_wait = !cell.queue.empty();
+  cell.called_back_at = 0;
+  for (const Asker& asker : cell.queue) cell.called_back_at = std::max(cell.called_back_at, asker.since);
+  hooks_.grant(cell.holder, db, {term_, cell.lease, cell.last}, others_wait);
+}
+
+void LeaseDesk::activate(base::Term term) {
+  term_ = term;
+  if (std::exchange(served_last_, term) != term) {
+    last_lease_ = term.value << 32;  // later leases have higher numbers, also those of other leaders
+    for (auto& [db, cell] : cells_) cell.taken.clear();
+  }
+  for (auto& [db, cell] : cells_) grant_next(db, cell);
+}
+
+void LeaseDesk::deactivate() {
+  term_ = {};
+  for (auto& [db, cell] : cells_) {
+    auto taken = std::move(cell.taken);  // it is in the log of this term
+    cell = Cell{.last = cell.last};
+    cell.taken = std::move(taken);
+  }
+}
+
+void LeaseDesk::ask(DatabaseId db, Member member, base::Micros now) {
+  const auto it = cells_.find(db);
+  if (it == cells_.end()) return;
+  Cell& cell = it->second;
+  // A node that asks for what it has has lost the grant on the way.
+  if (cell.holder == member) end_lease(db, cell);
+  const auto known =
+      std::find_if(cell.queue.begin(), cell.queue.end(), [&](const Asker& asker) { return asker.member == member; });
+  if (known == cell.queue.end()) {
+    cell.queue.push_back({member, now});
+  } else {
+    known->told = false;
+  }
+  if (cell.holder && cell.called_back_at == 0) {
+    cell.called_back_at = now;
+    hooks_.call_back(cell.holder, db, cell.lease);
+  }
+  grant_next(db, cell);
+}
+
+void LeaseDesk::give_back(DatabaseId db, Member member, base::LeaseId lease) {
+  const auto it = cells_.find(db);
+  if (it == cells_.end() || it->second.holder != member || it->second.lease != lease) return;
+  end_lease(db, it->second);
+  grant_next(db, it->second);
+}
+
+void LeaseDesk::gone(Member member) {
+  for (auto& [db, cell] : cells_) {
+    std::erase_if(cell.queue, [&](const Asker& asker) { return asker.member == member; });
+    if (cell.holder == member) end_lease(db, cell);
+    grant_next(db, cell);
+  }
+}
+
+// The holder is not told again. If it has missed the call, the refusal of its next proposal tells it.
+void LeaseDesk::silent(Member member) {
+  for (auto& [db, cell] : cells_) {
+    if (cell.holder != member || cell.queue.empty()) continue;
+    end_lease(db, cell);
+    grant_next(db, cell);
+  }
+}
+
+bool LeaseDesk::holds(DatabaseId db, Member member, base::LeaseId lease) const {
+  const auto it = cells_.find(db);
+  return it != cells_.end() && it->second.holder == member && it->second.lease == lease;
+}
+
+bool LeaseDesk::take_part(DatabaseId db, Member member, base::LeaseId lease, const base::Origin& origin, bool aborts) {
+  if (!term_ || !holds(db, member, lease)) return false;
+  Cell& cell = cells_.at(db);
+  if (aborts) {
+    cell.chain.reset();
+  } else {
+    cell.chain = origin;
+  }
+  return true;
+}
+
+LeaseDesk::Take LeaseDesk::take(DatabaseId db, Member member, base::LeaseId lease, const base::Origin& origin) {
+  const auto it = cells_.find(db);
+  if (it == cells_.end()) return Take::kEnded;
+  Cell& cell = it->second;
+  const auto known = cell.taken.find(origin.incarnation);
+  if (PLANTED_BUG("repeat_is_refused") && (cell.holder != member || cell.lease != lease)) return Take::kEnded;
+  if (known != cell.taken.end() && origin <= known->second) return Take::kRepeat;
+  if ((!term_ || cell.holder != member || cell.lease != lease) && !PLANTED_BUG("lease_ignored")) return Take::kEnded;
+  cell.taken[origin.incarnation] = origin;
+  cell.chain.reset();
+  ++cell.undecided;
+  return Take::kNew;
+}
+
+void LeaseDesk::taken_is_decided(DatabaseId db) {
+  const auto it = cells_.find(db);
+  if (it == cells_.end() || it->second.undecided == 0) return;
+  --it->second.undecided;
+  grant_next(db, it->second);
+}
+
+void LeaseDesk::decided(DatabaseId db, base::LogId last, bool taken) {
+  if (const auto it = cells_.find(db); it != cells_.end()) it->second.last = last;
+  if (taken) taken_is_decided(db);
+}
+
+void LeaseDesk::tick(base::Micros now) {
+  for (auto& [db, cell] : cells_) {
+    if (!cell.holder || cell.queue.empty()) continue;
+    for (Asker& asker : cell.queue) {
+      if (asker.told || now - asker.since < kQueuedAfter) continue;
+      asker.told = true;
+      hooks_.queued(asker.member, db);
+    }
+    if (now - cell.called_back_at < kCallAgain) continue;
+    cell.called_back_at = now;
+    hooks_.call_back(cell.holder, db, cell.lease);
+  }
+}
+
+}  // namespace node

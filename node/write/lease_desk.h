@@ -1,0 +1,95 @@
+// LeaseDesk: the leader gives the write lease of each database to one node at a time, in the order of asking (ARCHITECTURE 5.2). The node
+// passes it on between its own connections (node/write/lease.h) until it is called back. Volatile state of one term.
+//
+// Next to each lease stands which proposals of the other nodes came with it: a frame that comes twice is taken once (R7).
+// Pure: the hooks send. Loop lane.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <optional>
+
+#include "base/ids.h"
+#include "vfs/gate.h"
+
+namespace node {
+
+class LeaseDesk {
+ public:
+  struct Hooks {
+    std::function<void(base::Member, base::DatabaseId, const vfs::Grant&, bool others_wait)> grant;
+    std::function<void(base::Member, base::DatabaseId, base::LeaseId)> call_back;
+    // The chain of parts of a holder that is gone will not go on.
+    std::function<void(base::DatabaseId, const base::Origin&, base::LeaseId)> abort;
+    // Its turn will not come soon: an open transaction has the lease.
+    std::function<void(base::Member, base::DatabaseId)> queued;
+  };
+  // An open transaction that keeps a node waiting for longer than this is worth an answer, so that its application can decide.
+  static constexpr base::Micros kQueuedAfter = 100 * base::kMillisecond;
+  static constexpr base::Micros kCallAgain = base::kSecond;
+
+  explicit LeaseDesk(Hooks hooks) : hooks_(std::move(hooks)) {}
+
+  // This node leads `term` and knows the last transaction of every database. Who has asked before is served now. It may be the same term
+  // again, after a hand-over that failed.
+  void activate(base::Term term);
+  void deactivate();
+  [[nodiscard]] bool active() const { return static_cast<bool>(term_); }
+  // `last`: its last effective transaction.
+  void add(base::DatabaseId db, base::LogId last) { cells_[db].last = last; }
+  void remove(base::DatabaseId db) { cells_.erase(db); }
+
+  void ask(base::DatabaseId db, base::Member member, base::Micros now);
+  void give_back(base::DatabaseId db, base::Member member, base::LeaseId lease);
+  // Not connected any more: its leases are free.
+  void gone(base::Member member);
+  // Still connected, but it does not answer: those of its leases end that were called back.
+  void silent(base::Member member);
+
+  enum class Take : std::uint8_t {
+    kNew,     // to be proposed; the lease is not given on until it is decided
+    kRepeat,  // it was taken before: the log decides
+    kEnded,   // the lease is not valid any more, and it was never taken
+  };
+  // A part of a large transaction, or the end of its chain. False: the lease is not valid any more.
+  bool take_part(base::DatabaseId db, base::Member member, base::LeaseId lease, const base::Origin& origin,
+                 bool aborts);
+  [[nodiscard]] bool holds(base::DatabaseId db, base::Member member, base::LeaseId lease) const;
+  // A transaction of another node.
+  Take take(base::DatabaseId db, base::Member member, base::LeaseId lease, const base::Origin& origin);
+  // It did not come into the log after all.
+  void cancel(base::DatabaseId db) { taken_is_decided(db); }
+  // A transaction, effective or void; `last` is the last effective one. `taken`: it came by take().
+  void decided(base::DatabaseId db, base::LogId last, bool taken);
+  void tick(base::Micros now);
+
+ private:
+  struct Asker {
+    base::Member member;
+    base::Micros since = 0;
+    bool told = false;  // queued
+  };
+  struct Cell {
+    base::LogId last;
+    base::Member holder;
+    base::LeaseId lease;
+    base::Micros called_back_at = 0;
+    int undecided = 0;  // taken and not decided here. The holder may know the decision first, and go on.
+    std::optional<base::Origin> chain;  // its parts are in the log, and its final entry is not
+    std::deque<Asker> queue;
+    std::map<base::Incarnation, base::Origin> taken;  // the latest of each node, in this term
+  };
+  void end_lease(base::DatabaseId db, Cell& cell);
+  void grant_next(base::DatabaseId db, Cell& cell);
+  void taken_is_decided(base::DatabaseId db);
+
+  const Hooks hooks_;
+  base::Term term_;         // 0: not active
+  base::Term served_last_;  // last_lease_ and Cell::taken are of this term
+  std::uint64_t last_lease_ = 0;
+  std::map<base::DatabaseId, Cell> cells_;
+};
+
+}  // namespace node

@@ -1,0 +1,78 @@
+// LeaseExchange: how connections of every node come to write (ARCHITECTURE 5.2): it gets the write leases that this node wants from the leader, sends
+// the leader the transactions that were made here, and, while this node leads, serves the others. Loop lane.
+//
+//   this node                                      the leader
+//   Leases::missing   -- ask -------------------->  LeaseDesk
+//   Leases::granted   <- grant, with the last transaction --
+//   propose()         -- the transaction --------->  into the log; its outcome comes with the log (R7)
+//   Leases::review    -- give back -------------->  LeaseDesk   (after "call back", because another node waits)
+//
+// The leader's own connections take the same way, without frames.
+#pragma once
+
+#include <map>
+#include <optional>
+
+#include "node/apply/databases.h"
+#include "node/cluster/peers.h"
+#include "node/forward/statements.h"
+#include "node/write/lease_desk.h"
+#include "node/write/lease_frames.h"
+
+namespace node {
+
+class LeaseExchange {
+ public:
+  LeaseExchange(Site& site, Driver& driver, Peers& peers, Databases& databases, Statements& statements);
+
+  // --- connections of this node ---
+  // They wait for leases that this node does not have.
+  void ask();
+  // A lease may be due to be given back.
+  void review(base::DatabaseId db);
+  // A transaction that was made here, or a part of it.
+  void propose(Proposal proposal);
+
+  // --- other nodes ---
+  void on_word(const Peer& from, const Frame& frame);
+  void on_proposal(const Peer& from, const Frame& frame);
+  void on_refusal(const Peer& from, const Frame& frame);
+  void peer_down(base::Member peer) { desk_.gone(peer); }
+
+  // Another leader or term, or the connection to the leader was lost or is back: all leases have ended.
+  void leader_changed();
+  // The committed entries, in order.
+  void decided(const Decision& decision);
+  void tick();
+
+ private:
+  // On its way to the leader, until its outcome is known.
+  struct Sent {
+    Proposal proposal;
+    bool gone = false;    // it has left
+    base::Micros at = 0;  // then
+  };
+  LeaseDesk::Hooks desk_hooks();
+  void serve();
+  void look_for_silent_holders();
+  void tell(base::Member member, const LeaseWord& word);
+  void take_word(base::Member from, const LeaseWord& word);
+  void send();
+  // The outcome of a transaction that was sent stays unknown here.
+  void give_up(base::DatabaseId db, base::LeaseId lease);
+  void refuse(base::Member to, const Proposal& proposal, bool lease_ended, const base::Error& why);
+
+  Site& site_;
+  Driver& driver_;
+  Peers& peers_;
+  Databases& databases_;
+  Statements& statements_;
+  LeaseDesk desk_;
+  std::optional<Forwards::Target> leader_;  // whose leases are valid here
+  base::Index serves_after_;  // while this node leads: the first lease waits for the decision of this entry
+  std::map<base::NodeId, base::Micros> inactive_since_;  // while this node leads: the members that Raft misses
+  std::map<Origins::Key, Sent> sent_;
+  bool sending_ = false;  // again, when the connection takes more
+};
+
+}  // namespace node

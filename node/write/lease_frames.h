@@ -1,0 +1,49 @@
+// What nodes say to each other about write leases, and the transactions that a node sends to the leader. docs/FORMATS.md, "Leases", draws the bytes.
+// Value types, any thread.
+#pragma once
+
+#include <cstdint>
+
+#include "base/bytes.h"
+#include "base/ids.h"
+#include "base/result.h"
+#include "node/write/proposal.h"
+
+namespace node {
+
+struct LeaseWord {
+  enum class Kind : std::uint8_t {
+    kAsk = 1,       // to the leader: a connection here wants to write
+    kGrant = 2,     // by the leader: `lease` is yours; `last` is the last transaction
+    kQueued = 3,    // by the leader: an open transaction has it
+    kCallBack = 4,  // by the leader: another node wants it
+    kGiveBack = 5,  // to the leader
+  };
+  Kind kind = Kind::kAsk;
+  base::Term term;
+  base::DatabaseId db;
+  base::LeaseId lease;
+  base::LogId last;
+  bool others_wait = false;
+};
+base::Bytes encode(const LeaseWord& word);
+base::Result<LeaseWord> decode_lease_word(base::ByteView body);  // kProtocol; hostile input (R18)
+
+// An entry of a transaction for the leader's log (node/write/proposal.h). Without deadline and callback.
+base::Bytes encode(const Proposal& proposal);
+base::Result<Proposal> decode_proposal(base::ByteView body);
+
+// The leader of `term` did not take it and never will. When only its lease has ended, it can be proposed anew under another one.
+struct ProposalRefusal {
+  base::Term term;
+  base::Origin origin;
+  std::uint32_t part = 0;  // Origins::Key
+  base::DatabaseId db;
+  base::LeaseId lease;
+  bool lease_ended = false;
+  base::Error error;
+};
+base::Bytes encode(const ProposalRefusal& refusal);
+base::Result<ProposalRefusal> decode_proposal_refusal(base::ByteView body);
+
+}  // namespace node

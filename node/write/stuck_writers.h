@@ -1,0 +1,35 @@
+// StuckWriters: local transactions that keep others from writing (ARCHITECTURE 5.2, R4). Loop lane.
+//
+// A write transaction of the application that is older than transaction_timeout_ms while somebody waits is doomed: it can no longer
+// commit. WRITER is still its own until the application ends it, which may be never: so a leader with a doomed transaction hands leadership
+// over, and the database can be written elsewhere. A follower only gives the lease back. The same for a statement of the executor that nobody
+// can interrupt (Execution::Blocked).
+#pragma once
+
+#include "node/apply/databases.h"
+#include "node/driver.h"
+#include "node/forward/statements.h"
+#include "node/site.h"
+
+namespace node {
+
+class StuckWriters {
+ public:
+  StuckWriters(Site& site, Driver& driver, Databases& databases, const Statements& statements)
+      : site_(site), driver_(driver), databases_(databases), statements_(statements) {}
+  void tick();
+
+ private:
+  void hand_over();
+
+  Site& site_;
+  Driver& driver_;
+  Databases& databases_;
+  const Statements& statements_;
+  // Of the last time that leadership was handed over for this reason.
+  base::Member to_;
+  base::Micros pause_ = 0;
+  base::Micros next_ = 0;  // not before
+};
+
+}  // namespace node
