@@ -13,7 +13,7 @@
 #include "cli/command.h"
 #include "cli/host.h"
 #include "exec/request.h"
-#include "exec/sql_outline.h"
+#include "exec/sandbox/sql_outline.h"
 #include "ext/call.h"
 
 namespace cli {

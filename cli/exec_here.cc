@@ -9,7 +9,7 @@
 #include "cli/host.h"
 #include "exec/json.h"
 #include "exec/rows.h"
-#include "exec/sandbox.h"
+#include "exec/sandbox/sandbox.h"
 
 namespace cli {
 namespace {

@@ -1,4 +1,4 @@
-// run-requests: the process in which a node runs statements that a leader may have died of (exec/jail.h). Nobody else calls it, so it is not in
+// run-requests: the process in which a node runs statements that a leader may have died of (exec/jail/jail.h). Nobody else calls it, so it is not in
 // the table of commands.
 #include <malloc.h>
 #include <sys/resource.h>

@@ -1,4 +1,7 @@
 hql_library(exec
-  SOURCES confine.cc connection.cc copy.cc damage.cc executor.cc jail.cc jail_frames.cc jail_process.cc jailed.cc json.cc kv_file.cc leftovers.cc migrate.cc request.cc results.cc rows.cc sandbox.cc
-          scratch.cc sql_outline.cc statements.cc submit.cc text_functions.cc transaction.cc
+  SOURCES
+    connection.cc copy.cc damage.cc executor.cc joined_list.cc joining.cc json.cc kv_file.cc migrate.cc request.cc results.cc rows.cc scratch.cc
+    statements.cc submit.cc transaction.cc
+    jail/jail.cc jail/jail_frames.cc jail/jail_process.cc jail/jailed.cc
+    sandbox/confine.cc sandbox/leftovers.cc sandbox/sandbox.cc sandbox/sql_outline.cc sandbox/text_functions.cc
   DEPS base pages cache vfs node LIBS PkgConfig::SSL)

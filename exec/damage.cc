@@ -6,7 +6,7 @@
 namespace exec {
 
 base::Result<std::string> find_damage(sqlite3* db, Check check) {
-  // A CHECK may call any function (exec/confine.h), and a row that fails one is no damage of the file.
+  // A CHECK may call any function (exec/sandbox/confine.h), and a row that fails one is no damage of the file.
   sqlite3_exec(db, "PRAGMA ignore_check_constraints = ON", nullptr, nullptr, nullptr);
   // The quick check does not look at the order of indexes. So any collation can stand for one that only the application has.
   if (check == Check::kQuick)

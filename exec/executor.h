@@ -35,14 +35,14 @@ struct ExecutorParams {
   base::NodeId node;
   std::uint32_t statement_timeout_ms = 30'000;
   base::ThreadLane::FailureHandler on_failure;  // of the executors' lanes
-  // Makes the commit of the open transaction depend on a lock (ext/joining.h).
+  // Makes the commit of the open transaction depend on a lock (exec/joining.h).
   std::function<base::Status(sqlite3*, const std::string& key, std::uint64_t token)> fence;
   // For requests with an idempotency key (ext/answers.h): what was answered to it before, and to keep the answer in the open transaction.
   std::function<std::optional<base::Bytes>(const std::string& key)> find_answer;
   std::function<base::Status(sqlite3*, const std::string& key, base::Bytes answer)> keep_answer;
-  // Is told of every stage before it begins. Executor lane. For exec/jailed.h.
+  // Is told of every stage before it begins. Executor lane. For exec/jail/jailed.h.
   std::function<void(const Progress&)> progress;
-  // For requests that a leader may have died of (exec/jail.h).
+  // For requests that a leader may have died of (exec/jail/jail.h).
   std::string program;                           // `hiqlite`; empty: there is none
   std::string data_dir;                          // of the node
   std::function<void(const std::string&)> tell;  // an event of the node, for people

@@ -48,7 +48,7 @@ struct Request {
   std::optional<cache::Fence> fence;
   // Not empty: a request with this key that was applied to this database within the last hour is answered again, and not applied.
   std::string once;
-  bool own_database = false;  // the statements see nothing of what all databases share (exec/confine.h)
+  bool own_database = false;  // the statements see nothing of what all databases share (exec/sandbox/confine.h)
   ColumnNames column_names = ColumnNames::kPlain;  // for kEach and kAll
 };
 

@@ -7,7 +7,7 @@
 #include "base/os/posix_env.h"
 #include "exec/json.h"
 #include "exec/rows.h"
-#include "exec/sql_outline.h"
+#include "exec/sandbox/sql_outline.h"
 #include "vfs/shim.h"
 
 namespace exec {

@@ -12,10 +12,10 @@
 
 #include "base/result.h"
 #include "base/text/json_writer.h"
-#include "exec/leftovers.h"
 #include "exec/request.h"
 #include "exec/results.h"
-#include "exec/sandbox.h"
+#include "exec/sandbox/leftovers.h"
+#include "exec/sandbox/sandbox.h"
 #include "exec/transaction.h"
 
 namespace exec {

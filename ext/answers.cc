@@ -8,8 +8,8 @@
 
 #include "base/os/posix_env.h"
 #include "cache/answers.h"
+#include "exec/joining.h"
 #include "ext/ask.h"
-#include "ext/joining.h"
 
 namespace ext {
 namespace {

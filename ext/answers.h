@@ -24,7 +24,7 @@ std::string key_of_call(std::uint32_t timeout_ms);
 std::optional<base::Bytes> find_answer(node::Node& node, const std::string& key);
 // The same in a process that is attached to the node of this data directory.
 std::optional<base::Bytes> find_answer(const std::string& data_dir, const std::string& key);
-// Adds the answer to the open transaction of `db`. kFull: too many are kept; and the errors of join() (ext/joining.h).
+// Adds the answer to the open transaction of `db`. kFull: too many are kept; and the errors of join() (exec/joining.h).
 base::Status keep_answer(node::Node& node, sqlite3* db, const std::string& key, base::Bytes answer);
 // Whether there is room for it is not looked at.
 base::Status keep_answer(sqlite3* db, const std::string& key, base::Bytes answer);

@@ -1,11 +1,11 @@
 // hql_cache_* and hql_counter_* (docs/SQL.md). What reads looks into the memory of this process; what changes something goes through the log,
-// or joins the open write transaction (ext/joining.h).
+// or joins the open write transaction (exec/joining.h).
 #include <optional>
 
 #include "base/os/posix_env.h"
 #include "cache/answers.h"
+#include "exec/joining.h"
 #include "ext/caller.h"
-#include "ext/joining.h"
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
 

@@ -6,9 +6,9 @@
 #include <memory>
 #include <string>
 
-#include "exec/confine.h"
+#include "exec/joining.h"
+#include "exec/sandbox/confine.h"
 #include "ext/caller.h"
-#include "ext/joining.h"
 #include "ext/sql_function.h"
 
 namespace ext {

@@ -1,6 +1,6 @@
 // hql_listen, hql_notify and hql_poll (docs/SQL.md). A connection hears of the topics that it listens to itself (ext/caller.h).
+#include "exec/joining.h"
 #include "ext/caller.h"
-#include "ext/joining.h"
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
 #include "vfs/shim/interrupt.h"

@@ -5,11 +5,11 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text/json.h"
-#include "exec/jailed.h"
+#include "exec/jail/jailed.h"
+#include "exec/joining.h"
 #include "ext/answers.h"
 #include "ext/explain_writes.h"
 #include "ext/failed_commands.h"
-#include "ext/joining.h"
 #include "ext/lifecycle.h"
 #include "ext/query_connections.h"
 #include "ext/runtime.h"
@@ -259,7 +259,7 @@ void fn_compact(sqlite3_context* context, int count, sqlite3_value** values) noe
 
 // hql_remote('https://host1:8200,host2:8200'[, options]): this process has no node and no files, and uses nodes of other hosts (ext/remote.h).
 // hql_remote('unix:<data_dir>'[, '{"explain_writes":true}']): this process has no node of its own and uses the one that owns the data dir.
-// With {"run_requests":true}, of `hiqlite run-requests`, it is the process of exec/jailed.h until its end.
+// With {"run_requests":true}, of `hiqlite run-requests`, it is the process of exec/jail/jailed.h until its end.
 void fn_remote(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
   guarded(context, [&]() -> Status {
     const Arguments arguments("hql_remote", count, values);

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "base/result.h"
-#include "exec/sandbox.h"
+#include "exec/sandbox/sandbox.h"
 
 namespace ext {
 

@@ -4,13 +4,13 @@
 #include <optional>
 
 #include "base/text/json.h"
+#include "exec/joining.h"
 #include "exec/json.h"
 #include "exec/request.h"
-#include "exec/sql_outline.h"
+#include "exec/sandbox/sql_outline.h"
 #include "ext/answers.h"
 #include "ext/caller.h"
 #include "ext/failed_commands.h"
-#include "ext/joining.h"
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
 #include "vfs/shim.h"

@@ -13,8 +13,8 @@
 #include "base/os/posix_env.h"
 #include "base/sqlite_handle.h"
 #include "base/text/json.h"
-#include "exec/confine.h"
 #include "exec/damage.h"
+#include "exec/sandbox/confine.h"
 
 namespace http {
 namespace {

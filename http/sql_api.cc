@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "base/release.h"
-#include "exec/sql_outline.h"
+#include "exec/sandbox/sql_outline.h"
 #include "exec/submit.h"
 #include "http/caller.h"
 #include "http/reply.h"

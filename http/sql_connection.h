@@ -12,7 +12,7 @@
 #include "base/result.h"
 #include "exec/request.h"
 #include "exec/results.h"
-#include "exec/sandbox.h"
+#include "exec/sandbox/sandbox.h"
 #include "http/sql_options.h"
 #include "http/sql_output.h"
 #include "http/sql_watch.h"

@@ -29,7 +29,7 @@ struct SqlOptions {
   // As the login says, not the client.
   base::Micros time_max = 0;  // for all statements together; 0: no limit
   std::string user;           // who asks
-  bool own_database = false;  // they see nothing of what belongs to all databases (exec/confine.h)
+  bool own_database = false;  // they see nothing of what belongs to all databases (exec/sandbox/confine.h)
 };
 
 // `learner`: this node does not vote; "auto" reads its own data then, as in rqlite. kArgument: names the parameter.

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "exec/sql_outline.h"
+#include "exec/sandbox/sql_outline.h"
 
 namespace http {
 namespace {

@@ -11,7 +11,7 @@
 
 #include "base/mutex.h"
 #include "base/sqlite.h"
-#include "exec/overrun.h"
+#include "exec/sandbox/overrun.h"
 #include "http/request.h"
 #include "node/node.h"
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/release.h"
-#include "exec/sql_outline.h"
+#include "exec/sandbox/sql_outline.h"
 #include "exec/submit.h"
 #include "http/caller.h"
 #include "http/hrana/requests.h"

@@ -2,7 +2,7 @@
 #include "http/hrana/single_write.h"
 
 #include "exec/request.h"
-#include "exec/sql_outline.h"
+#include "exec/sandbox/sql_outline.h"
 #include "http/hrana/results.h"
 
 namespace http::hrana {

@@ -7,7 +7,7 @@
 #include "base/sqlite_handle.h"
 #include "exec/connection.h"
 #include "exec/rows.h"
-#include "exec/sql_outline.h"
+#include "exec/sandbox/sql_outline.h"
 #include "vfs/shim.h"
 
 namespace http::hrana {

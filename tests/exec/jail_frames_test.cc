@@ -1,5 +1,5 @@
 // What a node and its jail say to each other comes back as it was, and damaged bytes are refused: the process may be at the mercy of a statement.
-#include "exec/jail_frames.h"
+#include "exec/jail/jail_frames.h"
 
 #include <gtest/gtest.h>
 

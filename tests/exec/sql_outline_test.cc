@@ -1,5 +1,5 @@
 // What is said of SQL without compiling it.
-#include "exec/sql_outline.h"
+#include "exec/sandbox/sql_outline.h"
 
 #include <gtest/gtest.h>
 

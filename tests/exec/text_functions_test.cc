@@ -1,5 +1,5 @@
-// Our instr(), replace() and trim() beside SQLite's own (exec/text_functions.h): the same results for any values, and an end.
-#include "exec/text_functions.h"
+// Our instr(), replace() and trim() beside SQLite's own (exec/sandbox/text_functions.h): the same results for any values, and an end.
+#include "exec/sandbox/text_functions.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
-// The list of what a transaction carries (ext/joined_list.h), with the savepoints that SQLite reports.
-#include "ext/joined_list.h"
+// The list of what a transaction carries (exec/joined_list.h), with the savepoints that SQLite reports.
+#include "exec/joined_list.h"
 
 #include <gtest/gtest.h>
 

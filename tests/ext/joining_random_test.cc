@@ -1,4 +1,4 @@
-// Random transactions with savepoints, failed statements, triggers and RETURNING: the log entries carry what a plain model says (ext/joining.h).
+// Random transactions with savepoints, failed statements, triggers and RETURNING: the log entries carry what a plain model says (exec/joining.h).
 #include <cstdlib>
 #include <numeric>
 #include <random>

@@ -1,4 +1,4 @@
-// Changes of the shared state inside a transaction (ext/joining.h): what the log entry carries is what the transaction did and did not undo.
+// Changes of the shared state inside a transaction (exec/joining.h): what the log entry carries is what the transaction did and did not undo.
 // Runs with the oldest and the newest SQLite as well (tests/vfs/other_sqlite.py).
 #include "tests/ext/joining_world.h"
 

@@ -1,4 +1,4 @@
-// What the tests of ext/joining.h share: real SQLite over a node without a log (tests/vfs/shim_world.h), SQL functions that join, and what each
+// What the tests of exec/joining.h share: real SQLite over a node without a log (tests/vfs/shim_world.h), SQL functions that join, and what each
 // log entry carries.
 #pragma once
 
@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "cache/joined.h"
-#include "ext/joining.h"
+#include "exec/joining.h"
 #include "ext/sql_function.h"
 #include "tests/vfs/shim_world.h"
 

@@ -37,7 +37,7 @@ fuzz_code(node SOURCES config/config.cc config/config_file.cc config/config_keys
           DEPS cache raft wal pages base)
 fuzz_code(cache SOURCES caches.cc command.cc counters.cc locks.cc removals.cc saved.cc state.cc table.cc topics.cc DEPS base LIBS PkgConfig::ZSTD)
 fuzz_code(kv SOURCES clock.cc comparison.cc core.cc message.cc placement.cc requests.cc store.cc DEPS base)
-fuzz_code(exec APART SOURCES json.cc request.cc results.cc sql_outline.cc DEPS base)
+fuzz_code(exec APART SOURCES json.cc request.cc results.cc sandbox/sql_outline.cc DEPS base)
 fuzz_code(http SOURCES sql_body.cc users.cc hrana/body.cc DEPS exec)
 fuzz_code(backup SOURCES s3_credential_source.cc s3_range.cc s3_xml.cc DEPS base)
 fuzz_code(tests/wal SOURCES disk_env.cc DEPS base)

@@ -1,10 +1,10 @@
-// Fuzz target: the SQL tokenizer (exec/sql_outline.h). A leading comment changes no answer, and transaction control is
+// Fuzz target: the SQL tokenizer (exec/sandbox/sql_outline.h). A leading comment changes no answer, and transaction control is
 // found in the first statement and behind another one.
 //
 // input: SQL text
 #include <string>
 
-#include "exec/sql_outline.h"
+#include "exec/sandbox/sql_outline.h"
 #include "tests/fuzz/fuzz.h"
 
 void fuzz::run(base::ByteView input) {

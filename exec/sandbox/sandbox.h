@@ -1,5 +1,5 @@
 // Sandbox: the connection on which SQL of users is compiled and run, whichever way it came: hql_execute(), hql_query(), the command line or
-// an HTTP API. It has the authorizer (exec/confine.h), the limits and the deadline, and it tells the errors. They apply inside next(),
+// an HTTP API. It has the authorizer (exec/sandbox/confine.h), the limits and the deadline, and it tells the errors. They apply inside next(),
 // prepare() and step() only: the owner's own SQL on db() is not confined. One thread at a time.
 #pragma once
 
@@ -10,7 +10,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/sqlite_handle.h"
-#include "exec/confine.h"
+#include "exec/sandbox/confine.h"
 
 namespace exec {
 
@@ -32,7 +32,7 @@ class Sandbox {
   // What an owner adds. Both functions may be empty.
   struct Policy {
     Confined how;
-    // `refused` has the reason of exec/confine.h, and may be changed. If it is empty then, the result counts: SQLITE_OK or SQLITE_IGNORE.
+    // `refused` has the reason of exec/sandbox/confine.h, and may be changed. If it is empty then, the result counts: SQLITE_OK or SQLITE_IGNORE.
     std::function<int(const Action&, std::string& refused)> authorize = {};
     // Asked while a statement runs, beside the deadline. An error ends the statement, and is its error.
     std::function<base::Status()> may_go_on = {};

@@ -1,5 +1,5 @@
 // See text_functions.h. The odd cases are SQLite's (func.c): a text may have any bytes, and a character is what SQLite takes for one.
-#include "exec/text_functions.h"
+#include "exec/sandbox/text_functions.h"
 
 #include <cstdint>
 #include <cstring>

@@ -1,5 +1,5 @@
 // See sql_outline.h.
-#include "exec/sql_outline.h"
+#include "exec/sandbox/sql_outline.h"
 
 #include <algorithm>
 #include <cstdint>

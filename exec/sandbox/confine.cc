@@ -1,10 +1,10 @@
 // See confine.h.
-#include "exec/confine.h"
+#include "exec/sandbox/confine.h"
 
 #include <span>
 #include <utility>
 
-#include "exec/sql_outline.h"
+#include "exec/sandbox/sql_outline.h"
 
 namespace exec {
 namespace {
@@ -32,7 +32,7 @@ constexpr const char* kPragmasOfStreams[] = {
 // Pragmas whose setting would apply to a new database or to a later VACUUM.
 constexpr const char* kFixed[] = {"page_size", "encoding"};
 
-// What these do is part of the transaction (ext/joining.h). So it is gone when the batch runs again.
+// What these do is part of the transaction (exec/joining.h). So it is gone when the batch runs again.
 constexpr const char* kJoining[] = {"hql_cache_put",   "hql_cache_del",   "hql_cache_expire", "hql_cache_clear",
                                     "hql_counter_add", "hql_counter_set", "hql_counter_del",  "hql_notify"};
 // These look into the memory of the node, and leave nothing.

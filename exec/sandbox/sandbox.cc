@@ -1,15 +1,15 @@
 // See sandbox.h.
-#include "exec/sandbox.h"
+#include "exec/sandbox/sandbox.h"
 
 #include <string_view>
 #include <utility>
 
 #include "base/os/posix_env.h"
 #include "base/text/json_writer.h"
-#include "exec/leftovers.h"
 #include "exec/rows.h"
-#include "exec/sql_outline.h"
-#include "exec/text_functions.h"
+#include "exec/sandbox/leftovers.h"
+#include "exec/sandbox/sql_outline.h"
+#include "exec/sandbox/text_functions.h"
 #include "vfs/boundary.h"
 #include "vfs/shim.h"
 

@@ -1,4 +1,4 @@
-// The hidden virtual table behind ext/joining.h. SQLite tells a virtual table everything that happens to a transaction:
+// The hidden virtual table behind exec/joining.h. SQLite tells a virtual table everything that happens to a transaction:
 //
 //   join()               INSERT INTO the table: takes WRITER, and xUpdate adds to the list
 //   savepoints           xSavepoint, xRelease, xRollbackTo; also for statements that are undone
@@ -6,14 +6,14 @@
 //   afterwards           xCommit or xRollback: the list is forgotten
 //
 // docs/SQLITE-NOTES.md, "A virtual table that hears of commits", has what was found out by experiment.
-#include "ext/joining.h"
+#include "exec/joining.h"
 
 #include <cstring>
 #include <new>
 #include <utility>
 #include <variant>
 
-#include "ext/joined_list.h"
+#include "exec/joined_list.h"
 #include "pages/tx.h"
 #include "vfs/boundary.h"
 #include "vfs/shim.h"

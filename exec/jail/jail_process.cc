@@ -1,5 +1,5 @@
 // See jail_process.h. A fork of the host may have copies of our ends of the pipes. So the end of a process is learnt from the process itself.
-#include "exec/jail_process.h"
+#include "exec/jail/jail_process.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -15,7 +15,7 @@
 
 #include "base/os/posix_env.h"
 #include "base/os/spawn.h"
-#include "exec/jailed.h"
+#include "exec/jail/jailed.h"
 
 namespace exec {
 namespace {

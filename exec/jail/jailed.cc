@@ -1,5 +1,5 @@
 // See jailed.h. The main thread waits for the end of the node, while a lane runs the batch.
-#include "exec/jailed.h"
+#include "exec/jail/jailed.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "base/lane.h"
-#include "exec/jail_frames.h"
+#include "exec/jail/jail_frames.h"
 
 namespace exec {
 namespace {

@@ -1,5 +1,5 @@
 // See leftovers.h.
-#include "exec/leftovers.h"
+#include "exec/sandbox/leftovers.h"
 
 #include <memory>
 #include <string>

@@ -12,7 +12,7 @@
 
 #include "base/check.h"
 #include "base/ids.h"
-#include "exec/sql_outline.h"
+#include "exec/sandbox/sql_outline.h"
 #include "node/forward/executor.h"
 
 namespace exec {

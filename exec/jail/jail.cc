@@ -1,6 +1,6 @@
 // See jail.h. What a dead process said last tells what is known: until it proposes, nothing of the batch can ever be applied; afterwards the log
 // decides. The request that ran is to blame. The node runs the others again.
-#include "exec/jail.h"
+#include "exec/jail/jail.h"
 
 #include <algorithm>
 #include <atomic>
@@ -8,7 +8,7 @@
 
 #include "base/lane.h"
 #include "base/mutex.h"
-#include "exec/jailed.h"
+#include "exec/jail/jailed.h"
 
 namespace exec {
 namespace {

@@ -1,5 +1,5 @@
 // JoinedList: what the open transaction of a connection will carry for the shared state. It follows savepoints, and statements that are
-// undone, as SQLite tells them to a virtual table. ext/joining.cc owns it; thread of the connection.
+// undone, as SQLite tells them to a virtual table. exec/joining.cc owns it; thread of the connection.
 #pragma once
 
 #include <vector>

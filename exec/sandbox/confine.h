@@ -1,5 +1,5 @@
 // What SQL that comes from elsewhere may not do: it stays inside its one database, and leaves nothing on the connection that runs it.
-// exec/sandbox.h enforces it. Any thread.
+// exec/sandbox/sandbox.h enforces it. Any thread.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// JailProcess: a process that runs requests for this node, `hiqlite run-requests` (exec/jailed.h). It has limits, and it ends when this process does.
-// It is a child of the host, which may notice that one of its children has ended. The lanes of exec/jail.cc use it, one at a time.
+// JailProcess: a process that runs requests for this node, `hiqlite run-requests` (exec/jail/jailed.h). It has limits, and it ends when this process does.
+// It is a child of the host, which may notice that one of its children has ended. The lanes of exec/jail/jail.cc use it, one at a time.
 #pragma once
 
 #include <sys/types.h>
@@ -10,7 +10,7 @@
 
 #include "base/mutex.h"
 #include "base/result.h"
-#include "exec/jail_frames.h"
+#include "exec/jail/jail_frames.h"
 
 namespace exec {
 

@@ -1,4 +1,4 @@
-// The jail: runs requests that a leader may have died of (node::ExecutorFactory::make_jail). They run in a process of their own (exec/jailed.h),
+// The jail: runs requests that a leader may have died of (node::ExecutorFactory::make_jail). They run in a process of their own (exec/jail/jailed.h),
 // which is attached to the node and commits as the node's executor does. So the worst that they can end is that process (ARCHITECTURE 5.4).
 #pragma once
 
@@ -6,7 +6,7 @@
 #include <string>
 
 #include "exec/executor.h"
-#include "exec/jail_process.h"
+#include "exec/jail/jail_process.h"
 #include "node/forward/executor.h"
 
 namespace exec {

@@ -1,5 +1,5 @@
 // See jail_frames.h.
-#include "exec/jail_frames.h"
+#include "exec/jail/jail_frames.h"
 
 #include <utility>
 

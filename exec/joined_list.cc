@@ -1,5 +1,5 @@
 // See joined_list.h.
-#include "ext/joined_list.h"
+#include "exec/joined_list.h"
 
 #include <string>
 #include <utility>
