@@ -238,7 +238,7 @@ endfunction()
 enable_testing()
 add_custom_target(unit_tests)
 # Ninja starts the units in this order. With the largest first, no processor waits at the end.
-set(folders base ext node http vfs changes exec backup cli net raft wal kv cache pages)
+set(folders base server node ext vfs exec cli net raft wal kv cache pages)
 if(HQL_TESTS)
   list(APPEND folders bench
        tests/support tests/base tests/raft tests/wal tests/pages tests/cache tests/kv tests/net tests/vfs tests/node tests/exec tests/http

@@ -4,12 +4,12 @@
 #include <future>
 #include <nlohmann/json.hpp>
 
-#include "backup/listing.h"
-#include "backup/workers.h"
 #include "base/text/json.h"
 #include "cli/backup_store.h"
 #include "cli/command.h"
 #include "cli/progress_line.h"
+#include "server/backup/store/listing.h"
+#include "server/backup/workers.h"
 
 namespace cli {
 namespace {

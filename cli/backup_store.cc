@@ -1,8 +1,8 @@
 // See backup_store.h.
 #include "cli/backup_store.h"
 
-#include "backup/settings.h"
 #include "base/os/posix_env.h"
+#include "server/backup/settings.h"
 
 namespace cli {
 

@@ -5,8 +5,8 @@
 #include <memory>
 #include <string>
 
-#include "backup/store.h"
 #include "node/config/config.h"
+#include "server/backup/store/store.h"
 
 namespace cli {
 

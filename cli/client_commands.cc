@@ -1,4 +1,4 @@
-// status, bootstrap: requests to the node that owns the data directory, over <data_dir>/sock (ext/call.h).
+// status, bootstrap: requests to the node that owns the data directory, over <data_dir>/sock (server/rpc/call.h).
 #include <poll.h>
 #include <unistd.h>
 
@@ -10,9 +10,9 @@
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
 #include "cli/command.h"
-#include "ext/call.h"
-#include "ext/status_reply.h"
 #include "net/local/local_client.h"
+#include "server/rpc/call.h"
+#include "server/rpc/status_reply.h"
 
 namespace cli {
 namespace {

@@ -9,8 +9,8 @@
 
 #include "base/result.h"
 #include "exec/request.h"
-#include "ext/call.h"
 #include "node/config/config.h"
+#include "server/rpc/call.h"
 
 namespace cli {
 

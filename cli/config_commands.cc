@@ -5,13 +5,13 @@
 #include <cstdio>
 #include <filesystem>
 
-#include "backup/settings.h"
-#include "backup/store.h"
 #include "base/fault.h"
 #include "base/os/posix_env.h"
 #include "cli/command.h"
-#include "ext/certificates.h"
-#include "http/passwords.h"
+#include "server/backup/settings.h"
+#include "server/backup/store/store.h"
+#include "server/http/auth/passwords.h"
+#include "server/start/certificates.h"
 
 namespace cli {
 namespace {

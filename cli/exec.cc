@@ -14,7 +14,7 @@
 #include "cli/host.h"
 #include "exec/request.h"
 #include "exec/sandbox/sql_outline.h"
-#include "ext/call.h"
+#include "server/rpc/call.h"
 
 namespace cli {
 namespace {

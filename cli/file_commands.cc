@@ -4,9 +4,9 @@
 #include "base/os/posix_env.h"
 #include "cli/command.h"
 #include "cli/node_files.h"
-#include "ext/data_dir_lock.h"
 #include "pages/files.h"
 #include "pages/tx.h"
+#include "server/start/data_dir_lock.h"
 #include "wal/log.h"
 
 namespace cli {

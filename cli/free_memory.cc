@@ -3,7 +3,7 @@
 
 #include <malloc.h>
 
-#include "http/process.h"
+#include "server/api/admin/process.h"
 
 namespace cli {
 namespace {

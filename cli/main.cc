@@ -7,7 +7,7 @@
 
 #include "cli/command.h"
 #include "exec/request.h"
-#include "ext/find_config.h"
+#include "server/start/find_config.h"
 
 namespace cli {
 namespace {

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/os/posix_env.h"
-#include "http/reply.h"
 #include "net/tls/tls_stream.h"
+#include "server/http/reply.h"
 
 namespace cli {
 namespace {

@@ -7,8 +7,6 @@
 #include <cstdio>
 #include <filesystem>
 
-#include "backup/restorer.h"
-#include "backup/work_folder.h"
 #include "base/os/posix_env.h"
 #include "base/text/utc_time.h"
 #include "cli/backup_store.h"
@@ -17,6 +15,8 @@
 #include "cli/node_files.h"
 #include "cli/progress_line.h"
 #include "exec/damage.h"
+#include "server/backup/restore/restorer.h"
+#include "server/backup/work_folder.h"
 
 namespace cli {
 namespace {

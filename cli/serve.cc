@@ -23,7 +23,7 @@
 #include "cli/free_memory.h"
 #include "cli/host.h"
 #include "cli/restart.h"
-#include "ext/mark.h"
+#include "server/mark.h"
 
 namespace cli {
 namespace {
@@ -73,7 +73,7 @@ void announce(const base::Json& status, long ready_fd) {
     std::perror("hiqlite: --ready-fd");
 }
 
-// A process that uses a node starts another owner for it when the first one has gone (ext/new_owner.h). That one ends with its users,
+// A process that uses a node starts another owner for it when the first one has gone (server/new_owner.h). That one ends with its users,
 // unless the node has or had peers. The node is asked each time, because members can be added while it runs.
 // Returns whether the process should begin anew (cli/restart.h).
 bool wait_for_the_end(sqlite3* db, const sigset_t& signals, const node::Config& config, bool while_used) {
@@ -114,7 +114,7 @@ void begin_anew() {
   std::perror("hiqlite: cannot start again");
 }
 
-// Programs that use the node start an owner for it when theirs has gone (ext/new_owner.h), also in the moment in which somebody restarts the service.
+// Programs that use the node start an owner for it when theirs has gone (server/new_owner.h), also in the moment in which somebody restarts the service.
 // That one ends for the service. False: `owner` is another kind of process, or did not end in time.
 bool takes_the_place_of(int owner, const sigset_t& signals) {
   constexpr int kLooksMax = 3000;

@@ -37,7 +37,7 @@ struct ExecutorParams {
   base::ThreadLane::FailureHandler on_failure;  // of the executors' lanes
   // Makes the commit of the open transaction depend on a lock (exec/joining.h).
   std::function<base::Status(sqlite3*, const std::string& key, std::uint64_t token)> fence;
-  // For requests with an idempotency key (ext/answers.h): what was answered to it before, and to keep the answer in the open transaction.
+  // For requests with an idempotency key (server/service/answers.h): what was answered to it before, and to keep the answer in the open transaction.
   std::function<std::optional<base::Bytes>(const std::string& key)> find_answer;
   std::function<base::Status(sqlite3*, const std::string& key, base::Bytes answer)> keep_answer;
   // Is told of every stage before it begins. Executor lane. For exec/jail/jailed.h.

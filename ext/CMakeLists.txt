@@ -3,14 +3,11 @@
 
 hql_library(ext
   SOURCES
-    answers.cc api_server.cc ask.cc attached_call.cc attached_owner.cc attached_writers.cc backup_functions.cc backup_restores.cc backup_schedule.cc
-    backup_site.cc backup_verify.cc backups.cc backups_calls.cc backups_clock.cc backups_full.cc backups_status.cc cache_functions.cc call.cc
-    caller.cc certificates.cc cluster_restore.cc data_dir_access.cc data_dir_lock.cc data_dir_place.cc entry.cc explain_writes.cc failed_commands.cc
-    file_functions.cc find_config.cc functions.cc home.cc host.cc kv_call.cc kv_functions.cc kv_put.cc kv_set.cc lease_page.cc lifecycle.cc
-    lock_functions.cc mark.cc member_functions.cc message_functions.cc misses.cc new_owner.cc node_functions.cc node_table.cc owned_node.cc
-    query_connections.cc query_set.cc remote.cc remote_service.cc runtime.cc runtime_start.cc runtime_stop.cc secrets.cc service.cc sets.cc
-    shared_service.cc single_copy.cc sql_function.cc start_room.cc status_json.cc status_reply.cc table_function.cc tickets.cc write_functions.cc
-  DEPS changes backup http exec node net vfs wal raft pages cache base)
+    attached_owner.cc backup_functions.cc cache_functions.cc caller.cc entry.cc explain_writes.cc failed_commands.cc file_functions.cc functions.cc
+    home.cc host.cc kv_functions.cc kv_set.cc lifecycle.cc lock_functions.cc member_functions.cc message_functions.cc misses.cc node_functions.cc
+    node_table.cc query_connections.cc query_set.cc remote.cc runtime.cc runtime_start.cc runtime_stop.cc sets.cc single_copy.cc sql_function.cc
+    table_function.cc tickets.cc write_functions.cc
+  DEPS server)
 
 # The core. The sanitizers' runtimes leave symbols for the program
 # to define, so --no-undefined works only without sanitizers.

@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "base/os/posix_env.h"
-#include "ext/ask.h"
-#include "ext/attached_call.h"
-#include "ext/lease_page.h"
-#include "ext/mark.h"
-#include "ext/new_owner.h"
+#include "server/lease_page.h"
+#include "server/mark.h"
+#include "server/new_owner.h"
+#include "server/rpc/attached_call.h"
+#include "server/service/ask.h"
 
 namespace ext {
 namespace {

@@ -1,10 +1,10 @@
 // The owner of a node as an attached process sees it: calls over <data_dir>/sock (vfs/process/attached.h). When the owner has gone, somebody must
-// take the node over: this process then starts `hiqlite serve` for it (ext/new_owner.h). SQL threads.
+// take the node over: this process then starts `hiqlite serve` for it (server/new_owner.h). SQL threads.
 #pragma once
 
 #include <memory>
 
-#include "ext/new_owner.h"
+#include "server/new_owner.h"
 #include "vfs/process/attached.h"
 
 namespace ext {

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "base/os/posix_env.h"
-#include "ext/ask.h"
 #include "ext/remote.h"
 #include "ext/runtime.h"
+#include "server/service/ask.h"
 #include "vfs/process/fork.h"
 #include "vfs/shim.h"
 #include "vfs/shim/interrupt.h"

@@ -12,10 +12,10 @@
 #include "base/result.h"
 #include "base/sqlite.h"
 #include "cache/state.h"
-#include "ext/call.h"
 #include "ext/misses.h"
 #include "ext/tickets.h"
 #include "net/local/local_client.h"
+#include "server/rpc/call.h"
 
 namespace ext {
 

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "base/text/json.h"
-#include "ext/call.h"
 #include "ext/runtime.h"
 #include "node/node.h"
+#include "server/rpc/call.h"
 #include "vfs/shim.h"
 
 namespace ext {

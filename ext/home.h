@@ -4,8 +4,8 @@
 #include <optional>
 #include <string>
 
-#include "ext/new_owner.h"
 #include "node/config/config.h"
+#include "server/new_owner.h"
 
 namespace ext {
 

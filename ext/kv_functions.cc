@@ -10,12 +10,12 @@
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
 #include "ext/caller.h"
-#include "ext/kv_put.h"
-#include "ext/owned_node.h"
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
 #include "kv/siblings.h"
 #include "node/key_values.h"
+#include "server/owned_node.h"
+#include "server/service/kv_put.h"
 
 namespace ext {
 namespace {

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "base/sqlite.h"
-#include "ext/kv_call.h"
+#include "server/rpc/kv_call.h"
 
 namespace ext {
 

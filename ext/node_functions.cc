@@ -7,14 +7,14 @@
 #include "base/text/json.h"
 #include "exec/jail/jailed.h"
 #include "exec/joining.h"
-#include "ext/answers.h"
 #include "ext/explain_writes.h"
 #include "ext/failed_commands.h"
 #include "ext/lifecycle.h"
 #include "ext/query_connections.h"
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
-#include "ext/status_reply.h"
+#include "server/rpc/status_reply.h"
+#include "server/service/answers.h"
 #include "vfs/shim.h"
 
 namespace ext {

@@ -11,10 +11,10 @@
 #include "base/lane.h"
 #include "base/mutex.h"
 #include "ext/home.h"
-#include "ext/mark.h"
-#include "ext/owned_node.h"
 #include "ext/remote.h"
 #include "ext/runtime.h"
+#include "server/mark.h"
+#include "server/owned_node.h"
 #include "vfs/process/attached.h"
 
 namespace ext {

@@ -16,9 +16,9 @@
 #include "base/text/base64.h"
 #include "base/text/json.h"
 #include "cache/answers.h"
-#include "ext/ask.h"
-#include "http/upgrade.h"
 #include "net/http_response.h"
+#include "server/http/upgrade.h"
+#include "server/service/ask.h"
 
 namespace ext {
 namespace {
@@ -169,7 +169,7 @@ Result<std::shared_ptr<net::TlsContext>> Remote::tls() {
   return made;
 }
 
-// The address speaks another protocol behind this request (http/upgrade.h).
+// The address speaks another protocol behind this request (server/http/upgrade.h).
 Result<Remote::Line> Remote::dial(const net::Address& address, Micros deadline) {
   HQL_ASSIGN(context, tls());
   HQL_ASSIGN(socket, net::ClientSocket::open_tcp(address, context.get(), deadline));

@@ -1,5 +1,5 @@
 // Remote: the nodes of other hosts that a process without a node of its own uses (`hql_remote('https://...')`, docs/SQL.md). One of them is asked
-// until it is gone; then the next one that answers. The other end is ext/remote_service.h. Any thread.
+// until it is gone; then the next one that answers. The other end is server/service/remote_service.h. Any thread.
 #pragma once
 
 #include <atomic>
@@ -12,10 +12,10 @@
 #include "base/ids.h"
 #include "base/mutex.h"
 #include "base/result.h"
-#include "ext/call.h"
 #include "net/address.h"
 #include "net/local/local_client.h"
 #include "net/tls/tls_context.h"
+#include "server/rpc/call.h"
 
 namespace ext {
 
@@ -49,7 +49,7 @@ class Remote {
   // Whether a node answers now: each address is tried once. The error names every address, and why it is of no use.
   base::Status reach();
   // Sends a request to a node, and to the next one if that may be done: when the first surely did nothing, or when it may do it twice.
-  // Waits as ask() of ext/ask.h. Errors: those of the operation; those of reach(), when time is over; kUnknownOutcome: it may have been done.
+  // Waits as ask() of server/service/ask.h. Errors: those of the operation; those of reach(), when time is over; kUnknownOutcome: it may have been done.
   base::Result<base::Bytes> ask(const Call& request, std::uint32_t timeout_ms);
   // A connection for one who needs it all the time: for locks, topics and tickets. Errors as for reach().
   base::Result<std::unique_ptr<net::LocalClient>> line(std::uint32_t timeout_ms);

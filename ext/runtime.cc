@@ -4,8 +4,8 @@
 #include <filesystem>
 
 #include "base/log.h"
-#include "ext/ask.h"
 #include "ext/node_table.h"
+#include "server/service/ask.h"
 #include "vfs/shim.h"
 
 namespace ext {

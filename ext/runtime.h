@@ -11,10 +11,10 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/sqlite.h"
-#include "ext/call.h"
-#include "ext/new_owner.h"
 #include "net/local/local_client.h"
 #include "node/config/config.h"
+#include "server/new_owner.h"
+#include "server/rpc/call.h"
 #include "vfs/gate.h"
 
 namespace ext {
@@ -28,7 +28,7 @@ class Remote;
 // already, that is a success. For another directory it starts another node.
 // If another process owns that node, this one attaches to it (vfs/process/attached.h).
 // A process that was forked from one with a node only attaches: without a configuration to the node of its parent. If nobody runs
-// that node, it starts `hiqlite serve` (ext/new_owner.h).
+// that node, it starts `hiqlite serve` (server/new_owner.h).
 // Errors: kConfig, kOwned, kAddress, kCorrupt, kIo, kNotStarted, kPermission.
 base::Result<base::NodeId> start_node(const std::optional<std::string>& config);
 // For an open through the VFS when no node runs: the same as

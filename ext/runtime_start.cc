@@ -10,11 +10,11 @@
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
-#include "ext/ask.h"
 #include "ext/attached_owner.h"
-#include "ext/find_config.h"
 #include "ext/lifecycle.h"
 #include "ext/node_table.h"
+#include "server/service/ask.h"
+#include "server/start/find_config.h"
 #include "vfs/process/fork.h"
 #include "vfs/shim.h"
 

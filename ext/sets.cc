@@ -8,9 +8,9 @@
 #include "base/text/json.h"
 #include "exec/migrate.h"
 #include "ext/runtime.h"
-#include "ext/shared_service.h"
 #include "ext/sql_function.h"
 #include "ext/table_function.h"
+#include "server/service/shared_service.h"
 
 namespace ext {
 namespace {

@@ -10,8 +10,8 @@
 
 #include "base/result.h"
 #include "base/sqlite.h"
-#include "ext/ask.h"
-#include "ext/call.h"
+#include "server/rpc/call.h"
+#include "server/service/ask.h"
 
 namespace ext {
 
@@ -29,7 +29,7 @@ class Tickets {
   // Sends the write to the node that the connection means. `write`: an operation kExecute with its timeout.
   // Errors: kMisuse: there are kMax already; those of target_of() and ask_later(). Nothing was written then.
   base::Result<std::int64_t> submit(const Call& write);
-  // The node's answer (ext/call.h); the ticket has ended then, also with the error of its write. Empty: the write is not decided after
+  // The node's answer (server/rpc/call.h); the ticket has ended then, also with the error of its write. Empty: the write is not decided after
   // `patience_ms`. Without a patience: waits until it is.
   // Other errors, which leave the ticket: kArgument: there is no such ticket; kInterrupted; kMisuse: the write waits for the open transaction
   // of this connection.

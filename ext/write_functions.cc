@@ -8,11 +8,11 @@
 #include "exec/json.h"
 #include "exec/request.h"
 #include "exec/sandbox/sql_outline.h"
-#include "ext/answers.h"
 #include "ext/caller.h"
 #include "ext/failed_commands.h"
 #include "ext/runtime.h"
 #include "ext/sql_function.h"
+#include "server/service/answers.h"
 #include "vfs/shim.h"
 
 namespace ext {

@@ -1,4 +1,4 @@
-// Which descriptors of this folder, and of the locks of data directories (ext/data_dir_lock.h), are open, so that the
+// Which descriptors of this folder, and of the locks of data directories (server/start/data_dir_lock.h), are open, so that the
 // child of a fork() can give them up (R2). A child that kept a socket would keep the connections of a dead node alive.
 // Any thread. One bit per descriptor, which the child can read without a lock.
 #pragma once

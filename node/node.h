@@ -225,7 +225,7 @@ class Node : public vfs::Gate, public base::TransportHandler {
   virtual void close_door() = 0;
   virtual void open_door() = 0;
 
-  // --- for a backup of this node (backup/source.h) ---
+  // --- for a backup of this node (server/backup/source.h) ---
   // The newest record, which is at least as new as everything that is applied now. The log after it and its file stay until end_backup().
   // One backup at a time; whoever begins it ends it, also when it got no answer.
   virtual void begin_backup(std::function<void(base::Result<BackupRecord>)> done) = 0;

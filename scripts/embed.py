@@ -1,7 +1,7 @@
 #!/usr/bin/python3 -B
-"""Puts the files of the dashboard into the binary: writes a C++ file that has them, plain and compressed (http/dashboard_files.h).
+"""Puts the files of the dashboard into the binary: writes a C++ file that has them, plain and compressed (server/api/dashboard/dashboard_files.h).
 
-    embed.py OUTPUT FILE ...      called by http/CMakeLists.txt
+    embed.py OUTPUT FILE ...      called by server/api/CMakeLists.txt
 """
 import gzip
 import hashlib
@@ -28,7 +28,7 @@ def main(output, paths):
         entries.append(f'{{"{name}", "{TYPES[os.path.splitext(name)[1]]}", "W/\\"{tag}\\"",\n'
                        f"std::string_view(\n{literal(plain)}, {len(plain)}),\nstd::string_view(\n{literal(packed)}, {len(packed)})}}")
     with open(output, "w", encoding="ascii") as file:
-        file.write("// Made by scripts/embed.py from http/dashboard/.\n#include \"http/dashboard_files.h\"\n\nnamespace http {\nnamespace {\n\n"
+        file.write("// Made by scripts/embed.py from server/api/dashboard/web/.\n#include \"server/api/dashboard/dashboard_files.h\"\n\nnamespace http {\nnamespace {\n\n"
                    "constexpr DashboardFile kFiles[] = {\n" + ",\n".join(entries) +
                    "};\n\n}  // namespace\n\nstd::span<const DashboardFile> dashboard_files() { return kFiles; }\n\n}  // namespace http\n")
 

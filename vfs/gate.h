@@ -50,7 +50,7 @@ struct Submission {
 };
 
 // Tells without a message whether a database on this node has every acknowledged transaction (node/write/read_lease.h).
-// The node writes it, any thread reads it. Attached processes map a copy (ext/lease_page.h), so the layout is fixed:
+// The node writes it, any thread reads it. Attached processes map a copy (server/lease_page.h), so the layout is fixed:
 //
 // 0       8           12
 // | until | suspended | pending[1021] |  native byte order

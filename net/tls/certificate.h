@@ -1,5 +1,5 @@
 // Certificate: a private key and the certificates that belong to it, with which a node shows over TLS who it is. Pure: whoever calls
-// reads the files. Callers: ext/certificates.cc, tests. Any thread. A value that is shared, because connections may outlive its owner.
+// reads the files. Callers: server/start/certificates.cc, tests. Any thread. A value that is shared, because connections may outlive its owner.
 #pragma once
 
 #include <memory>

@@ -1,5 +1,5 @@
 // TlsStream: TLS 1.3 for one connection, without its socket: encrypted bytes go in and out, plain bytes come out and go in. Made by a TlsContext.
-// Callers: net/peer/connection.cc, http/connection.cc. One thread at a time; write() may run on a thread of the host that acts as the loop.
+// Callers: net/peer/connection.cc, server/http/connection.cc. One thread at a time; write() may run on a thread of the host that acts as the loop.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// PeerVitals: the last word of each connected node about itself, for people (http/vitals.h). The node does not read it. Any thread.
+// PeerVitals: the last word of each connected node about itself, for people (server/api/admin/vitals.h). The node does not read it. Any thread.
 #pragma once
 
 #include <map>

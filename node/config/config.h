@@ -45,7 +45,7 @@ struct Config {
   std::string listen_addr_raft;                           // default: the own address in `nodes`
   std::string listen_addr_api;                            // the same for clients; "none": nobody listens
   std::uint64_t http_body_max = std::uint64_t{64} << 20;  // bytes of one request
-  // TLS (ARCHITECTURE 12). Paths of PEM files; ext/find_config.cc makes relative ones relative to the configuration file.
+  // TLS (ARCHITECTURE 12). Paths of PEM files; server/start/find_config.cc makes relative ones relative to the configuration file.
   bool tls_auto_certificates = false;  // self-signed ones where no file is named
   std::string tls_raft_key;
   std::string tls_raft_cert;
@@ -76,13 +76,13 @@ struct Config {
   int rate_limit_cache_burst = 0;
   // Backups (backup/).
   std::string backup_dir;             // folder; empty: <data_dir>/backup
-  std::string backup_cron;            // backup/cron.h; empty: only when asked for
+  std::string backup_cron;            // server/backup/cron.h; empty: only when asked for
   int backup_keep_days = 30;          // on the server
   int backup_keep_days_local = 3;     // in the folder
   bool backup_continuous = false;     // the log is stored as it grows
   std::string backup_verify_cron;     // when the latest state is verified; empty: only when asked for
-  std::string backup_restore;         // what a new cluster begins with (ext/cluster_restore.h)
-  std::vector<std::string> enc_keys;  // backup/keys.h
+  std::string backup_restore;         // what a new cluster begins with (server/service/backup/cluster_restore.h)
+  std::vector<std::string> enc_keys;  // server/backup/keys.h
   std::string enc_key_active;
   std::string s3_url;  // empty: backups go into the folder only
   std::string s3_bucket;
@@ -92,7 +92,7 @@ struct Config {
   std::string s3_key;
   std::string s3_secret;
   std::string s3_session_token;
-  // Tells a server which rows have changed (changes/webhook.h).
+  // Tells a server which rows have changed (server/changes/webhook.h).
   std::string webhook_url;                  // empty: nobody is told
   std::string webhook_db;                   // empty: filename_db
   std::vector<std::string> webhook_tables;  // empty: all

@@ -1,5 +1,5 @@
 // The environment as a source of configuration: hiqlite's names for our keys, and the variables that have no effect (docs/FROM-HIQLITE.md).
-// Pure. For ext/find_config.cc. No message quotes the value of a variable that may be a secret.
+// Pure. For server/start/find_config.cc. No message quotes the value of a variable that may be a secret.
 #pragma once
 
 #include <map>

@@ -34,7 +34,7 @@ class LogBudget {
   [[nodiscard]] std::uint64_t step() const { return volume_share() / 8; }
   // For wal::Log::resize_segments(). Segments grow with what is written, and are a small part of the volume.
   [[nodiscard]] std::uint64_t segment_size() const { return segment_size_; }
-  // Whether a stream of changes or the webhook reads the log (changes/followed.h).
+  // Whether a stream of changes or the webhook reads the log (server/changes/followed.h).
   [[nodiscard]] bool followed() const;
   // For whom a snapshot of this catalogue is cheaper than the log. `shared_bytes`: the size of its shared state.
   [[nodiscard]] raft::SnapshotOffer snapshot_offer(const Catalogue& catalogue, std::uint64_t shared_bytes) const;

@@ -1,6 +1,6 @@
-// What a store keeps, and what a restore finds in it (backup/retention.h, backup/restore_plan.h, backup/succession.h), in a real folder.
-#include "backup/succession.h"
+// What a store keeps, and what a restore finds in it (server/backup/store/retention.h, server/backup/restore/restore_plan.h, server/backup/store/succession.h), in a real folder.
 #include "base/text/utc_time.h"
+#include "server/backup/store/succession.h"
 #include "tests/backup/stored.h"
 
 namespace backup {

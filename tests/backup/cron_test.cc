@@ -1,10 +1,10 @@
 // Times that come again: what hiqlite and a crontab would say.
-#include "backup/cron.h"
+#include "server/backup/cron.h"
 
 #include <gtest/gtest.h>
 
-#include "backup/moment.h"
 #include "base/text/utc_time.h"
+#include "server/backup/moment.h"
 
 namespace backup {
 namespace {

@@ -1,12 +1,12 @@
 // Pieces of the log, and the names of stored objects.
-#include "backup/entries.h"
+#include "server/backup/log/entries.h"
 
 #include <gtest/gtest.h>
 
 #include <cstdlib>
 
-#include "backup/manifest.h"
 #include "base/os/posix_env.h"
+#include "server/backup/store/manifest.h"
 
 namespace backup {
 namespace {

@@ -1,5 +1,5 @@
 // Packed files: what was written comes back; every damage is refused.
-#include "backup/packed.h"
+#include "server/backup/packed.h"
 
 #include <gtest/gtest.h>
 

@@ -5,11 +5,11 @@
 #include <optional>
 #include <string>
 
-#include "backup/s3_credentials.h"
-#include "backup/s3_range.h"
-#include "backup/s3_upload.h"
-#include "backup/s3_xml.h"
 #include "node/config/config.h"
+#include "server/backup/s3/s3_credentials.h"
+#include "server/backup/s3/s3_range.h"
+#include "server/backup/s3/s3_upload.h"
+#include "server/backup/s3/s3_xml.h"
 
 namespace backup {
 namespace {

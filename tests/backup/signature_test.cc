@@ -1,8 +1,8 @@
 // The published examples of Amazon's documentation ("Authenticating Requests: Using the Authorization Header").
 #include <gtest/gtest.h>
 
-#include "backup/s3_signature.h"
 #include "base/text/percent.h"
+#include "server/backup/s3/s3_signature.h"
 
 namespace backup {
 namespace {

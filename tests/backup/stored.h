@@ -7,12 +7,12 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "backup/catalog.h"
-#include "backup/entries.h"
-#include "backup/restore_plan.h"
-#include "backup/retention.h"
-#include "backup/work_folder.h"
 #include "base/os/posix_env.h"
+#include "server/backup/log/entries.h"
+#include "server/backup/restore/restore_plan.h"
+#include "server/backup/store/catalog.h"
+#include "server/backup/store/retention.h"
+#include "server/backup/work_folder.h"
 
 namespace backup {
 

@@ -1,10 +1,10 @@
-// The stored log: how far it restores (backup/coverage.h), its compaction (backup/compactor.h) and its times (backup/clock_marks.h).
+// The stored log: how far it restores (server/backup/log/coverage.h), its compaction (server/backup/log/compactor.h) and its times (server/backup/log/clock_marks.h).
 #include <algorithm>
 #include <random>
 
-#include "backup/clock_marks.h"
-#include "backup/compactor.h"
-#include "backup/coverage.h"
+#include "server/backup/log/clock_marks.h"
+#include "server/backup/log/compactor.h"
+#include "server/backup/log/coverage.h"
 #include "tests/backup/stored.h"
 
 namespace backup {

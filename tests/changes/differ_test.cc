@@ -1,6 +1,6 @@
 // The differ against SQLite itself: random transactions on a real database, whose changes are applied to a copy. Each change must fit to the copy
 // as it is, as what a trigger says would; and after every transaction the copy must be the database.
-#include "changes/differ.h"
+#include "server/changes/differ.h"
 
 #include <gtest/gtest.h>
 #include <unistd.h>

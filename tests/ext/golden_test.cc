@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "ext/call.h"
+#include "server/rpc/call.h"
 
 namespace ext {
 namespace {

@@ -1,5 +1,5 @@
-// A real embedded node (ext/owned_node.h) in a directory of its own.
-#include "ext/owned_node.h"
+// A real embedded node (server/owned_node.h) in a directory of its own.
+#include "server/owned_node.h"
 
 #include <gtest/gtest.h>
 

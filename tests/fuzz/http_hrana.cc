@@ -1,11 +1,11 @@
-// Fuzz target: bodies of libSQL's clients (http/hrana/body.h). What is read, written as JSON and read again is the same, and limits are kept.
+// Fuzz target: bodies of libSQL's clients (server/api/hrana/body.h). What is read, written as JSON and read again is the same, and limits are kept.
 //
 // input: each byte stands for a part of a body (kParts). Nearly all other texts would be mistakes of JSON, and say nothing about our reader.
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
 #include "base/text/base64.h"
-#include "http/hrana/body.h"
+#include "server/api/hrana/body.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace {

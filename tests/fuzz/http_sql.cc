@@ -1,10 +1,10 @@
-// Fuzz target: bodies of the SQL API (http/sql_body.h). What is read, written as JSON and read again is the same, and limits are kept.
+// Fuzz target: bodies of the SQL API (server/api/rqlite/sql_body.h). What is read, written as JSON and read again is the same, and limits are kept.
 //
 // input: the body
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
-#include "http/sql_body.h"
+#include "server/api/rqlite/sql_body.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace {

@@ -1,7 +1,7 @@
-// Fuzz target: the users of the HTTP API (http/users.h). An error names the file and quotes no password; what is accepted keeps its limits.
+// Fuzz target: the users of the HTTP API (server/http/auth/users.h). An error names the file and quotes no password; what is accepted keeps its limits.
 //
 // input: the text of the file
-#include "http/users.h"
+#include "server/http/auth/users.h"
 #include "tests/fuzz/fuzz.h"
 
 void fuzz::run(base::ByteView input) {

@@ -1,10 +1,10 @@
-// Fuzz target: what the S3 store parses (backup/s3_xml.h, s3_credential_source.h, s3_range.h). XML that is written out and read again is the
+// Fuzz target: what the S3 store parses (server/backup/s3/s3_xml.h, s3_credential_source.h, s3_range.h). XML that is written out and read again is the
 // same, and is refused when cut. Credentials can stand in a header. A range never gives more than was asked for.
 //
 // input: the text, for every parser
-#include "backup/s3_credential_source.h"
-#include "backup/s3_range.h"
-#include "backup/s3_xml.h"
+#include "server/backup/s3/s3_credential_source.h"
+#include "server/backup/s3/s3_range.h"
+#include "server/backup/s3/s3_xml.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace {

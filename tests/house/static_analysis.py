@@ -37,7 +37,7 @@ LONG_FUNCTIONS = {
     "serve": "a table: one line for each call",
     "open_data_dir": "a sequence whose order is what matters in it; its parts would share most of its variables",
 }
-PRODUCT = ("base", "raft", "wal", "pages", "vfs", "cache", "kv", "net", "node", "exec", "backup", "changes", "http", "ext", "cli")
+PRODUCT = ("base", "raft", "wal", "pages", "vfs", "cache", "kv", "net", "node", "exec", "server", "ext", "cli")
 
 
 def files(suffixes):

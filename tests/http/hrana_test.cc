@@ -3,8 +3,8 @@
 
 #include <string>
 
-#include "http/hrana/body.h"
-#include "http/hrana/results.h"
+#include "server/api/hrana/body.h"
+#include "server/api/hrana/results.h"
 
 namespace http::hrana {
 namespace {

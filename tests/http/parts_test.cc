@@ -6,11 +6,11 @@
 #include <limits>
 #include <string>
 
-#include "http/duration.h"
-#include "http/history.h"
-#include "http/login.h"
-#include "http/parser.h"
-#include "http/routes.h"
+#include "server/api/admin/history.h"
+#include "server/http/auth/login.h"
+#include "server/http/duration.h"
+#include "server/http/parser.h"
+#include "server/http/routes.h"
 
 namespace http {
 namespace {

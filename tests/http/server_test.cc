@@ -1,5 +1,5 @@
 // The server with real sockets: what clients of every kind get, and what hostile ones cannot do.
-#include "http/server.h"
+#include "server/http/server.h"
 
 #include <gtest/gtest.h>
 
@@ -14,8 +14,8 @@
 
 #include "base/os/posix_env.h"
 #include "client.h"
-#include "http/session_routes.h"
-#include "http/upgrade.h"
+#include "server/http/auth/session_routes.h"
+#include "server/http/upgrade.h"
 
 namespace http {
 namespace {

@@ -7,10 +7,10 @@
 
 #include "base/text/base64.h"
 #include "base/text/json.h"
-#include "http/sql_body.h"
-#include "http/sql_options.h"
-#include "http/sql_results.h"
-#include "http/sql_time.h"
+#include "server/api/rqlite/sql_body.h"
+#include "server/api/rqlite/sql_results.h"
+#include "server/api/rqlite/sql_time.h"
+#include "server/api/sql/sql_options.h"
 
 namespace http {
 namespace {

@@ -8,7 +8,7 @@
 #include "base/os/posix_env.h"
 #include "base/random.h"
 #include "client.h"
-#include "http/server.h"
+#include "server/http/server.h"
 #include "tests/net/authority.h"
 
 namespace http {

@@ -1,11 +1,11 @@
 // The users of the HTTP API without a socket: what the file may say, who may do what, and how much.
-#include "http/users.h"
+#include "server/http/auth/users.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 
-#include "http/account.h"
+#include "server/http/auth/account.h"
 
 namespace http {
 namespace {

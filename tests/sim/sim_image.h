@@ -45,7 +45,7 @@ struct ImageParts {
 
 // How the process behaves to which a local transaction belongs.
 struct Manner {
-  // Another process than the node's (ext/attached_writers.h). Only such a one ends or stands still by itself.
+  // Another process than the node's (server/service/attached_writers.h). Only such a one ends or stands still by itself.
   bool attached = false;
   bool careful = false;      // if its transaction is a chain, it is a good one, and not slow
   base::Micros open = -1;    // the transaction stays open for so long before it commits; below 0: a random short time

@@ -1,5 +1,5 @@
 // WriterWork: applications that write to two databases by plain SQL, several at a time on every node. Some of them are processes of their own
-// (ext/attached_writers.h): these are killed in the middle of a transaction, or stand still. Some have little time.
+// (server/service/attached_writers.h): these are killed in the middle of a transaction, or stand still. Some have little time.
 // Later, on the healed cluster, it checks what write leases promise (ARCHITECTURE 5.2). Caller: sim_run.cc. World lane.
 #pragma once
 

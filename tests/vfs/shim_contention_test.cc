@@ -157,7 +157,7 @@ bool may_ask_in_line(vfs::WriterQueue& queue, const int& who) {
   return queue.may_ask_in_line(&who, [] {}) == 0;
 }
 
-// As ext/attached_writers.h uses the queue for processes that do not wait in it.
+// As server/service/attached_writers.h uses the queue for processes that do not wait in it.
 TEST(ShimContention, ReservationForAnotherProcess_KeepsOthersOutUntilItEnds) {
   const auto now = [] { return std::chrono::steady_clock::now(); };
   vfs::WriterQueue queue;

@@ -64,7 +64,7 @@ class WriterQueue {
   // `who` no longer wants WRITER.
   void forget(Waiter who);
 
-  // Transactions of other processes (ext/attached_writers.h) have no thread that could sleep here. 0: `who` may ask now, and released() or
+  // Transactions of other processes (server/service/attached_writers.h) have no thread that could sleep here. 0: `who` may ask now, and released() or
   // got_nothing() must follow, as after may_ask(). Otherwise it has a place in the queue and calls again after so long, or when `turn` is called: by
   // any thread, inside the mutex of the queue. Without `turn` it will not wait, and gets no place.
   base::Micros may_ask_in_line(Waiter who, std::function<void()> turn);

@@ -1,0 +1,18 @@
+# A node with its real parts, and all that it offers. The layers inside this folder: ARCHITECTURE 3.
+hql_library(server
+  SOURCES
+    api_server.cc lease_page.cc mark.cc new_owner.cc owned_node.cc
+    service/answers.cc service/ask.cc service/attached_writers.cc service/kv_put.cc service/remote_service.cc service/service.cc
+    service/shared_service.cc service/status_json.cc
+    service/backup/backup_restores.cc service/backup/backup_schedule.cc service/backup/backup_site.cc service/backup/backup_verify.cc
+    service/backup/backups.cc service/backup/backups_calls.cc service/backup/backups_clock.cc service/backup/backups_full.cc
+    service/backup/backups_status.cc service/backup/cluster_restore.cc
+    start/certificates.cc start/data_dir_access.cc start/data_dir_lock.cc start/data_dir_place.cc start/find_config.cc start/secrets.cc
+    start/start_room.cc
+  DEPS api rpc changes http backup exec node net vfs wal raft pages cache base)
+
+add_subdirectory(api)
+add_subdirectory(changes)
+add_subdirectory(http)
+add_subdirectory(backup)
+add_subdirectory(rpc)

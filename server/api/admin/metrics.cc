@@ -1,0 +1,300 @@
+// Collects and writes metrics; see server/api/admin/metrics.h.
+#include "server/api/admin/metrics.h"
+
+#include <dirent.h>
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <cstdio>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "cache/answers.h"
+#include "node/key_values.h"
+#include "server/api/admin/process.h"
+#include "server/http/connection.h"
+
+namespace http {
+namespace {
+
+using Labels = std::vector<std::pair<const char*, std::string>>;
+
+// One metric after another; all samples of a metric stand together.
+class Page {
+ public:
+  void gauge(const char* name, const char* help) { begin(name, "gauge", help); }
+  void counter(const char* name, const char* help) { begin(name, "counter", help); }
+  void add(double value, const Labels& labels = {}, const char* suffix = "") {
+    text_ += name_ + suffix;
+    char separator = '{';
+    for (const auto& [name, content] : labels) {
+      text_ += separator + std::string(name) + "=\"" + escaped(content) + "\"";
+      separator = ',';
+    }
+    if (!labels.empty()) text_ += '}';
+    std::array<char, 40> number{};
+    std::snprintf(number.data(), number.size(), " %.17g\n", value);
+    text_ += number.data();
+  }
+  template <class Count>
+  void count(Count value, const Labels& labels = {}) {
+    add(static_cast<double>(value), labels);
+  }
+  void begin(const char* name, const char* type, const char* help) {
+    name_ = std::string("hiqlite_") + name;
+    text_ += "# HELP " + name_ + " " + help + "\n# TYPE " + name_ + " " + type + "\n";
+  }
+  std::string take() { return std::move(text_); }
+
+ private:
+  static std::string escaped(const std::string& content) {
+    std::string out;
+    for (const char letter : content) {
+      if (letter == '\n') {
+        out += "\\n";
+        continue;
+      }
+      if (letter == '"' || letter == '\\') out += '\\';
+      out += letter;
+    }
+    return out;
+  }
+  std::string name_;
+  std::string text_;
+};
+
+void add_node(Page& page, const node::NodeStatus& status) {
+  page.gauge("build_info", "Always 1; the version is a label.");
+  page.count(1, {{"version", HQL_VERSION}});
+  page.gauge("node_id", "This node's number.");
+  page.count(status.node_id.value);
+  page.gauge("healthy", "1 when the node has a leader and a majority, and can write.");
+  page.count(status.state == "healthy" ? 1 : 0);
+  page.gauge("role", "1 for the role that this node has.");
+  for (const char* const role : {"leader", "follower", "candidate", "learner"})
+    page.count(status.role == role ? 1 : 0, {{"role", role}});
+  page.gauge("leader_id", "The number of the leader; 0 when none is known.");
+  page.count(status.leader_id.value);
+  page.gauge("raft_term", "The present term.");
+  page.count(status.term.value);
+  page.counter("raft_term_changes_total", "How often the term has changed since the start of this node.");
+  page.count(status.term_changes);
+  page.gauge("raft_commit_index", "The last log entry that this node knows to be committed.");
+  page.count(status.commit_index.value);
+  page.gauge("raft_durable_index", "The last log entry that is on this node's disk.");
+  page.count(status.durable_index.value);
+  page.gauge("raft_applied_index", "The last log entry whose changes can be read on this node.");
+  page.count(status.applied_index.value);
+  page.gauge("apply_lag_entries", "Entries that are committed and cannot be read on this node yet.");
+  page.count(status.commit_index.value - std::min(status.commit_index.value, status.applied_index.value));
+  page.gauge("log_bytes", "Size of the log on this node's disk.");
+  page.count(status.log_bytes);
+  page.counter("transactions_total",
+               "Write transactions of the cluster that took effect since the start of this node.");
+  page.count(status.transactions);
+  page.counter("commands_total", "Changes of caches, counters, locks and messages since the start of this node.");
+  page.count(status.commands);
+}
+
+void add_members(Page& page, const node::NodeStatus& status) {
+  page.gauge("voters", "Members of the cluster that vote.");
+  page.count(status.voters);
+  page.gauge("voters_reachable", "Voters that this node is connected to, itself included.");
+  page.count(status.voters_reachable);
+  page.gauge("voters_needed", "Voters that a write needs.");
+  page.count(status.voters_needed);
+  page.gauge("losses_survived", "So many more voters may be lost, and a majority that has everything is left.");
+  page.count(status.survives);
+  page.gauge("member_reachable", "1 when this node is connected to that member.");
+  for (const node::MemberStatus& member : status.members)
+    page.count(member.reachable || member.id == status.node_id ? 1 : 0,
+               {{"id", std::to_string(member.id.value)}, {"role", member.role}});
+  if (status.role != "leader") return;
+  page.gauge("member_lag_entries", "Log entries that the leader has and that member lacks. On the leader only.");
+  for (const node::MemberStatus& member : status.members)
+    page.count(status.durable_index.value - std::min(status.durable_index.value, member.match.value),
+               {{"id", std::to_string(member.id.value)}});
+}
+
+void add_databases(Page& page, const node::NodeStatus& status) {
+  page.gauge("databases", "Databases of the cluster.");
+  page.count(status.database_count);
+  page.gauge("database_pages", "Pages of a database: of the first hundred, and of those that have stopped.");
+  for (const node::DatabaseStatus& database : status.databases)
+    page.count(database.image.page_count, {{"db", database.name}});
+  page.gauge("database_ok", "0 when a database of this node has stopped; hql_databases says why.");
+  for (const node::DatabaseStatus& database : status.databases)
+    page.count(database.image.state == pages::ImageState::kOk ? 1 : 0, {{"db", database.name}});
+}
+
+void add_shared(Page& page, node::Node& node) {
+  const std::shared_ptr<cache::State> state = node.shared();
+  std::vector<cache::CacheInfo> caches = state->caches().list();
+  std::erase_if(caches, [](const cache::CacheInfo& each) { return cache::is_answers(each.name); });
+  const auto each = [&](const char* name, const char* type, const char* help, auto value) {
+    page.begin(name, type, help);
+    for (const cache::CacheInfo& cache : caches) page.count(value(cache), {{"cache", cache.name}});
+  };
+  each("cache_entries", "gauge", "Entries of a cache.", [](const cache::CacheInfo& cache) { return cache.entries; });
+  each("cache_bytes", "gauge", "Size of a cache.", [](const cache::CacheInfo& cache) { return cache.bytes; });
+  each("cache_hits_total", "counter", "Reads on this node that found an entry.",
+       [](const cache::CacheInfo& cache) { return cache.hits; });
+  each("cache_misses_total", "counter", "Reads on this node that found none.",
+       [](const cache::CacheInfo& cache) { return cache.misses; });
+  page.counter("commands_failed_total",
+               "Cache, counter and message commands that failed when their transaction committed.");
+  page.count(node.failed_commands());
+  const std::vector<cache::LockInfo> locks = state->locks().list();
+  std::size_t waiting = 0;
+  for (const cache::LockInfo& lock : locks) waiting += lock.queue.size();
+  page.gauge("locks_held", "Locks of the cluster that somebody holds.");
+  page.count(locks.size());
+  page.gauge("locks_waiting", "Connections that wait for a lock.");
+  page.count(waiting);
+}
+
+// Nothing where it is not used.
+void add_key_values(Page& page, node::Node& node) {
+  const std::optional<kv::Status> status = node.key_values().status();
+  if (!status) return;
+  page.gauge("kv_entries", "Keys of the store without a leader that this node keeps.");
+  page.count(status->entries);
+  page.gauge("kv_bytes", "Their size, with the removed keys that are remembered.");
+  page.count(status->bytes);
+  page.gauge("kv_whole", "1 when this node has been compared with all others.");
+  page.count(status->whole ? 1 : 0);
+  page.gauge("kv_hints", "Entries that this node keeps only until others fetch them.");
+  page.count(status->hints);
+  page.counter("kv_repaired_total", "Entries that came by comparisons with other nodes.");
+  page.count(status->repaired);
+}
+
+void add_http(Page& page, const Server& server) {
+  const Counts& counts = server.counts();
+  page.gauge("http_connections", "Open connections of HTTP clients.");
+  page.count(server.connections());
+  page.counter("http_connections_total", "Connections of HTTP clients since the start.");
+  page.count(counts.connections);
+  page.counter("http_refused_total", "Requests that the server itself refused: syntax, limits, login, unknown paths.");
+  page.count(counts.refused);
+  page.counter("http_strangers_closed_total", "Connections without a login that were closed to make room for others.");
+  page.count(counts.gave_way);
+  page.begin("http_request_seconds", "histogram", "From a whole request to the end of its answer.");
+  const auto seconds = [](base::Micros time) { return static_cast<double>(time) / base::kSecond; };
+  const std::uint64_t all = counts.answers.each([&](base::Micros step, std::uint64_t within) {
+    std::array<char, 16> label{};
+    std::snprintf(label.data(), label.size(), "%g", seconds(step));
+    page.add(static_cast<double>(within), {{"le", label.data()}}, "_bucket");
+  });
+  page.add(static_cast<double>(all), {{"le", "+Inf"}}, "_bucket");
+  page.add(seconds(counts.answers.sum()), {}, "_sum");
+  page.add(static_cast<double>(all), {}, "_count");
+}
+
+// The first users have a label of their own, all others share one.
+void add_users(Page& page, const Server& server) {
+  constexpr std::size_t kLabelsMax = 100;
+  std::vector<std::pair<std::string, Account::Used>> all;
+  for (const auto& account : server.login().accounts().all()) {
+    const Account::Used used = account->used();
+    if (all.size() < kLabelsMax) {
+      all.emplace_back(account->name(), used);
+      continue;
+    }
+    if (all.size() == kLabelsMax) all.emplace_back("(others)", Account::Used{});
+    Account::Used& others = all.back().second;
+    others.requests += used.requests;
+    others.refused += used.refused;
+    others.statements += used.statements;
+    others.rows += used.rows;
+    others.bytes += used.bytes;
+    others.time += used.time;
+  }
+  const auto each = [&](const char* name, const char* help, auto value) {
+    page.counter(name, help);
+    for (const auto& [user, used] : all) page.add(value(used), {{"user", user}});
+  };
+  const auto number = [](auto count) { return static_cast<double>(count); };
+  each("http_user_requests_total", "Requests of a user that were let in.",
+       [&](const auto& used) { return number(used.requests); });
+  each("http_user_refused_total", "Requests of a user that were refused: no permission, or over a limit.",
+       [&](const auto& used) { return number(used.refused); });
+  each("http_user_statements_total", "SQL statements of a user.",
+       [&](const auto& used) { return number(used.statements); });
+  each("http_user_rows_total", "Rows that a user was sent.", [&](const auto& used) { return number(used.rows); });
+  each("http_user_bytes_total", "Bytes that a user was sent.", [&](const auto& used) { return number(used.bytes); });
+  each("http_user_seconds_total", "Time that the requests of a user took.",
+       [&](const auto& used) { return number(used.time) / base::kSecond; });
+}
+
+std::size_t open_descriptors() {
+  std::size_t count = 0;
+  DIR* const folder = ::opendir("/proc/self/fd");
+  if (folder == nullptr) return 0;
+  while (::readdir(folder) != nullptr) ++count;
+  ::closedir(folder);
+  return count - 3;  // ".", ".." and the one that reads them
+}
+
+// Of the whole process: an embedded node shares it with its host.
+void add_process(Page& page) {
+  if (const std::uint64_t bytes = resident_bytes(); bytes > 0) {
+    page.gauge("process_resident_memory_bytes", "Memory of the process, its host program included.");
+    page.count(bytes);
+  }
+  page.gauge("process_open_fds", "Open file descriptors of the process.");
+  page.count(open_descriptors());
+  rlimit descriptors{};
+  if (::getrlimit(RLIMIT_NOFILE, &descriptors) == 0) {
+    page.gauge("process_max_fds", "File descriptors that the process may have.");
+    page.count(descriptors.rlim_cur);
+  }
+  page.counter("process_cpu_seconds_total", "Processor time of the process.");
+  page.add(processor_seconds());
+}
+
+void add_backups(Page& page, const BackupHealth& backups) {
+  page.gauge("backup_failing", "1: an alarm about backups is on at this node; backup.error in /status says why.");
+  page.count(backups.failing ? 1 : 0);
+  page.gauge("backup_last_success_timestamp_seconds", "When this node last made a backup; 0: not since it started.");
+  page.add(static_cast<double>(backups.last_at) / base::kSecond);
+  page.gauge("backup_last_verified_timestamp_seconds",
+             "When this node last verified the latest state; 0: not since it started.");
+  page.add(static_cast<double>(backups.verified_at) / base::kSecond);
+  const auto& targets = backups.targets;
+  if (!targets.empty())
+    page.gauge("backup_restorable_timestamp_seconds", "Up to which moment a restore works now; 0: none works.");
+  for (const TargetHealth& each : targets)
+    page.add(static_cast<double>(each.restorable_at) / base::kSecond, {{"target", each.name}});
+  if (std::any_of(targets.begin(), targets.end(), [](const TargetHealth& each) { return each.lag.has_value(); }))
+    page.gauge("backup_restorable_lag_seconds",
+               "The age of the oldest commit that a restore would lack; 0: it has all.");
+  for (const TargetHealth& each : targets)
+    if (each.lag) page.add(static_cast<double>(*each.lag) / base::kSecond, {{"target", each.name}});
+  if (!backups.log_lag) return;
+  page.gauge("backup_log_lag_seconds", "How long ago all of the log was stored.");
+  page.add(static_cast<double>(*backups.log_lag) / base::kSecond);
+}
+
+}  // namespace
+
+std::string metrics_text(node::Node& node, const Server& server, const BackupHealth& backups) {
+  const node::NodeStatus status = node.status();
+  Page page;
+  add_node(page, status);
+  add_members(page, status);
+  add_databases(page, status);
+  add_shared(page, node);
+  add_key_values(page, node);
+  add_backups(page, backups);
+  add_http(page, server);
+  add_users(page, server);
+  add_process(page);
+  return page.take();
+}
+
+}  // namespace http

@@ -1,0 +1,60 @@
+// See changes_route.h.
+#include "server/api/events/changes_route.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "pages/tx.h"
+#include "server/api/events/event_stream.h"
+#include "server/http/auth/caller.h"
+#include "server/http/reply.h"
+
+namespace http {
+namespace {
+
+using base::Code;
+using base::Index;
+using base::Result;
+using changes::TableNames;
+
+Result<std::optional<Index>> position_of(const Request& request) {
+  std::string text = request.parameter("from");
+  if (const auto last = request.headers.find("last-event-id"); text.empty() && last != request.headers.end())
+    text = last->second;
+  if (text.empty()) return std::optional<Index>();
+  std::uint64_t number = 0;
+  const auto read = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (read.ec != std::errc() || read.ptr != text.data() + text.size())
+    return base::make_error(Code::kArgument,
+                            "from=" + text + " is no position; send the `id` of the last event, or nothing");
+  return std::optional(Index(number));
+}
+
+TableNames names_in(const std::string& list) {
+  TableNames out;
+  for (std::size_t begin = 0; begin < list.size();) {
+    const std::size_t end = std::min(list.find(',', begin), list.size());
+    if (end > begin) out.insert(list.substr(begin, end - begin));
+    begin = end + 1;
+  }
+  return out;
+}
+
+}  // namespace
+
+void add_changes_route(Routes& routes, node::Node& node, changes::Feeds& feeds) {
+  const Handler handler = [&node, &feeds](const Request& request, const std::shared_ptr<Answer>& answer) {
+    const std::string database = request.has("db") ? request.parameter("db") : node.config().filename_db;
+    if (const auto valid = pages::valid_database_name(database); !valid)
+      return send_error(*answer, 400, valid.error().message);
+    if (const auto refusal = admit(request, Permission::kQuery, database, 1)) return send_refusal(*answer, *refusal);
+    if (request.method == "HEAD") return answer->send(200, "text/event-stream", "");
+    const auto from = position_of(request);
+    if (!from) return send_error(*answer, 400, from.error().message);
+    feeds.listen_from(database, std::make_shared<changes::EventStream>(answer, database,
+                                                                       names_in(request.parameter("tables")), *from));
+  };
+  routes.add("GET", "/changes", handler, Access::kAsks);
+}
+
+}  // namespace http

@@ -1,0 +1,39 @@
+// EventStream: a client of GET /changes, which gets server-sent events (html.spec.whatwg.org, "Server-sent events"). docs/HTTP.md, "Changes", says
+// what clients see. Thread of the feed.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "server/changes/consumer.h"
+#include "server/http/request.h"
+
+namespace changes {
+
+class EventStream final : public Consumer {
+ public:
+  EventStream(std::shared_ptr<http::Answer> answer, std::string database, TableNames tables,
+              std::optional<base::Index> from)
+      : answer_(std::move(answer)), database_(std::move(database)), tables_(std::move(tables)), from_(from) {}
+
+  [[nodiscard]] std::optional<base::Index> from() const override { return from_; }
+  void begin(base::Index position) override;
+  [[nodiscard]] bool ready() override { return answer_->has_room(); }
+  void take(const Event& event) override;
+  void idle(base::Index position) override;
+  void end(const base::Error& why) override;
+  void refuse(const Gap& gap) override;
+  [[nodiscard]] bool gone() override { return answer_->gone(); }
+
+ private:
+  const std::shared_ptr<http::Answer> answer_;  // shared with the server
+  const std::string database_;
+  const TableNames tables_;
+  const std::optional<base::Index> from_;
+  bool begun_ = false;
+  bool half_ = false;  // of a commit: its last part must come
+};
+
+}  // namespace changes

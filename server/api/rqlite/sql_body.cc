@@ -1,0 +1,144 @@
+// Reads the body without a tree of it in memory: the parser calls Reader for each part.
+#include "server/api/rqlite/sql_body.h"
+
+#include <cstdint>
+#include <utility>
+
+#include "base/text/json_scan.h"
+
+namespace http {
+namespace {
+
+using exec::Value;
+
+// Where it is: outside, in the list of statements, in one statement, in its object of names, in a blob.
+enum class Place : std::uint8_t { kOutside, kList, kStatement, kNames, kBlob };
+
+// The functions are those of base::JsonHandler; false ends the parsing.
+class Reader final : public base::JsonHandler {
+ public:
+  std::vector<exec::Statement> statements;
+  std::string trouble;
+
+  bool null() override { return value(Value(std::monostate{})); }
+  bool boolean(bool it) override { return value(Value(std::int64_t{it ? 1 : 0})); }
+  bool number_integer(std::int64_t it) override { return value(Value(it)); }
+  bool number_unsigned(std::uint64_t it) override {
+    // As in rqlite, a number that no 64-bit integer holds becomes a REAL.
+    if (it > INT64_MAX) return value(Value(static_cast<double>(it)));
+    return value(Value(static_cast<std::int64_t>(it)));
+  }
+  bool number_float(double it) override { return value(Value(it)); }
+  bool string(std::string& it) override {
+    if (place_ == Place::kList) {
+      current_ = {std::move(it), {}};
+      return keep();
+    }
+    if (place_ != Place::kStatement || has_sql_) return value(Value(std::move(it)));
+    current_.sql = std::move(it);
+    has_sql_ = true;
+    return true;
+  }
+  bool start_object() override {
+    if (place_ != Place::kStatement || !has_sql_) return wrong("an object");
+    place_ = Place::kNames;
+    return true;
+  }
+  bool key(std::string& it) override {
+    name_ = std::move(it);
+    return true;
+  }
+  bool end_object() override {
+    place_ = Place::kStatement;
+    name_.clear();
+    return true;
+  }
+  bool start_array() override {
+    switch (place_) {
+      case Place::kOutside:
+        place_ = Place::kList;
+        return true;
+      case Place::kList:
+        place_ = Place::kStatement;
+        has_sql_ = false;
+        current_ = {};
+        return true;
+      case Place::kStatement:
+      case Place::kNames:
+        if (!has_sql_) return wrong("an array");
+        around_ = std::exchange(place_, Place::kBlob);
+        blob_.bytes.clear();
+        return true;
+      case Place::kBlob:
+        return wrong("an array in an array");
+    }
+    return false;
+  }
+  bool end_array() override {
+    if (place_ == Place::kBlob) {
+      place_ = around_;
+      return value(Value(std::move(blob_)));
+    }
+    if (place_ == Place::kList) {
+      place_ = Place::kOutside;
+      return true;
+    }
+    if (!has_sql_) return wrong("an empty array");
+    place_ = Place::kList;
+    return keep();
+  }
+
+ private:
+  bool wrong(const std::string& what) {
+    trouble = "statement [" + std::to_string(count_) + "] has " + what +
+              " where it may not be; expected is [\"sql\", [\"sql\", value, ...], [\"sql\", {\"name\": value}], ...]";
+    return false;
+  }
+  bool value(Value it) {
+    if (place_ == Place::kBlob) {
+      const auto* const byte = std::get_if<std::int64_t>(&it);
+      if (byte == nullptr || *byte < 0 || *byte > 255) return wrong("an array of other things than bytes");
+      blob_.bytes.push_back(static_cast<std::byte>(*byte));
+      return true;
+    }
+    if ((place_ != Place::kStatement && place_ != Place::kNames) || !has_sql_) return wrong("a value");
+    if (current_.params.size() >= exec::kParameterCountMax) return wrong("too many parameters");
+    if (++values_ > kValuesMax) {
+      trouble = "a request may hold at most " + std::to_string(kValuesMax) + " values; send several";
+      return false;
+    }
+    if (place_ == Place::kNames) current_.names.resize(current_.params.size());
+    if (place_ == Place::kNames || !current_.names.empty()) current_.names.push_back(name_);
+    current_.params.push_back(std::move(it));
+    return true;
+  }
+  bool keep() {
+    ++count_;
+    if (current_.sql.find_first_not_of(" \t\r\n;") != std::string::npos) statements.push_back(std::move(current_));
+    return statements.size() <= exec::kStatementCountMax;
+  }
+
+  Place place_ = Place::kOutside;
+  Place around_ = Place::kOutside;  // where the blob is
+  bool has_sql_ = false;
+  std::size_t count_ = 0;
+  std::size_t values_ = 0;
+  std::string name_;
+  exec::Statement current_;
+  exec::Blob blob_;
+};
+
+}  // namespace
+
+base::Result<std::vector<exec::Statement>> statements_in(const std::string& body) {
+  Reader reader;
+  const base::Status parsed = base::scan_json(body, "body", reader);
+  if (reader.statements.size() > exec::kStatementCountMax)
+    return base::make_error(base::Code::kTooLarge,
+                            "a request may hold at most " + std::to_string(exec::kStatementCountMax) + " statements");
+  if (!parsed)
+    return base::make_error(base::Code::kArgument, reader.trouble.empty() ? parsed.error().message : reader.trouble);
+  return std::move(reader.statements);
+}
+
+}  // namespace http

@@ -1,0 +1,216 @@
+// See sql_connection.h.
+#include "server/api/sql/sql_connection.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/sqlite_handle.h"
+#include "exec/connection.h"
+#include "exec/rows.h"
+#include "pages/tx.h"
+
+namespace http {
+namespace {
+
+constexpr std::size_t kOpenMax = 8;  // databases of one thread
+
+// These change no result, and an idle stream could keep any amount of memory by them.
+bool asks_for_memory(const char* pragma) {
+  for (const char* const each : {"cache_size", "cache_spill", "temp_store"})
+    if (sqlite3_stricmp(pragma, each) == 0) return true;
+  return false;
+}
+
+exec::Sees sees_of(const SqlOptions& options) {
+  return options.own_database ? exec::Sees::kDatabase : exec::Sees::kNode;
+}
+
+base::Result<base::Compiled> with_short_names(base::Result<base::Compiled> statement) {
+  if (statement) HQL_TRY(exec::check_columns(statement->get()));
+  return statement;
+}
+
+}  // namespace
+
+SqlConnection::SqlConnection(base::Connection db, std::string database, SqlSite site, exec::Confined how)
+    : database_(std::move(database)),
+      site_(site),
+      sandbox_(std::move(db), {how,
+                               [this](const exec::Sandbox::Action& action, const std::string& refused) {
+                                 return refused.empty() ? authorize(action) : SQLITE_DENY;
+                               },
+                               [this] { return may_go_on(); }}) {
+  sqlite3_commit_hook(sandbox_.db(), veto_commit, this);
+}
+
+int SqlConnection::authorize(const exec::Sandbox::Action& action) {
+  const int code = action.code;
+  const bool sets = code == SQLITE_PRAGMA && action.two != nullptr;
+  if (sets && asks_for_memory(action.one)) return SQLITE_IGNORE;
+  // SQLite does not say "temporary" of CREATE TRIGGER temp.r, nor of a virtual table.
+  const bool makes = code == SQLITE_CREATE_TEMP_TABLE || code == SQLITE_CREATE_TEMP_VIEW ||
+                     code == SQLITE_CREATE_TEMP_TRIGGER || code == SQLITE_CREATE_TRIGGER ||
+                     code == SQLITE_CREATE_VTABLE || code == SQLITE_ATTACH;
+  if (sets || makes) has_traces_ = true;
+  return SQLITE_OK;
+}
+
+base::Status SqlConnection::may_go_on() const {
+  if (site_.stopping) return node_is_stopping();
+  return client_ != nullptr && client_->gone() ? out_of_time() : base::ok();
+}
+
+// A commit takes the time that it needs. But the client of a runaway was told that there is none.
+int SqlConnection::veto_commit(void* self) noexcept {
+  auto& connection = *static_cast<SqlConnection*>(self);
+  if (connection.watched_ == nullptr || !connection.ends_with_commit_) return 0;
+  if (!connection.watched_->end()) return 1;
+  connection.sandbox_.let_finish();
+  return 0;
+}
+
+template <class Work>
+auto SqlConnection::watched(const char* sql, const Work& work) -> decltype(work()) {
+  if (given_up_) return out_of_time();
+  SqlWatch::Watched statement(site_.watch, {db(), sql, database_, user_, client_, sandbox_.deadline(), has_written_});
+  watched_ = &statement;
+  given_up_ = true;  // it stays so after an exception
+  auto result = work();
+  watched_ = nullptr;
+  ends_with_commit_ = false;
+  given_up_ = !statement.end();
+  if (given_up_) return out_of_time();
+  return result;
+}
+
+void SqlConnection::serve(const std::string& user, exec::Sees sees) {
+  user_ = user;
+  sandbox_.set_sees(sees);
+}
+
+void SqlConnection::begin_turn(const Answer& client, base::Micros limit) {
+  has_written_ = has_written_ && sqlite3_get_autocommit(db()) == 0;
+  client_ = &client;
+  sandbox_.set_deadline(site_.node.now() +
+                        (limit > 0 ? limit : base::Micros{site_.node.config().statement_timeout_ms} * 1000));
+}
+
+void SqlConnection::end_turn() {
+  watched_ = nullptr;
+  client_ = nullptr;
+  sandbox_.set_deadline(0);
+}
+
+base::Status SqlConnection::refresh_schema() {
+  HQL_TRY(sandbox_.refresh_schema());
+  return {};
+}
+
+base::Result<base::Compiled> SqlConnection::next(const char*& sql) {
+  return watched(sql, [&] { return with_short_names(sandbox_.next(sql)); });
+}
+
+base::Result<base::Compiled> SqlConnection::prepare(const std::string& sql) {
+  return watched(sql.c_str(), [&] { return with_short_names(sandbox_.prepare(sql)); });
+}
+
+base::Status SqlConnection::step(sqlite3_stmt* statement, exec::ResultSink& sink, exec::ColumnNames names) {
+  const bool writes = sqlite3_stmt_readonly(statement) == 0;
+  has_written_ = has_written_ || writes;
+  ends_with_commit_ = writes || sqlite3_column_count(statement) == 0;
+  return watched(sqlite3_sql(statement), [&] { return step_rows(statement, sink, names); });
+}
+
+base::Status SqlConnection::step_rows(sqlite3_stmt* statement, exec::ResultSink& sink, exec::ColumnNames names) {
+  const base::Micros began = site_.node.now();
+  const bool reads = sqlite3_stmt_readonly(statement) != 0;
+  // Not before the first step: SQLite compiles the statement again when the schema has changed, and `*` may mean more columns then.
+  bool described = false;
+  const auto describe = [&] {
+    if (!std::exchange(described, true) && sqlite3_column_count(statement) > 0)
+      sink.columns(exec::columns_of(statement, names));
+  };
+  std::vector<exec::Cell> cells;
+  bool wanted = true;
+  const auto add = [&]() -> base::Status {
+    if (!wanted) return {};
+    describe();
+    exec::read_row(statement, cells);
+    wanted = sink.row(cells);
+    return wanted || !reads ? base::ok() : base::make_error(base::Code::kInterrupted, "the client wants no more rows");
+  };
+  HQL_ASSIGN(changed, sandbox_.run(statement, add));
+  describe();
+  sink.done({reads ? 0 : changed, reads ? 0 : sqlite3_last_insert_rowid(db()), site_.node.now() - began});
+  return {};
+}
+
+base::Status SqlConnection::run(const exec::Statement& source, exec::ResultSink& sink, exec::ColumnNames names) {
+  HQL_TRY(sandbox_.may_go_on());
+  HQL_ASSIGN(statement, prepare(source.sql));
+  if (!statement) {
+    sink.done({});  // a comment
+    return {};
+  }
+  if (sqlite3_stmt_readonly(statement.get()) == 0)
+    return base::make_error(base::Code::kRefused,
+                            "attempt to change database via query operation; use /db/execute or /db/request");
+  HQL_TRY(exec::bind_all(statement.get(), source));
+  return step(statement.get(), sink, names);
+}
+
+void SqlConnection::read(const std::vector<exec::Statement>& statements, const SqlOptions& options,
+                         const SqlOutput& client, exec::ResultSink& sink) {
+  // One transaction sees one state of the database.
+  if (options.transaction) sqlite3_exec(db(), "BEGIN", nullptr, nullptr, nullptr);
+  const base::Micros end = options.time_max > 0 ? site_.node.now() + options.time_max : INT64_MAX;
+  serve(options.user, sees_of(options));
+  for (const exec::Statement& source : statements) {
+    begin_turn(client.answer(), options.db_timeout);
+    sandbox_.set_deadline(std::min(sandbox_.deadline(), end));
+    if (const auto ran = run(source, sink, options.column_names); !ran) sink.failed(base::to_string(ran.error()));
+    if (client.gone()) break;
+  }
+  end_turn();
+  if (sqlite3_get_autocommit(db()) == 0) sqlite3_exec(db(), "ROLLBACK", nullptr, nullptr, nullptr);
+}
+
+bool SqlConnection::only_reads(const std::vector<exec::Statement>& statements, const SqlOptions& options,
+                               const Answer& client) {
+  serve(options.user, sees_of(options));
+  begin_turn(client, options.time_max);
+  const bool reads = std::all_of(statements.begin(), statements.end(), [this](const exec::Statement& source) {
+    if (!sandbox_.may_go_on()) return false;
+    const auto statement = prepare(source.sql);
+    return statement && (!*statement || sqlite3_stmt_readonly(statement->get()) != 0);
+  });
+  end_turn();
+  return reads;
+}
+
+base::Result<SqlConnection*> SqlConnections::open(std::string database) {
+  if (base::sqlite_is_gone())
+    return base::make_error(base::Code::kStopped, "the process of this node has shut SQLite down; restart it");
+  if (database.empty()) database = site_.node.config().filename_db;
+  HQL_TRY(pages::valid_database_name(database));
+  const auto id = site_.node.database_id(database);
+  if (!id && database != site_.node.config().filename_db)
+    return base::make_error(base::Code::kNotFound, "no database \"" + database + "\"; the first write creates one");
+  Open& place = open_[database];
+  if (place.connection && place.id == id && !place.connection->broken() && place.connection->refresh_schema())
+    return place.connection.get();
+  open_.erase(database);
+  const std::string uri =
+      id ? exec::uri_of(database, site_.node.config().node_id) + "&mode=ro" : "file::memory:?vfs=unix";
+  HQL_ASSIGN(db, exec::open_connection(uri, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX));
+  open_[database] = {id, std::make_unique<SqlConnection>(std::move(db), database, site_)};
+  return open_[database].connection.get();
+}
+
+void SqlConnections::tidy() {
+  for (auto each = open_.begin(); each != open_.end();)
+    each = !each->second.connection || each->second.connection->broken() || open_.size() > kOpenMax ? open_.erase(each)
+                                                                                                    : std::next(each);
+}
+
+}  // namespace http

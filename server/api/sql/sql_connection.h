@@ -1,0 +1,125 @@
+// A connection for HTTP clients: what they add to the sandbox. A statement ends when its client has gone, and a runaway commits nothing.
+// server/api/sql/sql_readers.h owns read-only ones, server/api/hrana/stream.h one that writes; all on that thread.
+#pragma once
+
+#include <atomic>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "exec/request.h"
+#include "exec/results.h"
+#include "exec/sandbox/sandbox.h"
+#include "node/node.h"
+#include "server/api/sql/sql_options.h"
+#include "server/api/sql/sql_output.h"
+#include "server/api/sql/sql_watch.h"
+
+namespace http {
+
+// What the connections of one group of threads have around them. All of it must outlive them.
+struct SqlSite {
+  node::Node& node;
+  SqlWatch& watch;
+  const std::atomic<bool>& stopping;  // ends every statement
+};
+
+inline base::Error out_of_time() { return exec::out_of_time(exec::Confined::kReading); }
+
+class SqlConnection {
+ public:
+  // `database`: its name. `how`: kReading or kStream.
+  SqlConnection(base::Connection db, std::string database, SqlSite site, exec::Confined how = exec::Confined::kReading);
+  SqlConnection(const SqlConnection&) = delete;
+  SqlConnection& operator=(const SqlConnection&) = delete;
+
+  // Runs the statements one after the other. What each did or why it failed goes to `sink`. `options` has the limits.
+  void read(const std::vector<exec::Statement>& statements, const SqlOptions& options, const SqlOutput& client,
+            exec::ResultSink& sink);
+  // Whether all of them only read. False also when one cannot be compiled here.
+  bool only_reads(const std::vector<exec::Statement>& statements, const SqlOptions& options, const Answer& client);
+  [[nodiscard]] sqlite3* db() const { return sandbox_.db(); }
+
+  // --- for a caller that runs the statements itself ---
+  // Whose SQL comes from now on, and what it sees.
+  void serve(const std::string& user, exec::Sees sees);
+  // SQL of `client` is compiled and run from now on, for `limit` at most (0: statement_timeout_ms). Until end_turn().
+  void begin_turn(const Answer& client, base::Micros limit);
+  void end_turn();
+  // Makes the connection see the schema that a read would see now. It leaves a transaction as it is.
+  base::Status refresh_schema();
+  // Compiles the next statement at `sql` and moves `sql` behind it. Null: there were only spaces and comments.
+  base::Result<base::Compiled> next(const char*& sql);
+  // The same for a text that may have only one.
+  base::Result<base::Compiled> prepare(const std::string& sql);
+  // Runs a compiled statement whose values are bound. One that writes runs to its end, also when `sink` wants no more rows.
+  base::Status step(sqlite3_stmt* statement, exec::ResultSink& sink,
+                    exec::ColumnNames names = exec::ColumnNames::kPlain);
+  // SQL of the client has set something that lasts: a pragma, a temporary table. So the next client should not get this connection.
+  [[nodiscard]] bool has_traces() const { return has_traces_; }
+  // An error of the database or of the node, after which the connection should not be used again.
+  [[nodiscard]] bool broken() const { return sandbox_.broken() || given_up_; }
+
+ private:
+  int authorize(const exec::Sandbox::Action& action);
+  [[nodiscard]] base::Status may_go_on() const;
+  static int veto_commit(void* self) noexcept;
+  // Calls `work`, which compiles or runs `sql`, under the eyes of the watch.
+  template <class Work>
+  auto watched(const char* sql, const Work& work) -> decltype(work());
+  base::Status step_rows(sqlite3_stmt* statement, exec::ResultSink& sink, exec::ColumnNames names);
+  base::Status run(const exec::Statement& source, exec::ResultSink& sink, exec::ColumnNames names);
+
+  const std::string database_;
+  const SqlSite site_;
+  exec::Sandbox sandbox_;
+  std::string user_;
+  const Answer* client_ = nullptr;        // of the statement that runs
+  SqlWatch::Watched* watched_ = nullptr;  // the statement that runs
+  bool ends_with_commit_ = false;  // if it has one. A SELECT goes on after that of a function, such as optimize()
+  bool has_written_ = false;       // in the open transaction
+  bool has_traces_ = false;
+  bool given_up_ = false;  // it had a runaway, and runs nothing more
+};
+
+// What one thread of server/api/sql/sql_threads.h keeps between its requests.
+class SqlSession {
+ public:
+  virtual ~SqlSession() = default;
+  // The next request is of another client.
+  virtual void begin_client() {}
+  // Closes its connections.
+  virtual void rest() = 0;
+  // Whether it waits for the next request of its client, and with an open transaction.
+  [[nodiscard]] virtual bool is_open() const { return false; }
+  [[nodiscard]] virtual bool in_transaction() const { return false; }
+};
+template <class Session>
+std::unique_ptr<SqlSession> make_session(SqlSite site) {
+  return std::make_unique<Session>(site);
+}
+
+class SqlConnections final : public SqlSession {
+ public:
+  explicit SqlConnections(SqlSite site) : site_(site) {}
+
+  // The connection to that database, with its current schema; "" is `filename_db`. kNotFound: there is none of that name.
+  // Where nothing was written yet, `filename_db` is an empty database. Others: SQLite's and the node's.
+  base::Result<SqlConnection*> open(std::string database);
+  // Closes those that should not be used again.
+  void tidy();
+  void rest() override { open_.clear(); }
+
+ private:
+  struct Open {
+    std::optional<base::DatabaseId> id;  // a database that was dropped and created again has another one
+    std::unique_ptr<SqlConnection> connection;
+  };
+  const SqlSite site_;
+  std::map<std::string, Open> open_;  // by name
+};
+
+}  // namespace http

@@ -1,0 +1,77 @@
+// See sql_options.h.
+#include "server/api/sql/sql_options.h"
+
+#include "base/text/base64.h"
+#include "net/crypto.h"
+#include "pages/tx.h"
+#include "server/http/auth/caller.h"
+#include "server/http/duration.h"
+
+namespace http {
+namespace {
+
+base::Result<base::Micros> duration(const Request& request, const std::string& name) {
+  if (!request.has(name)) return base::Micros{0};
+  const auto parsed = parse_duration(request.parameter(name));
+  if (parsed) return *parsed;
+  return base::make_error(base::Code::kArgument, name + "=" + request.parameter(name) +
+                                                     " is not a valid duration; write it as 300ms, 10s or 1m30s");
+}
+
+// "/db/query" or "/db/<name>/query"; the parameter `db` goes before.
+std::string database_of(const Request& request) {
+  if (request.has("db")) return request.parameter("db");
+  const std::size_t begin = request.path.find('/', 1);
+  const std::size_t end = request.path.rfind('/');
+  return begin == std::string::npos || end <= begin ? "" : request.path.substr(begin + 1, end - begin - 1);
+}
+
+base::Result<std::optional<base::Micros>> age_of(const Request& request, bool learner) {
+  const std::string level = request.parameter("level");
+  HQL_ASSIGN(freshness, duration(request, "freshness"));
+  if (request.has("freshness_strict") && !request.has("freshness"))
+    return base::make_error(base::Code::kArgument, "freshness_strict requires freshness");
+  if (level == "none" || (level == "auto" && learner))
+    return freshness > 0 ? std::optional(freshness) : std::optional<base::Micros>();
+  if (level.empty() || level == "weak" || level == "linearizable" || level == "strong" || level == "auto")
+    return std::optional<base::Micros>(0);
+  return base::make_error(base::Code::kArgument,
+                          "level=" + level + " is unknown; use none, weak, linearizable, strong or auto");
+}
+
+}  // namespace
+
+base::Result<SqlOptions> sql_options(const Request& request, bool learner) {
+  SqlOptions options;
+  options.database = database_of(request);
+  if (!options.database.empty()) HQL_TRY(pages::valid_database_name(options.database));
+  options.transaction = request.has("transaction");
+  options.timings = request.has("timings");
+  options.associative = request.has("associative");
+  options.blob_array = request.has("blob_array");
+  options.raft_index = request.has("raft_index");
+  options.pretty = request.has("pretty");
+  options.queue = request.has("queue");
+  options.foreign_keys = request.has("foreign_keys") && request.parameter("foreign_keys") != "0";
+  if (request.has("qualify_columns")) options.column_names = exec::ColumnNames::kWithTable;
+  HQL_ASSIGN(age, age_of(request, learner));
+  options.age_max = age;
+  HQL_ASSIGN(timeout, duration(request, "timeout"));
+  HQL_ASSIGN(for_leader, duration(request, "linearizable_timeout"));
+  options.timeout = for_leader > 0 ? for_leader : timeout;
+  HQL_ASSIGN(db_timeout, duration(request, "db_timeout"));
+  options.db_timeout = db_timeout;
+  return options;
+}
+
+// Two users may choose the same key, and neither sees the other's answer. A digest, so that no user name is too long.
+base::Result<std::string> once_of(const Request& request) {
+  const auto key = request.headers.find("idempotency-key");
+  if (key == request.headers.end()) return std::string();
+  if (key->second.empty())
+    return base::make_error(base::Code::kArgument, "the header Idempotency-Key is empty; nothing was applied");
+  HQL_ASSIGN(digest, net::sha256(base::view_of(request.caller->user().name + '\0' + key->second)));
+  return "http " + base::base64(digest);
+}
+
+}  // namespace http

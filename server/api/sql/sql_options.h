@@ -1,0 +1,40 @@
+// What a request for SQL wants: the parameters of its address, as rqlite's clients write them (docs/HTTP.md, "SQL"). Value types, any thread.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "base/ids.h"
+#include "base/result.h"
+#include "exec/request.h"
+#include "server/http/request.h"
+
+namespace http {
+
+struct SqlOptions {
+  std::string database;      // "": `filename_db` of the configuration
+  bool transaction = false;  // all statements or none; reads see one state
+  bool timings = false;
+  bool associative = false;  // rows as objects
+  bool blob_array = false;   // blobs as arrays of numbers, not as base64
+  bool raft_index = false;
+  bool pretty = false;
+  bool queue = false;         // the answer has a sequence number instead of results
+  bool foreign_keys = false;  // enforce them
+  exec::ColumnNames column_names = exec::ColumnNames::kPlain;
+  // How fresh reads are: nothing: what this node has. 0: all that was acknowledged; else all that was acknowledged so long ago.
+  std::optional<base::Micros> age_max = 0;
+  base::Micros timeout = 0;     // for the answer; 0: commit_timeout_ms
+  base::Micros db_timeout = 0;  // for each statement; 0: statement_timeout_ms
+  // As the login says, not the client.
+  base::Micros time_max = 0;  // for all statements together; 0: no limit
+  std::string user;           // who asks
+  bool own_database = false;  // they see nothing of what belongs to all databases (exec/sandbox/confine.h)
+};
+
+// `learner`: this node does not vote; "auto" reads its own data then, as in rqlite. kArgument: names the parameter.
+base::Result<SqlOptions> sql_options(const Request& request, bool learner);
+// exec::Request::once for the header Idempotency-Key; "" without one. kArgument: it is empty.
+base::Result<std::string> once_of(const Request& request);
+
+}  // namespace http

@@ -1,0 +1,148 @@
+// Where a node listens for HTTP clients, and with which answers; see server/api_server.h.
+#include "server/api_server.h"
+
+#include <sys/socket.h>
+
+#include <utility>
+
+#include "base/log.h"
+#include "net/address.h"
+#include "server/api/admin/node_routes.h"
+#include "server/api/dashboard/dashboard.h"
+#include "server/api/events/changes_route.h"
+#include "server/http/auth/session_routes.h"
+#include "server/http/reply.h"
+#include "server/service/backup/backups.h"
+#include "server/service/remote_service.h"
+
+namespace ext {
+namespace {
+
+constexpr char kKey[] = "listen_addr_api";
+
+// "" when the configuration wants no listener.
+std::string wanted_address(const node::Config& config) {
+  if (config.listen_addr_api == "none") return "";
+  if (!config.listen_addr_api.empty()) return config.listen_addr_api;
+  return config.self() != nullptr ? config.self()->api_addr : "";
+}
+
+bool is_loopback(const net::Address& address) {
+  if (address.host == "localhost") return true;
+  const auto numeric = net::numeric_address(address);
+  return numeric && net::is_loopback(reinterpret_cast<const sockaddr*>(&*numeric));
+}
+
+// What neither rqlite's API nor libSQL's takes.
+void add_unknown_database_routes(http::Routes& routes) {
+  for (const std::string method : {"GET", "POST"}) {
+    const auto refuse = [method](const http::Request& request, const std::shared_ptr<http::Answer>& answer) {
+      http::send_error(
+          *answer, 404,
+          method + " " + request.path +
+              " is nothing here; for SQL there are /db/execute, /db/query and /db/request, or /db/<name>/query");
+    };
+    routes.add(method, "/db/*", refuse, http::Access::kAsks);
+  }
+}
+
+}  // namespace
+
+ApiServer::ApiServer(node::Node& node, const node::Config& config, std::shared_ptr<net::TlsContext> tls)
+    : watch_(node), feeds_(std::make_unique<changes::Feeds>(node)) {
+  const std::string wanted = wanted_address(config);
+  if (!wanted.empty()) listen(node, config, wanted, std::move(tls));
+  if (!address_.trouble.empty()) {
+    base::log_warn("http: " + address_.trouble);
+    node.note("api", address_.trouble);
+  } else if (server_) {
+    node.note("api", "clients are served on " + server_->url());
+  }
+  const auto address = server_ ? net::parse_address(server_->address(), kKey) : net::Address();
+  if (server_ && !config.api_tls() && address && !is_loopback(*address)) {
+    const std::string open =
+        "clients of other machines send their password and their data unencrypted to " + server_->url() +
+        "; set tls_api_cert and tls_api_key, or tls_auto_certificates, or let a proxy in front do it";
+    base::log_warn("http: " + open);
+    node.note("api", open);
+  }
+}
+
+void ApiServer::listen(node::Node& node, const node::Config& config, std::string wanted,
+                       std::shared_ptr<net::TlsContext> tls) {
+  const auto parsed = net::parse_address(wanted, kKey);
+  if (!parsed) {
+    address_.trouble = parsed.error().message;
+    return;
+  }
+  if (config.secret_api.empty() && config.api_users_file.empty() && !is_loopback(*parsed)) {
+    const std::string own = net::to_string({"127.0.0.1", parsed->port});
+    address_.trouble = "without `secret_api` only programs of this machine are served, on " + own + " instead of " +
+                       wanted + "; set `secret_api` to 16 or more random characters, or `api_users_file`";
+    wanted = own;
+  }
+  http::ServerOptions options{wanted, kKey, config.secret_api, {}, std::move(tls)};
+  options.limits.body_max = config.http_body_max;
+  options.users_file = config.api_users_file;
+  options.session_secrets = config.secret_raft + config.secret_api;
+  options.session_time = [&node] { return node.replicated_now(); };
+  options.tell = [&node](const std::string& what) {
+    base::log_warn("http: " + what);
+    node.note("api", what);
+  };
+  auto listening = http::Server::listen(options);
+  if (!listening) {
+    address_.trouble =
+        "no HTTP client can reach this node: " + listening.error().message + ", and start the node again";
+    return;
+  }
+  server_ = std::move(*listening);
+  address_.address = server_->address();
+}
+
+void ApiServer::start(const Service& service, base::Lane& maintenance) {
+  node::Node& node = service.node;
+  feeds_->watch(maintenance);
+  webhook_ = std::make_unique<changes::Webhook>(node, *feeds_);
+  webhook_->start();
+  if (!server_) return;
+  http::Routes routes;
+  vitals_ = std::make_unique<http::Vitals>(node, *server_, maintenance);
+  http::add_node_routes(routes, {node, *server_, [service] { return status_json(service); }, *vitals_,
+                                 [&backups = service.backups] { return backups.health(); }});
+  vitals_->add_routes(routes);
+  listeners_ = std::make_unique<http::Listeners>(node);
+  listeners_->add_routes(routes);
+  http::add_session_routes(routes, *server_);
+  readers_ = std::make_unique<http::SqlReaders>(node, watch_);
+  hrana_ = std::make_unique<http::hrana::Api>(node, service.scratch, *readers_, watch_);
+  rqlite_ = std::make_unique<http::SqlApi>(node, service.scratch, *readers_, watch_);
+  add_unknown_database_routes(routes);
+  hrana_->add_routes(routes);
+  rqlite_->add_routes(routes);
+  http::add_changes_route(routes, node, *feeds_);
+  http::add_dashboard_routes(routes);
+  server_->repeat(http::Vitals::kEvery, [this] {
+    vitals_->tick();
+    listeners_->tick();
+  });
+  server_->repeat(http::SqlWatch::kLookEvery, [this] { watch_.look(); });
+  add_remote_routes(routes, service, *readers_);
+  server_->start(std::move(routes));
+}
+
+void ApiServer::finish() {
+  if (listeners_) listeners_->stop();
+  if (webhook_) webhook_->stop();
+  feeds_->stop();  // streams never end by themselves
+  if (server_) server_->finish();
+}
+
+bool ApiServer::stop(base::Micros deadline, base::Micros reads) {
+  if (server_) server_->stop(deadline);
+  if (!readers_) return true;
+  const bool streams = hrana_->stop(reads);
+  return readers_->stop(reads) && streams;
+}
+
+}  // namespace ext

@@ -1,0 +1,43 @@
+// See cluster_data.h.
+#include "server/backup/cluster_data.h"
+
+#include <algorithm>
+
+#include "cache/answers.h"
+#include "cache/state.h"
+
+namespace backup {
+
+// A cluster of an earlier release may be in use after its restore was given up. It has only the first counter.
+base::Term restore_term(node::Node& node) {
+  const auto shared = node.shared();
+  if (shared->counters().get(kRestoreAttempts).value_or(0) <= 0) return {};
+  return base::Term(static_cast<std::uint64_t>(shared->counters().get(kRestoreTerm).value_or(0)));
+}
+
+bool has_tables(const node::NodeStatus& status) {
+  const auto counts = [](const node::DatabaseStatus& each) {
+    const pages::ImageStatus& image = each.image;
+    if (image.state == pages::ImageState::kDropped) return false;
+    // The id of a database is the index of its creation. The size of one that is being repaired says nothing.
+    return image.page_count > 1 || image.applied.index.value > each.id.value || image.state != pages::ImageState::kOk;
+  };
+  return status.database_count > status.databases.size() ||
+         std::any_of(status.databases.begin(), status.databases.end(), counts);
+}
+
+bool is_worth_a_backup(node::Node& node) {
+  if (restore_term(node)) return false;
+  const auto shared = node.shared();
+  if (has_tables(node.status())) return true;
+  const auto is_ours = [](const cache::SharedEntry& entry) {
+    return entry->cache == cache::kAnswers || (entry->cache.empty() && entry->key.starts_with("hiqlite:"));
+  };
+  for (std::size_t number = 0; number < cache::Table::kShardCount; ++number) {
+    const auto shard = shared->table().shard(number);
+    if (shard && !std::all_of(shard->begin(), shard->end(), is_ours)) return true;
+  }
+  return false;
+}
+
+}  // namespace backup

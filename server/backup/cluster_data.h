@@ -1,0 +1,20 @@
+// Whether a cluster has data: what is worth a backup, and what `backup_restore` must not replace. Any thread.
+#pragma once
+
+#include "node/node.h"
+
+namespace backup {
+
+// Counters that exist while a new cluster is being restored (server/service/backup/cluster_restore.h).
+inline constexpr char kRestoreAttempts[] = "hiqlite:restoring";
+inline constexpr char kRestoreTerm[] = "hiqlite:restore-term";
+// The term in which the unfinished restore of this cluster was last worked on; 0: there is none.
+base::Term restore_term(node::Node& node);
+
+// A database that was opened but never written does not count.
+bool has_tables(const node::NodeStatus& status);
+// False for an empty cluster, which may have lost its disks, and for one that is half restored. A backup of either would be the
+// latest one, and hide those that have the data.
+bool is_worth_a_backup(node::Node& node);
+
+}  // namespace backup

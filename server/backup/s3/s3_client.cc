@@ -1,0 +1,266 @@
+// See s3_client.h. The error codes are those of "Amazon S3 API Reference", "Error responses".
+#include "server/backup/s3/s3_client.h"
+
+#include <poll.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdlib>
+#include <span>
+#include <utility>
+
+#include "base/log.h"
+#include "base/os/posix_env.h"
+#include "base/text/percent.h"
+#include "server/backup/s3/s3_signature.h"
+
+namespace backup {
+namespace {
+
+using base::Code;
+using base::Result;
+
+// Before each retry.
+constexpr std::array<int, 4> kLongPausesMs = {200, 1000, 3000, 8000};
+constexpr std::array<int, 1> kShortPausesMs = {100};
+constexpr int kPauseSliceMs = 10;          // between two looks at the stop flags
+constexpr std::int64_t kSkew = 60;         // seconds; a smaller difference is no reason to refuse a request
+constexpr std::size_t kIdleCountMax = 16;  // kept connections; more than the threads that use one store
+
+bool has_code(const S3Answer& answer, std::initializer_list<std::string_view> codes) {
+  return std::find(codes.begin(), codes.end(), answer.code()) != codes.end();
+}
+
+bool has_expired(const S3Answer& answer) { return has_code(answer, {"ExpiredToken", "TokenRefreshRequired"}); }
+
+bool has_bad_credentials(const S3Answer& answer) {
+  return has_expired(answer) || has_code(answer, {"SignatureDoesNotMatch", "InvalidAccessKeyId", "InvalidToken"});
+}
+
+bool is_elsewhere(const S3Answer& answer) {
+  return answer.http.status / 100 == 3 || has_code(answer, {"AuthorizationHeaderMalformed"});
+}
+
+// Whether the same request may succeed later.
+bool may_pass(const Result<S3Answer>& answer) {
+  if (!answer) return answer.error().code == Code::kIo;
+  if (answer->succeeded()) return false;
+  const long status = answer->http.status;
+  if (answer->http.succeeded())
+    return !has_code(*answer, {"NoSuchUpload", "InvalidPart", "InvalidPartOrder", "EntityTooSmall", "AccessDenied"});
+  return (status >= 500 && status != 501) || status == 408 || status == 429 ||
+         has_code(*answer, {"RequestTimeout", "SlowDown", "OperationAborted", "IncompleteBody", "BadDigest",
+                            "XAmzContentSHA256Mismatch"});
+}
+
+// Whether a body that is not well-formed began as an answer of S3. A proxy may break off without an error.
+bool began_as_xml(std::string_view body) {
+  body = trimmed(body);
+  return body.starts_with('<') && body.find("<html") == std::string_view::npos &&
+         body.find("<HTML") == std::string_view::npos;
+}
+
+// Waits 75 to 125 % of `pause_ms`, so that clients that failed together do not retry together.
+base::Status pause_before_retry(const HttpRequest& request, int pause_ms, std::uint64_t random) {
+  const auto percent = static_cast<base::Micros>(75 + random % 51);
+  const base::Micros end = base::now() + pause_ms * base::kMillisecond * percent / 100;
+  while (!request.interrupted()) {
+    if (base::now() >= end) return {};
+    ::poll(nullptr, 0, kPauseSliceMs);
+  }
+  return interruption();
+}
+
+}  // namespace
+
+bool S3Answer::denied() const {
+  return http.status == 403 && !has_bad_credentials(*this) && code() != "RequestTimeTooSkewed";
+}
+
+Result<std::unique_ptr<S3Client>> S3Client::open(base::Env& env, S3Place place) {
+  const auto wrong = [](const std::string& text) { return base::make_error(Code::kConfig, text); };
+  if (place.url.find('@') != std::string::npos)
+    return wrong("s3_url: only the server is wanted here; the credentials belong into s3_key and s3_secret");
+  const std::size_t slashes = place.url.find("://");
+  std::string scheme = place.url.substr(0, slashes);
+  if (slashes == std::string::npos || (scheme != "https" && scheme != "http") || !fits_header(place.url))
+    return wrong("s3_url: \"" + place.url + "\": expected \"https://host\" or \"http://host:port\"");
+  std::string host = place.url.substr(slashes + 3);
+  while (host.ends_with('/')) host.pop_back();
+  if (host.empty() || host.find_first_of("/?#") != std::string::npos)
+    return wrong("s3_url: \"" + place.url + "\": only the server is wanted here, without a path");
+  if (place.bucket.empty()) return wrong("s3_bucket is needed besides s3_url");
+  if (!fits_header(place.bucket + place.region)) return wrong("s3_bucket or s3_region holds a control character");
+  HQL_ASSIGN(credentials, CredentialCache::open(place));
+  return std::unique_ptr<S3Client>(
+      new S3Client(env, std::move(place), std::move(scheme), std::move(host), std::move(credentials)));
+}
+
+S3Client::S3Client(base::Env& env, S3Place place, std::string scheme, std::string host, SharedCredentials credentials)
+    : env_(env),
+      place_(std::move(place)),
+      scheme_(std::move(scheme)),
+      host_(std::move(host)),
+      ca_file_(aws_variable("AWS_CA_BUNDLE")),
+      credentials_(std::move(credentials)) {}
+
+std::string S3Client::name() const {
+  return "bucket " + place_.bucket + (place_.prefix.empty() ? "" : "/" + place_.prefix) + " at " + host_;
+}
+
+Result<S3Answer> S3Client::exchange(const S3Call& call) {
+  const HttpRequest request = request_of(call);
+  const auto body_hash = call.file.file != nullptr ? payload_hash_of_file(request) : payload_hash(call.body);
+  if (!body_hash) return error_of(call, body_hash.error().code, body_hash.error().message);
+  std::span<const int> pauses_ms = kLongPausesMs;
+  if (place_.patience == Patience::kShort) pauses_ms = kShortPausesMs;
+  auto answer = try_once(call, request, *body_hash);
+  for (const int pause_ms : pauses_ms) {
+    if (!may_pass(answer)) break;
+    HQL_TRY(pause_before_retry(request, pause_ms, env_.random()));
+    answer = try_once(call, request, *body_hash);
+  }
+  return answer;
+}
+
+Result<S3Answer> S3Client::ask(const S3Call& call) {
+  auto answer = exchange(call);
+  if (answer && !answer->succeeded()) return refusal(call, *answer);
+  return answer;
+}
+
+void S3Client::ask_briefly(const S3Call& call) {
+  HttpRequest request = request_of(call);
+  request.stopping = nullptr;
+  request.seconds_max = 1;
+  static_cast<void>(send(call, std::move(request), payload_hash({}), credentials_->last()));
+}
+
+// All but the address and the signature.
+HttpRequest S3Client::request_of(const S3Call& call) const {
+  HttpRequest request;
+  request.method = call.method;
+  request.body = call.body;
+  request.file = call.file;
+  request.to = call.to;
+  request.stopping = place_.stopping;
+  request.cancelled = call.cancelled;
+  request.ca_file = ca_file_;
+  if (place_.patience == Patience::kShort) {
+    request.connect_seconds_max = 5;
+    request.silent_seconds_max = 10;
+  }
+  return request;
+}
+
+// Corrects a wrong clock, and replaces expired credentials, once each. Neither counts as a retry.
+Result<S3Answer> S3Client::try_once(const S3Call& call, const HttpRequest& request, const std::string& body_hash) {
+  bool corrected = false;
+  bool renewed = false;
+  while (true) {
+    const auto credentials = credentials_->get(request);
+    if (!credentials) return error_of(call, credentials.error().code, credentials.error().message);
+    const std::int64_t signed_ahead = server_ahead_;
+    auto answer = send(call, request, body_hash, *credentials);
+    if (!answer) return answer;
+    if (!corrected && follow_clock(*answer, signed_ahead)) {
+      corrected = true;
+    } else if (!renewed && has_expired(*answer) && credentials_->expire(*credentials)) {
+      renewed = true;
+    } else {
+      return answer;
+    }
+  }
+}
+
+Result<S3Answer> S3Client::send(const S3Call& call, HttpRequest request, const std::string& body_hash,
+                                const Credentials& credentials) {
+  const std::string host = place_.path_style ? host_ : place_.bucket + "." + host_;
+  std::string path = place_.path_style ? "/" + place_.bucket : "";
+  if (!call.key.empty()) path += "/" + place_.prefix + call.key;
+  if (path.empty()) path = "/";
+  request.url = scheme_ + "://" + host + base::encode_percent(path, "/") +
+                (call.query.empty() ? "" : "?" + url_query(call.query));
+  request.headers = sign({call.method, host, path, call.query, body_hash, call.headers},
+                         {place_.region, credentials.key, credentials.secret, credentials.session_token},
+                         env_.wall_clock() / base::kSecond + server_ahead_);
+  request.headers.emplace_back("Expect:");  // no question before the body
+  request.headers.emplace_back("Content-Type: application/octet-stream");
+
+  base::MutexLock lock(mutex_);
+  if (idle_.empty()) idle_.push_back(std::make_unique<HttpClient>());
+  std::unique_ptr<HttpClient> client = std::move(idle_.back());
+  idle_.pop_back();
+  lock.unlock();
+  auto http = client->send(request);
+  lock.lock();
+  if (idle_.size() < kIdleCountMax) idle_.push_back(std::move(client));
+  lock.unlock();
+
+  if (!http) {
+    const base::Error& error = http.error();
+    if (error.code == Code::kStopped) return error;
+    return error_of(call, error.code,
+                    error.message + (error.code == Code::kIo ? "; check s3_url and the network" : ""));
+  }
+  auto xml = parse_xml(http->body);
+  if (!xml && began_as_xml(http->body))
+    return error_of(call, Code::kIo, "the server's answer breaks off; check the server, and any proxy before it");
+  S3Answer answer{std::move(*http), std::move(xml).value_or(Xml())};
+  // Some servers repeat the request in their message.
+  for (Xml& child : answer.xml.children)
+    if (child.name == "Message") child.text = quotable(child.text, {credentials.secret, credentials.session_token});
+  return answer;
+}
+
+// The server refuses signatures that are minutes older or newer than its own clock. True: from now on they have the time of the server.
+bool S3Client::follow_clock(const S3Answer& answer, std::int64_t signed_ahead) {
+  if (answer.code() != "RequestTimeTooSkewed" || answer.http.date == 0) return false;
+  const std::int64_t ahead = answer.http.date - env_.wall_clock() / base::kSecond;
+  if (std::abs(ahead - signed_ahead) < kSkew) return false;                  // that was not it
+  if (std::abs(ahead - server_ahead_.exchange(ahead)) < kSkew) return true;  // another thread has warned
+  base::log_warn("backup: " + name() + ": the clock of this machine is " + std::to_string(std::abs(ahead)) + " s " +
+                 (ahead > 0 ? "behind" : "ahead of") +
+                 " that of the server; set it, since it also names the time of each backup");
+  return true;
+}
+
+std::string S3Client::advice(const S3Answer& answer) const {
+  if (is_elsewhere(answer)) {
+    std::string region = answer.http.header("x-amz-bucket-region");
+    if (region.empty()) region = answer.xml["Region"].text;
+    if (region.empty()) return "redirects are not followed; set s3_url and s3_region to those of the bucket";
+    return "the bucket is in the region " + quotable(region, {}) + "; set s3_region and s3_url to it";
+  }
+  const std::string& source = credentials_->source().name;
+  if (answer.code() == "RequestTimeTooSkewed") return "set the clock of this machine";
+  if (answer.code() == "NoSuchBucket") return "create the bucket, or check s3_bucket";
+  if (has_expired(answer)) return "renew " + source;
+  if (has_bad_credentials(answer)) return "check " + source + ", and s3_region";
+  if (answer.denied()) return "check the permissions of " + source + " (docs/S3.md)";
+  if (answer.http.status == 404 && answer.code() != "NoSuchUpload") return "check s3_url, s3_bucket and s3_path_style";
+  return may_pass(answer) ? "try again later" : "see the log of the server";
+}
+
+base::Error S3Client::refusal(const S3Call& call, const S3Answer& answer) const {
+  std::string text = "the server answers " + std::to_string(answer.http.status);
+  if (!answer.code().empty()) text += " " + quotable(answer.code(), {});
+  if (const std::string& message = answer.xml["Message"].text; !message.empty()) text += ": " + message;
+  if (answer.code() == "NoSuchKey" && !call.key.empty()) return error_of(call, Code::kNotFound, text);
+  Code code = Code::kIo;
+  if (answer.http.status == 401 || answer.http.status == 403 || has_bad_credentials(answer)) code = Code::kPermission;
+  if (answer.code() == "NoSuchBucket" || is_elsewhere(answer)) code = Code::kConfig;
+  return error_of(call, code, text + "; " + advice(answer));
+}
+
+base::Error S3Client::unexpected(const S3Call& call, const std::string& expected) const {
+  return error_of(
+      call, Code::kIo,
+      "the server's answer has no " + expected + "; check that s3_url is an S3 server, and any proxy before it");
+}
+
+base::Error S3Client::error_of(const S3Call& call, Code code, const std::string& text) const {
+  return base::make_error(code, name() + ": " + (call.key.empty() ? "" : call.key + ": ") + text);
+}
+
+}  // namespace backup

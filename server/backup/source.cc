@@ -1,0 +1,52 @@
+// See source.h.
+#include "server/backup/source.h"
+
+#include <poll.h>
+
+#include "base/os/posix_env.h"
+#include "server/backup/answer.h"
+
+namespace backup {
+
+using base::Result;
+
+namespace {
+
+constexpr std::size_t kEntriesBytes = std::size_t{4} << 20;
+
+}  // namespace
+
+base::Status Source::may_go_on() const {
+  if (!stopping_.load()) return {};
+  return interrupted_by_stop();
+}
+
+Result<node::BackupRecord> Source::begin() {
+  begun_ = true;
+  Answer<node::BackupRecord> answer;
+  node_.begin_backup(answer.slot());
+  return answer.wait(stopping_);
+}
+
+Result<std::shared_ptr<pages::PageView>> Source::view(base::DatabaseId db) {
+  Answer<std::shared_ptr<pages::PageView>> answer;
+  node_.view_database(db, answer.slot());
+  return answer.wait(stopping_);
+}
+
+Result<std::vector<base::Entry>> Source::entries(base::Index first) {
+  Answer<std::vector<base::Entry>> answer;
+  node_.read_committed(first, kEntriesBytes, answer.slot());
+  return answer.wait(stopping_);
+}
+
+std::uint64_t Source::cluster() const {
+  constexpr int kLookMs = 5;
+  const base::Micros until = base::posix_env().now() + base::kSecond;
+  while (node_.status().cluster_id == 0 && !stopping_ && base::posix_env().now() < until) ::poll(nullptr, 0, kLookMs);
+  return node_.status().cluster_id;
+}
+
+base::Micros Source::clock() const { return base::posix_env().wall_clock() - node_.replicated_now(); }
+
+}  // namespace backup

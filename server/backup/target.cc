@@ -1,0 +1,365 @@
+// See target.h.
+#include "server/backup/target.h"
+
+#include <poll.h>
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "base/os/posix_env.h"
+#include "base/text/utc_time.h"
+#include "server/backup/answer.h"
+#include "server/backup/cluster_data.h"
+#include "server/backup/full/upload.h"
+#include "server/backup/log/own_history.h"
+#include "server/backup/moment.h"
+#include "server/backup/store/retention.h"
+#include "server/backup/store/succession.h"
+
+namespace backup {
+namespace {
+
+using base::Code;
+using base::kSecond;
+using base::Micros;
+using base::Result;
+using base::Status;
+
+// Between two surveys, for each page of the listing: every request to S3 costs money.
+constexpr Micros kSurveyAlarmed = 2 * kSecond;
+constexpr Micros kSurveyBusy = 10 * kSecond;
+constexpr Micros kSurveyIdle = 30 * kSecond;
+constexpr std::size_t kPageObjects = 1000;
+constexpr Micros kSurveyPauseMax = 60 * kSecond;  // another cluster expects an answer (succession.h)
+constexpr Micros kRetryMin = 2 * kSecond;         // after a failed backup; it doubles
+constexpr Micros kRetryMax = 600 * kSecond;
+constexpr Micros kBackupAgeMax = 8 * kDay;  // a restore applies the log of so many days at most
+constexpr int kTailPauseMs = 100;
+
+Micros now() { return base::posix_env().now(); }
+Micros wall_clock() { return base::posix_env().wall_clock(); }
+bool is_leader(const node::NodeStatus& status) { return status.role == "leader"; }
+bool has_gap(const Survey& survey) { return survey.restorable && survey.restorable->index < survey.last_known; }
+
+}  // namespace
+
+Target::Target(node::Node& node, TargetParams params)
+    : node_(node),
+      params_(std::move(params)),
+      catalog_(*params_.quick, params_.keys, Marks::kBelieved),
+      alarms_(node, params_.quick->name()),
+      source_(node, params_.stopped),
+      shipper_(source_, catalog_, coverage_, params_.folder),
+      compactor_(params_.env, catalog_, params_.folder),
+      tidied_at_(now()),
+      ship_lane_("hql-ship", params_.on_failure),
+      survey_lane_("hql-survey", params_.on_failure),
+      upload_lane_("hql-upload", params_.on_failure) {}
+
+void Target::start() {
+  if (started_.exchange(true)) return;
+  survey_lane_.post([this] { survey_round(); });
+  if (node_.config().backup_continuous) ship_lane_.post([this] { ship_round(); });
+}
+
+void Target::stop() {
+  ship_lane_.stop();
+  upload_lane_.stop();
+  survey_lane_.stop();
+  remove_leftovers(base::posix_env(), params_.folder);
+}
+
+// --- the log -------------------------------------------------------------------------------------------------------------------
+
+void Target::ship_round() {
+  if (params_.stopping) return;
+  const Micros began = now();
+  const node::NodeStatus status = node_.status();
+  shipper_.sample_clock(status);
+  if (is_leader(status) || (shipper_.position() && !status.leader_id)) {
+    const auto shipped = ship();
+    if (!shipped && !alarms_.has(Cause::kShipping)) survey_wanted_ = true;
+    alarms_.report(Cause::kShipping, shipped ? base::ok() : shipped.error());
+  } else if (status.leader_id) {  // the log is that node's job now
+    shipper_.forget();
+    alarms_.clear(Cause::kShipping);
+    const base::MutexLock lock(mutex_);
+    report_.shipped = {};
+    report_.shipped_at = 0;
+  }
+  judge();
+  ship_lane_.post_at(began + kSecond, [this] { ship_round(); });
+}
+
+Result<bool> Target::ship() {
+  const Micros began = now();
+  auto shipped = shipper_.ship();
+  const base::MutexLock lock(mutex_);
+  report_.shipped = shipper_.position().value_or(base::Index());
+  if (shipped || report_.shipped_at == 0) report_.shipped_at = began;
+  return shipped;
+}
+
+std::future<void> Target::store_tail(bool leads) {
+  const auto done = std::make_shared<std::promise<void>>();
+  std::future<void> stored = done->get_future();
+  const auto store = [this, leads, done] {
+    std::string why = "the store did not answer";
+    bool left = (leads && node_.status().cluster_id != 0) || shipper_.position();
+    while (left && !params_.stopped) {
+      const auto shipped = ship();
+      if (shipped) {
+        left = *shipped;
+      } else if (shipped.error().code == Code::kStopped) {
+        left = params_.stopped;  // else the store has more than this node
+      } else {
+        why = shipped.error().message;
+        ::poll(nullptr, 0, kTailPauseMs);
+      }
+    }
+    if (left)
+      base::log_warn("backup: the stop could not wait until " + params_.quick->name() + " has the end of the log: " +
+                     why + "; the next leader stores it, so keep the data directory until then");
+    done->set_value();
+  };
+  if (!started_ || !node_.config().backup_continuous || !ship_lane_.post(store)) done->set_value();
+  return stored;
+}
+
+// --- surveys -------------------------------------------------------------------------------------------------------------------
+
+void Target::survey_round() {
+  if (params_.stopping) return;
+  const node::NodeStatus status = node_.status();
+  const bool urgent = alarms_.has(Cause::kSurvey) || alarms_.has(Cause::kGap);
+  const Micros pause = urgent ? kSurveyAlarmed : status.commit_index != surveyed_commit_ ? kSurveyBusy : kSurveyIdle;
+  const Micros pages = 1 + static_cast<Micros>(object_count_ / kPageObjects);
+  if (status.cluster_id != 0 &&
+      (survey_wanted_.exchange(false) || now() >= surveyed_at_ + std::min(pause * pages, kSurveyPauseMax))) {
+    const auto inventory = survey();
+    surveyed_at_ = now();
+    surveyed_commit_ = status.commit_index;
+    if (inventory) {
+      object_count_ = inventory->object_count;
+      compact(*inventory, status);
+    }
+    const bool ships = is_leader(status) && node_.config().backup_continuous;
+    const bool tidies = alarms_.has(Cause::kRetention) || (ships && now() >= tidied_at_ + kHour);
+    if (inventory && tidies && !tidying_.exchange(true)) {
+      tidied_at_ = now();
+      upload_lane_.post([this] { tidy(); });
+    }
+  }
+  judge();
+  // The first survey comes soon, so that all targets get the same first backup.
+  survey_lane_.post_at(now() + (surveyed_at_ == 0 ? kSecond / 5 : kSecond), [this] { survey_round(); });
+}
+
+void Target::refresh() { static_cast<void>(survey()); }  // its error is an alarm
+
+Result<Inventory> Target::survey() {
+  const node::NodeStatus status = node_.status();
+  const Micros began = now();
+  static_cast<void>(catalog_.store_marks(params_.folder));  // else this node remembers them, and tries again
+  Inventory listed;
+  const Status surveyed = catalog_.with_inventory([&](const Inventory& inventory) -> Status {
+    if (is_leader(status)) {
+      Source source(node_, params_.stopped);
+      Status own = check_own_history(source, catalog_, inventory.of(status.cluster_id));
+      if (!own && own.error().code != Code::kStopped) return own;
+    }
+    HQL_ASSIGN(found, survey_of(catalog_, inventory, status.cluster_id));
+    found.began = began;
+    coverage_.surveyed(found);
+    listed = inventory;
+    return watch_other_clusters(inventory, status);
+  });
+  if (surveyed && alarms_.has(Cause::kSurvey)) {  // the outage is over
+    const base::MutexLock lock(mutex_);
+    retry_at_ = 0;
+  }
+  if (!surveyed) coverage_.survey_failed(began);
+  alarms_.report(Cause::kSurvey, surveyed);
+  judge();
+  if (!surveyed) return surveyed.error();
+  return listed;
+}
+
+Status Target::watch_other_clusters(const Inventory& inventory, const node::NodeStatus& status) {
+  const std::uint64_t own = status.cluster_id;
+  if (inventory.clusters.size() == inventory.clusters.count(own) || !is_leader(status) || !is_worth_a_backup(node_)) {
+    alarms_.clear(Cause::kGuest);
+    return {};
+  }
+  HQL_ASSIGN(lifetimes, lifetimes_of(catalog_, inventory));
+  const Micros wall = wall_clock();
+  Lifetime& mine = lifetimes.emplace(own, Lifetime{wall, 0}).first->second;
+  const bool answers =
+      !inventory.of(own).recorded ||
+      std::any_of(lifetimes.begin(), lifetimes.end(), [&](const auto& each) { return each.second.alive > mine.alive; });
+  mine.alive = std::max(mine.alive, wall);
+  const node::Config& config = node_.config();
+  // A node that only restores from the store may have no right to write.
+  if (answers && (config.backup_continuous || !config.backup_cron.empty() || !inventory.of(own).backups.empty())) {
+    HQL_ASSIGN(folder, WorkFolder::inside(params_.folder));
+    HQL_TRY(put_text(catalog_.store(), lifetime_key(own), to_json(mine), folder->path()));
+  }
+  const Lifetimes candidates = with_backups(lifetimes, inventory);
+  const std::uint64_t holder = candidates.count(own) == 0 ? own : succession_of(candidates).holder;
+  if (holder == own) {
+    alarms_.clear(Cause::kGuest);
+    return {};
+  }
+  alarms_.raise(Cause::kGuest,
+                catalog_.store().name() + " belongs to cluster " + base::hex16(holder) +
+                    ", which still ran when this one began, so \"latest\" there does not mean this cluster, " +
+                    base::hex16(own) +
+                    "; give this one its own s3_prefix or backup_dir, or, if the other is gone for good, run SELECT "
+                    "hql_backup_delete('cluster:" +
+                    base::hex16(holder) + "')");
+  return {};
+}
+
+void Target::compact(const Inventory& inventory, const node::NodeStatus& status) {
+  if (!is_leader(status) || !node_.config().backup_continuous) return alarms_.clear(Cause::kCompaction);
+  const auto joined = compactor_.compact(status.cluster_id, inventory.of(status.cluster_id));
+  // A piece that is gone or damaged is for the next survey to judge.
+  const bool changed = !joined && (joined.error().code == Code::kNotFound || joined.error().code == Code::kCorrupt);
+  if (joined && *joined) survey_wanted_ = true;  // more may be due
+  alarms_.report(Cause::kCompaction, joined || changed ? base::ok() : joined.error());
+}
+
+// Raises and ends the alarms that follow from the coverage.
+void Target::judge() {
+  const base::MutexLock judging(judge_mutex_);
+  const node::NodeStatus status = node_.status();
+  const Micros wall = wall_clock();
+  const std::optional<Survey> survey = coverage_.current();
+  const bool complete =
+      (survey && survey->restorable && survey->restorable->index >= status.commit_index) || !is_worth_a_backup(node_);
+  bool paid = false;
+  {
+    const base::MutexLock lock(mutex_);
+    if (survey && survey->restorable) complete_at_ = std::max(complete_at_, survey->restorable->time);
+    if (complete || (complete_at_ == 0 && survey)) complete_at_ = wall;
+    paid = survey && owed_since_ != 0 && survey->newest_taken > owed_since_;
+    if (paid) owed_since_ = 0;
+  }
+  if (paid) alarms_.clear(Cause::kBackup);
+  // A follower's folder may be its own, with the log of the times when it led.
+  const bool judges = is_leader(status) && survey;
+  if (is_leader(status) && !survey) return;
+  const std::string place = params_.quick->name();
+  if (judges && node_.config().backup_continuous && has_gap(*survey)) {
+    alarms_.raise(Cause::kGap, place + " restores only up to entry " + std::to_string(survey->restorable->index.value) +
+                                   ", of " + base::time_text(survey->restorable->time) +
+                                   "; a new full backup follows by itself");
+  } else {
+    alarms_.clear(Cause::kGap);
+  }
+  if (judges && !survey->defect.empty())
+    return alarms_.raise(Cause::kDefect, survey->defect + "; a new backup ends this");
+  alarms_.clear(Cause::kDefect);
+}
+
+TargetReport Target::report() {
+  const node::NodeStatus status = node_.status();
+  const std::optional<Survey> survey = coverage_.current();
+  std::string error = alarms_.text();
+  const bool is_empty = !is_worth_a_backup(node_);
+  const base::MutexLock lock(mutex_);
+  TargetReport report = report_;
+  report.error = std::move(error);
+  if (survey) {
+    report.restorable = survey->restorable;
+    report.newest_taken = survey->newest_taken;
+  }
+  if (!is_leader(status) || complete_at_ == 0) return report;
+  const bool complete = is_empty || (report.restorable && report.restorable->index >= status.commit_index);
+  report.lag = complete ? 0 : std::max<Micros>(0, wall_clock() - complete_at_);
+  return report;
+}
+
+// --- full backups --------------------------------------------------------------------------------------------------------------
+
+bool Target::wants_backup() {
+  const node::Config& config = node_.config();
+  const std::optional<Survey> survey = coverage_.current();
+  if (!survey || (!config.backup_continuous && config.backup_cron.empty())) return false;
+  const bool old = wall_clock() - survey->newest_taken > kBackupAgeMax && survey->newest_index < survey->last_known;
+  const bool log_needs = config.backup_continuous && (!survey->restorable || has_gap(*survey) || old);
+  const bool needed = (log_needs || !survey->defect.empty()) && is_leader(node_.status());
+  const base::MutexLock lock(mutex_);
+  return (needed || owed_since_ != 0) && expected_ == 0 && now() >= retry_at_;
+}
+
+void Target::expect_backup() {
+  start();
+  const base::MutexLock lock(mutex_);
+  ++expected_;
+  owed_since_ = 0;
+}
+
+bool Target::expects_backup() const {
+  const base::MutexLock lock(mutex_);
+  return expected_ > 0;
+}
+
+void Target::skip_backup() {
+  const base::MutexLock lock(mutex_);
+  owed_since_ = wall_clock();
+}
+
+void Target::found_damaged(const std::string& key, const std::string& why) {
+  catalog_.mark_damaged(key, why);
+  refresh();
+}
+
+void Target::upload(std::shared_ptr<const PackedBackup> backup, const std::function<void(const Status&)>& done) {
+  auto store = [this, backup = std::move(backup), done]() mutable {
+    const Status stored =
+        backup::upload(*backup, *params_.patient, params_.keys, params_.folder, [this](const std::string& what) {
+          say(what);
+          return params_.stopping ? Status(interrupted_by_stop()) : base::ok();
+        });
+    backup.reset();
+    if (stored && !params_.stopping) {
+      tidy();
+      refresh();
+    }
+    say("");
+    end_backup(stored);
+    done(stored);
+  };
+  if (!upload_lane_.post(std::move(store))) done(interrupted_by_stop());
+}
+
+void Target::backup_failed(const base::Error& why) { end_backup(why); }
+
+void Target::end_backup(const Status& outcome) {
+  const std::optional<Survey> survey = coverage_.current();
+  const bool helped = outcome && survey && survey->restorable && !has_gap(*survey) && survey->defect.empty();
+  {
+    const base::MutexLock lock(mutex_);
+    --expected_;
+    if (!outcome) owed_since_ = wall_clock();
+    retry_pause_ = helped ? 0 : std::clamp(2 * retry_pause_, kRetryMin, kRetryMax);
+    retry_at_ = now() + retry_pause_;
+  }
+  if (!outcome) survey_wanted_ = true;
+  alarms_.report(Cause::kBackup, outcome);
+}
+
+void Target::tidy() {
+  if (params_.stopping) return;
+  const auto removed = remove_old(catalog_, node_.status().cluster_id, wall_clock() - params_.keep_days * kDay);
+  alarms_.report(Cause::kRetention, removed ? params_.patient->abort_stale_uploads() : removed.error());
+  tidying_ = false;
+}
+
+void Target::say(std::string what) {
+  const base::MutexLock lock(mutex_);
+  report_.running = std::move(what);
+}
+
+}  // namespace backup

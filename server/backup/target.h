@@ -1,0 +1,128 @@
+// Target: one store of a running node, and all the work for it. Each kind of work has a thread, so that none waits for another, and no
+// target for another target:
+//
+//   hql-ship     the leader stores the log once a second                         shipper.h
+//   hql-survey   lists the store; the leader then compacts the stored log        coverage.h, compactor.h, succession.h
+//   hql-upload   stores full backups, then removes old ones                      upload.h, retention.h
+//
+// Any thread.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <future>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "server/backup/alarms.h"
+#include "server/backup/full/maker.h"
+#include "server/backup/lazy_lane.h"
+#include "server/backup/log/compactor.h"
+#include "server/backup/log/coverage.h"
+#include "server/backup/log/shipper.h"
+
+namespace backup {
+
+// Where a target is, and how it is reached.
+struct TargetParams {
+  std::string name;  // "local" or "s3"
+  Keys keys;
+  int keep_days = 0;
+  std::string folder;                 // for work files; its parent exists
+  std::unique_ptr<Store> patient;     // for backups and restores. Its transfers end with `stopping`.
+  std::unique_ptr<Store> quick;       // for work that is repeated anyway. Its transfers end with `stopped`.
+  const std::atomic<bool>& stopping;  // the node begins to stop
+  const std::atomic<bool>& stopped;   // the time for the log's tail is over
+  base::Env& env;                     // for large work files
+  base::ThreadLane::FailureHandler on_failure;
+};
+
+struct TargetReport {
+  std::optional<Restorable> restorable;  // nothing: no restore works now, or the store was not listed yet
+  std::optional<base::Micros> lag;       // on the leader: the age of the oldest commit that cannot be restored
+  base::Index shipped;                   // on the node that stores the log: up to here; else {}
+  base::Micros shipped_at = 0;           // Env::now() when that was all of it
+  base::Micros newest_taken = 0;         // of the newest usable backup; 0: none
+  std::string running;                   // for people
+  std::string error;
+};
+
+class Target {
+ public:
+  Target(node::Node& node, TargetParams params);
+
+  // Begins to survey the store, and to store the log if the configuration says so. Idempotent.
+  void start();
+  // Call it after the node has stopped cleanly, while its lanes run. Stores what is left of the log, if this node has to.
+  // `leads`: it led when the stop began, or knew no leader. The future is ready when that is done, or `stopped` is true.
+  std::future<void> store_tail(bool leads);
+  // After `stopped` became true. Joins the threads.
+  void stop();
+
+  [[nodiscard]] bool started() const { return started_; }
+  [[nodiscard]] const std::string& name() const { return params_.name; }
+  [[nodiscard]] Store& store() const { return *params_.patient; }
+
+  [[nodiscard]] TargetReport report();
+
+  // Whether a full backup has to be made now, without anybody asking: the log has none before it, a gap, or only an old one; or one has failed.
+  [[nodiscard]] bool wants_backup();
+  // A backup will be made for it; upload() or backup_failed() follows.
+  void expect_backup();
+  [[nodiscard]] bool expects_backup() const;
+  // A scheduled backup was left out, because the one before is still on its way. It is made up for.
+  void skip_backup();
+  void upload(std::shared_ptr<const PackedBackup> backup, const std::function<void(const base::Status&)>& done);
+  void backup_failed(const base::Error& why);
+  // A restore could not read this object. It is marked in the store, and the leader makes a new backup if need be.
+  void found_damaged(const std::string& key, const std::string& why);
+  // Lists the store now, on the caller's thread.
+  void refresh();
+
+ private:
+  void ship_round();
+  base::Result<bool> ship();
+  void survey_round();
+  base::Result<Inventory> survey();
+  base::Status watch_other_clusters(const Inventory& inventory, const node::NodeStatus& status);
+  void compact(const Inventory& inventory, const node::NodeStatus& status);
+  void judge();
+  void tidy();
+  void end_backup(const base::Status& outcome);
+  void say(std::string what);
+
+  node::Node& node_;
+  const TargetParams params_;
+  Catalog catalog_;
+  Coverage coverage_;
+  Alarms alarms_;
+  std::atomic<bool> started_{false};
+  std::atomic<bool> survey_wanted_{true};
+  std::atomic<bool> tidying_{false};
+
+  mutable base::Mutex mutex_;
+  TargetReport report_ GUARDED_BY(mutex_);           // `shipped`, `shipped_at` and `running`
+  base::Micros complete_at_ GUARDED_BY(mutex_) = 0;  // wall clock until which every commit is known to be stored
+  int expected_ GUARDED_BY(mutex_) = 0;              // backups
+  base::Micros owed_since_ GUARDED_BY(mutex_) = 0;   // wall clock; a backup newer than this is needed; 0: none is
+  base::Micros retry_at_ GUARDED_BY(mutex_) = 0;     // Env::now(); no automatic backup before
+  base::Micros retry_pause_ GUARDED_BY(mutex_) = 0;
+  base::Mutex judge_mutex_;  // so that an old verdict never replaces a newer one
+
+  // ship_lane_
+  Source source_;
+  Shipper shipper_;
+  // survey_lane_
+  Compactor compactor_;
+  base::Micros surveyed_at_ = 0;
+  base::Index surveyed_commit_;
+  std::size_t object_count_ = 0;
+  base::Micros tidied_at_;
+
+  LazyLane ship_lane_;
+  LazyLane survey_lane_;
+  LazyLane upload_lane_;
+};
+
+}  // namespace backup

@@ -1,0 +1,197 @@
+// Whether a connection takes a request: login, origin, route, sizes, and the share of its user (server/http/connection.h).
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/os/posix_env.h"
+#include "server/http/auth/origin.h"
+#include "server/http/connection.h"
+#include "server/http/reply.h"
+#include "server/http/upload.h"
+
+namespace http {
+namespace {
+
+using base::now;
+
+bool has_word(const Request& request, const char* header, const char* word) {
+  const auto found = request.headers.find(header);
+  return found != request.headers.end() && found->second.find(word) != std::string::npos;
+}
+
+}  // namespace
+
+// Of whom has logged in.
+std::optional<Refusal> Connection::refusal_of_caller(const Routes::Found& found) {
+  const Request& request = parser_.request();
+  if (!hall_.login.needed())
+    if (auto refusal = check_host(request, hall_.own_host)) return refusal;
+  if (!proof_.bearer)
+    if (auto refusal = check_origin(request)) return refusal;
+  if (proof_.session)
+    if (auto refusal = check_cookie_use(request)) return refusal;
+  if (found.access == Access::kLogin)
+    if (auto refusal = admit_all(*proof_.caller)) return refusal;
+  return parser_.has_body() ? admit_body(*proof_.caller) : std::nullopt;
+}
+
+std::optional<Refusal> Connection::refusal_of_size(std::uint64_t size) const {
+  const std::uint64_t own = proof_.caller ? proof_.caller->limits().bytes : 0;
+  if (own == 0 || size <= own) return std::nullopt;
+  return Refusal{413,
+                 "a body of " + std::to_string(size) + " bytes, and user \"" + proof_.caller->user().name +
+                     "\" may send " + std::to_string(own) + " (`bytes`); nothing was applied",
+                 {}};
+}
+
+std::optional<Refusal> Connection::refusal_of_head(const Routes::Found& found) {
+  Request& request = parser_.request();
+  const bool open = found.access == Access::kPublic;
+  if (!open)
+    if (auto refusal = refusal_of_caller(found)) return refusal;
+  if (found.allowed.empty()) return Refusal{404, request.path + ": there is no such path", {}};
+  if (found.handler == nullptr)
+    return Refusal{
+        405, request.path + " takes " + found.allowed + ", not " + request.method, {{"Allow", found.allowed}}};
+  const std::size_t body_max = open ? 0 : hall_.limits.body_max;
+  request.caller = proof_.caller;
+  if (!open && parser_.has_body() && hall_.routes.upload_for)
+    request.upload = hall_.routes.upload_for(request, parser_.body_announced(), on_loop(&Connection::update_reading));
+  if ((parser_.body_announced() > body_max && !request.upload) || (body_max == 0 && parser_.has_body()))
+    return Refusal{413,
+                   "a body of " + std::to_string(parser_.body_announced()) + " bytes, at most " +
+                       std::to_string(body_max) + " are taken here (`http_body_max`); nothing was applied",
+                   {}};
+  if (open) return std::nullopt;
+  if (auto refusal = refusal_of_size(parser_.body_announced())) return refusal;
+  if (hall_.upgraded >= hall_.limits.upgraded_max && has_word(parser_.request(), "upgrade", kServiceProtocol))
+    return Refusal{
+        503, "as many processes without a node use this one as may; take another node", {{"Retry-After", "1"}}};
+  if (room().is_full())
+    return Refusal{503,
+                   "the clients of this server have not taken their answers, and it keeps no more; nothing was applied",
+                   {{"Retry-After", "1"}}};
+  if (auto refusal = proof_.caller->account().begin(proof_.caller->limits(), now())) return refusal;
+  account_ = proof_.caller->shared_account();
+  return std::nullopt;
+}
+
+void Connection::on_login_known() {
+  if (phase_ != Phase::kLogin) return;
+  phase_ = Phase::kReading;
+  judge_head();
+  if (phase_ == Phase::kReading) take_ahead();
+}
+
+void Connection::on_head() {
+  head_seen_ = true;
+  since_ = now();
+  const Request& request = parser_.request();
+  if (request.method == "OPTIONS" && hall_.login.needed() && !parser_.has_body() &&
+      request.headers.count("access-control-request-method") != 0) {
+    // A browser asks before it lets a page of another host send its own headers. The page still needs the secret.
+    refusal_ = Refusal{204,
+                       "",
+                       {{"Access-Control-Allow-Origin", "*"},
+                        {"Access-Control-Allow-Methods", "GET, POST, DELETE"},
+                        {"Access-Control-Allow-Headers", "Authorization, Content-Type, Idempotency-Key"},
+                        {"Access-Control-Max-Age", "600"}}};
+    return;
+  }
+  judge_head();
+}
+
+void Connection::judge_head() {
+  const Request& request = parser_.request();
+  const Routes::Found found = hall_.routes.find(request.method, request.path);
+  handler_ = found.handler;
+  refusal_.reset();
+  if (found.access != Access::kPublic) {
+    Login::Verdict verdict = hall_.login.check(request, address_, proof_, now(), on_loop(&Connection::on_login_known));
+    if (verdict.kind == Login::Verdict::Kind::kLater) {
+      phase_ = Phase::kLogin;
+      return;
+    }
+    if (verdict.kind == Login::Verdict::Kind::kRefused) refusal_ = std::move(verdict.refusal);
+    const bool has_logged_in = !refusal_ && proof_.caller->user().name != kEverybody;
+    if (has_logged_in && !count_for(proof_.caller->sharer()))
+      return refuse({429,
+                     "this user has its share of the connections of this node; close some; nothing was applied",
+                     {{"Retry-After", "1"}}},
+                    false);
+    if (has_logged_in) hall_.strangers.remove(this);
+  }
+  if (!refusal_) refusal_ = refusal_of_head(found);
+  if (refusal_ && parser_.has_body()) return refuse(*std::exchange(refusal_, {}), false);
+  if (!refusal_ && parser_.has_body() && has_word(request, "expect", "100-continue")) {
+    std::vector<std::string> parts;
+    parts.emplace_back("HTTP/1.1 100 Continue\r\n\r\n");
+    write(std::move(parts), 0);
+  }
+}
+
+// Hands what has arrived of the body to the upload, if the request has one.
+std::optional<Refusal> Connection::feed_upload() {
+  Request& request = parser_.request();
+  if (!request.upload) return std::nullopt;
+  const std::size_t arrived = request.body.size();
+  if (const auto taken = request.upload->take(request.body); !taken)
+    return Refusal{status_of(taken.error().code), base::to_string(taken.error()) + "; nothing was applied", {}};
+  // Bytes earn time, as for every body. But none is saved up: a gigabyte would pay for days of silence.
+  const auto earned =
+      static_cast<base::Micros>((arrived - request.body.size()) * base::kSecond / hall_.limits.body_rate);
+  since_ = std::min(now(), since_ + earned);
+  return refusal_of_size(request.upload->size());
+}
+
+// From now on this is a connection of `user`; null: of nobody. Between two bodies. False: that user has its share already.
+bool Connection::count_for(const Account* user) {
+  Held* const next = user != nullptr ? &hall_.held[user] : nullptr;
+  if (next == held_) return true;
+  if (next != nullptr && has_share(next->connections, hall_.held_connections, hall_.limits.connections_max))
+    return false;
+  if (held_ != nullptr) {
+    --held_->connections;
+    --hall_.held_connections;
+  }
+  held_ = next;
+  if (held_ != nullptr) {
+    ++held_->connections;
+    ++hall_.held_connections;
+  }
+  return true;
+}
+
+Outbox::Room Connection::room() const {
+  return {hall_.unsent, held_ != nullptr ? held_->unsent : nullptr, hall_.limits.answers_max};
+}
+
+void Connection::set_body_size(std::size_t size) {
+  hall_.bodies_size += size - body_size_;
+  if (held_ != nullptr) held_->bodies_size += size - body_size_;
+  body_size_ = size;
+}
+
+// Counts the body that is being read. False: all requests together, or those of this user, are too large. One alone may always have its own limit.
+bool Connection::count_body() {
+  set_body_size(parser_.request().body.size());
+  const std::size_t its_others = held_ != nullptr ? held_->bodies_size - body_size_ : 0;
+  return hall_.bodies_size + its_others <= std::max(hall_.limits.bodies_max, hall_.limits.body_max);
+}
+
+// And what the request has of its user's limits.
+void Connection::release_body() {
+  set_body_size(0);
+  if (const auto account = std::exchange(account_, nullptr)) account->end(whole_at_ != 0 ? now() - whole_at_ : 0);
+}
+
+void Hall::make_room(const Connection* spared) {
+  while (connections.size() > limits.connections_max || strangers.size() > limits.strangers_max) {
+    Connection* const next = strangers.first_to_go();
+    if (next == nullptr || next == spared) return;
+    ++counts.gave_way;
+    next->close();
+  }
+}
+
+}  // namespace http

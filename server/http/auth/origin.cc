@@ -1,0 +1,69 @@
+// Which web pages may ask; see server/http/auth/origin.h.
+#include "server/http/auth/origin.h"
+
+#include <algorithm>
+#include <cctype>
+
+#include "net/address.h"
+
+namespace http {
+namespace {
+
+std::string header_of(const Request& request, const char* name) {
+  const auto found = request.headers.find(name);
+  std::string text = found == request.headers.end() ? "" : found->second;
+  std::transform(text.begin(), text.end(), text.begin(),
+                 [](unsigned char letter) { return static_cast<char>(std::tolower(letter)); });
+  return text;
+}
+
+std::string after_scheme(const std::string& origin) {
+  const std::size_t at = origin.find("://");
+  return at == std::string::npos ? origin : origin.substr(at + 3);
+}
+
+std::string without_port(const std::string& host) {
+  const std::size_t colon = host.rfind(':');
+  const std::size_t bracket = host.rfind(']');
+  const bool has_port = colon != std::string::npos && (bracket == std::string::npos || colon > bracket);
+  std::string name = has_port ? host.substr(0, colon) : host;
+  if (name.size() > 2 && name.front() == '[' && name.back() == ']') name = name.substr(1, name.size() - 2);
+  return name;
+}
+
+}  // namespace
+
+std::optional<Refusal> check_origin(const Request& request) {
+  const std::string origin = header_of(request, "origin");
+  const std::string site = header_of(request, "sec-fetch-site");
+  const bool foreign = !origin.empty() && after_scheme(origin) != header_of(request, "host");
+  if (!foreign && site != "cross-site" && site != "same-site") return std::nullopt;
+  return Refusal{403,
+                 "a web page of another host" + (origin.empty() ? "" : " (" + origin + ")") +
+                     " has sent this request; it needs `Authorization: Bearer <secret_api>`",
+                 {}};
+}
+
+std::optional<Refusal> check_cookie_use(const Request& request) {
+  if (request.method == "GET" || request.method == "HEAD") return std::nullopt;
+  if (request.headers.count("x-requested-with") != 0) return std::nullopt;
+  if (header_of(request, "content-type").starts_with("application/json")) return std::nullopt;
+  return Refusal{403,
+                 "a session needs the header `X-Requested-With` or `Content-Type: application/json` for this request; "
+                 "nothing was changed",
+                 {}};
+}
+
+bool is_dashboard(const Request& request) { return header_of(request, "x-requested-with") == "dashboard"; }
+
+std::optional<Refusal> check_host(const Request& request, const std::string& own_host) {
+  const std::string name = without_port(header_of(request, "host"));
+  if (name.empty() || name == "localhost" || name == own_host || net::numeric_address({name, 0})) return std::nullopt;
+  return Refusal{
+      421,
+      "without `secret_api` this server answers requests for localhost or an address, and not for the host \"" + name +
+          "\"",
+      {}};
+}
+
+}  // namespace http

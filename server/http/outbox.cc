@@ -1,0 +1,122 @@
+// The bytes between an answer and its connection; see server/http/outbox.h.
+#include "server/http/outbox.h"
+
+#include <exception>
+#include <utility>
+
+#include "base/check.h"
+
+namespace http {
+
+void Outbox::Room::add(std::size_t size) const {
+  *of_all += size;
+  if (of_user) *of_user += size;
+}
+
+Outbox::Outbox(std::shared_ptr<base::Lane> lane, base::Task wake, std::size_t unsent_max, Room room)
+    : lane_(std::move(lane)), wake_(std::move(wake)), unsent_max_(unsent_max), room_(std::move(room)) {}
+
+void Outbox::keep(std::string bytes) {
+  const std::size_t size = bytes.size();
+  parts_.push_back(std::move(bytes));
+  parts_size_ += size;
+  unsent_ += size;
+  room_.add(size);
+  begun_ = true;
+}
+
+void Outbox::put(std::string bytes) {
+  {
+    const base::MutexLock lock(mutex_);
+    if (gone_ || end_ != End::kOpen || bytes.empty()) return;
+    keep(std::move(bytes));
+    if (std::exchange(woken_, true)) return;
+  }
+  wake();
+}
+
+void Outbox::end(End how) noexcept { end_with({}, {}, how); }
+
+void Outbox::end_with(std::string head, std::string last, End how) {
+  {
+    const base::MutexLock lock(mutex_);
+    if (gone_ || end_ != End::kOpen) return;
+    if (!head.empty()) keep(std::move(head));
+    if (!last.empty()) keep(std::move(last));
+    end_ = how;
+    room_.remove(std::exchange(held_, 0));
+    if (std::exchange(woken_, true)) return;
+  }
+  wake();
+}
+
+bool Outbox::hold(std::size_t more) {
+  constexpr std::size_t kAlwaysHeld = std::size_t{256} << 10;
+  if (more <= kAlwaysHeld) return true;
+  const base::MutexLock lock(mutex_);
+  if (gone_ || room_.is_full()) return false;
+  held_ += more;
+  room_.add(more);
+  return true;
+}
+
+void Outbox::give_up(std::string whole) {
+  {
+    const base::MutexLock lock(mutex_);
+    if (gone_ || end_ != End::kOpen) return;
+    end_ = begun_ ? End::kBroken : End::kClose;
+    if (!begun_) keep(std::move(whole));
+    gone_ = true;
+    changed_.notify_all();
+  }
+  wake();
+}
+
+void Outbox::wake() noexcept {
+  try {
+    lane_->post(wake_);
+  } catch (const std::exception&) {
+    // No memory. The connection looks by itself when it checks its time.
+  }
+}
+
+bool Outbox::wait_for_room() {
+  CHECK(!lane_->is_current());
+  const base::MutexLock lock(mutex_);
+  while (!gone_ && unsent_ > unsent_max_) changed_.wait(mutex_);
+  return !gone_;
+}
+
+bool Outbox::has_room() const {
+  const base::MutexLock lock(mutex_);
+  return gone_ || unsent_ <= unsent_max_;
+}
+
+bool Outbox::gone() const {
+  const base::MutexLock lock(mutex_);
+  return gone_;
+}
+
+Outbox::Taken Outbox::take() {
+  const base::MutexLock lock(mutex_);
+  woken_ = false;
+  return {std::exchange(parts_, {}), std::exchange(parts_size_, 0), end_};
+}
+
+void Outbox::sent(std::size_t size) {
+  const base::MutexLock lock(mutex_);
+  unsent_ -= size;
+  room_.remove(size);
+  changed_.notify_all();
+}
+
+void Outbox::abandon() {
+  std::vector<std::string> dropped;
+  const base::MutexLock lock(mutex_);
+  gone_ = true;
+  room_.remove(std::exchange(unsent_, 0) + std::exchange(held_, 0));
+  dropped.swap(parts_);
+  changed_.notify_all();
+}
+
+}  // namespace http

@@ -1,0 +1,124 @@
+// See mark.h. OFD locks: they belong to the open file, so every connection has its own.
+#include "server/mark.h"
+
+#include <fcntl.h>
+#include <time.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <system_error>
+
+#include "base/os/file_owner.h"
+#include "base/os/posix_env.h"
+#include "net/descriptors.h"
+
+namespace ext {
+namespace {
+
+constexpr long kLookAgainNs = 5'000'000;
+constexpr off_t kWholeFile = 0;
+constexpr off_t kFirstByte = 1;
+
+base::Result<int> open_mark(const std::string& path, int flags = O_CREAT) {
+  const int fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW | flags, 0600);
+  if (fd >= 0) return fd;
+  const bool denied = errno == EACCES || errno == EPERM;
+  return base::make_error(denied ? base::Code::kPermission : base::Code::kIo,
+                          "cannot open " + path + ": " + std::strerror(errno));
+}
+
+// False: somebody else's lock is in the way.
+base::Result<bool> lock(int fd, short type, const std::string& path, off_t length = kWholeFile) {
+  struct flock whole {};
+  whole.l_type = type;
+  whole.l_whence = SEEK_SET;
+  whole.l_len = length;
+  if (::fcntl(fd, F_OFD_SETLK, &whole) == 0) return true;
+  if (errno == EAGAIN || errno == EACCES) return false;
+  return base::make_error(base::Code::kIo, "cannot lock " + path + ": " + std::strerror(errno));
+}
+
+}  // namespace
+
+Mark::~Mark() {
+  if (fd_ < 0) return;
+  net::untrack_descriptor(fd_);
+  ::close(fd_);
+}
+
+base::Status Mark::set() {
+  if (fd_ < 0) {
+    HQL_ASSIGN(fd, open_mark(path_));
+    fd_ = fd;
+    base::give_to_owner_of(data_dir_, fd_);
+    net::track_descriptor(fd_);  // a forked child must not keep the lock
+  }
+  HQL_ASSIGN(locked, lock(fd_, F_RDLCK, path_));
+  if (!locked) return base::make_error(base::Code::kBusy, "the node of " + path_ + " is just starting; try again");
+  set_ = true;
+  return {};
+}
+
+void Mark::admit_owner() {
+  if (set_) static_cast<void>(lock(fd_, F_UNLCK, path_, kFirstByte));
+}
+
+void Mark::clear() {
+  if (!set_) return;
+  static_cast<void>(lock(fd_, F_UNLCK, path_));
+  set_ = false;
+}
+
+base::Status wait_for_writers(const std::string& data_dir, base::Micros deadline) {
+  const std::string path = data_dir + "/" + kWriters;
+  if (::access(path.c_str(), F_OK) != 0) return {};  // nobody has ever been attached; the disk may be full
+  HQL_ASSIGN(fd, open_mark(path, 0));
+  base::Result<bool> locked = lock(fd, F_WRLCK, path, kFirstByte);
+  while (locked && !*locked && base::posix_env().now() < deadline) {
+    const timespec pause{0, kLookAgainNs};
+    ::nanosleep(&pause, nullptr);  // tidy: allow(sleep) another process cannot tell this one
+    locked = lock(fd, F_WRLCK, path, kFirstByte);
+  }
+  ::close(fd);
+  if (!locked) return locked.error();
+  if (*locked) return {};
+  return base::make_error(base::Code::kOwned,
+                          "data_dir \"" + data_dir +
+                              "\": another process still has a write transaction open that it began with the former "
+                              "owner of this node; end that transaction or that process, and start again");
+}
+
+std::string in_doubt(const std::string& database) { return std::string(kWriters) + "." + database; }
+
+base::Result<std::vector<std::string>> databases_in_doubt(const std::string& data_dir) {
+  const std::string prefix = in_doubt("");
+  std::vector<std::string> databases;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(data_dir, error), end; !error && at != end; at.increment(error)) {
+    const std::string name = at->path().filename().string();
+    if (!name.starts_with(prefix)) continue;
+    std::error_code gone;
+    if (is_marked(data_dir, name))
+      databases.push_back(name.substr(prefix.size()));
+    else if (at->file_size(gone) == 0)
+      ::unlink(at->path().c_str());
+  }
+  if (error) return base::make_error(base::Code::kIo, "cannot list " + data_dir + ": " + error.message());
+  return databases;
+}
+
+// Only looks: to take the lock for a moment would refuse whoever wants it just then.
+bool is_marked(const std::string& data_dir, const std::string& name) {
+  const auto fd = open_mark(data_dir + "/" + name, 0);
+  if (!fd) return false;
+  struct flock other {};
+  other.l_type = F_WRLCK;
+  other.l_whence = SEEK_SET;
+  const bool known = ::fcntl(*fd, F_OFD_GETLK, &other) == 0;
+  ::close(*fd);
+  return !known || other.l_type != F_UNLCK;
+}
+
+}  // namespace ext

@@ -1,0 +1,56 @@
+// Marks of attached processes in the data directory of a node that another process owns: shared locks on files that have no content. The system
+// releases them when the process ends, whatever ends it.
+//   <data_dir>/writers   (R16) held while a connection writes. A new owner of the node takes that lock alone for a moment before it recovers the
+//                        databases, so it never does so under a transaction that began with the former owner.
+//   <data_dir>/writers.<database>   (R16) held by a connection whose commit the former owner did not answer. It gives up the first byte of `writers`,
+//                        which is all that a new owner takes. That owner leaves the database untouched for it (server/service/attached_writers.h). An owner
+//                        of an earlier release takes the whole file, and so still waits.
+//   <data_dir>/users     held as long as a process is attached. An owner that was started for others ends when nobody has it.
+//   <data_dir>/server    held by a `hiqlite serve` that was started for itself, from before it asks for the node. No owner for others starts then.
+// Only `writers` can have content: the page of server/lease_page.h.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/result.h"
+
+namespace ext {
+
+class Mark {
+ public:
+  Mark(const std::string& data_dir, const std::string& name) : data_dir_(data_dir), path_(data_dir + "/" + name) {}
+  ~Mark();
+  Mark(const Mark&) = delete;
+  Mark& operator=(const Mark&) = delete;
+
+  // One thread at a time. kBusy: a new owner is just starting. kIo, kPermission.
+  base::Status set();
+  // For kWriters, with the mark of in_doubt() set: a new owner may start. set() takes that back.
+  void admit_owner();
+  void clear();
+
+ private:
+  const std::string data_dir_;
+  const std::string path_;
+  int fd_ = -1;
+  bool set_ = false;
+};
+
+inline constexpr char kWriters[] = "writers";
+inline constexpr char kUsers[] = "users";
+inline constexpr char kServer[] = "server";
+inline constexpr char kOwner[] = "lock";  // server/start/data_dir_lock.h; only for is_marked()
+std::string in_doubt(const std::string& database);
+
+// For a new owner: returns when no attached process writes. kOwned at the deadline.
+base::Status wait_for_writers(const std::string& data_dir, base::Micros deadline);
+
+// For a new owner, after wait_for_writers(): the databases that have the mark of in_doubt(). Removes the files of marks that nobody holds. kIo.
+base::Result<std::vector<std::string>> databases_in_doubt(const std::string& data_dir);
+
+// Whether any process has this mark in the directory.
+bool is_marked(const std::string& data_dir, const std::string& name);
+
+}  // namespace ext

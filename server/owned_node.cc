@@ -1,0 +1,411 @@
+// See owned_node.h. The order of the start: data directory, lanes, log and identity, address, databases, shim, socket,
+// run. stop() goes backwards: a part is stopped before the parts that it calls.
+#include "server/owned_node.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <atomic>
+#include <cerrno>
+#include <cstring>
+#include <nlohmann/json.hpp>
+#include <optional>
+
+#include "base/fault.h"
+#include "base/lane.h"
+#include "base/log.h"
+#include "base/mutex.h"
+#include "base/os/posix_env.h"
+#include "base/text/json.h"
+#include "exec/executor.h"
+#include "exec/joining.h"
+#include "exec/kv_file.h"
+#include "net/descriptors.h"
+#include "net/local/local_server.h"
+#include "net/loop_lane.h"
+#include "net/peer/tcp_transport.h"
+#include "node/key_values.h"
+#include "server/api_server.h"
+#include "server/mark.h"
+#include "server/new_owner.h"
+#include "server/service/answers.h"
+#include "server/service/attached_writers.h"
+#include "server/service/backup/backups.h"
+#include "server/service/service.h"
+#include "server/start/certificates.h"
+#include "server/start/data_dir_access.h"
+#include "server/start/data_dir_lock.h"
+#include "server/start/start_room.h"
+#include "vfs/image/images.h"
+#include "vfs/shim.h"
+
+namespace ext {
+namespace {
+
+using base::Status;
+
+constexpr base::Micros kWritersMax =
+    5 * base::kSecond;  // a transaction whose owner has gone ends with its next statement
+
+constexpr base::Micros kLastAnswersMax = base::kSecond / 2;  // for HTTP clients to take their last answers
+
+constexpr base::Micros kReactMax = base::kSecond;  // for statements that are interrupted
+
+constexpr base::Micros kOpenMax = 3 * base::kSecond;  // for open transactions of attached processes
+
+// A lane gives this signal once, and a thread waits for it. It is
+// shared because the lane may give it after the thread stopped waiting.
+struct Signal {
+  base::Mutex mutex;
+  base::CondVar changed;
+  bool fired GUARDED_BY(mutex) = false;
+  void fire() {
+    const base::MutexLock lock(mutex);
+    fired = true;
+    changed.notify_all();
+  }
+  bool wait(base::Micros deadline) {
+    const base::MutexLock lock(mutex);
+    while (!fired)
+      if (!changed.wait_until(mutex, deadline)) return fired;
+    return true;
+  }
+};
+
+class RealNode final : public OwnedNode {
+ public:
+  explicit RealNode(DataDirLock lock) : data_dir_(lock.path()), lock_(std::move(lock)) {}
+  ~RealNode() override { static_cast<void>(stop(base::posix_env().now())); }
+
+  Status run(node::Config config);
+  Status stop(base::Micros deadline) override;
+  bool use(const std::function<void(node::Node&)>& work) override {
+    const Use use(*this);
+    if (use.held == nullptr) return false;
+    work(*use.held);
+    return true;
+  }
+  bool answer(std::uint64_t asker, base::ByteView request, Answered done) override {
+    return use([&](node::Node&) { serve(service(), asker, request, std::move(done)); });
+  }
+  base::NodeId id() const override { return id_; }
+  const std::string& data_dir() const override { return data_dir_; }
+
+ private:
+  // Counts one thread inside use(), until its work ends or throws.
+  // stop() waits for these threads. `held` is null after stop().
+  struct Use {
+    explicit Use(RealNode& used) : owner(used) {
+      const base::MutexLock lock(owner.use_mutex_);
+      held = owner.used_;
+      if (held != nullptr) ++owner.users_;
+    }
+    ~Use() {
+      if (held == nullptr) return;
+      const base::MutexLock lock(owner.use_mutex_);
+      if (--owner.users_ == 0) owner.unused_.notify_all();
+    }
+    Use(const Use&) = delete;
+    Use& operator=(const Use&) = delete;
+    RealNode& owner;
+    node::Node* held = nullptr;
+  };
+  // Called when a task of a lane throws. It stops the node, not the process (R2).
+  base::ThreadLane::FailureHandler failure_of(const char* lane) {
+    return [this, lane](const std::string& what) {
+      // As long as there is no node, nothing runs on the lanes.
+      if (node::Node* const node = failing_.load()) node->lane_failed(lane, what);
+    };
+  }
+  [[nodiscard]] Service service() const {
+    return {*node_, *scratch_, *writers_, *backups_, api_->address(), api_->watch(), api_->feeds()};
+  }
+  Status listen(const node::Config& config);
+  [[nodiscard]] exec::ExecutorParams executor_params();
+  Status write_node_json();
+  void open_kv_file(const node::Config& config);
+  Status serve_processes();
+  void end_use();
+
+  const std::string data_dir_;
+  // Released by stop(). The object itself may live a little longer, because of a call in progress.
+  std::optional<DataDirLock> lock_;
+  base::NodeId id_;
+  std::unique_ptr<net::LoopLane> loop_;
+  std::unique_ptr<base::ThreadLane> log_;
+  std::unique_ptr<base::ThreadLane> apply_;
+  std::unique_ptr<base::ThreadLane> maintenance_;
+  base::Mutex use_mutex_;
+  base::CondVar unused_;
+  node::Node* used_ GUARDED_BY(use_mutex_) = nullptr;  // the same as node_, as long as use() may use it
+  int users_ GUARDED_BY(use_mutex_) = 0;               // threads inside use()
+  std::unique_ptr<node::Node> node_;
+  std::atomic<node::Node*> failing_{nullptr};  // the same as node_, for lanes whose task has thrown
+  std::unique_ptr<Certificates> certificates_;
+  std::unique_ptr<net::TcpTransport> transport_;
+  std::unique_ptr<vfs::Images> images_;
+  std::unique_ptr<exec::ExecutorFactory> executors_;
+  std::unique_ptr<exec::Scratch> scratch_;
+  std::unique_ptr<exec::KvFile> kv_file_;
+  std::unique_ptr<AttachedWriters> writers_;
+  std::unique_ptr<Backups> backups_;
+  std::unique_ptr<ApiServer> api_;
+  std::unique_ptr<net::LocalServer> server_;
+  bool bound_ = false;
+  bool stopped_ = false;
+};
+
+Status RealNode::listen(const node::Config& config) {
+  if (!config.listens()) return {};
+  net::TransportOptions options;
+  options.self = node_->self();
+  options.boot_nonce = node_->boot_nonce();
+  options.listen = !config.listen_addr_raft.empty() ? config.listen_addr_raft : config.self()->raft_addr;
+  options.secret_raft = config.secret_raft;
+  options.tls = certificates_->raft();
+  options.tls_optional = config.tls_raft_optional;
+  // For a leader that is silent only the election timeout should count. A connection
+  // that closes earlier would make the followers begin an election sooner.
+  options.dead_time = std::max(options.dead_time, base::Micros{3} * config.election_timeout_ms * base::kMillisecond);
+  options.on_error = [node = node_.get()](const base::Error& error) {
+    base::log_warn("net: " + error.message);
+    // A peer that cannot be reached is shown as missing anyway. A peer
+    // that is refused is something that the operator must repair.
+    if (error.code != base::Code::kIo) node->peer_trouble(error);
+  };
+  // Nobody has to repair anything for them, so they are not the last error of the node.
+  options.on_strangers = [node = node_.get()](const std::string& text) {
+    base::log_warn("net: " + text);
+    node->note("peer", text);
+  };
+  auto listening = net::TcpTransport::listen(*loop_, std::move(options));
+  if (!listening) return listening.error();
+  transport_ = std::move(*listening);
+  return {};
+}
+
+Status RealNode::write_node_json() {
+  const base::Json json = {{"node_id", id_.value},
+                           {"pid", static_cast<std::int64_t>(::getpid())},
+                           {"version", HQL_VERSION},
+                           {"raft_addr", transport_ ? transport_->address() : ""},
+                           {"api_addr", api_->address().address},
+                           {"incarnation", base::hex16(node_->self().incarnation.value)}};
+  // An address is shown as it was configured, even if it is not valid UTF-8.
+  const std::string text = base::dump_json_indented(json, 2) + "\n";
+  return base::write_file_atomic(base::posix_env(), data_dir(), "node.json", base::view_of(text));
+}
+
+// Without kv_file an old file goes out of the way. If it were read some day, keys that were removed meanwhile would come back, on all nodes.
+void RealNode::open_kv_file(const node::Config& config) {
+  const std::string folder = data_dir() + "/kv";
+  if (config.kv_file) {
+    kv_file_ = std::make_unique<exec::KvFile>(folder, failure_of("hql-kv"));
+    return node_->key_values().keep_in(*kv_file_);
+  }
+  const std::string suffix = ".aside-" + base::hex16(base::posix_env().random());
+  const auto renamed = base::set_aside(base::posix_env(), data_dir(), {{"kv", "kv" + suffix}});
+  if (!renamed) return base::log_warn(renamed.error().message);
+  if (!renamed->empty()) node_->note("kv", "kv_file is false: " + folder + " was set aside as " + folder + suffix);
+}
+
+// Other processes of this machine.
+Status RealNode::serve_processes() {
+  HQL_ASSIGN(server, net::LocalServer::listen(*loop_, data_dir() + "/sock"));
+  server_ = std::move(server);
+  loop_->post([this] {
+    server_->start([this](std::uint64_t client, base::ByteView request,
+                          net::LocalServer::Reply reply) { serve(service(), client, request, std::move(reply)); },
+                   [this](std::uint64_t client) {
+                     writers_->ended(client);
+                     node_->connection_closed(client);
+                   });
+  });
+  return {};
+}
+
+exec::ExecutorParams RealNode::executor_params() {
+  exec::ExecutorParams params;
+  params.gate = node_.get();
+  params.loop = loop_.get();
+  params.node = id_;
+  params.statement_timeout_ms = static_cast<std::uint32_t>(node_->config().statement_timeout_ms);
+  params.on_failure = failure_of("hql-exec");
+  params.fence = fence;
+  params.find_answer = [this](const std::string& key) { return find_answer(*node_, key); };
+  params.keep_answer = [this](sqlite3* db, const std::string& key, base::Bytes answer) {
+    return keep_answer(*node_, db, key, std::move(answer));
+  };
+  params.program = find_program();
+  params.data_dir = data_dir();
+  params.tell = [node = node_.get()](const std::string& text) { node->note("jail", text); };
+  return params;
+}
+
+Status RealNode::run(node::Config config) {
+  base::warn_of_faults();
+  HQL_ASSIGN(certificates, Certificates::load(config));
+  certificates_ = std::move(certificates);
+  id_ = config.node_id;
+  config.data_dir = data_dir();
+  HQL_ASSIGN(loop, net::LoopLane::start("hql-loop", failure_of("hql-loop")));
+  loop_ = std::move(loop);
+  if (config.listens()) log_ = base::ThreadLane::start("hql-log", failure_of("hql-log"));
+  // Nobody waits for these lanes, so they let committing threads run first.
+  apply_ = base::ThreadLane::start("hql-apply", failure_of("hql-apply"), base::ThreadLane::Urgency::kPatient);
+  maintenance_ = base::ThreadLane::start("hql-maint", failure_of("hql-maint"), base::ThreadLane::Urgency::kPatient);
+  // A node without an address has no peers, so a slow sync cannot delay heartbeats. Its loop writes the log itself. That saves
+  // two switches between threads for every commit (bench/README.md).
+  base::Lane* const log = config.listens() ? static_cast<base::Lane*>(log_.get()) : loop_.get();
+  const node::Parts parts{&base::posix_env(), loop_.get(), log, apply_.get(), maintenance_.get()};
+  HQL_ASSIGN(readers, readers_of(config.data_group));
+  use_start_room(data_dir());
+  ::unlink((data_dir() + "/node.json").c_str());  // left by an owner that was killed
+  // R16: processes that were attached to the former owner may still write.
+  HQL_TRY(wait_for_writers(data_dir(), base::posix_env().now() + kWritersMax));
+  HQL_ASSIGN(opened, node::Node::open(parts, config));
+  node_ = std::move(opened);
+  if (const auto set = set_access(data_dir(), readers); !set) {
+    if (readers) return set.error();
+    // The file system has no modes. Who can read it was decided when it was mounted.
+    base::log_warn(set.error().message);
+  }
+  failing_ = node_.get();
+  HQL_TRY(listen(config));
+
+  vfs::DatabaseParams params;
+  params.env = &base::posix_env();
+  params.gate = node_.get();
+  params.loop = loop_.get();
+  params.apply = apply_.get();
+  params.maintenance = maintenance_.get();
+  params.dir = data_dir() + "/db";
+  params.wal_file_max = config.wal_file_max;
+  params.group_reads = readers.has_value();
+  images_ = vfs::Images::make(params);
+  executors_ = exec::make_executors(executor_params());
+  scratch_ = std::make_unique<exec::Scratch>(*node_, *loop_, failure_of("hql-scratch"));
+  writers_ = std::make_unique<AttachedWriters>(*node_, *images_, *loop_, *apply_, *maintenance_);
+  HQL_TRY(node_->attach(*images_, *executors_, transport_.get()));
+  HQL_TRY(writers_->hold_for_commits_in_doubt(data_dir()));  // before the node applies anything
+  HQL_ASSIGN(backups, Backups::make(*node_, *loop_, failure_of("hql-backup")));
+  backups_ = std::move(backups);
+  api_ = std::make_unique<ApiServer>(*node_, config, certificates_->api());
+
+  // This file is only for people and scripts. A node whose disk is full must still start, so that it can be read.
+  if (const auto written = write_node_json(); !written) base::log_warn(written.error().message);
+  vfs::bind_node({id_, data_dir(), node_.get(), [this](const std::string& name) { return images_->find(name); },
+                  [this](const std::string& name, const std::string& at) { return backups_->past(name, at); }});
+  bound_ = true;
+  open_kv_file(config);  // before anybody can ask for a key
+  HQL_TRY(serve_processes());
+  certificates_->watch(*maintenance_, [this](const std::string& what) { node_->note("tls", what); });
+  node_->start();
+  api_->start(service(), *maintenance_);
+  backups_->start();
+  const base::MutexLock lock(use_mutex_);
+  used_ = node_.get();
+  return {};
+}
+
+void RealNode::end_use() {
+  const base::MutexLock lock(use_mutex_);
+  used_ = nullptr;
+  while (users_ != 0) unused_.wait(use_mutex_);
+}
+
+Status RealNode::stop(base::Micros deadline) {
+  if (stopped_) return {};
+  stopped_ = true;
+  if (api_) api_->finish();
+  if (backups_) backups_->begin_stop();
+  if (writers_ && server_) {  // what an attached process is just committing
+    const auto ended = std::make_shared<Signal>();
+    const base::Micros until = std::min(deadline, base::posix_env().now() + kOpenMax);
+    loop_->post([this, until, ended] { writers_->finish(until, [ended] { ended->fire(); }); });
+    static_cast<void>(ended->wait(until + kReactMax));
+  }
+  if (server_) server_->stop();
+  if (writers_) loop_->post([this] { writers_->stop(); });
+  if (node_) {
+    const auto done = std::make_shared<Signal>();
+    node_->stop([done] { done->fire(); });
+    if (!done->wait(deadline))
+      base::log_warn("node " + std::to_string(id_.value) +
+                     ": the clean stop did not finish in time; recovery does the rest");
+  }
+  if (backups_) backups_->store_tail();
+  // The node has answered everything. What is left are clients that do not read, and statements that do not end.
+  const base::Micros now = base::posix_env().now();
+  const base::Micros statements = std::max(deadline, now + kReactMax);
+  bool ended = !api_ || api_->stop(std::min(deadline, now + kLastAnswersMax), statements);
+  if (bound_) vfs::unbind_node(id_);
+  if (transport_) transport_->stop();
+  if (executors_) ended = executors_->wait_for_end(statements) && ended;
+  if (!ended) {
+    if (backups_) backups_->end_stop(deadline);
+    end_use();
+    return base::make_error(
+        base::Code::kTimeout,
+        "node " + std::to_string(id_.value) +
+            " has stopped, but a statement is inside a function that cannot be interrupted. End this "
+            "process; until then it keeps data_dir \"" +
+            data_dir() + "\"");
+  }
+  if (scratch_) scratch_->stop();
+  if (kv_file_) kv_file_->stop();
+  if (images_) images_->close_all(deadline);
+  if (backups_) backups_->end_stop(deadline);
+  for (auto* lane : {maintenance_.get(), apply_.get(), log_.get()})
+    if (lane != nullptr) lane->stop();
+  if (loop_) loop_->stop();
+  server_.reset();
+  transport_.reset();
+  end_use();
+  failing_ = nullptr;
+  api_.reset();
+  backups_.reset();
+  node_.reset();
+  writers_.reset();
+  scratch_.reset();
+  executors_.reset();
+  images_.reset();
+  ::unlink((data_dir() + "/node.json").c_str());
+  keep_start_room(data_dir());
+  lock_.reset();
+  return {};
+}
+
+// A host may have closed its standard descriptors. libuv aborts the process when it closes a descriptor
+// 0 to 2, and the log writes to descriptor 2, whatever file has that number. So open /dev/null for
+// those that are missing. They stay open, because we cannot know when the host wants them.
+Status fill_standard_descriptors() {
+  int fd = -1;
+  do {
+    fd = ::open("/dev/null", O_RDWR | O_CLOEXEC);
+    if (fd < 0) return base::make_error(base::Code::kIo, std::string("cannot open /dev/null: ") + std::strerror(errno));
+  } while (fd <= STDERR_FILENO);
+  ::close(fd);
+  return {};
+}
+
+}  // namespace
+
+void OwnedNode::close_all_in_child() noexcept {
+  base::posix_env_abandon_files();
+  net::abandon_descriptors();
+}
+
+base::Result<std::unique_ptr<OwnedNode>> OwnedNode::start(node::Config config) {
+  HQL_TRY(fill_standard_descriptors());
+  HQL_ASSIGN(lock, DataDirLock::take(config.data_dir, config.node_id));
+  auto made = std::make_unique<RealNode>(std::move(lock));
+  if (const auto running = made->run(std::move(config)); !running) {
+    static_cast<void>(made->stop(base::posix_env().now() + base::kSecond));  // no statement has run yet
+    return running.error();
+  }
+  return std::unique_ptr<OwnedNode>(std::move(made));
+}
+
+}  // namespace ext

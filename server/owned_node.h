@@ -1,0 +1,44 @@
+// OwnedNode: a node that this process owns, with all its real parts: the lock on
+// the data directory, lanes, transport, images, executors and the local socket.
+// A caller's thread starts and stops it; any thread may call use().
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "base/result.h"
+#include "node/config/config.h"
+#include "node/node.h"
+#include "server/service/service.h"
+
+namespace ext {
+
+class OwnedNode {
+ public:
+  // Takes the data directory, recovers, listens, and starts the node. Blocks meanwhile, but does not wait for a quorum.
+  // kOwned (names pid and node), kAddress, kCorrupt, kConfig, kIo, kPermission, kFull.
+  static base::Result<std::unique_ptr<OwnedNode>> start(node::Config config);
+  // For a forked child. Closes the inherited descriptors of the data directories
+  // and sockets of all nodes, also of a node that is just starting or stopping.
+  // Frees nothing. Async-signal-safe.
+  static void close_all_in_child() noexcept;
+  virtual ~OwnedNode() = default;
+  // A clean stop: refuses new work, makes waiters fail, makes sync points and checkpoints until `deadline`
+  // (Env::now()), joins the lanes, and releases the data directory. After the deadline it skips everything that the
+  // next start can recover. It still waits for the task that a lane is running. Idempotent.
+  // kTimeout: a statement is inside a function that cannot be interrupted. The node has stopped, but this object must never be destroyed, and the
+  // data directory stays taken until the process ends.
+  virtual base::Status stop(base::Micros deadline) = 0;
+  // Runs `work` with the node. `work` must not wait. stop() never takes the node
+  // away during such a call. False: the node was stopped, and `work` was not run.
+  // When the lanes stop first, a callback that was given to the node may be destroyed without a call.
+  virtual bool use(const std::function<void(node::Node&)>& work) = 0;
+  // Calls serve() of server/service/service.h on this node. The rules of use() apply.
+  virtual bool answer(std::uint64_t asker, base::ByteView request, Answered done) = 0;
+  virtual base::NodeId id() const = 0;
+  virtual const std::string& data_dir() const = 0;  // absolute
+};
+
+}  // namespace ext

@@ -1,0 +1,4 @@
+hql_library(rpc
+  SOURCES
+    attached_call.cc call.cc kv_call.cc status_reply.cc
+  DEPS base cache kv node exec)

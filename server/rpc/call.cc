@@ -1,0 +1,206 @@
+// The bytes of server/rpc/call.h. One table says which arguments an operation has; the encoder and the decoder both use it.
+#include "server/rpc/call.h"
+
+#include <iterator>
+
+namespace ext {
+namespace {
+
+enum Argument : unsigned { kText = 1, kNumber = 2, kTimeout = 4, kRequest = 8, kKey = 16, kWait = 32 };
+
+// By operation, from 1. On the wire the arguments have the order of `Argument`.
+constexpr unsigned kArguments[] = {
+    0,                                             // kStatus
+    kText | kTimeout | kRequest,                   // kExecute
+    kTimeout,                                      // kWaitHealthy
+    kNumber | kTimeout,                            // kTransfer
+    kText | kTimeout,                              // kDrop
+    kTimeout,                                      // kBarrier
+    kNumber | kTimeout,                            // kWaitIndex
+    0,                                             // kSnapshot
+    kNumber,                                       // kCompact
+    kNumber,                                       // kBootstrap
+    0,                                             // kRaft
+    0,                                             // kConfig
+    kNumber,                                       // kEvents
+    kTimeout | kRequest,                           // kMember
+    kTimeout | kRequest,                           // kApply
+    kText | kKey,                                  // kCacheGet
+    kText | kKey,                                  // kCacheTtl
+    kText,                                         // kCounterGet
+    kText | kNumber | kTimeout | kWait,            // kLock
+    kText | kNumber | kTimeout,                    // kLockCheck
+    kText,                                         // kListen
+    kText,                                         // kUnlisten
+    kWait,                                         // kPoll
+    0,                                             // kStopWaiting
+    0,                                             // kCaches
+    kText | kNumber,                               // kEntries
+    0,                                             // kLocks
+    0,                                             // kTopics
+    kText,                                         // kDatabase
+    kTimeout | kRequest,                           // kCreateDatabase
+    kText,                                         // kCheckpoint
+    kText | kNumber | kWait,                       // kBeginWrite
+    kWait,                                         // kRenewLease
+    kNumber,                                       // kNewWal
+    kTimeout | kRequest,                           // kCommit
+    kTimeout | kRequest,                           // kPart
+    kRequest,                                      // kAbortChain
+    0,                                             // kNewOrigin
+    0,                                             // kEndWrite
+    kText | kNumber | kWait,                       // kExpectWrite
+    kText,                                         // kBackup
+    kText,                                         // kBackups
+    kText,                                         // kRestore
+    kText,                                         // kVerifyBackup
+    kText,                                         // kDeleteBackup
+    kNumber,                                       // kDatabases
+    kText | kNumber | kTimeout | kRequest | kKey,  // kQuery
+    kRequest | kKey,                               // kKvPut
+    kRequest | kKey,                               // kKvGet
+    kText | kKey,                                  // kKvScan
+    kText | kTimeout | kRequest,                   // kResumeCommit
+    kText,                                         // kBackupRanges
+};
+static_assert(std::size(kArguments) == static_cast<std::size_t>(kLastOp));
+
+unsigned arguments_of(Op op) { return kArguments[static_cast<std::size_t>(op) - 1]; }
+
+base::Error malformed(const std::string& what) {
+  return base::make_error(base::Code::kProtocol,
+                          "malformed " + what + ": use the program and the library of one version");
+}
+
+}  // namespace
+
+bool may_repeat(const Call& call) {
+  switch (call.op) {
+    case Op::kExecute:
+      return call.once;
+    case Op::kTransfer:
+    case Op::kDrop:
+    case Op::kBootstrap:
+    case Op::kMember:
+    case Op::kApply:
+    case Op::kBackup:
+    case Op::kRestore:
+    case Op::kDeleteBackup:
+    case Op::kKvPut:  // it would win over what somebody else has put meanwhile
+      return false;
+    default:
+      return true;
+  }
+}
+
+base::Error error_of_repeat(const Call& call, const base::Error& lost, const base::Error& later) {
+  // The executor looks for the first attempt's answer before it runs a statement.
+  const bool decided = later.code == base::Code::kSql || later.code == base::Code::kCommitted;
+  if (call.op != Op::kExecute || decided) return later;
+  return base::make_error(base::Code::kUnknownOutcome,
+                          lost.message + "; whether it was applied is not known: asking again ended with HQL_" +
+                              std::string(base::code_info(later.code).name));
+}
+
+base::Bytes encode(const Call& call) {
+  const unsigned has = arguments_of(call.op);
+  base::Writer out;
+  out.u8(static_cast<std::uint8_t>(call.op));
+  if ((has & kText) != 0) out.text(call.text);
+  if ((has & kNumber) != 0) out.u64(call.number);
+  if ((has & kTimeout) != 0) out.u32(call.timeout_ms);
+  if ((has & kRequest) != 0) out.blob(call.request);
+  if ((has & kKey) != 0) out.text(call.key);
+  if ((has & kWait) != 0) out.u32(call.wait_ms);
+  return out.take();
+}
+
+base::Result<Call> decode_call(base::ByteView bytes) {
+  base::Reader in(bytes);
+  const std::uint8_t op = in.u8();
+  const auto refused = [op] { return malformed("request (operation " + std::to_string(op) + ")"); };
+  if (op < 1 || op > std::size(kArguments)) return refused();
+  Call call;
+  call.op = static_cast<Op>(op);
+  const unsigned has = arguments_of(call.op);
+  if ((has & kText) != 0) call.text = in.text();
+  if ((has & kNumber) != 0) call.number = in.u64();
+  if ((has & kTimeout) != 0) call.timeout_ms = in.u32();
+  if ((has & kRequest) != 0) call.request = base::copy_of(in.blob());
+  if ((has & kKey) != 0) call.key = in.text();
+  if ((has & kWait) != 0) call.wait_ms = in.u32();
+  if (!in.at_end()) return refused();
+  return call;
+}
+
+base::Bytes encode(const Executed& executed) {
+  base::Writer out;
+  out.u64(executed.committed.value);
+  out.u8(executed.rows_lost ? 1 : 0);
+  out.blob(executed.answer);
+  return out.take();
+}
+
+base::Result<Executed> decode_executed(base::ByteView bytes) {
+  base::Reader in(bytes);
+  Executed executed;
+  executed.committed = base::Index{in.u64()};
+  const std::uint8_t rows_lost = in.u8();
+  executed.rows_lost = rows_lost == 1;
+  executed.answer = base::copy_of(in.blob());
+  if (!in.at_end() || rows_lost > 1) return malformed("reply");
+  return executed;
+}
+
+base::Result<exec::Answer> answer_in(base::ByteView reply, const exec::Request& request) {
+  HQL_ASSIGN(executed, decode_executed(reply));
+  HQL_ASSIGN(answer, exec::decode_answer(executed.answer));
+  if (executed.rows_lost && exec::returns_rows(request) && answer.json.empty())
+    return base::make_error(base::Code::kCommitted,
+                            "committed, but its rows are not available: the leader that ran it has gone");
+  return std::move(answer);
+}
+
+base::Bytes encode_number(std::uint64_t number) {
+  base::Writer out;
+  out.u64(number);
+  return out.take();
+}
+
+base::Result<std::uint64_t> decode_number(base::ByteView bytes) {
+  base::Reader in(bytes);
+  const std::uint64_t number = in.u64();
+  if (!in.at_end()) return malformed("reply");
+  return number;
+}
+
+base::Bytes encode_value(const base::Value& value) {
+  base::Writer out;
+  base::put_value(out, value);
+  return out.take();
+}
+
+base::Result<base::Value> decode_value(base::ByteView bytes) {
+  base::Reader in(bytes);
+  base::Value value = base::get_value(in);
+  if (!in.at_end()) return malformed("reply");
+  return value;
+}
+
+base::Bytes encode(const Found& found) {
+  base::Writer out;
+  out.u64(found.seen.value);
+  base::put_value(out, found.value);
+  return out.take();
+}
+
+base::Result<Found> decode_found(base::ByteView bytes) {
+  base::Reader in(bytes);
+  Found found;
+  found.seen = base::Index{in.u64()};
+  found.value = base::get_value(in);
+  if (!in.at_end()) return malformed("reply");
+  return found;
+}
+
+}  // namespace ext

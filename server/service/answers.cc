@@ -1,0 +1,69 @@
+// See answers.h.
+#include "server/service/answers.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <string_view>
+#include <utility>
+
+#include "base/os/posix_env.h"
+#include "cache/answers.h"
+#include "exec/joining.h"
+#include "server/service/ask.h"
+
+namespace ext {
+namespace {
+
+constexpr std::string_view kOfCall = " call ";  // behind the number of the database; then come the seconds
+constexpr base::Micros kLonger = 30 * base::kSecond;
+
+base::Micros time_of(const std::string& key) {
+  const std::size_t at = key.find(' ');
+  if (at == std::string::npos || key.compare(at, kOfCall.size(), kOfCall) != 0) return kAnswerTime;
+  const long long seconds = std::strtoll(key.c_str() + at + kOfCall.size(), nullptr, 10);
+  return std::clamp<base::Micros>(seconds, 1, kAnswerTime / base::kSecond) * base::kSecond;
+}
+
+}  // namespace
+
+std::string key_of_call(std::uint32_t timeout_ms) {
+  const base::Micros kept = base::Micros{timeout_ms} * base::kMillisecond + kLonger;
+  base::Env& env = base::posix_env();
+  return std::string(kOfCall.substr(1)) + std::to_string(kept / base::kSecond) + " " + base::hex16(env.random()) +
+         base::hex16(env.random());
+}
+
+std::optional<base::Bytes> find_answer(node::Node& node, const std::string& key) {
+  const cache::SharedEntry entry = node.shared()->table().find({cache::kAnswers, key});
+  const auto* const blob = entry != nullptr ? std::get_if<base::Blob>(&entry->value) : nullptr;
+  return blob != nullptr ? std::optional(blob->bytes) : std::nullopt;
+}
+
+std::optional<base::Bytes> find_answer(const std::string& data_dir, const std::string& key) {
+  constexpr std::uint32_t kQuickMs = 5'000;
+  const auto reply = ask(data_dir, {.op = Op::kCacheGet, .text = cache::kAnswers, .key = key}, kQuickMs);
+  const auto found = reply ? decode_found(*reply) : base::Result<Found>(reply.error());
+  if (!found) return base::Bytes();  // not known: no answer of ours is so short, and the request is refused
+  const auto* const blob = std::get_if<base::Blob>(&found->value);
+  return blob != nullptr ? std::optional(blob->bytes) : std::nullopt;
+}
+
+base::Status keep_answer(node::Node& node, sqlite3* db, const std::string& key, base::Bytes answer) {
+  for (const cache::CacheInfo& each : node.shared()->caches().list())
+    if (cache::is_answers(each.name) && each.bytes > kAnswersBytesMax)
+      return base::make_error(base::Code::kFull,
+                              "the cluster remembers as many idempotency keys as it can; each is forgotten after an "
+                              "hour; nothing was applied");
+  return keep_answer(db, key, std::move(answer));
+}
+
+base::Status keep_answer(sqlite3* db, const std::string& key, base::Bytes answer) {
+  cache::Put put;
+  put.cache = cache::kAnswers;
+  put.key = key;
+  put.value = base::Blob{std::move(answer)};
+  put.ttl = time_of(key);
+  return join(db, std::move(put));
+}
+
+}  // namespace ext

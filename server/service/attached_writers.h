@@ -1,0 +1,83 @@
+// AttachedWriters: the write transactions of attached processes, on the side of the node's owner (vfs/process/attached.h). For each line of the local socket
+// there is at most one. It holds WRITER as a connection of this process would. Loop lane: nothing here waits.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "base/lane.h"
+#include "server/rpc/call.h"
+#include "server/service/service.h"
+#include "vfs/image/images.h"
+#include "vfs/process/attached.h"
+
+namespace ext {
+
+class AttachedWriters {
+ public:
+  AttachedWriters(node::Node& node, vfs::Images& images, base::Lane& loop, base::Lane& apply, base::Lane& maintenance)
+      : node_(node), images_(images), loop_(loop), apply_(apply), maintenance_(maintenance) {}
+
+  // Before the node starts, on the starting thread. Takes WRITER of each database whose writer waits for the outcome of a commit that it sent to the
+  // former owner (R16). Its frames stay in the -wal until it sends kResumeCommit, gives up or ends. kOwned: a database cannot be held.
+  base::Status hold_for_commits_in_doubt(const std::string& data_dir);
+  // The operations kDatabase to kExpectWrite, and kResumeCommit, of server/rpc/call.h.
+  void serve(std::uint64_t line, Call call, Answered done);
+  // The line was closed. Its process has ended, or the connection was closed: nobody writes frames or the wal-index any more, because the system
+  // closes the descriptors of a process after its memory. A commit that is under way is waited for.
+  void ended(std::uint64_t line);
+  // The node is about to stop: no transaction begins any more, and those that have begun may end. `done` when none is left, or at `deadline`.
+  void finish(base::Micros deadline, std::function<void()> done);
+  // The node stops: outcomes that come later are ignored.
+  void stop();
+
+ private:
+  struct Place;
+  struct Doubt;
+  class Writer;
+  using Micros = base::Micros;
+  using WriterPtr = std::shared_ptr<Writer>;  // shared by the table and by answers of the node that are under way
+  using Begin = void (AttachedWriters::*)(std::uint64_t line, const Call& call, const Answered& done);
+  void when_open(std::uint64_t line, Call call, const Answered& done, Begin what);
+  void begin(std::uint64_t line, const Call& call, const Answered& done);
+  void expect(std::uint64_t line, const Call& call, const Answered& done);
+  void catch_up(base::DatabaseId db, Answered done);
+  void take_turn(const WriterPtr& writer, Micros busy_at, Micros deadline, const Answered& done);
+  // `again` at that time, or "busy" when it is too late.
+  void wait_for_others(const WriterPtr& writer, Micros at, Micros busy_at, std::function<void()> again,
+                       const Answered& done);
+  void take_lease(const WriterPtr& writer, Micros busy_at, Micros deadline, const Answered& done);
+  void lock(const WriterPtr& writer, base::Micros deadline, const Answered& done);
+  void renew(const WriterPtr& writer, const Call& call, Answered done);
+  void commit(const WriterPtr& writer, const Call& call, Answered done);
+  void refuse_damaged(const WriterPtr& writer, pages::PageNo page);
+  void watch_held(const std::string& data_dir);
+  void resume(std::uint64_t line, const Call& call, Answered done);
+  void look_for_outcome(const WriterPtr& writer, const std::shared_ptr<Doubt>& doubt);
+  void fence_off(const WriterPtr& writer, const std::shared_ptr<Doubt>& doubt);
+  void decided(const WriterPtr& writer, const vfs::Outcome& outcome);
+  void end(std::uint64_t line);
+  void leave_queue(std::uint64_t line);
+  void release(Writer& writer);
+  base::Status find_database(const Call& call, const Answered& done);
+
+  node::Node& node_;
+  vfs::Images& images_;
+  base::Lane& loop_;
+  base::Lane& apply_;
+  base::Lane& maintenance_;
+  std::map<std::uint64_t, WriterPtr> writers_;
+  std::map<std::string, WriterPtr> held_;  // by database: for a commit in doubt, until its process has a line
+  // Of lines that have written, in the queue of their database.
+  std::map<std::uint64_t, std::shared_ptr<Place>> places_;
+  std::set<std::uint64_t> waking_;  // lines whose database is being opened
+  bool lease_page_made_ = false;
+  bool finishing_ = false;
+  bool stopped_ = false;
+};
+
+}  // namespace ext

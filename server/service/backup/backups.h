@@ -1,0 +1,98 @@
+// Backups: what an owned node does with backup/. It answers the calls about backups, keeps the schedules, and makes each full backup once
+// for all targets (server/backup/target.h). Any thread. The work has threads of its own, which begin with the first of it.
+#pragma once
+
+#include <atomic>
+#include <future>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "server/api/admin/backup_health.h"
+#include "server/rpc/call.h"
+#include "server/service/backup/backup_schedule.h"
+#include "server/service/backup/backup_site.h"
+#include "server/service/backup/cluster_restore.h"
+#include "server/service/service.h"
+
+namespace ext {
+
+class Backups {
+ public:
+  // kConfig: a key or a value of the configuration is wrong.
+  static base::Result<std::unique_ptr<Backups>> make(node::Node& node, base::Lane& loop,
+                                                     const base::ThreadLane::FailureHandler& on_failure);
+  ~Backups();
+  Backups(const Backups&) = delete;
+  Backups& operator=(const Backups&) = delete;
+
+  void start();
+  // A stop has three steps, on one thread. Before the node stops: ends all work but the storing of the log. Then nothing is answered.
+  void begin_stop();
+  // When the node has stopped, and commits nothing more: begins to store the end of the log.
+  void store_tail();
+  // Before the node's lanes stop: waits for that until `deadline` (Env::now()), and joins the threads.
+  void end_stop(base::Micros deadline);
+
+  // The operations kBackup to kDeleteBackup and kBackupRanges of server/rpc/call.h. `done` on the loop lane.
+  void serve(Call call, const Answered& done);
+  // How far continuous backup has read the log; without it, UINT64_MAX. `done` at once, or on the loop lane.
+  void log_read(const std::function<void(base::Result<base::Index>)>& done);
+  // server/service/backup/backup_restores.h, on the caller's thread.
+  base::Result<std::string> past(const std::string& name, const std::string& at);
+  // JSON: `backup` in hql_status().
+  [[nodiscard]] std::string status() const;
+  [[nodiscard]] http::BackupHealth health() const;
+
+ private:
+  using Targets = std::vector<backup::Target*>;
+  using Text = base::Result<std::string>;
+  using Made = std::function<void(const Text& id)>;
+
+  Backups(node::Node& node, base::Lane& loop, const base::ThreadLane::FailureHandler& on_failure);
+
+  // `done` on any thread, when all of `targets` have the backup or have failed.
+  void make_backup(Targets targets, const Made& done);
+  void hand_out(const Targets& targets, const std::shared_ptr<const backup::PackedBackup>& backup, const Made& done);
+  Text run(const Call& call);
+  Text list(const Call& call);
+  Text verify(const std::string& what);
+  base::Status remove(const std::string& what);
+  base::Result<base::Index> last_stored();
+
+  // clock_lane_
+  void tick();
+  void begin_cluster();
+  void start_targets();
+  void make_due_backups(const node::NodeStatus& status);
+  void verify_if_due(const node::NodeStatus& status);
+  // Loop lane.
+  void watch_door();
+
+  BackupSite site_;
+  base::Lane& loop_;
+  std::atomic<bool> restoring_{false};  // clients wait for `backup_restore`, of this node or another
+  std::atomic<bool> verifying_{false};  // by the schedule
+
+  mutable base::Mutex mutex_;
+  std::string last_ GUARDED_BY(mutex_);                   // id
+  base::Micros last_at_ GUARDED_BY(mutex_) = 0;           // http::BackupHealth
+  base::Micros verified_at_ GUARDED_BY(mutex_) = 0;       // the same
+  base::Micros verify_failed_at_ GUARDED_BY(mutex_) = 0;  // wall clock
+
+  // clock_lane_
+  std::optional<ClusterRestore> first_;  // until a new cluster has what it begins with
+  std::optional<BackupSchedule> backups_;
+  std::optional<BackupSchedule> verifications_;
+  // The thread that stops.
+  bool led_ = false;
+  std::vector<std::future<void>> tails_;
+
+  backup::LazyLane clock_lane_;
+  backup::LazyLane maker_lane_;
+  backup::LazyLane restore_lane_;  // restores and verifications
+  backup::LazyLane list_lane_;     // short calls
+};
+
+}  // namespace ext

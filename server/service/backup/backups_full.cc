@@ -1,0 +1,74 @@
+// Makes one full backup for several targets (server/service/backup/backups.h). On the lane that makes backups, and on those of the targets.
+#include <algorithm>
+#include <utility>
+
+#include "base/os/posix_env.h"
+#include "exec/damage.h"
+#include "server/backup/answer.h"
+#include "server/service/backup/backups.h"
+
+namespace ext {
+namespace {
+
+using base::Status;
+
+// Which targets have a backup, while they store it.
+struct Tally {
+  base::Mutex mutex;
+  std::size_t left GUARDED_BY(mutex) = 0;
+  std::string stored_in GUARDED_BY(mutex);
+  Status everywhere GUARDED_BY(mutex);  // else the first error
+};
+
+}  // namespace
+
+void Backups::make_backup(Targets targets, const Made& done) {
+  if (site_.stopping) return done(backup::interrupted_by_stop());
+  for (backup::Target* const target : targets) target->expect_backup();
+  const auto make = [this, targets = std::move(targets), done] {
+    backup::Source source(site_.node, site_.stopping);
+    const backup::MakerParams params{site_.room("backup-work"), site_.keys, exec::check_file,
+                                     [this](const std::string& what) { site_.making.say(what); }};
+    auto packed = site_.stopping ? backup::interrupted_by_stop() : backup::make_backup(site_.env, source, params);
+    if (packed) hand_out(targets, std::make_shared<const backup::PackedBackup>(std::move(*packed)), done);
+    site_.making.say("");
+    if (packed) return;
+    for (backup::Target* const target : targets) target->backup_failed(packed.error());
+    done(packed.error());
+  };
+  if (!maker_lane_.post(make)) done(backup::interrupted_by_stop());
+}
+
+// The targets share `backup`. Its files go when the last of them has stored it.
+void Backups::hand_out(const Targets& targets, const std::shared_ptr<const backup::PackedBackup>& backup,
+                       const Made& done) {
+  const auto tally = std::make_shared<Tally>();
+  const auto conclude = [this, done, id = backup->manifest.id, bytes = backup->manifest.bytes,
+                         is_all = targets.size() == site_.targets.size()](const std::string& stored_in,
+                                                                          const Status& everywhere) {
+    if (stored_in.empty()) return done(everywhere.error());
+    site_.node.note("backup", "made " + id + ", " + std::to_string(bytes) + " bytes");
+    {
+      const base::MutexLock lock(mutex_);
+      last_ = std::max(last_, id);
+      if (everywhere && is_all) last_at_ = base::posix_env().wall_clock();
+    }
+    if (everywhere) return done(id);
+    base::Error missing = everywhere.error();
+    missing.message += "; backup " + id + " is complete, but only in " + stored_in;
+    done(missing);
+  };
+  {
+    const base::MutexLock lock(tally->mutex);
+    tally->left = targets.size();
+  }
+  for (backup::Target* const target : targets)
+    target->upload(backup, [tally, target, conclude](const Status& stored) {
+      const base::MutexLock lock(tally->mutex);
+      if (stored) tally->stored_in = target->store().name();
+      if (!stored && tally->everywhere) tally->everywhere = stored;
+      if (--tally->left == 0) conclude(tally->stored_in, tally->everywhere);
+    });
+}
+
+}  // namespace ext

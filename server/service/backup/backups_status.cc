@@ -1,0 +1,66 @@
+// What a node tells about its backups, in its status and its metrics (server/service/backup/backups.h). Any thread.
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "base/os/posix_env.h"
+#include "base/text/json.h"
+#include "base/text/utc_time.h"
+#include "server/service/backup/backups.h"
+
+namespace ext {
+
+using base::Json;
+using base::Micros;
+
+http::BackupHealth Backups::health() const {
+  http::BackupHealth health;
+  health.restoring = restoring_;
+  health.failing = !site_.alarms.text().empty();
+  for (const auto& target : site_.targets) {
+    if (!target->started()) continue;
+    const backup::TargetReport report = target->report();
+    health.failing = health.failing || !report.error.empty();
+    health.targets.push_back({target->name(), report.restorable ? report.restorable->time : 0, report.lag});
+    if (report.shipped)
+      health.log_lag = std::max(health.log_lag.value_or(0), base::posix_env().now() - report.shipped_at);
+  }
+  const base::MutexLock lock(mutex_);
+  health.last_at = last_at_;
+  health.verified_at = verified_at_;
+  return health;
+}
+
+std::string Backups::status() const {
+  const auto text_or_null = [](const std::string& text) { return text.empty() ? Json(nullptr) : Json(text); };
+  std::string running = site_.restoring.text();
+  if (running.empty()) running = site_.making.text();
+  std::string error = site_.alarms.text();
+  Json targets = Json::array();
+  base::Index shipped(UINT64_MAX);
+  Micros shipped_at = INT64_MAX;
+  for (const auto& target : site_.targets) {
+    const backup::TargetReport report = target->report();
+    const auto& restorable = report.restorable;
+    targets.push_back({{"target", target->name()},
+                       {"place", target->store().name()},
+                       {"restorable_time", text_or_null(restorable ? base::time_text(restorable->time) : "")},
+                       {"restorable_index", restorable ? Json(restorable->index.value) : Json(nullptr)},
+                       {"restorable_lag_ms", report.lag ? Json(*report.lag / base::kMillisecond) : Json(nullptr)},
+                       {"error", report.error}});
+    if (running.empty()) running = report.running;
+    if (error.find(report.error) == std::string::npos) error += (error.empty() ? "" : ". ") + report.error;
+    shipped = std::min(shipped, report.shipped);
+    shipped_at = std::min(shipped_at, report.shipped_at);
+  }
+  const base::MutexLock lock(mutex_);
+  Json json = {{"running", text_or_null(running)}, {"last", text_or_null(last_)}, {"error", error}};
+  for (const char* const key : {"restorable_time", "restorable_index", "restorable_lag_ms"})
+    json[key] = targets.back()[key];
+  json["verified_time"] = text_or_null(verified_at_ != 0 ? base::time_text(verified_at_) : "");
+  json["log_index"] = shipped ? Json(shipped.value) : Json(nullptr);
+  json["log_lag_ms"] = shipped ? Json((base::posix_env().now() - shipped_at) / base::kMillisecond) : Json(nullptr);
+  json["targets"] = std::move(targets);
+  return base::dump_json(json);
+}
+
+}  // namespace ext

@@ -1,0 +1,209 @@
+// Runs the operations of service.h.
+#include "server/service/service.h"
+
+#include <algorithm>
+#include <memory>
+#include <nlohmann/json.hpp>
+
+#include "base/text/json.h"
+#include "exec/submit.h"
+#include "node/cluster/member_order.h"
+#include "node/key_values.h"
+#include "server/changes/feeds.h"
+#include "server/service/attached_writers.h"
+#include "server/service/backup/backups.h"
+#include "server/service/kv_put.h"
+#include "server/service/shared_service.h"
+
+namespace ext {
+namespace {
+
+using base::Bytes;
+using base::Result;
+
+constexpr std::uint32_t kTimeoutMsMax = 24U * 3600 * 1000;
+
+Bytes text_bytes(const std::string& text) { return base::copy_of(base::view_of(text)); }
+
+template <class T>
+std::function<void(Result<T>)> numbered(Answered done) {
+  return [done = std::move(done)](Result<T> result) {
+    if (!result) return done(result.error());
+    done(encode_number(result->value));
+  };
+}
+
+std::string events_json(const std::vector<node::Event>& events) {
+  base::Json rows = base::Json::array();
+  for (const auto& event : events)
+    rows.push_back({{"sequence", event.sequence},
+                    {"time_ms", event.wall_time / 1000},
+                    {"kind", event.kind},
+                    {"text", event.text}});
+  return base::dump_json(rows);
+}
+
+std::string config_json(const node::Config& config) {
+  base::Json rows = base::Json::array();
+  for (const auto& row : node::describe(config))
+    rows.push_back({{"key", row.key}, {"value", row.value}, {"origin", row.origin}, {"description", row.description}});
+  return base::dump_json(rows);
+}
+
+void execute(const Service& service, Call call, base::Micros deadline, Answered done) {
+  exec::submit(service.node, service.scratch, std::move(call.text), std::move(call.request), deadline,
+               [done = std::move(done)](Result<node::ExecuteReply> reply) {
+                 if (!reply) return done(reply.error());
+                 done(encode(Executed{reply->committed.index, reply->rows_lost, std::move(reply->body)}));
+               });
+}
+
+void compact(const Service& service, std::uint64_t keep, Answered done) {
+  service.backups.log_read([service, keep, done = std::move(done)](const Result<base::Index>& stored) {
+    if (!stored) return done(stored.error());
+    service.node.compact(keep, std::min(*stored, service.feeds.log_read()), numbered<base::Index>(done));
+  });
+}
+
+// Refuses an order that would count as fulfilled only because of a mistake in it. An order that is repeated passes.
+base::Status check_order(const node::MemberOrder& order, const raft::Configuration& now) {
+  const raft::MemberInfo* known = nullptr;
+  for (const auto* const list : {&now.voters, &now.learners})
+    for (const raft::MemberInfo& info : *list) {
+      if (info.member.id != order.id) continue;
+      if (info.raft_addr == order.raft_addr && info.api_addr == order.api_addr) return {};
+      known = &info;
+    }
+  const std::string who = "node " + std::to_string(order.id.value);
+  if (order.act == node::MemberAct::kAdd && known != nullptr)
+    return base::make_error(base::Code::kMisuse,
+                            who + " is a member already, at \"" + known->raft_addr + " " + known->api_addr +
+                                "\"; to move it, change its own entry of `nodes` and restart it; nothing was changed");
+  if (order.act == node::MemberAct::kRemove && known == nullptr &&
+      std::find(now.removed.begin(), now.removed.end(), order.id) == now.removed.end())
+    return base::make_error(base::Code::kNotFound, who + " is no member; hql_members lists them");
+  return {};
+}
+
+// This node may be behind, so it looks again before it refuses. The barrier brings the latest members, and wait_healthy() makes
+// raft_status() show them.
+void order_member(node::Node& node, const node::MemberOrder& order, base::Micros deadline,
+                  const std::function<void(base::Status)>& done) {
+  if (check_order(order, node.raft_status().configuration)) return node.change_member(order, deadline, done);
+  const auto look_again = [&node, order, deadline, done](const base::Status& healthy) {
+    const base::Status checked = healthy ? check_order(order, node.raft_status().configuration) : healthy;
+    if (!checked) return done(checked);
+    node.change_member(order, deadline, done);
+  };
+  node.barrier(deadline, [&node, deadline, done, look_again](const Result<base::Index>& index) {
+    if (!index) return done(index.error());
+    node.wait_healthy(deadline, look_again);
+  });
+}
+
+node::Force force_of(std::uint64_t number) {
+  if (number == 1) return node::Force::kDo;
+  return number == 2 ? node::Force::kFirstStartOnly : node::Force::kExplain;
+}
+
+}  // namespace
+
+base::Micros deadline_in(node::Node& node, std::uint32_t time_ms) {
+  return node.now() + base::Micros{std::min(time_ms, kTimeoutMsMax)} * base::kMillisecond;
+}
+
+std::function<void(base::Status)> plain(Answered done) {
+  return [done = std::move(done)](const base::Status& status) {
+    if (!status) return done(status.error());
+    done(Bytes());
+  };
+}
+
+void serve(const Service& service, std::uint64_t asker, base::ByteView request, Answered done) {
+  node::Node& node = service.node;
+  auto call = decode_call(request);
+  if (!call) return done(call.error());
+  const base::Micros deadline = deadline_in(node, call->timeout_ms);
+  switch (call->op) {
+    case Op::kStatus:
+      return done(text_bytes(status_json(service)));
+    case Op::kDatabases:
+      return done(text_bytes(databases_json(node, base::DatabaseId(call->number))));
+    case Op::kExecute:
+      return execute(service, std::move(*call), deadline, std::move(done));
+    case Op::kWaitHealthy:
+      return node.wait_healthy(deadline, plain(std::move(done)));
+    case Op::kTransfer:
+      return node.transfer_leader(base::NodeId(call->number), deadline, numbered<base::NodeId>(std::move(done)));
+    case Op::kDrop:
+      return node.drop_database(call->text, deadline, plain(std::move(done)));
+    case Op::kBarrier:
+      return node.barrier(deadline, numbered<base::Index>(std::move(done)));
+    case Op::kWaitIndex:
+      return node.wait_applied(base::Index(call->number), deadline, plain(std::move(done)));
+    case Op::kSnapshot:
+      return node.snapshot(numbered<base::Index>(std::move(done)));
+    case Op::kCompact:
+      return compact(service, call->number, std::move(done));
+    case Op::kBootstrap:
+      return node.force_bootstrap(force_of(call->number), [done = std::move(done)](const Result<std::string>& plan) {
+        if (!plan) return done(plan.error());
+        done(text_bytes(*plan));
+      });
+    case Op::kMember: {
+      auto order = node::decode_member_order(call->request);
+      if (!order) return done(order.error());
+      return order_member(node, *order, deadline, plain(std::move(done)));
+    }
+    case Op::kRaft:
+      return done(text_bytes(raft_json(node.raft_status())));
+    case Op::kConfig:
+      return done(text_bytes(config_json(node.config())));
+    case Op::kEvents:
+      return done(text_bytes(events_json(node.events(call->number))));
+    case Op::kApply:
+    case Op::kCacheGet:
+    case Op::kCacheTtl:
+    case Op::kCounterGet:
+    case Op::kLock:
+    case Op::kLockCheck:
+    case Op::kListen:
+    case Op::kUnlisten:
+    case Op::kPoll:
+    case Op::kStopWaiting:
+    case Op::kCaches:
+    case Op::kEntries:
+    case Op::kLocks:
+    case Op::kTopics:
+      return serve_shared(node, asker, *call, std::move(done));
+    case Op::kKvPut:
+    case Op::kKvGet:
+    case Op::kKvScan:
+      return serve_kv(node, std::move(*call), std::move(done));
+    case Op::kBackup:
+    case Op::kBackups:
+    case Op::kBackupRanges:
+    case Op::kRestore:
+    case Op::kVerifyBackup:
+    case Op::kDeleteBackup:
+      return service.backups.serve(std::move(*call), done);
+    case Op::kDatabase:
+    case Op::kCreateDatabase:
+    case Op::kCheckpoint:
+    case Op::kBeginWrite:
+    case Op::kRenewLease:
+    case Op::kNewWal:
+    case Op::kCommit:
+    case Op::kPart:
+    case Op::kAbortChain:
+    case Op::kNewOrigin:
+    case Op::kEndWrite:
+    case Op::kExpectWrite:
+    case Op::kResumeCommit:
+      return service.writers.serve(asker, std::move(*call), std::move(done));
+    case Op::kQuery:
+      return done(base::make_error(base::Code::kRefused, "a process of this host reads the files of the node itself"));
+  }
+}
+
+}  // namespace ext

@@ -1,0 +1,65 @@
+// Service: what SQL functions and the command line can ask of a node (server/rpc/call.h). The process that owns the node uses
+// it, and so do other processes of the machine (through <data_dir>/sock).
+// serve() may be called from any thread. For other processes it runs on the loop lane, so it waits for nothing and
+// compiles no SQL. Answers come at once, or later on the loop lane.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "base/bytes.h"
+#include "base/result.h"
+#include "exec/scratch.h"
+#include "kv/request.h"
+#include "node/node.h"
+#include "server/rpc/call.h"
+
+namespace changes {
+class Feeds;
+}
+namespace http {
+class SqlWatch;
+}
+
+namespace ext {
+
+class AttachedWriters;
+class Backups;
+
+// Where clients reach the node over HTTP (server/api_server.h).
+struct ApiAddress {
+  std::string address;  // "host:port"; empty: nobody listens
+  std::string
+      trouble;  // why nobody listens although the configuration names an address, or why only programs of this machine get in
+};
+
+using Answered = std::function<void(base::Result<base::Bytes>)>;
+
+// What serve() needs. All of it must outlive every answer.
+struct Service {
+  node::Node& node;
+  exec::Scratch& scratch;
+  AttachedWriters& writers;
+  Backups& backups;
+  const ApiAddress& api;
+  const http::SqlWatch& watch;
+  const changes::Feeds& feeds;
+};
+
+// Runs one request. `asker` is who asks: its locks and topics end with it (node::Node::connection_closed()).
+// kProtocol for a malformed request (hostile input, R18).
+void serve(const Service& service, std::uint64_t asker, base::ByteView request, Answered done);
+
+// For the operations: when a time of the request is over (Env::now()), and an answer without content.
+base::Micros deadline_in(node::Node& node, std::uint32_t time_ms);
+std::function<void(base::Status)> plain(Answered done);
+
+// The JSON texts that docs/SQL.md describes.
+// The databases behind `after`, some at a time.
+std::string databases_json(node::Node& node, base::DatabaseId after);
+std::string status_json(const Service& service);
+std::string raft_json(const raft::Status& status);
+
+}  // namespace ext

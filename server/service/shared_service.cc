@@ -1,0 +1,266 @@
+// See shared_service.h. Reads are answered from the state of this node, in step with its rows (R19).
+#include "server/service/shared_service.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <nlohmann/json.hpp>
+
+#include "base/sqlite.h"
+#include "base/text/json.h"
+#include "base/text/json_writer.h"
+#include "cache/answers.h"
+
+namespace ext {
+namespace {
+
+using base::Bytes;
+using base::Json;
+using base::Micros;
+using base::Result;
+using base::Value;
+
+// Rows of one answer. The loop lane makes the answers for other processes, and must not be busy with one for long.
+constexpr std::size_t kRowsMax = 1000;
+constexpr Micros kMatchingMax = 10 * base::kMillisecond;  // the same for a pattern that few keys match
+constexpr std::uint32_t kReadMs = 5'000;                  // a read waits so long for the rows of a transaction
+
+Bytes bytes_of(const std::string& text) { return base::copy_of(base::view_of(text)); }
+Bytes bytes_of(const Json& json) { return bytes_of(base::dump_json(json)); }
+
+// The time that is left for something that expires at `at`, in ms. NULL: it does not expire.
+Json left_ms(node::Node& node, Micros at) {
+  if (at == 0) return nullptr;
+  return std::max<Micros>(0, at - node.replicated_now()) / base::kMillisecond;
+}
+
+// What only a node itself may write: it knows its own sessions, and who waits.
+bool of_node(const cache::Command& command) {
+  return std::holds_alternative<cache::Lock>(command) || std::holds_alternative<cache::LeaveQueue>(command) ||
+         std::holds_alternative<cache::CloseConnection>(command) ||
+         std::holds_alternative<cache::KeepSession>(command) || std::holds_alternative<cache::EndSession>(command) ||
+         std::holds_alternative<cache::Limits>(command);
+}
+
+void apply(node::Node& node, const Call& call, Answered done) {
+  auto command = cache::decode_command(call.request);
+  if (!command) return done(command.error());
+  if (of_node(*command))
+    return done(base::make_error(base::Code::kProtocol, "a command that only a node itself may write"));
+  const Micros deadline = deadline_in(node, call.timeout_ms);
+  const auto kept = std::make_shared<const cache::Command>(std::move(*command));  // shared by copies of the callback
+  node.apply(*kept, deadline, [&node, kept, deadline, done = std::move(done)](const Result<cache::Applied>& applied) {
+    if (!applied) return done(applied.error());
+    if (!applied->answer) return done(applied->answer.error());
+    node.follow(*kept, deadline, [done, answer = *applied->answer](const base::Status& followed) {
+      if (!followed) return done(followed.error());
+      done(encode_value(answer));
+    });
+  });
+}
+
+void lock(node::Node& node, std::uint64_t asker, const Call& call, Answered done) {
+  node::LockWish wish;
+  wish.key = call.text;
+  wish.connection = asker;
+  wish.ttl =
+      static_cast<Micros>(std::min<std::uint64_t>(call.number, INT64_MAX / base::kMillisecond)) * base::kMillisecond;
+  wish.wait_until = call.wait_ms != 0 ? deadline_in(node, call.wait_ms) : 0;
+  wish.deadline = deadline_in(node, call.timeout_ms);
+  node.lock(std::move(wish), [done = std::move(done)](const Result<std::optional<std::uint64_t>>& token) {
+    if (!token) return done(token.error());
+    done(encode_value(*token ? Value(static_cast<std::int64_t>(**token)) : Value()));
+  });
+}
+
+// A quorum confirms that this node knows everything, and then its own state has the answer.
+void check_lock(node::Node& node, const Call& call, Answered done) {
+  node.barrier(deadline_in(node, call.timeout_ms),
+               [&node, key = call.text, token = call.number, done = std::move(done)](const Result<base::Index>& index) {
+                 if (!index) return done(index.error());
+                 done(encode_number(node.shared()->holds(key, token) ? 1 : 0));
+               });
+}
+
+std::string json_of(const node::Delivery& delivery) {
+  base::JsonText json;
+  json.begin_object().key("topic").text(delivery.topic);
+  if (const auto& message = delivery.message)
+    json.key("number")
+        .number(message->position)
+        .key("index")
+        .number(message->index.value)
+        .key("payload")
+        .value(message->payload);
+  else
+    json.key("lost").number(delivery.lost);
+  json.end_object();
+  return json.take();
+}
+
+void poll(node::Node& node, std::uint64_t asker, const Call& call, Answered done) {
+  node.poll(asker, deadline_in(node, call.wait_ms),
+            [done = std::move(done)](const Result<std::optional<node::Delivery>>& delivery) {
+              if (!delivery) return done(delivery.error());
+              done(*delivery ? bytes_of(json_of(**delivery)) : Bytes());
+            });
+}
+
+Bytes caches(cache::State& state) {
+  Json rows = Json::array();
+  for (const cache::CacheInfo& each : state.caches().list())
+    if (!cache::is_answers(each.name))
+      rows.push_back({{"name", each.name},
+                      {"entries", each.entries},
+                      {"bytes", each.bytes},
+                      {"hits", each.hits},
+                      {"misses", each.misses}});
+  return bytes_of(rows);
+}
+
+// The caller applies the pattern too, to the key that JSON delivers. That key differs from this one if it is not UTF-8.
+bool may_match(const std::string& glob, const std::string& key) {
+  if (sqlite3_strglob(glob.c_str(), key.c_str()) == 0) return true;
+  if (std::all_of(key.begin(), key.end(), [](char each) { return static_cast<unsigned char>(each) < 0x80; }))
+    return false;
+  return base::json_string(key).find("\xEF\xBF\xBD") != std::string::npos;
+}
+
+Bytes entries(node::Node& node, const cache::State& state, const std::string& name,
+              const std::optional<std::string>& glob, std::uint64_t next) {
+  const Micros until = node.now() + kMatchingMax;
+  Json rows = Json::array();
+  while (next < cache::Table::kShardCount && rows.size() < kRowsMax) {
+    const auto shard = state.table().shard(next++);
+    if (shard == nullptr || cache::is_answers(name)) continue;
+    for (const cache::SharedEntry& entry : *shard) {
+      if (entry->cache != name || (glob && !may_match(*glob, entry->key))) continue;
+      if (entry->cache.empty())
+        rows.push_back({{"name", entry->key}, {"value", std::get<std::int64_t>(entry->value)}});
+      else
+        rows.push_back({{"key", entry->key},
+                        {"expires_in_ms", left_ms(node, entry->expires)},
+                        {"bytes", cache::Caches::bytes_of(*entry)}});
+    }
+    if (glob && node.now() >= until) break;
+  }
+  Json answer{{"rows", std::move(rows)}, {"next", next < cache::Table::kShardCount ? next : 0}};
+  if (glob) answer["glob"] = true;
+  return bytes_of(answer);
+}
+
+void list(node::Node& node, std::optional<std::string> name, std::function<Bytes(cache::State&)> make, Answered done) {
+  const auto answer = std::make_shared<Bytes>();  // shared by the two callbacks
+  node.read_many(
+      std::move(name), deadline_in(node, kReadMs),
+      [answer, make = std::move(make)](cache::State& state) { *answer = make(state); },
+      [answer, done = std::move(done)](const base::Status& shown) {
+        if (!shown) return done(shown.error());
+        done(std::move(*answer));
+      });
+}
+
+// The text of the call is the cache. A zero byte and a pattern may follow.
+void list_entries(node::Node& node, const Call& call, Answered done) {
+  const std::size_t end = call.text.find('\0');
+  const std::string name = call.text.substr(0, end);
+  const auto glob = end == std::string::npos ? std::nullopt : std::optional(call.text.substr(end + 1));
+  if (glob && glob->size() > kGlobSizeMax)
+    return done(
+        base::make_error(base::Code::kProtocol, "a pattern has more than " + std::to_string(kGlobSizeMax) + " bytes"));
+  const auto make = [&node, name, glob, next = call.number](cache::State& state) {
+    return entries(node, state, name, glob, next);
+  };
+  list(node, name, make, std::move(done));
+}
+
+Bytes locks(node::Node& node) {
+  std::map<base::Incarnation, base::NodeId> nodes;
+  for (const node::MemberStatus& member : node.status().members) nodes[member.incarnation] = member.id;
+  Json rows = Json::array();
+  for (const cache::LockInfo& each : node.shared()->locks().list()) {
+    const auto holder = nodes.find(each.owner.session.incarnation);
+    rows.push_back({{"key", each.key},
+                    {"token", each.token},
+                    {"node", holder != nodes.end() ? Json(holder->second.value) : Json(nullptr)},
+                    {"expires_in_ms", left_ms(node, each.expires)},
+                    {"waiting", each.queue.size()}});
+  }
+  return bytes_of(rows);
+}
+
+Bytes topics(cache::State& state) {
+  Json rows = Json::array();
+  for (const auto& [topic, last] : state.topics().list()) rows.push_back({{"topic", topic}, {"last_number", last}});
+  return bytes_of(rows);
+}
+
+void read_one(node::Node& node, const std::string& name, const std::string& key,
+              std::function<Bytes(const cache::SharedEntry&)> make, Answered done) {
+  // The executor asks for these inside its transaction, where they are in step with its snapshot (R19).
+  if (cache::is_answers(name)) return done(make(node.shared()->table().find({name, key})));
+  node.read_entry(name, key, deadline_in(node, kReadMs),
+                  [make = std::move(make), done = std::move(done)](const Result<cache::SharedEntry>& entry) {
+                    if (!entry) return done(entry.error());
+                    done(make(*entry));
+                  });
+}
+
+void time_left(node::Node& node, const Call& call, Answered done) {
+  const auto make = [&node](const cache::SharedEntry& entry) {
+    const Json left = left_ms(node, entry != nullptr ? entry->expires : 0);
+    return encode_value(left.is_null() ? Value() : Value(left.get<std::int64_t>()));
+  };
+  read_one(node, call.text, call.key, make, std::move(done));
+}
+
+void find(node::Node& node, const Call& call, Answered done) {
+  const base::Index seen = node.applied();  // before the look: what is read after it is as new
+  const auto make = [&node, seen, name = call.text](const cache::SharedEntry& entry) {
+    node.shared()->caches().count_read(name, entry);
+    return encode(Found{entry != nullptr ? entry->value : Value(), seen});
+  };
+  read_one(node, call.text, call.key, make, std::move(done));
+}
+
+Bytes counter_value(const cache::SharedEntry& entry) { return encode_value(entry != nullptr ? entry->value : Value()); }
+
+}  // namespace
+
+void serve_shared(node::Node& node, std::uint64_t asker, const Call& call, Answered done) {
+  switch (call.op) {
+    case Op::kApply:
+      return apply(node, call, std::move(done));
+    case Op::kCacheGet:
+      return find(node, call, std::move(done));
+    case Op::kCacheTtl:
+      return time_left(node, call, std::move(done));
+    case Op::kCounterGet:
+      return read_one(node, "", call.text, counter_value, std::move(done));
+    case Op::kLock:
+      return lock(node, asker, call, std::move(done));
+    case Op::kLockCheck:
+      return check_lock(node, call, std::move(done));
+    case Op::kListen:
+      return node.listen(asker, call.text, plain(std::move(done)));
+    case Op::kUnlisten:
+      return node.unlisten(asker, call.text, plain(std::move(done)));
+    case Op::kPoll:
+      return poll(node, asker, call, std::move(done));
+    case Op::kStopWaiting:
+      node.stop_waiting(asker);
+      return done(Bytes());
+    case Op::kCaches:
+      return list(node, std::nullopt, caches, std::move(done));
+    case Op::kEntries:
+      return list_entries(node, call, std::move(done));
+    case Op::kLocks:
+      return done(locks(node));
+    case Op::kTopics:
+      return list(node, std::nullopt, topics, std::move(done));
+    default:
+      CHECK(false);
+  }
+}
+
+}  // namespace ext

@@ -1,0 +1,172 @@
+// hql_status() and hql_raft as JSON; the fields are listed in docs/SQL.md, "Node". New ones may be added; none is ever renamed.
+#include <unistd.h>
+
+#include <nlohmann/json.hpp>
+
+#include "base/text/json.h"
+#include "node/key_values.h"
+#include "server/api/sql/sql_watch.h"
+#include "server/service/backup/backups.h"
+#include "server/service/service.h"
+
+namespace ext {
+namespace {
+
+using base::Json;
+
+Json id_or_null(base::NodeId id) { return id ? Json(id.value) : Json(nullptr); }
+
+Json row_of(const node::DatabaseStatus& database) {
+  return {{"id", database.id.value},
+          {"name", database.name},
+          {"path", database.image.path},
+          {"applied_index", database.image.applied.index.value},
+          {"base_index", database.image.base.index.value},
+          {"digest", base::hex16(database.image.digest)},
+          {"page_count", database.image.page_count},
+          {"state", pages::to_string(database.image.state)},
+          {"writer", database.image.writer},
+          {"apply_blocked_by", database.image.apply_blocked_by}};
+}
+
+Json json_of(const kv::Status& store) {
+  Json json = {{"members", store.members},
+               {"entries", store.entries},
+               {"removed", store.removed},
+               {"bytes", store.bytes},
+               {"bytes_max", store.bytes_max},
+               {"whole", store.whole},
+               {"hints", store.hints},
+               {"hints_dropped", store.hints_dropped},
+               {"repaired", store.repaired},
+               {"refused", store.refused},
+               {"clock_off_ms", store.clock_off_ms},
+               {"unsaved", nullptr},
+               {"comparing", nullptr}};
+  if (store.unsaved) json["unsaved"] = *store.unsaved;
+  if (store.comparing)
+    json["comparing"] = {
+        {"with", store.comparing->with.value}, {"slots", store.comparing->slots}, {"done", store.comparing->done}};
+  return json;
+}
+
+// Statements that cannot be interrupted: that of the executor, and those of HTTP clients.
+void add_unending(Json& json, std::optional<node::BlockedStatus> blocked, const http::SqlWatch& watch) {
+  for (const http::SqlWatch::Runaway& runaway : watch.runaways()) {
+    json["runaways"].push_back({{"database", runaway.database},
+                                {"user", runaway.user},
+                                {"sql", runaway.sql},
+                                {"over_ms", runaway.over / base::kMillisecond}});
+    if (runaway.blocks && !blocked) blocked = {runaway.database, runaway.sql, runaway.over};
+  }
+  if (blocked)
+    json["blocked"] = {
+        {"database", blocked->database}, {"sql", blocked->sql}, {"over_ms", blocked->over / base::kMillisecond}};
+}
+
+}  // namespace
+
+std::string status_json(const Service& service) {
+  const node::NodeStatus status = service.node.status();
+  const node::Config& config = service.node.config();
+  const node::NodeAddress* self = config.self();
+  Json json = {
+      {"version", HQL_VERSION},
+      {"format", status.format},
+      {"cluster_format", status.cluster_format},
+      {"state", status.state},
+      {"state_reason", status.state_reason},
+      {"node_id", status.node_id.value},
+      {"incarnation", base::hex16(status.incarnation.value)},
+      {"cluster_id", base::hex16(status.cluster_id)},
+      {"role", status.role},
+      {"leader_id", id_or_null(status.leader_id)},
+      {"term", status.term.value},
+      {"pid", static_cast<std::int64_t>(::getpid())},
+      {"data_dir", config.data_dir},
+      {"raft_addr", self != nullptr ? self->raft_addr : ""},
+      {"api_addr", service.api.address},
+      {"api_error", service.api.trouble},
+      {"raft_tls", config.raft_tls()},
+      {"api_tls", config.api_tls()},
+      {"log_sync", config.log_sync},
+      {"acknowledged", config.acknowledged_means()},
+      {"commit_index", status.commit_index.value},
+      {"durable_index", status.durable_index.value},
+      {"applied_index", status.applied_index.value},
+      {"log_bytes", status.log_bytes},
+      {"term_changes", status.term_changes},
+      {"transactions", status.transactions},
+      {"commands", status.commands},
+      {"last_error", status.last_error},
+      {"managed", nullptr},
+      {"members", Json::array()},
+      {"missing", Json::array()},
+      {"quorum", {{"voters", status.voters}, {"reachable", status.voters_reachable}, {"needed", status.voters_needed}}},
+      {"survives", status.survives},
+      {"redundant", status.redundant},
+      {"alone", status.alone},
+      {"copying", nullptr},
+      {"backup", nullptr},
+      {"database_count", status.database_count},
+      {"blocked", nullptr},
+      {"runaways", Json::array()},
+      {"kv", nullptr},
+      {"databases", Json::array()},
+  };
+  if (status.copying)
+    json["copying"] = {{"from", status.copying->from.value},
+                       {"database", status.copying->database},
+                       {"round", status.copying->round},
+                       {"pages", status.copying->pages_moved}};
+  json["backup"] = base::read_json_or_discard(service.backups.status());
+  if (const auto store = service.node.key_values().status()) json["kv"] = json_of(*store);
+  add_unending(json, status.blocked, service.watch);
+  for (const auto& member : status.members)
+    json["members"].push_back({{"id", member.id.value},
+                               {"incarnation", base::hex16(member.incarnation.value)},
+                               {"role", member.role},
+                               {"raft_addr", member.raft_addr},
+                               {"api_addr", member.api_addr},
+                               {"reachable", member.reachable},
+                               {"match_index", member.match.value},
+                               {"format", member.format != 0 ? Json(member.format) : Json(nullptr)}});
+  for (const auto id : status.missing) json["missing"].push_back(id.value);
+  for (const auto& database : status.databases) json["databases"].push_back(row_of(database));
+  return base::dump_json(json);
+}
+
+std::string databases_json(node::Node& node, base::DatabaseId after) {
+  constexpr std::size_t kPageRowsMax = 1000;
+  const std::vector<node::DatabaseStatus> databases = node.databases(after, kPageRowsMax);
+  Json json = {{"rows", Json::array()}, {"next", databases.size() < kPageRowsMax ? 0 : databases.back().id.value}};
+  for (const node::DatabaseStatus& database : databases) json["rows"].push_back(row_of(database));
+  return base::dump_json(json);
+}
+
+std::string raft_json(const raft::Status& status) {
+  Json json = {{"role", raft::to_string(status.role)},
+               {"term", status.term.value},
+               {"leader_id", id_or_null(status.leader.id)},
+               {"commit_index", status.commit.value},
+               {"durable_index", status.durable.value},
+               {"last_index", status.last.index.value},
+               {"last_term", status.last.term.value},
+               {"floor_index", status.floor.index.value},
+               {"configuration_index", status.configuration_index.value},
+               {"joint", status.configuration.joint()},
+               {"uncommitted_bytes", status.uncommitted_bytes},
+               {"peers", Json::array()}};
+  for (const auto& peer : status.peers)
+    json["peers"].push_back({{"id", peer.member.id.value},
+                             {"incarnation", base::hex16(peer.member.incarnation.value)},
+                             {"voter", peer.voter},
+                             {"match_index", peer.match.value},
+                             {"next_index", peer.next.value},
+                             {"durable_index", peer.durable.value},
+                             {"state", peer.state},
+                             {"recent_active", peer.recent_active}});
+  return base::dump_json(json);
+}
+
+}  // namespace ext

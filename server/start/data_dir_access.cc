@@ -1,0 +1,140 @@
+// See data_dir_access.h. Links are never followed. chmod and chown by
+// path are safe, because only this user can write to the directory.
+#include "server/start/data_dir_access.h"
+
+#include <grp.h>
+#include <pwd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <charconv>
+#include <cstring>
+#include <filesystem>
+#include <system_error>
+#include <vector>
+
+namespace ext {
+namespace {
+
+using base::Code;
+using base::Status;
+using Readers = std::optional<gid_t>;
+
+constexpr gid_t kAsItIs = static_cast<gid_t>(-1);  // no group of readers; chown(2) changes nothing then
+// The longest row of the user or group table, in bytes: a group may have many members.
+constexpr std::size_t kNamesMax = 64 << 10;
+
+std::string user_name(uid_t id) {
+  std::vector<char> room(kNamesMax);
+  struct passwd row {};
+  struct passwd* found = nullptr;
+  const bool known = ::getpwuid_r(id, &row, room.data(), room.size(), &found) == 0 && found != nullptr;
+  return known ? "user " + std::string(row.pw_name) : "user id " + std::to_string(id);
+}
+
+// Whether a node creates a file of this name in its data directory, or renames one to it when it sets it aside.
+bool of_node(const std::string& name) {
+  constexpr const char* kNames[] = {"lock",    "id",          "meta",    "log",   "db",     "sock",    "node.json",
+                                    "reserve", "end-of-life", "writers", "users", "server", "changes", "kv"};
+  return std::any_of(std::begin(kNames), std::end(kNames), [&name](const char* own) {
+    const std::size_t size = std::strlen(own);
+    return name.compare(0, size, own) == 0 && (name.size() == size || name[size] == '.');
+  });
+}
+
+// Whether only the node uses the directory. "lost+found" is allowed: then the directory is a file system of its own.
+base::Result<bool> only_of_node(const std::string& data_dir) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(data_dir, error), end; !error && at != end; at.increment(error)) {
+    const std::string name = at->path().filename().string();
+    if (!of_node(name) && name != "lost+found") return false;
+  }
+  if (error) return base::make_error(Code::kPermission, "data_dir: cannot list " + data_dir + ": " + error.message());
+  return true;
+}
+
+// Does nothing to links, and nothing to files of other users.
+Status set_mode(const std::string& path, mode_t mode, gid_t group) {
+  struct stat info {};
+  if (::lstat(path.c_str(), &info) != 0 || S_ISLNK(info.st_mode) || info.st_uid != ::geteuid()) return {};
+  if (group != kAsItIs && info.st_gid != group && ::lchown(path.c_str(), static_cast<uid_t>(-1), group) != 0)
+    return base::make_error(Code::kPermission, "data_group: cannot give " + path + " to the group: " +
+                                                   std::strerror(errno) + "; this process's user must be a member");
+  if ((info.st_mode & 07777) == mode || ::chmod(path.c_str(), mode) == 0) return {};
+  return base::make_error(Code::kPermission, "cannot set who may read " + path + ": " + std::strerror(errno));
+}
+
+// Sets the modes of everything in one directory of the node. `readers` get access to the databases.
+Status set_entries(const std::filesystem::path& dir, gid_t readers) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(dir, error), end; !error && at != end; at.increment(error)) {
+    const std::string path = at->path().string();
+    std::error_code gone;  // a plain reader may delete `-wal` and `-shm` when it closes
+    const bool inside = at->is_directory(gone) && !at->is_symlink(gone);
+    const gid_t group = inside || at->path().extension() == ".sums" ? kAsItIs : readers;
+    HQL_TRY(set_mode(path, inside ? 0700 : group != kAsItIs ? 0640 : 0600, group));
+    if (inside) HQL_TRY(set_entries(at->path(), kAsItIs));
+  }
+  if (error) return base::make_error(Code::kPermission, "cannot list " + dir.string() + ": " + error.message());
+  return {};
+}
+
+}  // namespace
+
+base::Result<Readers> readers_of(const std::string& data_group) {
+  if (data_group.empty()) return Readers();
+  gid_t number = 0;
+  const char* const last = data_group.data() + data_group.size();
+  const auto [end, ec] = std::from_chars(data_group.data(), last, number);
+  if (ec == std::errc() && end == last) return Readers(number);
+  std::vector<char> room(kNamesMax);
+  struct group row {};
+  struct group* found = nullptr;
+  if (::getgrnam_r(data_group.c_str(), &row, room.data(), room.size(), &found) == 0 && found != nullptr)
+    return Readers(row.gr_gid);
+  return base::make_error(Code::kConfig, "data_group: \"" + data_group +
+                                             "\" is no group of this machine; give the name or the number of one "
+                                             "(getent group)");
+}
+
+Status check_owner(const std::string& data_dir) {
+  struct stat info {};
+  if (::stat(data_dir.c_str(), &info) != 0)
+    return base::make_error(Code::kPermission, "data_dir: " + data_dir + ": " + std::strerror(errno));
+  // This also refuses root. The owner could not open the files that root
+  // creates there, and could make root write to any file through a link.
+  if (info.st_uid != ::geteuid())
+    return base::make_error(Code::kPermission, "data_dir \"" + data_dir + "\" belongs to " + user_name(info.st_uid) +
+                                                   ", and this process runs as " + user_name(::geteuid()) +
+                                                   ": start it as the owner, give it a directory inside of this one, "
+                                                   "or change the owner (chown -R)");
+  if ((info.st_mode & S_IWOTH) == 0) return {};
+  HQL_ASSIGN(own, only_of_node(data_dir));
+  if (own) return {};  // set_access() sets its mode
+  return base::make_error(Code::kPermission, "data_dir \"" + data_dir +
+                                                 "\" has other files, and every user may write to it: give the node a "
+                                                 "directory of its own, for example " +
+                                                 data_dir + "/hiqlite-data");
+}
+
+Status set_access(const std::string& data_dir, Readers readers) {
+  HQL_ASSIGN(own, only_of_node(data_dir));
+  const gid_t group = readers.value_or(kAsItIs);
+  if (own) HQL_TRY(set_mode(data_dir, readers ? 0710 : 0700, group));
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(data_dir, error), end; !error && at != end; at.increment(error)) {
+    const std::string name = at->path().filename().string();
+    if (!of_node(name)) continue;
+    std::error_code gone;
+    const bool inside = at->is_directory(gone);  // or a link to a directory: the log may be on another disk
+    const bool shared = readers && name == "db";
+    HQL_TRY(set_mode(at->path().string(), !inside ? 0600 : shared ? 02750 : 0700, shared ? group : kAsItIs));
+    if (inside) HQL_TRY(set_entries(at->path(), shared ? group : kAsItIs));
+  }
+  if (error) return base::make_error(Code::kPermission, "cannot list " + data_dir + ": " + error.message());
+  return {};
+}
+
+}  // namespace ext

@@ -1,0 +1,35 @@
+// See start_room.h.
+#include "server/start/start_room.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <system_error>
+
+namespace ext {
+namespace {
+
+// Enough for a -shm of 32 KiB, for node.json, and for what the file system needs to name them.
+constexpr off_t kRoomEach = off_t{64} << 10;
+
+std::string reserve_of(const std::string& data_dir) { return data_dir + "/reserve"; }
+
+}  // namespace
+
+void keep_start_room(const std::string& data_dir) {
+  off_t size = kRoomEach;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(data_dir + "/db", error), end; !error && at != end; at.increment(error))
+    if (at->path().extension() == ".sums") size += kRoomEach;
+  const std::string path = reserve_of(data_dir);
+  const int fd = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+  if (fd < 0) return;
+  const bool kept = ::posix_fallocate(fd, 0, size) == 0;
+  ::close(fd);
+  if (!kept) ::unlink(path.c_str());
+}
+
+void use_start_room(const std::string& data_dir) { ::unlink(reserve_of(data_dir).c_str()); }
+
+}  // namespace ext
