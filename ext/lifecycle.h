@@ -8,7 +8,7 @@
 
 namespace ext {
 
-// Called once per process, by ext/entry.cc. Installs the fork handlers. Errors: kInternal (out of memory).
+// Called once per process, by ext/loader/entry.cc. Installs the fork handlers. Errors: kInternal (out of memory).
 base::Status install_lifecycle();
 
 // Registers `stop`, which runs when the process exits (exit(), return from main, the end of an interpreter), on the

@@ -29,7 +29,7 @@ def patchelf(*words):
 
 
 def find_note(file):
-    """The address of the note of ext/single_copy.cc and its place in the file, or None."""
+    """The address of the note of ext/loader/single_copy.cc and its place in the file, or None."""
     sections = subprocess.run(["readelf", "-SW", file], stdout=subprocess.PIPE, text=True, check=True).stdout
     found = re.search(r"\.note\.hiqlite +NOTE +(\w+) (\w+)", sections)
     return found and (int(found[1], 16), int(found[2], 16))

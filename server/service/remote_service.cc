@@ -29,7 +29,7 @@ constexpr std::size_t kPendingMax = 64;                      // requests of one 
 constexpr std::size_t kRowsSizeMax = std::size_t{32} << 20;  // of one hql_query(), as JSON
 constexpr Micros kIdleMax = 120 * base::kSecond;             // without a lock, a topic and a request
 constexpr Micros kRequestMax = 60 * base::kSecond;           // for one request to arrive
-// Askers of this process begin with the highest bit (ext/caller.cc), those of the local socket are small numbers.
+// Askers of this process begin with the highest bit (ext/functions/caller.cc), those of the local socket are small numbers.
 constexpr std::uint64_t kOfAnotherHost = std::uint64_t{1} << 62;
 
 // What a process without the node's files cannot use; "": it can. The names are those of docs/FORMATS.md.

@@ -12,7 +12,7 @@ target_link_libraries(fake_host PRIVATE PkgConfig::SQLITE)
 
 add_executable(probe_host probe_host.c)
 add_library(probe_plain MODULE probe.c)
-add_library(probe_forwarding MODULE probe.c ${CMAKE_SOURCE_DIR}/ext/allocator.c)
+add_library(probe_forwarding MODULE probe.c ${CMAKE_SOURCE_DIR}/ext/loader/allocator.c)
 foreach(target fake_host probe_host probe_plain probe_forwarding)
   target_compile_definitions(${target} PRIVATE _GNU_SOURCE)
   target_compile_options(${target} PRIVATE -Wall -Wextra -Wshadow -fno-builtin)

@@ -1,4 +1,4 @@
-// A host whose SQLite is not one we can use, for tests of ext/host.cc through the real stub: it calls the extension's entry with a routine
+// A host whose SQLite is not one we can use, for tests of ext/loader/host.cc through the real stub: it calls the extension's entry with a routine
 // table whose version, thread safety or default VFS it replaces.
 //   fake_host <libhiqlite.so> version=<number> | threadsafe=0 | vfs=<name> | second | real
 // `second` loads first with the real table, then with one of another SQLite. Prints the result code and the message, and "interposed" when

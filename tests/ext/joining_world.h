@@ -10,7 +10,7 @@
 
 #include "cache/joined.h"
 #include "exec/joining.h"
-#include "ext/sql_function.h"
+#include "ext/functions/sql_function.h"
 #include "tests/vfs/shim_world.h"
 
 namespace ext {

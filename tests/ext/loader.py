@@ -1,4 +1,4 @@
-"""The loader: what the two shared objects export and need, and how they behave in stock hosts (ext/stub.c, ext/entry.cc)."""
+"""The loader: what the two shared objects export and need, and how they behave in stock hosts (ext/loader/stub.c, ext/loader/entry.cc)."""
 import os
 import re
 import shutil
@@ -310,7 +310,7 @@ class PreloadedAllocator(unittest.TestCase):
             self.assertEqual((preload, result.returncode, result.stdout), (preload, 0, "survived\n"), result.stderr)
 
     def test_NoForwarding_WithJemalloc_Dies(self):
-        """The canary: without ext/allocator.c the same code must die, or the test above proves nothing."""
+        """The canary: without ext/loader/allocator.c the same code must die, or the test above proves nothing."""
         self.assertEqual(self.probe("libprobe_plain.so", "").returncode, 0)
         self.assertLess(self.probe("libprobe_plain.so", JEMALLOC).returncode, 0)
 

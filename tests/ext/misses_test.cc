@@ -1,5 +1,5 @@
-// The keys that a connection has missed (ext/misses.h).
-#include "ext/misses.h"
+// The keys that a connection has missed (ext/functions/misses.h).
+#include "ext/functions/misses.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
-// A stand-in for the core in the test of ext/allocator.c: memory that libc allocated is freed by this object, and the other way round.
-// Built twice: linked with ext/allocator.c, and without it (the canary: it must die under a preloaded allocator).
+// A stand-in for the core in the test of ext/loader/allocator.c: memory that libc allocated is freed by this object, and the other way round.
+// Built twice: linked with ext/loader/allocator.c, and without it (the canary: it must die under a preloaded allocator).
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
-// The process-wide token (ext/single_copy.h) from the point of view of a program that has the code linked in. Two copies in one process:
+// The process-wide token (ext/loader/single_copy.h) from the point of view of a program that has the code linked in. Two copies in one process:
 // tests/ext/loader.py.
-#include "ext/single_copy.h"
+#include "ext/loader/single_copy.h"
 
 #include <gtest/gtest.h>
 

@@ -125,7 +125,7 @@ hiqlite._boot = hiqlite._load_by_symbols()
 print(hiqlite.connect('app.db').execute('SELECT count(*) FROM t').fetchone()[0])
 """
     assert run([interpreter, write(folder, "other.py", other)], folder) == "2\n"
-    # scripts/carry.py has changed the core. Another copy must still find its token (ext/single_copy.cc).
+    # scripts/carry.py has changed the core. Another copy must still find its token (ext/loader/single_copy.cc).
     second = """import hiqlite, sqlite3, sys
 db = hiqlite.connect('app.db')
 db.enable_load_extension(True)

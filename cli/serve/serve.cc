@@ -1,0 +1,216 @@
+// hiqlite serve: the node as a daemon. It is an ordinary SQLite program that loads the extension and calls hql_start().
+// So the daemon runs the same code as an application. It may include sqlite3.h because it is the host.
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <nlohmann/json.hpp>
+#include <string>
+#include <vector>
+
+#include "base/os/posix_env.h"
+#include "base/text/json.h"
+#include "cli/command.h"
+#include "cli/host.h"
+#include "cli/serve/client_memory.h"
+#include "cli/serve/client_stack.h"
+#include "cli/serve/free_memory.h"
+#include "cli/serve/restart.h"
+#include "server/mark.h"
+
+namespace cli {
+namespace {
+
+constexpr char kDefaultAddress[] = "127.0.0.1:8200";  // as `hiqlite generate-config` gives it to the first node
+constexpr rlim_t kDescriptorsWanted = 65536;
+
+// Runs a query and returns one value as text. On failure it prints SQLite's message and sets `failed` to the exit code.
+std::string query(sqlite3* db, const char* sql, const std::string& parameter, int& failed) {
+  const auto text = ask_sql(db, sql, parameter);
+  failed = text ? kOk : report(text.error());
+  return text ? *text : "";
+}
+
+// What systemd wants to know of a service of Type=notify (sd_notify(3)). Nothing, when it has not started this process.
+void tell_system(const std::string& text) {
+  const char* const path = ::getenv("NOTIFY_SOCKET");
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  const std::size_t length = path != nullptr ? std::strlen(path) : 0;
+  if (length == 0 || length >= sizeof address.sun_path) return;
+  std::memcpy(address.sun_path, path, length);
+  if (address.sun_path[0] == '@') address.sun_path[0] = '\0';
+  const int fd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  if (fd < 0) return;
+  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + length);
+  static_cast<void>(
+      ::sendto(fd, text.data(), text.size(), MSG_NOSIGNAL, reinterpret_cast<const sockaddr*>(&address), size));
+  ::close(fd);
+}
+
+void announce(const base::Json& status, long ready_fd) {
+  const auto text = [&](const char* key) { return status.value(key, std::string()); };
+  // With port 0 the system chose the port. node.json has the real one.
+  std::string raft_addr = text("raft_addr");
+  if (const auto file = base::read_file(base::posix_env(), text("data_dir") + "/node.json", 1 << 16)) {
+    const auto json = base::read_json_or_discard(base::text_of(*file));
+    if (json.is_object()) raft_addr = json.value("raft_addr", raft_addr);
+  }
+  const std::string line = "hiqlite: ready node=" + std::to_string(status.value("node_id", 0)) + " raft=" + raft_addr +
+                           (text("api_addr").empty() ? "" : " http=" + text("api_addr")) +
+                           " data_dir=" + text("data_dir") + " pid=" + std::to_string(::getpid()) + "\n";
+  std::fputs(line.c_str(), stdout);
+  std::fflush(stdout);
+  tell_system("READY=1\nSTATUS=node " + std::to_string(status.value("node_id", 0)) + " is there");
+  if (ready_fd >= 0 && ::write(static_cast<int>(ready_fd), line.data(), line.size()) < 0)
+    std::perror("hiqlite: --ready-fd");
+}
+
+// A process that uses a node starts another owner for it when the first one has gone (server/new_owner.h). That one ends with its users,
+// unless the node has or had peers. The node is asked each time, because members can be added while it runs.
+// Returns whether the process should begin anew (cli/serve/restart.h).
+bool wait_for_the_end(sqlite3* db, const sigset_t& signals, const node::Config& config, bool while_used) {
+  const base::Micros patience = 2 * base::Micros{config.statement_timeout_ms} * base::kMillisecond;
+  FreeMemory memory;
+  constexpr int kUnusedMax = 10;  // s
+  const timespec second{1, 0};
+  for (int unused = 0; unused < kUnusedMax;) {
+    if (::sigtimedwait(&signals, nullptr, &second) > 0) return false;
+    int failed = kOk;
+    const auto status = base::read_json_or_discard(query(db, "SELECT hql_status('brief')", "", failed));
+    const bool may_end = while_used && status.is_object() && status.value("alone", false);
+    unused = may_end && !ext::is_marked(config.data_dir, ext::kUsers) ? unused + 1 : 0;
+    if (restart_is_due(status, patience, base::posix_env().wall_clock())) return true;
+    memory.tick();
+    note_sign_of_life();
+  }
+  return false;
+}
+
+// The words of a process, each with a zero behind it. "": it has ended, or belongs to somebody else.
+std::string words_of(const std::string& process) {
+  std::string words;
+  if (std::FILE* const file = std::fopen(("/proc/" + process + "/cmdline").c_str(), "re")) {
+    for (int c = std::fgetc(file); c != EOF; c = std::fgetc(file)) words += static_cast<char>(c);
+    std::fclose(file);
+  }
+  return words;
+}
+
+// This process becomes a new `hiqlite serve` with the same arguments and the same id. What it held is free then, as after its end.
+void begin_anew() {
+  std::string words = words_of("self");
+  std::vector<char*> arguments;
+  for (std::size_t at = 0; at < words.size(); at += std::strlen(&words[at]) + 1) arguments.push_back(&words[at]);
+  arguments.push_back(nullptr);
+  ::execv("/proc/self/exe", arguments.data());
+  std::perror("hiqlite: cannot start again");
+}
+
+// Programs that use the node start an owner for it when theirs has gone (server/new_owner.h), also in the moment in which somebody restarts the service.
+// That one ends for the service. False: `owner` is another kind of process, or did not end in time.
+bool takes_the_place_of(int owner, const sigset_t& signals) {
+  constexpr int kLooksMax = 3000;
+  const timespec pause{0, 20'000'000};
+  if (words_of(std::to_string(owner)).find("--while-used") == std::string::npos) return false;
+  if (::kill(owner, SIGTERM) != 0) return errno == ESRCH;
+  for (int look = 0; look < kLooksMax; ++look) {
+    if (words_of(std::to_string(owner)).empty()) return true;  // also if nobody has waited for it yet
+    if (::sigtimedwait(&signals, nullptr, &pause) > 0) return false;
+  }
+  return false;
+}
+
+// A server that nobody told an address is there for clients of this machine. Another owner of an embedded node (--while-used) listens where that
+// node did: nowhere.
+void serve_this_machine(const node::Config& config) {
+  if (config.nodes.empty() && config.listen_addr_api.empty()) ::setenv("HQL_LISTEN_ADDR_API", kDefaultAddress, 1);
+}
+
+// A replacement server is no part of the application that started it. The shell in between ignores two signals for a background job. And the
+// application's supervisor must not take this server's state for that of the application.
+void leave_application() {
+  std::signal(SIGINT, SIG_DFL);
+  std::signal(SIGQUIT, SIG_DFL);
+  ::unsetenv("NOTIFY_SOCKET");
+}
+
+// The databases and their clients need descriptors. The soft limit is for old programs that use select().
+void allow_descriptors() {
+  rlimit descriptors{};
+  if (::getrlimit(RLIMIT_NOFILE, &descriptors) != 0) return;
+  descriptors.rlim_cur = std::min<rlim_t>(descriptors.rlim_max, kDescriptorsWanted);
+  ::setrlimit(RLIMIT_NOFILE, &descriptors);
+}
+
+}  // namespace
+
+int run_serve(const Parsed& parsed) {
+  const long ready_fd = parsed.number("ready-fd", -1, 0, 1 << 20);
+  const auto config = load_config(parsed);
+  if (!config) return report(config.error());
+  parsed.has("while-used") ? leave_application() : serve_this_machine(*config);
+  allow_descriptors();
+
+  // Block the signals before any thread starts. Then only sigtimedwait() above receives them.
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGTERM);
+  sigaddset(&signals, SIGINT);
+  ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  std::signal(SIGPIPE, SIG_IGN);
+
+  ext::Mark mark(config->data_dir, ext::kServer);
+  // Before the first start the directory is the user's, and hql_start() checks what is in it.
+  const bool is_ours = ::access((config->data_dir + "/id").c_str(), F_OK) == 0;
+  if (parsed.has("while-used")) {
+    if (ext::is_marked(config->data_dir, ext::kServer)) return kOk;  // the service is coming back
+  } else if (is_ours) {
+    static_cast<void>(mark.set());
+  }
+  limit_client_memory();
+  const auto host = open_host();
+  if (!host) return report(host.error());
+  sqlite3* const db = host->get();
+  int failed = kOk;
+  // hql_start() must find the same configuration as we did above. Without -c it
+  // follows the same rules, and load_config() has put --data-dir into the environment.
+  query(db, parsed.has("config") ? "SELECT hql_start(?1)" : "SELECT hql_start()", parsed.get("config"), failed);
+  if (failed != kOk) return failed;
+  const auto status = base::read_json_or_discard(query(db, "SELECT hql_status('brief')", "", failed));
+  if (failed != kOk || !status.is_object()) return failed != kOk ? failed : int{kFailed};
+  if (const int owner = status.value("pid", 0); owner != ::getpid()) {  // hql_start() has only attached to it
+    if (!parsed.has("while-used") && takes_the_place_of(owner, signals)) begin_anew();
+    std::fprintf(
+        stderr, "hiqlite: HQL_OWNED: data_dir \"%s\" is used by pid %d, node %d; another node needs its own data_dir\n",
+        status.value("data_dir", std::string()).c_str(), owner, status.value("node_id", 0));
+    return exit_code(base::Code::kOwned);
+  }
+  if (!parsed.has("while-used")) static_cast<void>(mark.set());
+  announce(status, ready_fd);
+
+  const bool anew = wait_for_the_end(db, signals, *config, parsed.has("while-used"));
+  tell_system("STOPPING=1");
+  query(db, anew ? "SELECT hql_stop(1000)" : "SELECT hql_stop()", "", failed);
+  if (anew) begin_anew();
+  // A statement does not end; its message is printed. The node has stopped all the same, and the system ends the rest.
+  if (failed == exit_code(base::Code::kTimeout)) ::_exit(anew ? kFailed : kOk);
+  return failed;
+}
+
+// The address reaches hql_start() the way every key can: through the environment.
+int run_join(const Parsed& parsed) {
+  if (parsed.words.empty())
+    return usage_error(*parsed.command, "ADDRESS is missing: the Raft address (host:port) of a member of the cluster");
+  ::setenv("HQL_JOIN", parsed.words[0].c_str(), 1);
+  return run_serve(parsed);
+}
+
+}  // namespace cli

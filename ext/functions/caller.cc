@@ -1,0 +1,173 @@
+// See caller.h.
+#include "ext/functions/caller.h"
+
+#include <algorithm>
+#include <exception>
+#include <utility>
+
+#include "base/os/posix_env.h"
+#include "ext/remote.h"
+#include "ext/runtime.h"
+#include "server/service/ask.h"
+#include "vfs/process/fork.h"
+#include "vfs/shim.h"
+#include "vfs/shim/interrupt.h"
+
+namespace ext {
+namespace {
+
+using base::Index;
+using base::Result;
+
+// The identities of other processes' connections are small numbers (net/local/local_server.h).
+constexpr std::uint64_t kOfThisProcess = std::uint64_t{1} << 63;
+constexpr char kTopic[] = "topic ";  // how ext/functions/message_functions.cc names what it keeps
+
+}  // namespace
+
+Caller::Caller(sqlite3* db) : db_(db), forks_(vfs::fork_count()), tickets_(db) {}
+
+Caller* Caller::share() {
+  ++users_;
+  return this;
+}
+
+void Caller::release(void* caller) noexcept {
+  auto* const self = static_cast<Caller*>(caller);
+  if (--self->users_ == 0) delete self;
+}
+
+// The connection may be closed long after its node was stopped, or while the process ends. A forked
+// child must not touch the node's mutexes: a thread that does not exist there may hold them.
+Caller::~Caller() {
+  try {
+    if (identity_ == 0 || forks_ != vfs::fork_count()) return;
+    for (const auto& known : known_)
+      if (const auto node = known.lock())
+        node->use([this](node::Node& running) { running.connection_closed(identity_); });
+  } catch (const std::exception&) {  // no memory: the locks are free when the node's session ends
+  }
+}
+
+Result<cache::State*> Caller::state() {
+  const std::uint64_t known = targets_known();
+  if (known == resolved_at_ && (state_ == nullptr || !state_->retired())) return state_.get();
+  HQL_ASSIGN(target, target_of(db_));
+  state_ = nullptr;
+  if (target.owned != nullptr && !target.owned->use([this](node::Node& node) { state_ = node.shared(); }))
+    return base::make_error(base::Code::kStopped, "the node was stopped; call hql_start() again");
+  node_ = target.owned;
+  resolved_at_ = known;
+  return state_.get();
+}
+
+Result<std::shared_ptr<OwnedNode>> Caller::node() {
+  HQL_ASSIGN(state, this->state());
+  return state != nullptr ? node_.lock() : nullptr;
+}
+
+// How new the data is that the connection reads next, at least: its snapshot when it has one, else what the node has applied.
+void Caller::missed(const std::string& cache, const std::string& key, Index seen) {
+  if (!seen)
+    if (const auto node = node_.lock()) node->use([&seen](node::Node& running) { seen = running.applied(); });
+  if (const Index snapshot = vfs::snapshot_of(db_)) {
+    seen = snapshot;
+  } else if (reads_plain_file()) {
+    seen = Index{1};  // nobody knows how old its snapshot is
+  } else {
+    seen = std::max(seen, vfs::connection_info(db_).last_commit.index);
+  }
+  misses_.add(cache, key, seen, base::posix_env().now());
+}
+
+bool Caller::reads_plain_file() const {
+  return sqlite3_txn_state(db_, "main") > SQLITE_TXN_NONE && !opened_plainly(db_).empty();
+}
+
+bool Caller::wrote_since(Index seen) const { return vfs::connection_info(db_).last_commit.index > seen; }
+
+Result<base::Value> Caller::apply(const cache::Command& command) {
+  HQL_TRY(cache::check(command));
+  const std::uint32_t timeout = defaults_of(db_).timeout_ms;
+  HQL_ASSIGN(reply, call(db_, {.op = Op::kApply, .timeout_ms = timeout, .request = cache::encode(command)}, timeout));
+  return decode_value(reply);
+}
+
+// The process was forked: the locks and topics stay with the parent, and this connection begins without any.
+void Caller::leave_to_parent() {
+  identity_ = 0;
+  known_.clear();
+  line_ = nullptr;
+  kept_.clear();
+  lost_.clear();
+  forks_ = vfs::fork_count();
+}
+
+void Caller::notice_loss() {
+  if (line_ == nullptr || line_->alive()) return;
+  line_ = nullptr;
+  lost_.merge(std::exchange(kept_, {}));
+}
+
+bool Caller::has_lost(const std::string& what) {
+  if (forks_ != vfs::fork_count()) leave_to_parent();
+  notice_loss();
+  return lost_.count(what) != 0;
+}
+
+// Once: who listens must know that it has not heard everything.
+base::Status Caller::tell_of_topics() {
+  if (std::erase_if(lost_, [](const std::string& what) { return what.starts_with(kTopic); }) == 0) return {};
+  return base::make_error(
+      base::Code::kStopped,
+      "the connection to the node on which this one has listened is lost, and messages since then are, "
+      "too; call hql_listen() again");
+}
+
+Result<base::Bytes> Caller::call_as_owner(const Call& request, std::uint32_t timeout_ms) {
+  if (forks_ != vfs::fork_count()) leave_to_parent();
+  const auto stop_if_interrupted = [this, told = false]() mutable {
+    if (told || !vfs::was_interrupted(db_)) return base::Bytes();
+    told = true;
+    return encode(Call{.op = Op::kStopWaiting});
+  };
+  HQL_ASSIGN(target, target_of(db_));
+  if (target.owned != nullptr) {
+    if (identity_ == 0) identity_ = base::posix_env().random() | kOfThisProcess;
+    if (known_.empty() || known_.back().lock() != target.owned) known_.push_back(target.owned);
+    return ask(*target.owned, identity_, request, timeout_ms, stop_if_interrupted);
+  }
+  // What belonged to a line that is lost ends with it. So a request that went with it can be sent again.
+  const base::Micros deadline = base::posix_env().now() + base::Micros{timeout_ms} * base::kMillisecond;
+  Call again = request;
+  while (true) {
+    notice_loss();
+    if (request.op == Op::kPoll) HQL_TRY(tell_of_topics());
+    if (line_ == nullptr || line_data_dir_ != target.attached) {
+      HQL_ASSIGN(line, line_to(target, timeout_ms));
+      line_ = std::move(line);
+      line_data_dir_ = target.attached;
+      kept_.clear();
+    }
+    auto reply = ask(*line_, again, timeout_ms, stop_if_interrupted);
+    if (reply && target.remote != nullptr)
+      if (const base::Status followed = target.remote->follow(*line_, request, *reply); !followed)
+        reply = followed.error();
+    if (reply) return reply;
+    const base::Micros left = deadline - base::posix_env().now();
+    const bool goes_on = !line_->connected() && left > 0 && !vfs::was_interrupted(db_);
+    if (!goes_on) {
+      if (kept_.empty()) line_ = nullptr;
+      return reply;
+    }
+    timeout_ms = static_cast<std::uint32_t>(left / base::kMillisecond);
+    again.wait_ms = std::min(again.wait_ms, timeout_ms);
+  }
+}
+
+void Caller::let_go(const std::string& what) {
+  kept_.erase(what);
+  if (kept_.empty()) line_ = nullptr;
+}
+
+}  // namespace ext

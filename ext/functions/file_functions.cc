@@ -1,0 +1,71 @@
+// hql_import and hql_export copy whole SQLite files in and out (exec/copy.h); hql_migrate applies SQL files (exec/migrate.h).
+#include "exec/copy.h"
+#include "exec/migrate.h"
+#include "ext/functions/sql_function.h"
+#include "ext/runtime.h"
+#include "vfs/shim.h"
+
+namespace ext {
+namespace {
+
+using base::Status;
+
+// hql_import(path, name) -> pages: makes a copy of a SQLite file the
+// replicated database `name`, which must not exist or must be empty.
+void fn_import(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
+  guarded(context, [&]() -> Status {
+    const Arguments arguments("hql_import", count, values);
+    HQL_ASSIGN(path, arguments.text(0, "path"));
+    HQL_ASSIGN(name, arguments.text(1, "name"));
+    HQL_ASSIGN(node, node_of(sqlite3_context_db_handle(context)));
+    HQL_ASSIGN(pages, exec::import_file(path, name, node));
+    sqlite3_result_int64(context, pages);
+    return {};
+  });
+}
+
+// hql_export(name, path) -> pages: writes the current local state to
+// a plain SQLite file (journal_mode=DELETE). `path` must not exist.
+void fn_export(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
+  guarded(context, [&]() -> Status {
+    const Arguments arguments("hql_export", count, values);
+    HQL_ASSIGN(name, arguments.text(0, "name"));
+    HQL_ASSIGN(path, arguments.text(1, "path"));
+    HQL_ASSIGN(node, node_of(sqlite3_context_db_handle(context)));
+    HQL_ASSIGN(pages, exec::export_file(name, path, node));
+    sqlite3_result_int64(context, pages);
+    return {};
+  });
+}
+
+// hql_migrate(folder or JSON) -> how many were applied: brings the tables of the connection's database, or of filename_db, up to date.
+void fn_migrate(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
+  guarded(context, [&]() -> Status {
+    const Arguments arguments("hql_migrate", count, values);
+    HQL_ASSIGN(given, arguments.text(0, "folder or JSON"));
+    sqlite3* const db = sqlite3_context_db_handle(context);
+    HQL_TRY(refuse_remote());
+    HQL_ASSIGN(node, node_of(db));
+    HQL_ASSIGN(migrations, given.starts_with('[') ? exec::migrations_of_json(given) : exec::migrations_in(given));
+    const auto info = vfs::connection_info(db);
+    const std::string database = info.managed ? info.name : defaults_of(db).database;
+    if (database.empty())
+      return base::make_error(base::Code::kArgument,
+                              "hql_migrate(): which database? Open it first: file:app.db?vfs=hiqlite");
+    HQL_ASSIGN(applied, exec::migrate(db, database, node, migrations));
+    sqlite3_result_int(context, applied);
+    return {};
+  });
+}
+
+constexpr SqlFunction kFunctions[] = {
+    {"hql_import", 2, kActs, fn_import},
+    {"hql_export", 2, kActs, fn_export},
+    {"hql_migrate", 1, kActs, fn_migrate},
+};
+
+}  // namespace
+
+std::span<const SqlFunction> file_functions() { return kFunctions; }
+
+}  // namespace ext

@@ -1,0 +1,71 @@
+// Registers the groups of SQL functions and the sets (docs/SQL.md),
+// in one loop. The tables are in the files with the functions.
+// The functions run on the host's threads, inside sqlite3_step().
+#include "ext/functions/functions.h"
+
+#include <memory>
+#include <string>
+
+#include "exec/joining.h"
+#include "exec/sandbox/confine.h"
+#include "ext/functions/caller.h"
+#include "ext/functions/sql_function.h"
+
+namespace ext {
+namespace {
+
+void fn_version(sqlite3_context* context, int, sqlite3_value**) noexcept {
+  sqlite3_result_text(context, HQL_VERSION, -1, SQLITE_STATIC);
+}
+
+constexpr SqlFunction kFunctions[] = {
+    {"hql_version", 0, SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS, fn_version},
+};
+
+void call_if_allowed(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
+  guarded(context, [&]() -> base::Status {
+    const SqlFunction& function = *static_cast<Caller::Use*>(sqlite3_user_data(context))->function;
+    if (const std::string why = exec::Confinement::refusal_of_call(function.name); !why.empty())
+      return base::make_error(base::Code::kRefused, why);
+    // FTS4 calls the functions that a table names in compress= and uncompress=, with one argument.
+    if (count == 1 && (function.flags & SQLITE_DIRECTONLY) != 0)
+      HQL_TRY(refuse_full_text(sqlite3_context_db_handle(context), function.name,
+                               std::string(",\"") + function.name + "\"("));
+    function.call(context, count, values);
+    return {};
+  });
+}
+
+void end_use(void* raw) noexcept {
+  const std::unique_ptr<Caller::Use> use(static_cast<Caller::Use*>(raw));
+  Caller::release(use->caller);
+}
+
+base::Status register_group(sqlite3* db, Caller& caller, std::span<const SqlFunction> group) {
+  for (const SqlFunction& function : group) {
+    // SQLite calls end_use() when the function goes, and also when this fails.
+    const int rc = sqlite3_create_function_v2(db, function.name, function.arguments, function.flags,
+                                              new Caller::Use{caller.share(), &function}, call_if_allowed, nullptr,
+                                              nullptr, end_use);
+    if (rc != SQLITE_OK)
+      return base::make_error(base::Code::kInternal,
+                              "cannot register " + std::string(function.name) + ": " + sqlite3_errstr(rc));
+  }
+  return base::ok();
+}
+
+}  // namespace
+
+base::Status register_functions(sqlite3* db) {
+  const std::unique_ptr<Caller, void (*)(void*)> caller(Caller::make(db), Caller::release);
+  for (const auto group :
+       {std::span<const SqlFunction>(kFunctions), node_functions(), member_functions(), write_functions(),
+        file_functions(), backup_functions(), cache_functions(), lock_functions(), message_functions(), kv_functions()})
+    HQL_TRY(register_group(db, *caller, group));
+  HQL_TRY(register_joining(db));
+  HQL_TRY(register_sets(db));
+  HQL_TRY(register_kv_sets(db));
+  return register_query(db);
+}
+
+}  // namespace ext

@@ -1,0 +1,139 @@
+// hql_query(sql[, parameters[, level]]): the rows of a SELECT, each as a JSON object, read with the freshness that the caller wants
+// (vfs/shim/read_level.h). The statement runs on a connection of its own to the same database, on this node (ext/functions/query_connections.h).
+// A process without a node asks one for all rows at once. SQL threads.
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+
+#include "exec/connection.h"
+#include "exec/json.h"
+#include "exec/rows.h"
+#include "ext/functions/query_connections.h"
+#include "ext/functions/sql_function.h"
+#include "ext/functions/table_function.h"
+#include "ext/runtime.h"
+#include "vfs/boundary.h"
+#include "vfs/shim.h"
+#include "vfs/shim/read_level.h"
+
+namespace ext {
+namespace {
+
+using base::Code;
+using base::Status;
+
+enum Argument : int { kSql, kParameters, kLevel };
+
+class QueryRows final : public TableRows {
+ public:
+  explicit QueryRows(const TableCall& call) : call_(call) {}
+  // Ends the statement, and keeps its connection for the caller's next one.
+  ~QueryRows() override {
+    statement_.reset();
+    if (!connection_.sandbox) return;
+    vfs::boundary(SQLITE_NOMEM, [&] {
+      keep_query_connection(call_.table, std::move(connection_));
+      return SQLITE_OK;
+    });
+  }
+  QueryRows(const QueryRows&) = delete;
+  QueryRows& operator=(const QueryRows&) = delete;
+
+  Status open() {
+    HQL_TRY(refuse_full_text(call_.db, "hql_query", "'.'hql_query'"));  // content=hql_query
+    source_.sql = call_.text(kSql);
+    if (source_.sql.empty())
+      return base::make_error(Code::kArgument, "hql_query(sql[, parameters[, level]]): the statement is missing");
+    const std::string parameters = call_.text(kParameters);
+    HQL_ASSIGN(values, exec::parameters_of_json(parameters.empty() ? "[]" : parameters,
+                                                "hql_query(): argument 2 (parameters)"));
+    source_.params = std::move(values);
+    return uses_remote(call_.db) ? fetch() : prepare();
+  }
+
+  base::Result<bool> next() override {
+    ++number_;
+    if (statement_) return connection_.sandbox->step(statement_.get());
+    begin_ = number_ == 1 ? 0 : end_ + 1;
+    end_ = fetched_.find('\n', begin_);
+    return end_ != std::string::npos;
+  }
+
+  void give(sqlite3_context* context, int column) const override {
+    if (column == 0) return sqlite3_result_int64(context, number_);
+    if (column > 1) return give_text(context, call_.text(column - 2));
+    if (!statement_) return give_text(context, fetched_.substr(begin_, end_ - begin_));
+    base::JsonText row;
+    exec::write_row(row, statement_.get());
+    give_text(context, row.take());
+  }
+
+ private:
+  Status fetch() {
+    const CallDefaults defaults = defaults_of(call_.db);
+    exec::Request request{.kind = exec::RequestKind::kReturning, .statements = {}};
+    request.statements.push_back(std::move(source_));
+    const Call query{.op = Op::kQuery,
+                     .text = defaults.database,
+                     .timeout_ms = defaults.timeout_ms,
+                     .request = exec::encode(request),
+                     .key = call_.text(kLevel)};
+    HQL_ASSIGN(rows, call(call_.db, query, defaults.timeout_ms));
+    fetched_ = base::text_of(rows);
+    return {};
+  }
+
+  Status prepare() {
+    const vfs::ConnectionInfo info = vfs::connection_info(call_.db);
+    const std::string name = info.managed ? info.name : defaults_of(call_.db).database;
+    HQL_ASSIGN(node, node_of(call_.db));
+    const std::string level = call_.text(kLevel);
+    if (!level.empty()) HQL_TRY(vfs::parse_read_level(level));
+    HQL_ASSIGN(connection, take_query_connection(call_.table, exec::uri_of(name, node) + "&mode=ro", level));
+    connection_ = std::move(connection);
+    auto statement = connection_.sandbox->prepare(source_.sql);
+    if (!statement && statement.error().code == Code::kRefused)
+      return base::make_error(Code::kRefused, "hql_query() only reads its database (" + statement.error().message +
+                                                  "); run this as a statement of your own");
+    if (!statement) return statement.error();
+    statement_ = std::move(*statement);
+    if (!statement_ || sqlite3_stmt_readonly(statement_.get()) == 0)
+      return base::make_error(Code::kArgument, "hql_query() only reads; write with plain SQL or hql_execute()");
+    return exec::bind_all(statement_.get(), source_);
+  }
+
+  const TableCall& call_;
+  QueryConnection connection_;
+  exec::Statement source_;    // its parameters are bound
+  base::Compiled statement_;  // null: the rows are from a node of another host
+  std::string fetched_;       // all of those, one on each line
+  std::size_t begin_ = 0;     // of the present row in it, and its end
+  std::size_t end_ = 0;
+  sqlite3_int64 number_ = 0;  // of the row
+};
+
+base::Result<std::unique_ptr<TableRows>> open_query(const TableFunction&, const TableCall& call) {
+  auto rows = std::make_unique<QueryRows>(call);
+  HQL_TRY(rows->open());
+  return std::unique_ptr<TableRows>(std::move(rows));
+}
+
+constexpr TableFunction kQuery = {
+    .name = "hql_query",
+    .schema = "CREATE TABLE x(idx INTEGER, row TEXT, sql TEXT HIDDEN, parameters TEXT HIDDEN, level TEXT HIDDEN)",
+    .columns = 2,
+    .arguments = 3,
+    .open = open_query,
+    .direct_only = true,  // a view or a trigger of a foreign file must not run SQL on the cluster's database
+    .forget = close_query_connection};
+
+}  // namespace
+
+Status register_query(sqlite3* db) {
+  static std::once_flag watched;
+  std::call_once(watched, watch_query_connections);
+  return register_table_function(db, kQuery);
+}
+
+}  // namespace ext

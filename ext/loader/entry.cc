@@ -1,0 +1,113 @@
+// Loading into a process (ext/loader/entry.h). The order matters. Nothing is registered before the host and the process are
+// accepted. What cannot be undone (the exit handler, the automatic extension) comes last.
+#include "ext/loader/entry.h"
+
+#include <stdlib.h>
+
+#include <exception>
+#include <string>
+
+#include "base/log.h"
+#include "base/mutex.h"
+#include "base/os/forked_mutex.h"
+#include "base/result.h"
+#include "ext/functions/functions.h"
+#include "ext/lifecycle.h"
+#include "ext/loader/host.h"
+#include "ext/loader/single_copy.h"
+#include "ext/runtime.h"
+#include "vfs/shim.h"
+
+namespace ext {
+namespace {
+
+// This state lives as long as the process and has no destructor: none may run while threads of the host still do (R2).
+base::Mutex g_mutex;
+base::ForkedMutex g_in_child{g_mutex};
+bool g_loaded GUARDED_BY(g_mutex) = false;
+
+// `api` is the caller's own table. After a refusal, our copy of the table may belong to another SQLite.
+int fail(char** message, const sqlite3_api_routines* api, const base::Error& error) {
+  if (message != nullptr) *message = api->mprintf("%s", base::to_string(error).c_str());
+  return SQLITE_ERROR;
+}
+
+// Without this text nobody would notice that a program does not use the replicated database.
+void tell_unreplicated(const std::string& path) {
+  const std::string name = path.substr(path.rfind('/') + 1);
+  tell("plain_file", path + " was opened as a plain file, which is not replicated. SELECT hql_default_vfs(1, '" + name +
+                         "') makes this name mean the replicated database; if the file is meant, file:" + path +
+                         "?vfs=unix says so");
+}
+
+// sqlite3_auto_extension() calls this for every connection that
+// the process opens from now on. An error makes that open fail.
+int open_connection(sqlite3* db, char** message, const sqlite3_api_routines* api) noexcept {
+  try {
+    if (auto opened = vfs::check_opened(db); !opened) return fail(message, api, opened.error());
+    if (auto registered = register_functions(db); !registered) return fail(message, api, registered.error());
+    if (const std::string file = vfs::unreplicated_file(db); !file.empty()) tell_unreplicated(file);
+    return SQLITE_OK;
+  } catch (const std::exception& exception) {
+    return fail(message, api, base::make_error(base::Code::kInternal, exception.what()));
+  }
+}
+
+// For the connection that loads the extension; it was open before the automatic
+// extension existed. If it has the functions already, do nothing: SQLite refuses to
+// register them again while a statement runs, such as SELECT load_extension(...).
+base::Status ensure_functions(sqlite3* db) {
+  sqlite3_stmt* statement = nullptr;
+  const int rc = sqlite3_prepare_v2(db, "SELECT hql_version()", -1, &statement, nullptr);
+  sqlite3_finalize(statement);
+  return rc == SQLITE_OK ? base::ok() : register_functions(db);
+}
+
+// The last two cannot be undone, so they come last.
+base::Status register_all(sqlite3* db) {
+  HQL_TRY(vfs::register_vfs());
+  HQL_TRY(register_functions(db));
+  HQL_TRY(install_lifecycle());
+  vfs::set_autostart(start_for_open);
+  if (sqlite3_auto_extension(reinterpret_cast<void (*)()>(open_connection)) != SQLITE_OK)
+    return base::make_error(base::Code::kInternal, "sqlite3_auto_extension: out of memory");
+  return base::ok();
+}
+
+// Some errors are reported before a node has read its configuration. So the log level is needed now.
+void take_log_level() {
+  const char* const name = ::getenv("HQL_LOG_LEVEL");
+  if (name == nullptr) return;
+  if (const auto level = base::parse_level(name)) base::set_level(*level);
+}
+
+base::Status load_first(sqlite3* db, const sqlite3_api_routines* api) {
+  HQL_TRY(check_host(api));
+  HQL_TRY(claim_process());
+  keep_host_loaded(api);
+  sqlite3_api = api;
+  take_log_level();
+  auto registered = register_all(db);
+  if (!registered) release_process();
+  return registered;
+}
+
+}  // namespace
+
+int load(sqlite3* db, char** message, const sqlite3_api_routines* api) noexcept {
+  try {
+    const base::MutexLock lock(g_mutex);
+    if (g_loaded) {
+      if (auto same = check_same_host(api); !same) return fail(message, api, same.error());
+      if (auto registered = ensure_functions(db); !registered) return fail(message, api, registered.error());
+    } else {
+      if (auto loaded = load_first(db, api); !loaded) return fail(message, api, loaded.error());
+      g_loaded = true;
+    }
+    return SQLITE_OK_LOAD_PERMANENTLY;
+  } catch (const std::exception& exception) {
+    return fail(message, api, base::make_error(base::Code::kInternal, exception.what()));
+  }
+}
+
+}  // namespace ext
