@@ -21,18 +21,18 @@ constexpr long kBackupMs = 12L * 3600 * 1000;
 constexpr long kStatusMs = 1000;
 constexpr std::chrono::milliseconds kLook{300};
 
-Result<Json> ask_json(const node::Config& config, const ext::Call& call, long timeout_ms) {
+Result<Json> ask_json(const node::Config& config, const rpc::Call& call, long timeout_ms) {
   HQL_ASSIGN(reply, ask(config, call, timeout_ms));
   return base::read_json(base::text_of(reply), "the answer of the node");
 }
 
 // A terminal sees meanwhile what the node is doing.
-Result<std::string> ask_and_show(const node::Config& config, const ext::Call& call) {
+Result<std::string> ask_and_show(const node::Config& config, const rpc::Call& call) {
   backup::Workers asker(1);
   auto reply = asker.run([&] { return ask(config, call, kBackupMs); });
   ProgressLine line;
   while (line.is_terminal() && reply.wait_for(kLook) != std::future_status::ready) {
-    auto status = ask_json(config, {ext::Op::kStatus}, kStatusMs);
+    auto status = ask_json(config, {rpc::Op::kStatus}, kStatusMs);
     if (status && (*status)["backup"]["running"].is_string())
       line.show((*status)["backup"]["running"].get<std::string>(), 0, 0);
   }
@@ -50,7 +50,7 @@ struct Places {
 Places places_of(const node::Config& config, const std::string& from) {
   Places places;
   const bool is_folder = !from.empty() && from != "local" && from != "s3";
-  auto status = is_folder ? Result<Json>(Json()) : ask_json(config, {ext::Op::kStatus}, kStatusMs);
+  auto status = is_folder ? Result<Json>(Json()) : ask_json(config, {rpc::Op::kStatus}, kStatusMs);
   places.by_node = status && !is_folder;
   if (places.by_node) {
     places.text = "as the running node sees them, with its settings:";
@@ -69,7 +69,7 @@ Places places_of(const node::Config& config, const std::string& from) {
   return places;
 }
 
-base::Status add_rows(const node::Config& config, bool by_node, const std::string& place, ext::Op op, Json& rows) {
+base::Status add_rows(const node::Config& config, bool by_node, const std::string& place, rpc::Op op, Json& rows) {
   if (by_node) {
     HQL_ASSIGN(found, ask_json(config, {.op = op, .text = place}, kBackupMs));
     for (Json& row : found) rows.push_back(std::move(row));
@@ -79,7 +79,7 @@ base::Status add_rows(const node::Config& config, bool by_node, const std::strin
   HQL_ASSIGN(store, store_of(config, place, nullptr));
   backup::Catalog catalog(*store, keys, backup::Marks::kBelieved);
   const std::string target = store->is_server() ? "s3" : place.empty() || place == "local" ? "local" : "folder";
-  return (op == ext::Op::kBackups ? backup::list_backups : backup::list_ranges)(catalog, target, rows);
+  return (op == rpc::Op::kBackups ? backup::list_backups : backup::list_ranges)(catalog, target, rows);
 }
 
 unsigned long long number_of(const Json& row, const char* key) { return row.value(key, 0ULL); }
@@ -116,9 +116,9 @@ base::Status list(const Parsed& parsed, const node::Config& config) {
   base::Status all;
   for (const std::string& place : places.names) {
     base::Status listed =
-        only_ranges ? base::ok() : add_rows(config, places.by_node, place, ext::Op::kBackups, backups);
+        only_ranges ? base::ok() : add_rows(config, places.by_node, place, rpc::Op::kBackups, backups);
     if (listed && (only_ranges || !parsed.has("json")))
-      listed = add_rows(config, places.by_node, place, ext::Op::kBackupRanges, ranges);
+      listed = add_rows(config, places.by_node, place, rpc::Op::kBackupRanges, ranges);
     if (!listed) all = listed;
   }
   if (!all && (parsed.has("json") || (backups.empty() && ranges.empty()))) return all;
@@ -138,7 +138,7 @@ base::Status list(const Parsed& parsed, const node::Config& config) {
 
 base::Status verify(const Parsed& parsed, const node::Config& config) {
   const std::string what = parsed.has("from") ? parsed.get("from") + ":latest" : "latest";
-  HQL_ASSIGN(text, ask_and_show(config, {.op = ext::Op::kVerifyBackup, .text = what}));
+  HQL_ASSIGN(text, ask_and_show(config, {.op = rpc::Op::kVerifyBackup, .text = what}));
   if (parsed.has("json")) {
     std::printf("%s\n", text.c_str());
     return {};
@@ -156,7 +156,7 @@ base::Status verify(const Parsed& parsed, const node::Config& config) {
 }
 
 base::Status make(const node::Config& config) {
-  HQL_ASSIGN(id, ask_and_show(config, {ext::Op::kBackup}));
+  HQL_ASSIGN(id, ask_and_show(config, {rpc::Op::kBackup}));
   std::printf("%s\n", id.c_str());
   return {};
 }

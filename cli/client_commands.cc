@@ -41,7 +41,7 @@ class Deadline {
 Result<Bytes> wait_healthy(const node::Config& config, const Deadline& deadline) {
   for (;;) {
     const long left_ms = deadline.left_ms();
-    const ext::Call call{.op = ext::Op::kWaitHealthy, .timeout_ms = static_cast<std::uint32_t>(left_ms)};
+    const rpc::Call call{.op = rpc::Op::kWaitHealthy, .timeout_ms = static_cast<std::uint32_t>(left_ms)};
     auto reply = ask(config, call, left_ms);
     if (reply || reply.error().code != base::Code::kNotStarted || left_ms == 0) return reply;
     ::poll(nullptr, 0, kAskAgainMs);
@@ -50,8 +50,8 @@ Result<Bytes> wait_healthy(const node::Config& config, const Deadline& deadline)
 
 std::string shown(const Json& value) { return value.is_string() ? value.get<std::string>() : base::dump_json(value); }
 
-ext::AskNode asker(const node::Config& config, long timeout_ms) {
-  return [&config, timeout_ms](const ext::Call& call) { return ask(config, call, timeout_ms); };
+rpc::AskNode asker(const node::Config& config, long timeout_ms) {
+  return [&config, timeout_ms](const rpc::Call& call) { return ask(config, call, timeout_ms); };
 }
 
 // Says, for people, why the next node should not be restarted or wiped yet.
@@ -69,7 +69,7 @@ std::string not_redundant(const Json& status) {
 base::Status wait_redundant(const node::Config& config, const Deadline& deadline) {
   for (;;) {
     if (const auto healthy = wait_healthy(config, deadline); !healthy) return healthy.error();
-    HQL_ASSIGN(status, ext::brief_status(asker(config, deadline.left_ms())));
+    HQL_ASSIGN(status, rpc::brief_status(asker(config, deadline.left_ms())));
     if (status.value("redundant", false)) return base::ok();
     if (deadline.left_ms() == 0)
       return base::make_error(base::Code::kTimeout, "the cluster is not redundant yet: " + not_redundant(status));
@@ -170,7 +170,7 @@ void print_status(const Json& status) {
 
 }  // namespace
 
-Result<Bytes> ask(const node::Config& config, const ext::Call& call, long timeout_ms) {
+Result<Bytes> ask(const node::Config& config, const rpc::Call& call, long timeout_ms) {
   HQL_ASSIGN(client, net::LocalClient::connect(config.data_dir + "/sock", timeout_ms + kGraceMs));
   return client->call(encode(call), timeout_ms + kGraceMs);
 }
@@ -191,7 +191,7 @@ int run_status(const Parsed& parsed) {
     }
   }
   const bool wants_all = parsed.has("field") ? parsed.get("field") == "databases" : parsed.has("json");
-  const auto reply = (wants_all ? ext::full_status : ext::brief_status)(asker(*config, timeout));
+  const auto reply = (wants_all ? rpc::full_status : rpc::brief_status)(asker(*config, timeout));
   if (!reply) return report(reply.error());
   const Json& status = *reply;
   if (parsed.has("field")) {
@@ -219,13 +219,13 @@ int run_bootstrap(const Parsed& parsed) {
   if (!config) return report(config.error());
   // Without --yes the node decides: at a first start it begins at once and has nothing to explain.
   const std::uint64_t first_step = parsed.has("yes") ? 0 : 2;
-  const auto plan = ask(*config, {.op = ext::Op::kBootstrap, .number = first_step}, kDefaultTimeoutMs);
+  const auto plan = ask(*config, {.op = rpc::Op::kBootstrap, .number = first_step}, kDefaultTimeoutMs);
   if (!plan) return report(plan.error());
   if (!plan->empty()) {
     std::printf("%s\n", std::string(base::text_of(*plan)).c_str());
     std::fflush(stdout);
     if (!confirmed(parsed)) return kUsage;
-    const auto begun = ask(*config, {.op = ext::Op::kBootstrap, .number = 1}, kDefaultTimeoutMs);
+    const auto begun = ask(*config, {.op = rpc::Op::kBootstrap, .number = 1}, kDefaultTimeoutMs);
     if (!begun) return report(begun.error());
   }
   // The node has begun. It may still not become healthy, when other nodes refuse.

@@ -61,7 +61,7 @@ int usage_error(const Command& command, const std::string& text);
 base::Result<node::Config> load_config(const Parsed& parsed);
 // Sends one request to the owner of the data directory. It has `timeout_ms` for it.
 inline constexpr long kTimeoutMsMax = 24L * 3600 * 1000;
-base::Result<base::Bytes> ask(const node::Config& config, const ext::Call& call, long timeout_ms);
+base::Result<base::Bytes> ask(const node::Config& config, const rpc::Call& call, long timeout_ms);
 // A file for SQLite, to be read only (shell.cc).
 std::string read_only_uri(const std::string& path);
 // Runs a statement that reads and calls hql_* functions, and returns its rows as a JSON array of objects (exec_here.cc).

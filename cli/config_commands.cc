@@ -86,7 +86,7 @@ int run_generate_config(const Parsed& parsed) {
 int run_check_config(const Parsed& parsed) {
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
-  if (const auto files = ext::Certificates::load(*config); !files) return report(files.error());
+  if (const auto files = server::Certificates::load(*config); !files) return report(files.error());
   const auto settings = backup::read_settings(*config);
   if (!settings) return report(settings.error());
   std::vector<std::string> doubts = settings->doubts;

@@ -187,13 +187,13 @@ int run_exec(const Parsed& parsed) {
   const auto here = exec_here(*config, database, request.statements[0]);
   if (!here) return report(here.error());
   if (*here) return print(parsed, parsed.has("json") ? **here : "[{\"rows\":" + **here + "}]");
-  const ext::Call execute{.op = ext::Op::kExecute,
+  const rpc::Call execute{.op = rpc::Op::kExecute,
                           .text = database,
                           .timeout_ms = static_cast<std::uint32_t>(timeout),
                           .request = exec::encode(request)};
   const auto reply = ask(*config, execute, timeout);
   if (!reply) return report(reply.error());
-  const auto answer = ext::answer_in(*reply, request);
+  const auto answer = rpc::answer_in(*reply, request);
   if (!answer) return report(answer.error());
   return print(parsed, answer->json, answer->rows_changed);
 }

@@ -73,7 +73,7 @@ int run_rebuild(const Parsed& parsed) {
         base::make_error(base::Code::kNotFound,
                          "data_dir \"" + config->data_dir + "\" does not exist; name the node with -c or --data-dir"));
   // A running node has these files open, so take its lock first.
-  const auto lock = ext::DataDirLock::take(config->data_dir, config->node_id);
+  const auto lock = server::DataDirLock::take(config->data_dir, config->node_id);
   if (!lock) return report(lock.error());
   const auto moved = pages::set_aside(env, dir, name, ".set-aside-" + base::hex16(env.random()));
   if (!moved) return report(moved.error());

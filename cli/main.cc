@@ -326,8 +326,8 @@ base::Result<node::Config> load_config(const Parsed& parsed) {
   const std::string name = parsed.command->name;
   const bool runs = name == "serve" || name == "join" || name == "check-config";
   std::vector<std::string> warnings;
-  auto config = ext::find_config(parsed.has("config") ? std::optional(parsed.get("config")) : std::nullopt,
-                                 runs ? ext::Secrets::kNeeded : ext::Secrets::kSpared, &warnings);
+  auto config = server::find_config(parsed.has("config") ? std::optional(parsed.get("config")) : std::nullopt,
+                                    runs ? server::Secrets::kNeeded : server::Secrets::kSpared, &warnings);
   // hql_start() logs them for `serve` and `join`. When it is not reached, a misspelled variable may be the reason.
   if (name == "check-config" || (runs && !config))
     for (const std::string& warning : warnings) std::fprintf(stderr, "warning: %s\n", warning.c_str());

@@ -33,7 +33,7 @@ bool can_write(const node::Config& config, const std::string& name) {
   constexpr long kAnswerMs = 1000;
   struct stat info {};
   if (::stat(config.data_dir.c_str(), &info) != 0 || info.st_uid != ::geteuid()) return false;
-  return ask(config, {.op = ext::Op::kDatabase, .text = name}, kAnswerMs).has_value();
+  return ask(config, {.op = rpc::Op::kDatabase, .text = name}, kAnswerMs).has_value();
 }
 
 }  // namespace

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-namespace ext {
+namespace exec {
 namespace {
 
 constexpr std::size_t kCountBytes = 10 + 10;  // the two counts of the encoded list, as varints of any length
@@ -67,4 +67,4 @@ void JoinedList::clear() {
   marks_.clear();
 }
 
-}  // namespace ext
+}  // namespace exec

@@ -7,7 +7,7 @@
 #include "base/result.h"
 #include "cache/joined.h"
 
-namespace ext {
+namespace exec {
 
 class JoinedList {
  public:
@@ -40,4 +40,4 @@ class JoinedList {
   std::vector<Mark> marks_;  // of the open savepoints, by level
 };
 
-}  // namespace ext
+}  // namespace exec

@@ -18,7 +18,7 @@
 #include "vfs/boundary.h"
 #include "vfs/shim.h"
 
-namespace ext {
+namespace exec {
 namespace {
 
 static_assert(cache::kJoinedBytesMax <= pages::kJoinedBytesMax);
@@ -227,4 +227,4 @@ base::Status register_joining(sqlite3* db) {
   return base::make_error(base::Code::kInternal, std::string("cannot register ") + kTable + ": " + sqlite3_errstr(rc));
 }
 
-}  // namespace ext
+}  // namespace exec

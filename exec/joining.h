@@ -10,7 +10,7 @@
 #include "base/sqlite.h"
 #include "cache/command.h"
 
-namespace ext {
+namespace exec {
 
 // Whether the connection is in a transaction (BEGIN or SAVEPOINT) of a replicated database that it has opened for
 // writing. Then changes join it, and have no answer yet. On a node that may not write, join() fails as an INSERT does:
@@ -27,4 +27,4 @@ base::Status fence(sqlite3* db, const std::string& key, std::uint64_t token);
 // For each connection, once.
 base::Status register_joining(sqlite3* db);
 
-}  // namespace ext
+}  // namespace exec

@@ -10,6 +10,6 @@
 namespace ext {
 
 // `commit_timeout`: the owner's commit_timeout_ms.
-std::unique_ptr<vfs::Owner> make_owner(const NodePlace& place, base::Micros commit_timeout);
+std::unique_ptr<vfs::Owner> make_owner(const server::NodePlace& place, base::Micros commit_timeout);
 
 }  // namespace ext

@@ -12,7 +12,7 @@ namespace ext {
 // How a forked child gets to a node that this process uses.
 struct Home {
   base::NodeId id;
-  NodePlace place;
+  server::NodePlace place;
 };
 
 // `given`: the argument of hql_start(), from which `config` was read.

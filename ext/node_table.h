@@ -20,7 +20,7 @@
 namespace ext {
 
 // Shared by the table and by calls in progress, which may end after a stop.
-using Owned = std::shared_ptr<OwnedNode>;
+using Owned = std::shared_ptr<server::OwnedNode>;
 
 struct NodeTable {
   base::Mutex mutex;
@@ -33,8 +33,8 @@ struct NodeTable {
   // Never destroyed while connections may use it: it is replaced only after unbind_node().
   std::unique_ptr<vfs::AttachedNode> attached_node GUARDED_BY(mutex);
   vfs::Gate* attached_gate GUARDED_BY(mutex) = nullptr;
-  std::unique_ptr<Mark> user_mark GUARDED_BY(mutex);
-  std::shared_ptr<const NodePlace> attached_place GUARDED_BY(mutex);  // shared with calls in progress
+  std::unique_ptr<server::Mark> user_mark GUARDED_BY(mutex);
+  std::shared_ptr<const server::NodePlace> attached_place GUARDED_BY(mutex);  // shared with calls in progress
   CallDefaults attached_defaults GUARDED_BY(mutex);
   std::unique_ptr<base::ThreadLane> owner_watch GUARDED_BY(mutex);
   // The nodes of other hosts that this process uses; null: none. Shared with calls in progress.

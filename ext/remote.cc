@@ -263,8 +263,8 @@ void Remote::notice(std::uint64_t index) {
   while (seen < index && !seen_.compare_exchange_weak(seen, index)) continue;
 }
 
-Status Remote::follow(net::LocalClient& line, const Call& request, base::ByteView reply) {
-  if (request.op == Op::kPoll) {
+Status Remote::follow(net::LocalClient& line, const rpc::Call& request, base::ByteView reply) {
+  if (request.op == rpc::Op::kPoll) {
     constexpr std::string_view kIndex = ",\"index\":";  // only the topic comes before it, and its quotes are escaped
     const std::string_view message = base::text_of(reply);
     std::uint64_t index = 0;
@@ -272,37 +272,39 @@ Status Remote::follow(net::LocalClient& line, const Call& request, base::ByteVie
       std::from_chars(message.data() + at + kIndex.size(), message.data() + message.size(), index);
     notice(index);
   }
-  if (request.op != Op::kLock) return {};
+  if (request.op != rpc::Op::kLock) return {};
   // Nodes of every release answer a look-up with their applied index. One in this cache never waits.
-  HQL_ASSIGN(looked, ext::ask(line, {.op = Op::kCacheGet, .text = cache::kAnswers}, settings_->timeout_ms));
-  HQL_ASSIGN(found, decode_found(looked));
+  HQL_ASSIGN(looked, server::ask(line, {.op = rpc::Op::kCacheGet, .text = cache::kAnswers}, settings_->timeout_ms));
+  HQL_ASSIGN(found, rpc::decode_found(looked));
   notice(found.seen.value);
   return {};
 }
 
-Result<Bytes> Remote::ask_on(net::LocalClient& line, std::uint64_t& applied, const Call& call,
+Result<Bytes> Remote::ask_on(net::LocalClient& line, std::uint64_t& applied, const rpc::Call& call,
                              std::uint32_t timeout_ms) {
-  const bool reads_shared =
-      call.op == Op::kCacheGet || call.op == Op::kCacheTtl || call.op == Op::kCounterGet || call.op == Op::kEntries;
+  const bool reads_shared = call.op == rpc::Op::kCacheGet || call.op == rpc::Op::kCacheTtl ||
+                            call.op == rpc::Op::kCounterGet || call.op == rpc::Op::kEntries;
   if (const std::uint64_t seen = seen_; reads_shared && applied < seen) {
-    HQL_TRY(ext::ask(line, {.op = Op::kWaitIndex, .number = seen, .timeout_ms = timeout_ms}, timeout_ms));
+    HQL_TRY(server::ask(line, {.op = rpc::Op::kWaitIndex, .number = seen, .timeout_ms = timeout_ms}, timeout_ms));
     applied = seen;
   }
-  auto reply = ext::ask(line, call, timeout_ms);
-  if (reply && call.op == Op::kExecute) {
+  auto reply = server::ask(line, call, timeout_ms);
+  if (reply && call.op == rpc::Op::kExecute) {
     applied = std::max(applied, base::Reader(*reply).u64());  // the reply begins with the index of the write
     notice(applied);
   }
   return reply;
 }
 
-Result<Bytes> Remote::ask(const Call& request, std::uint32_t timeout_ms) {
+Result<Bytes> Remote::ask(const rpc::Call& request, std::uint32_t timeout_ms) {
   std::optional<base::Error> lost;  // the answer to an attempt that may have been applied
-  const auto failed = [&](const base::Error& error) { return lost ? error_of_repeat(request, *lost, error) : error; };
+  const auto failed = [&](const base::Error& error) {
+    return lost ? rpc::error_of_repeat(request, *lost, error) : error;
+  };
   const Micros deadline = now() + Micros{timeout_ms} * base::kMillisecond;
-  Call again;  // with the time that is left
-  const Call* call = &request;
-  if (request.op == Op::kQuery) {
+  rpc::Call again;  // with the time that is left
+  const rpc::Call* call = &request;
+  if (request.op == rpc::Op::kQuery) {
     again = request;
     again.number = seen_;
     call = &again;
@@ -326,7 +328,7 @@ Result<Bytes> Remote::ask(const Call& request, std::uint32_t timeout_ms) {
     // to the next one.
     const bool node_says = line->connected();
     const bool surely_not = code == (node_says ? Code::kStopped : Code::kNotStarted);
-    const bool next = surely_not || (code == Code::kUnknownOutcome && may_repeat(request));
+    const bool next = surely_not || (code == Code::kUnknownOutcome && rpc::may_repeat(request));
     if (next) leave(*line);
     if (node_says && !next) give_back(std::move(line));
     if (!next || now() >= deadline) return failed(reply.error());

@@ -50,13 +50,13 @@ class Remote {
   base::Status reach();
   // Sends a request to a node, and to the next one if that may be done: when the first surely did nothing, or when it may do it twice.
   // Waits as ask() of server/service/ask.h. Errors: those of the operation; those of reach(), when time is over; kUnknownOutcome: it may have been done.
-  base::Result<base::Bytes> ask(const Call& request, std::uint32_t timeout_ms);
+  base::Result<base::Bytes> ask(const rpc::Call& request, std::uint32_t timeout_ms);
   // A connection for one who needs it all the time: for locks, topics and tickets. Errors as for reach().
   base::Result<std::unique_ptr<net::LocalClient>> line(std::uint32_t timeout_ms);
 
   // A lock or a message came on a line of its own. Later reads of this process, on any node, are at least as new as that.
   // `reply` is the answer to `request` on `line`. Errors: those of the line.
-  base::Status follow(net::LocalClient& line, const Call& request, base::ByteView reply);
+  base::Status follow(net::LocalClient& line, const rpc::Call& request, base::ByteView reply);
 
  private:
   using Line = std::unique_ptr<net::LocalClient>;
@@ -72,7 +72,7 @@ class Remote {
   Line take_idle(std::uint64_t& applied);
   void give_back(Line line, std::uint64_t applied = 0);
   // Asks on that line. A read of caches or counters first waits until its node has `seen_`. Raises `applied`.
-  base::Result<base::Bytes> ask_on(net::LocalClient& line, std::uint64_t& applied, const Call& call,
+  base::Result<base::Bytes> ask_on(net::LocalClient& line, std::uint64_t& applied, const rpc::Call& call,
                                    std::uint32_t timeout_ms);
   void leave(const net::LocalClient& line);
   void notice(std::uint64_t index);

@@ -74,14 +74,14 @@ Result<Target> target_of(sqlite3* db) {
 }
 
 Result<std::unique_ptr<net::LocalClient>> line_to(const Target& target, std::uint32_t timeout_ms) {
-  return target.remote != nullptr ? target.remote->line(timeout_ms) : line_to_owner(*target.place, timeout_ms);
+  return target.remote != nullptr ? target.remote->line(timeout_ms) : server::line_to_owner(*target.place, timeout_ms);
 }
 
-Result<Bytes> call(sqlite3* db, const Call& request, std::uint32_t timeout_ms) {
+Result<Bytes> call(sqlite3* db, const rpc::Call& request, std::uint32_t timeout_ms) {
   HQL_ASSIGN(target, target_of(db));
   if (target.remote != nullptr) return target.remote->ask(request, timeout_ms);
-  return target.owned != nullptr ? ask(*target.owned, 0, request, timeout_ms)
-                                 : ask_owner(*target.place, request, timeout_ms);
+  return target.owned != nullptr ? server::ask(*target.owned, 0, request, timeout_ms)
+                                 : server::ask_owner(*target.place, request, timeout_ms);
 }
 
 Result<std::optional<base::NodeId>> node_of(sqlite3* db) {

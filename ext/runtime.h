@@ -17,9 +17,12 @@
 #include "server/rpc/call.h"
 #include "vfs/gate.h"
 
+namespace server {
+class OwnedNode;
+}
+
 namespace ext {
 
-class OwnedNode;
 class Remote;
 
 // hql_start. `config` is a TOML path or JSON text. Without it: HQL_CONFIG,
@@ -40,9 +43,9 @@ void stop_all_nodes();
 // From now on, hql_* calls of this process go to the process behind `<data_dir>/sock`.
 // Waits until the plain files have what that node knew to be committed when it started.
 // kNotFound: nobody answers there. kTimeout: attached, but the files are still behind.
-base::Result<base::NodeId> attach_to_owner(NodePlace place);
+base::Result<base::NodeId> attach_to_owner(server::NodePlace place);
 inline base::Result<base::NodeId> attach_to_owner(const std::string& data_dir) {
-  return attach_to_owner(NodePlace{data_dir});
+  return attach_to_owner(server::NodePlace{data_dir});
 }
 // From now on, hql_* calls of this process go to nodes of other hosts (ext/remote.h), which must answer now. Plain SQL on replicated databases is
 // refused. Errors: those of read_remote() and Remote::reach(); kMisuse: this process uses a node of its own host.
@@ -57,10 +60,10 @@ void tell(const std::string& kind, const std::string& text);
 // The node that the calls of a connection mean: the node of its main database; without one, the
 // node that was started last; without a node in this process, the attached owner, or nodes of other hosts.
 struct Target {
-  std::shared_ptr<OwnedNode> owned;  // shared with the table of nodes and with other calls
+  std::shared_ptr<server::OwnedNode> owned;  // shared with the table of nodes and with other calls
   std::string attached;            // if `owned` is null: the data directory of the owner, or the addresses of `remote`
   std::shared_ptr<Remote> remote;  // shared with other calls
-  std::shared_ptr<const NodePlace> place = nullptr;  // of the owner; shared with other calls
+  std::shared_ptr<const server::NodePlace> place = nullptr;  // of the owner; shared with other calls
 };
 // Errors: kNotStarted, kStopped (the main database's node was stopped).
 base::Result<Target> target_of(sqlite3* db);
@@ -70,7 +73,7 @@ std::uint64_t targets_known();
 base::Result<std::unique_ptr<net::LocalClient>> line_to(const Target& target, std::uint32_t timeout_ms);
 // Sends one request to that node. Waits at most `timeout_ms` and a little more for the answer.
 // Errors: those of target_of() and of the operation.
-base::Result<base::Bytes> call(sqlite3* db, const Call& request, std::uint32_t timeout_ms);
+base::Result<base::Bytes> call(sqlite3* db, const rpc::Call& request, std::uint32_t timeout_ms);
 // The same node, if it is one of this process. Errors: kStopped.
 base::Result<std::optional<base::NodeId>> node_of(sqlite3* db);
 // For what needs the files of a node. kRefused: this process uses nodes of other hosts; the text says what to do instead.

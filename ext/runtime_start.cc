@@ -66,7 +66,7 @@ Result<Owned> start_owned(node::Config config) {
   const std::string failed =
       "node " + std::to_string(config.node_id.value) + ", data_dir \"" + config.data_dir + "\", could not be started: ";
   try {
-    HQL_ASSIGN(started, OwnedNode::start(std::move(config)));
+    HQL_ASSIGN(started, server::OwnedNode::start(std::move(config)));
     return Owned(std::move(started));
   } catch (const std::bad_alloc&) {
     throw;                                    // tidy: allow(throw) the caller turns it into SQLITE_NOMEM
@@ -79,7 +79,7 @@ Result<Owned> start_owned(node::Config config) {
 
 // The node that another process runs on a data directory, and the directory's real path. kNotStarted: there is none.
 Result<std::pair<base::NodeId, std::string>> node_behind(const std::string& data_dir) {
-  HQL_ASSIGN(reply, ask(data_dir, {Op::kStatus}, 0));
+  HQL_ASSIGN(reply, server::ask(data_dir, {rpc::Op::kStatus}, 0));
   HQL_ASSIGN(status, base::read_json(base::text_of(reply), data_dir + "/sock"));
   if (!status.is_object()) return base::make_error(Code::kProtocol, data_dir + "/sock: the answer is no status");
   return std::pair(base::NodeId(status.value("node_id", std::uint64_t{0})), status.value("data_dir", data_dir));
@@ -87,7 +87,7 @@ Result<std::pair<base::NodeId, std::string>> node_behind(const std::string& data
 
 // The owner's filename_db and commit_timeout_ms.
 Result<CallDefaults> defaults_behind(const std::string& data_dir) {
-  HQL_ASSIGN(reply, ask(data_dir, {Op::kConfig}, 0));
+  HQL_ASSIGN(reply, server::ask(data_dir, {rpc::Op::kConfig}, 0));
   CallDefaults defaults;
   for (const auto& row : base::read_json_or_discard(base::text_of(reply))) {
     if (!row.is_object()) continue;
@@ -114,7 +114,7 @@ Result<base::NodeId> use_in_child(const std::optional<std::string>& given) {
   }
   const StartTurn turn;
   if (!home) {
-    HQL_ASSIGN(config, find_config(given));
+    HQL_ASSIGN(config, server::find_config(given));
     home = home_of(given, config);
   }
   const auto nobody = [](const base::Error& error) {
@@ -123,7 +123,7 @@ Result<base::NodeId> use_in_child(const std::optional<std::string>& given) {
   const base::Micros deadline = base::posix_env().now() + kOwnerMax;
   auto used = attach_to_owner(home->place);
   while (!used && nobody(used.error()) && base::posix_env().now() < deadline) {
-    HQL_TRY(find_new_owner(home->place, deadline));
+    HQL_TRY(server::find_new_owner(home->place, deadline));
     used = attach_to_owner(home->place);
   }
   return used;
@@ -150,14 +150,14 @@ Status join_parents_node() {
 Result<base::NodeId> start_node(const std::optional<std::string>& given) {
   if (vfs::inherits_files()) return use_in_child(given);
   std::vector<std::string> warnings;
-  HQL_ASSIGN(config, find_config(given, Secrets::kNeeded, &warnings));
+  HQL_ASSIGN(config, server::find_config(given, server::Secrets::kNeeded, &warnings));
   if (const auto level = base::parse_level(config.log_level)) base::set_level(*level);
   base::set_log_format(config.log_format == "json" ? base::LogFormat::kJson : base::LogFormat::kText);
-  warn_of_readable_secrets(config);
+  server::warn_of_readable_secrets(config);
   hook_process();
   std::optional<Home> home = home_of(given, config);
   if (is_attached_to(config)) {  // it never becomes the owner (ARCHITECTURE 9)
-    HQL_TRY(find_new_owner(home->place, base::posix_env().now() + kOwnerMax));
+    HQL_TRY(server::find_new_owner(home->place, base::posix_env().now() + kOwnerMax));
     return config.node_id;
   }
   NodeTable& all = node_table();
@@ -222,7 +222,7 @@ Status start_for_open() {
   return {};
 }
 
-Result<base::NodeId> attach_to_owner(NodePlace place) {
+Result<base::NodeId> attach_to_owner(server::NodePlace place) {
   HQL_ASSIGN(owner, node_behind(place.data_dir));
   const auto& [id, data_dir] = owner;
   place.data_dir = data_dir;
@@ -235,7 +235,7 @@ Result<base::NodeId> attach_to_owner(NodePlace place) {
     if (all.attached == data_dir) return id;
     before = all.attached_id;
   }
-  auto watch = watch_owner(place);
+  auto watch = server::watch_owner(place);
   if (before) vfs::unbind_node(before);
   auto node =
       vfs::AttachedNode::make(make_owner(place, base::Micros{defaults.timeout_ms} * base::kMillisecond), data_dir);
@@ -250,17 +250,17 @@ Result<base::NodeId> attach_to_owner(NodePlace place) {
     forget(all.homes, before);
     all.homes.insert(all.homes.begin(), Home{id, place});  // after it come those that this process runs
     all.attached_node.swap(node);
-    all.attached_place = std::make_shared<const NodePlace>(place);
+    all.attached_place = std::make_shared<const server::NodePlace>(place);
     all.attached_defaults = defaults;
     all.owner_watch.swap(watch);
     all.attached_gate = binding.gate;
-    all.user_mark = std::make_unique<Mark>(data_dir, kUsers);
+    all.user_mark = std::make_unique<server::Mark>(data_dir, server::kUsers);
     static_cast<void>(all.user_mark->set());  // without it an owner may end early, and is started again
     targets_changed();
   }
   // An attached process reads the files itself. For a moment after the owner's start they may be behind the log.
-  const Call all_known{.op = Op::kWaitIndex, .number = 0, .timeout_ms = CallDefaults().timeout_ms};
-  HQL_TRY(ask(data_dir, all_known, all_known.timeout_ms));
+  const rpc::Call all_known{.op = rpc::Op::kWaitIndex, .number = 0, .timeout_ms = CallDefaults().timeout_ms};
+  HQL_TRY(server::ask(data_dir, all_known, all_known.timeout_ms));
   return id;
 }
 

@@ -12,7 +12,7 @@
 
 #include "base/os/posix_env.h"
 
-namespace backup {
+namespace net {
 namespace {
 
 using base::Code;
@@ -297,4 +297,4 @@ Result<HttpAnswer> HttpClient::send(const HttpRequest& request) {
   return Transfer(*curl, multi_, easy_, request).run();
 }
 
-}  // namespace backup
+}  // namespace net

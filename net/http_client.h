@@ -12,7 +12,7 @@
 #include "base/env.h"
 #include "base/result.h"
 
-namespace backup {
+namespace net {
 
 struct HttpAnswer {
   long status = 0;
@@ -82,4 +82,4 @@ class HttpClient {
   void* multi_ = nullptr;  // libcurl's event loop, which owns the connection
 };
 
-}  // namespace backup
+}  // namespace net

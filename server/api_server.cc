@@ -15,7 +15,7 @@
 #include "server/service/backup/backups.h"
 #include "server/service/remote_service.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 constexpr char kKey[] = "listen_addr_api";
@@ -145,4 +145,4 @@ bool ApiServer::stop(base::Micros deadline, base::Micros reads) {
   return readers_->stop(reads) && streams;
 }
 
-}  // namespace ext
+}  // namespace server

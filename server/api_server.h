@@ -21,7 +21,7 @@
 #include "server/http/server.h"
 #include "server/service/service.h"
 
-namespace ext {
+namespace server {
 
 class ApiServer {
  public:
@@ -54,4 +54,4 @@ class ApiServer {
   std::unique_ptr<http::Server> server_;  // null: nobody listens
 };
 
-}  // namespace ext
+}  // namespace server

@@ -16,7 +16,7 @@
 #include "server/mark.h"
 #include "server/rpc/call.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 constexpr auto kSize = static_cast<off_t>(sizeof(vfs::LeasePage));
@@ -69,7 +69,7 @@ base::Result<base::Bytes> OwnersLease::ask_owner(base::DatabaseId db) {
     const base::MutexLock lock(mutex_);
     line = std::move(idle_);
   }
-  const base::Bytes call = encode(Call{.op = Op::kExpectWrite, .number = db.value});
+  const base::Bytes call = rpc::encode(rpc::Call{.op = rpc::Op::kExpectWrite, .number = db.value});
   if (line == nullptr) {
     HQL_ASSIGN(fresh, net::LocalClient::connect(data_dir_ + "/sock", kAnswerMs));
     line = std::move(fresh);
@@ -96,4 +96,4 @@ void OwnersLease::catch_up(base::DatabaseId db) {
   page_.store(mapping_.get());
 }
 
-}  // namespace ext
+}  // namespace server

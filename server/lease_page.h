@@ -16,7 +16,7 @@
 #include "net/local/local_client.h"
 #include "vfs/gate.h"
 
-namespace ext {
+namespace server {
 
 // For the owner. The mapping ends with the last pointer. kIo: the file cannot be created or mapped.
 base::Result<std::shared_ptr<vfs::LeasePage>> create_lease_page(const std::string& data_dir);
@@ -41,4 +41,4 @@ class OwnersLease {
   std::unique_ptr<net::LocalClient> idle_ GUARDED_BY(mutex_);
 };
 
-}  // namespace ext
+}  // namespace server

@@ -14,7 +14,7 @@
 #include "base/os/posix_env.h"
 #include "net/descriptors.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 constexpr long kLookAgainNs = 5'000'000;
@@ -121,4 +121,4 @@ bool is_marked(const std::string& data_dir, const std::string& name) {
   return !known || other.l_type != F_UNLCK;
 }
 
-}  // namespace ext
+}  // namespace server

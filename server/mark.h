@@ -16,7 +16,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 
-namespace ext {
+namespace server {
 
 class Mark {
  public:
@@ -53,4 +53,4 @@ base::Result<std::vector<std::string>> databases_in_doubt(const std::string& dat
 // Whether any process has this mark in the directory.
 bool is_marked(const std::string& data_dir, const std::string& name);
 
-}  // namespace ext
+}  // namespace server

@@ -21,7 +21,7 @@
 #include "server/mark.h"
 #include "server/service/ask.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 constexpr long kLookAgainNs = 20'000'000;
@@ -104,7 +104,7 @@ base::Status find_new_owner(const NodePlace& place, base::Micros deadline) {
   const std::string program = place.config.empty() ? std::string() : find_program();
   base::Micros start_at = base::now();
   while (base::now() < deadline) {
-    if (ask(place.data_dir, {Op::kStatus}, 0)) return {};
+    if (ask(place.data_dir, {rpc::Op::kStatus}, 0)) return {};
     if (!program.empty() && base::now() >= start_at && !is_marked(place.data_dir, kOwner)) {
       HQL_TRY(start_server(program, place));
       start_at = base::now() + kStartAgain;
@@ -124,19 +124,21 @@ base::Result<std::unique_ptr<net::LocalClient>> line_to_owner(const NodePlace& p
   while (!line && line.error().code == base::Code::kNotStarted) {
     HQL_TRY(find_new_owner(place, deadline));
     // For a moment after its start the node is behind its own log. If that lasts, the call itself says why.
-    const Call all_known{.op = Op::kWaitIndex, .number = 0, .timeout_ms = ms_left(deadline)};
+    const rpc::Call all_known{.op = rpc::Op::kWaitIndex, .number = 0, .timeout_ms = ms_left(deadline)};
     static_cast<void>(ask(place.data_dir, all_known, all_known.timeout_ms));
     line = line_to(place.data_dir, ms_left(deadline));
   }
   return line;
 }
 
-base::Result<base::Bytes> ask_owner(const NodePlace& place, const Call& request, std::uint32_t timeout_ms) {
+base::Result<base::Bytes> ask_owner(const NodePlace& place, const rpc::Call& request, std::uint32_t timeout_ms) {
   const base::Micros begin = base::now();
   const base::Micros deadline = begin + base::Micros{timeout_ms} * base::kMillisecond;
   std::optional<base::Error> lost;  // the answer to an attempt that may have been applied
-  const auto failed = [&](const base::Error& error) { return lost ? error_of_repeat(request, *lost, error) : error; };
-  std::optional<Call> later;  // with the time that is left
+  const auto failed = [&](const base::Error& error) {
+    return lost ? rpc::error_of_repeat(request, *lost, error) : error;
+  };
+  std::optional<rpc::Call> later;  // with the time that is left
   while (true) {
     const auto line = line_to_owner(place, later ? ms_left(deadline) : timeout_ms);
     if (!line) return failed(line.error());
@@ -145,7 +147,7 @@ base::Result<base::Bytes> ask_owner(const NodePlace& place, const Call& request,
     auto reply = later ? ask(**line, *later, ms_left(deadline)) : ask(**line, request, timeout_ms);
     if (reply) return reply;
     const bool unknown = reply.error().code == base::Code::kUnknownOutcome;
-    const bool goes_on = unknown ? may_repeat(request) : reply.error().code == base::Code::kNotStarted;
+    const bool goes_on = unknown ? rpc::may_repeat(request) : reply.error().code == base::Code::kNotStarted;
     if ((*line)->connected() || !goes_on || base::now() >= deadline) return failed(reply.error());
     if (unknown) lost = reply.error();
     if (!later) later = request;
@@ -163,4 +165,4 @@ std::unique_ptr<base::ThreadLane> watch_owner(const NodePlace& place) {
   return lane;
 }
 
-}  // namespace ext
+}  // namespace server

@@ -13,7 +13,7 @@
 #include "net/local/local_client.h"
 #include "server/rpc/call.h"
 
-namespace ext {
+namespace server {
 
 // Where the node of another process is, and how to start the next owner.
 struct NodePlace {
@@ -29,10 +29,10 @@ base::Status find_new_owner(const NodePlace& place, base::Micros deadline);
 // As line_to() and ask() of server/service/ask.h, but both wait within `timeout_ms` while the node restarts. A request that the former owner did not answer
 // goes to the next one if may_repeat() allows it.
 base::Result<std::unique_ptr<net::LocalClient>> line_to_owner(const NodePlace& place, std::uint32_t timeout_ms);
-base::Result<base::Bytes> ask_owner(const NodePlace& place, const Call& request, std::uint32_t timeout_ms);
+base::Result<base::Bytes> ask_owner(const NodePlace& place, const rpc::Call& request, std::uint32_t timeout_ms);
 
 // A thread that starts the next owner when there is none, also while this process only reads or is idle. It ends with the object.
 // Null: this process cannot start an owner.
 std::unique_ptr<base::ThreadLane> watch_owner(const NodePlace& place);
 
-}  // namespace ext
+}  // namespace server

@@ -40,7 +40,7 @@
 #include "vfs/image/images.h"
 #include "vfs/shim.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 using base::Status;
@@ -232,7 +232,7 @@ exec::ExecutorParams RealNode::executor_params() {
   params.node = id_;
   params.statement_timeout_ms = static_cast<std::uint32_t>(node_->config().statement_timeout_ms);
   params.on_failure = failure_of("hql-exec");
-  params.fence = fence;
+  params.fence = exec::fence;
   params.find_answer = [this](const std::string& key) { return find_answer(*node_, key); };
   params.keep_answer = [this](sqlite3* db, const std::string& key, base::Bytes answer) {
     return keep_answer(*node_, db, key, std::move(answer));
@@ -408,4 +408,4 @@ base::Result<std::unique_ptr<OwnedNode>> OwnedNode::start(node::Config config) {
   return std::unique_ptr<OwnedNode>(std::move(made));
 }
 
-}  // namespace ext
+}  // namespace server

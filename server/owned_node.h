@@ -13,7 +13,7 @@
 #include "node/node.h"
 #include "server/service/service.h"
 
-namespace ext {
+namespace server {
 
 class OwnedNode {
  public:
@@ -41,4 +41,4 @@ class OwnedNode {
   virtual const std::string& data_dir() const = 0;  // absolute
 };
 
-}  // namespace ext
+}  // namespace server

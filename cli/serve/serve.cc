@@ -86,7 +86,7 @@ bool wait_for_the_end(sqlite3* db, const sigset_t& signals, const node::Config& 
     int failed = kOk;
     const auto status = base::read_json_or_discard(query(db, "SELECT hql_status('brief')", "", failed));
     const bool may_end = while_used && status.is_object() && status.value("alone", false);
-    unused = may_end && !ext::is_marked(config.data_dir, ext::kUsers) ? unused + 1 : 0;
+    unused = may_end && !server::is_marked(config.data_dir, server::kUsers) ? unused + 1 : 0;
     if (restart_is_due(status, patience, base::posix_env().wall_clock())) return true;
     memory.tick();
     note_sign_of_life();
@@ -167,11 +167,11 @@ int run_serve(const Parsed& parsed) {
   ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   std::signal(SIGPIPE, SIG_IGN);
 
-  ext::Mark mark(config->data_dir, ext::kServer);
+  server::Mark mark(config->data_dir, server::kServer);
   // Before the first start the directory is the user's, and hql_start() checks what is in it.
   const bool is_ours = ::access((config->data_dir + "/id").c_str(), F_OK) == 0;
   if (parsed.has("while-used")) {
-    if (ext::is_marked(config->data_dir, ext::kServer)) return kOk;  // the service is coming back
+    if (server::is_marked(config->data_dir, server::kServer)) return kOk;  // the service is coming back
   } else if (is_ours) {
     static_cast<void>(mark.set());
   }

@@ -14,7 +14,7 @@ using base::Status;
 
 constexpr std::uint32_t kLongMs = 12U * 3600 * 1000;  // a large database over a slow line
 
-Status give_answer(sqlite3_context* context, Op op, const std::string& text) {
+Status give_answer(sqlite3_context* context, rpc::Op op, const std::string& text) {
   HQL_ASSIGN(reply, call(sqlite3_context_db_handle(context), {.op = op, .text = text, .timeout_ms = kLongMs}, kLongMs));
   if (reply.empty())
     sqlite3_result_int(context, 1);
@@ -38,10 +38,10 @@ void fn_backup(sqlite3_context* context, int count, sqlite3_value** values) noex
   guarded(context, [&]() -> Status {
     const Arguments arguments("hql_backup", count, values);
     HQL_TRY(arguments.expect(0, 1, "hql_backup([options])"));
-    if (!arguments.has(0)) return give_answer(context, Op::kBackup, "");
+    if (!arguments.has(0)) return give_answer(context, rpc::Op::kBackup, "");
     HQL_ASSIGN(options, arguments.text(0, "options"));
     HQL_ASSIGN(target, target_in(options));
-    return give_answer(context, Op::kBackup, target);
+    return give_answer(context, rpc::Op::kBackup, target);
   });
 }
 
@@ -64,7 +64,7 @@ void fn_restore(sqlite3_context* context, int count, sqlite3_value** values) noe
       HQL_ASSIGN(id, arguments.text(0, "id"));
       wish["id"] = id;
     }
-    return give_answer(context, Op::kRestore, base::dump_json(wish));
+    return give_answer(context, rpc::Op::kRestore, base::dump_json(wish));
   });
 }
 
@@ -72,9 +72,9 @@ void fn_restore(sqlite3_context* context, int count, sqlite3_value** values) noe
 void fn_verify(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
   guarded(context, [&]() -> Status {
     const Arguments arguments("hql_backup_verify", count, values);
-    if (count == 0) return give_answer(context, Op::kVerifyBackup, "latest");
+    if (count == 0) return give_answer(context, rpc::Op::kVerifyBackup, "latest");
     HQL_ASSIGN(id, arguments.text(0, "id"));
-    return give_answer(context, Op::kVerifyBackup, id);
+    return give_answer(context, rpc::Op::kVerifyBackup, id);
   });
 }
 
@@ -83,7 +83,7 @@ void fn_delete(sqlite3_context* context, int count, sqlite3_value** values) noex
   guarded(context, [&]() -> Status {
     const Arguments arguments("hql_backup_delete", count, values);
     HQL_ASSIGN(id, arguments.text(0, "id"));
-    return give_answer(context, Op::kDeleteBackup, id);
+    return give_answer(context, rpc::Op::kDeleteBackup, id);
   });
 }
 

@@ -28,9 +28,9 @@ Status give(sqlite3_context* context, const Result<Value>& answer) {
 
 // NULL when the command has joined the transaction: it has no answer before the commit.
 Result<Value> apply_or_join(Caller& caller, const cache::Command& command) {
-  if (!joins(caller.db())) return caller.apply(command);
+  if (!exec::joins(caller.db())) return caller.apply(command);
   HQL_TRY(cache::check(command));
-  HQL_TRY(join(caller.db(), command));
+  HQL_TRY(exec::join(caller.db(), command));
   return Value();
 }
 
@@ -62,7 +62,7 @@ Result<Name> changed_name_of(Caller& caller, const Arguments& arguments) {
 Result<Value> put_in_doubt(Caller& caller, cache::Put put, base::Index oldest) {
   put.seen = oldest;
   HQL_TRY(cache::check(put));
-  if (!joins(caller.db())) {
+  if (!exec::joins(caller.db())) {
     auto stored = caller.apply(put);
     if (!stored || *stored == Value(std::int64_t{1})) return stored;
   }
@@ -74,7 +74,7 @@ Result<Value> put_in_doubt(Caller& caller, cache::Put put, base::Index oldest) {
 // the connection has written, its value may be what it wrote, which is newer than any miss.
 Result<Value> put(Caller& caller, cache::Put put) {
   const base::Index seen = caller.misses().take(put.cache, put.key, now());
-  const bool writes = joins(caller.db()) && sqlite3_txn_state(caller.db(), nullptr) == SQLITE_TXN_WRITE;
+  const bool writes = exec::joins(caller.db()) && sqlite3_txn_state(caller.db(), nullptr) == SQLITE_TXN_WRITE;
   if (!seen && !writes) {
     const Misses::Overflow overflow = caller.misses().overflow(now());
     if (overflow.oldest && !caller.wrote_since(overflow.newest))
@@ -115,8 +115,8 @@ void fn_cache_get(sqlite3_context* context, int count, sqlite3_value** values) n
     HQL_ASSIGN(state, caller.state());
     const auto here = read_here(state, {name.cache, name.key});
     if (!here) {
-      HQL_ASSIGN(reply, call(caller.db(), {.op = Op::kCacheGet, .text = name.cache, .key = name.key}, kQuickMs));
-      HQL_ASSIGN(found, decode_found(reply));
+      HQL_ASSIGN(reply, call(caller.db(), {.op = rpc::Op::kCacheGet, .text = name.cache, .key = name.key}, kQuickMs));
+      HQL_ASSIGN(found, rpc::decode_found(reply));
       if (base::is_null(found.value)) {
         caller.missed(name.cache, name.key, found.seen);
       } else {
@@ -187,9 +187,9 @@ void fn_cache_del(sqlite3_context* context, int count, sqlite3_value** values) n
 void fn_cache_ttl(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
   guarded(context, [&]() -> Status {
     HQL_ASSIGN(name, name_of(Arguments("hql_cache_ttl", count, values)));
-    const Call request{.op = Op::kCacheTtl, .text = name.cache, .key = name.key};
+    const rpc::Call request{.op = rpc::Op::kCacheTtl, .text = name.cache, .key = name.key};
     HQL_ASSIGN(reply, call(Caller::of(context).db(), request, kQuickMs));
-    return give(context, decode_value(reply));
+    return give(context, rpc::decode_value(reply));
   });
 }
 
@@ -245,8 +245,8 @@ void fn_counter_get(sqlite3_context* context, int count, sqlite3_value** values)
     HQL_ASSIGN(state, caller.state());
     const auto here = read_here(state, {"", name});
     if (!here) {
-      HQL_ASSIGN(reply, call(caller.db(), {.op = Op::kCounterGet, .text = name}, kQuickMs));
-      return give(context, decode_value(reply));
+      HQL_ASSIGN(reply, call(caller.db(), {.op = rpc::Op::kCounterGet, .text = name}, kQuickMs));
+      return give(context, rpc::decode_value(reply));
     }
     if (*here != nullptr) give_value(context, (*here)->value);
     return {};

@@ -61,7 +61,7 @@ Result<cache::State*> Caller::state() {
   return state_.get();
 }
 
-Result<std::shared_ptr<OwnedNode>> Caller::node() {
+Result<std::shared_ptr<server::OwnedNode>> Caller::node() {
   HQL_ASSIGN(state, this->state());
   return state != nullptr ? node_.lock() : nullptr;
 }
@@ -89,8 +89,9 @@ bool Caller::wrote_since(Index seen) const { return vfs::connection_info(db_).la
 Result<base::Value> Caller::apply(const cache::Command& command) {
   HQL_TRY(cache::check(command));
   const std::uint32_t timeout = defaults_of(db_).timeout_ms;
-  HQL_ASSIGN(reply, call(db_, {.op = Op::kApply, .timeout_ms = timeout, .request = cache::encode(command)}, timeout));
-  return decode_value(reply);
+  HQL_ASSIGN(reply,
+             call(db_, {.op = rpc::Op::kApply, .timeout_ms = timeout, .request = cache::encode(command)}, timeout));
+  return rpc::decode_value(reply);
 }
 
 // The process was forked: the locks and topics stay with the parent, and this connection begins without any.
@@ -124,32 +125,32 @@ base::Status Caller::tell_of_topics() {
       "too; call hql_listen() again");
 }
 
-Result<base::Bytes> Caller::call_as_owner(const Call& request, std::uint32_t timeout_ms) {
+Result<base::Bytes> Caller::call_as_owner(const rpc::Call& request, std::uint32_t timeout_ms) {
   if (forks_ != vfs::fork_count()) leave_to_parent();
   const auto stop_if_interrupted = [this, told = false]() mutable {
     if (told || !vfs::was_interrupted(db_)) return base::Bytes();
     told = true;
-    return encode(Call{.op = Op::kStopWaiting});
+    return encode(rpc::Call{.op = rpc::Op::kStopWaiting});
   };
   HQL_ASSIGN(target, target_of(db_));
   if (target.owned != nullptr) {
     if (identity_ == 0) identity_ = base::posix_env().random() | kOfThisProcess;
     if (known_.empty() || known_.back().lock() != target.owned) known_.push_back(target.owned);
-    return ask(*target.owned, identity_, request, timeout_ms, stop_if_interrupted);
+    return server::ask(*target.owned, identity_, request, timeout_ms, stop_if_interrupted);
   }
   // What belonged to a line that is lost ends with it. So a request that went with it can be sent again.
   const base::Micros deadline = base::posix_env().now() + base::Micros{timeout_ms} * base::kMillisecond;
-  Call again = request;
+  rpc::Call again = request;
   while (true) {
     notice_loss();
-    if (request.op == Op::kPoll) HQL_TRY(tell_of_topics());
+    if (request.op == rpc::Op::kPoll) HQL_TRY(tell_of_topics());
     if (line_ == nullptr || line_data_dir_ != target.attached) {
       HQL_ASSIGN(line, line_to(target, timeout_ms));
       line_ = std::move(line);
       line_data_dir_ = target.attached;
       kept_.clear();
     }
-    auto reply = ask(*line_, again, timeout_ms, stop_if_interrupted);
+    auto reply = server::ask(*line_, again, timeout_ms, stop_if_interrupted);
     if (reply && target.remote != nullptr)
       if (const base::Status followed = target.remote->follow(*line_, request, *reply); !followed)
         reply = followed.error();

@@ -17,9 +17,12 @@
 #include "net/local/local_client.h"
 #include "server/rpc/call.h"
 
+namespace server {
+class OwnedNode;
+}
+
 namespace ext {
 
-class OwnedNode;
 struct SqlFunction;
 
 class Caller {
@@ -45,7 +48,7 @@ class Caller {
   // The shared state of the node in this process, valid until the next call. Null: the node is in another process.
   base::Result<cache::State*> state();
   // The node in this process. Null: it is in another one.
-  base::Result<std::shared_ptr<OwnedNode>> node();
+  base::Result<std::shared_ptr<server::OwnedNode>> node();
   // A look-up found nothing. `seen`: what the node had applied then; {}: ask the node of this process.
   void missed(const std::string& cache, const std::string& key, base::Index seen);
   // Whether the connection has committed something since it could read up to `seen`.
@@ -54,7 +57,7 @@ class Caller {
   // Runs a command of the shared state at its place in the log.
   base::Result<base::Value> apply(const cache::Command& command);
   // Sends a request for a lock or a topic of this connection. Ends early when the connection is interrupted: then with nothing.
-  base::Result<base::Bytes> call_as_owner(const Call& request, std::uint32_t timeout_ms);
+  base::Result<base::Bytes> call_as_owner(const rpc::Call& request, std::uint32_t timeout_ms);
   // Another process's node knows this connection by its line, which stays open as long as there is something to keep,
   // such as "lock 17". let_go() of what is not kept only closes a line that is not needed.
   void keep(const std::string& what) { kept_.insert(what); }
@@ -74,14 +77,14 @@ class Caller {
   sqlite3* const db_;
   unsigned forks_;  // vfs::fork_count(): at another count, what it keeps for locks and topics is the parent's
   int users_ = 1;
-  std::uint64_t identity_ = 0;                   // random; 0: it has not wanted a lock or topic yet
-  std::vector<std::weak_ptr<OwnedNode>> known_;  // to these nodes of this process
-  std::unique_ptr<net::LocalClient> line_;       // to another process's node
+  std::uint64_t identity_ = 0;                           // random; 0: it has not wanted a lock or topic yet
+  std::vector<std::weak_ptr<server::OwnedNode>> known_;  // to these nodes of this process
+  std::unique_ptr<net::LocalClient> line_;               // to another process's node
   std::string line_data_dir_;
   std::set<std::string> kept_;
   std::set<std::string> lost_;     // what was kept when a line ended
   std::uint64_t resolved_at_ = 0;  // targets_known() at that time
-  std::weak_ptr<OwnedNode> node_;
+  std::weak_ptr<server::OwnedNode> node_;
   std::shared_ptr<cache::State> state_;  // shared with the node
   Misses misses_;
   Tickets tickets_;

@@ -43,7 +43,7 @@ void remember_commit(base::ByteView reply) {
 void look_for_failed_commands(sqlite3* db) {
   forget_before_last_error();
   if (remembered.commits.empty()) return;
-  const auto reply = call(db, {.op = Op::kEvents}, kEventsMs);
+  const auto reply = call(db, {.op = rpc::Op::kEvents}, kEventsMs);
   if (!reply) return;  // the next call asks again
   for (const base::Json& event : base::read_json_or_discard(std::string(base::text_of(*reply)))) {
     if (!event.is_object() || event.value("kind", "") != node::kFailedCommandEvent) continue;

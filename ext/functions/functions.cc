@@ -62,7 +62,7 @@ base::Status register_functions(sqlite3* db) {
        {std::span<const SqlFunction>(kFunctions), node_functions(), member_functions(), write_functions(),
         file_functions(), backup_functions(), cache_functions(), lock_functions(), message_functions(), kv_functions()})
     HQL_TRY(register_group(db, *caller, group));
-  HQL_TRY(register_joining(db));
+  HQL_TRY(exec::register_joining(db));
   HQL_TRY(register_sets(db));
   HQL_TRY(register_kv_sets(db));
   return register_query(db);

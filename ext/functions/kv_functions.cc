@@ -39,18 +39,18 @@ Result<std::string> key_of(const Arguments& arguments) {
 // The siblings in the option "replaces". Nothing: this is no list of them.
 std::optional<std::vector<std::string>> versions_of(const base::Json& value) {
   std::vector<std::string> versions;
-  if (!value.is_array() || value.size() > kReplacesMax) return {};
+  if (!value.is_array() || value.size() > rpc::kReplacesMax) return {};
   for (const auto& item : value) {
-    if (!item.is_string() || !is_version(item.get<std::string>())) return {};
+    if (!item.is_string() || !rpc::is_version(item.get<std::string>())) return {};
     versions.push_back(item.get<std::string>());
   }
   return versions;
 }
 
 // `known`: those that the function has.
-Result<KvRequest> options_of(const Arguments& arguments, int position, const char* function,
-                             std::initializer_list<const char*> known) {
-  KvRequest request;
+Result<rpc::KvRequest> options_of(const Arguments& arguments, int position, const char* function,
+                                  std::initializer_list<const char*> known) {
+  rpc::KvRequest request;
   kv::Options& options = request.options;
   if (!arguments.has(position)) return request;
   HQL_ASSIGN(text, arguments.text(position, "options"));
@@ -71,7 +71,7 @@ Result<KvRequest> options_of(const Arguments& arguments, int position, const cha
       request.replaces = versions_of(value);
       if (!request.replaces)
         return wrong("\"replaces\" is an array with versions from hql_kv_siblings(), at most " +
-                     std::to_string(kReplacesMax));
+                     std::to_string(rpc::kReplacesMax));
       continue;
     }
     const bool is_time = name == "ttl_ms";
@@ -96,7 +96,7 @@ Result<KvRequest> options_of(const Arguments& arguments, int position, const cha
 
 // `begin` gives the store a request with the callback. Waits for its answer.
 template <class Begin>
-Result<kv::Outcome> ask_here(OwnedNode& owned, Begin begin) {
+Result<kv::Outcome> ask_here(server::OwnedNode& owned, Begin begin) {
   const auto future = std::make_shared<base::Future<Result<kv::Outcome>>>();
   const auto finish = [future](Result<kv::Outcome> outcome) { future->set(std::move(outcome)); };
   if (!owned.use([&](node::Node& node) { begin(node.key_values(), finish); }))
@@ -107,15 +107,15 @@ Result<kv::Outcome> ask_here(OwnedNode& owned, Begin begin) {
   return std::move(*outcome);
 }
 
-Status put(Caller& caller, const std::string& key, KvRequest request) {
+Status put(Caller& caller, const std::string& key, rpc::KvRequest request) {
   HQL_ASSIGN(owned, caller.node());
   if (owned == nullptr) {
-    const Call request_there{.op = Op::kKvPut, .request = encode(request), .key = key};
+    const rpc::Call request_there{.op = rpc::Op::kKvPut, .request = rpc::encode(request), .key = key};
     const auto reply = call(caller.db(), request_there, kAnswerMs);
     return reply ? Status() : Status(reply.error());
   }
   const auto outcome = ask_here(*owned, [&](node::KeyValues& store, const kv::Finish& finish) {
-    kv_put(store, key, std::move(request), finish);
+    server::kv_put(store, key, std::move(request), finish);
   });
   return outcome ? Status() : Status(outcome.error());
 }
@@ -164,9 +164,9 @@ void fn_kv_get(sqlite3_context* context, int count, sqlite3_value** values) noex
     Caller& caller = Caller::of(context);
     HQL_ASSIGN(owned, caller.node());
     if (owned == nullptr) {
-      const Call request{.op = Op::kKvGet, .request = encode(wanted), .key = key};
+      const rpc::Call request{.op = rpc::Op::kKvGet, .request = rpc::encode(wanted), .key = key};
       HQL_ASSIGN(reply, call(caller.db(), request, kAnswerMs));
-      HQL_ASSIGN(value, decode_value(reply));
+      HQL_ASSIGN(value, rpc::decode_value(reply));
       give_value(context, value);
       return {};
     }
@@ -193,17 +193,17 @@ constexpr SqlFunction kFunctions[] = {
 
 std::span<const SqlFunction> kv_functions() { return kFunctions; }
 
-Result<KvRows> kv_scan(sqlite3* db, const std::string& prefix, const std::string& after) {
+Result<rpc::KvRows> kv_scan(sqlite3* db, const std::string& prefix, const std::string& after) {
   HQL_ASSIGN(target, target_of(db));
   if (target.owned == nullptr) {
-    HQL_ASSIGN(reply, call(db, {.op = Op::kKvScan, .text = prefix, .key = after}, kAnswerMs));
-    return decode_kv_rows(reply);
+    HQL_ASSIGN(reply, call(db, {.op = rpc::Op::kKvScan, .text = prefix, .key = after}, kAnswerMs));
+    return rpc::decode_kv_rows(reply);
   }
   HQL_ASSIGN(outcome, ask_here(*target.owned, [&](node::KeyValues& store, const kv::Finish& finish) {
                store.scan(prefix, after, kv::kScanMax, finish);
              }));
-  KvRows rows;
-  target.owned->use([&](node::Node& node) { rows = rows_of(node, outcome); });
+  rpc::KvRows rows;
+  target.owned->use([&](node::Node& node) { rows = server::rows_of(node, outcome); });
   return rows;
 }
 

@@ -9,6 +9,6 @@
 namespace ext {
 
 // Asks the node of a connection for the keys behind `after` that begin with `prefix`; empty: from the first one on.
-base::Result<KvRows> kv_scan(sqlite3* db, const std::string& prefix, const std::string& after);
+base::Result<rpc::KvRows> kv_scan(sqlite3* db, const std::string& prefix, const std::string& after);
 
 }  // namespace ext

@@ -34,7 +34,7 @@ class KvTableRows final : public TableRows {
   }
 
   void give(sqlite3_context* context, int column) const override {
-    const KvRow& row = rows_.rows[at_];
+    const rpc::KvRow& row = rows_.rows[at_];
     switch (columns_[column]) {
       case Column::kKey:
         return give_text(context, row.key);
@@ -56,7 +56,7 @@ class KvTableRows final : public TableRows {
   const Column* const columns_;
   sqlite3* const db_;
   const std::string asked_;
-  KvRows rows_;
+  rpc::KvRows rows_;
   std::size_t at_ = 0;
 };
 

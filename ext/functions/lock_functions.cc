@@ -20,13 +20,13 @@ std::string kept(const base::Value& token) { return "lock " + std::to_string(std
 Status take_lock(sqlite3_context* context, const std::string& key, base::Micros ttl, std::uint32_t wait_ms) {
   Caller& caller = Caller::of(context);
   const std::uint32_t timeout_ms = defaults_of(caller.db()).timeout_ms;
-  const Call request{.op = Op::kLock,
-                     .text = key,
-                     .number = static_cast<std::uint64_t>(ttl / base::kMillisecond),
-                     .timeout_ms = timeout_ms,
-                     .wait_ms = wait_ms};
+  const rpc::Call request{.op = rpc::Op::kLock,
+                          .text = key,
+                          .number = static_cast<std::uint64_t>(ttl / base::kMillisecond),
+                          .timeout_ms = timeout_ms,
+                          .wait_ms = wait_ms};
   HQL_ASSIGN(reply, caller.call_as_owner(request, wait_ms + timeout_ms));
-  HQL_ASSIGN(token, decode_value(reply));
+  HQL_ASSIGN(token, rpc::decode_value(reply));
   if (!base::is_null(token)) {
     caller.keep(kept(token));
     give_value(context, token);
@@ -90,9 +90,9 @@ void fn_lock_check(sqlite3_context* context, int count, sqlite3_value** values) 
       return {};
     }
     const std::uint32_t timeout_ms = defaults_of(db).timeout_ms;
-    const Call request{.op = Op::kLockCheck, .text = key, .number = token, .timeout_ms = timeout_ms};
+    const rpc::Call request{.op = rpc::Op::kLockCheck, .text = key, .number = token, .timeout_ms = timeout_ms};
     HQL_ASSIGN(reply, call(db, request, timeout_ms));
-    HQL_ASSIGN(held, decode_number(reply));
+    HQL_ASSIGN(held, rpc::decode_number(reply));
     sqlite3_result_int64(context, static_cast<std::int64_t>(held));
     return {};
   });

@@ -17,7 +17,7 @@ constexpr std::uint32_t kMemberMs = 30'000;
 
 Status change(sqlite3_context* context, const MemberOrder& order) {
   HQL_TRY(call(sqlite3_context_db_handle(context),
-               {.op = Op::kMember, .timeout_ms = kMemberMs, .request = encode(order)}, kMemberMs));
+               {.op = rpc::Op::kMember, .timeout_ms = kMemberMs, .request = encode(order)}, kMemberMs));
   sqlite3_result_int(context, 1);
   return {};
 }

@@ -20,7 +20,7 @@ void fn_listen(sqlite3_context* context, int count, sqlite3_value** values) noex
   guarded(context, [&]() -> Status {
     HQL_ASSIGN(topic, Arguments("hql_listen", count, values).text(0, "topic"));
     Caller& caller = Caller::of(context);
-    HQL_TRY(caller.call_as_owner({.op = Op::kListen, .text = topic}, kQuickMs));
+    HQL_TRY(caller.call_as_owner({.op = rpc::Op::kListen, .text = topic}, kQuickMs));
     caller.keep(kept(topic));
     sqlite3_result_int(context, 1);
     return {};
@@ -32,7 +32,7 @@ void fn_unlisten(sqlite3_context* context, int count, sqlite3_value** values) no
   guarded(context, [&]() -> Status {
     HQL_ASSIGN(topic, Arguments("hql_unlisten", count, values).text(0, "topic"));
     Caller& caller = Caller::of(context);
-    HQL_TRY(caller.call_as_owner({.op = Op::kUnlisten, .text = topic}, kQuickMs));
+    HQL_TRY(caller.call_as_owner({.op = rpc::Op::kUnlisten, .text = topic}, kQuickMs));
     caller.let_go(kept(topic));
     sqlite3_result_int(context, 1);
     return {};
@@ -47,9 +47,9 @@ void fn_notify(sqlite3_context* context, int count, sqlite3_value** values) noex
     HQL_ASSIGN(payload, arguments.value(1));
     Caller& caller = Caller::of(context);
     const cache::Notify notify{std::move(topic), std::move(payload)};
-    if (joins(caller.db())) {
+    if (exec::joins(caller.db())) {
       HQL_TRY(cache::check(notify));
-      return join(caller.db(), notify);
+      return exec::join(caller.db(), notify);
     }
     HQL_ASSIGN(number, caller.apply(notify));
     give_value(context, number);
@@ -64,7 +64,7 @@ void fn_poll(sqlite3_context* context, int count, sqlite3_value** values) noexce
     HQL_TRY(arguments.expect(0, 1, "hql_poll([ms])"));
     HQL_ASSIGN(wait_ms, arguments.milliseconds(0, "ms", kPollMs));
     Caller& caller = Caller::of(context);
-    HQL_ASSIGN(message, caller.call_as_owner({.op = Op::kPoll, .wait_ms = wait_ms}, wait_ms));
+    HQL_ASSIGN(message, caller.call_as_owner({.op = rpc::Op::kPoll, .wait_ms = wait_ms}, wait_ms));
     if (!message.empty()) {
       give_text(context, std::string(base::text_of(message)));
     } else if (vfs::was_interrupted(caller.db())) {

@@ -30,18 +30,18 @@ constexpr std::uint32_t kQuickMs = 5'000;
 sqlite3* db_of(sqlite3_context* context) { return sqlite3_context_db_handle(context); }
 
 // Sends a request whose reply is a number, and returns that number as the function's result.
-Status give_number(sqlite3_context* context, const Call& request, std::uint32_t timeout_ms) {
+Status give_number(sqlite3_context* context, const rpc::Call& request, std::uint32_t timeout_ms) {
   HQL_ASSIGN(reply, call(db_of(context), request, timeout_ms));
-  HQL_ASSIGN(number, decode_number(reply));
+  HQL_ASSIGN(number, rpc::decode_number(reply));
   sqlite3_result_int64(context, static_cast<std::int64_t>(number));
   return {};
 }
 
-AskNode asker(sqlite3* db) {
-  return [db](const Call& request) { return call(db, request, kQuickMs); };
+rpc::AskNode asker(sqlite3* db) {
+  return [db](const rpc::Call& request) { return call(db, request, kQuickMs); };
 }
 
-base::Result<Json> status_of(sqlite3* db) { return brief_status(asker(db)); }
+base::Result<Json> status_of(sqlite3* db) { return rpc::brief_status(asker(db)); }
 
 // hql_start([toml path or JSON]) -> node id
 void fn_start(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
@@ -78,7 +78,7 @@ void fn_wait_healthy(sqlite3_context* context, int count, sqlite3_value** values
     const Arguments arguments("hql_wait_healthy", count, values);
     HQL_TRY(arguments.expect(0, 1, "hql_wait_healthy([ms])"));
     HQL_ASSIGN(timeout, arguments.milliseconds(0, "ms", kHealthyMs));
-    HQL_TRY(call(db_of(context), {.op = Op::kWaitHealthy, .timeout_ms = timeout}, timeout));
+    HQL_TRY(call(db_of(context), {.op = rpc::Op::kWaitHealthy, .timeout_ms = timeout}, timeout));
     sqlite3_result_int(context, 1);
     return {};
   });
@@ -93,7 +93,7 @@ void fn_status(sqlite3_context* context, int count, sqlite3_value** values) noex
         return base::make_error(Code::kArgument,
                                 "hql_status(): argument 1 (form): \"" + form + "\": expected 'brief', or no argument");
     }
-    HQL_ASSIGN(json, (count == 1 ? brief_status : full_status)(asker(db_of(context))));
+    HQL_ASSIGN(json, (count == 1 ? rpc::brief_status : rpc::full_status)(asker(db_of(context))));
     const auto info = vfs::connection_info(db_of(context));
     if (info.managed) json["managed"] = info.name;
     give_text(context, base::dump_json(json));
@@ -132,7 +132,7 @@ void fn_debug(sqlite3_context* context, int, sqlite3_value**) noexcept {
                  {"managed", info.managed ? Json(info.name) : Json(nullptr)},
                  {"holds_writer", info.holds_writer},
                  {"last_commit_index", info.last_commit.index.value}};
-    const auto status = full_status(asker(db_of(context)));
+    const auto status = rpc::full_status(asker(db_of(context)));
     if (status) json["status"] = *status;
     if (!status) json["status_error"] = base::to_string(status.error());
     give_text(context, base::dump_json(json));
@@ -176,7 +176,7 @@ void fn_transfer_leader(sqlite3_context* context, int count, sqlite3_value** val
       HQL_ASSIGN(id, arguments.integer(0, "id", 1, 65535));
       to = static_cast<std::uint64_t>(id);
     }
-    return give_number(context, {.op = Op::kTransfer, .number = to, .timeout_ms = kHealthyMs}, kHealthyMs);
+    return give_number(context, {.op = rpc::Op::kTransfer, .number = to, .timeout_ms = kHealthyMs}, kHealthyMs);
   });
 }
 
@@ -199,7 +199,7 @@ void fn_wait_index(sqlite3_context* context, int count, sqlite3_value** values) 
     HQL_ASSIGN(index, arguments.integer(0, "index", 0, INT64_MAX));
     HQL_ASSIGN(timeout, arguments.milliseconds(1, "ms", kHealthyMs));
     const auto number = static_cast<std::uint64_t>(index);
-    HQL_TRY(call(db_of(context), {.op = Op::kWaitIndex, .number = number, .timeout_ms = timeout}, timeout));
+    HQL_TRY(call(db_of(context), {.op = rpc::Op::kWaitIndex, .number = number, .timeout_ms = timeout}, timeout));
     sqlite3_result_int64(context, index);
     return {};
   });
@@ -217,7 +217,7 @@ void fn_barrier(sqlite3_context* context, int count, sqlite3_value** values) noe
                                                      "\" is not supported; use 'linearizable'");
     }
     const auto timeout = defaults_of(db_of(context)).timeout_ms;
-    return give_number(context, {.op = Op::kBarrier, .timeout_ms = timeout}, timeout);
+    return give_number(context, {.op = rpc::Op::kBarrier, .timeout_ms = timeout}, timeout);
   });
 }
 
@@ -240,7 +240,7 @@ void fn_consistency(sqlite3_context* context, int count, sqlite3_value** values)
 
 // hql_snapshot() -> index: SQLite's own files of this node are durable up to here
 void fn_snapshot(sqlite3_context* context, int, sqlite3_value**) noexcept {
-  guarded(context, [&] { return give_number(context, {Op::kSnapshot}, kHealthyMs); });
+  guarded(context, [&] { return give_number(context, {rpc::Op::kSnapshot}, kHealthyMs); });
 }
 
 // hql_compact([keep]) -> purged index
@@ -253,7 +253,7 @@ void fn_compact(sqlite3_context* context, int count, sqlite3_value** values) noe
       HQL_ASSIGN(given, arguments.integer(0, "keep", 0, INT64_MAX));
       keep = given;
     }
-    return give_number(context, {.op = Op::kCompact, .number = static_cast<std::uint64_t>(keep)}, kHealthyMs);
+    return give_number(context, {.op = rpc::Op::kCompact, .number = static_cast<std::uint64_t>(keep)}, kHealthyMs);
   });
 }
 
@@ -297,12 +297,12 @@ void fn_remote(sqlite3_context* context, int count, sqlite3_value** values) noex
       exec::ExecutorParams params;
       params.gate = attached_gate();
       params.node = id;
-      params.fence = fence;
+      params.fence = exec::fence;
       params.find_answer = [data_dir = address.substr(5)](const std::string& key) {
-        return find_answer(data_dir, key);
+        return server::find_answer(data_dir, key);
       };
       params.keep_answer = [](sqlite3* db, const std::string& key, base::Bytes answer) {
-        return keep_answer(db, key, std::move(answer));
+        return server::keep_answer(db, key, std::move(answer));
       };
       exec::run_jailed(std::move(params));
     }

@@ -74,11 +74,11 @@ class QueryRows final : public TableRows {
     const CallDefaults defaults = defaults_of(call_.db);
     exec::Request request{.kind = exec::RequestKind::kReturning, .statements = {}};
     request.statements.push_back(std::move(source_));
-    const Call query{.op = Op::kQuery,
-                     .text = defaults.database,
-                     .timeout_ms = defaults.timeout_ms,
-                     .request = exec::encode(request),
-                     .key = call_.text(kLevel)};
+    const rpc::Call query{.op = rpc::Op::kQuery,
+                          .text = defaults.database,
+                          .timeout_ms = defaults.timeout_ms,
+                          .request = exec::encode(request),
+                          .key = call_.text(kLevel)};
     HQL_ASSIGN(rows, call(call_.db, query, defaults.timeout_ms));
     fetched_ = base::text_of(rows);
     return {};

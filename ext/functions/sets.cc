@@ -24,7 +24,7 @@ struct Set {
   const char* name;
   const char* schema;                // the visible columns are the JSON keys; after them come the arguments, HIDDEN
   std::vector<const char*> columns;  // JSON keys in schema order, without the hidden ones
-  Op op;
+  rpc::Op op;
   // The key of the array in the answer. nullptr: the answer itself
   // is the array, or it is one object, which makes one row.
   const char* array = nullptr;
@@ -49,14 +49,14 @@ const std::vector<Set>& all_sets() {
        "CREATE TABLE x(id INTEGER, incarnation TEXT, role TEXT, raft_addr TEXT, api_addr TEXT, reachable INTEGER, "
        "match_index INTEGER)",
        {"id", "incarnation", "role", "raft_addr", "api_addr", "reachable", "match_index"},
-       Op::kStatus,
+       rpc::Op::kStatus,
        "members"},
       {"hql_databases",
        "CREATE TABLE x(id INTEGER, name TEXT, path TEXT, applied_index INTEGER, base_index INTEGER, digest TEXT, "
        "page_count INTEGER, state TEXT, writer TEXT, apply_blocked_by TEXT)",
        {"id", "name", "path", "applied_index", "base_index", "digest", "page_count", "state", "writer",
         "apply_blocked_by"},
-       Op::kDatabases,
+       rpc::Op::kDatabases,
        "rows"},
       {"hql_raft",
        "CREATE TABLE x(role TEXT, term INTEGER, leader_id INTEGER, commit_index INTEGER, durable_index INTEGER, "
@@ -65,40 +65,40 @@ const std::vector<Set>& all_sets() {
        "peers TEXT)",
        {"role", "term", "leader_id", "commit_index", "durable_index", "last_index", "last_term", "floor_index",
         "configuration_index", "joint", "uncommitted_bytes", "peers"},
-       Op::kRaft},
+       rpc::Op::kRaft},
       {"hql_config",
        "CREATE TABLE x(key TEXT, value TEXT, origin TEXT, description TEXT)",
        {"key", "value", "origin", "description"},
-       Op::kConfig},
+       rpc::Op::kConfig},
       {"hql_events",
        "CREATE TABLE x(sequence INTEGER, time_ms INTEGER, kind TEXT, text TEXT, since INTEGER HIDDEN)",
        {"sequence", "time_ms", "kind", "text"},
-       Op::kEvents,
+       rpc::Op::kEvents,
        nullptr,
        1},
       {"hql_caches",
        "CREATE TABLE x(name TEXT, entries INTEGER, bytes INTEGER, hits INTEGER, misses INTEGER)",
        {"name", "entries", "bytes", "hits", "misses"},
-       Op::kCaches},
+       rpc::Op::kCaches},
       {"hql_cache_keys",
        "CREATE TABLE x(key TEXT, expires_in_ms INTEGER, bytes INTEGER, cache TEXT HIDDEN, glob TEXT HIDDEN)",
        {"key", "expires_in_ms", "bytes"},
-       Op::kEntries,
+       rpc::Op::kEntries,
        "rows",
        2,
        kQuickMs,
        nullptr,
        "hql_cache_keys(cache[, glob]) needs the name of a cache; hql_caches lists them"},
-      {"hql_counters", "CREATE TABLE x(name TEXT, value INTEGER)", {"name", "value"}, Op::kEntries, "rows"},
+      {"hql_counters", "CREATE TABLE x(name TEXT, value INTEGER)", {"name", "value"}, rpc::Op::kEntries, "rows"},
       {"hql_locks",
        "CREATE TABLE x(key TEXT, token INTEGER, node INTEGER, expires_in_ms INTEGER, waiting INTEGER)",
        {"key", "token", "node", "expires_in_ms", "waiting"},
-       Op::kLocks},
+       rpc::Op::kLocks},
       {"hql_backups",
        "CREATE TABLE x(id TEXT, target TEXT, time TEXT, \"index\" INTEGER, node INTEGER, databases INTEGER, bytes "
        "INTEGER, key TEXT, only_target TEXT HIDDEN)",
        {"id", "target", "time", "index", "node", "databases", "bytes", "key"},
-       Op::kBackups,
+       rpc::Op::kBackups,
        nullptr,
        1,
        kSlowMs},
@@ -106,19 +106,19 @@ const std::vector<Set>& all_sets() {
        "CREATE TABLE x(target TEXT, cluster TEXT, from_time TEXT, to_time TEXT, from_index INTEGER, to_index INTEGER, "
        "only_target TEXT HIDDEN)",
        {"target", "cluster", "from_time", "to_time", "from_index", "to_index"},
-       Op::kBackupRanges,
+       rpc::Op::kBackupRanges,
        nullptr,
        1,
        kSlowMs},
       {"hql_migrations",
        "CREATE TABLE x(id INTEGER, name TEXT, hash TEXT, applied_at INTEGER)",
        {"id", "name", "hash", "applied_at"},
-       Op::kStatus,
+       rpc::Op::kStatus,
        nullptr,
        0,
        kQuickMs,
        migrations_of},
-      {"hql_topics", "CREATE TABLE x(topic TEXT, last_number INTEGER)", {"topic", "last_number"}, Op::kTopics},
+      {"hql_topics", "CREATE TABLE x(topic TEXT, last_number INTEGER)", {"topic", "last_number"}, rpc::Op::kTopics},
   };
   return *sets;
 }
@@ -154,7 +154,7 @@ class SetRows final : public TableRows {
   }
 
  private:
-  base::Result<std::string> ask(const Call& request) {
+  base::Result<std::string> ask(const rpc::Call& request) {
     if (set_.local != nullptr) {
       HQL_TRY(refuse_remote());
       return set_.local(call_.db);
@@ -165,8 +165,8 @@ class SetRows final : public TableRows {
 
   // Gets the next rows: all, or as many as the node gives at a time.
   base::Status fetch() {
-    Call request{.op = set_.op, .number = next_};
-    if (set_.missing != nullptr || set_.op == Op::kBackups || set_.op == Op::kBackupRanges) {
+    rpc::Call request{.op = set_.op, .number = next_};
+    if (set_.missing != nullptr || set_.op == rpc::Op::kBackups || set_.op == rpc::Op::kBackupRanges) {
       request.text = call_.text(0);
       if (request.text.empty() && set_.missing != nullptr) return base::make_error(base::Code::kArgument, set_.missing);
     } else if (call_.argument(0) != nullptr) {
@@ -174,7 +174,7 @@ class SetRows final : public TableRows {
     }
     const bool has_glob = call_.argument(1) != nullptr;  // hql_cache_keys
     const std::string glob = call_.text(1);
-    const bool sends_glob = has_glob && node_matches_ && glob.size() <= kGlobSizeMax;
+    const bool sends_glob = has_glob && node_matches_ && glob.size() <= server::kGlobSizeMax;
     if (sends_glob) request.text += '\0' + glob;
     HQL_ASSIGN(answer, ask(request));
     HQL_ASSIGN(json, base::read_json(answer, set_.name));

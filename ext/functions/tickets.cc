@@ -43,26 +43,26 @@ void Tickets::leave_to_parent() {
   forks_ = vfs::fork_count();
 }
 
-Result<std::int64_t> Tickets::submit(const Call& write) {
+Result<std::int64_t> Tickets::submit(const rpc::Call& write) {
   if (forks_ != vfs::fork_count()) leave_to_parent();
   if (open_.size() >= kMax)
     return base::make_error(Code::kMisuse, "this connection has " + std::to_string(kMax) +
                                                " tickets that were not collected, which is the limit; nothing was "
                                                "written, call hql_collect() for one of them first");
   HQL_ASSIGN(answer, send(write));
-  open_.emplace(++last_, Open{std::move(answer), now() + answer_time(write.timeout_ms), write.text});
+  open_.emplace(++last_, Open{std::move(answer), now() + server::answer_time(write.timeout_ms), write.text});
   return last_;
 }
 
-Result<std::unique_ptr<Pending>> Tickets::send(const Call& write) {
+Result<std::unique_ptr<server::Pending>> Tickets::send(const rpc::Call& write) {
   HQL_ASSIGN(target, target_of(db_));
-  if (target.owned != nullptr) return ask_later(*target.owned, 0, write);
+  if (target.owned != nullptr) return server::ask_later(*target.owned, 0, write);
   if (line_ == nullptr || !line_->alive() || line_data_dir_ != target.attached) {
     HQL_ASSIGN(line, line_to(target, write.timeout_ms));
     line_ = std::move(line);
     line_data_dir_ = target.attached;
   }
-  return ask_later(line_, write, write.timeout_ms);
+  return server::ask_later(line_, write, write.timeout_ms);
 }
 
 Result<std::optional<Bytes>> Tickets::collect(std::int64_t number, std::optional<std::uint32_t> patience_ms) {
@@ -79,7 +79,7 @@ Result<std::optional<Bytes>> Tickets::collect(std::int64_t number, std::optional
     auto reply = ticket.answer->take(waits_for_itself ? now() : std::min(until, now() + kLookForInterrupt));
     const bool too_late = !reply && now() >= ticket.deadline;
     if (reply || too_late) open_.erase(found);
-    if (too_late) return no_answer(Op::kExecute);
+    if (too_late) return server::no_answer(rpc::Op::kExecute);
     if (reply) {
       HQL_ASSIGN(answer, std::move(*reply));
       return std::optional(std::move(answer));

@@ -28,7 +28,7 @@ class Tickets {
 
   // Sends the write to the node that the connection means. `write`: an operation kExecute with its timeout.
   // Errors: kMisuse: there are kMax already; those of target_of() and ask_later(). Nothing was written then.
-  base::Result<std::int64_t> submit(const Call& write);
+  base::Result<std::int64_t> submit(const rpc::Call& write);
   // The node's answer (server/rpc/call.h); the ticket has ended then, also with the error of its write. Empty: the write is not decided after
   // `patience_ms`. Without a patience: waits until it is.
   // Other errors, which leave the ticket: kArgument: there is no such ticket; kInterrupted; kMisuse: the write waits for the open transaction
@@ -37,11 +37,11 @@ class Tickets {
 
  private:
   struct Open {
-    std::unique_ptr<Pending> answer;
+    std::unique_ptr<server::Pending> answer;
     base::Micros deadline = 0;
     std::string database;
   };
-  base::Result<std::unique_ptr<Pending>> send(const Call& write);
+  base::Result<std::unique_ptr<server::Pending>> send(const rpc::Call& write);
   void leave_to_parent();
 
   sqlite3* const db_;

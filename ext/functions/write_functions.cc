@@ -92,7 +92,7 @@ Request request_of(RequestKind kind, exec::Statement statement) {
 
 // For the database that the call means: the one in its options, else the
 // connection's main database if that is one of the node's, else `filename_db`.
-Result<Call> call_of(sqlite3* db, Request& request, const Options& options) {
+Result<rpc::Call> call_of(sqlite3* db, Request& request, const Options& options) {
   const auto info = vfs::connection_info(db);
   const CallDefaults defaults = defaults_of(db);
   std::string database = !options.database.empty() ? options.database : info.managed ? info.name : opened_plainly(db);
@@ -109,7 +109,7 @@ Result<Call> call_of(sqlite3* db, Request& request, const Options& options) {
   request.fence = options.fence;
   request.once = options.once;
   const std::uint32_t timeout = options.timeout_ms != 0 ? options.timeout_ms : defaults.timeout_ms;
-  return Call{.op = Op::kExecute, .text = database, .timeout_ms = timeout, .request = exec::encode(request)};
+  return rpc::Call{.op = rpc::Op::kExecute, .text = database, .timeout_ms = timeout, .request = exec::encode(request)};
 }
 
 // Such a statement may run twice. One that calls functions of ours may act.
@@ -127,8 +127,9 @@ bool repeatable(sqlite3* db, const Request& request, Options& options) {
   if (!target || target->owned != nullptr || options.fence) return false;
   const std::uint32_t timeout_ms = options.timeout_ms != 0 ? options.timeout_ms : defaults_of(db).timeout_ms;
   if (!options.once.empty() || surely_reads(request)) return true;
-  if (timeout_ms > kCallMs || (target->remote == nullptr && request.kind != RequestKind::kExecute)) return false;
-  options.once = key_of_call(timeout_ms);
+  if (timeout_ms > server::kCallMs || (target->remote == nullptr && request.kind != RequestKind::kExecute))
+    return false;
+  options.once = server::key_of_call(timeout_ms);
   return true;
 }
 
@@ -146,7 +147,7 @@ Result<Answer> send(sqlite3_context* context, Request request, const Options& gi
   if (!reply && reply.error().code == Code::kFull && options.once != given.once) reply = attempt(given, false);
   if (!reply) return reply.error();
   remember_commit(*reply);
-  auto answer = answer_in(*reply, request);
+  auto answer = rpc::answer_in(*reply, request);
   if (answer && answer->rows_changed > 0) caller.misses().clear();
   return answer;
 }
@@ -207,7 +208,7 @@ void fn_collect(sqlite3_context* context, int count, sqlite3_value** values) noe
     HQL_ASSIGN(reply, caller.tickets().collect(ticket, patience));
     if (!reply) return {};
     remember_commit(*reply);
-    HQL_ASSIGN(answer, answer_in(*reply, {.kind = RequestKind::kExecute, .statements = {}}));
+    HQL_ASSIGN(answer, rpc::answer_in(*reply, {.kind = RequestKind::kExecute, .statements = {}}));
     if (answer.rows_changed > 0) caller.misses().clear();
     sqlite3_result_int64(context, answer.rows_changed);
     return {};
@@ -255,7 +256,7 @@ void fn_fence(sqlite3_context* context, int count, sqlite3_value** values) noexc
     const Arguments arguments("hql_fence", count, values);
     HQL_ASSIGN(key, arguments.text(0, "key"));
     HQL_ASSIGN(token, arguments.integer(1, "token", 1, INT64_MAX));
-    HQL_TRY(fence(sqlite3_context_db_handle(context), key, static_cast<std::uint64_t>(token)));
+    HQL_TRY(exec::fence(sqlite3_context_db_handle(context), key, static_cast<std::uint64_t>(token)));
     sqlite3_result_int(context, 1);
     return {};
   });
@@ -267,7 +268,8 @@ void fn_drop_database(sqlite3_context* context, int count, sqlite3_value** value
     const Arguments arguments("hql_drop_database", count, values);
     HQL_ASSIGN(name, arguments.text(0, "name"));
     const auto timeout = defaults_of(sqlite3_context_db_handle(context)).timeout_ms;
-    HQL_TRY(call(sqlite3_context_db_handle(context), {.op = Op::kDrop, .text = name, .timeout_ms = timeout}, timeout));
+    HQL_TRY(
+        call(sqlite3_context_db_handle(context), {.op = rpc::Op::kDrop, .text = name, .timeout_ms = timeout}, timeout));
     sqlite3_result_int(context, 1);
     return {};
   });

@@ -262,7 +262,7 @@ bool Webhook::post_until_taken(const std::string& body) {
 }
 
 Status Webhook::post(const std::string& body) {
-  backup::HttpRequest request;
+  net::HttpRequest request;
   request.method = "POST";
   request.url = settings_.url;
   request.headers = {"Content-Type: application/json", "Expect:"};

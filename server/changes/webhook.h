@@ -105,7 +105,7 @@ class Webhook {
   std::unique_ptr<base::ThreadLane> lane_;
 
   // lane_.
-  backup::HttpClient client_;
+  net::HttpClient client_;
   std::shared_ptr<WebhookQueue> queue_;  // shared with its feed
   base::Index remembered_;
   base::Micros remembered_at_ = 0;

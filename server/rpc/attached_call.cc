@@ -4,7 +4,7 @@
 #include "base/error_bytes.h"
 #include "node/storage/meta.h"
 
-namespace ext {
+namespace rpc {
 namespace {
 
 using base::Reader;
@@ -123,4 +123,4 @@ Result<vfs::AttachedDatabaseInfo> decode_database_info(base::ByteView bytes) {
   return info;
 }
 
-}  // namespace ext
+}  // namespace rpc

@@ -8,7 +8,7 @@
 #include "base/result.h"
 #include "vfs/process/attached.h"
 
-namespace ext {
+namespace rpc {
 
 base::Bytes encode(const vfs::WriteBegun& begun);
 base::Result<vfs::WriteBegun> decode_write_begun(base::ByteView bytes);
@@ -29,4 +29,4 @@ base::Result<base::Origin> decode_origin(base::ByteView bytes);
 base::Bytes encode(const vfs::AttachedDatabaseInfo& info);
 base::Result<vfs::AttachedDatabaseInfo> decode_database_info(base::ByteView bytes);
 
-}  // namespace ext
+}  // namespace rpc

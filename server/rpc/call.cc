@@ -3,7 +3,7 @@
 
 #include <iterator>
 
-namespace ext {
+namespace rpc {
 namespace {
 
 enum Argument : unsigned { kText = 1, kNumber = 2, kTimeout = 4, kRequest = 8, kKey = 16, kWait = 32 };
@@ -203,4 +203,4 @@ base::Result<Found> decode_found(base::ByteView bytes) {
   return found;
 }
 
-}  // namespace ext
+}  // namespace rpc

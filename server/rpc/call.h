@@ -11,7 +11,7 @@
 #include "base/result.h"
 #include "exec/request.h"
 
-namespace ext {
+namespace rpc {
 
 enum class Op : std::uint8_t {
   kStatus = 1,       // -> JSON
@@ -117,4 +117,4 @@ struct Found {
 base::Bytes encode(const Found& found);
 base::Result<Found> decode_found(base::ByteView bytes);
 
-}  // namespace ext
+}  // namespace rpc

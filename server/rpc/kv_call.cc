@@ -6,7 +6,7 @@
 
 #include "kv/siblings.h"
 
-namespace ext {
+namespace rpc {
 
 base::Error malformed_kv() {
   return base::make_error(base::Code::kProtocol,
@@ -82,4 +82,4 @@ base::Result<KvRows> decode_kv_rows(base::ByteView bytes) {
   return rows;
 }
 
-}  // namespace ext
+}  // namespace rpc

@@ -11,7 +11,7 @@
 #include "base/value.h"
 #include "kv/request.h"
 
-namespace ext {
+namespace rpc {
 
 struct KvRequest {
   kv::Options options;
@@ -38,4 +38,4 @@ struct KvRows {
 base::Bytes encode(const KvRows& rows);
 base::Result<KvRows> decode_kv_rows(base::ByteView bytes);  // kProtocol
 
-}  // namespace ext
+}  // namespace rpc

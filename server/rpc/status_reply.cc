@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-namespace ext {
+namespace rpc {
 namespace {
 
 using base::Json;
@@ -36,4 +36,4 @@ base::Result<Json> full_status(const AskNode& ask) {
   return std::move(status);
 }
 
-}  // namespace ext
+}  // namespace rpc

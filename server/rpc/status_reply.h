@@ -11,7 +11,7 @@
 #include "base/text/json.h"
 #include "server/rpc/call.h"
 
-namespace ext {
+namespace rpc {
 
 // Sends one request to the node and waits for the reply.
 using AskNode = std::function<base::Result<base::Bytes>(const Call&)>;
@@ -21,4 +21,4 @@ base::Result<base::Json> brief_status(const AskNode& ask);
 // `databases` has every database that exists during the whole call, in the order of their ids.
 base::Result<base::Json> full_status(const AskNode& ask);
 
-}  // namespace ext
+}  // namespace rpc

@@ -11,7 +11,7 @@
 #include "exec/joining.h"
 #include "server/service/ask.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 constexpr std::string_view kOfCall = " call ";  // behind the number of the database; then come the seconds
@@ -41,8 +41,8 @@ std::optional<base::Bytes> find_answer(node::Node& node, const std::string& key)
 
 std::optional<base::Bytes> find_answer(const std::string& data_dir, const std::string& key) {
   constexpr std::uint32_t kQuickMs = 5'000;
-  const auto reply = ask(data_dir, {.op = Op::kCacheGet, .text = cache::kAnswers, .key = key}, kQuickMs);
-  const auto found = reply ? decode_found(*reply) : base::Result<Found>(reply.error());
+  const auto reply = ask(data_dir, {.op = rpc::Op::kCacheGet, .text = cache::kAnswers, .key = key}, kQuickMs);
+  const auto found = reply ? rpc::decode_found(*reply) : base::Result<rpc::Found>(reply.error());
   if (!found) return base::Bytes();  // not known: no answer of ours is so short, and the request is refused
   const auto* const blob = std::get_if<base::Blob>(&found->value);
   return blob != nullptr ? std::optional(blob->bytes) : std::nullopt;
@@ -63,7 +63,7 @@ base::Status keep_answer(sqlite3* db, const std::string& key, base::Bytes answer
   put.key = key;
   put.value = base::Blob{std::move(answer)};
   put.ttl = time_of(key);
-  return join(db, std::move(put));
+  return exec::join(db, std::move(put));
 }
 
-}  // namespace ext
+}  // namespace server

@@ -10,7 +10,7 @@
 #include "base/sqlite.h"
 #include "node/node.h"
 
-namespace ext {
+namespace server {
 
 inline constexpr base::Micros kAnswerTime = base::Micros{3600} * base::kSecond;
 inline constexpr std::uint64_t kAnswersBytesMax = std::uint64_t{256} << 20;  // of all; more keys are refused
@@ -29,4 +29,4 @@ base::Status keep_answer(node::Node& node, sqlite3* db, const std::string& key, 
 // Whether there is room for it is not looked at.
 base::Status keep_answer(sqlite3* db, const std::string& key, base::Bytes answer);
 
-}  // namespace ext
+}  // namespace server

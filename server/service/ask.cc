@@ -9,7 +9,7 @@
 #include "base/future.h"
 #include "base/os/posix_env.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 using base::Bytes;
@@ -24,11 +24,12 @@ constexpr Micros kMeanwhileEvery = 50 * base::kMillisecond;
 // The answer of one call.
 using Answer = base::Future<Result<Bytes>>;
 
-bool writes(Op op) {
-  return op == Op::kExecute || op == Op::kDrop || op == Op::kApply || op == Op::kLock || op == Op::kKvPut;
+bool writes(rpc::Op op) {
+  return op == rpc::Op::kExecute || op == rpc::Op::kDrop || op == rpc::Op::kApply || op == rpc::Op::kLock ||
+         op == rpc::Op::kKvPut;
 }
 
-base::Error stopped_early(Op op) {
+base::Error stopped_early(rpc::Op op) {
   if (writes(op))
     return base::make_error(Code::kUnknownOutcome, "the node was stopped; whether the write was applied is not known");
   return base::make_error(Code::kStopped, "the node was stopped");
@@ -59,32 +60,32 @@ class Elsewhere final : public Pending {
 
 Micros answer_time(std::uint32_t timeout_ms) { return (Micros{timeout_ms} + kGraceMs) * base::kMillisecond; }
 
-base::Error no_answer(Op op) {
+base::Error no_answer(rpc::Op op) {
   if (writes(op))
     return base::make_error(Code::kUnknownOutcome,
                             "the node did not answer in time; whether the write was applied is not known");
   return base::make_error(Code::kTimeout, "the node did not answer in time");
 }
 
-Result<std::unique_ptr<Pending>> ask_later(OwnedNode& node, std::uint64_t asker, const Call& request) {
+Result<std::unique_ptr<Pending>> ask_later(OwnedNode& node, std::uint64_t asker, const rpc::Call& request) {
   const auto answer = std::make_shared<Answer>();
   // A lane that stops destroys its tasks. Then the caller gets an answer at once and not only at its deadline.
   const auto on_destroyed = [answer, op = request.op](void*) { answer->set(stopped_early(op)); };
   Answered done = [answer, destroyed = std::shared_ptr<void>(nullptr, on_destroyed)](Result<Bytes> reply) {
     answer->set(std::move(reply));
   };
-  if (!node.answer(asker, encode(request), std::move(done)))
+  if (!node.answer(asker, rpc::encode(request), std::move(done)))
     return base::make_error(Code::kNotStarted, "the node was stopped; call hql_start() again");
   return std::unique_ptr<Pending>(std::make_unique<Here>(answer));
 }
 
-Result<std::unique_ptr<Pending>> ask_later(const std::shared_ptr<net::LocalClient>& line, const Call& request,
+Result<std::unique_ptr<Pending>> ask_later(const std::shared_ptr<net::LocalClient>& line, const rpc::Call& request,
                                            std::uint32_t timeout_ms) {
-  HQL_ASSIGN(id, line->send(encode(request), std::int64_t{timeout_ms} + kGraceMs));
+  HQL_ASSIGN(id, line->send(rpc::encode(request), std::int64_t{timeout_ms} + kGraceMs));
   return std::unique_ptr<Pending>(std::make_unique<Elsewhere>(line, id));
 }
 
-Result<Bytes> ask(OwnedNode& node, std::uint64_t asker, const Call& request, std::uint32_t timeout_ms,
+Result<Bytes> ask(OwnedNode& node, std::uint64_t asker, const rpc::Call& request, std::uint32_t timeout_ms,
                   const Meanwhile& meanwhile) {
   HQL_ASSIGN(pending, ask_later(node, asker, request));
   const auto now = [] { return base::posix_env().now(); };
@@ -98,11 +99,12 @@ Result<Bytes> ask(OwnedNode& node, std::uint64_t asker, const Call& request, std
   }
 }
 
-Result<Bytes> ask(net::LocalClient& line, const Call& request, std::uint32_t timeout_ms, const Meanwhile& meanwhile) {
-  return line.call(encode(request), std::int64_t{timeout_ms} + kGraceMs, meanwhile);
+Result<Bytes> ask(net::LocalClient& line, const rpc::Call& request, std::uint32_t timeout_ms,
+                  const Meanwhile& meanwhile) {
+  return line.call(rpc::encode(request), std::int64_t{timeout_ms} + kGraceMs, meanwhile);
 }
 
-Result<Bytes> ask(const std::string& data_dir, const Call& request, std::uint32_t timeout_ms) {
+Result<Bytes> ask(const std::string& data_dir, const rpc::Call& request, std::uint32_t timeout_ms) {
   HQL_ASSIGN(line, line_to(data_dir, timeout_ms));
   return ask(*line, request, timeout_ms);
 }
@@ -111,4 +113,4 @@ Result<std::unique_ptr<net::LocalClient>> line_to(const std::string& data_dir, s
   return net::LocalClient::connect(data_dir + "/sock", std::int64_t{timeout_ms} + kGraceMs);
 }
 
-}  // namespace ext
+}  // namespace server

@@ -11,7 +11,7 @@
 #include "server/owned_node.h"
 #include "server/rpc/call.h"
 
-namespace ext {
+namespace server {
 
 // The answer to a request that was sent before.
 class Pending {
@@ -25,13 +25,13 @@ class Pending {
 };
 // Both return when the request is on its way. `line`: only for such requests; they share it.
 // Errors: as below, and nothing was done.
-base::Result<std::unique_ptr<Pending>> ask_later(OwnedNode& node, std::uint64_t asker, const Call& request);
-base::Result<std::unique_ptr<Pending>> ask_later(const std::shared_ptr<net::LocalClient>& line, const Call& request,
-                                                 std::uint32_t timeout_ms);
+base::Result<std::unique_ptr<Pending>> ask_later(OwnedNode& node, std::uint64_t asker, const rpc::Call& request);
+base::Result<std::unique_ptr<Pending>> ask_later(const std::shared_ptr<net::LocalClient>& line,
+                                                 const rpc::Call& request, std::uint32_t timeout_ms);
 // For how long to wait for an answer: the operation's own timeout and, in case the node's loop hangs, a little longer.
 base::Micros answer_time(std::uint32_t timeout_ms);
 // There is none even then: kUnknownOutcome for a write, else kTimeout.
-base::Error no_answer(Op op);
+base::Error no_answer(rpc::Op op);
 
 // Called some 20 times a second while an answer is awaited. Bytes that it
 // returns go to the node as another request, whose answer nobody gets.
@@ -41,14 +41,14 @@ using Meanwhile = net::LocalClient::Meanwhile;
 // kUnknownOutcome, kTimeout: no answer; kNotStarted, kStopped: the node is gone.
 
 // A node of this process. `asker`: as in serve() of server/service/service.h; 0: nothing that belongs to somebody is asked for.
-base::Result<base::Bytes> ask(OwnedNode& node, std::uint64_t asker, const Call& request, std::uint32_t timeout_ms,
+base::Result<base::Bytes> ask(OwnedNode& node, std::uint64_t asker, const rpc::Call& request, std::uint32_t timeout_ms,
                               const Meanwhile& meanwhile = {});
 // The node of another process. The asker is `line`: its locks and topics end with it.
-base::Result<base::Bytes> ask(net::LocalClient& line, const Call& request, std::uint32_t timeout_ms,
+base::Result<base::Bytes> ask(net::LocalClient& line, const rpc::Call& request, std::uint32_t timeout_ms,
                               const Meanwhile& meanwhile = {});
 // The same with a line of its own. An attached process is a shell or a script, not a server, so that is fast enough.
-base::Result<base::Bytes> ask(const std::string& data_dir, const Call& request, std::uint32_t timeout_ms);
+base::Result<base::Bytes> ask(const std::string& data_dir, const rpc::Call& request, std::uint32_t timeout_ms);
 // The line to the node that owns the data directory.
 base::Result<std::unique_ptr<net::LocalClient>> line_to(const std::string& data_dir, std::uint32_t timeout_ms);
 
-}  // namespace ext
+}  // namespace server

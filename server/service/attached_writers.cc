@@ -11,7 +11,7 @@
 #include "server/mark.h"
 #include "server/rpc/attached_call.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 using base::Bytes;
@@ -89,25 +89,25 @@ class AttachedWriters::Writer final : public vfs::Connection {
   std::optional<base::Error> doomed_ GUARDED_BY(mutex_);
 };
 
-void AttachedWriters::serve(std::uint64_t line, Call call, Answered done) {
+void AttachedWriters::serve(std::uint64_t line, rpc::Call call, Answered done) {
   const auto found = writers_.find(line);
   const WriterPtr writer = found == writers_.end() ? nullptr : found->second;
   const Micros deadline = deadline_in(node_, call.timeout_ms);
   switch (call.op) {
-    case Op::kDatabase: {
+    case rpc::Op::kDatabase: {
       if (vfs::Database* const database = images_.find(call.text))
-        return done(encode(vfs::AttachedDatabaseInfo{database->params().id, database->params().page_size}));
+        return done(rpc::encode(vfs::AttachedDatabaseInfo{database->params().id, database->params().page_size}));
       return done(base::make_error(Code::kNotFound, "no database \"" + call.text + "\"; hql_databases lists them"));
     }
-    case Op::kCreateDatabase: {
+    case rpc::Op::kCreateDatabase: {
       auto create = pages::decode_create(call.request);
       if (!create) return done(create.error());
       return node_.create_database(std::move(*create), deadline, [done](const Result<base::DatabaseId>& id) {
         if (!id) return done(id.error());
-        done(encode_number(id->value));
+        done(rpc::encode_number(id->value));
       });
     }
-    case Op::kCheckpoint: {
+    case rpc::Op::kCheckpoint: {
       vfs::Database* const database = images_.find(call.text);
       if (database == nullptr) return done(base::make_error(Code::kNotFound, "no database \"" + call.text + "\""));
       return maintenance_.post([this, database, done] {
@@ -115,14 +115,14 @@ void AttachedWriters::serve(std::uint64_t line, Call call, Answered done) {
             [this, done](const base::Status& status) { loop_.post([done, status] { plain(done)(status); }); });
       });
     }
-    case Op::kBeginWrite:
+    case rpc::Op::kBeginWrite:
       return when_open(line, std::move(call), done, &AttachedWriters::begin);
-    case Op::kExpectWrite:
+    case rpc::Op::kExpectWrite:
       if (call.text.empty()) return catch_up(base::DatabaseId(call.number), std::move(done));
       return when_open(line, std::move(call), done, &AttachedWriters::expect);
-    case Op::kResumeCommit:
+    case rpc::Op::kResumeCommit:
       return resume(line, call, std::move(done));
-    case Op::kEndWrite:
+    case rpc::Op::kEndWrite:
       leave_queue(line);
       end(line);
       return done(Bytes());
@@ -130,16 +130,16 @@ void AttachedWriters::serve(std::uint64_t line, Call call, Answered done) {
       break;
   }
   if (writer == nullptr || !writer->locked || writer->committing) return done(no_write());
-  if (call.op == Op::kAbortChain) {
+  if (call.op == rpc::Op::kAbortChain) {
     if (const auto chain = pages::decode_tx_abort(call.request)) node_.abort_chain(*chain);
     writer->chain.reset();
     return done(Bytes());
   }
   if (const auto doomed = writer->doomed()) return done(*doomed);
   switch (call.op) {
-    case Op::kRenewLease:
+    case rpc::Op::kRenewLease:
       return renew(writer, call, std::move(done));
-    case Op::kNewWal: {
+    case rpc::Op::kNewWal: {
       const std::uint64_t salts = call.number;
       // Not on the maintenance lane: there a checkpoint may be waiting for WRITER, which this transaction has.
       return apply_.post([this, writer, salts, done] {
@@ -148,15 +148,15 @@ void AttachedWriters::serve(std::uint64_t line, Call call, Answered done) {
         loop_.post([done, recorded] { plain(done)(recorded); });
       });
     }
-    case Op::kNewOrigin:
-      return done(encode(node_.new_origin(writer->database.params().id)));
-    case Op::kPart: {
+    case rpc::Op::kNewOrigin:
+      return done(rpc::encode(node_.new_origin(writer->database.params().id)));
+    case rpc::Op::kPart: {
       auto part = pages::decode_tx_part(call.request);
       if (!part) return done(part.error());
       writer->chain = {part->db, part->origin, part->lease_term, part->lease};
       return node_.submit_part(std::move(*part), deadline, plain(std::move(done)));
     }
-    case Op::kCommit:
+    case rpc::Op::kCommit:
       return commit(writer, call, std::move(done));
     default:
       return done(base::make_error(Code::kProtocol, "an operation that is none of a write transaction"));
@@ -164,7 +164,7 @@ void AttachedWriters::serve(std::uint64_t line, Call call, Answered done) {
 }
 
 // The files of a database are opened on a lane that may wait. Its line may be closed before that is done.
-void AttachedWriters::when_open(std::uint64_t line, Call call, const Answered& done, Begin what) {
+void AttachedWriters::when_open(std::uint64_t line, rpc::Call call, const Answered& done, Begin what) {
   vfs::Database* const database = images_.find(call.text);
   if (database == nullptr || database->is_open()) return (this->*what)(line, call, done);
   waking_.insert(line);
@@ -178,11 +178,11 @@ void AttachedWriters::when_open(std::uint64_t line, Call call, const Answered& d
   });
 }
 
-void AttachedWriters::begin(std::uint64_t line, const Call& call, const Answered& done) {
+void AttachedWriters::begin(std::uint64_t line, const rpc::Call& call, const Answered& done) {
   end(line);  // what is left of a transaction whose end was lost
   // Who wants to write hears at once that it is busy, and then comes with kExpectWrite: that waits, because nothing was read yet. SQLite's busy
   // handler counts what it was going to wait, so that answer may not come earlier.
-  const bool only_reads = call.op == Op::kExpectWrite;
+  const bool only_reads = call.op == rpc::Op::kExpectWrite;
   const Micros busy_at = only_reads ? deadline_in(node_, call.wait_ms) : node_.now();
   const auto later = [this, busy_at, &done](const base::Error& why) {
     loop_.post_at(busy_at, [done, why] { done(why); });
@@ -254,14 +254,14 @@ void AttachedWriters::take_lease(const WriterPtr& writer, Micros busy_at, Micros
 
 // Takes WRITER and gives it back: then the files here have all that was committed before, and the node keeps the lease for a moment
 // (Leases::kRetry). From then on WRITER is reserved for the line (WriterQueue).
-void AttachedWriters::expect(std::uint64_t line, const Call& call, const Answered& done) {
+void AttachedWriters::expect(std::uint64_t line, const rpc::Call& call, const Answered& done) {
   begin(line, call, [this, line, done](const Result<Bytes>& begun) {
     if (const auto found = writers_.find(line); begun && found != writers_.end()) {
       const std::shared_ptr<Place> place = found->second->place;
       place->queue->reserve_for(place.get(), {});
       end(line);  // may give the lease to the next one at once, who then finds the reservation
     }
-    done(encode_number(begun ? 1 : 0));  // who was too late keeps its place: it will come again
+    done(rpc::encode_number(begun ? 1 : 0));  // who was too late keeps its place: it will come again
   });
 }
 
@@ -273,7 +273,7 @@ void AttachedWriters::catch_up(base::DatabaseId db, Answered done) {
       node_.note("disk", page.error().message + "; attached processes ask this one before each transaction");
     }
   }
-  node_.when_current(db, [done = std::move(done)] { done(encode_number(0)); });
+  node_.when_current(db, [done = std::move(done)] { done(rpc::encode_number(0)); });
 }
 
 void AttachedWriters::leave_queue(std::uint64_t line) {
@@ -288,7 +288,7 @@ void AttachedWriters::lock(const WriterPtr& writer, Micros deadline, const Answe
   if (locked) {
     writer->locked = true;
     writer->place->queue->took(writer->place.get(), {});
-    return done(encode(vfs::WriteBegun{writer->grant, writer->database.committed_state()}));
+    return done(rpc::encode(vfs::WriteBegun{writer->grant, writer->database.committed_state()}));
   }
   base::Error why = locked.error();
   if (why.code == Code::kTimeout) {
@@ -301,7 +301,7 @@ void AttachedWriters::lock(const WriterPtr& writer, Micros deadline, const Answe
   done(why);
 }
 
-void AttachedWriters::renew(const WriterPtr& writer, const Call&, Answered done) {
+void AttachedWriters::renew(const WriterPtr& writer, const rpc::Call&, Answered done) {
   if (writer->grant.lease) node_.release_lease(writer->database.params().id, writer->grant.lease, {});
   writer->grant = {};
   node_.acquire_lease(writer->database.params().id,
@@ -311,13 +311,13 @@ void AttachedWriters::renew(const WriterPtr& writer, const Call&, Answered done)
                           if (!grant) return done(grant.error());
                           writer->grant = *grant;
                           if (writer->gone) return release(*writer);
-                          done(encode(vfs::WriteBegun{*grant, writer->database.committed_state()}));
+                          done(rpc::encode(vfs::WriteBegun{*grant, writer->database.committed_state()}));
                         });
                       });
 }
 
-void AttachedWriters::commit(const WriterPtr& writer, const Call& call, Answered done) {
-  auto commit = decode_attached_commit(call.request);
+void AttachedWriters::commit(const WriterPtr& writer, const rpc::Call& call, Answered done) {
+  auto commit = rpc::decode_attached_commit(call.request);
   if (!commit) return done(commit.error());
   vfs::Database& database = writer->database;
   writer->committing = true;
@@ -392,8 +392,8 @@ void AttachedWriters::watch_held(const std::string& data_dir) {
 }
 
 // The line takes over WRITER, and the transaction goes on as if this owner had proposed it.
-void AttachedWriters::resume(std::uint64_t line, const Call& call, Answered done) {
-  auto commit = decode_attached_commit(call.request);
+void AttachedWriters::resume(std::uint64_t line, const rpc::Call& call, Answered done) {
+  auto commit = rpc::decode_attached_commit(call.request);
   if (!commit) return done(commit.error());
   const auto held = held_.extract(call.text);
   if (held.empty())
@@ -468,7 +468,7 @@ void AttachedWriters::decided(const WriterPtr& writer, const vfs::Outcome& outco
   writer->changed.clear();
   const Answered answer = std::exchange(writer->answer, nullptr);
   if (writer->gone) return release(*writer);  // the applier publishes what was committed
-  answer(encode(outcome));
+  answer(rpc::encode(outcome));
 }
 
 void AttachedWriters::end(std::uint64_t line) {
@@ -509,4 +509,4 @@ void AttachedWriters::stop() {
   for (const auto& [line, place] : places_) place->queue->forget(place.get());  // it would tell a turn to what is gone
 }
 
-}  // namespace ext
+}  // namespace server

@@ -15,7 +15,7 @@
 #include "vfs/image/images.h"
 #include "vfs/process/attached.h"
 
-namespace ext {
+namespace server {
 
 class AttachedWriters {
  public:
@@ -26,7 +26,7 @@ class AttachedWriters {
   // former owner (R16). Its frames stay in the -wal until it sends kResumeCommit, gives up or ends. kOwned: a database cannot be held.
   base::Status hold_for_commits_in_doubt(const std::string& data_dir);
   // The operations kDatabase to kExpectWrite, and kResumeCommit, of server/rpc/call.h.
-  void serve(std::uint64_t line, Call call, Answered done);
+  void serve(std::uint64_t line, rpc::Call call, Answered done);
   // The line was closed. Its process has ended, or the connection was closed: nobody writes frames or the wal-index any more, because the system
   // closes the descriptors of a process after its memory. A commit that is under way is waited for.
   void ended(std::uint64_t line);
@@ -41,10 +41,10 @@ class AttachedWriters {
   class Writer;
   using Micros = base::Micros;
   using WriterPtr = std::shared_ptr<Writer>;  // shared by the table and by answers of the node that are under way
-  using Begin = void (AttachedWriters::*)(std::uint64_t line, const Call& call, const Answered& done);
-  void when_open(std::uint64_t line, Call call, const Answered& done, Begin what);
-  void begin(std::uint64_t line, const Call& call, const Answered& done);
-  void expect(std::uint64_t line, const Call& call, const Answered& done);
+  using Begin = void (AttachedWriters::*)(std::uint64_t line, const rpc::Call& call, const Answered& done);
+  void when_open(std::uint64_t line, rpc::Call call, const Answered& done, Begin what);
+  void begin(std::uint64_t line, const rpc::Call& call, const Answered& done);
+  void expect(std::uint64_t line, const rpc::Call& call, const Answered& done);
   void catch_up(base::DatabaseId db, Answered done);
   void take_turn(const WriterPtr& writer, Micros busy_at, Micros deadline, const Answered& done);
   // `again` at that time, or "busy" when it is too late.
@@ -52,18 +52,18 @@ class AttachedWriters {
                        const Answered& done);
   void take_lease(const WriterPtr& writer, Micros busy_at, Micros deadline, const Answered& done);
   void lock(const WriterPtr& writer, base::Micros deadline, const Answered& done);
-  void renew(const WriterPtr& writer, const Call& call, Answered done);
-  void commit(const WriterPtr& writer, const Call& call, Answered done);
+  void renew(const WriterPtr& writer, const rpc::Call& call, Answered done);
+  void commit(const WriterPtr& writer, const rpc::Call& call, Answered done);
   void refuse_damaged(const WriterPtr& writer, pages::PageNo page);
   void watch_held(const std::string& data_dir);
-  void resume(std::uint64_t line, const Call& call, Answered done);
+  void resume(std::uint64_t line, const rpc::Call& call, Answered done);
   void look_for_outcome(const WriterPtr& writer, const std::shared_ptr<Doubt>& doubt);
   void fence_off(const WriterPtr& writer, const std::shared_ptr<Doubt>& doubt);
   void decided(const WriterPtr& writer, const vfs::Outcome& outcome);
   void end(std::uint64_t line);
   void leave_queue(std::uint64_t line);
   void release(Writer& writer);
-  base::Status find_database(const Call& call, const Answered& done);
+  base::Status find_database(const rpc::Call& call, const Answered& done);
 
   node::Node& node_;
   vfs::Images& images_;
@@ -80,4 +80,4 @@ class AttachedWriters {
   bool stopped_ = false;
 };
 
-}  // namespace ext
+}  // namespace server

@@ -10,7 +10,7 @@
 #include "base/os/posix_env.h"
 #include "kv/siblings.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 using base::Code;
@@ -62,7 +62,7 @@ void go_on(const std::shared_ptr<Steps>& all) {
 
 }  // namespace
 
-void kv_put(node::KeyValues& store, const std::string& key, KvRequest request, kv::Finish finish) {
+void kv_put(node::KeyValues& store, const std::string& key, rpc::KvRequest request, kv::Finish finish) {
   if (!request.replaces) return store.put(key, std::move(request.value), request.options, std::move(finish));
   const std::string siblings = kv::siblings_of(key);
   if (siblings.size() + kv::kVersionSize > kv::kKeySizeMax)
@@ -77,12 +77,12 @@ void kv_put(node::KeyValues& store, const std::string& key, KvRequest request, k
   go_on(all);
 }
 
-KvRows rows_of(node::Node& node, const kv::Outcome& outcome) {
+rpc::KvRows rows_of(node::Node& node, const kv::Outcome& outcome) {
   const std::int64_t now = static_cast<std::int64_t>(node.key_values().milliseconds());
-  KvRows rows;
+  rpc::KvRows rows;
   rows.more = outcome.more;
   for (const kv::SharedEntry& entry : outcome.rows) {
-    KvRow& row = rows.rows.emplace_back();
+    rpc::KvRow& row = rows.rows.emplace_back();
     row.key = entry->key;
     row.value = entry->value;
     row.copies = entry->copies;
@@ -92,19 +92,19 @@ KvRows rows_of(node::Node& node, const kv::Outcome& outcome) {
   return rows;
 }
 
-void serve_kv(node::Node& node, Call call, Answered done) {
+void serve_kv(node::Node& node, rpc::Call call, Answered done) {
   node::KeyValues& store = node.key_values();
-  if (call.op == Op::kKvScan) {
+  if (call.op == rpc::Op::kKvScan) {
     return store.scan(std::move(call.text), std::move(call.key), kv::kScanMax,
                       [&node, done = std::move(done)](const base::Result<kv::Outcome>& outcome) {
                         if (!outcome) return done(outcome.error());
-                        done(encode(rows_of(node, *outcome)));
+                        done(rpc::encode(rows_of(node, *outcome)));
                       });
   }
-  auto request = decode_kv_request(call.request);
-  if (request && kv::is_sibling(call.key)) request = malformed_kv();
+  auto request = rpc::decode_kv_request(call.request);
+  if (request && kv::is_sibling(call.key)) request = rpc::malformed_kv();
   if (!request) return done(request.error());
-  if (call.op == Op::kKvPut) {
+  if (call.op == rpc::Op::kKvPut) {
     return kv_put(store, call.key, std::move(*request),
                   [done = std::move(done)](const base::Result<kv::Outcome>& outcome) {
                     if (!outcome) return done(outcome.error());
@@ -113,8 +113,8 @@ void serve_kv(node::Node& node, Call call, Answered done) {
   }
   store.get(std::move(call.key), request->options, [done = std::move(done)](const base::Result<kv::Outcome>& outcome) {
     if (!outcome) return done(outcome.error());
-    done(encode_value(outcome->entry != nullptr ? outcome->entry->value : base::Value()));
+    done(rpc::encode_value(outcome->entry != nullptr ? outcome->entry->value : base::Value()));
   });
 }
 
-}  // namespace ext
+}  // namespace server

@@ -7,13 +7,13 @@
 #include "server/rpc/kv_call.h"
 #include "server/service/service.h"
 
-namespace ext {
+namespace server {
 
 // `finish` as in node/key_values.h. With `replaces` the value becomes a sibling of those that stay, and is what hql_kv_get() gives.
-void kv_put(node::KeyValues& store, const std::string& key, KvRequest request, kv::Finish finish);
+void kv_put(node::KeyValues& store, const std::string& key, rpc::KvRequest request, kv::Finish finish);
 
-KvRows rows_of(node::Node& node, const kv::Outcome& outcome);
+rpc::KvRows rows_of(node::Node& node, const kv::Outcome& outcome);
 // The operations kKvPut, kKvGet and kKvScan, for other processes.
-void serve_kv(node::Node& node, Call call, Answered done);
+void serve_kv(node::Node& node, rpc::Call call, Answered done);
 
-}  // namespace ext
+}  // namespace server

@@ -15,7 +15,7 @@
 #include "server/http/upgrade.h"
 #include "vfs/shim/read_level.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 using base::Bytes;
@@ -33,35 +33,35 @@ constexpr Micros kRequestMax = 60 * base::kSecond;           // for one request 
 constexpr std::uint64_t kOfAnotherHost = std::uint64_t{1} << 62;
 
 // What a process without the node's files cannot use; "": it can. The names are those of docs/FORMATS.md.
-std::string needs_files(Op op) {
+std::string needs_files(rpc::Op op) {
   switch (op) {
-    case Op::kBootstrap:
+    case rpc::Op::kBootstrap:
       return "bootstrap";
-    case Op::kDatabase:
+    case rpc::Op::kDatabase:
       return "database";
-    case Op::kCreateDatabase:
+    case rpc::Op::kCreateDatabase:
       return "create database";
-    case Op::kCheckpoint:
+    case rpc::Op::kCheckpoint:
       return "checkpoint";
-    case Op::kBeginWrite:
+    case rpc::Op::kBeginWrite:
       return "begin write";
-    case Op::kRenewLease:
+    case rpc::Op::kRenewLease:
       return "renew lease";
-    case Op::kNewWal:
+    case rpc::Op::kNewWal:
       return "new WAL";
-    case Op::kCommit:
+    case rpc::Op::kCommit:
       return "commit";
-    case Op::kPart:
+    case rpc::Op::kPart:
       return "part";
-    case Op::kAbortChain:
+    case rpc::Op::kAbortChain:
       return "abort";
-    case Op::kNewOrigin:
+    case rpc::Op::kNewOrigin:
       return "new origin";
-    case Op::kEndWrite:
+    case rpc::Op::kEndWrite:
       return "end write";
-    case Op::kExpectWrite:
+    case rpc::Op::kExpectWrite:
       return "expect write";
-    case Op::kResumeCommit:
+    case rpc::Op::kResumeCommit:
       return "resume commit";
     default:
       return "";
@@ -92,7 +92,7 @@ class Rows final : public exec::ResultSink {
   bool too_large_ = false;
 };
 
-Result<Bytes> read(http::SqlConnections& connections, const Call& call, const exec::Statement& source,
+Result<Bytes> read(http::SqlConnections& connections, const rpc::Call& call, const exec::Statement& source,
                    const std::string& user, const http::Answer& client) {
   HQL_ASSIGN(connection, connections.open(call.text));
   connection->serve(user, exec::Sees::kNode);
@@ -139,7 +139,7 @@ class RemoteCaller final : public http::Upgraded, public std::enable_shared_from
  private:
   using Done = std::function<void(Result<Bytes>)>;
   void take(const Next& next);
-  void query(Call call, const Done& done);
+  void query(rpc::Call call, const Done& done);
   void send(std::uint64_t id, Result<Bytes> result);
 
   const Service service_;
@@ -180,20 +180,20 @@ void RemoteCaller::take(const Next& next) {
     self->send(id, std::move(result));
     --self->pending_;
   };
-  auto call = decode_call(next.bytes);
+  auto call = rpc::decode_call(next.bytes);
   if (!call) return done(call.error());
   if (const std::string name = needs_files(call->op); !name.empty())
     return done(
         base::make_error(Code::kRefused, "the operation \"" + name +
                                              "\" needs the files of the node, so only processes of its own host "
                                              "may ask for it; nothing was done"));
-  if (call->op == Op::kQuery) return query(std::move(*call), done);
-  keeps_ = keeps_ || call->op == Op::kLock || call->op == Op::kListen;
+  if (call->op == rpc::Op::kQuery) return query(std::move(*call), done);
+  keeps_ = keeps_ || call->op == rpc::Op::kLock || call->op == rpc::Op::kListen;
   serve(service_, asker_, next.bytes, done);
 }
 
 // Waits until this node is as fresh as wanted, without a thread; then a reader runs the statement.
-void RemoteCaller::query(Call call, const Done& done) {
+void RemoteCaller::query(rpc::Call call, const Done& done) {
   const auto request = exec::decode_request(call.request);
   if (!request) return done(request.error());
   if (request->statements.size() != 1) return done(base::make_error(Code::kProtocol, "a query has one statement"));
@@ -252,4 +252,4 @@ void add_remote_routes(http::Routes& routes, const Service& service, http::SqlRe
              });
 }
 
-}  // namespace ext
+}  // namespace server

@@ -7,9 +7,9 @@
 #include "server/http/routes.h"
 #include "server/service/service.h"
 
-namespace ext {
+namespace server {
 
 // What `service` refers to and `readers` must outlive every connection of the server.
 void add_remote_routes(http::Routes& routes, const Service& service, http::SqlReaders& readers);
 
-}  // namespace ext
+}  // namespace server

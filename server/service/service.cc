@@ -15,7 +15,7 @@
 #include "server/service/kv_put.h"
 #include "server/service/shared_service.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 using base::Bytes;
@@ -29,7 +29,7 @@ template <class T>
 std::function<void(Result<T>)> numbered(Answered done) {
   return [done = std::move(done)](Result<T> result) {
     if (!result) return done(result.error());
-    done(encode_number(result->value));
+    done(rpc::encode_number(result->value));
   };
 }
 
@@ -50,11 +50,11 @@ std::string config_json(const node::Config& config) {
   return base::dump_json(rows);
 }
 
-void execute(const Service& service, Call call, base::Micros deadline, Answered done) {
+void execute(const Service& service, rpc::Call call, base::Micros deadline, Answered done) {
   exec::submit(service.node, service.scratch, std::move(call.text), std::move(call.request), deadline,
                [done = std::move(done)](Result<node::ExecuteReply> reply) {
                  if (!reply) return done(reply.error());
-                 done(encode(Executed{reply->committed.index, reply->rows_lost, std::move(reply->body)}));
+                 done(rpc::encode(rpc::Executed{reply->committed.index, reply->rows_lost, std::move(reply->body)}));
                });
 }
 
@@ -121,89 +121,89 @@ std::function<void(base::Status)> plain(Answered done) {
 
 void serve(const Service& service, std::uint64_t asker, base::ByteView request, Answered done) {
   node::Node& node = service.node;
-  auto call = decode_call(request);
+  auto call = rpc::decode_call(request);
   if (!call) return done(call.error());
   const base::Micros deadline = deadline_in(node, call->timeout_ms);
   switch (call->op) {
-    case Op::kStatus:
+    case rpc::Op::kStatus:
       return done(text_bytes(status_json(service)));
-    case Op::kDatabases:
+    case rpc::Op::kDatabases:
       return done(text_bytes(databases_json(node, base::DatabaseId(call->number))));
-    case Op::kExecute:
+    case rpc::Op::kExecute:
       return execute(service, std::move(*call), deadline, std::move(done));
-    case Op::kWaitHealthy:
+    case rpc::Op::kWaitHealthy:
       return node.wait_healthy(deadline, plain(std::move(done)));
-    case Op::kTransfer:
+    case rpc::Op::kTransfer:
       return node.transfer_leader(base::NodeId(call->number), deadline, numbered<base::NodeId>(std::move(done)));
-    case Op::kDrop:
+    case rpc::Op::kDrop:
       return node.drop_database(call->text, deadline, plain(std::move(done)));
-    case Op::kBarrier:
+    case rpc::Op::kBarrier:
       return node.barrier(deadline, numbered<base::Index>(std::move(done)));
-    case Op::kWaitIndex:
+    case rpc::Op::kWaitIndex:
       return node.wait_applied(base::Index(call->number), deadline, plain(std::move(done)));
-    case Op::kSnapshot:
+    case rpc::Op::kSnapshot:
       return node.snapshot(numbered<base::Index>(std::move(done)));
-    case Op::kCompact:
+    case rpc::Op::kCompact:
       return compact(service, call->number, std::move(done));
-    case Op::kBootstrap:
+    case rpc::Op::kBootstrap:
       return node.force_bootstrap(force_of(call->number), [done = std::move(done)](const Result<std::string>& plan) {
         if (!plan) return done(plan.error());
         done(text_bytes(*plan));
       });
-    case Op::kMember: {
+    case rpc::Op::kMember: {
       auto order = node::decode_member_order(call->request);
       if (!order) return done(order.error());
       return order_member(node, *order, deadline, plain(std::move(done)));
     }
-    case Op::kRaft:
+    case rpc::Op::kRaft:
       return done(text_bytes(raft_json(node.raft_status())));
-    case Op::kConfig:
+    case rpc::Op::kConfig:
       return done(text_bytes(config_json(node.config())));
-    case Op::kEvents:
+    case rpc::Op::kEvents:
       return done(text_bytes(events_json(node.events(call->number))));
-    case Op::kApply:
-    case Op::kCacheGet:
-    case Op::kCacheTtl:
-    case Op::kCounterGet:
-    case Op::kLock:
-    case Op::kLockCheck:
-    case Op::kListen:
-    case Op::kUnlisten:
-    case Op::kPoll:
-    case Op::kStopWaiting:
-    case Op::kCaches:
-    case Op::kEntries:
-    case Op::kLocks:
-    case Op::kTopics:
+    case rpc::Op::kApply:
+    case rpc::Op::kCacheGet:
+    case rpc::Op::kCacheTtl:
+    case rpc::Op::kCounterGet:
+    case rpc::Op::kLock:
+    case rpc::Op::kLockCheck:
+    case rpc::Op::kListen:
+    case rpc::Op::kUnlisten:
+    case rpc::Op::kPoll:
+    case rpc::Op::kStopWaiting:
+    case rpc::Op::kCaches:
+    case rpc::Op::kEntries:
+    case rpc::Op::kLocks:
+    case rpc::Op::kTopics:
       return serve_shared(node, asker, *call, std::move(done));
-    case Op::kKvPut:
-    case Op::kKvGet:
-    case Op::kKvScan:
+    case rpc::Op::kKvPut:
+    case rpc::Op::kKvGet:
+    case rpc::Op::kKvScan:
       return serve_kv(node, std::move(*call), std::move(done));
-    case Op::kBackup:
-    case Op::kBackups:
-    case Op::kBackupRanges:
-    case Op::kRestore:
-    case Op::kVerifyBackup:
-    case Op::kDeleteBackup:
+    case rpc::Op::kBackup:
+    case rpc::Op::kBackups:
+    case rpc::Op::kBackupRanges:
+    case rpc::Op::kRestore:
+    case rpc::Op::kVerifyBackup:
+    case rpc::Op::kDeleteBackup:
       return service.backups.serve(std::move(*call), done);
-    case Op::kDatabase:
-    case Op::kCreateDatabase:
-    case Op::kCheckpoint:
-    case Op::kBeginWrite:
-    case Op::kRenewLease:
-    case Op::kNewWal:
-    case Op::kCommit:
-    case Op::kPart:
-    case Op::kAbortChain:
-    case Op::kNewOrigin:
-    case Op::kEndWrite:
-    case Op::kExpectWrite:
-    case Op::kResumeCommit:
+    case rpc::Op::kDatabase:
+    case rpc::Op::kCreateDatabase:
+    case rpc::Op::kCheckpoint:
+    case rpc::Op::kBeginWrite:
+    case rpc::Op::kRenewLease:
+    case rpc::Op::kNewWal:
+    case rpc::Op::kCommit:
+    case rpc::Op::kPart:
+    case rpc::Op::kAbortChain:
+    case rpc::Op::kNewOrigin:
+    case rpc::Op::kEndWrite:
+    case rpc::Op::kExpectWrite:
+    case rpc::Op::kResumeCommit:
       return service.writers.serve(asker, std::move(*call), std::move(done));
-    case Op::kQuery:
+    case rpc::Op::kQuery:
       return done(base::make_error(base::Code::kRefused, "a process of this host reads the files of the node itself"));
   }
 }
 
-}  // namespace ext
+}  // namespace server

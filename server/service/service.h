@@ -23,7 +23,7 @@ namespace http {
 class SqlWatch;
 }
 
-namespace ext {
+namespace server {
 
 class AttachedWriters;
 class Backups;
@@ -62,4 +62,4 @@ std::string databases_json(node::Node& node, base::DatabaseId after);
 std::string status_json(const Service& service);
 std::string raft_json(const raft::Status& status);
 
-}  // namespace ext
+}  // namespace server

@@ -11,7 +11,7 @@
 #include "base/text/json_writer.h"
 #include "cache/answers.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 using base::Bytes;
@@ -42,7 +42,7 @@ bool of_node(const cache::Command& command) {
          std::holds_alternative<cache::Limits>(command);
 }
 
-void apply(node::Node& node, const Call& call, Answered done) {
+void apply(node::Node& node, const rpc::Call& call, Answered done) {
   auto command = cache::decode_command(call.request);
   if (!command) return done(command.error());
   if (of_node(*command))
@@ -54,12 +54,12 @@ void apply(node::Node& node, const Call& call, Answered done) {
     if (!applied->answer) return done(applied->answer.error());
     node.follow(*kept, deadline, [done, answer = *applied->answer](const base::Status& followed) {
       if (!followed) return done(followed.error());
-      done(encode_value(answer));
+      done(rpc::encode_value(answer));
     });
   });
 }
 
-void lock(node::Node& node, std::uint64_t asker, const Call& call, Answered done) {
+void lock(node::Node& node, std::uint64_t asker, const rpc::Call& call, Answered done) {
   node::LockWish wish;
   wish.key = call.text;
   wish.connection = asker;
@@ -69,16 +69,16 @@ void lock(node::Node& node, std::uint64_t asker, const Call& call, Answered done
   wish.deadline = deadline_in(node, call.timeout_ms);
   node.lock(std::move(wish), [done = std::move(done)](const Result<std::optional<std::uint64_t>>& token) {
     if (!token) return done(token.error());
-    done(encode_value(*token ? Value(static_cast<std::int64_t>(**token)) : Value()));
+    done(rpc::encode_value(*token ? Value(static_cast<std::int64_t>(**token)) : Value()));
   });
 }
 
 // A quorum confirms that this node knows everything, and then its own state has the answer.
-void check_lock(node::Node& node, const Call& call, Answered done) {
+void check_lock(node::Node& node, const rpc::Call& call, Answered done) {
   node.barrier(deadline_in(node, call.timeout_ms),
                [&node, key = call.text, token = call.number, done = std::move(done)](const Result<base::Index>& index) {
                  if (!index) return done(index.error());
-                 done(encode_number(node.shared()->holds(key, token) ? 1 : 0));
+                 done(rpc::encode_number(node.shared()->holds(key, token) ? 1 : 0));
                });
 }
 
@@ -98,7 +98,7 @@ std::string json_of(const node::Delivery& delivery) {
   return json.take();
 }
 
-void poll(node::Node& node, std::uint64_t asker, const Call& call, Answered done) {
+void poll(node::Node& node, std::uint64_t asker, const rpc::Call& call, Answered done) {
   node.poll(asker, deadline_in(node, call.wait_ms),
             [done = std::move(done)](const Result<std::optional<node::Delivery>>& delivery) {
               if (!delivery) return done(delivery.error());
@@ -161,7 +161,7 @@ void list(node::Node& node, std::optional<std::string> name, std::function<Bytes
 }
 
 // The text of the call is the cache. A zero byte and a pattern may follow.
-void list_entries(node::Node& node, const Call& call, Answered done) {
+void list_entries(node::Node& node, const rpc::Call& call, Answered done) {
   const std::size_t end = call.text.find('\0');
   const std::string name = call.text.substr(0, end);
   const auto glob = end == std::string::npos ? std::nullopt : std::optional(call.text.substr(end + 1));
@@ -206,61 +206,63 @@ void read_one(node::Node& node, const std::string& name, const std::string& key,
                   });
 }
 
-void time_left(node::Node& node, const Call& call, Answered done) {
+void time_left(node::Node& node, const rpc::Call& call, Answered done) {
   const auto make = [&node](const cache::SharedEntry& entry) {
     const Json left = left_ms(node, entry != nullptr ? entry->expires : 0);
-    return encode_value(left.is_null() ? Value() : Value(left.get<std::int64_t>()));
+    return rpc::encode_value(left.is_null() ? Value() : Value(left.get<std::int64_t>()));
   };
   read_one(node, call.text, call.key, make, std::move(done));
 }
 
-void find(node::Node& node, const Call& call, Answered done) {
+void find(node::Node& node, const rpc::Call& call, Answered done) {
   const base::Index seen = node.applied();  // before the look: what is read after it is as new
   const auto make = [&node, seen, name = call.text](const cache::SharedEntry& entry) {
     node.shared()->caches().count_read(name, entry);
-    return encode(Found{entry != nullptr ? entry->value : Value(), seen});
+    return encode(rpc::Found{entry != nullptr ? entry->value : Value(), seen});
   };
   read_one(node, call.text, call.key, make, std::move(done));
 }
 
-Bytes counter_value(const cache::SharedEntry& entry) { return encode_value(entry != nullptr ? entry->value : Value()); }
+Bytes counter_value(const cache::SharedEntry& entry) {
+  return rpc::encode_value(entry != nullptr ? entry->value : Value());
+}
 
 }  // namespace
 
-void serve_shared(node::Node& node, std::uint64_t asker, const Call& call, Answered done) {
+void serve_shared(node::Node& node, std::uint64_t asker, const rpc::Call& call, Answered done) {
   switch (call.op) {
-    case Op::kApply:
+    case rpc::Op::kApply:
       return apply(node, call, std::move(done));
-    case Op::kCacheGet:
+    case rpc::Op::kCacheGet:
       return find(node, call, std::move(done));
-    case Op::kCacheTtl:
+    case rpc::Op::kCacheTtl:
       return time_left(node, call, std::move(done));
-    case Op::kCounterGet:
+    case rpc::Op::kCounterGet:
       return read_one(node, "", call.text, counter_value, std::move(done));
-    case Op::kLock:
+    case rpc::Op::kLock:
       return lock(node, asker, call, std::move(done));
-    case Op::kLockCheck:
+    case rpc::Op::kLockCheck:
       return check_lock(node, call, std::move(done));
-    case Op::kListen:
+    case rpc::Op::kListen:
       return node.listen(asker, call.text, plain(std::move(done)));
-    case Op::kUnlisten:
+    case rpc::Op::kUnlisten:
       return node.unlisten(asker, call.text, plain(std::move(done)));
-    case Op::kPoll:
+    case rpc::Op::kPoll:
       return poll(node, asker, call, std::move(done));
-    case Op::kStopWaiting:
+    case rpc::Op::kStopWaiting:
       node.stop_waiting(asker);
       return done(Bytes());
-    case Op::kCaches:
+    case rpc::Op::kCaches:
       return list(node, std::nullopt, caches, std::move(done));
-    case Op::kEntries:
+    case rpc::Op::kEntries:
       return list_entries(node, call, std::move(done));
-    case Op::kLocks:
+    case rpc::Op::kLocks:
       return done(locks(node));
-    case Op::kTopics:
+    case rpc::Op::kTopics:
       return list(node, std::nullopt, topics, std::move(done));
     default:
       CHECK(false);
   }
 }
 
-}  // namespace ext
+}  // namespace server

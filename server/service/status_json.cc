@@ -9,7 +9,7 @@
 #include "server/service/backup/backups.h"
 #include "server/service/service.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 using base::Json;
@@ -169,4 +169,4 @@ std::string raft_json(const raft::Status& status) {
   return base::dump_json(json);
 }
 
-}  // namespace ext
+}  // namespace server

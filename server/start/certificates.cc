@@ -9,7 +9,7 @@
 #include "base/os/posix_env.h"
 #include "net/address.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 constexpr std::size_t kFileMax = std::size_t{1} << 20;
@@ -131,4 +131,4 @@ void Certificates::look(Kind& kind) {
   tell_(trouble);
 }
 
-}  // namespace ext
+}  // namespace server

@@ -14,7 +14,7 @@
 #include "net/tls/tls_context.h"
 #include "node/config/config.h"
 
-namespace ext {
+namespace server {
 
 class Certificates {
  public:
@@ -67,4 +67,4 @@ class Certificates {
   std::function<void(const std::string&)> tell_;
 };
 
-}  // namespace ext
+}  // namespace server

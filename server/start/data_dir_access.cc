@@ -15,7 +15,7 @@
 #include <system_error>
 #include <vector>
 
-namespace ext {
+namespace server {
 namespace {
 
 using base::Code;
@@ -137,4 +137,4 @@ Status set_access(const std::string& data_dir, Readers readers) {
   return {};
 }
 
-}  // namespace ext
+}  // namespace server

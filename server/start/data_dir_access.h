@@ -10,7 +10,7 @@
 
 #include "base/result.h"
 
-namespace ext {
+namespace server {
 
 // The group that `data_group` names, by name or number. None when it is empty. kConfig: there is no such group.
 base::Result<std::optional<gid_t>> readers_of(const std::string& data_group);
@@ -26,4 +26,4 @@ base::Status check_owner(const std::string& data_dir);
 // A directory that also has other files keeps its own mode. kPermission names the file and what to do.
 base::Status set_access(const std::string& data_dir, std::optional<gid_t> readers);
 
-}  // namespace ext
+}  // namespace server

@@ -14,7 +14,7 @@
 #include "net/descriptors.h"
 #include "server/start/data_dir_access.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 base::Error io_error(const std::string& what) {
@@ -85,4 +85,4 @@ DataDirLock::~DataDirLock() {
   ::close(fd_);
 }
 
-}  // namespace ext
+}  // namespace server

@@ -10,7 +10,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 
-namespace ext {
+namespace server {
 
 class DataDirLock {
  public:
@@ -29,4 +29,4 @@ class DataDirLock {
   std::string path_;
 };
 
-}  // namespace ext
+}  // namespace server

@@ -10,7 +10,7 @@
 
 #include "base/file_names.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 using Path = std::filesystem::path;
@@ -104,4 +104,4 @@ base::Result<DataDirPlace> place_data_dir(const std::string& file, const std::st
                                   "; write that path, so that a start from elsewhere finds the same data"};
 }
 
-}  // namespace ext
+}  // namespace server

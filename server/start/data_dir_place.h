@@ -6,7 +6,7 @@
 
 #include "base/result.h"
 
-namespace ext {
+namespace server {
 
 struct DataDirPlace {
   std::string path;
@@ -17,4 +17,4 @@ struct DataDirPlace {
 // kConfig, naming both directories: two of them hold a node, or the only node is not where the file says it is.
 base::Result<DataDirPlace> place_data_dir(const std::string& file, const std::string& text, const std::string& written);
 
-}  // namespace ext
+}  // namespace server

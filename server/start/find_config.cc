@@ -14,7 +14,7 @@
 #include "server/start/data_dir_place.h"
 #include "server/start/secrets.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 constexpr std::size_t kConfigSizeMax = 1 << 20;
@@ -149,4 +149,4 @@ void warn_of_readable_secrets(const node::Config& config) {
                  config.source);
 }
 
-}  // namespace ext
+}  // namespace server

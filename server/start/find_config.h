@@ -10,7 +10,7 @@
 #include "base/result.h"
 #include "node/config/config.h"
 
-namespace ext {
+namespace server {
 
 // `given` is the path of a TOML file, or JSON text (which begins with "{"). Without it:
 // the file that HQL_CONFIG names, else ./hiqlite.toml if it exists, else the defaults.
@@ -29,4 +29,4 @@ base::Result<node::Config> find_config(const std::optional<std::string>& given, 
 // configuration file contains a secret and every user can read the file.
 void warn_of_readable_secrets(const node::Config& config);
 
-}  // namespace ext
+}  // namespace server

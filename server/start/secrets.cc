@@ -9,7 +9,7 @@
 
 #include "base/os/posix_env.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 constexpr std::size_t kSizeMax = std::size_t{64} << 10;
@@ -65,4 +65,4 @@ base::Result<std::optional<node::FoundSecret>> find_secret(const node::Config& c
   return std::optional(node::FoundSecret{text, path});
 }
 
-}  // namespace ext
+}  // namespace server

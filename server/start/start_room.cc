@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <system_error>
 
-namespace ext {
+namespace server {
 namespace {
 
 // Enough for a -shm of 32 KiB, for node.json, and for what the file system needs to name them.
@@ -32,4 +32,4 @@ void keep_start_room(const std::string& data_dir) {
 
 void use_start_room(const std::string& data_dir) { ::unlink(reserve_of(data_dir).c_str()); }
 
-}  // namespace ext
+}  // namespace server

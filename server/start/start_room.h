@@ -6,7 +6,7 @@
 
 #include <string>
 
-namespace ext {
+namespace server {
 
 // Call it after the databases are closed. Writes <data_dir>/reserve, with
 // some space for each database. If there is no space, it keeps none.
@@ -14,4 +14,4 @@ void keep_start_room(const std::string& data_dir);
 // Call it before the databases are opened.
 void use_start_room(const std::string& data_dir);
 
-}  // namespace ext
+}  // namespace server

@@ -16,13 +16,13 @@ using testing_base::reencoded;
 base::Bytes bytes_of(std::string_view text) { return base::copy_of(base::view_of(text)); }
 
 // Every argument is set: what an operation does not have must not travel.
-Call sample(Op op) { return {op, "app.db", 0x0102030405060708, 10'000, bytes_of("request"), "key", 2'000}; }
+rpc::Call sample(rpc::Op op) { return {op, "app.db", 0x0102030405060708, 10'000, bytes_of("request"), "key", 2'000}; }
 
-void expect_golden_calls(const std::string& name, Op first, Op last) {
+void expect_golden_calls(const std::string& name, rpc::Op first, rpc::Op last) {
   base::Bytes all;
   std::vector<std::size_t> sizes;
   for (auto op = static_cast<unsigned>(first); op <= static_cast<unsigned>(last); ++op) {
-    const base::Bytes bytes = encode(sample(static_cast<Op>(op)));
+    const base::Bytes bytes = rpc::encode(sample(static_cast<rpc::Op>(op)));
     all.insert(all.end(), bytes.begin(), bytes.end());
     sizes.push_back(bytes.size());
   }
@@ -31,23 +31,27 @@ void expect_golden_calls(const std::string& name, Op first, Op last) {
   base::ByteView rest = golden;
   for (const std::size_t size : sizes) {
     SCOPED_TRACE("operation " + std::to_string(std::to_integer<int>(rest[0])));
-    expect_damage(rest.first(size), Damage::kNoticed, reencoded(decode_call));
+    expect_damage(rest.first(size), Damage::kNoticed, reencoded(rpc::decode_call));
     base::Bytes longer = base::copy_of(rest.first(size));
     longer.push_back(std::byte{0});
-    EXPECT_FALSE(decode_call(longer));
+    EXPECT_FALSE(rpc::decode_call(longer));
     rest = rest.subspan(size);
   }
 }
 
-TEST(Golden, Calls_AreVersion1) { expect_golden_calls("calls_v1", Op::kStatus, Op::kKvScan); }
+TEST(Golden, Calls_AreVersion1) { expect_golden_calls("calls_v1", rpc::Op::kStatus, rpc::Op::kKvScan); }
 
-TEST(Golden, ResumeCommit_IsVersion1) { expect_golden_calls("resume_commit_v1", Op::kResumeCommit, Op::kResumeCommit); }
+TEST(Golden, ResumeCommit_IsVersion1) {
+  expect_golden_calls("resume_commit_v1", rpc::Op::kResumeCommit, rpc::Op::kResumeCommit);
+}
 
-TEST(Golden, BackupRanges_IsVersion1) { expect_golden_calls("backup_ranges_v1", Op::kBackupRanges, Op::kBackupRanges); }
+TEST(Golden, BackupRanges_IsVersion1) {
+  expect_golden_calls("backup_ranges_v1", rpc::Op::kBackupRanges, rpc::Op::kBackupRanges);
+}
 
 TEST(Call, UnknownOperation_IsRefusedByItsNumber) {
-  for (const unsigned op : {0u, static_cast<unsigned>(kLastOp) + 1, 255u}) {
-    const auto call = decode_call(base::Bytes{static_cast<std::byte>(op)});
+  for (const unsigned op : {0u, static_cast<unsigned>(rpc::kLastOp) + 1, 255u}) {
+    const auto call = rpc::decode_call(base::Bytes{static_cast<std::byte>(op)});
     ASSERT_FALSE(call) << op;
     EXPECT_EQ(call.error().code, base::Code::kProtocol);
     EXPECT_NE(call.error().message.find("operation " + std::to_string(op)), std::string::npos) << call.error().message;
@@ -55,43 +59,44 @@ TEST(Call, UnknownOperation_IsRefusedByItsNumber) {
 }
 
 TEST(Golden, Executed_IsVersion1) {
-  const base::Bytes bytes = check_golden("executed_v1", encode(Executed{base::Index{12}, true, bytes_of("answer")}));
-  expect_damage(bytes, Damage::kNoticed, reencoded(decode_executed));
+  const base::Bytes bytes =
+      check_golden("executed_v1", rpc::encode(rpc::Executed{base::Index{12}, true, bytes_of("answer")}));
+  expect_damage(bytes, Damage::kNoticed, reencoded(rpc::decode_executed));
 }
 
 TEST(Golden, Number_IsVersion1) {
-  const base::Bytes bytes = check_golden("number_v1", encode_number(0x0102030405060708));
+  const base::Bytes bytes = check_golden("number_v1", rpc::encode_number(0x0102030405060708));
   expect_damage(bytes, Damage::kNoticed, [](base::ByteView damaged) -> std::optional<base::Bytes> {
-    const auto number = decode_number(damaged);
+    const auto number = rpc::decode_number(damaged);
     if (!number) return std::nullopt;
     return encode_number(*number);
   });
 }
 
 TEST(Golden, Found_IsVersion1) {
-  const base::Bytes bytes = check_golden("found_v1", encode(Found{std::string("text"), base::Index{12}}));
-  expect_damage(bytes, Damage::kNoticed, reencoded(decode_found));
+  const base::Bytes bytes = check_golden("found_v1", rpc::encode(rpc::Found{std::string("text"), base::Index{12}}));
+  expect_damage(bytes, Damage::kNoticed, reencoded(rpc::decode_found));
 }
 
 TEST(Golden, Value_IsVersion1) {
-  const base::Bytes bytes = check_golden("value_v1", encode_value(base::Blob{bytes_of("value")}));
+  const base::Bytes bytes = check_golden("value_v1", rpc::encode_value(base::Blob{bytes_of("value")}));
   expect_damage(bytes, Damage::kNoticed, [](base::ByteView damaged) -> std::optional<base::Bytes> {
-    const auto value = decode_value(damaged);
+    const auto value = rpc::decode_value(damaged);
     if (!value) return std::nullopt;
-    return encode_value(*value);
+    return rpc::encode_value(*value);
   });
 }
 
 TEST(Executed, RowsLost_AreAnErrorOnlyWhereRowsWereAskedFor) {
   const exec::Request counting{exec::RequestKind::kExecute, 0, 0, {{"DELETE FROM t", {}}}};
   const exec::Request returning{exec::RequestKind::kReturning, 0, 0, {{"DELETE FROM t RETURNING id", {}}}};
-  const base::Bytes lost = encode(Executed{base::Index{12}, true, exec::encode(exec::Answer{3, 0, ""})});
-  ASSERT_TRUE(answer_in(lost, counting));
-  EXPECT_EQ(answer_in(lost, counting)->rows_changed, 3);
-  ASSERT_FALSE(answer_in(lost, returning));
-  EXPECT_EQ(answer_in(lost, returning).error().code, base::Code::kCommitted);
-  const base::Bytes kept = encode(Executed{base::Index{12}, false, exec::encode(exec::Answer{1, 0, "[]"})});
-  EXPECT_TRUE(answer_in(kept, returning));
+  const base::Bytes lost = rpc::encode(rpc::Executed{base::Index{12}, true, exec::encode(exec::Answer{3, 0, ""})});
+  ASSERT_TRUE(rpc::answer_in(lost, counting));
+  EXPECT_EQ(rpc::answer_in(lost, counting)->rows_changed, 3);
+  ASSERT_FALSE(rpc::answer_in(lost, returning));
+  EXPECT_EQ(rpc::answer_in(lost, returning).error().code, base::Code::kCommitted);
+  const base::Bytes kept = rpc::encode(rpc::Executed{base::Index{12}, false, exec::encode(exec::Answer{1, 0, "[]"})});
+  EXPECT_TRUE(rpc::answer_in(kept, returning));
 }
 
 }  // namespace

@@ -156,8 +156,8 @@ TEST_F(Joining, HiddenTable_IsClosedToSql) {
 TEST_F(Joining, TooMuch_IsRefusedAndTheTransactionLives) {
   ASSERT_EQ(db.exec("BEGIN; INSERT INTO t VALUES (1, 'a'); SELECT test_notify('a')"), SQLITE_OK);
   const cache::Notify large{"big", std::string(cache::kValueSizeMax, 'x')};
-  for (int i = 0; i < 3; ++i) EXPECT_TRUE(join(db.get(), large));
-  const base::Status refused = join(db.get(), large);
+  for (int i = 0; i < 3; ++i) EXPECT_TRUE(exec::join(db.get(), large));
+  const base::Status refused = exec::join(db.get(), large);
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, base::Code::kTooLarge);
   EXPECT_EQ(db.exec("COMMIT"), SQLITE_OK) << db.message();

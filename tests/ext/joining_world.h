@@ -23,11 +23,11 @@ inline void test_notify(sqlite3_context* context, int count, sqlite3_value** val
     sqlite3* const db = sqlite3_context_db_handle(context);
     const Arguments arguments("test_notify", count, values);
     HQL_ASSIGN(topic, arguments.text(0, "topic"));
-    if (!joins(db)) {
+    if (!exec::joins(db)) {
       give_text(context, "now");
       return {};
     }
-    return join(db, cache::Notify{topic, std::int64_t{1}});
+    return exec::join(db, cache::Notify{topic, std::int64_t{1}});
   });
 }
 
@@ -35,7 +35,8 @@ inline void test_notify(sqlite3_context* context, int count, sqlite3_value** val
 inline void test_fence(sqlite3_context* context, int, sqlite3_value** values) noexcept {
   guarded(context, [&]() -> base::Status {
     const auto* const key = reinterpret_cast<const char*>(sqlite3_value_text(values[0]));
-    HQL_TRY(fence(sqlite3_context_db_handle(context), key, static_cast<std::uint64_t>(sqlite3_value_int64(values[1]))));
+    HQL_TRY(exec::fence(sqlite3_context_db_handle(context), key,
+                        static_cast<std::uint64_t>(sqlite3_value_int64(values[1]))));
     sqlite3_result_int(context, 1);
     return {};
   });
@@ -44,7 +45,7 @@ inline void test_fence(sqlite3_context* context, int, sqlite3_value** values) no
 struct Db : shim_test::Db {
   explicit Db(const std::string& name, int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI)
       : shim_test::Db(name, flags) {
-    EXPECT_TRUE(register_joining(get()));
+    EXPECT_TRUE(exec::register_joining(get()));
     for (const SqlFunction& function :
          {SqlFunction{"test_notify", 1, kActs, test_notify}, {"test_fence", 2, kActs, test_fence}})
       EXPECT_EQ(sqlite3_create_function(get(), function.name, function.arguments, function.flags, nullptr,

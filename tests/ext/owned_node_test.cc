@@ -19,9 +19,9 @@ TEST(OwnedNode, WorkThatThrows_StopReturns) {
   node::Config config;
   config.data_dir = dir / "data";
   for (int round = 0; round < 2; ++round) {
-    auto started = OwnedNode::start(config);
+    auto started = server::OwnedNode::start(config);
     ASSERT_TRUE(started) << started.error().message;
-    OwnedNode& owned = **started;
+    server::OwnedNode& owned = **started;
     EXPECT_THROW(owned.use([](node::Node&) { throw std::bad_alloc(); }),  // tidy: allow(throw) what a copy does
                  std::bad_alloc);
     EXPECT_TRUE(owned.use([](node::Node&) {}));
@@ -38,7 +38,7 @@ TEST(OwnedNode, StartWithoutTheFileOfKeys_TheOldOneIsNotReadAgain) {
   int round = 0;
   for (const bool keeps : {true, true, false, true}) {
     config.kv_file = keeps;
-    auto started = OwnedNode::start(config);
+    auto started = server::OwnedNode::start(config);
     ASSERT_TRUE(started) << started.error().message;
     std::promise<std::size_t> found;
     (*started)->use([&](node::Node& node) {

@@ -51,8 +51,8 @@ void add_changes_route(Routes& routes, node::Node& node, changes::Feeds& feeds) 
     if (request.method == "HEAD") return answer->send(200, "text/event-stream", "");
     const auto from = position_of(request);
     if (!from) return send_error(*answer, 400, from.error().message);
-    feeds.listen_from(database, std::make_shared<changes::EventStream>(answer, database,
-                                                                       names_in(request.parameter("tables")), *from));
+    feeds.listen_from(database,
+                      std::make_shared<EventStream>(answer, database, names_in(request.parameter("tables")), *from));
   };
   routes.add("GET", "/changes", handler, Access::kAsks);
 }

@@ -10,30 +10,30 @@
 #include "server/changes/consumer.h"
 #include "server/http/request.h"
 
-namespace changes {
+namespace http {
 
-class EventStream final : public Consumer {
+class EventStream final : public changes::Consumer {
  public:
-  EventStream(std::shared_ptr<http::Answer> answer, std::string database, TableNames tables,
+  EventStream(std::shared_ptr<Answer> answer, std::string database, changes::TableNames tables,
               std::optional<base::Index> from)
       : answer_(std::move(answer)), database_(std::move(database)), tables_(std::move(tables)), from_(from) {}
 
   [[nodiscard]] std::optional<base::Index> from() const override { return from_; }
   void begin(base::Index position) override;
   [[nodiscard]] bool ready() override { return answer_->has_room(); }
-  void take(const Event& event) override;
+  void take(const changes::Event& event) override;
   void idle(base::Index position) override;
   void end(const base::Error& why) override;
-  void refuse(const Gap& gap) override;
+  void refuse(const changes::Gap& gap) override;
   [[nodiscard]] bool gone() override { return answer_->gone(); }
 
  private:
-  const std::shared_ptr<http::Answer> answer_;  // shared with the server
+  const std::shared_ptr<Answer> answer_;  // shared with the server
   const std::string database_;
-  const TableNames tables_;
+  const changes::TableNames tables_;
   const std::optional<base::Index> from_;
   bool begun_ = false;
   bool half_ = false;  // of a commit: its last part must come
 };
 
-}  // namespace changes
+}  // namespace http

@@ -61,14 +61,14 @@ bool began_as_xml(std::string_view body) {
 }
 
 // Waits 75 to 125 % of `pause_ms`, so that clients that failed together do not retry together.
-base::Status pause_before_retry(const HttpRequest& request, int pause_ms, std::uint64_t random) {
+base::Status pause_before_retry(const net::HttpRequest& request, int pause_ms, std::uint64_t random) {
   const auto percent = static_cast<base::Micros>(75 + random % 51);
   const base::Micros end = base::now() + pause_ms * base::kMillisecond * percent / 100;
   while (!request.interrupted()) {
     if (base::now() >= end) return {};
     ::poll(nullptr, 0, kPauseSliceMs);
   }
-  return interruption();
+  return net::interruption();
 }
 
 }  // namespace
@@ -109,7 +109,7 @@ std::string S3Client::name() const {
 }
 
 Result<S3Answer> S3Client::exchange(const S3Call& call) {
-  const HttpRequest request = request_of(call);
+  const net::HttpRequest request = request_of(call);
   const auto body_hash = call.file.file != nullptr ? payload_hash_of_file(request) : payload_hash(call.body);
   if (!body_hash) return error_of(call, body_hash.error().code, body_hash.error().message);
   std::span<const int> pauses_ms = kLongPausesMs;
@@ -130,15 +130,15 @@ Result<S3Answer> S3Client::ask(const S3Call& call) {
 }
 
 void S3Client::ask_briefly(const S3Call& call) {
-  HttpRequest request = request_of(call);
+  net::HttpRequest request = request_of(call);
   request.stopping = nullptr;
   request.seconds_max = 1;
   static_cast<void>(send(call, std::move(request), payload_hash({}), credentials_->last()));
 }
 
 // All but the address and the signature.
-HttpRequest S3Client::request_of(const S3Call& call) const {
-  HttpRequest request;
+net::HttpRequest S3Client::request_of(const S3Call& call) const {
+  net::HttpRequest request;
   request.method = call.method;
   request.body = call.body;
   request.file = call.file;
@@ -154,7 +154,7 @@ HttpRequest S3Client::request_of(const S3Call& call) const {
 }
 
 // Corrects a wrong clock, and replaces expired credentials, once each. Neither counts as a retry.
-Result<S3Answer> S3Client::try_once(const S3Call& call, const HttpRequest& request, const std::string& body_hash) {
+Result<S3Answer> S3Client::try_once(const S3Call& call, const net::HttpRequest& request, const std::string& body_hash) {
   bool corrected = false;
   bool renewed = false;
   while (true) {
@@ -173,7 +173,7 @@ Result<S3Answer> S3Client::try_once(const S3Call& call, const HttpRequest& reque
   }
 }
 
-Result<S3Answer> S3Client::send(const S3Call& call, HttpRequest request, const std::string& body_hash,
+Result<S3Answer> S3Client::send(const S3Call& call, net::HttpRequest request, const std::string& body_hash,
                                 const Credentials& credentials) {
   const std::string host = place_.path_style ? host_ : place_.bucket + "." + host_;
   std::string path = place_.path_style ? "/" + place_.bucket : "";
@@ -188,8 +188,8 @@ Result<S3Answer> S3Client::send(const S3Call& call, HttpRequest request, const s
   request.headers.emplace_back("Content-Type: application/octet-stream");
 
   base::MutexLock lock(mutex_);
-  if (idle_.empty()) idle_.push_back(std::make_unique<HttpClient>());
-  std::unique_ptr<HttpClient> client = std::move(idle_.back());
+  if (idle_.empty()) idle_.push_back(std::make_unique<net::HttpClient>());
+  std::unique_ptr<net::HttpClient> client = std::move(idle_.back());
   idle_.pop_back();
   lock.unlock();
   auto http = client->send(request);

@@ -24,13 +24,13 @@ struct S3Call {
   std::map<std::string, std::string> headers = {};  // names in lower case
   // As in HttpRequest.
   base::ByteView body = {};
-  FileSlice file = {};
-  HttpReceiver* to = nullptr;
+  net::FileSlice file = {};
+  net::HttpReceiver* to = nullptr;
   const std::atomic<bool>* cancelled = nullptr;
 };
 
 struct S3Answer {
-  HttpAnswer http;
+  net::HttpAnswer http;
   Xml xml;  // empty when the body is not XML
 
   // The server may send status 200 before it knows the outcome, and put the error into the body.
@@ -67,9 +67,9 @@ class S3Client {
   using SharedCredentials = std::shared_ptr<CredentialCache>;
   S3Client(base::Env& env, S3Place place, std::string scheme, std::string host, SharedCredentials credentials);
 
-  [[nodiscard]] HttpRequest request_of(const S3Call& call) const;
-  base::Result<S3Answer> try_once(const S3Call& call, const HttpRequest& request, const std::string& body_hash);
-  base::Result<S3Answer> send(const S3Call& call, HttpRequest request, const std::string& body_hash,
+  [[nodiscard]] net::HttpRequest request_of(const S3Call& call) const;
+  base::Result<S3Answer> try_once(const S3Call& call, const net::HttpRequest& request, const std::string& body_hash);
+  base::Result<S3Answer> send(const S3Call& call, net::HttpRequest request, const std::string& body_hash,
                               const Credentials& credentials);
   bool follow_clock(const S3Answer& answer, std::int64_t signed_ahead);
   [[nodiscard]] std::string advice(const S3Answer& answer) const;
@@ -83,7 +83,7 @@ class S3Client {
   const SharedCredentials credentials_;
   std::atomic<std::int64_t> server_ahead_ = 0;  // seconds that are added to the own clock in signatures
   base::Mutex mutex_;
-  std::vector<std::unique_ptr<HttpClient>> idle_ GUARDED_BY(mutex_);
+  std::vector<std::unique_ptr<net::HttpClient>> idle_ GUARDED_BY(mutex_);
 };
 
 }  // namespace backup

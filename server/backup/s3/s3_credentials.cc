@@ -41,7 +41,7 @@ Result<std::string> read_token(const CredentialSource& source) {
   return std::string(token);
 }
 
-base::Error issuer_refusal(const HttpAnswer& answer, const std::string& token) {
+base::Error issuer_refusal(const net::HttpAnswer& answer, const std::string& token) {
   const Xml xml = parse_xml(answer.body).value_or(Xml());
   const std::string& code = xml["Error"]["Code"].text;
   std::string text = "the issuer answers " + std::to_string(answer.status);
@@ -52,9 +52,9 @@ base::Error issuer_refusal(const HttpAnswer& answer, const std::string& token) {
 }
 
 // Asks STS or the container's agent. `outer` is the request that needs the credentials.
-Result<HttpAnswer> ask_issuer(const CredentialSource& source, const HttpRequest& outer) {
+Result<net::HttpAnswer> ask_issuer(const CredentialSource& source, const net::HttpRequest& outer) {
   HQL_ASSIGN(token, read_token(source));
-  HttpRequest request;
+  net::HttpRequest request;
   request.url = source.url;
   request.stopping = outer.stopping;
   request.cancelled = outer.cancelled;
@@ -75,7 +75,7 @@ Result<HttpAnswer> ask_issuer(const CredentialSource& source, const HttpRequest&
     request.direct = source.url.starts_with("http://");  // the agent is local, and a proxy would see the secrets
     if (!token.empty()) request.headers = {"Authorization: " + token};
   }
-  auto answer = HttpClient().send(request);
+  auto answer = net::HttpClient().send(request);
   if (answer && !answer->succeeded()) return issuer_refusal(*answer, token);
   return answer;
 }
@@ -117,14 +117,14 @@ Result<std::shared_ptr<CredentialCache>> CredentialCache::open(const S3Place& pl
   return shared->cache;
 }
 
-Result<Credentials> CredentialCache::get(const HttpRequest& request) {
+Result<Credentials> CredentialCache::get(const net::HttpRequest& request) {
   if (source_.kind == Kind::kFixed) return source_.fixed;
   base::MutexLock lock(mutex_);
   while (true) {
     const Micros now = base::now();
     if (now < lease_.valid_until && (now < lease_.renew_at || renewing_)) return lease_.credentials;
     if (!renewing_) break;
-    if (request.interrupted()) return interruption();
+    if (request.interrupted()) return net::interruption();
     renewed_.wait_until(mutex_, now + kWaitSlice);
   }
   renewing_ = true;
@@ -155,7 +155,7 @@ Result<Credentials> CredentialCache::accept(Result<Lease> fetched) {
   return lease_.credentials;
 }
 
-Result<CredentialCache::Lease> CredentialCache::fetch(const HttpRequest& request) const {
+Result<CredentialCache::Lease> CredentialCache::fetch(const net::HttpRequest& request) const {
   if (source_.kind == Kind::kFile) {
     HQL_ASSIGN(text, read_linked_file(source_.path));
     const auto found = parse_credentials_file(text, source_.profile);

@@ -24,7 +24,7 @@ class CredentialCache {
   [[nodiscard]] const CredentialSource& source() const { return source_; }
   // Credentials for `request`, which also gives the stop flags and the authorities. A renewal that fails is only logged while the old
   // credentials are valid. kIo: worth another try. kPermission: the issuer refuses. kConfig: a file is missing or wrong. kStopped.
-  base::Result<Credentials> get(const HttpRequest& request);
+  base::Result<Credentials> get(const net::HttpRequest& request);
   // What get() returned last, without waiting.
   Credentials last();
   // The server says that `refused` have expired. False: the source has no others.
@@ -37,7 +37,7 @@ class CredentialCache {
     base::Micros valid_until = 0;
   };
 
-  [[nodiscard]] base::Result<Lease> fetch(const HttpRequest& request) const;
+  [[nodiscard]] base::Result<Lease> fetch(const net::HttpRequest& request) const;
   base::Result<Credentials> accept(base::Result<Lease> fetched) REQUIRES(mutex_);
 
   const CredentialSource source_;

@@ -48,7 +48,7 @@ std::string RangeReceiver::header() const {
   return "bytes=" + std::to_string(offset_) + "-" + std::to_string(offset_ + length_ - 1);
 }
 
-base::Status RangeReceiver::start(const HttpAnswer& head) {
+base::Status RangeReceiver::start(const net::HttpAnswer& head) {
   const auto within = [this](std::uint64_t total) {
     return std::min<std::uint64_t>(length_, total - std::min(total, offset_));
   };

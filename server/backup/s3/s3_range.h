@@ -12,7 +12,7 @@
 
 namespace backup {
 
-class RangeReceiver final : public HttpReceiver {
+class RangeReceiver final : public net::HttpReceiver {
  public:
   // `length` is not 0.
   RangeReceiver(std::uint64_t offset, std::size_t length);
@@ -20,7 +20,7 @@ class RangeReceiver final : public HttpReceiver {
   [[nodiscard]] std::string header() const;
 
   // kIo: the Content-Range does not cover what the object has of the range.
-  base::Status start(const HttpAnswer& head) override;
+  base::Status start(const net::HttpAnswer& head) override;
   bool take(base::ByteView bytes) override;
   // kIo: fewer bytes came than the head announced.
   base::Status finish() override;

@@ -51,14 +51,14 @@ std::string url_query(const std::map<std::string, std::string>& query) {
 
 std::string payload_hash(base::ByteView body) { return hex(sha256(base::text_of(body))); }
 
-base::Result<std::string> payload_hash_of_file(const HttpRequest& request) {
-  const FileSlice& slice = request.file;
+base::Result<std::string> payload_hash_of_file(const net::HttpRequest& request) {
+  const net::FileSlice& slice = request.file;
   const std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> digest(EVP_MD_CTX_new(), EVP_MD_CTX_free);
   if (!digest || EVP_DigestInit_ex(digest.get(), EVP_sha256(), nullptr) != 1)
     return base::make_error(base::Code::kInternal, "OpenSSL: no memory");
   base::Bytes piece(std::min<std::uint64_t>(slice.size, kHashPieceSize));
   for (std::uint64_t done = 0; done < slice.size; done += piece.size()) {
-    if (request.interrupted()) return interruption();
+    if (request.interrupted()) return net::interruption();
     piece.resize(std::min<std::uint64_t>(slice.size - done, piece.size()));
     HQL_ASSIGN(size, slice.file->read(slice.offset + done, piece));
     if (size < piece.size()) return base::make_error(base::Code::kIo, "the file became shorter while it was sent");

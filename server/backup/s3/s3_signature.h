@@ -30,7 +30,7 @@ std::string url_query(const std::map<std::string, std::string>& query);  // with
 // SHA-256 in hex.
 std::string payload_hash(base::ByteView body);
 // The same of `request.file`, read in small pieces. kStopped: the request was interrupted. kIo: the file cannot be read, or is too short.
-base::Result<std::string> payload_hash_of_file(const HttpRequest& request);
+base::Result<std::string> payload_hash_of_file(const net::HttpRequest& request);
 // The signed headers, and last the one that makes the request valid around `seconds`, since 1970.
 std::vector<std::string> sign(const S3Request& request, const S3Identity& identity, std::int64_t seconds);
 

@@ -16,7 +16,7 @@
 #include "server/backup/cluster_data.h"
 #include "vfs/shim/names.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 using base::Code;
@@ -162,4 +162,4 @@ void remove_past(BackupSite& site) {
   }
 }
 
-}  // namespace ext
+}  // namespace server

@@ -5,7 +5,7 @@
 
 #include "server/service/backup/backup_site.h"
 
-namespace ext {
+namespace server {
 
 // `options`: the JSON of hql_restore(), with the id in it. Returns its answer.
 base::Result<std::string> restore_as_database(BackupSite& site, const std::string& options);
@@ -17,4 +17,4 @@ void remove_past(BackupSite& site);
 // not come, the restore says what is missing.
 base::Status wait_until_stored(BackupSite& site, backup::Target& target, backup::RestoreWish& wish);
 
-}  // namespace ext
+}  // namespace server

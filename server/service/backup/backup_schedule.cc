@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-namespace ext {
+namespace server {
 namespace {
 
 constexpr base::Micros kTurn = 600 * base::kSecond;
@@ -36,4 +36,4 @@ std::optional<base::Micros> BackupSchedule::turn(base::Micros now, int rank) {
   return due;
 }
 
-}  // namespace ext
+}  // namespace server

@@ -6,7 +6,7 @@
 #include "node/node.h"
 #include "server/backup/cron.h"
 
-namespace ext {
+namespace server {
 
 // The node whose work matters least to others goes first: a learner, for which no commit waits, then a follower, then the leader. Of two
 // followers nobody knows who has more to do; the one with the lower number goes first. Returns how many go before this node.
@@ -29,4 +29,4 @@ class BackupSchedule {
   std::optional<Turn> turn_;
 };
 
-}  // namespace ext
+}  // namespace server

@@ -6,7 +6,7 @@
 #include "server/backup/answer.h"
 #include "server/backup/settings.h"
 
-namespace ext {
+namespace server {
 
 using base::Result;
 using base::Status;
@@ -71,4 +71,4 @@ Result<backup::Restored> BackupSite::restore(base::Env& files, backup::Target& t
   return restored;
 }
 
-}  // namespace ext
+}  // namespace server

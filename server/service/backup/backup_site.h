@@ -12,7 +12,7 @@
 #include "server/backup/settings.h"
 #include "server/backup/target.h"
 
-namespace ext {
+namespace server {
 
 // What one kind of work is doing, for people; "": nothing.
 class Activity {
@@ -58,4 +58,4 @@ class BackupSite {
   std::vector<std::unique_ptr<backup::Target>> targets;  // the folder, then the server
 };
 
-}  // namespace ext
+}  // namespace server

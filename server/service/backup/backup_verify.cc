@@ -11,7 +11,7 @@
 #include "server/backup/answer.h"
 #include "server/service/backup/backup_restores.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 using base::Code;
@@ -123,4 +123,4 @@ Result<std::string> verify_backup(BackupSite& site, const std::string& id) {
   return base::dump_json(checked);
 }
 
-}  // namespace ext
+}  // namespace server

@@ -9,7 +9,7 @@
 #include "server/backup/settings.h"
 #include "server/service/backup/backup_restores.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 using base::Micros;
@@ -86,4 +86,4 @@ void Backups::end_stop(Micros deadline) {
   for (const auto& target : site_.targets) target->stop();
 }
 
-}  // namespace ext
+}  // namespace server

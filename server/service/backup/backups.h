@@ -16,7 +16,7 @@
 #include "server/service/backup/cluster_restore.h"
 #include "server/service/service.h"
 
-namespace ext {
+namespace server {
 
 class Backups {
  public:
@@ -36,7 +36,7 @@ class Backups {
   void end_stop(base::Micros deadline);
 
   // The operations kBackup to kDeleteBackup and kBackupRanges of server/rpc/call.h. `done` on the loop lane.
-  void serve(Call call, const Answered& done);
+  void serve(rpc::Call call, const Answered& done);
   // How far continuous backup has read the log; without it, UINT64_MAX. `done` at once, or on the loop lane.
   void log_read(const std::function<void(base::Result<base::Index>)>& done);
   // server/service/backup/backup_restores.h, on the caller's thread.
@@ -55,8 +55,8 @@ class Backups {
   // `done` on any thread, when all of `targets` have the backup or have failed.
   void make_backup(Targets targets, const Made& done);
   void hand_out(const Targets& targets, const std::shared_ptr<const backup::PackedBackup>& backup, const Made& done);
-  Text run(const Call& call);
-  Text list(const Call& call);
+  Text run(const rpc::Call& call);
+  Text list(const rpc::Call& call);
   Text verify(const std::string& what);
   base::Status remove(const std::string& what);
   base::Result<base::Index> last_stored();
@@ -95,4 +95,4 @@ class Backups {
   backup::LazyLane list_lane_;     // short calls
 };
 
-}  // namespace ext
+}  // namespace server

@@ -12,7 +12,7 @@
 #include "server/service/backup/backup_verify.h"
 #include "server/service/backup/backups.h"
 
-namespace ext {
+namespace server {
 
 using backup::Cause;
 using base::Bytes;
@@ -21,26 +21,27 @@ using base::Json;
 using base::Result;
 using base::Status;
 
-void Backups::serve(Call call, const Answered& done) {
+void Backups::serve(rpc::Call call, const Answered& done) {
   const auto answer = [this, done](const Text& text) {
     loop_.post([done, text] { done(text ? Result<Bytes>(base::copy_of(base::view_of(*text))) : text.error()); });
   };
-  if (call.op == Op::kBackup) {
+  if (call.op == rpc::Op::kBackup) {
     const auto targets = site_.targets_named(call.text);
     return targets ? make_backup(*targets, answer) : done(targets.error());
   }
-  backup::LazyLane& lane = call.op == Op::kRestore || call.op == Op::kVerifyBackup ? restore_lane_ : list_lane_;
+  backup::LazyLane& lane =
+      call.op == rpc::Op::kRestore || call.op == rpc::Op::kVerifyBackup ? restore_lane_ : list_lane_;
   if (!lane.post([this, call = std::move(call), answer] { answer(run(call)); })) done(backup::interrupted_by_stop());
 }
 
-Backups::Text Backups::run(const Call& call) {
+Backups::Text Backups::run(const rpc::Call& call) {
   if (site_.stopping) return backup::interrupted_by_stop();
   switch (call.op) {
-    case Op::kRestore:
+    case rpc::Op::kRestore:
       return restore_as_database(site_, call.text);
-    case Op::kVerifyBackup:
+    case rpc::Op::kVerifyBackup:
       return verify(call.text);
-    case Op::kDeleteBackup:
+    case rpc::Op::kDeleteBackup:
       HQL_TRY(remove(call.text));
       return std::string();
     default:
@@ -50,12 +51,12 @@ Backups::Text Backups::run(const Call& call) {
 
 Backups::Text Backups::past(const std::string& name, const std::string& at) { return restore_past(site_, name, at); }
 
-Backups::Text Backups::list(const Call& call) {
+Backups::Text Backups::list(const rpc::Call& call) {
   HQL_ASSIGN(targets, site_.targets_named(call.text));
   Json rows = Json::array();
   for (backup::Target* const target : targets) {
     backup::Catalog catalog(target->store(), site_.keys, backup::Marks::kBelieved);
-    HQL_TRY((call.op == Op::kBackups ? backup::list_backups : backup::list_ranges)(catalog, target->name(), rows));
+    HQL_TRY((call.op == rpc::Op::kBackups ? backup::list_backups : backup::list_ranges)(catalog, target->name(), rows));
   }
   return base::dump_json(rows);
 }
@@ -111,4 +112,4 @@ Result<base::Index> Backups::last_stored() {
   return least;
 }
 
-}  // namespace ext
+}  // namespace server

@@ -5,7 +5,7 @@
 #include "server/backup/cluster_data.h"
 #include "server/service/backup/backups.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 using backup::Cause;
@@ -97,4 +97,4 @@ void Backups::verify_if_due(const node::NodeStatus& status) {
   });
 }
 
-}  // namespace ext
+}  // namespace server

@@ -7,7 +7,7 @@
 #include "server/backup/answer.h"
 #include "server/service/backup/backups.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 using base::Status;
@@ -71,4 +71,4 @@ void Backups::hand_out(const Targets& targets, const std::shared_ptr<const backu
     });
 }
 
-}  // namespace ext
+}  // namespace server

@@ -7,7 +7,7 @@
 #include "base/text/utc_time.h"
 #include "server/service/backup/backups.h"
 
-namespace ext {
+namespace server {
 
 using base::Json;
 using base::Micros;
@@ -63,4 +63,4 @@ std::string Backups::status() const {
   return base::dump_json(json);
 }
 
-}  // namespace ext
+}  // namespace server

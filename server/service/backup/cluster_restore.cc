@@ -15,7 +15,7 @@
 #include "server/backup/answer.h"
 #include "server/backup/cluster_data.h"
 
-namespace ext {
+namespace server {
 namespace {
 
 using backup::kRestoreAttempts;
@@ -303,4 +303,4 @@ Status ClusterRestore::write_shared(const cache::State& shared) {
   return settle();
 }
 
-}  // namespace ext
+}  // namespace server

@@ -16,7 +16,7 @@
 #include "server/backup/settings.h"
 #include "server/service/backup/backup_site.h"
 
-namespace ext {
+namespace server {
 
 // How often a node without `backup_restore` looks whether another one restores.
 inline constexpr base::Micros kDoorLook = 200 * base::kMillisecond;
@@ -67,4 +67,4 @@ class ClusterRestore {
   base::Micros act_at_ = 0;   // Env::now(); nothing is tried before
 };
 
-}  // namespace ext
+}  // namespace server
