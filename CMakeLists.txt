@@ -241,8 +241,8 @@ add_custom_target(unit_tests)
 set(folders base server node ext vfs exec cli net raft wal kv cache pages)
 if(HQL_TESTS)
   list(APPEND folders bench
-       tests/support tests/base tests/raft tests/wal tests/pages tests/cache tests/kv tests/net tests/vfs tests/node tests/exec tests/http
-       tests/backup tests/changes
+       tests/support tests/base tests/raft tests/wal tests/pages tests/cache tests/kv tests/net tests/vfs tests/node tests/exec
+       tests/server/http tests/server/api tests/server/backup tests/server/changes
        tests/sim tests/ext tests/cli tests/hosts tests/packages tests/cluster tests/faults tests/compat tests/power tests/fuzz tests/house tests/acceptance)
 endif()
 foreach(folder ${folders})

@@ -13,7 +13,7 @@
 #include "node/storage/data_dir.h"
 #include "node/storage/format1.h"
 #include "pages/sums.h"
-#include "tests/sim/sim_env.h"
+#include "tests/sim/seams/sim_env.h"
 #include "tests/support/checkout.h"
 #include "tests/support/scale.h"
 

@@ -42,7 +42,7 @@ fuzz_code(server SOURCES api/hrana/body.cc api/rqlite/sql_body.cc http/auth/user
 fuzz_code(server/backup SOURCES s3/s3_credential_source.cc s3/s3_range.cc s3/s3_xml.cc DEPS base)
 fuzz_code(tests/wal SOURCES disk_env.cc DEPS base)
 add_library(fuzz_disk ALIAS fuzz_tests_wal)
-fuzz_code(tests/sim SOURCES sim_disk.cc sim_env.cc sim_file.cc DEPS base)
+fuzz_code(tests/sim SOURCES seams/sim_disk.cc seams/sim_env.cc seams/sim_file.cc DEPS base)
 add_library(fuzz_sim ALIAS fuzz_tests_sim)
 fuzz_code(vfs APART SOURCES shim/names.cc shim/read_level_name.cc sqlite_api.cc DEPS pages base)
 

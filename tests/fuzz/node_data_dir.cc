@@ -6,7 +6,7 @@
 //        (meta: bit 15 is the slot) | length u8 | bytes } ...
 #include "node/storage/data_dir.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/sim/sim_env.h"
+#include "tests/sim/seams/sim_env.h"
 
 namespace {
 

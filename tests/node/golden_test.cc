@@ -7,7 +7,7 @@
 #include "node/cluster/hello.h"
 #include "node/storage/identity.h"
 #include "node/storage/meta.h"
-#include "tests/sim/sim_env.h"
+#include "tests/sim/seams/sim_env.h"
 
 namespace node {
 namespace {

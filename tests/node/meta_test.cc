@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "node/cluster/hello.h"
-#include "tests/sim/sim_env.h"
+#include "tests/sim/seams/sim_env.h"
 
 namespace node {
 namespace {

@@ -1,11 +1,11 @@
 # The simulated seams of R1, for every test that runs our code over them: DEPS simseams.
-hql_library(simseams SOURCES sim_disk.cc sim_env.cc sim_file.cc sim_lane.cc sim_transport.cc DEPS base)
+hql_library(simseams SOURCES seams/sim_disk.cc seams/sim_env.cc seams/sim_file.cc seams/sim_lane.cc seams/sim_transport.cc DEPS base)
 
-hql_test(sim SOURCES linearizable_test.cc sim_disk_test.cc sim_lane_test.cc sim_transport_test.cc DEPS simseams base)
+hql_test(sim SOURCES linearizable_test.cc seams/sim_disk_test.cc seams/sim_lane_test.cc seams/sim_transport_test.cc DEPS simseams base)
 
 # Needs a folder that a partial build (HQL_FOLDERS) may leave out.
 if(TARGET hql_wal)
-  target_sources(test_sim PRIVATE log_on_disk_test.cc)
+  target_sources(test_sim PRIVATE seams/log_on_disk_test.cc)
   target_link_libraries(test_sim PRIVATE hql_wal)
 endif()
 

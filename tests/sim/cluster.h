@@ -12,11 +12,11 @@
 
 #include "node/node.h"
 #include "tests/sim/invariants.h"
-#include "tests/sim/sim_env.h"
+#include "tests/sim/seams/sim_env.h"
+#include "tests/sim/seams/sim_lane.h"
+#include "tests/sim/seams/sim_transport.h"
 #include "tests/sim/sim_executor.h"
 #include "tests/sim/sim_image.h"
-#include "tests/sim/sim_lane.h"
-#include "tests/sim/sim_transport.h"
 
 namespace sim {
 

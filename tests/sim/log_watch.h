@@ -13,7 +13,7 @@
 
 #include "base/env.h"
 #include "raft/core.h"
-#include "tests/sim/sim_disk.h"
+#include "tests/sim/seams/sim_disk.h"
 #include "wal/format.h"
 
 namespace sim {

@@ -1,6 +1,6 @@
 // SimDisk: one machine's file system in memory, with everything a disk can do to a program (docs/TESTING.md, "The simulator"): torn and lost
 // writes, undone names, failed syncs, no space, latency, rot, and a crash at any chosen operation. It outlives the processes that use
-// it; each process is a SimEnv (tests/sim/sim_env.h).
+// it; each process is a SimEnv (tests/sim/seams/sim_env.h).
 //
 //   sim::SimDisk disk(seed);
 //   auto env = disk.boot();
@@ -20,7 +20,7 @@
 
 #include "base/env.h"
 #include "base/random.h"
-#include "tests/sim/sim_file.h"
+#include "tests/sim/seams/sim_file.h"
 
 namespace sim {
 

@@ -1,7 +1,7 @@
 // What a store keeps, and what a restore finds in it (server/backup/store/retention.h, server/backup/restore/restore_plan.h, server/backup/store/succession.h), in a real folder.
 #include "base/text/utc_time.h"
 #include "server/backup/store/succession.h"
-#include "tests/backup/stored.h"
+#include "tests/server/backup/stored.h"
 
 namespace backup {
 namespace {

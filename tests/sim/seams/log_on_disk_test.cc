@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "base/random.h"
-#include "tests/sim/sim_disk.h"
-#include "tests/sim/sim_env.h"
+#include "tests/sim/seams/sim_disk.h"
+#include "tests/sim/seams/sim_env.h"
 #include "tests/support/scale.h"
 #include "wal/log.h"
 

@@ -1,5 +1,5 @@
 // The simulated network: streams keep their order, connections break and come back, and nothing else is promised.
-#include "tests/sim/sim_transport.h"
+#include "tests/sim/seams/sim_transport.h"
 
 #include <gtest/gtest.h>
 

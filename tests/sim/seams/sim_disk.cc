@@ -1,5 +1,5 @@
-// The file system of tests/sim/sim_disk.h: names, crashes, faults. The bytes of a file are tests/sim/sim_file.cc.
-#include "tests/sim/sim_disk.h"
+// The file system of tests/sim/seams/sim_disk.h: names, crashes, faults. The bytes of a file are tests/sim/seams/sim_file.cc.
+#include "tests/sim/seams/sim_disk.h"
 
 #include <algorithm>
 #include <set>

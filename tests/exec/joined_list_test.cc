@@ -5,13 +5,13 @@
 
 #include <string>
 
-namespace ext {
+namespace exec {
 namespace {
 
-void notify(exec::JoinedList& list, const std::string& topic) {
+void notify(JoinedList& list, const std::string& topic) {
   EXPECT_TRUE(list.add(cache::Notify{topic, std::int64_t{1}}));
 }
-std::string topics(const exec::JoinedList& list) {
+std::string topics(const JoinedList& list) {
   std::string all;
   for (const cache::Fence& fence : list.joined().fences) all += "[" + fence.key + "]";
   for (const cache::Command& command : list.joined().commands) all += std::get<cache::Notify>(command).topic;
@@ -19,7 +19,7 @@ std::string topics(const exec::JoinedList& list) {
 }
 
 TEST(JoinedList, Savepoints_UndoWhatCameSince) {
-  exec::JoinedList list;
+  JoinedList list;
   notify(list, "a");
   list.savepoint(0);
   notify(list, "b");
@@ -40,7 +40,7 @@ TEST(JoinedList, Savepoints_UndoWhatCameSince) {
 }
 
 TEST(JoinedList, ReleasedSavepoint_BelongsToTheOneAround) {
-  exec::JoinedList list;
+  JoinedList list;
   list.savepoint(0);
   notify(list, "a");
   list.savepoint(1);
@@ -57,7 +57,7 @@ TEST(JoinedList, ReleasedSavepoint_BelongsToTheOneAround) {
 
 // SQLite reports only the innermost of the savepoints that were open when the table was first written.
 TEST(JoinedList, FirstUsedInsideSavepoints_OuterOnesUndoAllOfIt) {
-  exec::JoinedList list;
+  JoinedList list;
   list.savepoint(2);
   notify(list, "a");
   list.roll_back_to(1);
@@ -68,7 +68,7 @@ TEST(JoinedList, FirstUsedInsideSavepoints_OuterOnesUndoAllOfIt) {
 }
 
 TEST(JoinedList, BeyondTheLimit_IsRefusedAndWhatIsThereFits) {
-  exec::JoinedList list;
+  JoinedList list;
   const cache::Notify half{"t", std::string(cache::kJoinedBytesMax / 5, 'x')};
   list.savepoint(0);
   int taken = 0;
@@ -89,7 +89,7 @@ TEST(JoinedList, BeyondTheLimit_IsRefusedAndWhatIsThereFits) {
 
 // The log takes a transaction with such a list for damaged, and the commit would fail without a reason.
 TEST(JoinedList, WhatTheLogWouldRefuse_IsRefusedHere) {
-  exec::JoinedList list;
+  JoinedList list;
   EXPECT_EQ(list.add(cache::Fence{"", 1}).error().code, base::Code::kArgument);
   EXPECT_EQ(list.add(cache::Fence{std::string(cache::kKeySizeMax + 1, 'k'), 1}).error().code, base::Code::kArgument);
   EXPECT_FALSE(list.add(cache::Notify{"", std::int64_t{1}}));
@@ -97,4 +97,4 @@ TEST(JoinedList, WhatTheLogWouldRefuse_IsRefusedHere) {
 }
 
 }  // namespace
-}  // namespace ext
+}  // namespace exec

@@ -1,5 +1,5 @@
-// The sector model of tests/sim/sim_file.h.
-#include "tests/sim/sim_file.h"
+// The sector model of tests/sim/seams/sim_file.h.
+#include "tests/sim/seams/sim_file.h"
 
 #include <algorithm>
 

@@ -5,7 +5,7 @@ import json
 import os
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "cluster"))
 from harness import EXTENSION, PATIENCE, Server, main, sqlite_shell, wait_until  # noqa: E402
 from s3 import BUCKET, S3  # noqa: E402
 

@@ -1,5 +1,5 @@
-// The event loop of tests/sim/sim_lane.h.
-#include "tests/sim/sim_lane.h"
+// The event loop of tests/sim/seams/sim_lane.h.
+#include "tests/sim/seams/sim_lane.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-// SimEnv: base::Env of one simulated process over a SimDisk. Files, clock and random numbers; see tests/sim/sim_disk.h for what goes
+// SimEnv: base::Env of one simulated process over a SimDisk. Files, clock and random numbers; see tests/sim/seams/sim_disk.h for what goes
 // wrong and when. Open files may outlive the SimEnv object, not the SimDisk. One thread.
 #pragma once
 
@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/sim/sim_disk.h"
+#include "tests/sim/seams/sim_disk.h"
 
 namespace sim {
 

@@ -5,7 +5,7 @@
 #include "server/backup/log/clock_marks.h"
 #include "server/backup/log/compactor.h"
 #include "server/backup/log/coverage.h"
-#include "tests/backup/stored.h"
+#include "tests/server/backup/stored.h"
 
 namespace backup {
 namespace {

@@ -1,5 +1,5 @@
-// Env and File over a SimDisk (tests/sim/sim_env.h): every call is one call of the disk with this process's life.
-#include "tests/sim/sim_env.h"
+// Env and File over a SimDisk (tests/sim/seams/sim_env.h): every call is one call of the disk with this process's life.
+#include "tests/sim/seams/sim_env.h"
 
 #include "base/check.h"
 

@@ -16,7 +16,7 @@
 #include "base/ids.h"
 #include "base/lane.h"
 #include "base/random.h"
-#include "tests/sim/sim_disk.h"
+#include "tests/sim/seams/sim_disk.h"
 
 namespace sim {
 

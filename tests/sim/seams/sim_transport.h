@@ -21,7 +21,7 @@
 
 #include "base/random.h"
 #include "base/transport.h"
-#include "tests/sim/sim_lane.h"
+#include "tests/sim/seams/sim_lane.h"
 
 namespace sim {
 

@@ -1,12 +1,12 @@
 // The simulated disk is as bad as it claims, no worse, and the same for the same seed.
-#include "tests/sim/sim_disk.h"
+#include "tests/sim/seams/sim_disk.h"
 
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <set>
 
-#include "tests/sim/sim_env.h"
+#include "tests/sim/seams/sim_env.h"
 #include "tests/support/scale.h"
 
 namespace sim {

@@ -1,12 +1,12 @@
 // Virtual time and lanes of the simulator.
-#include "tests/sim/sim_lane.h"
+#include "tests/sim/seams/sim_lane.h"
 
 #include <gtest/gtest.h>
 
 #include <memory>
 #include <set>
 
-#include "tests/sim/sim_env.h"
+#include "tests/sim/seams/sim_env.h"
 
 namespace sim {
 namespace {

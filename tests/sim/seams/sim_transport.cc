@@ -1,5 +1,5 @@
-// Connections and streams of tests/sim/sim_transport.h.
-#include "tests/sim/sim_transport.h"
+// Connections and streams of tests/sim/seams/sim_transport.h.
+#include "tests/sim/seams/sim_transport.h"
 
 #include <algorithm>
 
