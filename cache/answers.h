@@ -1,5 +1,6 @@
 // The answers of requests that have an idempotency key are entries of this cache: the transaction that applies a request puts them, and they
-// are there for an hour (server/service/answers.h). They are no cache for anybody else: to clear, to limit and to evict leaves them alone, and SQL functions do
+// are there for an hour (server/service/answers.h). They are no cache for anybody else: to clear, to limit and to evict
+// leaves them alone, and SQL functions do
 // not take this name. What the cluster remembers of streams of changes is there too (server/changes/followed.h), under keys that no request has.
 #pragma once
 

@@ -49,7 +49,8 @@ class Remote {
   // Whether a node answers now: each address is tried once. The error names every address, and why it is of no use.
   base::Status reach();
   // Sends a request to a node, and to the next one if that may be done: when the first surely did nothing, or when it may do it twice.
-  // Waits as ask() of server/service/ask.h. Errors: those of the operation; those of reach(), when time is over; kUnknownOutcome: it may have been done.
+  // Waits as ask() of server/service/ask.h. Errors: those of the operation; those of reach(), when time is over;
+  // kUnknownOutcome: it may have been done.
   base::Result<base::Bytes> ask(const rpc::Call& request, std::uint32_t timeout_ms);
   // A connection for one who needs it all the time: for locks, topics and tickets. Errors as for reach().
   base::Result<std::unique_ptr<net::LocalClient>> line(std::uint32_t timeout_ms);

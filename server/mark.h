@@ -3,7 +3,8 @@
 //   <data_dir>/writers   (R16) held while a connection writes. A new owner of the node takes that lock alone for a moment before it recovers the
 //                        databases, so it never does so under a transaction that began with the former owner.
 //   <data_dir>/writers.<database>   (R16) held by a connection whose commit the former owner did not answer. It gives up the first byte of `writers`,
-//                        which is all that a new owner takes. That owner leaves the database untouched for it (server/service/attached_writers.h). An owner
+//                        which is all that a new owner takes. That owner leaves the database untouched for it
+// (server/service/attached_writers.h). An owner
 //                        of an earlier release takes the whole file, and so still waits.
 //   <data_dir>/users     held as long as a process is attached. An owner that was started for others ends when nobody has it.
 //   <data_dir>/server    held by a `hiqlite serve` that was started for itself, from before it asks for the node. No owner for others starts then.

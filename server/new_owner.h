@@ -26,8 +26,8 @@ struct NodePlace {
 std::string find_program();
 // Returns when somebody answers at <data_dir>/sock. kNotStarted at the deadline; it names the command to start.
 base::Status find_new_owner(const NodePlace& place, base::Micros deadline);
-// As line_to() and ask() of server/service/ask.h, but both wait within `timeout_ms` while the node restarts. A request that the former owner did not answer
-// goes to the next one if may_repeat() allows it.
+// As line_to() and ask() of server/service/ask.h, but both wait within `timeout_ms` while the node restarts. A request that the former owner did
+// not answer goes to the next one if may_repeat() allows it.
 base::Result<std::unique_ptr<net::LocalClient>> line_to_owner(const NodePlace& place, std::uint32_t timeout_ms);
 base::Result<base::Bytes> ask_owner(const NodePlace& place, const rpc::Call& request, std::uint32_t timeout_ms);
 

@@ -1,6 +1,6 @@
 // ForkedMutex: for a mutex that lives as long as the process. If one thread holds it while another one forks, nobody would ever unlock it in the
-// child, where the first thread does not exist. So the child makes all of these new, before anything else (vfs/process/fork.cc). What such a mutex guards
-// must be good to look at at any moment: a value that is seldom replaced.
+// child, where the first thread does not exist. So the child makes all of these new, before anything else (vfs/process/fork.cc). What such a mutex
+// guards must be good to look at at any moment: a value that is seldom replaced.
 #pragma once
 
 #include <atomic>

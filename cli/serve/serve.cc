@@ -114,7 +114,8 @@ void begin_anew() {
   std::perror("hiqlite: cannot start again");
 }
 
-// Programs that use the node start an owner for it when theirs has gone (server/new_owner.h), also in the moment in which somebody restarts the service.
+// Programs that use the node start an owner for it when theirs has gone (server/new_owner.h), also in the moment
+// in which somebody restarts the service.
 // That one ends for the service. False: `owner` is another kind of process, or did not end in time.
 bool takes_the_place_of(int owner, const sigset_t& signals) {
   constexpr int kLooksMax = 3000;

@@ -1,4 +1,5 @@
-// JailProcess: a process that runs requests for this node, `hiqlite run-requests` (exec/jail/jailed.h). It has limits, and it ends when this process does.
+// JailProcess: a process that runs requests for this node, `hiqlite run-requests` (exec/jail/jailed.h). It has
+// limits, and it ends when this process does.
 // It is a child of the host, which may notice that one of its children has ended. The lanes of exec/jail/jail.cc use it, one at a time.
 #pragma once
 

@@ -1,5 +1,5 @@
-// The process of exec/jail/jail.h: runs batches of requests for the node to which it is attached. They come on its standard input, and it answers on its
-// standard output (exec/jail/jail_frames.h).
+// The process of exec/jail/jail.h: runs batches of requests for the node to which it is attached. They come on its standard input, and it answers
+// on its standard output (exec/jail/jail_frames.h).
 #pragma once
 
 #include <string>

@@ -1,4 +1,5 @@
-// TLS of a connection between two nodes (net/peer/connection.h). Both sides say who they are inside it, and bind what they say to it (net/peer/handshake.h).
+// TLS of a connection between two nodes (net/peer/connection.h). Both sides say who they are inside it, and bind what
+// they say to it (net/peer/handshake.h).
 //
 // A node that speaks TLS and one that does not notice it by the first byte. Whoever accepts says so in a plain refusal, which both report. Nothing
 // else is ever said in plain by a node that speaks only TLS.

@@ -1,6 +1,6 @@
 // TlsContext: what the TLS connections of one kind have in common: the certificate of this node, and how that of the other side is checked. It can
-// change while connections are open; they keep what they began with. TLS 1.3 only. Callers: server/start/certificates.cc makes it, net/peer/tcp_transport.cc and
-// server/http/connection.cc open streams. Any thread.
+// change while connections are open; they keep what they began with. TLS 1.3 only. Callers: server/start/certificates.cc makes it,
+// net/peer/tcp_transport.cc and server/http/connection.cc open streams. Any thread.
 #pragma once
 
 #include <cstdint>

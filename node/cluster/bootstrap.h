@@ -9,8 +9,8 @@
 // A promise keeps its giver out of clusters with a lower ballot until its holder says that its round is over. A holder that was wiped says
 // nothing any more: its successor, the next incarnation of the lowest id, asks for higher promises in its place, and lifts those.
 //
-// An empty node may hold data that it cannot use (node/storage/held_data.h). It begins no round and gives no promise, unless the operator has confirmed
-// that round. So no empty cluster forms over the data, whatever version the other nodes run. It still joins a cluster that exists.
+// An empty node may hold data that it cannot use (node/storage/held_data.h). It begins no round and gives no promise, unless the operator has
+// confirmed that round. So no empty cluster forms over the data, whatever version the other nodes run. It still joins a cluster that exists.
 #pragma once
 
 #include <cstdint>

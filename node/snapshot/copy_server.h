@@ -1,5 +1,5 @@
-// CopyServer: gives the databases of this node to others that lack them (node/snapshot/copy.h). Pages are read on the maintenance lane, beside readers and
-// writers. Loop lane.
+// CopyServer: gives the databases of this node to others that lack them (node/snapshot/copy.h). Pages are read on the maintenance lane, beside
+// readers and writers. Loop lane.
 #pragma once
 
 #include <functional>

@@ -182,7 +182,8 @@ Result<bool> may_hold_data(base::Env& env, const std::string& dir, bool log_unus
   return !log_unused;
 }
 
-// The end-of-life file comes first. After a crash it makes the next start finish the job, and set aside it keeps the reason (node/storage/held_data.h).
+// The end-of-life file comes first. After a crash it makes the next start finish the job, and set aside it keeps
+// the reason (node/storage/held_data.h).
 Status give_up_life(base::Env& env, const Config& config, const std::optional<Meta>& meta, const std::string& reason,
                     bool log_unused) {
   HQL_ASSIGN(holds_data, may_hold_data(env, config.data_dir, log_unused));

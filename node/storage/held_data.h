@@ -1,4 +1,5 @@
-// HeldData: data in a data directory that is not the node's current state. Mostly it was set aside (node/storage/data_dir.h). While such a node belongs to no
+// HeldData: data in a data directory that is not the node's current state. Mostly it was set aside
+// (node/storage/data_dir.h). While such a node belongs to no
 // cluster, it must not help to form an empty one (ARCHITECTURE 6.2). The directory itself is the record, so the rule survives restarts and crashes.
 #pragma once
 

@@ -1,5 +1,6 @@
 // Scrub: reads every page of every database again, slowly, and compares it with its hash (R11). So bytes that a disk has changed are found before
-// somebody needs them. The database then stops, and is mended from the leader (node/snapshot/catchup.h). Loop lane; pages are read on the maintenance lane.
+// somebody needs them. The database then stops, and is mended from the leader (node/snapshot/catchup.h). Loop lane;
+// pages are read on the maintenance lane.
 // The same happens to pages that a copy for another node has found.
 //
 // Pages that the system has in memory come from there, as for every reader: they are found when they have been read from the disk again.

@@ -1,7 +1,7 @@
 // Leases: the write leases that this node has, and which of its connections uses them (ARCHITECTURE 5.2).
 //
-// The leader gives a lease to a node, not to a connection (node/write/lease_desk.h). The node keeps it, and gives it to one connection after the other
-// without a message, until the leader calls it back because another node wants to write:
+// The leader gives a lease to a node, not to a connection (node/write/lease_desk.h). The node keeps it, and gives it to one connection after the
+// other without a message, until the leader calls it back because another node wants to write:
 //
 //   acquire ---> the node has it and it is free ---------------------------------> the connection writes ---> release
 //      |                                                                              ^                         |

@@ -1,5 +1,5 @@
-// Consumer: who gets the changes of a database from a feed (server/changes/feed.h): a client of the HTTP API, or a webhook. The thread of the feed makes
-// all calls. None of them may wait.
+// Consumer: who gets the changes of a database from a feed (server/changes/feed.h): a client of the HTTP API, or a webhook. The thread of the feed
+// makes all calls. None of them may wait.
 #pragma once
 
 #include <optional>

@@ -24,8 +24,8 @@ class Feeds {
   Feeds(const Feeds&) = delete;
   Feeds& operator=(const Feeds&) = delete;
 
-  // Once. Looks about once a second whether the cluster follows databases, and keeps standbys of them then (server/changes/followed.h). `lane` must have
-  // stopped before this object goes.
+  // Once. Looks about once a second whether the cluster follows databases, and keeps standbys of them then (server/changes/followed.h). `lane` must
+  // have stopped before this object goes.
   void watch(base::Lane& lane);
   // Ends all streams. Then nothing begins any more. Idempotent.
   void stop();

@@ -1,6 +1,6 @@
 // Followed: the databases whose changes somebody in the cluster wants to know. Who listens to one node may come to another one next, and go on there.
-// So each node keeps a standby (server/changes/standby.h) of each of them. That a database is followed is in the shared state (cache/answers.h), for a
-// day after the last stream has ended. So is the oldest position that each node can serve.
+// So each node keeps a standby (server/changes/standby.h) of each of them. That a database is followed is in the shared state (cache/answers.h),
+// for a day after the last stream has ended. So is the oldest position that each node can serve.
 // Thread of Feeds, but for the static functions.
 #pragma once
 

@@ -1,5 +1,5 @@
-// AttachedWriters: the write transactions of attached processes, on the side of the node's owner (vfs/process/attached.h). For each line of the local socket
-// there is at most one. It holds WRITER as a connection of this process would. Loop lane: nothing here waits.
+// AttachedWriters: the write transactions of attached processes, on the side of the node's owner (vfs/process/attached.h). For each line of the
+// local socket there is at most one. It holds WRITER as a connection of this process would. Loop lane: nothing here waits.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// Fuzz target: the node's configuration (node/config/config.h). An error names what is wrong: the place in the file or the key. What is accepted keeps
-// the ranges that the descriptions promise, and written out again, as TOML and as JSON, gives the same configuration.
+// Fuzz target: the node's configuration (node/config/config.h). An error names what is wrong: the place in the file or the key. What is accepted
+// keeps the ranges that the descriptions promise, and written out again, as TOML and as JSON, gives the same configuration.
 //
 // input: the text of the file; behind a zero byte, lines KEY=VALUE of the environment
 #include "node/config/config.h"

@@ -1,4 +1,5 @@
-// Fuzz target: the users of the HTTP API (server/http/auth/users.h). An error names the file and quotes no password; what is accepted keeps its limits.
+// Fuzz target: the users of the HTTP API (server/http/auth/users.h). An error names the file and quotes no
+// password; what is accepted keeps its limits.
 //
 // input: the text of the file
 #include "server/http/auth/users.h"

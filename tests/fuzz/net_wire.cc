@@ -1,5 +1,5 @@
-// Fuzz target: what nodes and clients of the local socket send, frame by frame (net/peer/wire.h, net/local/local_wire.h): headers, greetings, refusals and
-// errors. One thing has one encoding; a header is refused before anything is allocated for it.
+// Fuzz target: what nodes and clients of the local socket send, frame by frame (net/peer/wire.h, net/local/local_wire.h): headers, greetings,
+// refusals and errors. One thing has one encoding; a header is refused before anything is allocated for it.
 //
 // input: choice u8 % 5: 0 frame header, 1 greeting, 2 refusal, 3 header of the local socket, 4 error of the local socket | bytes
 #include "net/local/local_wire.h"

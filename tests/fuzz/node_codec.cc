@@ -1,5 +1,5 @@
-// Fuzz target: what nodes say to each other around Raft (node/cluster/hello.h) and what a node keeps about itself (node/storage/meta.h): decoders and their
-// encoders. Where one thing has one encoding, the very bytes come back.
+// Fuzz target: what nodes say to each other around Raft (node/cluster/hello.h) and what a node keeps about itself (node/storage/meta.h): decoders
+// and their encoders. Where one thing has one encoding, the very bytes come back.
 //
 // input: choice u8 % 7: 0 meta, 1 hello, 2 frame, 3 forward, 4 forward reply, 5 control, 6 control reply | bytes
 #include <tuple>

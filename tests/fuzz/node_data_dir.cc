@@ -1,4 +1,5 @@
-// Fuzz target: the identity of a data directory (node/storage/data_dir.h, R10). A node lives through some starts, then bytes of its id file, its meta file
+// Fuzz target: the identity of a data directory (node/storage/data_dir.h, R10). A node lives through some starts,
+// then bytes of its id file, its meta file
 // and its log change. The next start is refused, begins a new life, which an embedded node with databases never does, or is the same life with
 // the next boot number; the start after that one is the same life again.
 //

@@ -1,5 +1,5 @@
-// Fuzz target: what the S3 store parses (server/backup/s3/s3_xml.h, s3_credential_source.h, s3_range.h). XML that is written out and read again is the
-// same, and is refused when cut. Credentials can stand in a header. A range never gives more than was asked for.
+// Fuzz target: what the S3 store parses (server/backup/s3/s3_xml.h, s3_credential_source.h, s3_range.h). XML that is written out and read again is
+// the same, and is refused when cut. Credentials can stand in a header. A range never gives more than was asked for.
 //
 // input: the text, for every parser
 #include "server/backup/s3/s3_credential_source.h"

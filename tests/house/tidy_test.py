@@ -89,7 +89,7 @@ class Tidy(unittest.TestCase):
 
     def test_Include_OfUpperOrSideFolder_IsReported(self):
         for path, name in [("base/a.cc", "raft/core.h"), ("raft/a.cc", "wal/log.h"), ("wal/a.h", "node/node.h"), ("vfs/a.cc", "raft/core.h"),
-                           ("net/a.cc", "pages/tx.h"), ("node/a.cc", "exec/request.h"), ("exec/a.cc", "ext/loader/entry.h"), ("ext/a.cc", "cli/run.h"),
+                           ("net/a.cc", "pages/tx.h"), ("node/a.cc", "exec/request.h"), ("exec/a.cc", "ext/entry.h"), ("ext/a.cc", "cli/run.h"),
                            ("ext/a.cc", "tests/x.h")]:
             lines = ["#pragma once", f'#include "{name}"']
             self.assertIn((3, "layer"), found(path, source(*lines)), (path, name))

@@ -1,5 +1,5 @@
-// Local write transactions of the simulated database (sim_image.h): the steps of vfs/shim/writer_lock.cc and vfs/shim/held_commit.cc for a connection of the
-// node's process, those of server/service/attached_writers.cc for one of another process.
+// Local write transactions of the simulated database (sim_image.h): the steps of vfs/shim/writer_lock.cc and vfs/shim/held_commit.cc for a
+// connection of the node's process, those of server/service/attached_writers.cc for one of another process.
 #include <algorithm>
 #include <utility>
 

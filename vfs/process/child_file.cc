@@ -1,5 +1,5 @@
-// See vfs/process/child_file.h. What each method must do is said by SQLite's os_unix.c: unixLock, unixOpenSharedMemory, unixLockSharedMemory, unixShmMap,
-// unixShmLock.
+// See vfs/process/child_file.h. What each method must do is said by SQLite's os_unix.c: unixLock, unixOpenSharedMemory, unixLockSharedMemory,
+// unixShmMap, unixShmLock.
 #include "vfs/process/child_file.h"
 
 #include <fcntl.h>

@@ -1,4 +1,5 @@
-// The main file of a database in a forked child (vfs/process/fork.h). It takes the place of the unix VFS's file, whose state in such a process counts locks
+// The main file of a database in a forked child (vfs/process/fork.h). It takes the place of the unix VFS's file,
+// whose state in such a process counts locks
 // that only the parent holds. Here every open file has its own descriptors and its own locks, so the process keeps no table. Nothing is written
 // through it: only the node's checkpoints write the file. SQL threads, through shim_file.cc.
 #pragma once

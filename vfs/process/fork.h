@@ -11,8 +11,8 @@ namespace vfs {
 unsigned fork_count() noexcept;
 
 // Whether an ancestor had database files of a node open when it forked. For such a file, SQLite's unix VFS has in this process the counts of locks
-// that only the ancestor holds, and would rely on them. So this process opens the files of databases in another way (vfs/process/child_file.h), and never
-// runs a node itself.
+// that only the ancestor holds, and would rely on them. So this process opens the files of databases in another way (vfs/process/child_file.h), and
+// never runs a node itself.
 bool inherits_files() noexcept;
 // Says so. For child handlers of pthread_atfork; async-signal-safe.
 void inherit_files() noexcept;

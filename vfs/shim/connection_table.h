@@ -86,7 +86,8 @@ std::pair<std::shared_ptr<BoundNode>, std::string> node_of_path(const std::strin
 ShimConnection* writer_of(const sqlite3* db, const ShimConnection* except);
 // Counts the main files of databases that connections have open, also when their node was stopped.
 void count_open_file(int change);
-// Installs handlers for pthread_atfork, also those of vfs/process/fork.h. A child that is forked while a node is bound, or such a file open, inherits files.
+// Installs handlers for pthread_atfork, also those of vfs/process/fork.h. A child that is forked while a node is
+// bound, or such a file open, inherits files.
 // Idempotent. kInternal when out of memory.
 base::Status watch_for_fork();
 

@@ -22,8 +22,8 @@
 
 namespace http::hrana {
 
-// How long a write waits for another's transaction. Longer than a stream may stand idle (kIdleMax, server/api/sql/sql_threads.h), so that a client which
-// went away in the middle of its transaction costs the others time, but no error.
+// How long a write waits for another's transaction. Longer than a stream may stand idle (kIdleMax, server/api/sql/sql_threads.h), so that a client
+// which went away in the middle of its transaction costs the others time, but no error.
 inline constexpr base::Micros kWriterPatience = 15 * base::kSecond;
 
 struct Wishes {

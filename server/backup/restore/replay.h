@@ -1,6 +1,6 @@
 // Replay: brings copies of all databases, and of the shared state, from one log index to a later one, by applying the entries in between. Every
-// entry is decided as the nodes have decided it (node/apply/ledger.h). The copies may be newer than the first index, each of another moment (R14): what
-// counts is that the replay ends after all of them. One thread, blocking.
+// entry is decided as the nodes have decided it (node/apply/ledger.h). The copies may be newer than the first index, each of another moment (R14):
+// what counts is that the replay ends after all of them. One thread, blocking.
 #pragma once
 
 #include <map>

@@ -1,4 +1,5 @@
-// What a store keeps, and what a restore finds in it (server/backup/store/retention.h, server/backup/restore/restore_plan.h, server/backup/store/succession.h), in a real folder.
+// What a store keeps, and what a restore finds in it (server/backup/store/retention.h, server/backup/restore/restore_plan.h,
+// server/backup/store/succession.h), in a real folder.
 #include "base/text/utc_time.h"
 #include "server/backup/store/succession.h"
 #include "tests/server/backup/stored.h"

@@ -1,4 +1,5 @@
-// The stored log: how far it restores (server/backup/log/coverage.h), its compaction (server/backup/log/compactor.h) and its times (server/backup/log/clock_marks.h).
+// The stored log: how far it restores (server/backup/log/coverage.h), its compaction (server/backup/log/compactor.h) and its
+// times (server/backup/log/clock_marks.h).
 #include <algorithm>
 #include <random>
 
