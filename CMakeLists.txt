@@ -216,13 +216,13 @@ function(hql_test folder)
 endfunction()
 
 # hql_python_test(<name> SCRIPT file.py [ARGS ...] [LABELS ...] [TIMEOUT s]): a script run by Debian's python3 as a ctest entry. It finds the
-# build through tests/house/hosts.py or tests/cluster/harness.py. Exit status 77 means skipped.
+# build through tests/house/hosts.py or tests/cluster/harness/. Exit status 77 means skipped.
 function(hql_python_test name)
   cmake_parse_arguments(ARG "" "SCRIPT;TIMEOUT" "ARGS;LABELS" ${ARGN})
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)
   endif()
-  # The long scenes of a script (`soak=` in tests/cluster/harness.py) are a test of their own.
+  # The long scenes of a script (`soak=` in tests/cluster/harness/) are a test of their own.
   file(STRINGS ${ARG_SCRIPT} long_scenes REGEX " soak=\\(")
   if(long_scenes AND NOT ARG_ARGS)
     hql_python_test(${name}_soak SCRIPT ${ARG_SCRIPT} ARGS --soak LABELS soak TIMEOUT 1800)

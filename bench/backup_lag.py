@@ -42,7 +42,7 @@ def arrivals(subject: Subject, requests: list[Any]) -> list[float]:
 
 def lag(subject: Subject, options: argparse.Namespace) -> tuple[float, float]:
     """Prints a line; returns p50 and p99."""
-    way = of_tests("s3").Way(subject.s3, delay=options.delay_ms / 1000)
+    way = of_tests("harness.s3").Way(subject.s3, delay=options.delay_ms / 1000)
     subject.fill(0)
     subject.replicate(way.url)
     acknowledged = write(subject, options.rate, options.seconds)
@@ -71,7 +71,7 @@ def main() -> None:
             their_median, their_high = lag(Litestream(folder, s3, options.litestream), options)
             print(f"hiqlite / litestream: p50 {median / their_median:.2f}, p99 {high / their_high:.2f}")
         else:
-            way = of_tests("s3").Way(s3, delay=options.delay_ms / 1000)
+            way = of_tests("harness.s3").Way(s3, delay=options.delay_ms / 1000)
             upload = statistics.median(measure(curl(s3, "by-hand", "-X", "PUT", "-d", "x", url=way.url))[0] for _ in range(5))
             print(f"hiqlite / one upload by curl ({upload * 1000:.0f} ms): p50 {median / upload:.1f}, p99 {high / upload:.1f}")
 

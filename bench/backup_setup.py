@@ -1,6 +1,7 @@
 """What the benchmarks of backups share: their options, the S3 server, the programs that are compared, and the measuring."""
 import argparse
 import contextlib
+import importlib
 import json
 import os
 import re
@@ -32,7 +33,7 @@ def parse(parser: argparse.ArgumentParser) -> argparse.Namespace:
 
 def of_tests(module: str) -> Any:
     """A module of tests/cluster, after parse(). These have no type annotations."""
-    return __import__(module)
+    return importlib.import_module(module)
 
 
 @contextlib.contextmanager
@@ -41,7 +42,7 @@ def s3_server() -> Iterator[tuple[Path, Any]]:
     harness = of_tests("harness")
     workspace = harness.Workspace("bench-backup")
     try:
-        yield Path(workspace.path), of_tests("s3").S3(workspace)
+        yield Path(workspace.path), of_tests("harness.s3").S3(workspace)
         print(f"load average {os.getloadavg()[0]:.1f}")
     finally:
         for process in harness.Server.started:
@@ -121,7 +122,7 @@ class Subject:
         self.folder.mkdir()
 
     def open_host(self) -> None:
-        self.host = of_tests("hosts").Python(self.folder, errors=self.folder / "host.log")
+        self.host = of_tests("harness.hosts").Python(self.folder, errors=self.folder / "host.log")
         of_tests("harness").Server.started.append(self.host.process)
 
     def execute(self, sql: str, *parameters: object) -> Any:

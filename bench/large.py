@@ -22,7 +22,7 @@ os.environ["HQL_BUILD"] = os.path.abspath(options.build)
 os.environ.setdefault("TMPDIR", "/var/tmp")  # a disk, where /tmp may be memory
 sys.path.insert(0, os.path.join(repo, "tests", "cluster"))
 from harness import Cluster, main  # noqa: E402
-from large import Leader, Memory, make_source  # noqa: E402
+from harness.large import Leader, Memory, make_source  # noqa: E402
 
 STEPS = [
     ("hql_import", "", "SELECT hql_import('{source}', 'big.db')"),

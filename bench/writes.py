@@ -3,7 +3,7 @@ import os
 import threading
 import time
 
-from hosts import Python
+from harness.hosts import Python
 
 
 class Writes(threading.Thread):

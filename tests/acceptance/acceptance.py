@@ -5,7 +5,7 @@
 A script is fed to the stock sqlite3 shell, which starts on a database in memory in an empty folder with `libhiqlite.so` in it (so scripts say
 `.load ./libhiqlite`) and no configuration: data goes to ./hiqlite-data. Compared is stdout with stderr, in the order written; the folder's
 path reads DIR, the extension's version VERSION, process ids PID. --rewrite writes the .out files: read the difference before committing it.
-With --attached, hql_start() attaches the shell to a `hiqlite serve` (tests/cluster/attaching.c); it must print the same.
+With --attached, hql_start() attaches the shell to a `hiqlite serve` (tests/cluster/harness/attaching.c); it must print the same.
 Exit: 0 all equal, 1 some differ, 77 there are no scripts.
 """
 import argparse

@@ -14,8 +14,8 @@ import shutil
 import signal
 
 from harness import EXTENSION, PATIENCE, Cluster, host_environment, wait_until
-from hosts import Driver
-from links import Links
+from harness.hosts import Driver
+from harness.links import Links
 
 APPLICATION = os.path.join(os.path.dirname(os.path.abspath(__file__)), "application.py")
 APPLICATIONS_PER_NODE = 2

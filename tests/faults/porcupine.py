@@ -4,7 +4,7 @@ import os
 import shutil
 import subprocess
 
-from hosts import skip
+from harness.hosts import skip
 
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "checker")
 

@@ -20,7 +20,7 @@ from packages import install, npm_words  # noqa: E402
 
 BUILD = os.path.abspath(os.environ.setdefault("HQL_BUILD", os.path.join(ROOT, "build", "release")))
 sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
-from hosts import skip  # noqa: E402
+from harness.hosts import skip  # noqa: E402
 from product_environment import product_environment  # noqa: E402
 
 CACHE = os.path.abspath(os.environ.get("HQL_HOSTS_CACHE") or os.path.join(

@@ -15,7 +15,7 @@ def rows():
 def known_scenes():
     """`file::scene` for each function that takes a workspace and is in a list of scenes."""
     scenes = set()
-    for path in glob.glob(os.path.join(ROOT, "tests", "*", "test_*.py")):
+    for path in glob.glob(os.path.join(ROOT, "tests", "**", "test_*.py"), recursive=True):
         text = read(path)
         scenes.update(f"{os.path.basename(path)}::{name}" for name in re.findall(r"^def (\w+)\(workspace", text, re.MULTILINE)
                       if re.search(rf"(?<!def )\b{name}[,)\]]", text))

@@ -1,4 +1,4 @@
-"""A cluster test that ends as skipped says why, and where CI=true it fails when CI should have what it wants (tests/cluster/hosts.py)."""
+"""A cluster test that ends as skipped says why, and where CI=true it fails when CI should have what it wants (tests/cluster/harness/hosts.py)."""
 import os
 import subprocess
 import sys
@@ -11,7 +11,7 @@ CLUSTER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluste
 def skipped(call, **environment):
     """Exit status and output of a program that makes `call`."""
     env = {"PATH": os.environ["PATH"], "HQL_BUILD": os.curdir, **environment}
-    program = f"import sys; sys.path.insert(0, {CLUSTER!r}); import hosts; {call}; print('went on')"
+    program = f"import sys; sys.path.insert(0, {CLUSTER!r}); from harness import hosts; {call}; print('went on')"
     done = subprocess.run([sys.executable, "-B", "-c", program], env=env, capture_output=True, text=True, timeout=30, check=False)
     return done.returncode, done.stdout + done.stderr
 

@@ -129,7 +129,7 @@ TEST_F(DataDirTest, EmbeddedNodeWithDatabasesButNoLog_IsRefused) {
   ASSERT_FALSE(again.has_value());
   EXPECT_EQ(again.error().code, base::Code::kCorrupt);
   EXPECT_NE(again.error().message.find("the log is missing"), std::string::npos) << again.error().message;
-  // tests/cluster/test_damage.py does what it says.
+  // tests/cluster/storage/test_damage.py does what it says.
   EXPECT_NE(again.error().message.find("hql_import("), std::string::npos) << again.error().message;
   EXPECT_EQ(again.error().message.find("rebuild"), std::string::npos) << again.error().message;
   EXPECT_TRUE(std::filesystem::exists(dir_ + "/db/app.db"));

@@ -10,7 +10,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 from harness import PATIENCE, Server, free_ports, main, wait_until  # noqa: E402
-from hosts import skip  # noqa: E402
+from harness.hosts import skip  # noqa: E402
 
 CHART = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "packages", "helm", "hiqlite")
 SECRETS = ["--set", "secretRaft=0123456789abcdef", "--set", "secretApi=0123456789abcdef"]

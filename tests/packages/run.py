@@ -21,7 +21,7 @@ ROOT = os.path.dirname(os.path.dirname(HERE))
 PACKAGES = os.path.join(ROOT, "build", "packages")
 sys.path.insert(0, os.path.join(ROOT, "tests", "hosts"))
 from run import BUILD, Missing, need, node22, npm_words  # noqa: E402
-from hosts import skip  # noqa: E402
+from harness.hosts import skip  # noqa: E402
 from product_environment import product_environment  # noqa: E402
 
 # What docs/INSTALL.md asks of a system.

@@ -17,7 +17,7 @@ import tarfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
-from hosts import BUILD, skip  # noqa: E402
+from harness.hosts import BUILD, skip  # noqa: E402
 
 OLDEST = "better-sqlite3@7.1.4"  # SQLite 3.35.2
 OLDEST_SHA256 = "43079d31b5a36fe174ce01f751ec24c64bf859a44799b31f74edd056769ca9f6"

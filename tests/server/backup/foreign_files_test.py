@@ -7,7 +7,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "cluster"))
 from harness import EXTENSION, PATIENCE, Server, main, sqlite_shell, wait_until  # noqa: E402
-from s3 import BUCKET, S3  # noqa: E402
+from harness.s3 import BUCKET, S3  # noqa: E402
 
 OLD = "20200101T000000000Z-1"
 CRASHED = "20200102T000000000Z-1"

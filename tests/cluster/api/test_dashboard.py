@@ -1,0 +1,570 @@
+"""The dashboard in a real Chromium (docs/DASHBOARD.md): log in, browse and change rows, run SQL, lose the leader and the node of the page."""
+import gzip
+import http.client
+import os
+import shutil
+import sqlite3
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from harness.browser import ENTER, Browser  # noqa: E402
+from harness import BUILD, STEADY, Cluster, main, wait_until  # noqa: E402
+from harness.hosts import skip  # noqa: E402
+from test_http import SECRET, api, single  # noqa: E402
+
+sys.path.append(os.path.join(os.path.dirname(__file__), "..", "..", "house"))
+from packages import install, npm_words  # noqa: E402
+
+SIZE_MAX = 220_000  # bytes of all files
+
+
+def fetch(address, path, **headers):
+    client = http.client.HTTPConnection(address)
+    client.request("GET", path, headers={name.replace("_", "-"): value for name, value in headers.items()})
+    answer = client.getresponse()
+    body = answer.read()
+    client.close()
+    return answer.status, dict(answer.getheaders()), body
+
+
+def post(address, path, body):
+    client = http.client.HTTPConnection(address)
+    client.request("POST", path, body, {"Content-Type": "application/json"})
+    answer = client.getresponse().read()
+    client.close()
+    return answer
+
+
+def check_files(address):
+    """They need no login, are compressed, and are sent once."""
+    assert fetch(address, "/")[1]["Location"] == "/dashboard/"
+    status, headers, page = fetch(address, "/dashboard/")
+    assert status == 200 and b"main.js" in page and "default-src 'none'" in headers["Content-Security-Policy"], headers
+    assert headers["X-Content-Type-Options"] == "nosniff" and "Content-Encoding" not in headers
+    packed = fetch(address, "/dashboard/", Accept_Encoding="gzip, br")
+    assert packed[1]["Content-Encoding"] == "gzip" and gzip.decompress(packed[2]) == page
+    assert fetch(address, "/dashboard/", If_None_Match=headers["ETag"])[::2] == (304, b"")
+    assert fetch(address, "/dashboard/nothing.js", Authorization=f"Bearer {SECRET}")[0] == 404
+    folder = os.path.join(os.path.dirname(__file__), "..", "..", "..", "server", "api", "dashboard", "web")
+    size = 0
+    for name in os.listdir(folder):
+        with open(os.path.join(folder, name), "rb") as file:
+            content = file.read()
+        assert fetch(address, "/dashboard/" + name)[::2] == (200, content), name
+        size += len(content)
+    assert size < SIZE_MAX, size
+
+
+def check_session(page, address):
+    """No script can read what keeps the page logged in; another page cannot use it; to log out ends it."""
+    (cookie,) = page.ask("GET", "/cookie")
+    assert cookie["httpOnly"] and cookie["sameSite"] == "Strict" and cookie["name"].startswith("hiqlite-"), cookie
+    seen = page.run("return JSON.stringify([document.cookie, {...sessionStorage}, {...localStorage}])")
+    assert SECRET not in seen and cookie["value"] not in seen, seen
+    page.open(f"http://{address}/dashboard/")
+    page.wait(".verdict", "Healthy")
+    page.click("header button:not([hidden])")
+    page.wait(".login h1", "Log in")
+    assert fetch(address, "/status", Cookie=f"{cookie['name']}={cookie['value']}")[0] == 401
+    page.type("#secret", SECRET)
+    page.click(".login .main")
+    page.wait(".verdict", "Healthy")
+
+
+def change_rows(page, server):
+    def value(sql):
+        return server.execute(sql, db="shop.db").stdout.strip()
+    page.click("a[href='#/data']")
+    page.wait(".content h1", "first")
+    page.click("aside nav a[href$='/product']")
+    page.wait(".content h1", "product")
+    page.wait(".pager", "1–100 of 1,001")
+    page.type(".filters td:nth-child(4) input", "> 9007199254740992")
+    page.wait(".pager", "1–1 of 1")
+    page.wait("td[data-column='2']", "9007199254740993")  # not a digit is lost
+    page.type(".filters td:nth-child(4) input", "= 7")
+    page.wait("td[data-column='1']", "lamp 7")
+
+    page.press("td[data-column='1']", ENTER)
+    page.type("dialog textarea", "Bob's lamp")
+    page.wait("dialog pre", "SET \"name\" = 'Bob''s lamp'")
+    server.execute("UPDATE product SET name = 'changed meanwhile' WHERE id = 7", db="shop.db")
+    page.click("dialog .main")
+    page.wait("dialog .error", "somebody else has changed")
+    assert value("SELECT name FROM product WHERE id = 7") == "changed meanwhile"
+    page.click("dialog [type=button]")
+    page.wait_gone("dialog")
+    page.press("td[data-column='1']", ENTER)
+    page.type("dialog textarea", "Bob's lamp")
+    page.click("dialog .main")
+    page.wait("td[data-column='1']", "Bob's lamp")
+    assert value("SELECT name FROM product WHERE id = 7") == "Bob's lamp"
+
+    page.click("tbody .choice input")
+    page.click(".tools .grave")
+    page.wait("dialog pre", "rowid IN (7)")
+    page.click("dialog .grave")
+    page.wait(".pager", "no rows")
+    page.click(".tools .main")
+    page.type("#field-1", "desk")
+    page.type("#field-2", "7")
+    page.click("dialog .main")
+    page.wait("td[data-column='1']", "desk")
+    assert value("SELECT count(*), typeof(max(pieces)) FROM product") == "1001|integer"
+
+
+def import_rows(page, server, folder):
+    """A file of a spreadsheet, with an error first: then nothing of it is there."""
+    def choose(content, name="rows.csv"):
+        path = os.path.join(folder, name)
+        with open(path, "w", encoding="utf-8", newline="") as file:
+            file.write(content)
+        page.click(".tools .import")
+        page.press("#file", path)
+    choose("id,nobody\r\n1,2\r\n")
+    page.wait("dialog [role=status]", 'no column "nobody"')
+    page.click("dialog [type=button]")
+    for content, words in (("id,name\n1,x'00ff'\n", "has a blob"), ("name\none\n\nthree\n", "3 rows")):
+        choose(content)
+        page.wait("dialog [role=status]", words)
+        page.click("dialog [type=button]")
+    choose("id,name\n3001,first\n7,again\n7,again\n")
+    page.wait("dialog [role=status]", "3 rows in rows.csv")
+    page.click("dialog .main")
+    page.wait("dialog .error", "UNIQUE constraint failed")
+    page.click("dialog [type=button]")
+    choose('\ufeffid;name;pieces\r\n4001;"Bob ""the lamp""; two\r\nlines";9007199254740993\r\n4002;007;\r\n4003;"";1.5')
+    page.wait("dialog [role=status]", "3 rows in rows.csv")
+    page.click("dialog .main")
+    page.wait_gone("dialog")
+    choose('[{"id": 4004, "name": "json", "pieces": 9007199254740993}, {"id": 4005}]', "rows.json")
+    page.wait("dialog [role=status]", "2 rows in rows.json")
+    page.click("dialog .main")
+    page.wait_gone("dialog")
+    rows = server.execute("SELECT id, quote(name), quote(pieces) FROM product WHERE id > 3000", db="shop.db").stdout.replace("\r", "")
+    assert rows.split("\n") == ["4001|'Bob \"the lamp\"; two", "lines'|9007199254740993", "4002|'007'|NULL", "4003|''|1.5",
+                                "4004|'json'|9007199254740993", "4005|NULL|NULL", ""], rows
+
+
+def import_file(page, server, folder):
+    """A database of another program: as a new one, and one of its tables into another."""
+    path = os.path.join(folder, "old shop.sqlite")
+    with sqlite3.connect(path) as db:
+        db.executescript("CREATE TABLE customer(id INTEGER PRIMARY KEY, name TEXT, twice AS (name || name)); CREATE INDEX names ON customer(name);"
+                         "CREATE TABLE other(a); CREATE TABLE empty(a, b)")
+        db.executemany("INSERT INTO customer(id, name) VALUES (?, ?)", [(i, f"Bob's {i}") for i in range(500)])
+    db.close()
+    wrong = os.path.join(folder, "wrong.db")
+    with open(wrong, "w", encoding="utf-8") as file:
+        file.write("id,name\n1,lamp\n")
+    page.click("aside > button")
+    page.press("#file", wrong)
+    page.wait("dialog [role=status]", "wrong.db is no SQLite database")
+    page.click("dialog .main")
+    page.wait("dialog .error", "Choose a SQLite file first")
+    with open(path, "rb") as file:
+        broken = file.read()
+    half = os.path.join(folder, "half.db")
+    with open(half, "wb") as file:
+        file.write(broken[:4096])
+    page.press("#file", half)
+    page.wait("dialog [role=status]", "cannot be read")
+    page.press("#file", path)
+    page.wait("dialog [role=status]", "3 tables in old shop.sqlite")
+    page.click("dialog .main")
+    page.wait_gone("dialog")
+    wait_until(lambda: page.run("return document.querySelector('#database')?.value") == "old_shop.db", "the new database")
+    page.wait(".content h1", "customer")
+    page.wait(".pager", "1–100 of 500")
+
+    page.click("a[href='#/data']")
+    page.run("location.hash = '#/data/shop.db/product'")
+    page.wait(".content h1", "product")
+    page.click("aside > button")
+    page.press("#file", path)
+    page.wait("dialog [role=status]", "3 tables")
+    page.press("#into", "shop.db")
+    page.click("dialog input[value=other]")
+    page.click("dialog .main")
+    page.wait_gone("dialog")
+    page.wait(".content h1", "customer")
+    assert server.execute("SELECT count(*), max(twice), (SELECT count(*) FROM sqlite_schema WHERE name IN ('names', 'empty', 'other')) FROM customer",
+                          db="shop.db").stdout.strip() == "500|Bob's 9Bob's 9|2"
+    page.click("aside > button")
+    page.press("#file", path)
+    page.press("#into", "shop.db")
+    page.click("dialog .main")
+    page.wait("dialog .error", "already exists")
+    page.click("dialog [type=button]")
+    page.run("location.hash = '#/data/shop.db/product'")
+    page.wait(".content h1", "product")
+
+
+def hear_topic(page, server):
+    """Messages appear as they come; one is sent by hand; what was too much is told."""
+    server.run("exec", "SELECT hql_notify('prices', 'lamp')")
+    page.click(".shared a[href='#/topic/prices']")
+    page.wait(".topic [role=status]", "Message 1 was the last")
+    server.run("exec", "SELECT hql_notify('prices', 'desk <b>')")
+    page.wait(".topic td.payload", "desk <b>")
+    page.type("#message", "by hand")
+    page.click(".topic form button")
+    page.wait(".topic tr:first-child td.payload", "by hand")
+    page.run("window.fetch = ((real) => async (path, options) => {"
+             "  if (path.includes('listener=') && window.slow) await new Promise((done) => { window.go_on = done; });"
+             "  return real(path, options); })(window.fetch); window.slow = true")
+    server.run("exec", "SELECT hql_notify('prices', 'the page rests now')")
+    wait_until(lambda: page.run("return Boolean(window.go_on)"), "the page rests")
+    server.execute("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 3000) SELECT sum(hql_notify('prices', i)) FROM n")
+    page.run("window.slow = false; window.go_on()")
+    page.wait(".topic tr:first-child td.payload", "3000")
+    assert page.run("return document.querySelectorAll('.topic tbody tr').length") == 500
+
+
+def export_rows(page, folder):
+    """What passes the filter goes into a file that can be imported again; the whole database is a file that SQLite opens."""
+    page.ask("POST", "/chromium/send_command", {"cmd": "Page.setDownloadBehavior", "params": {"behavior": "allow", "downloadPath": folder}})
+
+    def saved(form, name):
+        path = os.path.join(folder, name)
+        page.click(".tools .export")
+        page.press("#format", form)
+        page.click("dialog .main")
+        page.wait_gone("dialog")
+        wait_until(lambda: os.path.exists(path), name)
+        with open(path, "rb") as file:
+            return file.read()
+    page.type(".filters td:nth-child(4) input", " ")  # none
+    page.type(".filters td:nth-child(2) input", "> 4002")
+    page.wait(".pager", "1–3 of 3")
+    assert saved("CSV", "product.csv") == b'id,name,pieces\r\n4003,"",1.5\r\n4004,json,9007199254740993\r\n4005,,\r\n'
+    assert saved("JSON", "product.json") == (b'[{"id":4003,"name":"","pieces":1.5},\n{"id":4004,"name":"json","pieces":9007199254740993},\n'
+                                             b'{"id":4005,"name":null,"pieces":null}]\n')
+    assert saved("SQLite", "shop.db").startswith(b"SQLite format 3")
+
+
+def run_sql(page, server):
+    page.click("a[href='#/sql']")
+    page.type("#sql", "SELECT count(*) AS \"all\" FROM product; SELECT * FROM nobody")
+    page.click(".editor .main")
+    page.wait(".result td", "1006")
+    page.wait(".result .error", "no such table: nobody")
+    page.type("#sql", "SELECT name FROM prod")
+    page.wait(".complete .chosen", "product")
+    page.type("#sql", "SELECT name FROM product WHERE pieces = 7")
+    page.click(".editor .tools button:nth-of-type(2)")
+    page.wait(".plan", "SCAN")
+    page.type("#sql", "DELETE FROM product")
+    page.click(".editor .main")
+    page.wait("dialog", "deletes every row")
+    page.click("dialog [type=button]")
+    page.wait_gone("dialog")
+    assert server.execute("SELECT count(*) FROM product", db="shop.db").stdout.strip() == "1006"
+    page.click("summary")
+    page.wait(".history button", "nobody")
+
+
+def one_node(workspace):
+    server, address = single(workspace, f'secret_api = "{SECRET}"\n')
+    server.start()
+    server.run("status", "--wait", "healthy")
+    server.execute("CREATE TABLE first(id)", db="shop.db")
+    server.execute("CREATE TABLE product(id INTEGER PRIMARY KEY, name TEXT, pieces)", db="shop.db")
+    server.execute("INSERT INTO product SELECT value, 'lamp ' || value, value FROM (WITH RECURSIVE n(value) AS (SELECT 1 UNION ALL "
+                   "SELECT value + 1 FROM n WHERE value < 1000) SELECT value FROM n) UNION ALL SELECT 2000, 'many', 9007199254740993", db="shop.db")
+    check_files(address)
+    with Browser() as page:
+        page.open(f"http://{address}/")
+        page.type("#secret", "wrong")
+        page.click(".login .main")
+        page.wait(".login .error", "not the secret")
+        page.type("#secret", SECRET)
+        page.click(".login .main")
+        page.wait(".verdict", "Healthy")
+        server.run("backup")
+        page.wait("body", server.status()["backup"]["restorable_time"][:19].replace("T", " ") + " UTC")
+        check_session(page, address)
+        change_rows(page, server)
+        import_rows(page, server, workspace.path)
+        import_file(page, server, workspace.path)
+        export_rows(page, workspace.path)
+        run_sql(page, server)
+        page.click("a[href='#/live']")
+        page.wait(".chart output", "MiB")
+        server.run("exec", "SELECT hql_counter_add('visits', 9007199254740993)")
+        page.wait(".shared td", "9,007,199,254,740,993")
+        hear_topic(page, server)
+    server.stop()
+
+
+# Holds back the page's requests for one database while `window.held` is a list.
+HOLD = """const [database] = arguments; window.held = []; window.real_fetch ||= window.fetch;
+    window.fetch = async (path, options) => {
+      if (window.held && path.includes('db=' + database)) await new Promise((go) => window.held.push(go));
+      return window.real_fetch(path, options); }"""
+RELEASE = "const all = window.held; window.held = null; all.forEach((go) => go())"
+
+
+def chosen(page):
+    return page.run("return document.querySelector('#database, [aria-label=Database]').value")
+
+
+def create(server, database, rows):
+    server.execute(f"CREATE TABLE t AS WITH RECURSIVE n(a) AS (SELECT 1 UNION ALL SELECT a + 1 FROM n WHERE a < {rows}) SELECT a FROM n", db=database)
+
+
+def row_count(server, database):
+    return int(server.execute("SELECT count(*) FROM t", db=database).stdout)
+
+
+def drop(server, database):
+    server.run("exec", f"SELECT hql_drop_database('{database}')")
+
+
+def console_target(page, server):
+    page.click("a[href='#/sql']")
+    page.type("#sql", "DELETE FROM t WHERE a = 1")
+    create(server, "prod.db", 5000)  # larger, and before test.db in the list
+    page.wait(".editor select", "prod.db")
+    page.click(".editor .main")
+    page.wait(".outcome [role=status]", "test.db: 1 statement")
+    assert (row_count(server, "test.db"), row_count(server, "prod.db")) == (2, 5000)
+    page.ask("POST", "/refresh", {})
+    page.wait(".editor select", "prod.db")
+    assert chosen(page) == "test.db"
+
+    # No entry moves in a list that may be open.
+    options = "return [...document.querySelector('[aria-label=Database]').options].map((each) => each.value)"
+    page.run("document.querySelector('[aria-label=Database]').focus()")
+    create(server, "first.db", 3)
+    page.wait(".editor select", "first.db")
+    assert page.run(options) == ["prod.db", "test.db", "first.db"]
+
+    # The database goes while the console asks.
+    page.type("#sql", "DELETE FROM t")
+    page.click(".editor .main")
+    page.wait("dialog .target", "in test.db")
+    drop(server, "test.db")
+    page.wait(".editor select", "test.db (does not exist)")
+    assert chosen(page) == "test.db" and page.run(options) == ["first.db", "prod.db", "test.db"]
+    page.click("dialog .grave")
+    page.wait(".results .error")
+    assert (row_count(server, "first.db"), row_count(server, "prod.db")) == (3, 5000)
+
+
+def data_target(page, server):
+    page.click("a[href='#/data']")
+    page.wait(".tools .target", "in first.db")
+    page.click("tbody .choice input")
+    create(server, "a.db", 7)  # the first of the list now
+    page.wait("#database", "a.db")
+    page.click(".tools .grave")  # the row is still chosen
+    page.wait("dialog .target", "from first.db")
+    page.click("dialog .grave")
+    page.wait(".pager", "of 2")
+    assert (row_count(server, "first.db"), row_count(server, "a.db")) == (2, 7)
+    server.execute("CREATE TABLE another(a)", db="first.db")  # the first table now
+    page.ask("POST", "/refresh", {})
+    page.wait(".pager", "of 2")
+    assert (chosen(page), page.text(".content h1")) == ("first.db", "t")
+    for button, text in (".tools .main", "into first.db"), (".tools .import", "into first.db"), (".tools .export", "from first.db"):
+        page.click(button)
+        page.wait("dialog .target", text)
+        page.click("dialog [type=button]")
+        page.wait_gone("dialog")
+
+    # While another database loads, no button of the last one is left. Late answers change nothing.
+    page.run(HOLD, "prod.db")
+    page.run("location.hash = '#/data/prod.db'")
+    page.wait(".content", "Loading")
+    assert chosen(page) == "prod.db" and page.text(".content button") == ""
+    page.run("location.hash = '#/data/a.db'")
+    page.wait(".pager", "of 7")
+    page.run(RELEASE)
+    page.run(HOLD, "a.db")
+    page.press("td[data-column='0']", ENTER)
+    page.run("location.hash = '#/data/first.db/t'")
+    page.wait(".pager", "of 2")
+    page.run(RELEASE)
+
+    server.execute("DROP TABLE t", db="first.db")
+    page.click("aside nav a[href$='/another']")
+    page.wait(".content h1", "another")
+    page.ask("POST", "/back", {})
+    page.wait(".content .error", "There is no table t")
+    assert page.text("dialog") == ""
+    drop(server, "first.db")
+    page.wait(".content h1", "There is no database first.db")
+    assert chosen(page) == "first.db"
+
+
+def targets(workspace):
+    """Only the user changes the database or table of a view, whatever other clients do. It stands beside the button that acts."""
+    server, address = single(workspace, "")
+    server.start()
+    server.run("status", "--wait", "healthy")
+    create(server, "test.db", 3)
+    with Browser() as page:
+        page.open(f"http://{address}/dashboard/")
+        page.wait(".verdict", "Healthy")
+        console_target(page, server)
+        data_target(page, server)
+        for number in range(101):  # the status lists a hundred
+            assert b"error" not in post(address, f"/db/execute?db=tenant{number}.db", '["CREATE TABLE t(a)"]')
+        page.wait("#database", "tenant100.db")
+        assert chosen(page) == "first.db"
+    server.stop()
+
+
+def reader(workspace):
+    """A user who may not write sees everything and finds no buttons for it. A new password ends the session."""
+    def users(password):
+        with open(os.path.join(workspace.path, "users.json"), "w", encoding="utf-8") as file:
+            file.write(f'[{{"username": "eve", "password": "{password}", "perms": ["all"], "read_only": true}}]')
+    users("reads")
+    server, address = single(workspace, 'api_users_file = "users.json"\n')
+    server.start()
+    server.run("status", "--wait", "healthy")
+    server.execute("CREATE TABLE first(id)", db="shop.db")
+    server.execute("INSERT INTO first VALUES ('a row')", db="shop.db")
+    with Browser() as page:
+        page.open(f"http://{address}/dashboard/#/data")
+        page.type("#user", "eve")
+        page.type("#secret", "reads")
+        page.click(".login .main")
+        page.wait("td[data-column='0']", "a row")
+        page.wait(".hint", "You may read here, and not write.")
+        page.press("td[data-column='0']", ENTER)
+        page.wait_gone("dialog")
+        page.wait_gone(".grid .tools .main")
+        page.wait_gone("aside > button")
+        page.click("a[href='#/sql']")
+        page.type("#sql", "DELETE FROM first WHERE id = 1")
+        page.click(".editor .main")
+        page.wait(".results .error", "read_only")
+        server.run("exec", "SELECT hql_notify('prices', 'first')")
+        page.click("a[href='#/live']")
+        page.click(".shared a[href='#/topic/prices']")
+        page.wait(".topic [role=status]", "was the last")
+        page.wait_gone(".topic form")
+        server.run("exec", "SELECT hql_notify('prices', 'lamp')")
+        page.wait(".topic td.payload", "lamp")
+        users("reads again")
+        page.wait(".login .error", "session has ended, or the password was changed")
+    server.stop()
+
+
+def every_node(workspace):
+    """One node shows all: version, disk and lag of each, their last hour; and its login counts at the others."""
+    cluster = Cluster(workspace, 3, STEADY + f'secret_api = "{SECRET}"\n').start().wait_healthy()
+    own, other = cluster.followers()
+    with Browser() as page:
+        page.open(f"http://{api(own)}/dashboard/")
+        page.type("#secret", SECRET)
+        page.click(".login .main")
+        for server in cluster.servers:
+            page.wait(f"tbody tr:nth-child({server.node_id})", "free0.1.0")
+        page.wait(f"tbody tr:nth-child({other.node_id}) td:nth-child(3)", "0 entries, ")
+        cluster.leader().execute("CREATE TABLE t(a)")
+        page.click("a[href='#/live']")
+        page.click(f"a[href='#/live/{other.node_id}']")
+        page.wait("[aria-current]", f"Node {other.node_id}")
+        page.wait(".chart output", "MiB")
+        seconds = "return document.querySelector('.curve').getAttribute('d')?.split('L').length || 0"
+        wait_until(lambda: page.run(seconds) > 5, "some seconds")
+        page.open(f"http://{api(own)}/dashboard/#/live/{other.node_id}")  # they are the node's, not the page's
+        page.ask("POST", "/refresh", {})
+        page.wait(".chart output", "MiB")
+        assert page.run(seconds) > 5
+
+        page.click("a[href='#/cluster']")
+        page.click(f"tbody tr:nth-child({other.node_id}) a")
+        page.wait("header .pill", f"node {other.node_id}")
+        page.wait(".verdict.good")
+        (cookie,) = page.ask("GET", "/cookie")
+        page.click("header button:not([hidden])")
+        page.wait(".login")
+        ended = {"Cookie": f"{cookie['name']}={cookie['value']}"}
+        wait_until(lambda: all(fetch(api(each), "/status", **ended)[0] == 401 for each in cluster.servers), "the end of the session at every node")
+    cluster.kill()
+
+
+def three_nodes(workspace):
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
+    first = cluster.leader()
+    own, other = cluster.followers()
+    with Browser() as page:
+        page.open(f"http://{api(own)}/dashboard/")
+        page.wait(".verdict.good", "One node may fail")
+        first.kill()
+        page.wait(".node.gone", "unreachable")
+        page.wait(".verdict.warn", f"took over from node {first.node_id}")
+        first.start()
+        page.wait(".verdict.good", "One node may fail")
+
+        page.click(".add")
+        page.wait("dialog", "hiqlite join 127.0.0.1:")
+        page.wait("dialog", "node_id = 4")
+        page.click("dialog [type=button]")
+        page.wait_gone("dialog")
+
+        # Leadership moves by the button of a node that does not lead.
+        page.wait(f"tr:nth-child({first.node_id}).follower button")
+        page.click(f"tr:nth-child({first.node_id}) button")
+        page.click("dialog .main")
+        page.wait("tr.leader th", str(first.node_id))
+
+        own.kill()
+        page.wait("#banner", f"Node {own.node_id} does not answer")
+        page.wait("#banner a", f"node {other.node_id}")
+        own.start()
+        page.wait_gone("#banner")
+        page.wait(".verdict", "Healthy")
+    cluster.kill()
+
+
+def everybody(workspace):
+    """axe-core from the npm registry finds nothing that keeps somebody out, in light and dark."""
+    folder, npm = os.path.join(BUILD, "axe"), shutil.which("npm")
+    trouble = "npm is not installed" if npm is None else install(folder, npm_words(npm, "axe-core"))
+    if trouble:
+        skip(f"axe-core: {trouble}", "npm")
+    with open(os.path.join(folder, "node_modules", "axe-core", "axe.min.js"), encoding="utf-8") as file:
+        axe = file.read()
+    server, address = single(workspace, "")
+    server.start()
+    server.run("status", "--wait", "healthy")
+    server.execute("CREATE TABLE product(id INTEGER PRIMARY KEY, name TEXT)", db="shop.db")
+    server.execute("INSERT INTO product VALUES (1, 'lamp')", db="shop.db")
+    with Browser() as page:
+        def check(what):
+            found = page.ask("POST", "/execute/async", {"args": [], "script": axe + """; const done = arguments[arguments.length - 1];
+                axe.run(document).then(({violations}) => done(violations.map(({id, nodes}) => [id, nodes.map(({target}) => target.join(" "))])),
+                                       (error) => done(String(error)));"""})
+            assert found == [], (what, found)
+        for scheme in ("light", "dark"):
+            page.ask("POST", "/chromium/send_command", {"cmd": "Emulation.setEmulatedMedia",
+                                                        "params": {"features": [{"name": "prefers-color-scheme", "value": scheme}]}})
+            for view, ready in (("", ".verdict.good"), ("data/shop.db/product", "td[data-column='1']"),
+                                ("data/shop.db/product/structure", ".structure"), ("sql", "#sql"), ("live", ".chart output"),
+                                ("topic/prices", ".topic td.payload")):
+                page.open(f"http://{address}/dashboard/#/{view}")
+                if view.startswith("topic"):
+                    page.wait(".topic [role=status]", "was the last" if scheme == "dark" else "no message")
+                    server.run("exec", "SELECT hql_notify('prices', 'lamp')")
+                page.wait(ready)
+                check((scheme, view))
+                if ready.startswith("td"):
+                    page.click(".tools .import")
+                    check((scheme, "import"))
+                    page.click("dialog [type=button]")
+                    page.wait_gone("dialog")
+                    page.click("aside > button")
+                    check((scheme, "import a file"))
+                    page.click("dialog [type=button]")
+                    page.wait_gone("dialog")
+    server.stop()
+
+
+if __name__ == "__main__":
+    main(one_node, targets, reader, every_node, three_nodes, everybody)

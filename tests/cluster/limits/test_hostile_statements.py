@@ -1,0 +1,144 @@
+"""Statements that could take a whole cluster down: one that needs all memory, one that never ends (ARCHITECTURE 5.4). Each is refused, and costs
+the cluster at most one node for a moment."""
+import os
+import resource
+import sys
+import threading
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from harness import STEADY, Cluster, main, wait_until  # noqa: E402
+from harness.hosts import Python, Refused  # noqa: E402
+
+# Each of these tables is the one before, joined with itself: SQLite's compiler makes 2^29 copies of the first.
+MEMORY_BOMB = "WITH t0(x) AS (SELECT 1), " + ", ".join(
+    f"t{i}(x) AS (SELECT a.x FROM t{i - 1} a, t{i - 1} b LIMIT 1)" for i in range(1, 30)) + " SELECT x FROM t29"
+# Half an hour inside one call of a function, which asks nobody whether it may go on.
+ENDLESS = "SELECT printf('%.*c', 20000000, 'a') LIKE '%' || printf('%.*c', 40000, 'a') || 'b'"
+
+
+def limited(workspace, count):
+    """Nodes whose processes cannot take the memory of this machine."""
+    resource.setrlimit(resource.RLIMIT_AS, (3 << 30, resource.getrlimit(resource.RLIMIT_AS)[1]))
+    return Cluster(workspace, count, STEADY)
+
+
+class Request(threading.Thread):
+    """A statement that is sent to `server` and takes its time."""
+
+    def __init__(self, server, sql, timeout_ms):
+        super().__init__()
+        self.server, self.sql, self.timeout_ms, self.done = server, sql, timeout_ms, None
+        self.start()
+
+    def run(self):
+        self.done = self.server.execute(self.sql, timeout_ms=self.timeout_ms, check=False)
+
+    def error(self):
+        self.join()
+        assert self.done.returncode != 0, self.done.stdout
+        return self.done.stderr
+
+
+def runs_on(server):
+    """The executor of that node is at work."""
+    return any(database["writer"] == "executor" for database in (server.status() or {"databases": []})["databases"])
+
+
+def children_of(server):
+    """Command lines of the processes that it has started."""
+    found = []
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        try:
+            with open(f"/proc/{pid}/stat", encoding="utf-8") as stat:
+                parent = int(stat.read().rsplit(")", 1)[1].split()[1])
+            with open(f"/proc/{pid}/cmdline", encoding="utf-8") as line:
+                found += [line.read()] if parent == server.process.pid else []
+        except OSError:  # it has ended
+            pass
+    return found
+
+
+def all_memory(workspace):
+    cluster = limited(workspace, 3)
+    try:
+        cluster.start().wait_healthy()
+        follower = cluster.followers()[0]
+        follower.execute("CREATE TABLE t(x)")
+        error = Request(follower, MEMORY_BOMB, 60000).error()
+        assert "not applied" in error, error  # for want of memory, or of time on a slow machine
+        assert sum(server.alive() for server in cluster.servers) >= 2
+        assert follower.execute("INSERT INTO t VALUES (1)", timeout_ms=60000).stdout == "1\n"
+        assert follower.execute("SELECT instr(printf('%.*c', 20000000, 'a'), printf('%.*c', 10000000, 'a') || 'b')").stdout.strip() == "0"
+    finally:
+        cluster.kill()
+
+
+def leader_dies_of_it(workspace):
+    """The next one runs it apart, and a harmless one that was there too."""
+    cluster = limited(workspace, 3)
+    try:
+        cluster.start().wait_healthy()
+        leader, (one, two) = cluster.leader(), cluster.followers()
+        one.execute("CREATE TABLE t(x)")
+        one.execute("CREATE TABLE other(x)", db="other.db")
+        bomb = Request(one, MEMORY_BOMB, 60000)
+        wait_until(lambda: runs_on(leader), "the statement to run")
+        harmless = Request(two, "INSERT INTO t VALUES ('harmless')", 60000)
+        leader.kill()
+        following = cluster.leader()
+        wait_until(lambda: any("run-requests" in line for line in children_of(following)), "a process for the statement")
+        assert two.execute("INSERT INTO other VALUES (1)", db="other.db", timeout_ms=60000).stdout == "1\n"
+        error = bomb.error()
+        assert "512 MiB" in error and "not applied" in error, error
+        harmless.join()
+        assert harmless.done.stdout == "1\n", harmless.done
+        assert one.alive() and two.alive()
+        assert one.execute("SELECT count(*) FROM t").stdout.strip() == "1"
+        cluster.wait_equal()
+    finally:
+        cluster.kill()
+
+
+def no_end(workspace):
+    """The caller hears it in time, others write, and the node begins anew."""
+    cluster = limited(workspace, 3)
+    try:
+        cluster.start().wait_healthy()
+        leader, follower = cluster.leader(), cluster.followers()[0]
+        follower.execute("CREATE TABLE t(x)")
+        error = Request(follower, ENDLESS, 10000).error()  # the leader has the last tenth of it for its answer
+        assert "cannot be interrupted" in error and "not applied" in error, error
+        assert follower.execute("INSERT INTO t VALUES (1)", timeout_ms=60000).stdout == "1\n"
+        wait_until(lambda: leader.tail(1000).count("hiqlite: ready") == 2, "the node to begin anew")
+        assert "LIKE" in leader.tail(1000)  # which statement it was
+        cluster.wait_healthy().wait_equal()
+        cluster.stop()
+    finally:
+        cluster.kill()
+
+
+def stop_meanwhile(workspace):
+    """`hiqlite serve` ends, and hql_stop() returns."""
+    server = limited(workspace, 1).servers[0].start()
+    program = Python(workspace.path)
+    try:
+        request = Request(server, ENDLESS, 60000)
+        wait_until(lambda: runs_on(server), "the statement to run")
+        server.stop()
+        request.join()
+        assert program.ask("SELECT hql_start(?)", server.config) == [[1]]
+        request = Request(server, ENDLESS, 60000)
+        wait_until(lambda: runs_on(server), "the statement to run")
+        try:
+            program.ask("SELECT hql_stop(1000)")
+            raise AssertionError("the node has stopped as if nothing ran")
+        except Refused as refused:
+            assert "End this process" in str(refused), refused
+        request.join()
+    finally:
+        program.kill()
+        server.kill()
+
+
+if __name__ == "__main__":
+    main(all_memory, leader_dies_of_it, no_end, stop_meanwhile)

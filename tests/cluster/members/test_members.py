@@ -1,0 +1,127 @@
+"""Members that come and go while a cluster works: added, removed, promoted, demoted, moved to other addresses, and a node that asks itself."""
+import os
+import re
+import shutil
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from harness import STEADY, Cluster, Server, free_ports, main, read_plain, wait_until  # noqa: E402
+from test_copies import Writer, ask, check  # noqa: E402
+
+
+def ask_fails(server, sql):
+    """The error of a statement, without its way through the shell."""
+    try:
+        return "no error: " + repr(ask(server, sql))
+    except AssertionError as failed:
+        return str(failed)
+
+
+def newcomer(cluster, node_id, extra="", listed=()):
+    """A server of a new node. Its file lists `listed`, as in TOML, and itself."""
+    port = free_ports(2)
+    own = f"{node_id} 127.0.0.1:{port} 127.0.0.1:{port + 1}"
+    text = open(cluster.servers[0].config).read()
+    text = re.sub(r"^node_id = .*$", f"node_id = {node_id}", text, flags=re.M)
+    text = re.sub(r"^nodes = \[.*?^\]$", "nodes = [" + ", ".join(f'"{line}"' for line in [*listed, own]) + "]", text, flags=re.M | re.S)
+    data_dir = os.path.join(os.path.dirname(cluster.servers[0].data_dir), f"n{node_id}")
+    text = re.sub(r"^data_dir = .*$", f'data_dir = "{data_dir}"', text, flags=re.M)
+    config = os.path.join(os.path.dirname(cluster.servers[0].config), f"new{node_id}.toml")
+    with open(config, "w") as file:
+        file.write(text + "\n" + extra)
+    server = Server(config, data_dir, node_id)
+    server.own = own.split()[1:]
+    return server
+
+
+def add(cluster, server, role=""):
+    raft, api = server.own
+    assert ask(cluster.servers[0], f"SELECT hql_member_add({server.node_id}, '{raft}', '{api}'{role})") == ["1"]
+    cluster.servers.append(server)
+
+
+def remove(cluster, server, by):
+    assert ask(by, f"SELECT hql_member_remove({server.node_id})") == ["1"]
+    cluster.servers.remove(server)
+
+
+def members(server):
+    return ask(server, "SELECT id || ' ' || role FROM hql_members ORDER BY id")
+
+
+def raft_address(server):
+    return ask(server, f"SELECT raft_addr FROM hql_members WHERE id = {server.node_id}")[0]
+
+
+def three_become_six_then_three_others(workspace):
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
+    old = list(cluster.servers)
+    listed = re.findall(r'^  "(.*)",$', open(old[0].config).read(), flags=re.M)
+    new = [newcomer(cluster, node_id, listed=listed) for node_id in (4, 5, 6)]
+    writer = None
+    try:
+        for server in new:
+            server.start(wait_ready=False)
+            add(cluster, server)
+            writer = writer or Writer(cluster, new[0])
+        wait_until(lambda: members(old[0]) == [f"{i} voter" for i in range(1, 7)], "six voters")
+        # The leader goes first: it hands over, and no write fails.
+        for server in sorted(old, key=lambda each: each is not cluster.leader()):
+            rows = writer.rows
+            remove(cluster, server, by=new[1])
+            wait_until(lambda: "was removed from the cluster" in server.status()["last_error"], "it to know")
+            writer.until(rows + 40)
+            server.stop()
+        assert members(new[0]) == [f"{i} voter" for i in range(4, 7)]
+        check(cluster, writer.stop())
+        cluster.stop()
+    finally:
+        if writer:
+            writer.ended = True
+        for server in old + new:
+            if server.process:
+                server.kill()
+
+
+def a_node_asks_for_a_place(workspace):
+    """One node with an address becomes a cluster: `hiqlite join` of a learner and of a voter; a removed node comes back without its data."""
+    cluster = Cluster(workspace, 1, STEADY).start().wait_healthy()
+    first = cluster.servers[0]
+    joined = []
+    try:
+        first.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
+        first.execute("INSERT INTO t VALUES(1, 'one')")
+        address = raft_address(first)
+        learner = newcomer(cluster, 2, "learner_only = true\n")
+        voter = newcomer(cluster, 7)
+        for server in (learner, voter):
+            joined.append(server)
+            server.start(command=("join", address))
+            server.run("status", "--wait", "healthy", "--timeout", "30000")
+        wait_until(lambda: members(first) == ["1 voter", "2 learner", "7 voter"], "both to be members")
+        cluster.servers += joined
+        voter.execute("INSERT INTO t VALUES(2, 'two')")
+        cluster.wait_equal()
+        assert read_plain(learner.file(), "SELECT v FROM t") == ["one", "two"]
+        assert "learner_only = true in its configuration" in ask_fails(first, "SELECT hql_member_promote(2)")
+        assert ask(voter, "SELECT hql_member_demote(7)") == ["1"]
+        assert members(first) == ["1 voter", "2 learner", "7 learner"]
+        assert "is the only voter" in ask_fails(first, "SELECT hql_member_remove(1)")
+        assert ask(first, "SELECT hql_member_promote(7)") == ["1"]
+        assert ask(first, "SELECT hql_member_remove(2)") == ["1"]
+        assert ask(voter, "SELECT hql_member_remove(2), hql_member_add(7, '{}', '{}')".format(*voter.own)) == ["1|1"], "repeated orders"
+        assert "node 77 is no member" in ask_fails(voter, "SELECT hql_member_remove(77)")
+        assert "is a member already" in ask_fails(first, "SELECT hql_member_add(7, '127.0.0.1:1', '127.0.0.1:2')")
+        learner.stop()
+        shutil.rmtree(learner.data_dir)
+        learner.start(command=("join", address))
+        learner.run("status", "--wait", "healthy", "--timeout", "30000")
+        cluster.wait_equal()
+        cluster.stop()
+    finally:
+        for server in [first] + joined:
+            server.kill()
+
+
+if __name__ == "__main__":
+    sys.exit(main(three_become_six_then_three_others, a_node_asks_for_a_place))

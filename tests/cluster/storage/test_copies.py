@@ -1,0 +1,161 @@
+"""Nodes that lack more than the others' logs have, and databases that somebody has damaged: copied from the leader while all others write."""
+import os
+import shutil
+import sys
+import threading
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from harness import EXTENSION, STEADY, Cluster, main, read_plain, scaled, sqlite_shell, wait_until  # noqa: E402
+from harness.hosts import Python  # noqa: E402
+
+SHORT_LOGS = STEADY + 'log_keep = "1MiB"\nwal_size = "256KiB"\nwal_file_max = "1MiB"\n'
+
+
+class Writer:
+    """Rows of 3,000 bytes, one after the other, until it is stopped; what was acknowledged. By the leader's process, or by `server`."""
+
+    def __init__(self, cluster, server=None):
+        self.server, self.rows, self.ended = server or cluster.leader(), 0, False
+        self.server.execute("CREATE TABLE IF NOT EXISTS t(id INTEGER PRIMARY KEY, v)")
+        self.thread = threading.Thread(target=self.run)
+        self.thread.start()
+
+    def run(self):
+        while not self.ended:
+            self.server.execute(f"WITH RECURSIVE n(i) AS (SELECT {self.rows + 1} UNION ALL SELECT i + 1 FROM n WHERE i < {self.rows + 20}) "
+                                "INSERT INTO t SELECT i, randomblob(3000) FROM n")
+            self.rows += 20
+
+    def until(self, rows):
+        wait_until(lambda: self.rows >= rows, f"{rows} rows")
+
+    def stop(self):
+        self.ended = True
+        self.thread.join()
+        return self.rows
+
+
+def ask(server, sql):
+    """A query in a stock shell that uses the server's node; its lines."""
+    done = sqlite_shell(f".load {EXTENSION}\nSELECT hql_remote('unix:{server.data_dir}');\n{sql};\n")
+    assert done.returncode == 0 and not done.stderr, done.stderr
+    return done.stdout.splitlines()[1:]
+
+
+def copies_of(server):
+    return ask(server, "SELECT text FROM hql_events WHERE kind = 'copy'")
+
+
+def floor_of(server):
+    return int(ask(server, "SELECT floor_index FROM hql_raft")[0])
+
+
+def check(cluster, rows):
+    cluster.wait_equal()
+    for server in cluster.servers:
+        assert read_plain(server.file(), "SELECT count(*), max(id) FROM t") == [f"{rows}|{rows}"], server.node_id
+        assert read_plain(server.file(), "PRAGMA integrity_check") == ["ok"], server.node_id
+
+
+def away_longer_than_the_log_and_wiped(workspace):
+    cluster = Cluster(workspace, 3, SHORT_LOGS).start().wait_healthy()
+    writer = Writer(cluster)
+    try:
+        leader = cluster.leader()
+        away, lost = [server for server in cluster.servers if server is not leader]
+        writer.until(100)
+        for victim, wiped in ((away, False), (lost, True), (away, True)):
+            victim.kill()
+            had = leader.status()["commit_index"] + 1  # at most: one row after the other is written
+            if wiped:
+                shutil.rmtree(victim.data_dir)
+            wait_until(lambda: floor_of(leader) > had, "the leader's log to forget")
+            victim.start()
+            leader.run("status", "--wait", "redundant", "--timeout", "60000")
+            assert any("the log goes on" in text for text in copies_of(victim)), ask(victim, "SELECT kind, text FROM hql_events")
+        check(cluster, writer.stop())
+        cluster.stop()
+    finally:
+        writer.ended = True
+        cluster.kill()
+
+
+def readers_stay_open_while_a_copy_is_installed(workspace):
+    """Ours and a plain one: each keeps its snapshot, and sees the copy in its next transaction."""
+    cluster = Cluster(workspace, 3, SHORT_LOGS).start().wait_healthy()
+    leader, victim = cluster.leader(), cluster.followers()[0]
+    ours, plain = readers = [Python(workspace.path, errors=workspace.path + "/errors") for _ in range(2)]
+    writer = None
+    try:
+        leader.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
+        cluster.wait_equal()
+        ours.ask("SELECT hql_start(?)", victim.config)
+        ours.open("db", "file:hiqlite.db?vfs=hiqlite")
+        plain.open("db", f"file:{victim.file()}?mode=ro")
+        for reader in readers:
+            reader.ask("BEGIN", on="db")
+            assert reader.ask("SELECT count(*) FROM t", on="db") == [[0]]
+        victim.pause()
+        writer = Writer(cluster, leader)
+        writer.until(1400)  # 70 entries: at most 64 are on their way to the victim
+        had = leader.status()["commit_index"]
+        wait_until(lambda: floor_of(leader) > had, "the leader's log to forget")
+        rows = writer.stop()
+        victim.go_on()
+        wait_until(lambda: any("the log goes on" in text for text in copies_of(victim)), "the copy")
+        ours.ask("SELECT hql_barrier()")
+        for reader in readers:
+            reader.ask("PRAGMA shrink_memory", on="db")
+            assert reader.ask("SELECT count(*) FROM t", on="db") == [[0]]
+            reader.ask("COMMIT", on="db")
+            assert reader.ask("SELECT count(*) FROM t", on="db") == [[rows]]
+            assert reader.ask("PRAGMA integrity_check", on="db") == [["ok"]]
+    finally:
+        if writer:
+            writer.ended = True
+        for reader in readers:
+            reader.kill()
+        cluster.kill()
+
+
+def damaged_database_is_mended(workspace):
+    cluster = Cluster(workspace, 3, SHORT_LOGS).start().wait_healthy()
+    writer = Writer(cluster)
+    try:
+        writer.until(scaled(200, 2000, 20000))
+        victim = next(server for server in cluster.servers if server is not cluster.leader())
+        victim.stop()
+        with open(victim.file(), "r+b") as file:
+            file.seek(40 * 4096)
+            file.write(b"x" * 8192)
+        victim.start()
+        wait_until(lambda: any("whole again" in text for text in copies_of(victim)), "the database to be mended")
+        check(cluster, writer.stop())
+        cluster.stop()
+    finally:
+        writer.ended = True
+        cluster.kill()
+
+
+def disk_changes_bytes_under_a_running_node(workspace):
+    """On the leader too: it hands over, and is mended by the next one."""
+    cluster = Cluster(workspace, 3, SHORT_LOGS + "scrub_interval_ms = 2000\n").start().wait_healthy()
+    writer = Writer(cluster, cluster.followers()[0])
+    try:
+        writer.until(300)
+        for victim in (cluster.leader(), cluster.followers()[1]):
+            before = len(copies_of(victim))
+            with open(victim.file(), "r+b") as file:
+                file.seek(50 * 4096 + 100)
+                file.write(b"rot")
+            wait_until(lambda: any("whole again" in text for text in copies_of(victim)[before:]), "the database to be mended")
+        check(cluster, writer.stop())
+        cluster.stop()
+    finally:
+        writer.ended = True
+        cluster.kill()
+
+
+if __name__ == "__main__":
+    sys.exit(main(away_longer_than_the_log_and_wiped, readers_stay_open_while_a_copy_is_installed, damaged_database_is_mended,
+                  disk_changes_bytes_under_a_running_node))

@@ -1,0 +1,139 @@
+"""Transactions that are larger than the memory that a node may take for them (ARCHITECTURE, R15): on the leader of three real processes, while
+another database is written through a follower. By hand: HQL_TEST_SCALE=hour, which is 1 GiB."""
+import os
+import sys
+import threading
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from harness import EXTENSION, STEADY, Cluster, main, read_plain, scaled, sqlite_shell, wait_until  # noqa: E402
+from harness.hosts import Refused  # noqa: E402
+from harness.large import Leader, Memory, make_source  # noqa: E402
+
+MEGABYTES = scaled(200, 1024, 4096)
+MORE_MEMORY_MAX = 128  # MiB, on any node
+MANY = scaled(4000, 10000, 10000)  # rows of 9 KB
+MANY_ROWS = ("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {count}) "
+             "INSERT INTO t SELECT i + {after}, randomblob(9000) FROM n")
+
+
+class Writer(threading.Thread):
+    """Rows in another database, through a follower, until it is stopped."""
+
+    def __init__(self, server):
+        super().__init__()
+        self.server, self.rows, self.ended = server, 0, False
+        server.execute("CREATE TABLE small(id INTEGER PRIMARY KEY)", db="other.db")
+        self.start()
+
+    def run(self):
+        while not self.ended:
+            self.server.execute("INSERT INTO small DEFAULT VALUES", db="other.db")
+            self.rows += 1
+
+    def stop(self):
+        self.ended = True
+        self.join()
+        return self.rows
+
+
+def ask(server, sql):
+    done = sqlite_shell(f".load {EXTENSION}\nSELECT hql_remote('unix:{server.data_dir}');\n{sql};\n")
+    assert done.returncode == 0 and not done.stderr, done.stderr
+
+
+def start(workspace):
+    cluster = Cluster(workspace, 3, STEADY + "commit_timeout_ms = 120000\n")  # how long a large commit takes is up to the disk
+    for server in cluster.servers[1:]:
+        server.start(wait_ready=False)
+    return cluster, Leader(workspace.path, cluster)
+
+
+def any_size(workspace):
+    source = os.path.join(workspace.path, "source.db")
+    make_source(source, MEGABYTES)
+    cluster, leader = start(workspace)
+    writer = Writer(cluster.servers[1])
+    try:
+        term = leader.server.status()["term"]
+        steps = [("", f"SELECT hql_import('{source}', 'big.db')"), ("big", "CREATE INDEX t_b ON t(b)"), ("big", "DELETE FROM t WHERE id % 3 = 0"),
+                 ("big", "VACUUM")]
+        for on, sql in steps:
+            memory, rows = Memory([server.process.pid for server in cluster.servers]), writer.rows
+            leader.ask(sql, on=on)
+            more = memory.more()
+            print(f"    {sql[:30]:30}  {more} MiB more, {writer.rows - rows} rows by others", flush=True)
+            assert max(more) <= MORE_MEMORY_MAX, (sql, more)
+            assert writer.rows > rows, f"nobody else could write during {sql}"
+            if not on:
+                leader.open("big", "file:big.db?vfs=hiqlite")
+        cluster.wait_equal("big.db")
+        assert leader.server.status()["term"] == term, "the leader changed"
+        check(cluster, MEGABYTES * 1000 - MEGABYTES * 1000 // 3)
+        rows = writer.stop()
+        cluster.wait_equal("other.db")
+        assert read_plain(cluster.servers[2].file("other.db"), "SELECT count(*) FROM small") == [str(rows)]
+    finally:
+        writer.stop()
+        leader.kill()
+        cluster.kill()
+
+
+def check(cluster, rows):
+    cluster.wait_equal("big.db")
+    for server in cluster.servers:
+        if server.alive():
+            assert read_plain(server.file("big.db"), "SELECT count(*) FROM t") == [str(rows)], server.node_id
+            assert read_plain(server.file("big.db"), "PRAGMA integrity_check") == ["ok"], server.node_id
+
+
+def ended_in_the_middle(workspace):
+    """A rollback, a change of the leader, and the death of a follower and of the leader, each in the middle of a transaction of many parts."""
+    cluster, leader = start(workspace)
+    others = cluster.servers[1:]
+    try:
+        leader.open("big", "file:big.db?vfs=hiqlite")
+        leader.ask("CREATE TABLE t(id INTEGER PRIMARY KEY, v)", on="big")
+        rows = 0
+
+        def begin():
+            before = others[0].status()["commit_index"]
+            leader.begin(MANY_ROWS.format(count=MANY, after=rows), on="big")
+            wait_until(lambda: (others[0].status() or {}).get("commit_index", 0) > before + 5, "parts in the log")
+
+        leader.ask("BEGIN", on="big")
+        leader.ask(MANY_ROWS.format(count=MANY, after=0), on="big")
+        leader.ask("ROLLBACK", on="big")
+        check(cluster, rows)
+
+        begin()
+        others[1].kill()
+        leader.take_answer()
+        rows += MANY
+        others[1].start()
+        check(cluster, rows)
+
+        begin()
+        ask(others[0], "SELECT hql_transfer_leader(2)")
+        try:
+            leader.take_answer()
+            rows += MANY  # it was quicker
+        except Refused as refused:
+            assert "HQL_LEASE_LOST" in refused.last or "HQL_NOT_LEADER" in refused.last, refused
+        check(cluster, rows)
+
+        leader.lead(cluster)
+        begin()
+        leader.kill()
+        others[0].execute("CREATE TABLE next(x)", db="big.db")
+        cluster.wait_equal("big.db")
+        there = int(read_plain(others[0].file("big.db"), "SELECT count(*) FROM t")[0])
+        assert there in (rows, rows + MANY), (there, rows)
+        cluster.servers[0].start()
+        check(cluster, there)
+    finally:
+        leader.kill()
+        cluster.kill()
+
+
+if __name__ == "__main__":
+    sys.exit(main(ended_in_the_middle, soak=(any_size,)))
