@@ -52,7 +52,7 @@ def main() -> None:
         cluster = harness.Cluster(argparse.Namespace(path=str(folder)), 3, settings).start().wait_healthy()
         leader, worker = cluster.leader(), min(cluster.followers(), key=lambda server: server.node_id)
         leader.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
-        of_tests("harness.test_large_copy").grow(leader, options.mib << 20)
+        of_tests("harness.large_database").grow(leader, options.mib << 20)
         cluster.wait_equal()
         worker.run("exec", f"SELECT hql_export('hiqlite.db', '{folder}/plain.db')", timeout=PATIENCE)
         writes = __import__("writes").Writes(folder, leader)  # it needs the path that parse() has set

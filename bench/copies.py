@@ -19,7 +19,7 @@ os.environ["HQL_BUILD"] = os.path.abspath(options.build)
 os.environ.setdefault("TMPDIR", "/var/tmp")  # a disk, where /tmp may be memory
 sys.path[:0] = [os.path.join(repo, "tests", "cluster"), os.path.join(repo, "bench")]
 from harness import STEADY, Cluster, Workspace, wait_until  # noqa: E402
-from test_large_copy import grow, pages_came  # noqa: E402
+from harness.large_database import grow, pages_came  # noqa: E402
 from writes import Writes  # noqa: E402
 
 

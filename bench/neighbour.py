@@ -15,10 +15,10 @@ def main():
     os.environ.setdefault("TMPDIR", "/var/tmp")  # a disk, where /tmp may be memory
     sys.path.insert(0, os.path.join(REPO, "tests", "cluster"))
     from harness import Workspace, wait_until
-    from test_hostile_statements import ENDLESS, MEMORY_BOMB
-    from test_hostile_users import Client, at_once, shared, starts_of
-    from test_http import api, ask
-    from test_users import basic
+    from harness.harmful_sql import ENDLESS, MEMORY_BOMB
+    from harness.many_users import Client, at_once, shared, starts_of
+    from harness.http_client import api, ask
+    from harness.users import basic
     from writes import Writes
     workspace = Workspace("bench-neighbour")
     cluster, failed = shared(workspace, 3, "statement_timeout_ms = 5000", ["--data=unlimited"]), True

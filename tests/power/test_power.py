@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "cluster"))
 from disk import PROGRAM, Disk, own_namespaces  # noqa: E402
 from harness import BUILD, Cluster, host_environment, main, new_seed, read_plain, scaled, wait_until  # noqa: E402
 from harness.hosts import Python, Refused, skip  # noqa: E402
-from test_full_disk import skip_without_mount  # noqa: E402
+from harness.small_disk import skip_without_mount  # noqa: E402
 
 SEEDS = itertools.count(new_seed())  # one for each scene
 CUTS = scaled(8, 40, 40)

@@ -8,19 +8,14 @@ from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import STEADY, Cluster, main, wait_until  # noqa: E402
+from harness.changes import TABLE, Copy, Receiver, begin_webhook, follow, next_event, position_of, rows_of  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
-from test_changes import TABLE, Copy, Receiver, begin_webhook, follow, next_event, position_of, rows_of  # noqa: E402
-from test_copies import ask as ask_locally  # noqa: E402
-from test_copies import floor_of  # noqa: E402
-from test_http import api, ask, single  # noqa: E402
+from harness.http_client import api, ask, single  # noqa: E402
+from harness.resuming import execute  # noqa: E402
+from harness.steady_writer import ask as ask_locally  # noqa: E402
+from harness.steady_writer import floor_of  # noqa: E402
 
 SHORT_LOG = 'log_keep = "1MiB"\nwal_size = "256KiB"\n'
-
-
-def execute(address, *statements, db="hiqlite.db"):
-    status, text = ask(address, f"/db/{db}/execute?raft_index&transaction", "POST", json.dumps(statements))
-    assert status == 200 and "error" not in text, text
-    return json.loads(text)["raft_index"]
 
 
 def refusal(address, position):

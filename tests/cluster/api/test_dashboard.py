@@ -10,7 +10,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness.browser import ENTER, Browser  # noqa: E402
 from harness import BUILD, STEADY, Cluster, main, wait_until  # noqa: E402
 from harness.hosts import skip  # noqa: E402
-from test_http import SECRET, api, single  # noqa: E402
+from harness.http_client import SECRET, api, single  # noqa: E402
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "..", "..", "house"))
 from packages import install, npm_words  # noqa: E402

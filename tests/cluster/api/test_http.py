@@ -1,5 +1,4 @@
 """The HTTP server of real nodes (docs/HTTP.md), asked by curl and by Python's http.client: health, status, members, leadership, metrics, login."""
-import http.client
 import json
 import os
 import resource
@@ -10,38 +9,11 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, BUILD, EXTENSION, PATIENCE, STEADY, Cluster, Server, free_ports, host_environment, main, scaled, wait_until  # noqa: E402
+from harness import BIN, BUILD, EXTENSION, PATIENCE, STEADY, Cluster, free_ports, host_environment, main, scaled, wait_until  # noqa: E402
 from harness.hosts import install, skip  # noqa: E402
+from harness.http_client import SECRET, api, ask, single  # noqa: E402
 
-SECRET = "0123456789abcdefghijklmnop"
 BEARER = {"Authorization": f"Bearer {SECRET}"}
-
-
-def ask(address, path, method="GET", body=None, headers=None):
-    """(status, text) of one request, or (0, why) when nobody answers."""
-    client = http.client.HTTPConnection(address, timeout=2 * PATIENCE)
-    try:
-        client.request(method, path, body, headers or {})
-        answer = client.getresponse()
-        return answer.status, answer.read().decode()
-    except OSError as error:
-        return 0, str(error)
-    finally:
-        client.close()
-
-
-def api(server):
-    return server.status()["api_addr"]
-
-
-def single(workspace, extra="", name="one"):
-    """A node alone, with login, on a port of its own."""
-    port = free_ports(1)
-    config = os.path.join(workspace.path, name + ".toml")
-    data = os.path.join(workspace.path, name)
-    with open(config, "w", encoding="utf-8") as file:
-        file.write(f'data_dir = "{data}"\nlisten_addr_api = "127.0.0.1:{port}"\n{extra}')
-    return Server(config, data, 1), f"127.0.0.1:{port}"
 
 
 def curl(*words):

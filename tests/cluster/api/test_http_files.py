@@ -11,8 +11,8 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import PATIENCE, SANITIZED, STEADY, Cluster, main, scaled, wait_until  # noqa: E402
 from harness.large import Memory, make_source  # noqa: E402
-from test_full_disk import SmallDisk, skip_without_mount  # noqa: E402
-from test_rqlite_clients import Api, api_port  # noqa: E402
+from harness.small_disk import SmallDisk, skip_without_mount  # noqa: E402
+from harness.rqlite import Api, api_port  # noqa: E402
 
 SMALL_BODIES = 'http_body_max = "64KiB"\n'
 HEAD = b"SQLite format 3\0"

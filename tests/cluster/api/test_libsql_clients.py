@@ -9,7 +9,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BUILD, Cluster, main, wait_until  # noqa: E402
 from harness.hosts import Driver, skip  # noqa: E402
-from test_rqlite_clients import Api, api_port  # noqa: E402
+from harness.rqlite import Api, api_port  # noqa: E402
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "..", "..", "house"))
 from packages import install, npm_words  # noqa: E402

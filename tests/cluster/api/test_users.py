@@ -1,5 +1,4 @@
 """Users of the HTTP API (docs/HTTP.md, "Users"): permissions, limits, what they see of each other, secrets in files, and writes that are repeated."""
-import base64
 import http.client
 import json
 import os
@@ -12,14 +11,11 @@ import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BIN, PATIENCE, Cluster, host_environment, main, wait_until  # noqa: E402
-from test_http import SECRET, api, ask, single  # noqa: E402
-from test_rqlite_clients import pyrqlite  # noqa: E402
+from harness.http_client import SECRET, api, ask, single  # noqa: E402
+from harness.rqlite import pyrqlite  # noqa: E402
+from harness.users import basic, write_users  # noqa: E402
 
 OWNER = {"Authorization": f"Bearer {SECRET}"}
-
-
-def basic(user, password):
-    return {"Authorization": "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()}
 
 
 def sql(address, path, headers, *statements):
@@ -43,13 +39,6 @@ def with_users(workspace, users, extra=""):
     server.start()
     server.run("status", "--wait", "healthy")
     return server, address, path
-
-
-def write_users(path, users):
-    with open(path + ".new", "w", encoding="utf-8") as file:
-        file.write(users if isinstance(users, str) else json.dumps(users))
-    os.chmod(path + ".new", 0o600)
-    os.replace(path + ".new", path)
 
 
 def hashed(password):

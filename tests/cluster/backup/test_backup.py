@@ -12,7 +12,7 @@ import threading
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import STEADY, Cluster, Server, main, read_plain, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
-from test_http import ask as ask_http, single  # noqa: E402
+from harness.http_client import ask as ask_http, single  # noqa: E402
 
 ACCOUNTS = 50
 NUMBERS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {})"

@@ -1,16 +1,16 @@
 """New clusters from a backup (`backup_restore`), and two clusters in one store (docs/BACKUP.md)."""
-import sys
 import contextlib
 import os
 import shutil
 import sqlite3
+import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_steps import Hold, restorable, restored, state, write
 from harness import STEADY, Cluster, main, wait_until
+from harness.http_client import api, ask
 from harness.s3 import S3, Way
 from s3_node import node
-from test_http import api, ask
 
 
 def rows(server):

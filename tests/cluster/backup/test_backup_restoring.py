@@ -1,5 +1,4 @@
 """Restores and verifications (docs/BACKUP.md): beside a running cluster, and from a store with damaged objects."""
-import sys
 import base64
 import concurrent.futures
 import contextlib
@@ -10,6 +9,7 @@ import pty
 import shutil
 import signal
 import subprocess
+import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_steps import Hold, now, pieces, ranges, refused, restorable, restored, spoil, state, write

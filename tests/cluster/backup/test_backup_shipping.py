@@ -1,16 +1,16 @@
 """Storing the log (docs/BACKUP.md): its pace, what does not hold it up, its end at a stop, and what the status says about it."""
-import sys
 import os
 import shutil
+import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_steps import Hold, pieces, ranges, restorable, restored, state, write
 from harness import EXTENSION, STEADY, Cluster, main, sqlite_shell, wait_until
 from harness.hosts import Python
+from harness.http_client import api, ask
 from harness.s3 import S3, Way
 from s3_node import node
-from test_http import api, ask
 
 
 def started(workspace, way, s3, **settings):

@@ -2,13 +2,13 @@
 restore, with exactly the rows of that moment (docs/TESTING.md, "The backup soak test").
 
 HQL_BACKUP_SECONDS: for how long faults are drawn at random, after the first few that every run has. HQL_SEED repeats their order."""
-import sys
 import base64
 import collections
 import json
 import os
 import random
 import re
+import sys
 import threading
 import time
 

@@ -11,7 +11,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import Server, main, read_plain, wait_until  # noqa: E402
 from harness.s3 import S3, Way  # noqa: E402
-from test_full_disk import SmallDisk, skip_without_mount  # noqa: E402
+from harness.small_disk import SmallDisk, skip_without_mount  # noqa: E402
 
 MANY = 1200  # objects; a server lists 1000 at once
 SMALL_DISK = "192m"

@@ -1,5 +1,4 @@
 """Where the credentials for S3 come from, and their renewal (docs/S3.md). The issuers are servers of the test, on loopback."""
-import sys
 import hashlib
 import hmac
 import http.server
@@ -8,6 +7,7 @@ import os
 import re
 import ssl
 import subprocess
+import sys
 import threading
 import time
 import urllib.parse
@@ -15,8 +15,8 @@ import urllib.parse
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BIN, EXTENSION, PATIENCE, host_environment, main, wait_until
 from harness.s3 import BUCKET, S3, Way
-from s3_node import backup, fill, node, refused_backup
 from harness.s3_relay import error_answer
+from s3_node import backup, fill, node, refused_backup
 
 TOKEN = "a-session-token/for+tests="
 EXPIRED = error_answer("400 Bad Request", "ExpiredToken", "The provided token has expired.")

@@ -1,8 +1,8 @@
 """The requests to an S3 server (docs/S3.md): prefix, ranges, retries, answers that must not be believed, and unfinished uploads."""
-import os
-import sys
 import email.utils
+import os
 import subprocess
+import sys
 import threading
 import time
 import urllib.parse
@@ -11,8 +11,8 @@ from xml.etree import ElementTree
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BIN, PATIENCE, host_environment, main, wait_until
 from harness.s3 import BUCKET, S3, Way
-from s3_node import LARGE, backup, fill, node, refused_restore, restored_rows
 from harness.s3_relay import error_answer
+from s3_node import LARGE, backup, fill, node, refused_restore, restored_rows
 
 
 def answer(status, body=b"", headers=""):

@@ -8,12 +8,7 @@ import threading
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import STEADY, Cluster, main, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
-
-# Each of these tables is the one before, joined with itself: SQLite's compiler makes 2^29 copies of the first.
-MEMORY_BOMB = "WITH t0(x) AS (SELECT 1), " + ", ".join(
-    f"t{i}(x) AS (SELECT a.x FROM t{i - 1} a, t{i - 1} b LIMIT 1)" for i in range(1, 30)) + " SELECT x FROM t29"
-# Half an hour inside one call of a function, which asks nobody whether it may go on.
-ENDLESS = "SELECT printf('%.*c', 20000000, 'a') LIKE '%' || printf('%.*c', 40000, 'a') || 'b'"
+from harness.harmful_sql import ENDLESS, MEMORY_BOMB  # noqa: E402
 
 
 def limited(workspace, count):

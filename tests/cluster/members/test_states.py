@@ -7,7 +7,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import Cluster, main, read_plain, wait_until
 from harness.hosts import Python, Refused
-from test_http import api, ask
+from harness.http_client import api, ask
 
 
 def events(server, kind):

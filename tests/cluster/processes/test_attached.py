@@ -11,6 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness import (BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, host_environment, main, read_plain, scaled, sqlite_shell,  # noqa: E402
                      wait_until)
 from harness.hosts import Python, Refused  # noqa: E402
+from harness.attached import check  # noqa: E402
 
 URI = "file:app.db?vfs=hiqlite"
 
@@ -79,17 +80,6 @@ class Worker:
         assert len(self.done) == self.count, (len(self.done), self.count)
         self.process.stdin.close()
         assert self.process.wait(timeout=4 * PATIENCE) == 0
-
-
-def check(path, workers):
-    rows = read_plain(path, "SELECT id FROM t")
-    acknowledged = {line for worker in workers for line in worker.done if not line.startswith("unknown")}
-    assert len(rows) == len(set(rows)), "a transaction was applied twice"
-    assert not acknowledged - set(rows), sorted(acknowledged - set(rows))[:5]
-    # Each transaction saw exactly those that were committed before it.
-    assert read_plain(path, "SELECT count(*) FROM (SELECT n, row_number() OVER (ORDER BY rowid) - 1 AS place FROM t) WHERE n <> place") == ["0"]
-    assert read_plain(path, "PRAGMA integrity_check") == ["ok"]
-    return len(acknowledged)
 
 
 def workers_of_one_node(workspace):

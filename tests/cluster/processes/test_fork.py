@@ -9,7 +9,7 @@ import threading
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BIN, BUILD, EXTENSION, PATIENCE, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
 from harness.hosts import Python, install, skip  # noqa: E402
-from test_attached import check  # noqa: E402
+from harness.attached import check  # noqa: E402
 
 URI = "file:app.db?vfs=hiqlite"
 

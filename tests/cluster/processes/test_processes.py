@@ -8,7 +8,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BIN, EXTENSION, PATIENCE, Cluster, host_environment, main, read_plain, wait_until  # noqa: E402
 from harness.hosts import Python  # noqa: E402
-from test_errors import URI, ended, fails, started  # noqa: E402
+from harness.programs import URI, ended, fails, started  # noqa: E402
 
 
 def attached_process_writes_to_the_owners_node(workspace):

@@ -10,26 +10,18 @@ import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, free_ports, host_environment, main, wait_until  # noqa: E402
-from harness.hosts import Driver, Python, Refused  # noqa: E402
-from test_rqlite_clients import api_port, javascript, pyrqlite  # noqa: E402
-from test_tls import Authority  # noqa: E402
+from harness.hosts import Driver, Refused  # noqa: E402
+from harness.rqlite import api_port, javascript, pyrqlite  # noqa: E402
+from harness.authority import Authority  # noqa: E402
+from harness.remote import OPTIONS, SECRET, process  # noqa: E402
 
 QUICK = "election_timeout_ms = 400\nheartbeat_ms = 40\n"
-SECRET = "a secret of the clients 0123456789"
-OPTIONS = json.dumps({"secret": "$TEST_SECRET", "timeout_ms": 20000})
 
 
 def addresses(cluster, scheme="http", first=1):
     """All nodes, that one first."""
     count = len(cluster.servers)
     return f"{scheme}://" + ",".join(f"127.0.0.1:{api_port(cluster, (first - 1 + i) % count + 1)}" for i in range(count))
-
-
-def process(workspace, where=None, options=OPTIONS):
-    python = Python(workspace.path, env=host_environment(HQL_LOG_LEVEL="error", TEST_SECRET=SECRET))
-    if where:
-        assert python.ask("SELECT hql_remote(?, ?)", where, options) == [[1]]
-    return python
 
 
 def one(python, sql, *parameters):

@@ -14,7 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness import STEADY, Cluster, main, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.links import Links  # noqa: E402
-from test_members import add, newcomer, remove  # noqa: E402
+from harness.members import add, newcomer, remove  # noqa: E402
 
 
 def client(workspace, server):

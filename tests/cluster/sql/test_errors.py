@@ -11,8 +11,8 @@ import threading
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BIN, EXTENSION, PATIENCE, Cluster, Server, free_ports, host_environment, main, read_plain, wait_until  # noqa: E402
 from harness.hosts import Python, Refused, Shell  # noqa: E402
+from harness.programs import URI, ended, fails, started  # noqa: E402
 
-URI = "file:app.db?vfs=hiqlite"
 SECRET = "0123456789abcdef0123456789abcdef"
 
 
@@ -31,31 +31,6 @@ def serve_fails(config, code, *texts, **env):
     assert done.returncode == code, (code, done.returncode, done.stderr)
     for text in texts:
         assert text in done.stderr, (text, done.stderr)
-
-
-def fails(program, sql, *texts, on="", parameters=(), kind=None):
-    """The statement fails with all of the texts in SQLite's message."""
-    try:
-        rows = program.ask(sql, *parameters, on=on)
-    except Refused as refused:
-        for text in texts:
-            assert text in refused.text, (sql, text, refused.text)
-        assert kind is None or refused.kind == kind, (sql, refused)
-        return refused
-    raise AssertionError(f"{sql} was not refused: {rows}")
-
-
-def started(workspace, **values):
-    program = Python(workspace.path)
-    program.ask("SELECT hql_start(?)", json.dumps({"data_dir": workspace.path + "/data", **values}))
-    program.ask("SELECT hql_wait_healthy()")
-    program.open("app", URI)
-    return program
-
-
-def ended(program):
-    code = program.end()
-    assert code == 0, f"the host ended with {code}"
 
 
 def second_owner(workspace):

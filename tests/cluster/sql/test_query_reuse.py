@@ -7,7 +7,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import EXTENSION, PATIENCE, host_environment, main  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
-from test_http import single  # noqa: E402
+from harness.http_client import single  # noqa: E402
 
 
 def query(python, sql, level=None, on=""):

@@ -6,8 +6,8 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import STEADY, Cluster, main  # noqa: E402
-from test_remote import process  # noqa: E402
-from test_rqlite_clients import Api, api_port  # noqa: E402
+from harness.remote import process  # noqa: E402
+from harness.rqlite import Api, api_port  # noqa: E402
 
 
 def stream_body(*requests):

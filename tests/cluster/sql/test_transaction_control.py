@@ -7,8 +7,8 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import STEADY, Cluster, main  # noqa: E402
 from harness.hosts import Refused  # noqa: E402
-from test_remote import process  # noqa: E402
-from test_rqlite_clients import Api, api_port  # noqa: E402
+from harness.remote import process  # noqa: E402
+from harness.rqlite import Api, api_port  # noqa: E402
 
 SETUP = """
     DROP TABLE IF EXISTS _migrations; DROP TABLE IF EXISTS child; DROP TABLE IF EXISTS u; DROP TABLE IF EXISTS t;

@@ -10,7 +10,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness import STEADY, Cluster, main, new_seed, read_plain, scaled, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.links import Links  # noqa: E402
-from test_rqlite_clients import Api, api_port  # noqa: E402
+from harness.rqlite import Api, api_port  # noqa: E402
 
 URI = "file:app.db?vfs=hiqlite"
 LEASE_LOST = 19205  # docs/ERRORS.md

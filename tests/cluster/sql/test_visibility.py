@@ -14,7 +14,7 @@ import urllib.request
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import Cluster, host_environment, main, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
-from test_rqlite_clients import api_port  # noqa: E402
+from harness.rqlite import api_port  # noqa: E402
 
 QUICK = "election_timeout_ms = 600\nheartbeat_ms = 40\n"  # no scene depends on which node leads
 SECRET = "a secret of the clients 0123456789"

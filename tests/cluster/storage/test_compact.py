@@ -4,11 +4,11 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import STEADY, Cluster, main, read_plain, wait_until
+from harness.changes import Receiver, begin_webhook, position_of, rows_of
+from harness.http_client import api
+from harness.resuming import execute
 from harness.s3 import BUCKET, S3, Way
-from test_changes import Receiver, begin_webhook, position_of, rows_of
-from test_changes_resume import execute
-from test_copies import ask
-from test_http import api
+from harness.steady_writer import ask
 
 FORBIDDEN = b"HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n"
 

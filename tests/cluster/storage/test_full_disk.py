@@ -2,44 +2,17 @@
 lost. On a small tmpfs of its own, which only root may mount: skipped with the reason where that is not permitted."""
 import json
 import os
-import subprocess
 import sys
-import tempfile
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import EXTENSION, STEADY, Cluster, main, read_plain, sqlite_shell, wait_until  # noqa: E402
-from harness.hosts import Python, Refused, skip  # noqa: E402
+from harness.hosts import Python, Refused  # noqa: E402
+from harness.small_disk import SIZE, SmallDisk, skip_without_mount  # noqa: E402
 
 SMALL = STEADY + 'wal_size = "256KiB"\n'
-SIZE = "8m"
 ROUNDS = 3
 IDLE = 4.0  # seconds; seals and sync points come after at most one
-CAP_SYS_ADMIN = 21
-
-
-class SmallDisk:
-    """A tmpfs on `path`; fill() leaves nothing, free() gives it back."""
-
-    def __init__(self, path, size=SIZE):
-        self.path = path
-        os.makedirs(path, exist_ok=True)
-        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", path], check=True)
-
-    def fill(self):
-        with open(os.path.join(self.path, "filler"), "ab", buffering=0) as file:
-            for block in (1 << 16, 4096):
-                try:
-                    while True:
-                        file.write(b"x" * block)
-                except OSError:
-                    pass
-
-    def free(self):
-        os.unlink(os.path.join(self.path, "filler"))
-
-    def unmount(self):
-        subprocess.run(["umount", "-l", self.path], check=True)
 
 
 def start_on(disk, host):
@@ -311,22 +284,6 @@ def leader_of_three(workspace):
     finally:
         cluster.kill()
         disk.unmount()
-
-
-def skip_without_mount():
-    with open("/proc/self/status", encoding="ascii") as status:
-        rights = next(int(line.split()[1], 16) for line in status if line.startswith("CapEff"))
-    if not rights >> CAP_SYS_ADMIN & 1:
-        skip("no small filesystem can be mounted here: that takes CAP_SYS_ADMIN", "mount")
-    with tempfile.TemporaryDirectory() as folder:
-        words = ["mount", "-t", "tmpfs", "-o", "size=64k", "tmpfs", folder]
-        try:
-            done = subprocess.run(words, capture_output=True, text=True, check=False)
-        except OSError as error:
-            skip(f"no small filesystem can be mounted here: {error}", "mount")
-        if done.returncode != 0:
-            skip(f"no small filesystem can be mounted here: {done.stderr.strip()}", "mount")
-        subprocess.run(["umount", folder], check=True)
 
 
 if __name__ == "__main__":

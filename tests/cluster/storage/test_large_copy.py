@@ -7,23 +7,12 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import STEADY, Cluster, main, read_plain, scaled, wait_until  # noqa: E402
-from test_copies import Writer, ask, check, copies_of, floor_of  # noqa: E402
+from harness.steady_writer import Writer, ask, check, floor_of  # noqa: E402
+from harness.large_database import grow, pages_came  # noqa: E402
 
 MIB = 1 << 20
 SIZE = scaled(32, 512, 2048) * MIB
 SHORT_LOG = STEADY + 'log_keep = "1MiB"\nwal_size = "1MiB"\nscrub_interval_ms = 0\n'
-
-
-def grow(server, size):
-    """Rows of 100 KB that cannot be compressed, 8 MB in a transaction."""
-    server.execute("CREATE TABLE IF NOT EXISTS big(id INTEGER PRIMARY KEY, v)")
-    while (have := int(read_plain(server.file(), "SELECT count(*) FROM big")[0])) * 100_000 < size:
-        server.execute(f"WITH RECURSIVE n(i) AS (SELECT {have + 1} UNION ALL SELECT i + 1 FROM n WHERE i < {have + 80}) "
-                       "INSERT INTO big SELECT i, randomblob(100000) FROM n")
-
-
-def pages_came(server):
-    return [int(text.split("; ")[1].split()[0]) for text in copies_of(server) if " pages came" in text]
 
 
 def copy_under_way(server, pages):

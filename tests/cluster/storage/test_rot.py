@@ -8,7 +8,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import STEADY, Cluster, main, new_seed, read_plain, scaled, wait_until  # noqa: E402
-from test_copies import ask, copies_of  # noqa: E402
+from harness.steady_writer import ask, copies_of  # noqa: E402
 
 SMALL = STEADY + 'log_keep = "1MiB"\nwal_size = "64KiB"\nwal_file_max = "1MiB"\n'
 ROWS = 200

@@ -11,11 +11,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import PATIENCE, STEADY, Cluster, main, read_plain, wait_until
-from test_changes import Receiver
-from test_copies import ask, copies_of, floor_of
-from test_full_disk import SmallDisk, skip_without_mount
-from test_http import api
-from test_http import ask as ask_http
+from harness.changes import Receiver
+from harness.http_client import api
+from harness.http_client import ask as ask_http
+from harness.small_disk import SmallDisk, skip_without_mount
+from harness.steady_writer import ask, copies_of, floor_of
 
 MIB = 1 << 20
 

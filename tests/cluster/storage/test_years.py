@@ -10,7 +10,7 @@ import threading
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import STEADY, Cluster, main, read_plain, scaled, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
-from test_copies import SHORT_LOGS, Writer, ask, check, copies_of  # noqa: E402
+from harness.steady_writer import SHORT_LOGS, Writer, ask, check, copies_of  # noqa: E402
 
 MIB = 1 << 20
 
