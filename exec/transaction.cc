@@ -22,11 +22,10 @@ base::Error statement_error(std::string message) {
 }  // namespace
 
 Control control_of(int action, const char* operation, const char* savepoint) {
-  using Verb = Control::Verb;
+  using enum Control::Verb;
   const std::string_view word = operation;
-  if (action == SQLITE_TRANSACTION)
-    return {word == "BEGIN" ? Verb::kBegin : word == "COMMIT" ? Verb::kCommit : Verb::kRollback, ""};
-  return {word == "BEGIN" ? Verb::kSavepoint : word == "RELEASE" ? Verb::kRelease : Verb::kRollbackTo, savepoint};
+  if (action == SQLITE_TRANSACTION) return {word == "BEGIN" ? kBegin : word == "COMMIT" ? kCommit : kRollback, ""};
+  return {word == "BEGIN" ? kSavepoint : word == "RELEASE" ? kRelease : kRollbackTo, savepoint};
 }
 
 bool has_deferred_violations(sqlite3* db) {

@@ -51,7 +51,7 @@ class Line final : public vfs::OwnerLine {
       mark_.clear();
       return reply.error();
     }
-    return decode_write_begun(*reply);
+    return rpc::decode_write_begun(*reply);
   }
   Result<vfs::Grant> renew_lease(Micros patience) override {
     HQL_ASSIGN(reply, ask_owner({.op = rpc::Op::kRenewLease, .wait_ms = ms_of(patience)}, ms_of(patience)));
@@ -97,7 +97,7 @@ class Line final : public vfs::OwnerLine {
   }
   Result<base::Origin> new_origin() override {
     HQL_ASSIGN(reply, ask_owner({.op = rpc::Op::kNewOrigin}, kEndMs));
-    return decode_origin(reply);
+    return rpc::decode_origin(reply);
   }
   base::Status submit_part(const pages::TxPart& part, Micros deadline) override {
     const std::uint32_t timeout = ms_until(deadline);
@@ -167,7 +167,7 @@ class RealOwner final : public vfs::Owner {
   }
   Result<vfs::AttachedDatabaseInfo> find(const std::string& name) override {
     HQL_ASSIGN(reply, server::ask_owner(place_, {.op = rpc::Op::kDatabase, .text = name}, ms_of(commit_timeout())));
-    return decode_database_info(reply);
+    return rpc::decode_database_info(reply);
   }
   Result<base::DatabaseId> create(const pages::CreateDatabase& create, Micros deadline) override {
     const std::uint32_t timeout = ms_until(deadline);

@@ -133,12 +133,12 @@ void Stream::close(Closing how) {
   reading_ = false;
   if (std::exchange(closed_, true) || !owner_) return;
   untrack_descriptor(std::exchange(fd_, -1));
-  const uv_close_cb closed = [](uv_handle_t* handle) {
+  const uv_close_cb release = [](uv_handle_t* handle) {
     // This may be the last reference. Then the owner, and this stream in it, are destroyed here.
     const std::shared_ptr<Owner> last = std::move(stream_of(handle->data).owner_);
     last->on_closed();
   };
-  if (how != Closing::kReset || uv_tcp_close_reset(tcp(), closed) != 0) uv_close(&handle_.any, closed);
+  if (how != Closing::kReset || uv_tcp_close_reset(tcp(), release) != 0) uv_close(&handle_.any, release);
 }
 
 }  // namespace net

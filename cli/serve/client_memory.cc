@@ -42,7 +42,7 @@ std::atomic<std::int64_t> g_taken{0};  // of that
 std::atomic<std::int64_t> g_freed{0};  // of that, and perhaps still kept by glibc for the thread that has freed it
 thread_local std::int64_t t_left_to_writes = 0;  // of that: what this thread does not get
 
-// Of this thread, if it is a lane that runs statements of others (exec/executor.cc, exec/scratch.cc, http/sql_readers.cc, http/hrana/streams.cc).
+// Of this thread, if it is a lane that runs statements of others (exec/executor.cc, exec/scratch.cc, server/api/sql/sql_threads.cc).
 // It is never freed, because others may free what the thread has allocated.
 Account* own_account() {
   thread_local Account* const account = [] {

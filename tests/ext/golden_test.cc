@@ -69,7 +69,7 @@ TEST(Golden, Number_IsVersion1) {
   expect_damage(bytes, Damage::kNoticed, [](base::ByteView damaged) -> std::optional<base::Bytes> {
     const auto number = rpc::decode_number(damaged);
     if (!number) return std::nullopt;
-    return encode_number(*number);
+    return rpc::encode_number(*number);
   });
 }
 
