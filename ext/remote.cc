@@ -183,9 +183,8 @@ Result<Remote::Line> Remote::dial(const net::Address& address, Micros deadline) 
   // Byte by byte: what follows an answer 101 is not HTTP.
   for (std::array<std::byte, 1> next{}; state == Io::kDone && read == net::HttpResponse::State::kMore;)
     if ((state = socket->read_all(next, deadline)) == Io::kDone) read = response.feed(base::text_of(next));
-  if (read == net::HttpResponse::State::kWrong && response.status() == 0)
-    return base::make_error(Code::kProtocol, "what answers there does not speak HTTP");
-  if (response.status() != 0 && response.status() != 101) return refusal(response);
+  if (read == net::HttpResponse::State::kWrong || (response.status() != 0 && response.status() != 101))
+    return refusal(response);
   if (state == Io::kLate) return base::make_error(Code::kTimeout, "it did not answer in time");
   if (read != net::HttpResponse::State::kWhole)
     return base::make_error(Code::kIo, "it has closed the connection without an answer");

@@ -12,7 +12,7 @@ def product_variables():
     """Those that somebody may set on purpose for a run, such as HQL_LOG_SYNC for a benchmark."""
     with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "node", "config", "config_keys.cc"), encoding="utf-8") as file:
         keys = re.findall(r'^    \{"(\w+)",', file.read(), re.M)
-    assert "data_dir" in keys, "node/config/config.cc no longer has the table of keys"
+    assert "data_dir" in keys, "node/config/config_keys.cc no longer has the table of keys"
     return {"HQL_" + key.upper() for key in keys} | {"HQL_BIN", "HQL_FAULT", "HQL_NO_DEEPBIND"}
 
 
