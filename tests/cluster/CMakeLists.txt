@@ -36,6 +36,7 @@ hql_python_test(cluster_http_files SCRIPT api/test_http_files.py LABELS cluster 
   ARGS large_file uploads_that_fail unusual_files only_who_may three_nodes forms_of_copies)
 hql_python_test(cluster_http_small_disk SCRIPT api/test_http_files.py LABELS cluster ARGS small_disk)
 hql_python_test(cluster_changes_resume SCRIPT api/test_changes_resume.py LABELS cluster TIMEOUT 900)
+hql_python_test(cluster_entry_points SCRIPT sql/test_entry_points.py LABELS cluster memory)
 hql_python_test(cluster_query_reuse SCRIPT sql/test_query_reuse.py LABELS cluster memory)
 hql_python_test(cluster_space SCRIPT storage/test_space.py LABELS cluster ARGS catch_up_and_compact replay_beside_readers)
 hql_python_test(cluster_space_small_disk SCRIPT storage/test_space.py LABELS cluster
