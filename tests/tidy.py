@@ -5,6 +5,7 @@ Run by ctest (tests/house) and by hand: tests/tidy.py [--notes] [folder or file 
 there is any. A line may claim an exception, with its reason:   // tidy: allow(<rule>) why
 --notes also lists files that are getting long. tests/house/tidy_test.py breaks every rule once.
 """
+import collections
 import functools
 import os
 import re
@@ -14,17 +15,15 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 LENGTH_MAX = 800
 LENGTH_NOTED = 400
 COLUMNS_MAX = 150
+FILES_MAX = 40  # source files directly in one folder
 
-# Which folders a folder may include, besides itself (ARCHITECTURE 3). A folder that is not here may include everything.
-ROW2 = ["raft", "wal", "pages", "vfs", "cache", "kv", "net"]
-LAYERS = {"base": [], **{folder: ["base"] for folder in ROW2}}
-LAYERS["vfs"] = ["base", "pages"]
-LAYERS["node"] = ["base", *ROW2]
-LAYERS.update({folder: ["base", *ROW2, "node"] for folder in ("exec", "http", "backup")})
-LAYERS["http"].append("exec")  # it sends SQL as the SQL functions do
-LAYERS["changes"] = ["base", *ROW2, "node", "exec", "http", "backup"]  # it copies databases as backups do, and answers over HTTP
-LAYERS["ext"] = [*LAYERS["changes"], "changes"]
-LAYERS["cli"] = [*LAYERS["ext"], "ext"]  # the command line is a client of the service that ext/ offers to other processes
+# The layers, lowest first (ARCHITECTURE 3). A folder includes only from itself and from lower rows. A folder below one that stands here
+# belongs to it, unless it stands here too. bench/ and tests/ may include everything.
+ROWS = [["base"], ["raft", "wal", "pages", "cache", "kv", "net"], ["vfs"], ["node"], ["exec"], ["server/backup"],
+        ["server/http", "server/changes", "server/rpc"], ["server/api"], ["server"], ["ext"], ["cli"]]
+LAYERS = {folder: [lower for below in ROWS[:number] for lower in below] for number, row in enumerate(ROWS) for folder in row}
+LAYERS["vfs"] = ["base", "pages"]  # it knows no consensus
+LAYERS["server/http"] = ["base", "net"]  # it knows no node, and runs no SQL
 FOLDERS = [*LAYERS, "bench", "tests"]
 # R1: these run unchanged in the simulator, on virtual time.
 SIMULATED = ["raft", "wal", "pages", "cache", "kv", "node"]
@@ -168,8 +167,12 @@ def code_only(text):
     return NOT_CODE.sub(blank, text)
 
 
+def layer_of(path):
+    return max((folder for folder in FOLDERS if in_folder(path, folder)), key=len, default=None)
+
+
 def check_includes(report, path, lines):
-    folder = path.split("/")[0]
+    folder = layer_of(path)
     for number, line in enumerate(lines, 1):
         match = INCLUDE.match(line)
         if not match:
@@ -180,7 +183,7 @@ def check_includes(report, path, lines):
                 report.add(path, number, rule, f"includes {name}; {fix}", lines)
         if match.group(1) is None:
             continue
-        target = name.split("/")[0]
+        target = layer_of(name)
         if "/" not in name and folder == "tests":
             continue  # the header beside a test
         if "/" not in name:
@@ -311,7 +314,8 @@ def check_listed(report, tree):
     scripts = {path: text for path, text in tree.items() if path.endswith(".py")}
     imported = set()
     for text in scripts.values():
-        imported.update(re.findall(r"^\s*(?:import|from)\s+(\w+)", text, re.MULTILINE))
+        imported.update(re.findall(r"^\s*(?:import|from)\s+(?:\w+\.)*(\w+)", text, re.MULTILINE))
+    imported.add("__init__")
 
     def listing_of(path):
         folder = os.path.dirname(path)
@@ -345,6 +349,13 @@ def check_listed(report, tree):
                 report.add(path, 1, "listed", f"no CMakeLists.txt above adds {folder}; add it to the list of folders in CMakeLists.txt")
 
 
+def check_folders(report, tree):
+    sources = collections.Counter(os.path.dirname(path) for path in tree if path.endswith(CODE + (".py",)))
+    for folder, count in sorted(sources.items()):
+        if count > FILES_MAX:
+            report.add(folder, 1, "folder", f"{count} source files, at most {FILES_MAX}; group them in folders by subject")
+
+
 def is_script(path, text):
     return path.endswith((".py", ".sh", ".cmake")) or os.path.basename(path) == "CMakeLists.txt" or text.startswith("#!")
 
@@ -361,6 +372,7 @@ def check_tree(tree):
             check_scripts(report, path, lines)
     check_needs(report, tree)
     check_listed(report, tree)
+    check_folders(report, tree)
     check_citations(report, tree)
     return report
 
