@@ -28,6 +28,8 @@ class JsonWriter {
   // For one JSON text on each line.
   JsonWriter& end_line();
   JsonWriter& key(std::string_view name);
+  // Constant JSON up to the place of a value, such as {"type":"text","value": in one piece. For what each cell of a result has.
+  JsonWriter& begin(std::string_view part);
 
   // Bytes that are not UTF-8 become U+FFFD. Long values are written in pieces.
   JsonWriter& text(std::string_view text);
@@ -55,7 +57,6 @@ class JsonWriter {
   void set_after_value(bool is) { after_value_ = is; }
 
  private:
-  JsonWriter& begin(std::string_view part);
   JsonWriter& finish(std::string_view part);
 
   bool after_value_ = false;  // what comes next needs a comma

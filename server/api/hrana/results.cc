@@ -21,19 +21,18 @@ std::string code_name(int code) {
 void write_row(base::JsonWriter& out, const std::vector<exec::Cell>& cells) {
   out.begin_array();
   for (const exec::Cell& cell : cells) {
-    out.begin_object().key("type");
     if (cell.type == SQLITE_INTEGER)
-      out.text("integer").key("value").text(std::to_string(cell.integer));
+      out.begin(R"({"type":"integer","value":)").text(std::to_string(cell.integer));
     else if (cell.type == SQLITE_FLOAT && std::isfinite(cell.real))
-      out.text("float").key("value").real(cell.real);
+      out.begin(R"({"type":"float","value":)").real(cell.real);
     else if (cell.type == SQLITE_FLOAT)  // JSON has no infinity. Most parsers read this as one.
-      out.text("float").key("value").raw(cell.real < 0 ? "-1e999" : "1e999");
+      out.begin(R"({"type":"float","value":)").raw(cell.real < 0 ? "-1e999" : "1e999");
     else if (cell.type == SQLITE_TEXT)
-      out.text("text").key("value").text(cell.text);
+      out.begin(R"({"type":"text","value":)").text(cell.text);
     else if (cell.type == SQLITE_BLOB)
-      out.text("blob").key("base64").base64(cell.text, base::JsonWriter::Padding::kWithout);
+      out.begin(R"({"type":"blob","base64":)").base64(cell.text, base::JsonWriter::Padding::kWithout);
     else
-      out.text("null");
+      out.begin(R"({"type":"null")");
     out.end_object();
   }
   out.end_array();
