@@ -306,8 +306,8 @@ void SqlExecutor::run_job(Job& job, std::size_t place) {
   if (fenced) {
     tell(Stage::kRuns, place, until);
     const BusyScope busy(*busy_);
-    set_running(Running{
-        place, Overrun(request.statements.empty() ? std::string_view() : request.statements.front().sql, until)});
+    set_running(
+        Running{place, Overrun(request.statements.empty() ? "" : request.statements.front().sql.c_str(), until)});
     // After an interrupt nothing may begin: the node may be waiting for the end of what runs (wait_for_end()).
     if (interrupted_.load())
       job.answer = base::make_error(base::Code::kInterrupted, "the batch was interrupted");

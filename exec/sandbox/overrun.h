@@ -8,7 +8,6 @@
 #include <algorithm>
 #include <ctime>
 #include <optional>
-#include <string_view>
 
 #include "base/check.h"
 #include "base/ids.h"
@@ -20,7 +19,7 @@ namespace exec {
 class Overrun {
  public:
   // On the thread that runs the statement. That thread and `sql` must outlive this object. `limit`: Env::now().
-  Overrun(std::string_view sql, base::Micros limit) : sql_(sql), limit_(limit) {
+  Overrun(const char* sql, base::Micros limit) : sql_(sql), limit_(limit) {
     CHECK(pthread_getcpuclockid(pthread_self(), &clock_) == 0);
   }
 
@@ -38,7 +37,7 @@ class Overrun {
   }
 
  private:
-  std::string_view sql_;
+  const char* sql_;  // not measured: it may be the rest of a long script
   base::Micros limit_;
   clockid_t clock_ = {};
   std::optional<base::Micros> used_in_time_;
