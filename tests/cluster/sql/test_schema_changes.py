@@ -1,5 +1,4 @@
 """Connections and statement caches that outlive a request follow DDL by others, and a database that is replaced."""
-import json
 import os
 import sqlite3
 import sys
