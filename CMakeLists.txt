@@ -1,4 +1,4 @@
-# libhiqlite: one target per folder, layers as in docs/ARCHITECTURE.md (a folder links only lower rows).
+# libhiqlite: one target per folder, layers as in docs/internals/architecture.md (a folder links only lower rows).
 cmake_minimum_required(VERSION 3.25)
 project(libhiqlite VERSION 0.1.0 LANGUAGES C CXX)
 
@@ -243,7 +243,8 @@ if(HQL_TESTS)
   list(APPEND folders bench
        tests/support tests/base tests/raft tests/wal tests/pages tests/cache tests/kv tests/net tests/vfs tests/node tests/exec
        tests/server/http tests/server/api tests/server/backup tests/server/changes
-       tests/sim tests/ext tests/cli tests/hosts tests/packages tests/cluster tests/faults tests/compat tests/power tests/fuzz tests/house tests/acceptance)
+       tests/sim tests/ext tests/cli tests/hosts tests/packages tests/cluster tests/faults tests/compat tests/power tests/fuzz tests/house
+       tests/docs tests/acceptance)
 endif()
 foreach(folder ${folders})
   if(EXISTS ${CMAKE_SOURCE_DIR}/${folder}/CMakeLists.txt)

@@ -1,5 +1,5 @@
 // CHECK: a programmer error ends the process with file, line and condition. On in release. One condition per line.
-// Never for bytes from disk, network or SQL: those are Result (STYLE.md).
+// Never for bytes from disk, network or SQL: those are Result.
 #pragma once
 
 namespace base {

@@ -1,4 +1,4 @@
-// The one table of error codes: name, SQLite primary code, number, meaning. docs/ERRORS.md is made from it.
+// The one table of error codes: name, SQLite primary code, number, meaning. docs/reference/errors.md is made from it.
 // The extended SQLite code of an error is `primary | (number << 8)`; numbers start at 64 to stay clear of SQLite's own.
 #pragma once
 

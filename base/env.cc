@@ -38,7 +38,7 @@ Result<std::vector<Rename>> set_aside(Env& env, const std::string& dir, std::vec
     const Status renamed = env.rename(from, to);
     if (!renamed && renamed.error().code == Code::kNotFound) continue;
     if (!renamed) return renamed.error();
-    log_warn(std::string(from).append(" was set aside as ").append(to));
+    log_warn(std::string(from).append(" was quarantined as ").append(to));
     done.push_back(std::move(each));
   }
   HQL_TRY(env.sync_dir(dir));

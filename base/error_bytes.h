@@ -1,4 +1,4 @@
-// The bytes of an Error, the same in a node's frames and on the local socket (docs/FORMATS.md, "Errors"). Any thread.
+// The bytes of an Error, the same in a node's frames and on the local socket (docs/internals/formats.md, "Errors"). Any thread.
 #pragma once
 
 #include "base/bytes.h"

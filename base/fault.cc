@@ -29,7 +29,7 @@ const std::vector<FaultPointInfo>& table() {
       {"env.sync_dir", "a directory of the node is synced"},
       {"wal.write", "a batch is written to the log"},
       {"wal.sync", "the log is synced"},
-      {"wal.recycle", "a log segment below the floors is recycled"},
+      {"wal.recycle", "a log segment before the compaction point is recycled"},
       {"wal.prepare", "a slice of a ready log segment is zero-filled"},
       {"image.wal_room", "the place of a commit frame in a database's -wal is made sure of"},
       {"image.wal_write", "frames of a published transaction are written to a database's -wal"},

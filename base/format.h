@@ -1,4 +1,4 @@
-// Formats: one number for everything that nodes store and send (docs/FORMATS.md, "Format numbers"). Any thread.
+// Formats: one number for everything that nodes store and send (docs/internals/formats.md, "Format numbers"). Any thread.
 #pragma once
 
 #include <cstdint>

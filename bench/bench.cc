@@ -2,7 +2,7 @@
 // so that the ratio survives a noisy machine. It is a host program like any other: it links SQLite and loads the extension.
 //   hiqlite_bench [--config FILE|JSON] [--seconds S] [--rounds N] [--clients N] [--dir D] [--only NAME]
 // NAME: the beginning of a row's name, e.g. "hql_execute"; "hql_cache" has all rows of caches and locks.
-// Rounds alternate local and replicated; medians are printed. docs: bench/README.md.
+// Rounds alternate local and replicated; medians are printed. docs: docs/benchmarks.md.
 #include <sqlite3.h>
 #include <unistd.h>
 

@@ -149,7 +149,7 @@ base::Result<Caches::Cache*> Caches::find_or_add(const std::string& name) {
   }
   if (caches_.size() >= kNamesMax && !is_answers(name))
     return base::make_error(base::Code::kFull, "there are " + std::to_string(kNamesMax) +
-                                                   " caches with entries, the most there can be; " +
+                                                   " caches with entries, which is the limit; " +
                                                    "put a part of the name into the key");
   return (caches_[name] = std::make_shared<Cache>()).get();
 }

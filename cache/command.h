@@ -1,4 +1,4 @@
-// The commands of the shared state (caches, counters, locks, messages) and their bytes. docs/FORMATS.md, "Commands", draws them.
+// The commands of the shared state (caches, counters, locks, messages) and their bytes. docs/internals/formats.md, "Commands", draws them.
 // Value types, any thread.
 #pragma once
 

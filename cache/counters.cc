@@ -33,7 +33,7 @@ base::Result<Value> Counters::store(const Position& at, const std::string& name,
   if (!get(name)) {
     if (count_ >= kCountMax)
       return base::make_error(base::Code::kFull, "there are " + std::to_string(kCountMax) +
-                                                     " counters, the most there can be; hql_counter_del() removes one");
+                                                     " counters, which is the limit; hql_counter_del() removes one");
     ++count_;
   }
   table_.put(std::make_shared<const Entry>(Entry{"", name, value, 0, at.number, at.index}));

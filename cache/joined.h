@@ -1,5 +1,5 @@
 // Joined: what a transaction of a database carries for the shared state: locks that must be held for it to count, and commands that take effect
-// with it. Value type, any thread. docs/FORMATS.md, "Joined", draws the bytes.
+// with it. Value type, any thread. docs/internals/formats.md, "Joined", draws the bytes.
 #pragma once
 
 #include <string>

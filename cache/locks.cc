@@ -59,7 +59,7 @@ base::Result<Value> Locks::apply(const Position& at, const Lock& command) {
   if (it == locks_.end()) {
     if (locks_.size() >= kLocksMax)
       return base::make_error(base::Code::kFull,
-                              std::to_string(kLocksMax) + " locks are held, the most there can be; nothing was locked");
+                              std::to_string(kLocksMax) + " locks are held, which is the limit; nothing was locked");
     hold(locks_.emplace(command.key, Held{}).first, at.number, {0, command.owner, command.ttl}, at.time);
     return token_value(at.number);
   }
@@ -70,8 +70,8 @@ base::Result<Value> Locks::apply(const Position& at, const Lock& command) {
                                                      "; hql_lock_renew() makes it last longer");
   if (!command.queue) return Value{};
   if (held.queue.size() >= kQueueMax)
-    return base::make_error(
-        base::Code::kFull, std::to_string(kQueueMax) + " wait for lock \"" + command.key + "\", the most there can be");
+    return base::make_error(base::Code::kFull,
+                            std::to_string(kQueueMax) + " wait for lock \"" + command.key + "\", which is the limit");
   held.queue.push_back({at.number, command.owner, command.ttl});
   return Value{};
 }

@@ -1,6 +1,6 @@
 // Saved: a copy of the whole state at one log index, which another
 // lane writes to disk while the state goes on changing; and its file.
-// docs/FORMATS.md, "Shared state", draws the bytes.
+// docs/internals/formats.md, "Shared state", draws the bytes.
 //
 //   0       4      8        16                   every number little-endian
 //   | HQLC | u32 1 | u64 index | block | block | ...

@@ -19,7 +19,7 @@ base::Result<Value> Topics::apply(const Position& at, const Notify& notify) {
   if (last_.count(notify.topic) == 0 && last_.size() >= kCountMax)
     return base::make_error(base::Code::kFull,
                             "there are " + std::to_string(kCountMax) +
-                                " topics, the most there can be; put a part of the name into the payload");
+                                " topics, which is the limit; put a part of the name into the payload");
   const std::uint64_t position = ++last_[notify.topic];
   messages_.push_back(std::make_shared<const Message>(Message{notify.topic, position, at.index, notify.payload}));
   return Value{static_cast<std::int64_t>(position)};

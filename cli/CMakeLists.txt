@@ -1,7 +1,7 @@
 # The command line is a host program: it links SQLite and loads the extension like any other (host.h).
 add_executable(hiqlite
-    backup_commands.cc backup_store.cc client_commands.cc config_commands.cc exec.cc exec_here.cc file_commands.cc host.cc main.cc migrate.cc
-    node_files.cc progress_line.cc restore_command.cc shell.cc
+    backup_commands.cc backup_store.cc client_commands.cc commands.cc config_commands.cc exec.cc exec_here.cc file_commands.cc host.cc main.cc
+    migrate.cc node_files.cc progress_line.cc restore_command.cc shell.cc
     proxy/proxy.cc proxy/proxy_client.cc proxy/proxy_nodes.cc proxy/proxy_stream.cc
     serve/client_memory.cc serve/client_stack.cc serve/free_memory.cc serve/restart.cc serve/run_requests.cc serve/serve.cc)
 target_link_libraries(hiqlite PRIVATE hql_flags hql_ext PkgConfig::SQLITE)

@@ -41,6 +41,8 @@ struct Command {
   std::vector<Option> options;
   int positional_max;
   int (*run)(const struct Parsed&);
+  const char* example;
+  const char* details = nullptr;  // lines below the summary
 };
 struct Parsed {
   const Command* command = nullptr;
@@ -87,5 +89,6 @@ int run_generate_config(const Parsed& parsed);  // config_commands.cc
 int run_check_config(const Parsed& parsed);
 int run_hash_password(const Parsed& parsed);
 int run_fault_points(const Parsed& parsed);
+int run_version(const Parsed& parsed);  // commands.cc
 
 }  // namespace cli

@@ -4,10 +4,15 @@
 
 #include <cstdio>
 #include <filesystem>
+#include <nlohmann/json.hpp>
+#include <vector>
 
 #include "base/fault.h"
 #include "base/os/posix_env.h"
+#include "base/text/json.h"
 #include "cli/command.h"
+#include "node/config/config_keys.h"
+#include "node/config/config_variables.h"
 #include "server/backup/settings.h"
 #include "server/backup/store/store.h"
 #include "server/http/auth/passwords.h"
@@ -41,6 +46,23 @@ std::string random_secret() {
   std::string secret;
   for (int i = 0; i < 4; ++i) secret += base::hex16(env.random());
   return secret;  // 64 hex digits: 256 bits
+}
+
+base::Json keys_as_json(const node::Config& config) {
+  const std::vector<node::ConfigRow> rows = node::describe(config);  // in the order of the keys
+  const node::Config defaults;
+  base::Json keys = base::Json::array();
+  for (const node::ConfigKey& key : node::config_keys()) {
+    const node::ConfigRow& row = rows[keys.size()];
+    keys.push_back({{"key", key.name},
+                    {"type", key.type},
+                    {"default", key.get(defaults)},
+                    {"variable", node::variable_name(key.name)},
+                    {"value", row.value},
+                    {"origin", row.origin},
+                    {"description", key.description}});
+  }
+  return keys;
 }
 
 }  // namespace
@@ -95,6 +117,10 @@ int run_check_config(const Parsed& parsed) {
     if (!server) doubts.push_back(server.error().message + "; a node does not start like this");
   }
   for (const std::string& doubt : doubts) std::fprintf(stderr, "warning: %s\n", doubt.c_str());
+  if (parsed.has("json")) {
+    std::puts(base::dump_json_indented(keys_as_json(*config), 2).c_str());
+    return kOk;
+  }
   for (const auto& row : node::describe(*config))
     std::printf("%-30s %-12s %s\n", row.key.c_str(), row.origin.c_str(), row.value.c_str());
   return kOk;

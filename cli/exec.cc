@@ -169,7 +169,7 @@ int print(const Parsed& parsed, const std::string& json, std::int64_t changed = 
 }  // namespace
 
 int run_exec(const Parsed& parsed) {
-  if (parsed.words.empty()) return usage_error(*parsed.command, "one SQL statement is wanted");
+  if (parsed.words.empty()) return usage_error(*parsed.command, "one SQL statement is required");
   if (parsed.has("json") && (parsed.has("csv") || parsed.has("header")))
     return usage_error(*parsed.command, "--json goes without --csv and --header");
   use_sqlite();

@@ -59,7 +59,7 @@ int run_verify(const Parsed& parsed) {
 }
 
 int run_rebuild(const Parsed& parsed) {
-  if (parsed.words.size() != 1) return usage_error(*parsed.command, "the name of a database is wanted");
+  if (parsed.words.size() != 1) return usage_error(*parsed.command, "the name of a database is required");
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   base::Env& env = base::posix_env();
@@ -84,7 +84,7 @@ int run_rebuild(const Parsed& parsed) {
                                                     "of a database of this node"));
   for (const base::Rename& each : *moved)
     std::printf("%s/%s -> %s/%s\n", dir.c_str(), each.from.c_str(), dir.c_str(), each.to.c_str());
-  std::printf("start the node: it makes \"%s\" again from its log\n", name.c_str());
+  std::printf("start the node: it rebuilds \"%s\" from its log\n", name.c_str());
   return kOk;
 }
 

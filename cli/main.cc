@@ -1,4 +1,4 @@
-// hiqlite: the command line. The table of commands is also its documentation: --help prints it.
+// hiqlite: reads the command line, and prints --help from the table in commands.cc.
 #include <unistd.h>
 
 #include <cstdio>
@@ -6,24 +6,14 @@
 #include <cstring>
 
 #include "cli/command.h"
-#include "exec/request.h"
 #include "server/start/find_config.h"
 
 namespace cli {
 namespace {
 
-const Option kConfig = {"--config", "-c", "FILE",
-                        "configuration (TOML); default: $HQL_CONFIG, ./hiqlite.toml, else the embedded defaults"};
-const Option kDataDir = {"--data-dir", nullptr, "DIR", "overrides data_dir of the configuration"};
-const Option kTimeout = {"--timeout", nullptr, "MS", "how long to wait, in milliseconds"};
-
-int run_version(const Parsed&) {
-  std::printf("hiqlite %s\n", HQL_VERSION);
-  return kOk;
-}
-
 void print_command_help(const Command& command) {
   std::printf("usage: hiqlite %s %s\n\n%s\n\n", command.name, command.arguments, command.summary);
+  if (command.details != nullptr) std::printf("%s\n\n", command.details);
   if (!command.options.empty()) std::printf("options:\n");
   for (const Option& option : command.options) {
     std::string left = std::string(option.shorthand != nullptr ? option.shorthand : "") +
@@ -31,6 +21,7 @@ void print_command_help(const Command& command) {
                        (option.value != nullptr ? " " + std::string(option.value) : "");
     std::printf("  %-28s %s\n", left.c_str(), option.help);
   }
+  std::printf("%sexample:\n  %s\n", command.options.empty() ? "" : "\n", command.example);
 }
 
 void print_help() {
@@ -110,164 +101,6 @@ int run(int count, char** words) {
 }
 
 }  // namespace
-
-const std::vector<Command>& commands() {  // NOLINT(readability-function-size): one table
-  static const auto* const all = new std::vector<Command>{
-      {"serve",
-       "-c FILE [--data-dir D] [--ready-fd N] [--while-used]",
-       "Runs a node as a daemon in the foreground until SIGTERM or SIGINT.",
-       {kConfig,
-        kDataDir,
-        {"--ready-fd", nullptr, "N", "also write the ready line to this descriptor"},
-        {"--while-used", nullptr, nullptr,
-         "end when no process has used the node for a while; not a member of a cluster"}},
-       0,
-       run_serve},
-      {"join",
-       "ADDRESS -c FILE [--data-dir D] [--ready-fd N]",
-       "Runs a new node, as serve does; it asks the cluster that has a member at ADDRESS (host:port) for a place.",
-       {kConfig, kDataDir, {"--ready-fd", nullptr, "N", "also write the ready line to this descriptor"}},
-       1,
-       run_join},
-      {"status",
-       "-c FILE [--json] [--wait healthy|redundant] [--field NAME]",
-       "Shows the state of the node that owns the data directory.",
-       {kConfig,
-        kDataDir,
-        {"--json", nullptr, nullptr, "the JSON of hql_status()"},
-        {"--wait", nullptr, "STATE",
-         "healthy: there is a leader with a quorum; redundant: every node votes, is up and has caught up"},
-        {"--field", nullptr, "NAME", "print one field of the JSON"},
-        kTimeout},
-       0,
-       run_status},
-      {"exec",
-       "-c FILE [--db NAME] [--json | --csv] SQL [PARAMETER ...]",
-       "Runs one SQL statement on the leader; prints its rows, or how many it changed.",
-       {kConfig,
-        kDataDir,
-        {"--db", nullptr, "NAME", "database; default: filename_db"},
-        {"--json", nullptr, nullptr, "print the rows as a JSON array of objects"},
-        {"--csv", nullptr, nullptr, "print the rows as CSV"},
-        {"--header", nullptr, nullptr, "print the names of the columns first"},
-        {"--", nullptr, nullptr, "no options follow: for parameters that begin with -"},
-        {"PARAMETER", nullptr, nullptr, "for ?1, ?2, ...: 1, 2.5, NULL, 'text' and x'00ff' as in SQL, else a text"},
-        kTimeout},
-       1 + static_cast<int>(exec::kParameterCountMax),
-       run_exec},
-      {"shell",
-       "-c FILE [DB] [SQL]",
-       "The stock sqlite3 shell on a database of this node: plain SQL and hql_* functions.",
-       {kConfig, kDataDir},
-       2,
-       run_shell},
-      {"dump",
-       "[-c FILE | DATA_DIR]",
-       "Prints the files of a data directory: id, meta, shared state, page hashes, and the log record by record.",
-       {kConfig, kDataDir},
-       1,
-       run_dump},
-      {"verify",
-       "[-c FILE | DATA_DIR]",
-       "Checks what a stopped node would read: id, meta, shared state, page hashes, and every checksum of the log.",
-       {kConfig, kDataDir},
-       1,
-       run_verify},
-      {"backup",
-       "-c FILE [--list [--ranges] | --verify] [--from PLACE] [--json]",
-       "Makes a backup of all databases and caches, checks it, and prints its id.",
-       {kConfig,
-        kDataDir,
-        {"--list", nullptr, nullptr, "show the backups, and the ranges of time that can be restored; needs no node"},
-        {"--ranges", nullptr, nullptr, "show only the ranges"},
-        {"--verify", nullptr, nullptr,
-         "restore the latest state for a test, check it, and compare it with the cluster"},
-        {"--from", nullptr, "PLACE", "only local or s3; for --list also a folder"},
-        {"--json", nullptr, nullptr, "as JSON"}},
-       0,
-       run_backup},
-      {"restore",
-       "-o FILE [-c FILE] [--db NAME] [--time T | --index I | --id ID]",
-       "Writes a database as it was into a plain SQLite file. Needs no running node.",
-       {{"--output", "-o", "FILE", "the file to write"},
-        kConfig,
-        kDataDir,
-        {"--db", nullptr, "NAME", "database; default: filename_db"},
-        {"--time", nullptr, "T", "as it was then, 2026-12-01T10:00:00Z; default: the latest that there is"},
-        {"--index", nullptr, "I", "up to this entry of the log"},
-        {"--id", nullptr, "ID", "exactly this backup; hiqlite backup --list"},
-        {"--cluster", nullptr, "ID", "of this cluster; default: that of the data directory, else the latest"},
-        {"--from", nullptr, "PLACE", "local, s3 or a folder; default: s3 when the configuration has s3_url"},
-        {"--dry-run", nullptr, nullptr, "only say what would be taken"},
-        {"--if-not-exists", nullptr, nullptr, "do nothing when the file is there"},
-        {"--integrity-check", nullptr, nullptr, "let SQLite check the file"}},
-       0,
-       run_restore},
-      {"migrate",
-       "-c FILE [--db NAME] FOLDER",
-       "Applies the files 1_name.sql, 2_name.sql, ... of a folder that the database does not have yet.",
-       {kConfig, kDataDir, {"--db", nullptr, "NAME", "database; default: filename_db"}},
-       1,
-       run_migrate},
-      {"proxy",
-       "[--listen ADDRESS] https://HOST:PORT[,HOST:PORT...]",
-       "One address for HTTP clients, hql_remote() and browsers in front of all nodes; GET /proxy/status shows its "
-       "state.",
-       {{"--listen", nullptr, "ADDRESS", "where clients connect, host:port; default 127.0.0.1:8300"},
-        {"--any", nullptr, nullptr, "spread the clients over all nodes instead of preferring the leader"},
-        {"--ca", nullptr, "FILE", "authorities for the certificates of the nodes; default: those of this machine"},
-        {"--danger-tls-no-verify", nullptr, nullptr, "do not check the certificates of the nodes"},
-        {"--cert", nullptr, "FILE", "certificate for clients, which then speak https://"},
-        {"--key", nullptr, "FILE", "its private key"}},
-       1,
-       run_proxy},
-      {"generate-config",
-       "[--node-id N] [--nodes N] [--port P] [--data-dir D] [--out DIR]",
-       "Prints a commented configuration; with --out writes one file per node.",
-       {{"--node-id", nullptr, "N", "whose configuration to print, default 1"},
-        {"--nodes", nullptr, "N", "how many nodes, default 1"},
-        {"--port", nullptr, "P", "first Raft port, default 8100"},
-        {"--data-dir", nullptr, "D", "default ./hiqlite-data-<node>"},
-        {"--out", nullptr, "DIR", "write node1.toml ... into DIR"}},
-       0,
-       run_generate_config},
-      {"hash-password",
-       "",
-       "Reads a password from the terminal or from standard input, and prints its hash for api_users_file.",
-       {},
-       0,
-       run_hash_password},
-      {"check-config",
-       "-c FILE",
-       "Checks a configuration and shows every key with its value.",
-       {kConfig, kDataDir},
-       0,
-       run_check_config},
-      {"bootstrap",
-       "-c FILE --force [--yes]",
-       "Goes on without nodes that are lost for good: a majority, or some at the first start.",
-       {kConfig,
-        kDataDir,
-        {"--force", nullptr, nullptr, "required; says what is done and what may be lost, and asks"},
-        {"--yes", nullptr, nullptr, "does not ask"}},
-       0,
-       run_bootstrap},
-      {"rebuild",
-       "-c FILE DB",
-       "Sets a damaged database's files aside, so that the next start makes them again from the log.",
-       {kConfig, kDataDir},
-       1,
-       run_rebuild},
-      {"fault-points",
-       "",
-       "Lists the places where a test can make a node fail (HQL_FAULT=<point>:<kill|eio|enospc|oom|delay_ms=N>[:nth]).",
-       {},
-       0,
-       run_fault_points},
-      {"version", "", "Prints the version.", {}, 0, run_version},
-  };
-  return *all;
-}
 
 int exit_code(base::Code code) {
   switch (code) {

@@ -24,7 +24,7 @@ int failed(const base::Error& error) {
 }  // namespace
 
 int run_migrate(const Parsed& parsed) {
-  if (parsed.words.empty()) return usage_error(*parsed.command, "the folder with the files is wanted");
+  if (parsed.words.empty()) return usage_error(*parsed.command, "the folder with the migration files is required");
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   const auto host = open_host();

@@ -1,5 +1,5 @@
 // dump and verify for the files beside the log: id, meta, the shared state and the .sums of
-// each database (docs/FORMATS.md). Read-only. Caller: cli/file_commands.cc.
+// each database (docs/internals/formats.md). Read-only. Caller: cli/file_commands.cc.
 // Meant for a stopped node. While a node runs, the files change and the output shows only one moment.
 #pragma once
 

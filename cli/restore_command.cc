@@ -154,7 +154,7 @@ int run_restore(const Parsed& parsed) {
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   const std::string out = parsed.get("output");
-  if (out.empty()) return usage_error(*parsed.command, "-o FILE is wanted: the file to write");
+  if (out.empty()) return usage_error(*parsed.command, "-o FILE is required: the file to write");
   if (!parsed.has("dry-run") && ::access(out.c_str(), F_OK) == 0) {
     if (parsed.has("if-not-exists")) return kOk;
     return report(base::make_error(Code::kExists, "\"" + out + "\" exists; remove it, or give another name with -o"));

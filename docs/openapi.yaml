@@ -2,7 +2,7 @@ openapi: 3.1.0
 info:
   title: libhiqlite
   version: 0.1.0
-  description: The HTTP server of every node. docs/HTTP.md says in words what this file says for programs.
+  description: The HTTP server of every node. docs/reference/http.md says in words what this file says for programs.
 servers:
   - url: http://127.0.0.1:8200
 security:
@@ -88,7 +88,7 @@ paths:
         default: {$ref: '#/components/responses/Error'}
     post:
       tags: [node]
-      summary: Hands leadership over, to this node or to the best one
+      summary: Transfers leadership, to this node or to the best one
       parameters: [{$ref: '#/components/parameters/timeout'}]
       requestBody: &member {content: {application/json: {schema: {type: object, properties: {id: {type: string, examples: ['2']}}}}}}
       responses:
@@ -147,7 +147,7 @@ paths:
   /hiqlite:
     get:
       tags: [node]
-      summary: The functions of SQL for processes without a node, as hql_remote() uses them; asks for an upgrade to hiqlite/1
+      summary: The SQL functions for remote clients, as hql_remote() uses them; asks for an upgrade to hiqlite/1
       responses:
         '101': {description: The connection speaks hiqlite/1}
         '426': {$ref: '#/components/responses/Error'}
@@ -212,7 +212,7 @@ paths:
   /db/backup:
     get:
       tags: [sql]
-      summary: A consistent copy
+      summary: Exports a consistent snapshot of a database
       parameters:
         - {$ref: '#/components/parameters/db'}
         - {name: fmt, in: query, schema: {type: string, enum: [binary, delete, sql]}, description: 'sql: as text'}
@@ -288,7 +288,7 @@ components:
       name: level
       in: query
       schema: {type: string, enum: [none, weak, linearizable, strong, auto]}
-      description: how fresh reads are
+      description: read consistency
     timeout: {name: timeout, in: query, schema: &duration {type: string, pattern: '^[0-9]{1,3}(ms|s|m)$'}, example: 5s, description: for the whole answer}
     db_timeout: {name: db_timeout, in: query, schema: *duration, example: 1s, description: for each statement}
   responses:

@@ -5,7 +5,7 @@
 //   commit, of any kind  xSync, before the commit frame: the list goes to the held commit (vfs::join)
 //   afterwards           xCommit or xRollback: the list is forgotten
 //
-// docs/SQLITE-NOTES.md, "A virtual table that hears of commits", has what was found out by experiment.
+// docs/internals/sqlite.md, "A virtual table that hears of commits", has what was found out by experiment.
 #include "exec/joining.h"
 
 #include <cstring>

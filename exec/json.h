@@ -1,4 +1,4 @@
-// Rows and values as JSON, as docs/SQL.md describes them: objects with column names, blobs as {"$blob":"base64"}, and
+// Rows and values as JSON, as docs/reference/sql.md describes them: objects with column names, blobs as {"$blob":"base64"}, and
 // null for reals that JSON cannot express (infinities). Any thread.
 #pragma once
 

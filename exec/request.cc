@@ -1,4 +1,4 @@
-// Codec of requests and answers (docs/FORMATS.md, "Requests").
+// Codec of requests and answers (docs/internals/formats.md, "Requests").
 #include "exec/request.h"
 
 #include "base/checksum.h"

@@ -1,6 +1,6 @@
 // The format of forwarded requests and of their answers:
 // node::ExecuteRequest::body and ExecuteReply::body. The local socket uses it too.
-// Value types, any thread. docs/FORMATS.md, "Requests", draws the bytes.
+// Value types, any thread. docs/internals/formats.md, "Requests", draws the bytes.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // What the statements of one request did, in order: numbers, rows with their columns, or an error. The executor writes them into the answer of
-// a request of kind kEach or kAll (docs/FORMATS.md, "Results"); the HTTP API makes JSON of them. Any thread.
+// a request of kind kEach or kAll (docs/internals/formats.md, "Results"); the HTTP API makes JSON of them. Any thread.
 #pragma once
 
 #include <cstdint>

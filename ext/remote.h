@@ -1,4 +1,4 @@
-// Remote: the nodes of other hosts that a process without a node of its own uses (`hql_remote('https://...')`, docs/SQL.md). One of them is asked
+// Remote: the nodes of other hosts that a process without a node of its own uses (`hql_remote('https://...')`, sql.md). One of them is asked
 // until it is gone; then the next one that answers. The other end is server/service/remote_service.h. Any thread.
 #pragma once
 
@@ -30,7 +30,7 @@ struct RemoteSettings {
   std::uint32_t timeout_ms = 0;  // of calls that name no time
   std::string database;          // of calls that name none; empty: `filename_db` of the nodes
 };
-// `addresses`: "https://host1:8200,host2:8200", also http://. `options`: JSON, may be empty (docs/SQL.md, "Without a node").
+// `addresses`: "https://host1:8200,host2:8200", also http://. `options`: JSON, may be empty (docs/guides/remote-clients.md).
 // kArgument, kConfig (the file of `ca`). No error quotes a secret.
 base::Result<std::shared_ptr<const RemoteSettings>> read_remote(const std::string& addresses,
                                                                 const std::string& options);

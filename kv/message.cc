@@ -1,4 +1,4 @@
-// See message.h. docs/FORMATS.md draws the bytes.
+// See message.h. docs/internals/formats.md draws the bytes.
 #include "kv/message.h"
 
 #include <memory>

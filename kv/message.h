@@ -1,4 +1,4 @@
-// Messages of the key/value store between nodes (docs/FORMATS.md, "Leaderless store"). One frame holds many: whatever came together in
+// Messages of the key/value store between nodes (docs/internals/formats.md, "Key-value store"). One frame holds many: whatever came together in
 // one turn of the sender. Value types.
 #pragma once
 

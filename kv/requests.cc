@@ -322,10 +322,11 @@ void Core::time_out(Request& request) {
                                                                  counted(kRequestTime / base::kMillisecond, "ms") +
                                                                  "; it may yet reach the others"));
   } else {
-    answer(request.finish,
-           make_error(Code::kTimeout,
-                      state + " have answered for the key in " + counted(kRequestTime / base::kMillisecond, "ms") +
-                          "; a node that has just started answers when it has compared itself with all others"));
+    answer(
+        request.finish,
+        make_error(Code::kTimeout,
+                   state + " have answered for the key in " + counted(kRequestTime / base::kMillisecond, "ms") +
+                       "; a node that has just started answers when anti-entropy has synchronised it with all others"));
   }
 }
 

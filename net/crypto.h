@@ -1,6 +1,6 @@
 // The cryptography of the handshake and the frames (R18), with OpenSSL's libcrypto: SHA-256, HMAC-SHA256, HKDF-SHA256,
 // random bytes; and FrameSeal, the check value for a stream of frames. Callers: net/peer/handshake.cc, net/peer/connection.cc.
-// Any thread; one thread at a time for each FrameSeal. Formats: docs/FORMATS.md, "Wire".
+// Any thread; one thread at a time for each FrameSeal. Formats: docs/internals/formats.md, "Wire".
 #pragma once
 
 #include <array>

@@ -21,9 +21,9 @@ std::size_t weight(const Delivery& delivery) {
 base::Status Inboxes::listen(std::uint64_t connection, const std::string& topic, std::uint64_t last) {
   std::map<std::string, std::uint64_t>& topics = inboxes_[connection].topics;
   if (topics.size() >= kTopicsMax && topics.count(topic) == 0)
-    return base::make_error(base::Code::kFull, "this connection listens to " + std::to_string(kTopicsMax) +
-                                                   " topics, the most there can be; put a part of the name into the "
-                                                   "payload");
+    return base::make_error(base::Code::kFull,
+                            "this connection listens to " + std::to_string(kTopicsMax) +
+                                " topics, which is the limit; put a part of the name into the payload");
   topics.try_emplace(topic, last);
   return base::ok();
 }

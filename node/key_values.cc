@@ -206,7 +206,7 @@ void KeyValues::loaded(const base::Status& result) {
   if (!loading_) return;
   loading_ = false;
   if (!result)
-    site_.events.error("the file of the key/value store cannot be read and begins anew; other nodes have its keys: " +
+    site_.events.error("the file of the key/value store cannot be read and is reset; other nodes have its keys: " +
                        result.error().message);
   bool used = !waiting_.empty();
   {
@@ -242,8 +242,7 @@ void KeyValues::save() {
       }
       if (result) return;
       save_at_ = site_.now() + kSaveAgain;
-      site_.events.error("the file of the key/value store cannot be written; it is tried again: " +
-                         result.error().message);
+      site_.events.error("the file of the key/value store cannot be written; retrying: " + result.error().message);
     });
   });
 }

@@ -1,4 +1,4 @@
-// Node: joins Raft, log, images, executor and transport, and owns the lanes' order of work (docs/ARCHITECTURE.md).
+// Node: joins Raft, log, images, executor and transport, and owns the lanes' order of work (docs/internals/architecture.md).
 // Everything that decides runs on the loop lane; the public calls may come from any thread and post there. Nothing here blocks but
 // open() and stop(). The simulator runs this same class over simulated parts (R1).
 #pragma once
@@ -68,7 +68,7 @@ struct BlockedStatus {
 };
 
 struct NodeStatus {
-  std::string state = "starting";   // SQL.md, "States"
+  std::string state = "starting";   // docs/reference/status.md, "States"
   std::string state_reason;         // for people: why a node that has a leader is not healthy
   std::optional<base::Micros> lag;  // Health::lag()
   base::NodeId node_id;

@@ -61,7 +61,7 @@ Status NodeImpl::attach(pages::ImageFactory& images, ExecutorFactory& executors,
   if (!belongs) meta.cluster = {};  // a vote, a promise or an intention is not membership (ARCHITECTURE 6.2)
   if (belongs && data_dir_.held)
     base::log_warn("node: data that this node does not use is kept in " + data_dir_.held.what +
-                   "; remove it when you no longer need it, or see docs/RECOVERY.md");
+                   "; remove it when you no longer need it, or see docs/operations/disaster-recovery.md");
   rooms_ = std::make_unique<Rooms>(site_, *this, data_dir_, std::move(meta),
                                    Rooms::Outside{images, executors, transport}, driver_hooks());
   return recover(images, belongs);
@@ -95,7 +95,7 @@ Status NodeImpl::recover(pages::ImageFactory& images, bool belongs) {
     auto loaded = SharedFile::load(*site_.parts.env, site_.config.data_dir, index);
     if (loaded) return std::move(*loaded);
     site_.events.error("the file of caches, counters, locks and topics cannot be read (" + loaded.error().message +
-                       "): they are made again from the log, as far as that goes back");
+                       "): they are rebuilt from the log, as far as that goes back");
     return nullptr;
   };
   HQL_ASSIGN(recovered, recover_node(data_dir_.opened, rooms_->meta.get(), images, ahead, load_shared));
@@ -229,7 +229,7 @@ void NodeImpl::check_members() {
   for (const MemberOrder& order : members.applicants())
     rooms_->leader_requests.member(order, now() + kApplicantTime, [this, id = order.id](const Status& entered) {
       if (!entered)
-        site_.events.add("member", site_.node_name(id) + " is not let in: " + base::to_string(entered.error()));
+        site_.events.add("member", site_.node_name(id) + " is refused: " + base::to_string(entered.error()));
     });
 }
 

@@ -140,7 +140,7 @@ std::string StatusBoard::state_word() const {
 std::optional<Error> StatusBoard::reason_of(const std::string& state) const {
   if (state == "degraded") return health_.fault();
   if (state == "catching_up") return base::make_error(Code::kTimeout, health_.why_lags());
-  if (state == "copying") return base::make_error(Code::kTimeout, "this node is taking a snapshot from the leader");
+  if (state == "copying") return base::make_error(Code::kTimeout, "this node is receiving a snapshot from the leader");
   if (state == "disk_full") return disk_is_full(site_.config.data_dir);
   return std::nullopt;
 }

@@ -1,4 +1,4 @@
-// The part of an entry that may be LZ4'd: request records and patches (docs/FORMATS.md, "Entries", draws it).
+// The part of an entry that may be LZ4'd: request records and patches (docs/internals/formats.md, "Entries", draws it).
 // Private to pages/: tx.cc frames the bodies. Value functions, any thread.
 #pragma once
 

@@ -1,4 +1,4 @@
-// Page hashes and the digest of a database (R11), and their file `<name>.sums` (docs/FORMATS.md, "Sums").
+// Page hashes and the digest of a database (R11), and their file `<name>.sums` (docs/internals/formats.md, "Sums").
 // hash(n) = xxh3-64 of the page's bytes seeded with its number; digest = XOR of the hashes of all pages 1..page_count except the
 // lock-byte page (the one that contains byte 2^30). An empty database has digest 0.
 // PageSums: the owner guards it (with the mutex of vfs::Database). SumsFile: maintenance lane.

@@ -1,4 +1,4 @@
-// `<name>.sums` on disk (docs/FORMATS.md, "Sums"). Integers little-endian, everything in 4096-byte blocks:
+// `<name>.sums` on disk (docs/internals/formats.md, "Sums"). Integers little-endian, everything in 4096-byte blocks:
 //
 //   block 0, 1    record slots; the valid one with the higher generation counts
 //   block 2 + g * 513            checksums of group g: u32 crc32c(block bytes, seeded with the block's number) * 512, then zeros

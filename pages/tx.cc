@@ -1,4 +1,4 @@
-// Codec of the database group's entries (docs/FORMATS.md, "Entries"). Every entry begins with
+// Codec of the database group's entries (docs/internals/formats.md, "Entries"). Every entry begins with
 //
 //   0       1         2       3
 //   | type  | version | flags | page_size_log2 |     flags bit 0: body is one LZ4 block; page_size_log2: 9..16, or 0

@@ -1,4 +1,4 @@
-// The entries about databases (payload of base::EntryKind::kData), and their format (docs/FORMATS.md, "Entries").
+// The entries about databases (payload of base::EntryKind::kData), and their format (docs/internals/formats.md, "Entries").
 //
 // The metadata of a transaction comes first and is not compressed. So the loop lane can decide
 // whether the transaction is void, valid or absent without touching a page (R6). The body (request

@@ -268,9 +268,9 @@ base::Status Core::State::transfer(Member to) {
       std::any_of(voters.begin(), voters.end(), [&](const MemberInfo& info) { return info.member == to; });
   if (!to) {
     const bool alone = voters.size() == 1;
-    return base::make_error(base::Code::kNotFound, alone ? "there is no other voter to lead: this node is the only one"
-                                                         : "no other voter answers with a disk that is well, so none "
-                                                           "can lead at the moment");
+    return base::make_error(base::Code::kNotFound,
+                            alone ? "there is no other voter to lead: this node is the only one"
+                                  : "no other voter answers with a healthy disk, so none can lead at the moment");
   }
   if (!known) return base::make_error(base::Code::kNotFound, "no such voter to lead");
   // Nothing can be proposed during a transfer, so do not begin one to a node that does not answer.

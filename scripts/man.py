@@ -20,10 +20,12 @@ def main(program, page):
              r".B hiqlite \fIcommand\fR [\fIoptions\fR]", ".SH COMMANDS"]
     for name, _ in commands:
         usage, _, rest = say(program, name, "--help").partition("\n\n")
+        rest, _, example = rest.partition("\n\nexample:\n")
         about, _, options = rest.partition("\n\noptions:\n")
         lines += [f".SS {escaped(usage.removeprefix('usage: '))}", escaped(about.strip())]
         for option, text in re.findall(r"^  (\S.*?)  +(\S.*)$", options, re.M):
             lines += [".TP", rf"\fB{escaped(option)}\fR", escaped(text)]
+        lines += [".PP", "Example:", ".EX", escaped(example.strip()), ".EE"]
     lines += [".SH EXIT STATUS", escaped(everything.partition("exit codes:")[2].strip())]
     with open(page, "w", encoding="utf-8") as file:
         file.write("\n".join(lines) + "\n")

@@ -92,8 +92,7 @@ void ApiServer::listen(node::Node& node, const node::Config& config, std::string
   };
   auto listening = http::Server::listen(options);
   if (!listening) {
-    address_.trouble =
-        "no HTTP client can reach this node: " + listening.error().message + ", and start the node again";
+    address_.trouble = "no HTTP client can reach this node: " + listening.error().message + ", and restart the node";
     return;
   }
   server_ = std::move(*listening);

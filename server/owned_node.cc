@@ -207,7 +207,7 @@ void RealNode::open_kv_file(const node::Config& config) {
   const std::string suffix = ".aside-" + base::hex16(base::posix_env().random());
   const auto renamed = base::set_aside(base::posix_env(), data_dir(), {{"kv", "kv" + suffix}});
   if (!renamed) return base::log_warn(renamed.error().message);
-  if (!renamed->empty()) node_->note("kv", "kv_file is false: " + folder + " was set aside as " + folder + suffix);
+  if (!renamed->empty()) node_->note("kv", "kv_file is false: " + folder + " was quarantined as " + folder + suffix);
 }
 
 // Other processes of this machine.
@@ -256,7 +256,7 @@ Status RealNode::run(node::Config config) {
   apply_ = base::ThreadLane::start("hql-apply", failure_of("hql-apply"), base::ThreadLane::Urgency::kPatient);
   maintenance_ = base::ThreadLane::start("hql-maint", failure_of("hql-maint"), base::ThreadLane::Urgency::kPatient);
   // A node without an address has no peers, so a slow sync cannot delay heartbeats. Its loop writes the log itself. That saves
-  // two switches between threads for every commit (bench/README.md).
+  // two switches between threads for every commit (docs/benchmarks.md).
   base::Lane* const log = config.listens() ? static_cast<base::Lane*>(log_.get()) : loop_.get();
   const node::Parts parts{&base::posix_env(), loop_.get(), log, apply_.get(), maintenance_.get()};
   HQL_ASSIGN(readers, readers_of(config.data_group));
@@ -333,7 +333,7 @@ Status RealNode::stop(base::Micros deadline) {
     node_->stop([done] { done->fire(); });
     if (!done->wait(deadline))
       base::log_warn("node " + std::to_string(id_.value) +
-                     ": the clean stop did not finish in time; recovery does the rest");
+                     ": the clean shutdown did not finish in time; recovery does the rest");
   }
   if (backups_) backups_->store_tail();
   // The node has answered everything. What is left are clients that do not read, and statements that do not end.

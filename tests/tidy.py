@@ -130,10 +130,11 @@ USING = re.compile(r"^using (?:\w+::)+(\w+);", re.MULTILINE)
 # Words that tie the text to one machine. A machine path is one below a home or work folder.
 MACHINE = re.compile(r"(?<![\w.~-])/(?:work|root|home)/\w")
 
-# Citations of the documentation: `ARCHITECTURE 6.1 and 7`, `docs/FORMATS.md, "Wire", "Local socket"`. They may go on in the next line of a comment.
+# Citations of the documentation: `ARCHITECTURE 6.1 and 7`, `formats.md, "Wire", "Local socket"`. They may go on in the next line of a comment.
+ARCHITECTURE = "docs/internals/architecture.md"
 GAP = r"[\s/#*]+"
 SECTIONS = re.compile(rf"\bARCHITECTURE{GAP}(\d+(?:\.\d+)?(?:(?:,|{GAP}and){GAP}\d+(?:\.\d+)?)*)")
-HEADINGS = re.compile(rf"\b([A-Z][A-Z-]+)\.md(?:\]\([^()]*\))?,{GAP}(\"[^\"]+\"(?:(?:,|{GAP}and){GAP}\"[^\"]+\")*)")
+PAGES = re.compile(rf"(?<![\w/-])((?:\w+/)*[\w-]+\.md)(?:,{GAP}(\"[^\"]+\"(?:(?:,|{GAP}and){GAP}\"[^\"]+\")*))?")
 
 ALLOW = re.compile(r"tidy: allow\((\w+)\)\s+\S")
 INCLUDE = re.compile(r'^\s*#\s*include\s+(?:"([^"]+)"|<([^>]+)>)')
@@ -273,29 +274,29 @@ def check_scripts(report, path, lines):
 
 
 def check_citations(report, tree):
-    """Every section of ARCHITECTURE.md that is cited by number, and every heading of a page that is cited by name, exists."""
-    headings = {}
-    for path, text in tree.items():
-        page = re.fullmatch(r"(?:docs/)?([A-Z-]+)\.md", path)
-        if page:
-            headings[page.group(1)] = {title.replace("`", "") for title in re.findall(r"^#+ (.*)$", text, re.MULTILINE)}
-    numbers = {title.split(" ")[0].rstrip(".") for title in headings.get("ARCHITECTURE", ())}
+    """Every cited page exists, with the headings that are cited by name; so does every section of the architecture that is cited by number."""
+    headings = {path: {title.replace("`", "") for title in re.findall(r"^#+ (.*)$", text, re.MULTILINE)}
+                for path, text in tree.items() if path.endswith(".md")}
+    numbers = {title.split(" ")[0].rstrip(".") for title in headings.get(ARCHITECTURE, ())}
 
     for path, text in sorted(tree.items()):
         lines = text.splitlines()
 
-        def unknown(match, page, cited):
-            report.add(path, text.count("\n", 0, match.start()) + 1, "citation",
-                       f"{page}.md has no section {cited}; cite the one that says it", lines)
+        def unknown(match, what):
+            report.add(path, text.count("\n", 0, match.start()) + 1, "citation", f"{what}; cite the one that says it", lines)
 
         for match in SECTIONS.finditer(text):
             for number in re.findall(r"\d+(?:\.\d+)?", match.group(1)):
                 if number not in numbers:
-                    unknown(match, "ARCHITECTURE", number)
-        for match in HEADINGS.finditer(text):
-            for title in re.findall(r'"([^"]+)"', match.group(2)):
-                if re.sub(GAP, " ", title) not in headings.get(match.group(1), ()):
-                    unknown(match, match.group(1), re.sub(GAP, " ", f'"{title}"'))
+                    unknown(match, f"{ARCHITECTURE} has no section {number}")
+        for match in PAGES.finditer(text):
+            name, titles = match.groups()
+            page = next((page for page in headings if f"/{page}".endswith(f"/{name}")), None)
+            if page is None and (name.startswith("docs/") or titles or path.endswith(CODE)):
+                unknown(match, f"there is no page {name}")
+            for title in re.findall(r'"[^"]+"', re.sub(GAP, " ", titles)) if page and titles else ():
+                if title.strip('"') not in headings[page]:
+                    unknown(match, f"{page} has no section {title}")
 
 
 LOOP = re.compile(r"foreach\((\w+)\s+([^()]*)\)(.*?)endforeach\(", re.DOTALL)

@@ -85,11 +85,10 @@ base::Result<std::string> past_file(BoundNode& node, const std::string& name, co
   const NodeUse use(node);
   if (!use) return node.stopped_error();
   if (node.binding().past) return node.binding().past(name, at);
-  return base::make_error(base::Code::kRefused,
-                          "at=" + at +
-                              ": only the process that runs the node looks back; here `hiqlite restore -o FILE "
-                              "--time " +
-                              at + "` writes a file to read");
+  return base::make_error(base::Code::kRefused, "at=" + at +
+                                                    ": only the process that runs the node supports point-in-time "
+                                                    "reads (at=); here `hiqlite restore -o FILE --time " +
+                                                    at + "` writes a file to read");
 }
 
 // Turns "app.db" with vfs=hiqlite into <data_dir>/db/app.db. So every name that

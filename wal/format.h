@@ -1,6 +1,6 @@
 // Bytes of a log segment: segment header, batch header, record header. Encoders and decoders only, no I/O.
 // Called by the writer, recovery and dump; any thread.
-// docs/FORMATS.md, "Log", explains the same bytes. All little-endian.
+// docs/internals/formats.md, "Log", explains the same bytes. All little-endian.
 //
 // Segment file `<sequence, 16 hex digits>.seg`, `segment_size` bytes at most:
 //   0       4096     8192

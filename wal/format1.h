@@ -1,4 +1,4 @@
-// Reads log segments of format 1 (docs/FORMATS.md, "Format 1"). Callers: wal/migration.cc, dump and verify. Any thread.
+// Reads log segments of format 1 (docs/internals/formats.md, "Format 1"). Callers: wal/migration.cc, dump and verify. Any thread.
 // Format 1 had room for two Raft groups and used only the first. Its records have no time. All little-endian.
 //
 // Segment header block: as in wal/format.h up to offset 80, then

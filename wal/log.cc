@@ -32,9 +32,9 @@ LogImpl::LogImpl(base::Env& env, Options options)
 
 base::Status LogImpl::not_poisoned() const {
   if (!poisoned_) return base::ok();
-  return base::make_error(base::Code::kPoisoned, options_.dir +
-                                                     ": a write or sync of the log failed earlier; restart the node "
-                                                     "when the disk is sound");
+  return base::make_error(
+      base::Code::kPoisoned,
+      options_.dir + ": a write or sync of the log failed earlier; restart the node when the disk is healthy");
 }
 
 base::Status LogImpl::poison(const base::Error& error) {
@@ -284,7 +284,7 @@ base::Status LogImpl::check_appends(const std::vector<Append>& appends) const {
     if (append.truncate_from) {
       const Index from = *append.truncate_from;
       if (from <= state_.index.base().index) {
-        return refuse("truncation from " + std::to_string(from.value) + " would go below the floor");
+        return refuse("truncation from " + std::to_string(from.value) + " would go below the log compaction point");
       }
       if (from <= last.index) last.index = Index(from.value - 1);
     }

@@ -1,4 +1,4 @@
-// The segmented write-ahead log of a node (ARCHITECTURE 6.3, R12, R13). docs/FORMATS.md draws its bytes.
+// The segmented write-ahead log of a node (ARCHITECTURE 6.3, R12, R13). docs/internals/formats.md draws its bytes.
 // Threads: open() before the lanes run; append_batch(), sync(), seal(), set_floor(), reset() on the log lane; read() on the log lane too.
 // Everything else is safe only where it says so.
 #pragma once
@@ -77,7 +77,7 @@ class Log {
   // Creates a log or recovers the one that is there.
   // A new log starts with a short segment that grows by 1 MiB at a time, so that an embedded node starts at once.
   // Recovery syncs every live segment, drops its page cache, then reads
-  // (docs/FORMATS.md, "Recovery"). It never truncates because of damage.
+  // (docs/internals/formats.md, "Recovery"). It never truncates because of damage.
   // Errors: kIo; kFull; kPermission; kCorrupt (nothing that is readable tells what the log was); kMisuse (the segments
   // belong to another node or incarnation; the message names both).
   static base::Result<Opened> open(base::Env& env, const Options& options);

@@ -1,4 +1,4 @@
-// Copies a log of format 1 into format 2 (docs/FORMATS.md, "Format 1"). Caller: node/storage/migration.cc, before the lanes run.
+// Copies a log of format 1 into format 2 (docs/internals/formats.md, "Format 1"). Caller: node/storage/migration.cc, before the lanes run.
 //
 // The copy is staged in the log's own directory, which may be a disk of its own, as `<sequence>.seg.migrated`. No
 // release reads such a file. The caller stages, commits by a step of its own, and then installs.

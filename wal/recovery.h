@@ -2,7 +2,7 @@
 // decides what is torn and what is damaged (R12), and replays the rest.
 // Called by Log::open (which owns the log and syncs first) and by verify (read-only).
 // It writes nothing: the header of the next segment records what
-// it decided. The rules are in docs/FORMATS.md, "Recovery".
+// it decided. The rules are in docs/internals/formats.md, "Recovery".
 #pragma once
 
 #include <optional>

@@ -15,7 +15,7 @@ namespace base {
 // The one tree type. Members keep their order. Finding a member takes linear time.
 using Json = nlohmann::ordered_json;
 
-// docs/SQL.md, "Limits of JSON".
+// docs/reference/sql.md, "JSON limits".
 inline constexpr std::size_t kJsonDepthMax = 64;                     // arrays and objects inside each other
 inline constexpr std::size_t kJsonSizeMax = std::size_t{256} << 20;  // the largest request, with room for escapes
 inline constexpr std::size_t kJsonValueCountMax = 10'000'000;        // bounds the memory of the tree

@@ -11,7 +11,7 @@
 
 namespace base {
 
-// docs/SQL.md, "Limits of JSON". A handler limits what it keeps.
+// docs/reference/sql.md, "JSON limits". A handler limits what it keeps.
 inline constexpr std::size_t kJsonScanDepthMax = 256;  // 64 nested libSQL conditions take two levels each
 inline constexpr std::size_t kJsonScanSizeMax = std::size_t{1} << 30;  // the largest http_body_max
 

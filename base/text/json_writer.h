@@ -43,7 +43,7 @@ class JsonWriter {
   JsonWriter& real(double value);
   JsonWriter& boolean(bool value) { return raw(value ? "true" : "false"); }
   JsonWriter& null() { return raw("null"); }
-  // As docs/SQL.md has SQL values: 1.0 stays "1.0", and a blob is {"$blob":"base64"}.
+  // As docs/reference/sql.md has SQL values: 1.0 stays "1.0", and a blob is {"$blob":"base64"}.
   JsonWriter& value(const Value& value);
   JsonWriter& blob(std::string_view bytes) { return begin_object().key("$blob").base64(bytes).end_object(); }
   // A value that is JSON already.

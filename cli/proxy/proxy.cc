@@ -1,4 +1,4 @@
-// `hiqlite proxy`: one address for clients that know no other, in front of all nodes (docs/HTTP.md, "Proxy"). It forwards bytes, each connection to
+// `hiqlite proxy`: one address for clients that know no other, in front of all nodes (remote-clients.md). It forwards bytes, each connection to
 // one node, so everything that a node speaks goes through: SQL, streams, hql_remote().
 #include <signal.h>
 #include <sys/resource.h>

@@ -36,7 +36,7 @@ std::atomic<int> g_signs_of_life{0};
 // It does not sleep: by its processor time the node tells a statement that never ends from one that waits. Safe in a signal handler.
 [[noreturn]] void stay() {
   constexpr char kWhat[] =
-      "hiqlite: a statement is nested too deeply for the stack; its thread is lost until the node begins anew\n";
+      "hiqlite: a statement is nested too deeply for the stack; its thread is lost until the node restarts\n";
   [[maybe_unused]] const auto written = ::write(STDERR_FILENO, kWhat, sizeof kWhat - 1);
   base::Env& env = base::posix_env();
   for (int silent = 0; silent < kSilenceMax;) {

@@ -111,7 +111,7 @@ void begin_anew() {
   for (std::size_t at = 0; at < words.size(); at += std::strlen(&words[at]) + 1) arguments.push_back(&words[at]);
   arguments.push_back(nullptr);
   ::execv("/proc/self/exe", arguments.data());
-  std::perror("hiqlite: cannot start again");
+  std::perror("hiqlite: cannot restart");
 }
 
 // Programs that use the node start an owner for it when theirs has gone (server/new_owner.h), also in the moment

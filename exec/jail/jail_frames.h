@@ -1,5 +1,5 @@
 // What a node and the process that runs requests for it say to each other (exec/jail/jail.h, exec/jail/jailed.h), over a pipe each. A frame is its
-// length in 4 bytes, and the bytes of one of these. docs/FORMATS.md, "Jail". Value types, any thread. Errors of the decoders: kProtocol (R18).
+// length in 4 bytes, and the bytes of one of these. formats.md, "Jail". Value types, any thread. Errors of the decoders: kProtocol (R18).
 #pragma once
 
 #include <optional>

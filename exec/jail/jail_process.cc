@@ -136,7 +136,7 @@ base::Result<JailWord> JailProcess::receive(base::Micros deadline) {
     } else if (over) {
       return ended();
     } else if (base::posix_env().now() >= deadline) {
-      return base::make_error(Code::kTimeout, "no word came in time");
+      return base::make_error(Code::kTimeout, "no reply came in time");
     }
   }
 }

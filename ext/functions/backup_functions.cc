@@ -1,4 +1,4 @@
-// hql_backup and its family (docs/SQL.md, "Backups"). The node does the work (server/service/backup/backups.h).
+// hql_backup and its family (docs/reference/sql.md, "Backups"). The node does the work (server/service/backup/backups.h).
 #include <nlohmann/json.hpp>
 
 #include "base/text/json.h"

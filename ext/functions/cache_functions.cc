@@ -1,4 +1,4 @@
-// hql_cache_* and hql_counter_* (docs/SQL.md). What reads looks into the memory of this process; what changes something goes through the log,
+// hql_cache_* and hql_counter_* (sql.md). What reads looks into the memory of this process; what changes something goes through the log,
 // or joins the open write transaction (exec/joining.h).
 #include <optional>
 

@@ -1,4 +1,4 @@
-// Registers the groups of SQL functions and the sets (docs/SQL.md),
+// Registers the groups of SQL functions and the sets (docs/reference/sql.md),
 // in one loop. The tables are in the files with the functions.
 // The functions run on the host's threads, inside sqlite3_step().
 #include "ext/functions/functions.h"

@@ -1,4 +1,4 @@
-// hql_kv_put, hql_kv_get, hql_kv_del and the set hql_kv_scan (docs/SQL.md, docs/KV.md): the store that needs no leader. With a node in this
+// hql_kv_put, hql_kv_get, hql_kv_del and the set hql_kv_scan (sql.md, kv.md): the store that needs no leader. With a node in this
 // process they go straight to it: a read of a key that is here takes no message, and no other thread.
 #include "ext/functions/kv_functions.h"
 

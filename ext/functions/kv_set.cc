@@ -1,5 +1,5 @@
 // hql_kv_scan(prefix): the keys of the key/value store that begin with a text, in their order; hql_kv_siblings(key): the values of one key that were
-// written at the same time (docs/SQL.md). Both ask the nodes for some rows at a time. SQL threads.
+// written at the same time (docs/reference/sql.md). Both ask the nodes for some rows at a time. SQL threads.
 #include <memory>
 #include <utility>
 

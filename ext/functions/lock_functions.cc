@@ -1,4 +1,4 @@
-// hql_lock and its family (docs/SQL.md). A lock belongs to the connection that got it (ext/functions/caller.h).
+// hql_lock and its family (docs/reference/sql.md). A lock belongs to the connection that got it (ext/functions/caller.h).
 #include "ext/functions/caller.h"
 #include "ext/functions/sql_function.h"
 #include "ext/runtime.h"

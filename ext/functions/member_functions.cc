@@ -1,4 +1,4 @@
-// SQL functions that change who belongs to the cluster (docs/SQL.md). Each waits until the committed configuration is as wanted. SQL threads.
+// SQL functions that change who belongs to the cluster (sql.md). Each waits until the committed configuration is as wanted. SQL threads.
 #include <string>
 
 #include "ext/functions/sql_function.h"

@@ -1,4 +1,4 @@
-// hql_listen, hql_notify and hql_poll (docs/SQL.md). A connection hears of the topics that it listens to itself (ext/functions/caller.h).
+// hql_listen, hql_notify and hql_poll (docs/reference/sql.md). A connection hears of the topics that it listens to itself (ext/functions/caller.h).
 #include "exec/joining.h"
 #include "ext/functions/caller.h"
 #include "ext/functions/sql_function.h"

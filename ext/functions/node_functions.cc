@@ -1,4 +1,4 @@
-// hql_start, hql_stop, hql_status and the other functions about the node itself (docs/SQL.md).
+// hql_start, hql_stop, hql_status and the other functions about the node itself (docs/reference/sql.md).
 #include <unistd.h>
 
 #include <algorithm>

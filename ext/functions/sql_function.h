@@ -48,7 +48,7 @@ void give_text(sqlite3_context* context, const std::string& text);
 void give_value(sqlite3_context* context, const base::Value& value);
 
 // kRefused if a running statement contains `spelling`, which is how SQLite's full-text modules write `name` into statements of their own.
-// They take such names from the schema, and SQLite does not apply DIRECTONLY there (docs/SQLITE-NOTES.md).
+// They take such names from the schema, and SQLite does not apply DIRECTONLY there (docs/internals/sqlite.md).
 base::Status refuse_full_text(sqlite3* db, const std::string& name, const std::string& spelling);
 
 // The arguments of a function, by position. Errors name the function, the argument and what was given.

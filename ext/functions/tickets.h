@@ -1,5 +1,5 @@
 // Tickets: the writes of one connection that are on their way, and their outcomes until somebody collects them (hql_submit and hql_collect,
-// docs/SQL.md). A ticket is a number from 1. Thread of the connection.
+// docs/reference/sql.md). A ticket is a number from 1. Thread of the connection.
 #pragma once
 
 #include <cstdint>

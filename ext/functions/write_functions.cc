@@ -1,4 +1,4 @@
-// hql_execute and its family: SQL that is run by the leader's executor, from any node (ARCHITECTURE 5.3, docs/SQL.md).
+// hql_execute and its family: SQL that is run by the leader's executor, from any node (ARCHITECTURE 5.3, docs/reference/sql.md).
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <optional>

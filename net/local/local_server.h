@@ -2,7 +2,7 @@
 // processes of this machine talk to the node (hiqlite exec, status, shell).
 // Requests and replies are opaque bytes. Replies may come later and in another order. Caller: node/.
 // listen() from any thread; the rest, and the handler, on the
-// loop lane. Format: docs/FORMATS.md, "Wire", "Local socket".
+// loop lane. Format: docs/internals/formats.md, "Wire", "Local socket".
 // The file has mode 0600 from the start: only the node's own user (and root) can connect.
 #pragma once
 

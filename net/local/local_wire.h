@@ -1,4 +1,4 @@
-// The request/response protocol on <data_dir>/sock (docs/FORMATS.md, "Wire", "Local socket"), shared by
+// The request/response protocol on <data_dir>/sock (docs/internals/formats.md, "Wire", "Local socket"), shared by
 // both ends: net/local/request_stream.cc and net/local/local_client.cc. Private to net/ and its tests.
 #pragma once
 
@@ -19,7 +19,7 @@ inline constexpr std::size_t kLocalHeaderSize = 16;
 enum class LocalKind : std::uint8_t {
   kRequest = 1,
   kReply = 2,
-  kError = 4,  // base/error_bytes.h; the connection may end after it; 3 is never used again (docs/FORMATS.md)
+  kError = 4,  // base/error_bytes.h; the connection may end after it; 3 is never used again (docs/internals/formats.md)
 };
 
 // The node takes and gives 64 MiB. The rest is room for the other fields of a call, so that the node's own limit is the one that counts.

@@ -1,4 +1,4 @@
-// RequestStream: the bytes of one client, cut into requests, and the frames of its replies (docs/FORMATS.md, "Wire", "Local socket"). Callers:
+// RequestStream: the bytes of one client, cut into requests, and the frames of its replies (formats.md, "Wire", "Local socket"). Callers:
 // net/local/local_server.cc and server/service/remote_service.cc. Hostile input (R18) ends in kWrong, never in more memory than the largest request.
 // One thread at a time.
 #pragma once

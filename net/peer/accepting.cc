@@ -142,7 +142,7 @@ void TcpTransport::Impl::tell_of_strangers(const std::string& last) {
   strangers_.told_at = time;
   if (options_.on_strangers)
     options_.on_strangers(std::to_string(strangers_.refused) +
-                          " connections of strangers were refused since the start; the last one: " + last);
+                          " unauthenticated connections were refused since the start; the last one: " + last);
 }
 
 }  // namespace net

@@ -1,6 +1,6 @@
 // Connection: one TCP connection to another node, from connect or accept to close: handshake,
 // hello, sealed frames in both directions, a limited send queue. Caller: net/peer/tcp_transport.cc,
-// which joins two of them to a session. Loop lane only. Format: docs/FORMATS.md, "Wire".
+// which joins two of them to a session. Loop lane only. Format: docs/internals/formats.md, "Wire".
 // With TLS, all of that is inside it (net/peer/connection_tls.cc).
 //
 // Reading and sealing are done in slices, so that a frame of 70 MiB on the data

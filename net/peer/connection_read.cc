@@ -115,7 +115,7 @@ void Connection::end_of_frame(base::ByteView frame) {
   auto tag = receive_seal_->finish();
   if (!tag) return break_off(tag.error().code, tag.error().message);
   if (!equal_secret(tag->view(), frame.subspan(header_.size))) {
-    return break_off(base::Code::kCorrupt, "a frame from " + remote_ + " does not match its check value");
+    return break_off(base::Code::kCorrupt, "a frame from " + remote_ + " fails its checksum or MAC");
   }
   on_sealed_frame(payload);
 }

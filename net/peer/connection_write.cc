@@ -76,7 +76,8 @@ void Connection::flush() {
   std::size_t budget = kSliceBytes;
   parts_.clear();
   for (OutFrame& frame : queue_) {
-    if (!seal_some(frame, budget)) return break_off(base::Code::kInternal, "cannot make the check value of a frame");
+    if (!seal_some(frame, budget))
+      return break_off(base::Code::kInternal, "cannot compute the checksum or MAC of a frame");
     add_buffers(frame);
     if (frame.progress != OutFrame::Progress::kSealed || budget == 0 || parts_.size() + 3 > kBuffersMax) break;
   }

@@ -1,4 +1,4 @@
-// The handshake of R18 as a state machine without sockets; see net/peer/handshake.h and docs/FORMATS.md, "Wire".
+// The handshake of R18 as a state machine without sockets; see net/peer/handshake.h and docs/internals/formats.md, "Wire".
 #include "net/peer/handshake.h"
 
 #include <string_view>
@@ -193,7 +193,7 @@ std::optional<HandshakeFailure> Handshake::on_proof(base::ByteView payload) {
   if (!equal_secret(*expected, payload)) {
     return fail(Refusal::kSecret, "`secret_raft` of the nodes " + std::to_string(self_.id.value) + " and " +
                                       std::to_string(peer_.from.value) + " is not the same" +
-                                      (binding_.empty() ? "" : ", or somebody sits between them"));
+                                      (binding_.empty() ? "" : ", or a man in the middle intercepts their connection"));
   }
   if (role_ == Role::kAcceptor) {
     if (auto failure = send_proof()) return failure;

@@ -1,6 +1,6 @@
 // Handshake: the mutual challenge of R18 for one connection, as a state machine without sockets.
 // Its input is bare frames; its output is bare frames and, at the end, two keys. Caller:
-// net/peer/connection.cc on the loop lane; tests. One thread at a time. Format: docs/FORMATS.md, "Wire".
+// net/peer/connection.cc on the loop lane; tests. One thread at a time. Format: docs/internals/formats.md, "Wire".
 //
 //   dialler                               acceptor
 //   kStart: greeting, nonce         -->   checks version, mode, ids, channel, cluster tag

@@ -1,4 +1,4 @@
-// TcpTransport: the base::Transport between real processes, over TCP with the handshake of R18 (docs/FORMATS.md,
+// TcpTransport: the base::Transport between real processes, over TCP with the handshake of R18 (docs/internals/formats.md,
 // "Wire"). Caller: node/. listen() from any thread, everything else and every callback on the loop lane.
 //
 // A pair of nodes has one *session*: a control and a data connection, both dialled by the same node.

@@ -1,4 +1,4 @@
-// The bytes on a connection between two nodes: frame header, greeting, proof, refusal (docs/FORMATS.md, "Wire"). Pure
+// The bytes on a connection between two nodes: frame header, greeting, proof, refusal (docs/internals/formats.md, "Wire"). Pure
 // functions and values. Callers: net/peer/handshake.cc, net/peer/connection.cc, tests. Any thread.
 #pragma once
 

@@ -52,8 +52,8 @@ std::string advice_for(int refused, bool client) {
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
-      return client ? "; name the file of its authority in the option `ca`"
-                    : "; `tls_ca` names the authorities that count";
+      return client ? "; name the file of its certificate authority (CA) in the option `ca`"
+                    : "; `tls_ca` names the trusted certificate authorities (CA)";
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
       return client ? "; it is not for the address that was called"

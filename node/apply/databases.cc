@@ -175,7 +175,7 @@ void Databases::install(const CatalogueRow& row, pages::Replacement state, std::
 }
 
 void Databases::jump(const Catalogue& catalogue, std::shared_ptr<cache::State> shared) {
-  origins_.abandon(base::make_error(Code::kUnknownOutcome, "this node has taken over the state of another one"));
+  origins_.abandon(base::make_error(Code::kUnknownOutcome, "this node has installed a snapshot"));
   const std::vector<DatabaseId> known = ids_of(ledger_);
   const std::shared_ptr<cache::State> before = ledger_.shared();
   ledger_ = Ledger(catalogue, std::move(shared));

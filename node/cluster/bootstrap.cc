@@ -178,7 +178,7 @@ void Bootstrap::help(const Peer& peer) {
 }
 
 void Bootstrap::give_up(const std::string& why) {
-  actions_.notes.push_back("bootstrap round " + ballot_text(round_->ballot) + " given up: " + why);
+  actions_.notes.push_back("bootstrap round " + ballot_text(round_->ballot) + " aborted: " + why);
   round_.reset();
 }
 
@@ -377,7 +377,7 @@ void Bootstrap::on_promise(const Peer& from, const BootstrapMessage& message) {
 
 void Bootstrap::finish_round() {
   if (round_->lifts) {
-    actions_.notes.push_back("took over the promises of an earlier life, for cluster " + ballot_text(found_));
+    actions_.notes.push_back("inherited the promises of an earlier incarnation, for cluster " + ballot_text(found_));
     round_.reset();
     for (const auto& [id, peer] : peers_) send_over(peer);
     return;

@@ -59,8 +59,8 @@ std::string waits_for_data(const Site& site, const Bootstrap& bootstrap) {
                                  : "data that cannot be used is held by " + who + ", whose status says why";
   if (bootstrap.knows_cluster())
     return cause +
-           ". This node joins the cluster of the others when that has a leader; try again. If its majority is lost for "
-           "good, run `hiqlite bootstrap --force` on a node that still belongs to it";
+           ". This node joins the cluster of the others when that has a leader; try again. If its majority is "
+           "permanently lost, run `hiqlite bootstrap --force` on a node that still belongs to it";
   return cause +
          ". No empty cluster is formed over it. Start the nodes that can read their data, and this node joins them. "
          "If there is none, " +

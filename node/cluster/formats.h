@@ -1,5 +1,5 @@
 // Formats: which format the cluster uses. Nodes announce the newest format that they understand. The leader raises the cluster's format, by a
-// configuration entry, when every member is connected and understands it. Loop lane. docs/FORMATS.md, "Format numbers".
+// configuration entry, when every member is connected and understands it. Loop lane. docs/internals/formats.md, "Format numbers".
 //
 // Code that writes something of format N asks first whether MetaStore::format() is N or more.
 #pragma once

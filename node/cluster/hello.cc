@@ -1,4 +1,4 @@
-// Wire formats between nodes (docs/FORMATS.md, "Node frames").
+// Wire formats between nodes (docs/internals/formats.md, "Node frames").
 #include "node/cluster/hello.h"
 
 #include <algorithm>

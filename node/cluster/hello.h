@@ -1,5 +1,5 @@
 // Hello: what a node says about itself in the handshake of a connection (R10), and the envelope of every frame after it.
-// Loop lane. docs/FORMATS.md, "Node frames", draws the bytes.
+// Loop lane. docs/internals/formats.md, "Node frames", draws the bytes.
 #pragma once
 
 #include <cstdint>

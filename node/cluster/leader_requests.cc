@@ -186,8 +186,8 @@ class MemberRequest : public LeaderRequest {
     if (order_.act != MemberAct::kAdd) return std::nullopt;
     return base::make_error(
         Code::kTimeout, who +
-                            " has not come: start it with an empty data_dir, the secret_raft of this cluster and its "
-                            "members in `nodes` or `join`, then call this again; hql_events says what was tried");
+                            " has not connected: start it with an empty data_dir, the secret_raft of this cluster and "
+                            "its members in `nodes` or `join`, then call this again; hql_events says what was tried");
   }
   void answer(const Status& how) override { done_(how); }
 
@@ -222,7 +222,7 @@ Status transfer_from_here(Site& site, Driver& driver, const Peers& peers, NodeId
                               "node " + std::to_string(to.value) + " does not answer at the moment, so it cannot lead");
   }
   HQL_TRY(driver.core().transfer(member));
-  site.events.add("leader", "handing leadership over");
+  site.events.add("leader", "transferring leadership");
   driver.pump();
   return base::ok();
 }

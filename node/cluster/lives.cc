@@ -20,7 +20,7 @@ base::Status Lives::check(base::Member member, std::uint64_t boot_nonce, const H
     forget_the_oldest(member.id);
   } else if (boot_nonce != known->second.boot_nonce) {
     if (const std::string what = forgot(known->second, hello); !what.empty())
-      // At most what a refusal has room for (docs/FORMATS.md, "Refuse").
+      // At most what a refusal has room for (docs/internals/formats.md, "Refuse").
       return base::make_error(base::Code::kRefused, "its data_dir is an older copy, or lost what was synced (" + what +
                                                         "); start it with an empty data_dir");
   }

@@ -1,5 +1,5 @@
 // MemberOrder: what the operator wants of one member of the cluster (hql_member_add() and its family), and its bytes in a control frame
-// (docs/FORMATS.md, "Node frames"). Value type, any thread.
+// (docs/internals/formats.md, "Node frames"). Value type, any thread.
 #pragma once
 
 #include <cstdint>

@@ -114,7 +114,7 @@ bool Members::may_enter(const Peer& peer) {
   if (waiting_.insert(peer.member).second)
     site_.events.add("member", site_.node_name(id, peer.hello.raft_addr) +
                                    " is connected and no member: SELECT hql_member_add(" + std::to_string(id.value) +
-                                   ", '" + peer.hello.raft_addr + "', '" + peer.hello.api_addr + "') lets it in");
+                                   ", '" + peer.hello.raft_addr + "', '" + peer.hello.api_addr + "') admits it");
   return false;
 }
 
@@ -267,13 +267,15 @@ void Members::check_contradicted() {
 
 void Members::end_this_life(Phase phase, Code code, const std::string& reason) {
   driver_.halt();
-  driver_.with_log([this, reason](wal::Log&) { return end_life(*site_.parts.env, site_.config.data_dir, reason); },
-                   [this, phase, code, reason](const base::Status& written) {
-                     if (!written) return hub_.log_failed(written.error());
-                     hub_.end(phase,
-                              base::make_error(code, reason + "; restart this node: it keeps its files under other "
-                                                              "names and takes everything from the others"));
-                   });
+  driver_.with_log(
+      [this, reason](wal::Log&) { return end_life(*site_.parts.env, site_.config.data_dir, reason); },
+      [this, phase, code, reason](const base::Status& written) {
+        if (!written) return hub_.log_failed(written.error());
+        hub_.end(
+            phase,
+            base::make_error(
+                code, reason + "; restart this node: it quarantines its files and gets a snapshot from the leader"));
+      });
 }
 
 }  // namespace node

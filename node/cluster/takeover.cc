@@ -31,7 +31,7 @@ void Takeover::force(Force how, const std::function<void(Result<std::string>)>& 
   // Decided in the same turn as the action. A node that holds data and connects later refuses the unconfirmed round itself.
   const bool needs_confirmation = belongs || bootstrap_.guards_data();
   if (!what || how == Force::kExplain || (how == Force::kFirstStartOnly && needs_confirmation)) return done(what);
-  site_.events.add("bootstrap", "forced by the operator");
+  site_.events.add("bootstrap", "forced reconfiguration by the operator");
   if (belongs) return take_over([what, done] { done(what); });
   using Without = Bootstrap::Without;
   bootstrap_.force(how == Force::kDo ? Without::kMissingNodesAndHeldData : Without::kMissingNodes);
@@ -99,7 +99,7 @@ Result<std::string> Takeover::plan() const {
     plan += "This node is only a learner: it may not have caught up with what was acknowledged long ago.\n";
   return plan +
          "Every other member of this cluster, running now or coming back, stops when it meets this node. Restart it: "
-         "it keeps its files under other names (*.aside-...) and takes everything from here.";
+         "it quarantines its files (*.aside-...) and gets a snapshot from this node.";
 }
 
 // Whoever is connected must have said that it has no longer log, and hears no leader.
@@ -172,14 +172,15 @@ void Takeover::on_log_end(const Peer& from, const Frame& frame) {
 void Takeover::meet(base::NodeId peer, const Ballot& cluster) {
   const std::string name = site_.node_name(peer);
   if (cluster.takeovers() < bootstrap_.cluster().takeovers()) {
-    site_.events.add("peer", name + " belongs to the cluster that was taken over: it stops, and joins after a restart");
+    site_.events.add(
+        "peer",
+        name + " belongs to the cluster from before the forced reconfiguration: it stops, and joins after a restart");
     return;
   }
-  members_.end_this_life(
-      Phase::kStopped, Code::kSuperseded,
-      name +
-          " goes on without this node: the cluster had lost its majority and was taken over (hiqlite "
-          "bootstrap --force)");
+  members_.end_this_life(Phase::kStopped, Code::kSuperseded,
+                         name +
+                             " goes on without this node: the cluster lost its quorum and had a forced reconfiguration "
+                             "(hiqlite bootstrap --force)");
 }
 
 }  // namespace node

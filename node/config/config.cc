@@ -64,7 +64,7 @@ Status check_tls(const Config& config) {
   HQL_TRY(alone(config.tls_api_key, "tls_api_key", config.tls_api_cert, "tls_api_cert"));
   HQL_TRY(alone(config.tls_api_cert, "tls_api_cert", config.tls_api_key, "tls_api_key"));
   if (!config.tls_ca.empty() && config.tls_raft_cert.empty())
-    return fail("tls_ca: this node has no certificate of that authority; set tls_raft_key and tls_raft_cert");
+    return fail("tls_ca: this node has no certificate from that CA; set tls_raft_key and tls_raft_cert");
   if (!config.tls_ca.empty() && config.tls_raft_danger_tls_no_verify)
     return fail("tls_ca: tls_raft_danger_tls_no_verify says that nothing is checked; remove one of them");
   if (config.tls_raft_optional && !config.raft_tls())

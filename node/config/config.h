@@ -1,4 +1,4 @@
-// The node's configuration: TOML keys at the top or under [hiqlite], each overridable by HQL_<KEY> (ARCHITECTURE 13, SQL.md).
+// The node's configuration: TOML keys at the top or under [hiqlite], each overridable by HQL_<KEY> (ARCHITECTURE 13, docs/reference/sql.md).
 // Pure parsing: no file is read here. Value types.
 #pragma once
 

@@ -1,10 +1,19 @@
 // Writes a configuration file, for `hiqlite generate-config` (node/config/config.h). Pure.
 #include <cstdio>
+#include <string_view>
 
 #include "node/config/config.h"
 #include "node/config/config_keys.h"
 
 namespace node {
+namespace {
+
+std::string toml_value(std::string_view type, const std::string& text) {
+  if (type == "list") return "[" + text + "]";
+  return type == "boolean" || type == "integer" || type == "size" ? text : toml_string(text);
+}
+
+}  // namespace
 
 std::string toml_string(const std::string& text) {
   std::string out = "\"";
@@ -25,7 +34,8 @@ std::string toml_string(const std::string& text) {
 std::string generate_config(int id, int count, const std::string& data_dir, int first_port,
                             const std::string& secret_text) {
   std::string out =
-      "# Configuration of a libhiqlite node. Every key may also be given as HQL_<KEY> in the environment.\n\n";
+      "# Configuration of a libhiqlite node. The variable HQL_<KEY> overrides a key. A size is bytes, or text such as "
+      "\"64MiB\".\n\n";
   const Config defaults;
   for (const ConfigKey& key : config_keys()) {
     const std::string name = key.name;
@@ -44,10 +54,7 @@ std::string generate_config(int id, int count, const std::string& data_dir, int 
     } else if (name == "secret_raft") {
       out += "secret_raft = \"" + secret_text + "\"\n\n";
     } else {
-      const std::string value = key.get(defaults);
-      const bool numeric = !value.empty() && value.find_first_not_of("0123456789") == std::string::npos;
-      const bool bare = numeric || value == "true" || value == "false";
-      out += "# " + name + " = " + (bare ? value : "\"" + value + "\"") + "\n\n";
+      out += "# " + name + " = " + toml_value(key.type, key.get(defaults)) + "\n\n";
     }
   }
   return out;

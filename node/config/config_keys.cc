@@ -94,25 +94,25 @@ Status set_s3_prefix(const Context& at, const Raw& raw, Config& config) {
 }
 
 const ConfigKey kKeys[] = {
-    {"node_id", "this node's number in `nodes`, 1..65535",
+    {"node_id", "integer", "This node's id in `nodes`, 1..65535.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(id, number(at, raw, 1, 65535));
        c.node_id = base::NodeId(static_cast<std::uint64_t>(id));
        return {};
      },
      [](const Config& c) { return std::to_string(c.node_id.value); }},
-    {"nodes",
-     "all nodes of the first start, the same list on each: [\"id raft_host:port api_host:port\", ...]; empty: one "
-     "embedded node",
+    {"nodes", "list",
+     "All nodes of the first start, the same on each: [\"id raft_host:port api_host:port\", ...]. Empty: one embedded "
+     "node.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(nodes, node_list(at, raw));
        c.nodes = nodes;
        return {};
      },
      join_nodes},
-    {"join",
-     "addresses of members of a cluster that is there, [\"host:port\", ...]: a new node asks them for a place; its own "
-     "address stands in `nodes`",
+    {"join", "list",
+     "Raft addresses of members of an existing cluster that this new node joins: [\"host:port\", ...]. Its own "
+     "addresses go in `nodes`.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(addresses, items(at, raw));
        for (std::string& address : addresses) {
@@ -123,62 +123,60 @@ const ConfigKey kKeys[] = {
        return {};
      },
      [](const Config& c) { return join_texts(c.join); }},
-    {"learner_only", "true: this node has all data and does not vote", set_flag<&Config::learner_only>,
-     flag_of<&Config::learner_only>},
-    {"node_id_from", "k8s: node_id is the number at the end of the host name plus 1, as in a StatefulSet; else empty",
+    {"learner_only", "boolean", "This node is a learner (read replica): it has all data and never votes.",
+     set_flag<&Config::learner_only>, flag_of<&Config::learner_only>},
+    {"node_id_from", "string", "\"k8s\": node_id is the number at the end of $HOSTNAME plus 1, as in a StatefulSet.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(value, one_of(at, raw, {"", "k8s"}));
        c.node_id_from = value;
        return {};
      },
      [](const Config& c) { return c.node_id_from; }},
-    {"data_dir", "directory of this node's files, one node each; a relative one is beside this file",
+    {"data_dir", "path", "This node's own data directory; a relative one is beside this file.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_TRY(set_text(at, raw, c.data_dir));
        if (c.data_dir.find('\0') != std::string::npos) return at.error("no path holds a zero byte");
        return c.data_dir.empty() ? Status(at.error("must not be empty")) : Status();
      },
      [](const Config& c) { return c.data_dir; }},
-    {"data_group",
-     "name or number of a group whose members may read the databases as plain files; empty: the node's own user alone",
+    {"data_group", "string", "Name or id of a group that may read the database files. Empty: only the node's user.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.data_group); },
      [](const Config& c) { return c.data_group; }},
-    {"filename_db", "database of hql_* calls on a connection that has no replicated database",
+    {"filename_db", "string", "The default database of hql_* functions, commands and HTTP requests.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_TRY(set_text(at, raw, c.filename_db));
        const Status valid = pages::valid_database_name(c.filename_db);
        return valid ? valid : Status(at.error(valid.error().message));
      },
      [](const Config& c) { return c.filename_db; }},
-    {"secret_raft",
-     "shared by all nodes; a cluster of more than one needs it, and so does listening on anything but loopback",
+    {"secret_raft", "secret",
+     "Authenticates the nodes to each other; the same on all, 16 characters or more. Required for a cluster, and to "
+     "listen beyond loopback.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(value, secret(at, raw));
        c.secret_raft = value;
        return {};
      },
      [](const Config& c) { return hidden(c.secret_raft); }},
-    {"secret_api",
-     "clients of the API address log in with it; without it only programs of this machine reach that address",
+    {"secret_api", "secret",
+     "The HTTP password with all permissions, 16 characters or more. Without it or api_users_file, HTTP listens on "
+     "loopback only.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(value, secret(at, raw));
        c.secret_api = value;
        return {};
      },
      [](const Config& c) { return hidden(c.secret_api); }},
-    {"secrets_file",
-     "a TOML file that only the node's own user can read, with secret_raft and secret_api; a relative one is beside "
-     "this file; systemd credentials of these names are found without it",
+    {"secrets_file", "path", "A TOML file with secret_raft and secret_api, readable only by the node's user.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.secrets_file); },
      [](const Config& c) { return c.secrets_file; }},
-    {"api_users_file",
-     "a JSON file with the users of the API address, as rqlite's -auth has it; a relative one is beside this file; "
-     "empty: secret_api alone logs in",
+    {"api_users_file", "path",
+     "A JSON file with HTTP users, in the format of rqlite's -auth. Reloaded when it changes.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.api_users_file); },
      [](const Config& c) { return c.api_users_file; }},
-    {"log_sync",
-     "immediate: acknowledged means on disk on a quorum; interval_<ms> (1..60000): in memory on a quorum, on disk so "
-     "much later",
+    {"log_sync", "string",
+     "When the Raft log is synced (fsync). \"immediate\": before a write is acknowledged. \"interval_<ms>\", 1..60000: "
+     "that much later.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_TRY(set_text(at, raw, c.log_sync));
        if (c.log_sync == "immediate" || interval_of(c.log_sync) > 0) return {};
@@ -187,207 +185,197 @@ const ConfigKey kKeys[] = {
            "\" is neither \"immediate\" nor \"interval_<ms>\" with 1 to 60000 milliseconds, as in \"interval_200\"");
      },
      [](const Config& c) { return c.log_sync; }},
-    {"wal_size",
-     "bytes of one log segment at most, 64 KiB .. 1 GiB; \"64MiB\" is understood; segments start at 4 MiB, grow with "
-     "what is written, and stay small on a small volume",
+    {"wal_size", "size",
+     "Maximum size of a Raft log segment, 64KiB..1GiB. Segments start at 4MiB, and stay small on a small volume.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(size, byte_count(at, raw, 64 << 10, 1 << 30));
        c.wal_size = static_cast<std::uint64_t>(size) / 4096 * 4096;
        return {};
      },
      [](const Config& c) { return std::to_string(c.wal_size); }},
-    {"log_keep",
-     "bytes of its log that a member of a cluster keeps for the others, 1 MiB .. 1 TiB; \"1GiB\" is understood; a node "
-     "that lacks more copies the databases; the log never keeps more than a third of the space that its volume has for "
-     "it",
+    {"log_keep", "size",
+     "Raft log retention for lagging nodes, backups and CDC, 1MiB..1TiB; at most a third of the volume's space. A node "
+     "that lags more gets a snapshot.",
      [](const Context& at, const Raw& raw, Config& c) { return set_size(at, raw, 1 << 20, c.log_keep); },
      [](const Config& c) { return std::to_string(c.log_keep); }},
-    {"databases_max",
-     "so many databases a cluster may have, 1..16000; the leader refuses a new name beyond it, those that exist go on",
+    {"databases_max", "integer", "Maximum number of databases, 1..16000. The leader refuses new ones beyond it.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 1, 16000, c.databases_max); },
      [](const Config& c) { return std::to_string(c.databases_max); }},
-    {"scrub_interval_ms",
-     "every page of every database is read again and checked within this time, 1000..2000000000; 0: never; a database "
-     "whose disk has changed bytes is mended from the other nodes",
+    {"scrub_interval_ms", "integer",
+     "Every page is checked against its hash within this time, and repaired from another node, 1000..2000000000. 0: "
+     "never.",
      [](const Context& at, const Raw& raw, Config& c) {
        c.scrub_interval_ms = 0;
        return number(at, raw, 0, 0) ? Status() : set_int(at, raw, 1000, 2000000000, c.scrub_interval_ms);
      },
      [](const Config& c) { return std::to_string(c.scrub_interval_ms); }},
-    {"wal_file_max",
-     "bytes that the -wal file of a database may have, 1 MiB .. 4 GiB, as long as no reader keeps an old state; "
-     "\"16MiB\" is understood",
+    {"wal_file_max", "size", "Size limit of a database's -wal file, 1MiB..4GiB. A long read transaction can exceed it.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(size, byte_count(at, raw, 1 << 20, std::int64_t{4} << 30));
        c.wal_file_max = static_cast<std::uint64_t>(size);
        return {};
      },
      [](const Config& c) { return std::to_string(c.wal_file_max); }},
-    {"listen_addr_raft", "host:port to listen on for nodes; default: the own Raft address in `nodes`",
+    {"listen_addr_raft", "string",
+     "host:port to listen on for other nodes. Empty: this node's Raft address in `nodes`.",
      [](const Context& at, const Raw& raw, Config& c) { return set_address(at, raw, c.listen_addr_raft); },
      [](const Config& c) { return c.listen_addr_raft; }},
-    {"listen_addr_api",
-     "host:port to listen on for clients (HTTP); default: the own API address in `nodes`; none: nobody listens",
+    {"listen_addr_api", "string",
+     "host:port to listen on for HTTP. Empty: this node's API address in `nodes`. \"none\": no HTTP server.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_TRY(set_text(at, raw, c.listen_addr_api));
        return c.listen_addr_api == "none" ? Status() : set_address(at, raw, c.listen_addr_api);
      },
      [](const Config& c) { return c.listen_addr_api; }},
-    {"http_body_max", "bytes that the body of an HTTP request may have, 64 KiB .. 1 GiB; \"64MiB\" is understood",
+    {"http_body_max", "size", "Maximum size of an HTTP request body, 64KiB..1GiB. Uploaded SQLite files are exempt.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(size, byte_count(at, raw, 64 << 10, 1 << 30));
        c.http_body_max = static_cast<std::uint64_t>(size);
        return {};
      },
      [](const Config& c) { return std::to_string(c.http_body_max); }},
-    {"tls_auto_certificates",
-     "true: TLS between nodes and for clients, with certificates that each node makes at its start; files that are "
-     "named below go first",
+    {"tls_auto_certificates", "boolean",
+     "TLS between nodes and for clients, with self-signed certificates made at each start. Certificate files take "
+     "precedence.",
      set_flag<&Config::tls_auto_certificates>, flag_of<&Config::tls_auto_certificates>},
-    {"tls_raft_key", "file with the private key for TLS between nodes (PEM); read again when it changes",
+    {"tls_raft_key", "path", "PEM private key for TLS between nodes. Reloaded when it changes.",
      set_file<&Config::tls_raft_key>, file_of<&Config::tls_raft_key>},
-    {"tls_raft_cert", "file with the certificate of tls_raft_key, and those between it and its authority",
+    {"tls_raft_cert", "path", "PEM certificate chain of tls_raft_key, valid for this node's host in `nodes`.",
      set_file<&Config::tls_raft_cert>, file_of<&Config::tls_raft_cert>},
-    {"tls_api_key", "file with the private key for clients (HTTPS); read again when it changes",
-     set_file<&Config::tls_api_key>, file_of<&Config::tls_api_key>},
-    {"tls_api_cert", "file with the certificate of tls_api_key, and those between it and its authority",
-     set_file<&Config::tls_api_cert>, file_of<&Config::tls_api_cert>},
-    {"tls_key_password", "password of tls_raft_key and tls_api_key; empty: they have none",
+    {"tls_api_key", "path", "PEM private key for HTTPS. Reloaded when it changes.", set_file<&Config::tls_api_key>,
+     file_of<&Config::tls_api_key>},
+    {"tls_api_cert", "path", "PEM certificate chain of tls_api_key.", set_file<&Config::tls_api_cert>,
+     file_of<&Config::tls_api_cert>},
+    {"tls_key_password", "secret", "Password of tls_raft_key and tls_api_key, if they are encrypted.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.tls_key_password); },
      [](const Config& c) { return hidden(c.tls_key_password); }},
-    {"tls_ca",
-     "file with the authorities that sign the certificates of the nodes: each node then asks the other for one; empty: "
-     "the authorities of this machine decide",
+    {"tls_ca", "path",
+     "PEM certificate authorities (CA) of the nodes; turns on mutual TLS between them. Empty: the system's CAs.",
      set_file<&Config::tls_ca>, file_of<&Config::tls_ca>},
-    {"tls_raft_danger_tls_no_verify",
-     "true: the certificates of other nodes may be anybody's; secret_raft still counts",
+    {"tls_raft_danger_tls_no_verify", "boolean",
+     "Do not verify the certificates of other nodes. secret_raft still authenticates them.",
      set_flag<&Config::tls_raft_danger_tls_no_verify>, flag_of<&Config::tls_raft_danger_tls_no_verify>},
-    {"tls_api_danger_tls_no_verify",
-     "taken from configurations of hiqlite, without effect: no node is a client of another",
+    {"tls_api_danger_tls_no_verify", "boolean", "No effect. Accepted for configurations of Hiqlite.",
      set_flag<&Config::tls_api_danger_tls_no_verify>, flag_of<&Config::tls_api_danger_tls_no_verify>},
-    {"tls_raft_optional", "true: nodes without TLS are accepted too, while a cluster changes to it",
+    {"tls_raft_optional", "boolean", "Also connect with nodes that have no TLS, while a cluster migrates to it.",
      set_flag<&Config::tls_raft_optional>, flag_of<&Config::tls_raft_optional>},
-    {"election_timeout_ms", "a follower that hears nothing for this long (up to twice) campaigns, 50..60000",
+    {"election_timeout_ms", "integer",
+     "A follower starts an election after one to two times this long without a heartbeat, 50..60000.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 50, 60000, c.election_timeout_ms); },
      [](const Config& c) { return std::to_string(c.election_timeout_ms); }},
-    {"heartbeat_ms", "interval of the leader's heartbeats, 5..10000, at most a third of election_timeout_ms",
+    {"heartbeat_ms", "integer", "Heartbeat interval of the leader, 5..10000; at most a third of election_timeout_ms.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 5, 10000, c.heartbeat_ms); },
      [](const Config& c) { return std::to_string(c.heartbeat_ms); }},
-    {"commit_timeout_ms", "how long a write waits for its quorum, 10..3600000",
+    {"commit_timeout_ms", "integer", "How long a write waits for a quorum, 10..3600000.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 10, 3600000, c.commit_timeout_ms); },
      [](const Config& c) { return std::to_string(c.commit_timeout_ms); }},
-    {"statement_timeout_ms", "a forwarded statement that runs longer is interrupted, 10..3600000",
+    {"statement_timeout_ms", "integer", "Time limit of a forwarded or HTTP statement, 10..3600000.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 10, 3600000, c.statement_timeout_ms); },
      [](const Config& c) { return std::to_string(c.statement_timeout_ms); }},
-    {"transaction_timeout_ms",
-     "an open write transaction that lasts longer, while others wait to write, is not committed; 10..3600000, 0: no "
-     "limit",
+    {"transaction_timeout_ms", "integer",
+     "A write transaction that is open longer, while other writers wait, cannot commit, 10..3600000. 0: no limit.",
      [](const Context& at, const Raw& raw, Config& c) {
        c.transaction_timeout_ms = 0;
        return number(at, raw, 0, 0) ? Status() : set_int(at, raw, 10, 3600000, c.transaction_timeout_ms);
      },
      [](const Config& c) { return std::to_string(c.transaction_timeout_ms); }},
-    {"cache_size_max",
-     "bytes of all caches together, 1 MiB .. 1 TiB; \"256MiB\" is understood; the leader's value counts",
+    {"cache_size_max", "size", "Memory limit of all caches together, 1MiB..1TiB. The leader's value applies.",
      [](const Context& at, const Raw& raw, Config& c) { return set_size(at, raw, 1 << 20, c.cache_size_max); },
      [](const Config& c) { return std::to_string(c.cache_size_max); }},
-    {"cache_size_each_max", "bytes of one cache, from 64 KiB; 0: only the limit of all",
+    {"cache_size_each_max", "size", "Memory limit of one cache, from 64KiB. 0: only cache_size_max applies.",
      [](const Context& at, const Raw& raw, Config& c) {
        c.cache_size_each_max = 0;
        return number(at, raw, 0, 0) ? Status() : set_size(at, raw, 64 << 10, c.cache_size_each_max);
      },
      [](const Config& c) { return std::to_string(c.cache_size_each_max); }},
-    {"cache_full", "error: a put into a full cache fails; evict: it removes what was written longest ago",
+    {"cache_full", "string",
+     "Eviction policy. \"error\": a put into a full cache fails. \"evict\": the least recently written entries are "
+     "removed.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(value, one_of(at, raw, {"error", "evict"}));
        c.cache_full = value;
        return {};
      },
      [](const Config& c) { return c.cache_full; }},
-    {"kv_size_max", "bytes of the key/value store (hql_kv_put) on this node, 1 MiB .. 1 TiB; \"256MiB\" is understood",
+    {"kv_size_max", "size", "Memory limit of the eventually consistent key-value store on this node, 1MiB..1TiB.",
      [](const Context& at, const Raw& raw, Config& c) { return set_size(at, raw, 1 << 20, c.kv_size_max); },
      [](const Config& c) { return std::to_string(c.kv_size_max); }},
-    {"kv_weight",
-     "share of the keys of that store that this node keeps, compared with the other nodes, 0..200; 0: it keeps none",
+    {"kv_weight", "integer", "This node's relative share of that store's keys, 0..200. 0: none.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 0, 200, c.kv_weight); },
      [](const Config& c) { return std::to_string(c.kv_weight); }},
-    {"kv_file", "true: that store is also in the file kv/store.db of data_dir, and is there again after a restart",
+    {"kv_file", "boolean", "Persist that store in <data_dir>/kv/store.db, so that it survives a restart.",
      set_flag<&Config::kv_file>, flag_of<&Config::kv_file>},
-    {"session_timeout_ms", "the locks of a node that is gone are free after this, 1000..3600000",
+    {"session_timeout_ms", "integer", "The locks of a failed node are released after this time, 1000..3600000.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 1000, 3600000, c.session_timeout_ms); },
      [](const Config& c) { return std::to_string(c.session_timeout_ms); }},
-    {"rate_limit_db_rps", "write transactions and hql_execute() calls of this node per second; more wait; 0: no limit",
+    {"rate_limit_db_rps", "integer", "Commits and hql_execute() calls per second on this node. 0: no limit.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 0, kRateMax, c.rate_limit_db_rps); },
      [](const Config& c) { return std::to_string(c.rate_limit_db_rps); }},
-    {"rate_limit_db_burst", "so many of them at once after a pause; 0: as many as in a second",
+    {"rate_limit_db_burst", "integer", "Burst size of rate_limit_db_rps. 0: the same as the rate.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 0, kRateMax, c.rate_limit_db_burst); },
      [](const Config& c) { return std::to_string(c.rate_limit_db_burst); }},
-    {"rate_limit_cache_rps", "changes of caches, counters, locks and messages by this node per second; 0: no limit",
+    {"rate_limit_cache_rps", "integer",
+     "Cache changes, counter changes and messages per second on this node, outside transactions. 0: no limit.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 0, kRateMax, c.rate_limit_cache_rps); },
      [](const Config& c) { return std::to_string(c.rate_limit_cache_rps); }},
-    {"rate_limit_cache_burst", "so many of them at once after a pause; 0: as many as in a second",
+    {"rate_limit_cache_burst", "integer", "Burst size of rate_limit_cache_rps. 0: the same as the rate.",
      [](const Context& at, const Raw& raw, Config& c) {
        return set_int(at, raw, 0, kRateMax, c.rate_limit_cache_burst);
      },
      [](const Config& c) { return std::to_string(c.rate_limit_cache_burst); }},
-    {"backup_dir", "folder for backups on this machine; empty: <data_dir>/backup",
+    {"backup_dir", "path", "Folder for local backups. Empty: <data_dir>/backup.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.backup_dir); },
      [](const Config& c) { return c.backup_dir; }},
-    {"backup_cron",
-     "when backups are made: \"sec min hour day month weekday\" in UTC, as in \"0 30 2 * * *\" for every night at "
-     "02:30; "
-     "empty: only when asked for",
+    {"backup_cron", "string",
+     "Schedule of full backups in UTC: \"sec min hour day month weekday\", or a crontab's five fields. Empty: only on "
+     "request.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.backup_cron); },
      [](const Config& c) { return c.backup_cron; }},
-    {"backup_keep_days", "backups on the S3 server are removed after so many days, 1..36500; the newest one stays",
+    {"backup_keep_days", "integer", "Retention of backups on S3, 1..36500. The newest always stays.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 1, 36500, c.backup_keep_days); },
      [](const Config& c) { return std::to_string(c.backup_keep_days); }},
-    {"backup_keep_days_local", "the same for those in backup_dir",
+    {"backup_keep_days_local", "integer", "Retention of backups in backup_dir, 1..36500. The newest always stays.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 1, 36500, c.backup_keep_days_local); },
      [](const Config& c) { return std::to_string(c.backup_keep_days_local); }},
-    {"backup_continuous",
-     "true: the log is stored besides, every second, so that a restore can go to any moment since the last backup",
+    {"backup_continuous", "boolean", "Also store the Raft log every second, for point-in-time recovery.",
      set_flag<&Config::backup_continuous>, flag_of<&Config::backup_continuous>},
-    {"backup_verify_cron", "when the latest state is restored for a test and checked; written like backup_cron",
+    {"backup_verify_cron", "string", "Schedule of test restores, written like backup_cron.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.backup_verify_cron); },
      [](const Config& c) { return c.backup_verify_cron; }},
-    {"backup_restore",
-     "a new cluster begins with the databases of a backup: latest, latest_or_empty, cluster:<id>, s3:<id>, local:<id>, "
-     "time:<2026-12-01T10:00:00Z>, "
-     "or file:<SQLite file> for "
-     "filename_db; one that has databases is left as it is",
+    {"backup_restore", "string",
+     "What a new cluster restores: latest, latest_or_empty, cluster:<id>, s3:<id>, local:<id>, "
+     "time:<2026-12-01T10:00:00Z> or file:<path>. Ignored by a cluster with data.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.backup_restore); },
      [](const Config& c) { return c.backup_restore; }},
-    {"enc_keys", "backups are encrypted with one of these: [\"name/32 bytes in base64\", ...]; empty: they are not",
+    {"enc_keys", "list", "Encryption keys for backups: [\"name/32 bytes in base64\", ...]. Empty: no encryption.",
      [](const Context& at, const Raw& raw, Config& c) { return set_items(at, raw, c.enc_keys); },
      [](const Config& c) { return std::string(c.enc_keys.empty() ? "" : "***"); }},
-    {"enc_key_active", "name of the key for new backups; empty: the first one",
+    {"enc_key_active", "string", "Name of the key for new backups. Empty: the first.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.enc_key_active); },
      [](const Config& c) { return c.enc_key_active; }},
-    {"s3_url", "S3 server for backups, \"https://host\" or \"http://host:port\"; empty: they stay on this machine",
+    {"s3_url", "string", "S3 endpoint for backups, \"https://host\" or \"http://host:port\", without a path.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_url); },
      [](const Config& c) { return c.s3_url; }},
-    {"s3_bucket", "bucket for backups",
+    {"s3_bucket", "string", "The bucket. It must exist.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_bucket); },
      [](const Config& c) { return c.s3_bucket; }},
-    {"s3_prefix", "folder in the bucket, such as \"prod/app\"; empty: the top of the bucket", set_s3_prefix,
+    {"s3_prefix", "string", "Folder in the bucket, such as \"prod/app\"; one for each cluster.", set_s3_prefix,
      [](const Config& c) { return c.s3_prefix; }},
-    {"s3_region", "region of the bucket",
+    {"s3_region", "string", "Region of the bucket.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_region); },
      [](const Config& c) { return c.s3_region; }},
-    {"s3_path_style", "true: https://host/bucket; false: https://bucket.host", set_flag<&Config::s3_path_style>,
-     flag_of<&Config::s3_path_style>},
-    {"s3_key", "access key of the S3 server; empty: the AWS_* variables or ~/.aws/credentials give the credentials",
+    {"s3_path_style", "boolean", "true: https://host/bucket. false: https://bucket.host.",
+     set_flag<&Config::s3_path_style>, flag_of<&Config::s3_path_style>},
+    {"s3_key", "string", "S3 access key. Empty: credentials come from the AWS_* variables or ~/.aws/credentials.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_key); },
      [](const Config& c) { return c.s3_key; }},
-    {"s3_secret", "its secret",
+    {"s3_secret", "secret", "Secret of s3_key.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_secret); },
      [](const Config& c) { return hidden(c.s3_secret); }},
-    {"s3_session_token", "its session token, if the key is temporary",
+    {"s3_session_token", "secret", "Session token of a temporary s3_key.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_session_token); },
      [](const Config& c) { return hidden(c.s3_session_token); }},
-    {"webhook_url",
-     "the leader posts the rows that have changed to this address, \"https://host/path\"; empty: nobody is told",
+    {"webhook_url", "string", "The leader posts changed rows (change data capture) to this URL.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_TRY(set_text(at, raw, c.webhook_url));
        const std::string& url = c.webhook_url;
@@ -395,23 +383,23 @@ const ConfigKey kKeys[] = {
        return at.error("expected an address that begins with http:// or https://");
      },
      [](const Config& c) { return without_secrets(c.webhook_url); }},
-    {"webhook_db", "the database whose changes are posted; empty: filename_db",
+    {"webhook_db", "string", "The database whose changes are posted. Empty: filename_db.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.webhook_db); },
      [](const Config& c) { return c.webhook_db; }},
-    {"webhook_tables", "only these tables, [\"orders\", ...]; empty: all",
+    {"webhook_tables", "list", "The tables whose changes are posted. Empty: all.",
      [](const Context& at, const Raw& raw, Config& c) { return set_items(at, raw, c.webhook_tables); },
      [](const Config& c) { return join_texts(c.webhook_tables); }},
-    {"webhook_secret", "signs what is posted (HMAC-SHA256), so that the server knows who has sent it",
+    {"webhook_secret", "secret", "Key of the HMAC-SHA256 signature of each post.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.webhook_secret); },
      [](const Config& c) { return hidden(c.webhook_secret); }},
-    {"log_level", "error, warn, info or debug; messages go to standard error",
+    {"log_level", "string", "\"error\", \"warn\", \"info\" or \"debug\". Messages go to standard error.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(value, one_of(at, raw, {"error", "warn", "info", "debug"}));
        c.log_level = value;
        return {};
      },
      [](const Config& c) { return c.log_level; }},
-    {"log_format", "text, or json: one object on each line, with time, level, pid and message",
+    {"log_format", "string", "\"text\", or \"json\": one object per line, with time, level, pid and message.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(value, one_of(at, raw, {"text", "json"}));
        c.log_format = value;

@@ -1,4 +1,4 @@
-// The table of all keys of the configuration: how each is read and shown. Pure. For node/config/config.cc.
+// The table of all keys of the configuration: how each is read and shown. Pure.
 #pragma once
 
 #include <span>
@@ -11,6 +11,7 @@ namespace node {
 
 struct ConfigKey {
   const char* name;
+  const char* type;  // boolean, integer, size, string, path, secret or list
   const char* description;
   base::Status (*set)(const ConfigPlace&, const ConfigValue&, Config&);
   std::string (*get)(const Config&);

@@ -51,12 +51,6 @@ constexpr Hint kHints[] = {
 constexpr std::string_view kVariablePrefix = "HQL_";
 constexpr char kSpaces[] = " \t\r\n";
 
-std::string variable_name(const std::string& key) {
-  std::string name(kVariablePrefix);
-  for (const char c : key) name += static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  return name;
-}
-
 Environment lookup_in(const Variables& variables) {
   return [&variables](const std::string& name) -> std::optional<std::string> {
     const auto found = variables.find(name);
@@ -197,6 +191,12 @@ base::Result<Variables> parse_key_file(std::string_view text, const ConfigPlace&
 }
 
 }  // namespace
+
+std::string variable_name(const std::string& key) {
+  std::string name(kVariablePrefix);
+  for (const char c : key) name += static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+  return name;
+}
 
 base::Result<Config> parse_config_with(const std::string& text, const std::string& source, const Variables& variables,
                                        const SecretSource& secrets) {

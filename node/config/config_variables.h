@@ -1,4 +1,4 @@
-// The environment as a source of configuration: hiqlite's names for our keys, and the variables that have no effect (docs/FROM-HIQLITE.md).
+// The environment as a source of configuration: hiqlite's names for our keys, and the variables that have no effect (docs/guides/from-hiqlite.md).
 // Pure. For server/start/find_config.cc. No message quotes the value of a variable that may be a secret.
 #pragma once
 
@@ -12,6 +12,9 @@
 namespace node {
 
 using Variables = std::map<std::string, std::string>;  // by name
+
+// "data_dir" gives "HQL_DATA_DIR".
+std::string variable_name(const std::string& key);
 
 // parse_config() with `variables` as its environment. It also obeys hiqlite's names, and hiqlite's listen addresses, which have no port.
 // kConfig also when two names of one key have different values.

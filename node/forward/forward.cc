@@ -240,9 +240,10 @@ void Forwards::jumped() {
     if (pending.sent && !pending.logged && !pending.result && !pending.error) sequences.push_back(sequence);
   for (const std::uint64_t sequence : sequences)
     if (const auto it = pending_.find(sequence); it != pending_.end())
-      finish(it, base::make_error(Code::kUnknownOutcome,
-                                  "this node was behind and has taken over the state of another one; whether the "
-                                  "statement was applied is not known"));
+      finish(it,
+             base::make_error(
+                 Code::kUnknownOutcome,
+                 "this node was behind and has installed a snapshot; whether the statement was applied is not known"));
 }
 
 void Forwards::abandon(const base::Error& why) {

@@ -45,7 +45,7 @@ void Catchup::hand_over() {
     return;
   no_hand_over_before_ = site_.now() + kHandOverPause;
   if (driver_.core().transfer({}))
-    site_.events.add("copy", "handing leadership over: a database here has to be mended");
+    site_.events.add("copy", "transferring leadership: a database on this node needs repair");
   driver_.pump();
 }
 
@@ -53,7 +53,7 @@ void Catchup::begin_whole(base::NodeId leader) {
   needed_ = false;
   whole_ = true;
   site_.events.add("copy",
-                   "taking the databases from " + site_.node_name(leader) +
+                   "snapshot transfer from " + site_.node_name(leader) +
                        ": its log no longer has everything that this node lacks, or a replay would take longer");
   fetch_.begin(leader, std::nullopt, [this](base::Result<Copied> copied) {
     if (!copied) return failed(copied.error());
@@ -64,8 +64,8 @@ void Catchup::begin_whole(base::NodeId leader) {
 
 void Catchup::begin_repair(base::NodeId leader, base::DatabaseId db) {
   whole_ = false;
-  site_.events.add(
-      "copy", "mending database " + databases_.ledger().find(db)->name + " with the one of " + site_.node_name(leader));
+  site_.events.add("copy",
+                   "repairing database " + databases_.ledger().find(db)->name + " from " + site_.node_name(leader));
   // A follower can be ahead of its leader in applying. An older state would undo transactions that are no longer queued here.
   const Index needed = databases_.ledger().find(db)->last.index;
   fetch_.begin(leader, db, [this, needed](base::Result<Copied> copied) {
@@ -83,7 +83,7 @@ void Catchup::failed(const base::Error& why) {
   installing_ = log_waits_ = false;
   copied_.reset();
   if (site_.life.over()) return;
-  site_.events.add("copy", "given up, and tried again: " + base::to_string(why));
+  site_.events.add("copy", "snapshot transfer failed, retrying: " + base::to_string(why));
   not_before_ = site_.now() + kPause;
   if (whole_ && driver_.has_core()) {
     driver_.core().snapshot_failed();  // the leader says it again when it is still needed
@@ -101,7 +101,7 @@ void Catchup::install_next() {
   }
   if (next_ == copied_->databases.size()) {
     if (whole_) return begin_log();
-    site_.events.add("copy", "the database is whole again" + pages_came());
+    site_.events.add("copy", "the database is repaired" + pages_came());
     installing_ = false;
     copied_.reset();
     return hub_.progressed();
@@ -150,7 +150,7 @@ void Catchup::reset_log(raft::InstallPlan how) {
 
 std::string Catchup::pages_came() {
   const std::uint64_t before = std::exchange(pages_told_, fetch_.progress().pages_moved);
-  return "; " + std::to_string(pages_told_ - before) + " pages came";
+  return "; " + std::to_string(pages_told_ - before) + " pages received";
 }
 
 void Catchup::installed() {
@@ -166,7 +166,7 @@ void Catchup::installed() {
   statements_.jumped();
   locks_.jumped();
   inboxes_.jumped(copied.shared->topics().list());
-  site_.events.add("copy", "the log goes on after entry " + std::to_string(catalogue.at.index.value) + pages_came());
+  site_.events.add("copy", "snapshot installed up to entry " + std::to_string(catalogue.at.index.value) + pages_came());
   driver_.pump();
   hub_.progressed();
   hub_.role_changed();

@@ -9,7 +9,7 @@ namespace {
 using base::Reader;
 using base::Writer;
 
-base::Error malformed() { return base::make_error(base::Code::kProtocol, "malformed frame of a copy"); }
+base::Error malformed() { return base::make_error(base::Code::kProtocol, "malformed frame of a snapshot transfer"); }
 
 }  // namespace
 

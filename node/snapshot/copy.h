@@ -1,4 +1,4 @@
-// Copy: how one node takes databases from another: it asks for hashes, and then for the pages that differ. docs/FORMATS.md, "Copies", draws the
+// Copy: how one node takes databases from another: it asks for hashes, and then for the pages that differ. formats.md, "Snapshot transfer", draws the
 // bytes. Value types, any thread.
 #pragma once
 

@@ -28,7 +28,7 @@ Result<Bytes> decompressed(const Bytes& compressed, std::size_t size) {
   Bytes plain(size);
   const std::size_t got = ZSTD_decompress(plain.data(), plain.size(), compressed.data(), compressed.size());
   if (ZSTD_isError(got) != 0 || got != size)
-    return base::make_error(Code::kProtocol, "the pages of a copy cannot be decompressed");
+    return base::make_error(Code::kProtocol, "the pages of a snapshot cannot be decompressed");
   return plain;
 }
 
@@ -91,7 +91,7 @@ void CopyFetch::peer_down(base::NodeId peer) {
 }
 
 void CopyFetch::cancel() {
-  if (running()) finish(base::make_error(Code::kStopped, "the copy was ended"));
+  if (running()) finish(base::make_error(Code::kStopped, "the snapshot transfer was cancelled"));
 }
 
 void CopyFetch::finish(Result<Copied> result) {
@@ -214,8 +214,8 @@ void CopyFetch::take_pages(const std::vector<Wanted>& asked, Bytes compressed) {
         const base::ByteView image = base::ByteView(plain).subspan(i * row.page_size, row.page_size);
         const std::uint64_t hash = pages::page_hash(asked[i].page, image);
         if (fixed && hash != asked[i].hash)
-          return base::make_error(Code::kCorrupt, "page " + std::to_string(asked[i].page) + " of " + row.name +
-                                                      " came with other bytes than its hash says");
+          return base::make_error(
+              Code::kCorrupt, "page " + std::to_string(asked[i].page) + " of " + row.name + " does not match its hash");
         HQL_TRY(spool->add(asked[i].page, hash, image));
       }
       return spool;
@@ -238,7 +238,7 @@ void CopyFetch::database_done() {
   left_.pop_front();
   if (fixed_) {
     state_.read = [spool = spool_of(row.id)](pages::PageNo page, base::MutableByteView out) -> base::Status {
-      return spool ? spool->read(page, out) : base::make_error(Code::kInternal, "no page came");
+      return spool ? spool->read(page, out) : base::make_error(Code::kInternal, "no page was received");
     };
     copied_.push_back({row, std::move(state_)});
   }

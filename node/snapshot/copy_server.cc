@@ -33,8 +33,8 @@ Result<Bytes> compressed_pages(pages::PageView& view, const std::vector<pages::P
     if (!read || pages::page_hash(numbers[i], image) != view.sums().at(numbers[i])) rotten.push_back(numbers[i]);
   }
   if (!rotten.empty())
-    return base::make_error(Code::kCorrupt, "page " + std::to_string(rotten.front()) +
-                                                " there has other bytes than were written; the node mends it first");
+    return base::make_error(Code::kCorrupt,
+                            "page " + std::to_string(rotten.front()) + " there is corrupt; the node repairs it first");
   Bytes out(ZSTD_compressBound(plain.size()));
   const std::size_t size = ZSTD_compress(out.data(), out.size(), plain.data(), plain.size(), kLevel);
   if (ZSTD_isError(size) != 0)
@@ -144,7 +144,7 @@ void CopyServer::pages(const CopyRequest& request, const View& view, const Answe
 }
 
 void CopyServer::shared(const CopyRequest& request, const Copy& copy, const Answer& answer) {
-  if (!copy.plan) return answer(base::make_error(Code::kMisuse, "a copy begins with its plan"));
+  if (!copy.plan) return answer(base::make_error(Code::kMisuse, "a snapshot transfer begins with its plan"));
   site_.parts.maintenance->post([this, index = copy.plan->shared, first = request.first, answer] {
     Result<Bytes> body = SharedFile::read(*site_.parts.env, site_.config.data_dir, index, first, kCopyFileBytesMax);
     site_.post([answer, body = std::move(body)] { answer(body); });

@@ -100,7 +100,7 @@ std::string log_trouble(base::Env& env, const std::string& dir, const Meta& meta
     return opened.damage ? "the log is damaged at " + opened.damage->where + ", and no entry is left"
                          : "the log has lost all its entries";
   if (lacks_shared_state(env, dir, meta, opened.recovered, shared))
-    return "the file of caches, counters, locks and topics is damaged, and the log no longer makes them again";
+    return "the file of caches, counters, locks and topics is damaged, and the log can no longer rebuild them";
   return "";
 }
 
@@ -112,7 +112,7 @@ Status set_aside(base::Env& env, const std::string& dir, std::vector<std::string
   for (const std::string name : {"id", "meta", "log", "db", "shared", "kv", kEndOfLife})
     names.push_back({name, name + suffix});
   HQL_ASSIGN(renamed, base::set_aside(env, dir, std::move(names)));
-  for (const base::Rename& each : renamed) notes.push_back(each.from + " was set aside as " + each.to);
+  for (const base::Rename& each : renamed) notes.push_back(each.from + " was quarantined as " + each.to);
   return base::ok();
 }
 
@@ -199,7 +199,7 @@ std::string mismatch(const std::optional<Identity>& id, const std::optional<Meta
   if (!meta) return "the meta file is missing or damaged";
   if (!log_there) return "the log is missing";
   if (id->incarnation != meta->incarnation || id->node != meta->node)
-    return "id file and meta file are of different lives";
+    return "id file and meta file are of different incarnations";
   return "";
 }
 

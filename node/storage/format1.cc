@@ -101,7 +101,7 @@ Result<MetaSlot> decode_format1_meta_slot(ByteView bytes) {
   const std::uint32_t crc = in.u32();
   const ByteView body = in.raw(length);
   if (!in.ok() || !magic || crc != base::crc32c(body, base::crc32c(bytes.first(kFormat1SlotHeaderSize - 4))))
-    return base::make_error(base::Code::kCorrupt, "meta: not a whole slot");
+    return base::make_error(base::Code::kCorrupt, "meta: incomplete slot");
   HQL_ASSIGN(meta, decode_format1_meta(body));
   return MetaSlot{generation, std::move(meta)};
 }

@@ -1,4 +1,4 @@
-// Converts the meta file and the log entries of format 1 into format 2 (docs/FORMATS.md, "Format 1").
+// Converts the meta file and the log entries of format 1 into format 2 (docs/internals/formats.md, "Format 1").
 // Callers: node/storage/migration.cc, dump and verify. No I/O; any thread. Everything here reads hostile input (R18).
 //
 // A conversion depends only on the bytes that it is given. So the logs of all nodes stay identical, whenever each migrates.

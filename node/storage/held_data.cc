@@ -36,7 +36,7 @@ std::set<std::string> suffixes_with_data(base::Env& env, const std::string& pref
 std::string describe(base::Env& env, const std::string& dir, const std::string& suffix) {
   const auto reason = base::read_file(env, dir + "/end-of-life" + suffix, kReasonMax);
   const std::string why = reason ? std::string(base::text_of(*reason)) : "an earlier start could not use these files";
-  return dir + "/*" + suffix + " (set aside: " + why + ")";
+  return dir + "/*" + suffix + " (quarantined: " + why + ")";
 }
 
 }  // namespace
@@ -57,17 +57,17 @@ base::Result<HeldData> find_held_data(base::Env& env, const std::string& dir, co
   // A copy from another node was interrupted: its databases come before its log (node/snapshot/catchup.h).
   HQL_ASSIGN(databases, env.list(dir + "/db"));
   if (databases.empty()) return held;
-  return HeldData{dir + "/db (an unfinished copy from another node)", "<a copy that you made of " + dir + "/db>"};
+  return HeldData{dir + "/db (an unfinished snapshot transfer)", "<a copy that you made of " + dir + "/db>"};
 }
 
 std::string recovery_steps(const std::string& databases) {
   return "run `hiqlite bootstrap --force --yes` on one node, which forms an empty cluster, and import each database "
          "on the node with the newest data: SELECT hql_import('" +
-         databases + "/NAME', 'NAME'); see docs/RECOVERY.md";
+         databases + "/NAME', 'NAME'); see docs/operations/disaster-recovery.md";
 }
 
 std::string if_all_logs_are_damaged() {
-  return "If no node has a whole log, stop all nodes, move each data_dir away, start them, and import each database "
+  return "If no node has an intact log, stop all nodes, move each data_dir away, start them, and import each database "
          "on the node with the newest data: SELECT hql_import('<where you moved it>/db/NAME', 'NAME')";
 }
 

@@ -1,4 +1,4 @@
-// The id file's bytes (docs/FORMATS.md, "Identity").
+// The id file's bytes (docs/internals/formats.md, "Identity").
 #include "node/storage/identity.h"
 
 #include <string>

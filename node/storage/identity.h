@@ -1,5 +1,5 @@
 // Identity: who a data directory belongs to (R10), and its file <data_dir>/id, written once in a life and when the format rises. Callers:
-// node/storage/data_dir.cc, node/storage/meta_store.cc. docs/FORMATS.md, "Identity", draws the bytes.
+// node/storage/data_dir.cc, node/storage/meta_store.cc. docs/internals/formats.md, "Identity", draws the bytes.
 #pragma once
 
 #include "base/bytes.h"

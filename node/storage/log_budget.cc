@@ -119,19 +119,19 @@ Index LogBudget::forgettable(Index last) const {
 void LogBudget::forget(Index now, Index next) {
   const auto decided = [now, next](Index has) { return has >= now && has < next; };
   const std::string cause = keep() < site_.config.log_keep ? ", and the volume has room for " : ", and log_keep is ";
-  const std::string limit = cause + mebibytes(keep()) + ": the log forgets what ";
+  const std::string limit = cause + mebibytes(keep()) + ": log compaction removes what ";
   if (driver_.has_core())
     for (const raft::PeerStatus& peer : driver_.core().status().peers)
       if (decided(peer.match) && peers_.reachable(peer.member))
         site_.events.add("log", site_.node_name(peer.member.id) + " is connected and " + behind(peer.match) +
-                                    " behind" + limit + "it lacks, so it copies the databases");
+                                    " behind" + limit + "it lacks, so it needs a snapshot transfer");
   for (const ImageRow& row : databases_.applying().stopped_images()) {
     const Ledger::Database* const database = databases_.ledger().find(row.id);
     if (database == nullptr || !row.image) continue;
     const Index has = row.image->status().applied.index;
     if (decided(has) && has < database->last.index)
       site_.events.add("log", "database " + database->name + " has stopped and is " + behind(has) + " behind" + limit +
-                                  "it lacks, so it is copied from another node");
+                                  "it lacks, so it is repaired by a snapshot transfer");
   }
   while (!lengths_.empty() && lengths_.front().first <= next) lengths_.pop_front();
 }

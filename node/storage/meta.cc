@@ -1,4 +1,4 @@
-// Encoding and slots of the meta file (docs/FORMATS.md, "Meta").
+// Encoding and slots of the meta file (docs/internals/formats.md, "Meta").
 #include "node/storage/meta.h"
 
 #include "base/checksum.h"
@@ -175,7 +175,7 @@ Result<MetaSlot> decode_meta_slot(base::ByteView bytes) {
   const std::uint32_t crc = in.u32();
   const base::ByteView body = in.raw(length);
   if (!in.ok() || !magic || crc != base::crc32c(body, base::crc32c(bytes.first(kHeaderSize - 4))))
-    return base::make_error(Code::kCorrupt, "meta: not a whole slot");
+    return base::make_error(Code::kCorrupt, "meta: incomplete slot");
   HQL_ASSIGN(meta, decode_meta(body));
   return MetaSlot{generation, std::move(meta)};
 }

@@ -1,6 +1,6 @@
 // Meta: <data_dir>/meta, what the node must know that its log does not (or no longer) say: identity, boot counter, cluster and promise
 // (ARCHITECTURE 6.2), the log's floor with the configuration there, and the catalogue of databases at one log index (ARCHITECTURE 7).
-// open() and the first write before the lanes run, later writes on the log lane. docs/FORMATS.md, "Meta".
+// open() and the first write before the lanes run, later writes on the log lane. docs/internals/formats.md, "Meta".
 //
 // The file is two slots of kMetaSlotSize, written in turn and synced; the valid one of the higher generation counts, so a torn write
 // leaves the one before.

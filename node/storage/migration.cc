@@ -118,11 +118,10 @@ base::Error not_migrated(const std::string& dir, const Meta& meta, base::Error e
   if (error.code == Code::kFull) remedy = "make room for a second copy of " + dir + "/log and start the node again";
   if (error.code == Code::kCorrupt || error.code == Code::kMisuse || error.code == Code::kNotFound) {
     error.code = Code::kCorrupt;
-    remedy =
-        meta.others
-            ? "move " + dir +
-                  " away and start the node again: it copies the databases from the other nodes, which must be intact"
-            : start_anew(dir);
+    remedy = meta.others
+                 ? "move " + dir +
+                       " away and start the node again: it gets a snapshot from the other nodes, which must be intact"
+                 : start_anew(dir);
   }
   error.message = dir + " is of format 1 and was not migrated: " + error.message + ". Nothing was changed; " + remedy;
   return error;

@@ -1,4 +1,4 @@
-// Brings a data directory into the format of this release, before anything else reads it (docs/FORMATS.md, "Format 1").
+// Brings a data directory into the format of this release, before anything else reads it (docs/internals/formats.md, "Format 1").
 // Caller: open_data_dir(), which owns the directory. Blocking, before the lanes run.
 //
 // Format 1 is migrated in three steps. After a crash in any of them, the next call goes on.

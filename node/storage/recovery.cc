@@ -337,8 +337,7 @@ class Recovery {
   Status make_again(const std::string& name, const base::Error& why) {
     HQL_TRY(images_.set_aside(name, ahead_.aside_suffix));
     out_.warnings.push_back("database " + name + " was ahead of the log (" + why.message +
-                            "): it is made again from the log; its files are kept as " + name + "*" +
-                            ahead_.aside_suffix);
+                            "): it is rebuilt from the log; its files are kept as " + name + "*" + ahead_.aside_suffix);
     start_ = Catalogue();
     return base::ok();
   }

@@ -53,7 +53,7 @@ void Scrub::found(DatabaseId db, const std::vector<PageNo>& pages) {
   const Ledger::Database* const database = databases_.ledger().find(db);
   if (database == nullptr || PLANTED_BUG("rot_is_left")) return;
   site_.events.error(std::to_string(pages.size()) + " pages of database " + database->name + ", the first is " +
-                     std::to_string(pages.front()) + ", have other bytes than were written: a bad disk?");
+                     std::to_string(pages.front()) + ", are corrupt: check the disk");
   found_ = Found{db, pages};
   not_before_ = 0;
 }
@@ -69,8 +69,8 @@ bool Scrub::settle() {
     recheck();
     return false;
   }
-  const base::Error why = base::make_error(
-      base::Code::kDiverged, "database " + database->name + ": its disk has changed bytes that were written");
+  const base::Error why =
+      base::make_error(base::Code::kDiverged, "database " + database->name + ": its data is corrupt on disk (bit rot)");
   if (!databases_.applying().distrust(found_->db, why)) return false;
   found_.reset();
   return true;
@@ -80,7 +80,7 @@ bool Scrub::settle() {
 void Scrub::recheck() {
   const bool leads = driver_.has_core() && driver_.core().is_leader();
   if (leads && meta_.get().others && driver_.core().transfer({})) {
-    site_.events.add("scrub", "handing leadership over: a database here has to be mended");
+    site_.events.add("scrub", "transferring leadership: a database on this node needs repair");
     not_before_ = site_.now() + kHandOverPause;
     return driver_.pump();
   }

@@ -1,4 +1,4 @@
-// The frames of write leases (docs/FORMATS.md, "Leases").
+// The frames of write leases (docs/internals/formats.md, "Leases").
 #include "node/write/lease_frames.h"
 
 #include "base/error_bytes.h"

@@ -1,4 +1,4 @@
-// What nodes say to each other about write leases, and the transactions that a node sends to the leader. docs/FORMATS.md, "Leases", draws the bytes.
+// What nodes say to each other about write leases, and the transactions that a node sends to the leader. formats.md, "Leases", draws the bytes.
 // Value types, any thread.
 #pragma once
 

@@ -70,7 +70,7 @@ void StuckWriters::hand_over() {
   raft::Core& core = driver_.core();
   const Member to = successor(core.status(), to_);
   if (!to || !core.transfer(to)) return;  // nobody there, or a transfer runs: looked at again
-  site_.events.add("leader", "handing leadership over to " + site_.node_name(to.id) +
+  site_.events.add("leader", "transferring leadership to " + site_.node_name(to.id) +
                                  ": a transaction of this process holds the write lock of a database and cannot "
                                  "commit or end");
   pause_ = std::clamp(2 * pause_, kPauseMin, kPauseMax);

@@ -7,43 +7,69 @@ use_directory_urls: false
 theme:
   name: material
   font: false  # nothing is loaded from elsewhere
-  features: [navigation.sections, navigation.top, content.code.copy, search.suggest]
+  features: [navigation.sections, navigation.top, content.code.copy, search.suggest, search.highlight]
   palette:
     - {media: "(prefers-color-scheme: light)", scheme: default, primary: indigo, toggle: {icon: material/weather-night, name: Dark}}
     - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: indigo, toggle: {icon: material/weather-sunny, name: Light}}
-markdown_extensions: [tables, fenced_code, toc, pymdownx.highlight, pymdownx.superfences]
-plugins: [search]
+markdown_extensions: [tables, fenced_code, {toc: {permalink: true}}, pymdownx.highlight, pymdownx.superfences]
+plugins:
+  - search: {separator: '[\s\-,:=\[\]()"`/<>]+|\.(?!\d)'}
+validation: {omitted_files: warn, anchors: warn, unrecognized_links: warn, absolute_links: warn}
 nav:
-  - Start: README.md
-  - Install: docs/INSTALL.md
-  - Languages:
-      - Python: packages/python/README.md
-      - Frameworks: docs/PYTHON.md
-      - Node.js and Bun: packages/npm/README.md
-      - Go: packages/go/README.md
-      - Rust: packages/rust/README.md
-      - Ruby: packages/ruby/README.md
-      - All hosts: docs/HOSTS.md
+  - Start:
+      - Overview: README.md
+      - docs/quickstart.md
+      - docs/install.md
+      - docs/guarantees.md
+      - docs/limitations.md
+      - docs/compatibility.md
+      - docs/benchmarks.md
+      - CHANGELOG.md
+  - Guides:
+      - docs/guides/languages.md
+      - docs/guides/python.md
+      - docs/guides/processes.md
+      - docs/guides/remote-clients.md
+      - docs/guides/transactions.md
+      - docs/guides/migrations.md
+      - docs/guides/caches-locks-messages.md
+      - docs/guides/kv.md
+      - docs/guides/cdc.md
+      - docs/guides/dashboard.md
+      - docs/guides/from-hiqlite.md
+      - docs/guides/from-rqlite.md
+      - docs/guides/from-libsql.md
+  - Operations:
+      - docs/operations/troubleshooting.md
+      - docs/operations/disaster-recovery.md
+      - docs/operations/deploy.md
+      - docs/operations/kubernetes.md
+      - docs/operations/membership.md
+      - docs/operations/upgrade.md
+      - docs/operations/backup-restore.md
+      - docs/operations/s3.md
+      - docs/operations/monitoring.md
+      - docs/operations/security.md
   - Reference:
-      - SQL: docs/SQL.md
-      - HTTP: docs/HTTP.md
-      - Errors: docs/ERRORS.md
-      - Recovery: docs/RECOVERY.md
-      - Dashboard: docs/DASHBOARD.md
-      - Backups: docs/BACKUP.md
-      - S3: docs/S3.md
-  - Coming from:
-      - hiqlite: docs/FROM-HIQLITE.md
-      - rqlite: docs/FROM-RQLITE.md
-      - libSQL: docs/FROM-LIBSQL.md
-  - Inside:
-      - Tour: docs/TOUR.md
-      - Architecture: docs/ARCHITECTURE.md
-      - Rules: docs/RULES.md
-      - Formats: docs/FORMATS.md
-      - SQLite: docs/SQLITE-NOTES.md
-      - Testing: docs/TESTING.md
-      - Benchmarks: bench/README.md
-      - Roadmap: docs/ROADMAP.md
-      - Changes: CHANGELOG.md
-      - Contributing: CONTRIBUTING.md
+      - docs/reference/config.md
+      - docs/reference/cli.md
+      - docs/reference/sql.md
+      - docs/reference/http.md
+      - docs/reference/status.md
+      - docs/reference/metrics.md
+      - docs/reference/errors.md
+  - Packages:
+      - packages/python/README.md
+      - packages/npm/README.md
+      - packages/go/README.md
+      - packages/rust/README.md
+      - packages/ruby/README.md
+  - Internals:
+      - docs/internals/tour.md
+      - docs/internals/architecture.md
+      - docs/internals/invariants.md
+      - docs/internals/formats.md
+      - docs/internals/sqlite.md
+      - docs/internals/performance.md
+      - docs/internals/testing.md
+      - CONTRIBUTING.md

@@ -118,8 +118,9 @@ std::future<void> Target::store_tail(bool leads) {
       }
     }
     if (left)
-      base::log_warn("backup: the stop could not wait until " + params_.quick->name() + " has the end of the log: " +
-                     why + "; the next leader stores it, so keep the data directory until then");
+      base::log_warn("backup: the shutdown could not wait until " + params_.quick->name() +
+                     " has the end of the log: " + why +
+                     "; the next leader stores it, so keep the data directory until then");
     done->set_value();
   };
   if (!started_ || !node_.config().backup_continuous || !ship_lane_.post(store)) done->set_value();
@@ -214,7 +215,7 @@ Status Target::watch_other_clusters(const Inventory& inventory, const node::Node
                 catalog_.store().name() + " belongs to cluster " + base::hex16(holder) +
                     ", which still ran when this one began, so \"latest\" there does not mean this cluster, " +
                     base::hex16(own) +
-                    "; give this one its own s3_prefix or backup_dir, or, if the other is gone for good, run SELECT "
+                    "; give this one its own s3_prefix or backup_dir, or, if the other is permanently gone, run SELECT "
                     "hql_backup_delete('cluster:" +
                     base::hex16(holder) + "')");
   return {};

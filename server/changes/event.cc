@@ -1,4 +1,4 @@
-// See event.h. Values are written as in hql_query() (docs/SQL.md).
+// See event.h. Values are written as in hql_query() (docs/reference/sql.md).
 #include "server/changes/event.h"
 
 #include <algorithm>

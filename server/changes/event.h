@@ -1,4 +1,4 @@
-// Event: what consumers get of one commit, or of a part of it when it has changed many rows (docs/HTTP.md, "Changes"). Value types, any thread.
+// Event: what consumers get of one commit, or of a part of it when it has changed many rows (docs/guides/cdc.md). Value types, any thread.
 #pragma once
 
 #include <cstddef>

@@ -62,7 +62,7 @@ void Feed::start() {
   // No memory, for example: this feed ends, and the node goes on.
   const auto failed = [this](const std::string& what) {
     try {
-      base::log_error("changes: the feed of " + database_ + " was given up: " + what);
+      base::log_error("changes: the feed of " + database_ + " was aborted: " + what);
       end_all(base::make_error(Code::kInternal, what));
     } catch (const std::exception&) {  // the consumers see that their connections end
     }

@@ -66,7 +66,7 @@ bool Feeds::post(base::Task task, base::Micros delay) {
   const base::MutexLock lock(mutex_);
   if (stopping_) return false;
   if (!lane_) {
-    const auto failed = [](const std::string& what) { base::log_error("changes: something was given up: " + what); };
+    const auto failed = [](const std::string& what) { base::log_error("changes: something was aborted: " + what); };
     lane_ = base::ThreadLane::start("hql-feeds", failed, base::ThreadLane::Urgency::kPatient);
   }
   if (delay == 0)

@@ -170,7 +170,7 @@ void Followed::give_up(const std::string& database, Kept& kept, const base::Erro
   // The log has moved, or the node is catching up: the next attempt need not wait.
   if (why.code == base::Code::kStopped || why.code == base::Code::kBusy || why.code == base::Code::kTimeout) return;
   kept.again = node_.now() + kRetry;
-  base::log_warn("changes: the standby of " + database + " is made again: " + why.message);
+  base::log_warn("changes: the standby of " + database + " is rebuilt: " + why.message);
 }
 
 // Also what an earlier process has left.

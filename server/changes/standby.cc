@@ -1,5 +1,5 @@
 // See standby.h. The pages are synced before the file `state` names them, so after a loss of power they are at least as new (R14), and the log makes
-// them whole again. docs/FORMATS.md, "Followed databases", draws the file.
+// them whole again. docs/internals/formats.md, "Followed databases", draws the file.
 #include "server/changes/standby.h"
 
 #include <utility>
@@ -78,7 +78,7 @@ Status Standby::advance(backup::Source& source, base::Index last) {
   }
   if (!shadow_->whole()) {
     const bool more = source.node().raft_status().last.index > shadow_->at().index;
-    return base::make_error(more ? Code::kTimeout : Code::kCorrupt, "the log has not made the copy whole");
+    return base::make_error(more ? Code::kTimeout : Code::kCorrupt, "the log has not made the standby consistent");
   }
   if (auto catalogue = shadow_->catalogue()) catalogue_ = std::move(*catalogue);
   return save();

@@ -252,7 +252,7 @@ bool Webhook::post_until_taken(const std::string& body) {
       return true;
     }
     if (!stopping_ && !std::exchange(told_trouble_, true)) {
-      node_.note("webhook", posted.error().message + "; it is tried again");
+      node_.note("webhook", posted.error().message + "; retrying");
       base::log_warn("webhook: " + posted.error().message);
     }
     pause(wait);

@@ -1,4 +1,4 @@
-// Webhook: tells a server outside of the cluster which rows have changed (docs/HTTP.md, "Webhook"). The node that leads does it. How far the server
+// Webhook: tells a server outside of the cluster which rows have changed (cdc.md, "Webhook"). The node that leads does it. How far the server
 // has everything is in the shared state, so the next leader goes on there: it hears everything at least once.
 //
 //   feed --> WebhookQueue --> POST, again until the server says 2xx --> position into the shared state

@@ -65,8 +65,7 @@ std::optional<Refusal> Connection::refusal_of_head(const Routes::Found& found) {
   if (open) return std::nullopt;
   if (auto refusal = refusal_of_size(parser_.body_announced())) return refusal;
   if (hall_.upgraded >= hall_.limits.upgraded_max && has_word(parser_.request(), "upgrade", kServiceProtocol))
-    return Refusal{
-        503, "as many processes without a node use this one as may; take another node", {{"Retry-After", "1"}}};
+    return Refusal{503, "this node has reached its limit of remote clients; use another node", {{"Retry-After", "1"}}};
   if (room().is_full())
     return Refusal{503,
                    "the clients of this server have not taken their answers, and it keeps no more; nothing was applied",

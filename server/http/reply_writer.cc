@@ -77,10 +77,9 @@ ReplyWriter::~ReplyWriter() {
   }
   form_.keep_alive = false;
   try {
-    send_error(
-        *this, 503,
-        "the node gave this request up, probably because it is stopping; whether a write was applied is not known: "
-        "look before you repeat it, at another node");
+    send_error(*this, 503,
+               "the node aborted this request, probably because it is stopping; whether a write was applied is not "
+               "known: look before you repeat it, at another node");
   } catch (const std::exception&) {  // no memory for it: a destructor must not throw
     outbox_->end(Outbox::End::kBroken);
   }

@@ -81,7 +81,7 @@ class Server::Impl {
 base::Status Server::Impl::run() {
   HQL_ASSIGN(lane, net::LoopLane::start("hql-http", [](const std::string& what) {
                // What a request has thrown ends that request. The node has its own lanes.
-               base::log_error("http: a request was given up: " + what);
+               base::log_error("http: a request was aborted: " + what);
              }));
   hall_.lane = std::move(lane);
   return {};

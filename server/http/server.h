@@ -1,5 +1,5 @@
 // Server: the HTTP/1.1 listener of a node, on a libuv loop of its own (the lane "hql-http"). It speaks the protocol, checks who asks, and calls the
-// handler that server/http/routes.h has for the path. docs/HTTP.md says what clients see.
+// handler that server/http/routes.h has for the path. docs/reference/http.md says what clients see.
 // Caller: server/owned_node.cc. Its calls may come from any thread but its own lane, one at a time.
 #pragma once
 

@@ -1,4 +1,4 @@
-// What an attached process and the owner of the node say to each other about write transactions (vfs/process/attached.h). docs/FORMATS.md,
+// What an attached process and the owner of the node say to each other about write transactions (vfs/process/attached.h). docs/internals/formats.md,
 // "Service", draws the bytes. Value types, any thread. Errors of the decoders: kProtocol (hostile input, R18).
 #pragma once
 

@@ -1,5 +1,5 @@
 // Call: a request to a node, as bytes for the process that owns the
-// node (docs/FORMATS.md, "Service"), and the contents of the replies.
+// node (docs/internals/formats.md, "Service"), and the contents of the replies.
 // Callers: SQL functions, the command line, and server/service/service.cc, which answers. Value types, any thread.
 #pragma once
 

@@ -1,4 +1,4 @@
-// The answers of requests that have an idempotency key (docs/HTTP.md, "SQL"). The transaction that applies a request keeps its answer too, in the
+// The answers of requests that have an idempotency key (http.md, "SQL"). The transaction that applies a request keeps its answer too, in the
 // shared state, so a leader that has the one has the other. Executor lane.
 #pragma once
 

@@ -355,7 +355,7 @@ void AttachedWriters::refuse_damaged(const WriterPtr& writer, pages::PageNo page
     Bytes image(params.page_size);
     const base::Status read = writer->database.committed_page(page, image);
     base::Error why = base::make_error(
-        Code::kDiverged, "page " + std::to_string(page) + " of " + params.name + " has other bytes than its hash says");
+        Code::kDiverged, "page " + std::to_string(page) + " of " + params.name + " does not match its hash");
     if (!read) why = read.error();
     why.message += "; nothing was written";
     loop_.post([this, writer, why] { decided(writer, {vfs::OutcomeKind::kNotApplied, {}, why}); });

@@ -32,7 +32,7 @@ constexpr Micros kRequestMax = 60 * base::kSecond;           // for one request 
 // Askers of this process begin with the highest bit (ext/functions/caller.cc), those of the local socket are small numbers.
 constexpr std::uint64_t kOfAnotherHost = std::uint64_t{1} << 62;
 
-// What a process without the node's files cannot use; "": it can. The names are those of docs/FORMATS.md.
+// What a process without the node's files cannot use; "": it can. The names are those of docs/internals/formats.md.
 std::string needs_files(rpc::Op op) {
   switch (op) {
     case rpc::Op::kBootstrap:
@@ -241,9 +241,8 @@ void add_remote_routes(http::Routes& routes, const Service& service, http::SqlRe
                if (wanted == request.headers.end() || wanted->second != http::kServiceProtocol)
                  return answer->send_with(
                      426, {{"Upgrade", http::kServiceProtocol}, {"Content-Type", http::kJson}},
-                     http::error_body(
-                         "this path is for processes without a node: SELECT hql_remote('https://...'); it speaks " +
-                         std::string(http::kServiceProtocol)));
+                     http::error_body("this path is for remote clients: SELECT hql_remote('https://...'); it speaks " +
+                                      std::string(http::kServiceProtocol)));
                if (request.caller->limits() != http::UserLimits{})
                  return http::send_error(*answer, 403,
                                          "this user has `limits`, which hql_remote() cannot keep; take a user without");

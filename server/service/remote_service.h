@@ -1,5 +1,5 @@
 // The service of a node (server/service/service.h) for processes of other hosts, which have no files of it (ext/remote.h). Such a process asks for
-// `GET /hiqlite` with `Upgrade: hiqlite/1`; behind the answer 101 its connection carries the frames of the local socket (docs/FORMATS.md, "Service").
+// `GET /hiqlite` with `Upgrade: hiqlite/1`; behind the answer 101 its connection carries the frames of the local socket (formats.md, "Service").
 // Who may do everything gets there, and gets everything but what needs the files. On the server's lane.
 #pragma once
 

@@ -56,7 +56,7 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
 base::Micros deadline_in(node::Node& node, std::uint32_t time_ms);
 std::function<void(base::Status)> plain(Answered done);
 
-// The JSON texts that docs/SQL.md describes.
+// The JSON texts that docs/reference/sql.md describes.
 // The databases behind `after`, some at a time.
 std::string databases_json(node::Node& node, base::DatabaseId after);
 std::string status_json(const Service& service);

@@ -1,4 +1,4 @@
-// hql_status() and hql_raft as JSON; the fields are listed in docs/SQL.md, "Node". New ones may be added; none is ever renamed.
+// hql_status() and hql_raft as JSON; the fields are listed in docs/reference/sql.md, "Node". New ones may be added; none is ever renamed.
 #include <unistd.h>
 
 #include <nlohmann/json.hpp>

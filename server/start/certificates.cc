@@ -121,7 +121,7 @@ void Certificates::look(Kind& kind) {
   if (changed) {
     kind.used = *digest;
     kind.trouble.clear();
-    const std::string news = content->chain.name + " has changed, and counts for new connections";
+    const std::string news = content->chain.name + " was reloaded, and is used for new connections";
     base::log_info("tls: " + news);
     return tell_(news);
   }

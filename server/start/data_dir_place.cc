@@ -60,7 +60,7 @@ base::Result<DataDirPlace> only_beside(const std::string& file, const std::strin
   if (!holds_node(written) || holds_node(beside)) return DataDirPlace{beside, ""};
   return base::make_error(base::Code::kConfig,
                           file + ": data_dir: \"" + written + "\" means " + full_path(beside).string() +
-                              ", beside this file, and no node has lived there; but " + full_path(written).string() +
+                              ", beside this file, and holds no node; but " + full_path(written).string() +
                               ", in the current directory, is a node's. Move that one there, or write the absolute "
                               "path that you mean. Nothing was started");
 }

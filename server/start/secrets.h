@@ -1,4 +1,4 @@
-// Secrets that are kept apart from the configuration: in `secrets_file`, or as systemd credentials (docs/HTTP.md, "Secrets"). Any thread.
+// Secrets that are kept apart from the configuration: in `secrets_file`, or as systemd credentials (security.md, "Secrets"). Any thread.
 #pragma once
 
 #include <optional>

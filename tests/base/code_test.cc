@@ -1,4 +1,4 @@
-// base/code.h and base/result.h: the table is consistent, and errors read as SQL.md promises.
+// base/code.h and base/result.h: the table is consistent, and errors read as docs/reference/sql.md promises.
 #include "base/code.h"
 
 #include <gtest/gtest.h>

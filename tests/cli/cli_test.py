@@ -1,4 +1,4 @@
-"""`hiqlite <command>`: help, exit codes, and what each command prints (docs/SQL.md, "SQL on the command line")."""
+"""`hiqlite <command>`: help, exit codes, and what each command prints (docs/reference/cli.md)."""
 import json
 import os
 import re
@@ -54,8 +54,8 @@ def usage_errors(workspace):
                         (("status", "--json=1"), "--json takes no value"), (("status", "extra"), 'unexpected "extra"'),
                         (("status", "--timeout", "soon"), '--timeout "soon": expected a whole number'),
                         (("status", "--timeout", "-1"), '--timeout "-1": expected a whole number'),
-                        (("status", "--wait", "happy"), '--wait "happy": expected "healthy"'), (("exec",), "one SQL statement is wanted"),
-                        (("exec", "--json", "--csv", "SELECT 1"), "--json goes without --csv"), (("rebuild",), "the name of a database is wanted"),
+                        (("status", "--wait", "happy"), '--wait "happy": expected "healthy"'), (("exec",), "one SQL statement is required"),
+                        (("exec", "--json", "--csv", "SELECT 1"), "--json goes without --csv"), (("rebuild",), "the name of a database is required"),
                         (("bootstrap",), "--force"), (("generate-config", "--nodes", "0"), '--nodes "0"'),
                         (("generate-config", "--node-id", "4", "--nodes", "3"), '--node-id "4"'),
                         (("proxy",), "the addresses of the nodes are missing"),
@@ -116,7 +116,7 @@ def status_exec_and_shell(workspace):
         assert (status["log_sync"], status["acknowledged"]) == ("immediate", "on disk on a quorum")
         assert "log_sync immediate: acknowledged means on disk on a quorum" in run("status", "-c", config).stdout
         assert status["pid"] == server.process.pid and status["state"] == "healthy" and status["node_id"] == 1
-        # docs/FORMATS.md, "Owner".
+        # docs/internals/formats.md, "Owner".
         shown = json.loads(text_of(workspace.path + "/data/node.json"))
         assert shown == {name: status[name] for name in ("node_id", "pid", "version", "raft_addr", "api_addr", "incarnation")}
         lock = f"pid {server.process.pid}, node 1\n"

@@ -1,4 +1,4 @@
-"""Where settings come from: hiqlite's variables, variables without effect, and a relative data_dir (docs/FROM-HIQLITE.md, ARCHITECTURE 13)."""
+"""Where settings come from: hiqlite's variables, variables without effect, and a relative data_dir (docs/guides/from-hiqlite.md, ARCHITECTURE 13)."""
 import base64
 import glob
 import json

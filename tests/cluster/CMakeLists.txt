@@ -1,4 +1,4 @@
-# Real processes. Sanitized builds preload their runtime into the host programs and switch DEEPBIND off (docs/TESTING.md).
+# Real processes. Sanitized builds preload their runtime into the host programs and switch DEEPBIND off (docs/internals/testing.md).
 foreach(name three_nodes identity replacing members states upgrade)
   hql_python_test(cluster_${name} SCRIPT members/test_${name}.py LABELS cluster TIMEOUT 900)
 endforeach()
@@ -68,11 +68,9 @@ set_tests_properties(cluster_three_nodes PROPERTIES PROCESSORS 2)
 set_tests_properties(cluster_three_nodes cluster_identity cluster_damage cluster_dashboard cluster_libsql_clients cluster_frameworks
   PROPERTIES COST 100)
 
-# README.md speaks of build/release: its sessions, and its first command, run there and nowhere else. The demo builds, so nothing else runs
-# beside it.
+# README.md speaks of build/release: its first command runs there and nowhere else. The demo builds, so nothing else runs beside it.
 if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")
-  hql_python_test(readme_sessions SCRIPT processes/test_readme.py LABELS cluster TIMEOUT 900)
-  hql_python_test(readme_demo SCRIPT processes/test_readme.py ARGS demo_without_a_terminal LABELS cluster TIMEOUT 900)
+  hql_python_test(readme_demo SCRIPT processes/test_readme.py LABELS cluster TIMEOUT 900)
   set_tests_properties(readme_demo PROPERTIES RUN_SERIAL TRUE)
 endif()
 

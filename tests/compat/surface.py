@@ -15,7 +15,7 @@ import threading
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 from harness import PATIENCE, Server, free_ports, host_environment, wait_until  # noqa: E402
 
-ERRORS_PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs", "ERRORS.md")
+ERRORS_PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs", "reference", "errors.md")
 ERROR_NUMBERS = range(64, 128)
 
 # Runs without a node. A function that takes any number of arguments is called with 0 to 8 blobs, and refuses the wrong numbers first.
@@ -99,7 +99,7 @@ class Surface:
             yield f"key {key}"
 
     def errors(self):
-        """The program gets each error number as the answer of a local socket (docs/FORMATS.md), and prints the name that it has for it."""
+        """The program gets each error number as the answer of a local socket (docs/internals/formats.md), and prints the name that it has for it."""
         def answer(listener):
             for number in ERROR_NUMBERS:
                 with listener.accept()[0] as connection:

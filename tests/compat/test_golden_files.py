@@ -1,5 +1,5 @@
 """No golden file changes or disappears: golden/checksums.txt has the SHA-256 of each. A changed format gets a new number and a new file
-(docs/FORMATS.md, "Format numbers").
+(docs/internals/formats.md, "Format numbers").
 
     test_golden_files.py --add    records new golden files; it never changes or removes a line
 """

@@ -17,7 +17,7 @@ REST_FACTOR, REST_MAX_S = 12, 3
 # When the test has waited this long for some clients, the others make room. A few go on, because observers need commits.
 MAKE_ROOM_AFTER_NS, MAKE_ROOM_MAX_S = 3_000_000_000, 20
 
-# The extended codes of docs/ERRORS.md that a fault may cause. Any other one is a violation.
+# The extended codes of docs/reference/errors.md that a fault may cause. Any other one is a violation.
 UNKNOWN_OUTCOME, COMMITTED, FENCED, STOPPED = 19466, 19978, 26131, 17429
 NOT_APPLIED = {
     sqlite3.SQLITE_BUSY: "SQLITE_BUSY", sqlite3.SQLITE_BUSY_RECOVERY: "SQLITE_BUSY_RECOVERY", sqlite3.SQLITE_BUSY_SNAPSHOT: "SQLITE_BUSY_SNAPSHOT",

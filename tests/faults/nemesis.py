@@ -29,7 +29,7 @@ WIPED_LOG_MIB, BEHIND_LOG_MIB, LOG_STEP_MIB = 22, 132, 22
 WRITE_BALLAST = f"""WITH RECURSIVE step(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM step WHERE n < {LOG_STEP_MIB})
     SELECT sum(hql_execute('UPDATE ballast SET bytes = randomblob(1048576)')) FROM step"""
 # The call of a function makes `hiqlite exec` ask its own node.
-SNAPSHOT_INSTALLED = "SELECT count(*) FROM hql_events WHERE kind = 'copy' AND text LIKE 'the log goes on after entry%' AND hql_version() != ''"
+SNAPSHOT_INSTALLED = "SELECT count(*) FROM hql_events WHERE kind = 'copy' AND text LIKE 'snapshot installed%' AND hql_version() != ''"
 
 
 @dataclasses.dataclass

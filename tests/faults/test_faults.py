@@ -1,4 +1,4 @@
-"""The fault test: real processes with default settings, all workloads at once, under faults (docs/TESTING.md, "The fault test").
+"""The fault test: real processes with default settings, all workloads at once, under faults (docs/internals/testing.md, "The fault test").
 
     HQL_BUILD=build/release [HQL_SEED=N] [HQL_FAULTS_SECONDS=S] /usr/bin/python3 tests/faults/test_faults.py [three_nodes] [five_nodes]
 

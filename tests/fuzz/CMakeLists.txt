@@ -1,4 +1,4 @@
-# Coverage-guided fuzzers: libFuzzer with address and undefined-behaviour sanitizers (clang). docs/TESTING.md, "Fuzzers".
+# Coverage-guided fuzzers: libFuzzer with address and undefined-behaviour sanitizers (clang). docs/internals/testing.md, "Fuzzers".
 # The product's libraries of this build stay as they are: what the targets need is compiled once more here, instrumented.
 if(NOT HQL_FUZZ)
   return()

@@ -1,4 +1,4 @@
-// Fuzz target: entries (pages/tx.h). Whatever decodes keeps the limits of docs/FORMATS.md, "Entries", stays the same when
+// Fuzz target: entries (pages/tx.h). Whatever decodes keeps the limits of docs/internals/formats.md, "Entries", stays the same when
 // it is encoded and decoded again, its metadata alone says the same, and its patches either apply or are refused.
 #include <tuple>
 

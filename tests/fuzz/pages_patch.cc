@@ -22,7 +22,7 @@ Bytes pattern(std::uint8_t choice, std::size_t size) {
   return image;
 }
 
-// A varint as docs/FORMATS.md says; nothing when it ends early, is longer than 64 bits, or is not the shortest one.
+// A varint as docs/internals/formats.md says; nothing when it ends early, is longer than 64 bits, or is not the shortest one.
 std::optional<std::uint64_t> varint(const Bytes& in, std::size_t& at) {
   std::uint64_t value = 0;
   for (unsigned shift = 0; shift < 64 && at < in.size(); shift += 7) {

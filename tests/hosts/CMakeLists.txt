@@ -1,4 +1,4 @@
-# One program for each kind of host (docs/HOSTS.md). Here run those that scripts/setup brings, the newest apsw, whose SQLite is the newest, and
+# One program for each kind of host (languages.md). Here run those that scripts/setup brings, the newest apsw, whose SQLite is the newest, and
 # what else this machine has; scripts/hosts runs all: with pysqlite3_host.py and those that take minutes to build.
 if(NOT HQL_SANITIZE)
   hql_python_test(hosts SCRIPT run.py

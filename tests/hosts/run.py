@@ -1,7 +1,7 @@
 """The programs of this folder, one for each kind of host, with the extension of a build: each is run twice in a fresh folder, writes a row each
 time, exits with 0, and finds the row of the time before.
 
-    run.py    all, and docs/HOSTS.md is written from what happened (scripts/hosts)
+    run.py    all, and docs/guides/languages.md is written from what happened (scripts/hosts)
     run.py <program>... [--if-present <program>...]   these only, nothing is written (ctest: hosts)
 
 HQL_BUILD names the build, HQL_HOSTS_CACHE the folder for what comes from registries.
@@ -25,7 +25,7 @@ from product_environment import product_environment  # noqa: E402
 
 CACHE = os.path.abspath(os.environ.get("HQL_HOSTS_CACHE") or os.path.join(
     os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "hiqlite-hosts"))
-PAGE = os.path.join(ROOT, "docs", "HOSTS.md")
+PAGE = os.path.join(ROOT, "docs", "guides", "languages.md")
 PATIENCE_S = 120
 ANSWER = re.compile(r"^SQLite ([\d.]+), rows (\d+)$", re.MULTILINE)
 
@@ -236,35 +236,15 @@ def try_host(setup):
         shutil.rmtree(folder)
 
 
-HEAD = """# Hosts
-
-Each program below has used a replicated database, and each is complete.
-
-- `./libhiqlite` is `libhiqlite.so` in the current folder. `libhiqlite-core.so` must be beside it, or beside the file that it links to.
-- One connection loads the extension and starts the node for the whole process. Every connection that is opened afterwards can use it.
-- `scripts/hosts` runs these programs and writes this page.
-
-"""
-
-# What cannot load the extension, and what to use in its place.
-INSTEAD = [
-    ("Go, `modernc.org/sqlite`; JavaScript, `sql.js`: SQLite translated into another language", "`mattn/go-sqlite3`; `better-sqlite3`"),
-    ("Python that was built without `enable_load_extension` (`AttributeError`)", "`apsw` or `pysqlite3-binary`"),
-    ("PDO before PHP 8.4", "it cannot load anything itself, but uses what the class `SQLite3` has loaded: see below"),
-]
-
-
 def write_page(results):
-    lines = ["| host | version | its SQLite | result |", "|---|---|---|---|"]
-    lines += [f"| {title} | {version} | {sqlite} | {what} |" for title, version, sqlite, what in results]
-    lines += ["", "| cannot load extensions | use instead |", "|---|---|"]
-    lines += [f"| {host} | {instead} |" for host, instead in INSTEAD]
-    for title, name, _ in HOSTS:
-        with open(program(name), encoding="utf-8") as file:
-            lines += ["", f"## {title}", "", "```" + {"mjs": "js", "cjs": "js", "rs": "rust", "py": "python"}.get(*[name.split(".")[1]] * 2),
-                      file.read().rstrip(), "```"]
+    """Replaces the table of drivers."""
+    names = {title: name for title, name, _ in HOSTS}
+    head = "| program | version | its SQLite | result |\n"
+    rows = "".join(f"| [{title}](../../tests/hosts/{names[title]}) | {version} | {sqlite} | {what} |\n" for title, version, sqlite, what in results)
+    with open(PAGE, encoding="utf-8") as page:
+        before, table = page.read().split(head)
     with open(PAGE, "w", encoding="utf-8") as page:
-        page.write(HEAD + "\n".join(lines) + "\n")
+        page.write(before + head + "|---|---|---|---|\n" + rows + table[table.index("\n\n") + 1:])
     print(f"written: {os.path.relpath(PAGE)}")
 
 

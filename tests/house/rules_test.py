@@ -1,4 +1,4 @@
-"""docs/RULES.md tells the truth: all twenty rules are there, and every file and test that it names exists."""
+"""docs/internals/invariants.md tells the truth: all twenty rules are there, and every file and test that it names exists."""
 import glob
 import os
 import re
@@ -27,7 +27,7 @@ def known_tests():
 
 
 def rows():
-    return [[cell.strip() for cell in line.strip("|").split("|")] for line in read("docs/RULES.md").splitlines() if line.startswith("| R")]
+    return [[cell.strip() for cell in line.strip("|").split("|")] for line in read("invariants.md").splitlines() if line.startswith("| R")]
 
 
 class Rules(unittest.TestCase):
@@ -35,7 +35,7 @@ class Rules(unittest.TestCase):
         self.assertEqual([row[0].split()[0] for row in rows()], [f"R{number}" for number in range(1, RULES + 1)])
 
     def test_Architecture_HasEveryRule(self):
-        text = read("docs/ARCHITECTURE.md")
+        text = read("docs/internals/architecture.md")
         for number in range(1, RULES + 1):
             self.assertRegex(text, rf"\*\*R{number}\b")
 

@@ -140,7 +140,7 @@ class Tidy(unittest.TestCase):
         self.assertEqual(found("base/a.cc", source(*["int x;"] * 800)), [(801, "length")])
         self.assertEqual(found("base/a.cc", source(*["int x;"] * 799)), [])
         self.assertEqual(found("scripts/run", "#!/bin/sh\nset -e\n", ""), [(1, "opening")])
-        self.assertEqual(found("docs/a.md", "see /" + "root/build\n", ""), [(1, "machine")])
+        self.assertEqual(found("a.md", "see /" + "root/build\n", ""), [(1, "machine")])
         self.assertEqual(found("tests/raft/a.py", '"""A test."""\nimport time\ntime.' + "sleep(1)\n"), [(3, "sleep")])
 
     def test_File_OfManyLines_IsNoted(self):
@@ -162,9 +162,9 @@ class Tidy(unittest.TestCase):
 
     def test_Citation_OfASectionThatIsNotThere_IsReported(self):
         # Cut in two, so that they are no citations of this file.
-        architecture, formats = "ARCHI" "TECTURE", "FORM" "ATS.md"
-        pages = {"docs/ARCHITECTURE.md": "# Architecture\n\n## 6. Raft\n\n### 6.1 Core\n",
-                 "docs/FORMATS.md": "# Formats\n\n## Wire\n\n### Local socket\n"}
+        architecture, formats = "ARCHI" "TECTURE", "internals/formats." "md"
+        pages = {tidy.ARCHITECTURE: "# Architecture\n\n## 6. Raft\n\n### 6.1 Core\n",
+                 f"docs/{formats}": "# Formats\n\n## Wire\n\n### Local socket\n"}
         for comment, cited in [
                 (f"// A file ({architecture} 6, {architecture} 6.1 and 6).", []),
                 (f"// A file ({architecture}\n// 6.1).", []),
@@ -172,13 +172,18 @@ class Tidy(unittest.TestCase):
                 (f"// A file ({architecture} 6.1 and 7).", ["7"]),
                 (f'// A file. docs/{formats}, "Wire", "Local\n// socket", draws it.', []),
                 (f'// A file. docs/{formats}, "Wire" and "Node\n// frames", draws it.', ['"Node frames"']),
-                (f'// A file. [{formats}]({formats}), "Frames", draws it.', ['"Frames"'])]:
+                (f'// A file. {formats}, "Frames", draws it.', ['"Frames"'])]:
             tree = {"CMakeLists.txt": TOP, "base/CMakeLists.txt": "a.cc\n", "base/a.cc": comment + "\n", **pages}
             findings = tidy.check_tree(tree).findings
             self.assertEqual(len(findings), len(cited), (comment, findings))
             for finding, name in zip(findings, cited):
                 self.assertTrue(finding.startswith("base/a.cc:1: citation: "), finding)
                 self.assertIn(f"has no section {name};", finding)
+
+    def test_Citation_OfAPageThatIsNotThere_IsReported(self):
+        tree = {"CMakeLists.txt": TOP, "base/CMakeLists.txt": "a.cc\n", "base/a.cc": "// A file (docs/gone." "md).\n"}
+        self.assertEqual([finding.split(";")[0] for finding in tidy.check_tree(tree).findings],
+                         ["base/a.cc:1: citation: there is no page docs/gone." "md"])
 
     def test_PythonModule_ImportedByATest_NeedNotBeListed(self):
         tree = {"CMakeLists.txt": TOP, "tests/raft/CMakeLists.txt": "a.py\n", "tests/raft/a.py": '"""A test."""\nimport helper\n',

@@ -1,4 +1,4 @@
-// Golden bytes of what travels between nodes and over the local socket, and a peer that follows docs/FORMATS.md alone.
+// Golden bytes of what travels between nodes and over the local socket, and a peer that follows docs/internals/formats.md alone.
 #include "tests/base/golden.h"
 
 #include <gtest/gtest.h>

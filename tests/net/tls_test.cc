@@ -235,8 +235,8 @@ TEST(Tls, SomebodyInTheMiddle_GetsNowhere) {
   two.start();
   two.set_peers({one.as_peer_at(kNowhere)});
   one.set_peers({two.as_peer_at(relay.address())});
-  EXPECT_TRUE(two.recorder.wait_error(Code::kAuth, "or somebody sits between them"));
-  EXPECT_TRUE(one.recorder.wait_error(Code::kAuth, "or somebody sits between them"));
+  EXPECT_TRUE(two.recorder.wait_error(Code::kAuth, "or a man in the middle"));
+  EXPECT_TRUE(one.recorder.wait_error(Code::kAuth, "or a man in the middle"));
   EXPECT_GT(relay.understood(), net::kGreetingSize);  // the relay did open both connections
   EXPECT_TRUE(one.recorder.events().empty());
   EXPECT_TRUE(two.recorder.events().empty());

@@ -32,7 +32,7 @@ struct ShortLogsCluster {
   bool copied(NodeId id) {
     const auto events = cluster.node(id)->events(0);
     return std::any_of(events.begin(), events.end(), [](const node::Event& event) {
-      return event.kind == "copy" && event.text.starts_with("the log goes on after");
+      return event.kind == "copy" && event.text.starts_with("snapshot installed");
     });
   }
   void check() {
@@ -101,7 +101,7 @@ TEST_F(ShortLogs, FilesOlderThanTheLog_AreMendedWithoutAWrite) {
   const auto mended = [&] {
     const auto events = cluster.node(old)->events(0);
     return std::any_of(events.begin(), events.end(),
-                       [](const node::Event& event) { return event.text.starts_with("the database is whole again"); });
+                       [](const node::Event& event) { return event.text.starts_with("the database is repaired"); });
   };
   ASSERT_TRUE(cluster.run_until([&] { return cluster.up(old) && mended(); }, 60 * kSecond)) << cluster.dump();
   check();

@@ -153,7 +153,7 @@ TEST_F(MixedFormats, EmptyOldNode_IsRefused_AndJoinsByASnapshotAfterItsUpgrade) 
   restart(kThree, kNew);
   make_healthy(cluster);
   expect_format(kNew);
-  EXPECT_TRUE(has_event(kThree, "the log goes on after")) << cluster.dump();
+  EXPECT_TRUE(has_event(kThree, "snapshot installed")) << cluster.dump();
   check(cluster);
   restart(kThree, kOld);
   cluster.run_for(kSecond);

@@ -24,7 +24,7 @@ from run import BUILD, Missing, need, node22, npm_words  # noqa: E402
 from harness.hosts import skip  # noqa: E402
 from product_environment import product_environment  # noqa: E402
 
-# What docs/INSTALL.md asks of a system.
+# What docs/install.md asks of a system.
 GLIBC = (2, 36)
 SYSTEM_LIBRARIES = {"libc.so.6", "libm.so.6", "libstdc++.so.6", "libgcc_s.so.1", "ld-linux-x86-64.so.2", "ld-linux-aarch64.so.1"}
 

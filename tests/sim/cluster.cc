@@ -69,7 +69,7 @@ Tolerance tolerance_of(base::ByteView bytes) {
 std::uint64_t copies_of(node::Node& node) {
   const auto events = node.events(0);
   return static_cast<std::uint64_t>(std::count_if(events.begin(), events.end(), [](const node::Event& event) {
-    return event.kind == "copy" && event.text.starts_with("the log goes on after");
+    return event.kind == "copy" && event.text.starts_with("snapshot installed");
   }));
 }
 

@@ -1,6 +1,6 @@
 // LogWatch: what the log of one simulated node holds on its disk at this very moment, as a start after a power cut would find it at least.
 // Fed by the disk (SimDisk::on_changed), independent of what the node believes: the bytes are decoded as recovery decodes them
-// (docs/FORMATS.md, "Log"). Callers: cluster.cc feeds it, invariants.cc asks it. One thread.
+// (docs/internals/formats.md, "Log"). Callers: cluster.cc feeds it, invariants.cc asks it. One thread.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// How long tests with loops and seeds run: HQL_TEST_SCALE=few|ci|hour|night (docs/TESTING.md, "How long").
+// How long tests with loops and seeds run: HQL_TEST_SCALE=few|ci|hour|night (docs/internals/testing.md, "How long").
 #pragma once
 
 #include <algorithm>

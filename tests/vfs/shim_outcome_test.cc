@@ -223,7 +223,7 @@ TEST_F(ShimOutcome, ReturningSteppedToTheEnd_FailsInStepOnly) {
   EXPECT_EQ(sqlite3_step(insert), code(SQLITE_BUSY, Code::kNoQuorum));
   sqlite3_finalize(insert);
   world_.gate().commit_all();
-  // A statement of these versions still has its row then, as if it were reset early: the failure is told twice (docs/ROADMAP.md).
+  // A statement of these versions still has its row then, as if it were reset early: the failure is told twice (docs/limitations.md).
   if (sqlite3_libversion_number() >= 3041000) {
     EXPECT_EQ(db_.exec("SELECT x FROM t"), code(SQLITE_IOERR, Code::kLostWrite));
   }

@@ -34,7 +34,7 @@ base::Result<std::shared_ptr<pages::PageView>> DatabaseImpl::view_now() {
     if (!view || *view) return view;
     if (sqlite3_get_autocommit(connection.get()) == 0) HQL_TRY(execute(connection.get(), "ROLLBACK"));
   }
-  return named(base::make_error(base::Code::kBusy, "writers leave no moment for a copy; try again"));
+  return named(base::make_error(base::Code::kBusy, "writers leave no moment for a snapshot; try again"));
 }
 
 // Null: something was published in between. Takes connection and index only when it succeeds.

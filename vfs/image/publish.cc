@@ -286,7 +286,7 @@ base::Status DatabaseImpl::committed_page(pages::PageNo page, base::MutableByteV
   const std::uint64_t hash = read ? pages::page_hash(page, out) : ~expected;  // unreadable: as bad as wrong
   if (hash == expected) return base::ok();
   const base::Error error = diverged("page " + std::to_string(page) + " of " + params_.name +
-                                     (read ? " has other bytes than its hash says" : ": " + read.error().message));
+                                     (read ? " does not match its hash" : ": " + read.error().message));
   const base::MutexLock lock(mutex_);
   found_rot(page, hash, error.message);
   return error;

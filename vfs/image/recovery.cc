@@ -1,4 +1,4 @@
-// Creates databases, and opens them. To open is always a recovery by digest (docs/SQLITE-NOTES.md, "Restart"):
+// Creates databases, and opens them. To open is always a recovery by digest (docs/internals/sqlite.md, "Restart"):
 // 1. SQLite recovers its WAL to some committed state at or after `base`.
 // 2. Pages that may differ from the page hashes on disk are hashed again.
 // 3. The digest is looked up among the transactions of the log. That gives the position.
@@ -43,7 +43,7 @@ bool lacks_descriptors(sqlite3* db, int code) {
 base::Error foreign(const std::string& what) {
   return base::make_error(
       base::Code::kForeignWrite,
-      what + "; hql_import() adopts the file under a new name, \"hiqlite rebuild\" makes it again from base and log");
+      what + "; hql_import() adopts the file under a new name, \"hiqlite rebuild\" rebuilds it from the log");
 }
 
 class Descriptor {

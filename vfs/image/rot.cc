@@ -60,7 +60,7 @@ base::Result<bool> DatabaseImpl::recheck_locked(const std::vector<pages::PageNo>
     if (hash != sums_.at(page)) rotten.emplace_back(page, hash);
   }
   const base::MutexLock lock(mutex_);
-  for (const auto& [page, hash] : rotten) found_rot(page, hash, "its disk has changed bytes that were written");
+  for (const auto& [page, hash] : rotten) found_rot(page, hash, "its data is corrupt on disk (bit rot)");
   return !rotten.empty();
 }
 

@@ -5,7 +5,7 @@
 // SQLite may write the page of a spilled frame again, without a header. After ROLLBACK TO, the
 // next frame is written over one that was undone. So this class maps each frame number to its page
 // number and image, and cuts the map whenever a header arrives for a frame that is in it already
-// (docs/SQLITE-NOTES.md, "Commit interception" and "Savepoints, spills and re-checksums").
+// (docs/internals/sqlite.md, "Commit interception" and "Savepoints, spills and re-checksums").
 //
 // The images of the first frames, up to kImageBytesMax, are kept. The others are read back from the WAL.
 // Owned by a ShimConnection; used by its SQL thread while it holds WRITER.

@@ -10,7 +10,7 @@
 //     unknown        IOERR|(n<<8)
 //
 // The code is never plain SQLITE_BUSY: after an explicit COMMIT, SQLite would keep
-// the transaction open, and with it WRITER (docs/SQLITE-NOTES.md, "Result codes").
+// the transaction open, and with it WRITER (docs/internals/sqlite.md, "Result codes").
 #include <algorithm>
 #include <cstring>
 #include <string>

@@ -20,9 +20,10 @@ base::Result<ReadLevel> parse_read_level(std::string_view text) {
     const base::Micros age = digits && number.size() < 10 ? std::atoll(number.c_str()) * base::kMillisecond : 0;
     if (age > 0 && age <= kAgeMax) return ReadLevel{false, age};
   }
-  return base::make_error(base::Code::kArgument, "\"" + std::string(text) +
-                                                     "\" is no read level; use local, bounded:<ms> such as "
-                                                     "bounded:500, or linearizable");
+  return base::make_error(
+      base::Code::kArgument,
+      "\"" + std::string(text) +
+          "\" is not a read consistency level; use local, bounded:<ms> such as bounded:500, or linearizable");
 }
 
 std::string to_string(const ReadLevel& level) {

@@ -1,7 +1,7 @@
 // WAL frame checksums (SQLite's file format, section 4), and new headers for the frames of a transaction.
 //
 // Why: after ROLLBACK TO, SQLite 3.40.1 forgets which frames it left without checksums. After a crash, that commit and
-// all later ones are then lost (docs/SQLITE-NOTES.md, "Savepoints, spills and re-checksums"). A commit frame with zero
+// all later ones are then lost (docs/internals/sqlite.md, "Savepoints, spills and re-checksums"). A commit frame with zero
 // salts shows that this may happen; the shim then writes the headers itself. All functions are pure, except one that
 // reads and writes the WAL through the lower file. SQL threads, with WRITER.
 //

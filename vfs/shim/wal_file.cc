@@ -1,5 +1,5 @@
 // The -wal file of a connection to a replicated database. Frames pass; the
-// commit frame is held (R3; docs/SQLITE-NOTES.md, "Commit interception").
+// commit frame is held (R3; docs/internals/sqlite.md, "Commit interception").
 // Offset and length tell what a write is: 32 bytes at 0 are a new WAL
 // header, 24 bytes are a frame header, a whole page is the page of a frame.
 // SQL threads. Every write needs WRITER.

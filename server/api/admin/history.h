@@ -11,7 +11,7 @@
 
 namespace http {
 
-// In the order in which they are kept and sent (docs/HTTP.md, "History").
+// In the order in which they are kept and sent (docs/reference/http.md, "History").
 inline constexpr std::array<const char*, 10> kSeries = {
     "transactions_per_s", "entries_per_s", "lag_ms",         "lag_entries",      "log_bytes",
     "memory_bytes",       "processors",    "requests_per_s", "answer_median_ms", "answer_99_ms"};

@@ -70,33 +70,32 @@ class Page {
 void add_node(Page& page, const node::NodeStatus& status) {
   page.gauge("build_info", "Always 1; the version is a label.");
   page.count(1, {{"version", HQL_VERSION}});
-  page.gauge("node_id", "This node's number.");
+  page.gauge("node_id", "This node's id.");
   page.count(status.node_id.value);
-  page.gauge("healthy", "1 when the node has a leader and a majority, and can write.");
+  page.gauge("healthy", "1 when the node has a leader with a quorum, has caught up, and can write.");
   page.count(status.state == "healthy" ? 1 : 0);
   page.gauge("role", "1 for the role that this node has.");
   for (const char* const role : {"leader", "follower", "candidate", "learner"})
     page.count(status.role == role ? 1 : 0, {{"role", role}});
-  page.gauge("leader_id", "The number of the leader; 0 when none is known.");
+  page.gauge("leader_id", "The leader's id; 0 when none is known.");
   page.count(status.leader_id.value);
-  page.gauge("raft_term", "The present term.");
+  page.gauge("raft_term", "The current Raft term.");
   page.count(status.term.value);
-  page.counter("raft_term_changes_total", "How often the term has changed since the start of this node.");
+  page.counter("raft_term_changes_total", "Term changes (elections) since this node started.");
   page.count(status.term_changes);
   page.gauge("raft_commit_index", "The last log entry that this node knows to be committed.");
   page.count(status.commit_index.value);
   page.gauge("raft_durable_index", "The last log entry that is on this node's disk.");
   page.count(status.durable_index.value);
-  page.gauge("raft_applied_index", "The last log entry whose changes can be read on this node.");
+  page.gauge("raft_applied_index", "The last log entry that this node has applied.");
   page.count(status.applied_index.value);
-  page.gauge("apply_lag_entries", "Entries that are committed and cannot be read on this node yet.");
+  page.gauge("apply_lag_entries", "Committed entries that this node has not applied yet.");
   page.count(status.commit_index.value - std::min(status.commit_index.value, status.applied_index.value));
-  page.gauge("log_bytes", "Size of the log on this node's disk.");
+  page.gauge("log_bytes", "Size of the Raft log on this node's disk.");
   page.count(status.log_bytes);
-  page.counter("transactions_total",
-               "Write transactions of the cluster that took effect since the start of this node.");
+  page.counter("transactions_total", "Write transactions of the cluster since this node started.");
   page.count(status.transactions);
-  page.counter("commands_total", "Changes of caches, counters, locks and messages since the start of this node.");
+  page.counter("commands_total", "Changes of caches, counters, locks and messages since this node started.");
   page.count(status.commands);
 }
 
@@ -105,16 +104,16 @@ void add_members(Page& page, const node::NodeStatus& status) {
   page.count(status.voters);
   page.gauge("voters_reachable", "Voters that this node is connected to, itself included.");
   page.count(status.voters_reachable);
-  page.gauge("voters_needed", "Voters that a write needs.");
+  page.gauge("voters_needed", "Voters that make a quorum.");
   page.count(status.voters_needed);
-  page.gauge("losses_survived", "So many more voters may be lost, and a majority that has everything is left.");
+  page.gauge("losses_survived", "Failure tolerance: how many more voters can fail without quorum loss.");
   page.count(status.survives);
   page.gauge("member_reachable", "1 when this node is connected to that member.");
   for (const node::MemberStatus& member : status.members)
     page.count(member.reachable || member.id == status.node_id ? 1 : 0,
                {{"id", std::to_string(member.id.value)}, {"role", member.role}});
   if (status.role != "leader") return;
-  page.gauge("member_lag_entries", "Log entries that the leader has and that member lacks. On the leader only.");
+  page.gauge("member_lag_entries", "Replication lag of a member, in log entries. On the leader only.");
   for (const node::MemberStatus& member : status.members)
     page.count(status.durable_index.value - std::min(status.durable_index.value, member.match.value),
                {{"id", std::to_string(member.id.value)}});
@@ -123,7 +122,7 @@ void add_members(Page& page, const node::NodeStatus& status) {
 void add_databases(Page& page, const node::NodeStatus& status) {
   page.gauge("databases", "Databases of the cluster.");
   page.count(status.database_count);
-  page.gauge("database_pages", "Pages of a database: of the first hundred, and of those that have stopped.");
+  page.gauge("database_pages", "Pages of a database. Only the first hundred databases, and those that have stopped.");
   for (const node::DatabaseStatus& database : status.databases)
     page.count(database.image.page_count, {{"db", database.name}});
   page.gauge("database_ok", "0 when a database of this node has stopped; hql_databases says why.");
@@ -141,9 +140,9 @@ void add_shared(Page& page, node::Node& node) {
   };
   each("cache_entries", "gauge", "Entries of a cache.", [](const cache::CacheInfo& cache) { return cache.entries; });
   each("cache_bytes", "gauge", "Size of a cache.", [](const cache::CacheInfo& cache) { return cache.bytes; });
-  each("cache_hits_total", "counter", "Reads on this node that found an entry.",
+  each("cache_hits_total", "counter", "Cache hits on this node.",
        [](const cache::CacheInfo& cache) { return cache.hits; });
-  each("cache_misses_total", "counter", "Reads on this node that found none.",
+  each("cache_misses_total", "counter", "Cache misses on this node.",
        [](const cache::CacheInfo& cache) { return cache.misses; });
   page.counter("commands_failed_total",
                "Cache, counter and message commands that failed when their transaction committed.");
@@ -151,7 +150,7 @@ void add_shared(Page& page, node::Node& node) {
   const std::vector<cache::LockInfo> locks = state->locks().list();
   std::size_t waiting = 0;
   for (const cache::LockInfo& lock : locks) waiting += lock.queue.size();
-  page.gauge("locks_held", "Locks of the cluster that somebody holds.");
+  page.gauge("locks_held", "Distributed locks that are held.");
   page.count(locks.size());
   page.gauge("locks_waiting", "Connections that wait for a lock.");
   page.count(waiting);
@@ -161,15 +160,16 @@ void add_shared(Page& page, node::Node& node) {
 void add_key_values(Page& page, node::Node& node) {
   const std::optional<kv::Status> status = node.key_values().status();
   if (!status) return;
-  page.gauge("kv_entries", "Keys of the store without a leader that this node keeps.");
+  page.gauge("kv_entries",
+             "Keys of the eventually consistent store on this node. The kv metrics appear after its first use.");
   page.count(status->entries);
-  page.gauge("kv_bytes", "Their size, with the removed keys that are remembered.");
+  page.gauge("kv_bytes", "Size of these keys, with tombstones.");
   page.count(status->bytes);
-  page.gauge("kv_whole", "1 when this node has been compared with all others.");
+  page.gauge("kv_whole", "1 when anti-entropy has synchronised this node with all others.");
   page.count(status->whole ? 1 : 0);
-  page.gauge("kv_hints", "Entries that this node keeps only until others fetch them.");
+  page.gauge("kv_hints", "Entries that this node holds for other nodes (hinted handoff).");
   page.count(status->hints);
-  page.counter("kv_repaired_total", "Entries that came by comparisons with other nodes.");
+  page.counter("kv_repaired_total", "Entries that anti-entropy repaired.");
   page.count(status->repaired);
 }
 
@@ -181,9 +181,9 @@ void add_http(Page& page, const Server& server) {
   page.count(counts.connections);
   page.counter("http_refused_total", "Requests that the server itself refused: syntax, limits, login, unknown paths.");
   page.count(counts.refused);
-  page.counter("http_strangers_closed_total", "Connections without a login that were closed to make room for others.");
+  page.counter("http_strangers_closed_total", "Unauthenticated connections that were closed to make room for others.");
   page.count(counts.gave_way);
-  page.begin("http_request_seconds", "histogram", "From a whole request to the end of its answer.");
+  page.begin("http_request_seconds", "histogram", "Latency from a complete request to the end of its response.");
   const auto seconds = [](base::Micros time) { return static_cast<double>(time) / base::kSecond; };
   const std::uint64_t all = counts.answers.each([&](base::Micros step, std::uint64_t within) {
     std::array<char, 16> label{};
@@ -219,7 +219,7 @@ void add_users(Page& page, const Server& server) {
     for (const auto& [user, used] : all) page.add(value(used), {{"user", user}});
   };
   const auto number = [](auto count) { return static_cast<double>(count); };
-  each("http_user_requests_total", "Requests of a user that were let in.",
+  each("http_user_requests_total", "Accepted requests of a user.",
        [&](const auto& used) { return number(used.requests); });
   each("http_user_refused_total", "Requests of a user that were refused: no permission, or over a limit.",
        [&](const auto& used) { return number(used.refused); });
@@ -250,15 +250,15 @@ void add_process(Page& page) {
   page.count(open_descriptors());
   rlimit descriptors{};
   if (::getrlimit(RLIMIT_NOFILE, &descriptors) == 0) {
-    page.gauge("process_max_fds", "File descriptors that the process may have.");
+    page.gauge("process_max_fds", "The process's limit of file descriptors.");
     page.count(descriptors.rlim_cur);
   }
-  page.counter("process_cpu_seconds_total", "Processor time of the process.");
+  page.counter("process_cpu_seconds_total", "CPU time of the process.");
   page.add(processor_seconds());
 }
 
 void add_backups(Page& page, const BackupHealth& backups) {
-  page.gauge("backup_failing", "1: an alarm about backups is on at this node; backup.error in /status says why.");
+  page.gauge("backup_failing", "1 while this node has a backup alarm; backup.error in /status says why.");
   page.count(backups.failing ? 1 : 0);
   page.gauge("backup_last_success_timestamp_seconds", "When this node last made a backup; 0: not since it started.");
   page.add(static_cast<double>(backups.last_at) / base::kSecond);
@@ -267,16 +267,17 @@ void add_backups(Page& page, const BackupHealth& backups) {
   page.add(static_cast<double>(backups.verified_at) / base::kSecond);
   const auto& targets = backups.targets;
   if (!targets.empty())
-    page.gauge("backup_restorable_timestamp_seconds", "Up to which moment a restore works now; 0: none works.");
+    page.gauge("backup_restorable_timestamp_seconds",
+               "The latest time that point-in-time recovery reaches; 0: no restore works.");
   for (const TargetHealth& each : targets)
     page.add(static_cast<double>(each.restorable_at) / base::kSecond, {{"target", each.name}});
   if (std::any_of(targets.begin(), targets.end(), [](const TargetHealth& each) { return each.lag.has_value(); }))
     page.gauge("backup_restorable_lag_seconds",
-               "The age of the oldest commit that a restore would lack; 0: it has all.");
+               "Age of the oldest commit that a restore would lack (RPO); 0: none. On the leader only.");
   for (const TargetHealth& each : targets)
     if (each.lag) page.add(static_cast<double>(*each.lag) / base::kSecond, {{"target", each.name}});
   if (!backups.log_lag) return;
-  page.gauge("backup_log_lag_seconds", "How long ago all of the log was stored.");
+  page.gauge("backup_log_lag_seconds", "Time since continuous backup last had the entire log. On the leader only.");
   page.add(static_cast<double>(*backups.log_lag) / base::kSecond);
 }
 

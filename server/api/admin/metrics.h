@@ -1,4 +1,4 @@
-// The node's numbers in the text format of Prometheus (version 0.0.4). docs/HTTP.md lists them. On the loop of the server.
+// The node's numbers in the text format of Prometheus (version 0.0.4). docs/reference/http.md lists them. On the loop of the server.
 #pragma once
 
 #include <string>

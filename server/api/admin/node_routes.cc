@@ -35,13 +35,13 @@ std::string trouble_of(const node::NodeStatus& status) {
   if (status.state == "waiting_for_nodes" && !status.last_error.empty())
     return "the cluster is not formed yet: `last_error` in the status says why";
   if (status.state == "waiting_for_nodes") return "the cluster is not formed yet: nodes are missing";
-  if (status.state == "copying") return "the node is taking its databases from another one";
+  if (status.state == "copying") return "the node is receiving a snapshot from the leader";
   if (status.state == "catching_up")
     return "the node lags behind the leader: `state_reason` in the status says how far";
   if (status.state == "degraded") return "writes fail on this node: `state_reason` in the status says why";
   if (status.state == "no_quorum") return "there is no leader, or no majority of the nodes is connected";
   if (status.state == "disk_full") return "the node's disk is full: it can be read and not written";
-  if (status.state == "poisoned") return "the node's log has failed, or its memory ran out: start it again";
+  if (status.state == "poisoned") return "the node's log has failed, or its memory ran out: restart it";
   return "the node is stopping";
 }
 

@@ -1,4 +1,4 @@
-// What the node tells about itself over HTTP: health for load balancers, status, members, leadership, metrics (docs/HTTP.md). The forms of
+// What the node tells about itself over HTTP: health for load balancers, status, members, leadership, metrics (docs/reference/http.md). The forms of
 // /readyz, /nodes and /leader are those of rqlite, so that its clients find the leader. On the loop of the server.
 #pragma once
 

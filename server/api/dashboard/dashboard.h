@@ -1,4 +1,4 @@
-// The dashboard (docs/DASHBOARD.md): its files at /dashboard/, and a redirect from / to there. They need no login, because they tell nothing of
+// The dashboard (dashboard.md): its files at /dashboard/, and a redirect from / to there. They need no login, because they tell nothing of
 // this node: the page asks for the secret, and sends it with its requests. On the loop of the server.
 #pragma once
 

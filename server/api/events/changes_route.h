@@ -1,4 +1,4 @@
-// GET /changes (docs/HTTP.md, "Changes"): makes a client a consumer of a feed. On the loop of the server.
+// GET /changes (docs/guides/cdc.md): makes a client a consumer of a feed. On the loop of the server.
 #pragma once
 
 #include "node/node.h"

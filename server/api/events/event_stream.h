@@ -1,4 +1,4 @@
-// EventStream: a client of GET /changes, which gets server-sent events (html.spec.whatwg.org, "Server-sent events"). docs/HTTP.md, "Changes", says
+// EventStream: a client of GET /changes, which gets server-sent events (html.spec.whatwg.org, "Server-sent events"). docs/guides/cdc.md, says
 // what clients see. Thread of the feed.
 #pragma once
 

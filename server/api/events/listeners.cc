@@ -52,7 +52,7 @@ void Listeners::begin(const std::string& topic, const std::string& user, const s
     if (stopped_ || all_.size() >= kCountMax)
       return send_error(
           *answer, 503,
-          stopped_ ? kStopping : std::to_string(kCountMax) + " clients listen at this node, the most there can be");
+          stopped_ ? kStopping : std::to_string(kCountMax) + " clients listen at this node, which is the limit");
     all_[id] = listener;
   }
   node_.listen(listener->connection, topic, [this, id, listener, answer](const base::Status& listens) {

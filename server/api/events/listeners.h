@@ -1,4 +1,4 @@
-// Listeners: HTTP clients that hear the messages of a topic (docs/HTTP.md, "Messages"). A client asks again and again; between two requests the
+// Listeners: HTTP clients that hear the messages of a topic (http.md, "Messages"). A client asks again and again; between two requests the
 // messages wait here, up to a limit. Of a client that is too slow the oldest ones go, and it is told how many. Any thread.
 //
 //   GET /topics/<topic>                 begins: {"listener": "<id>", "last": 41, "messages": []}

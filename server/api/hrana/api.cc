@@ -48,9 +48,8 @@ void send_expired(Answer& answer, const base::Error& error) {
 
 void say_version(const std::string& action, Answer& answer) {
   if (is_in(kVersions, action)) return answer.send(200, "text/plain", "Hrana over HTTP, JSON\n");
-  send_trouble(answer,
-               base::make_error(base::Code::kNotFound,
-                                "Protobuf is not spoken here: use /v3/pipeline and /v3/cursor, which take JSON"));
+  send_trouble(answer, base::make_error(base::Code::kNotFound,
+                                        "Protobuf is not supported: use /v3/pipeline and /v3/cursor, which take JSON"));
 }
 
 // "/db/app.db/v3/pipeline": the database, and "v3/pipeline". A client may write one slash too many.

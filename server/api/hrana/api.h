@@ -1,5 +1,5 @@
 // Api: the endpoints of Hrana over HTTP, so that libSQL's clients work with a node of ours: /v2/pipeline, /v3/pipeline, /v3/cursor, and the older
-// /v1/execute and /v1/batch; with /db/<name> before them for another database (docs/HTTP.md, "libSQL"). Requests run on server/api/sql/sql_threads.h.
+// /v1/execute and /v1/batch; with /db/<name> before them for another database (http.md, "libSQL"). Requests run on server/api/sql/sql_threads.h.
 #pragma once
 
 #include <memory>

@@ -347,7 +347,7 @@ class Reader final : public base::JsonHandler {
     const Condition& condition = done.condition;
     const bool needs_step = condition.kind == Of::kOk || condition.kind == Of::kError;
     if (!done.has_kind || needs_step != done.has_step || (condition.kind == Of::kNot && condition.parts.size() != 1))
-      return wrong("a condition that is not whole");
+      return wrong("an incomplete condition");
     if (conditions_.empty())
       step_.condition = std::move(done.condition);
     else
@@ -430,7 +430,8 @@ base::Result<Body> read_body(const std::string& json) {
   if (const base::Status parsed = base::scan_json(json, "body", reader); !parsed)
     return base::make_error(base::Code::kArgument, reader.trouble.empty() ? parsed.error().message : reader.trouble);
   if (reader.body.requests.empty())
-    return base::make_error(base::Code::kArgument, "the body has no \"requests\"; docs/HTTP.md has an example");
+    return base::make_error(base::Code::kArgument,
+                            "the body has no \"requests\"; docs/reference/http.md has an example");
   return std::move(reader.body);
 }
 

@@ -1,4 +1,4 @@
-// What a client of libSQL asks for: the JSON body of a request of Hrana over HTTP (docs/HTTP.md, "libSQL"). Any thread.
+// What a client of libSQL asks for: the JSON body of a request of Hrana over HTTP (docs/reference/http.md, "libSQL"). Any thread.
 #pragma once
 
 #include <cstddef>

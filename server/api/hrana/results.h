@@ -1,4 +1,4 @@
-// What statements did, as the JSON that libSQL's clients read: results of statements, entries of a cursor, errors (docs/HTTP.md, "libSQL").
+// What statements did, as the JSON that libSQL's clients read: results of statements, entries of a cursor, errors (docs/reference/http.md, "libSQL").
 // They write while the rows come. One thread at a time.
 #pragma once
 

@@ -1,5 +1,5 @@
 // SqlApi: /db/execute, /db/query and /db/request, with the bodies, parameters and answers of rqlite, so that its clients work with a node of ours
-// (docs/HTTP.md, "SQL"). Writes go to the leader as hql_execute() does; reads run on threads of this node.
+// (docs/reference/http.md, "SQL"). Writes go to the leader as hql_execute() does; reads run on threads of this node.
 #pragma once
 
 #include <memory>

@@ -1,5 +1,5 @@
 // SqlFiles: whole databases over HTTP, as rqlite's clients ask for them: GET /db/backup is a consistent copy as a SQLite file or as SQL text, POST
-// /db/load takes both (docs/HTTP.md, "Whole databases"). The work is done by the threads of SqlReaders.
+// /db/load takes both (docs/reference/http.md, "Export and import"). The work is done by the threads of SqlReaders.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// What a request for SQL wants: the parameters of its address, as rqlite's clients write them (docs/HTTP.md, "SQL"). Value types, any thread.
+// What a request for SQL wants: the parameters of its address, as rqlite's clients write them (http.md, "SQL"). Value types, any thread.
 #pragma once
 
 #include <optional>

@@ -35,7 +35,7 @@ base::Result<SqlThreads::Place*> SqlThreads::find(const std::string& baton) {
     if (!place->secret.empty() && net::equal_secret(base::view_of(expected), base::view_of(baton))) return place.get();
   }
   return base::make_error(base::Code::kNotFound,
-                          "this stream is closed: it stood idle for more than " +
+                          "this stream is closed: it was idle for more than " +
                               std::to_string(kIdleMax / base::kSecond) +
                               " s, or the node was restarted; what it had not committed was rolled back, run it again");
 }
@@ -114,7 +114,7 @@ void SqlThreads::serve(Place& place, const Work& work, const std::string& baton,
     try {
       task();
     } catch (const std::exception& error) {
-      base::log_warn(std::string("http: a request was given up: ") + error.what());
+      base::log_warn(std::string("http: a request was aborted: ") + error.what());
       place.session->rest();
     }
   };

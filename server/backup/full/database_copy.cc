@@ -50,10 +50,9 @@ Result<bool> copy_pages(Source& source, const CopyOrder& order, pages::PageView&
     --page;  // the last one of the run
     for (pages::PageNo each = first; each <= page; ++each)
       if (differs(each))
-        return base::make_error(Code::kCorrupt,
-                                "page " + std::to_string(each) + " of database \"" + order.name +
-                                    "\" has other bytes on the disk of this node than were written; the "
-                                    "node mends it, then try again, or do it on another node");
+        return base::make_error(Code::kCorrupt, "page " + std::to_string(each) + " of database \"" + order.name +
+                                                    "\" is corrupt on the disk of this node; the node repairs it, then "
+                                                    "try again, or do it on another node");
     if (page < wanted.page_count() && base::posix_env().now() >= until) return false;
   }
   return true;

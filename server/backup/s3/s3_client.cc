@@ -80,7 +80,7 @@ bool S3Answer::denied() const {
 Result<std::unique_ptr<S3Client>> S3Client::open(base::Env& env, S3Place place) {
   const auto wrong = [](const std::string& text) { return base::make_error(Code::kConfig, text); };
   if (place.url.find('@') != std::string::npos)
-    return wrong("s3_url: only the server is wanted here; the credentials belong into s3_key and s3_secret");
+    return wrong("s3_url: give only the server; the credentials belong into s3_key and s3_secret");
   const std::size_t slashes = place.url.find("://");
   std::string scheme = place.url.substr(0, slashes);
   if (slashes == std::string::npos || (scheme != "https" && scheme != "http") || !fits_header(place.url))
@@ -88,7 +88,7 @@ Result<std::unique_ptr<S3Client>> S3Client::open(base::Env& env, S3Place place) 
   std::string host = place.url.substr(slashes + 3);
   while (host.ends_with('/')) host.pop_back();
   if (host.empty() || host.find_first_of("/?#") != std::string::npos)
-    return wrong("s3_url: \"" + place.url + "\": only the server is wanted here, without a path");
+    return wrong("s3_url: \"" + place.url + "\": give only the server, without a path");
   if (place.bucket.empty()) return wrong("s3_bucket is needed besides s3_url");
   if (!fits_header(place.bucket + place.region)) return wrong("s3_bucket or s3_region holds a control character");
   HQL_ASSIGN(credentials, CredentialCache::open(place));
@@ -237,7 +237,7 @@ std::string S3Client::advice(const S3Answer& answer) const {
   if (answer.code() == "NoSuchBucket") return "create the bucket, or check s3_bucket";
   if (has_expired(answer)) return "renew " + source;
   if (has_bad_credentials(answer)) return "check " + source + ", and s3_region";
-  if (answer.denied()) return "check the permissions of " + source + " (docs/S3.md)";
+  if (answer.denied()) return "check the permissions of " + source + " (docs/operations/s3.md)";
   if (answer.http.status == 404 && answer.code() != "NoSuchUpload") return "check s3_url, s3_bucket and s3_path_style";
   return may_pass(answer) ? "try again later" : "see the log of the server";
 }

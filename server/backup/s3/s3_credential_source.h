@@ -1,4 +1,4 @@
-// Where the credentials for S3 come from (docs/S3.md), and the formats in which they come. Pure. No error quotes a secret.
+// Where the credentials for S3 come from (docs/operations/s3.md), and the formats in which they come. Pure. No error quotes a secret.
 #pragma once
 
 #include <cstdint>

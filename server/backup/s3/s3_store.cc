@@ -1,4 +1,4 @@
-// A bucket as a store (store.h, docs/S3.md). An answer that cannot be understood is an error, never an empty store or a missing object:
+// A bucket as a store (store.h, docs/operations/s3.md). An answer that cannot be understood is an error, never an empty store or a missing object:
 // a caller would take either as a fact, and restore an older state or remove what is still needed.
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-// The backups and the restorable ranges of a store, as rows for people and programs (docs/SQL.md, "Backups"). Any thread, blocking.
+// The backups and the restorable ranges of a store, as rows for people and programs (docs/reference/sql.md, "Backups"). Any thread, blocking.
 #pragma once
 
 #include <string>

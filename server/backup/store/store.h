@@ -57,7 +57,7 @@ struct S3Place {
   std::string prefix;  // the store's keys are relative to it; empty, or ends in '/'
   std::string region = "us-east-1";
   bool path_style = true;  // bucket in the path; else in the host name
-  std::string key;         // access key; empty: the credentials are found as AWS's own tools find them (docs/S3.md)
+  std::string key;  // access key; empty: the credentials are found as AWS's own tools find them (docs/operations/s3.md)
   std::string secret;
   std::string session_token;
   const std::atomic<bool>* stopping = nullptr;  // becomes true: a call that runs ends with kStopped

@@ -1,4 +1,4 @@
-// Account: what one user has used of the HTTP API since the start, and whether there is more for him now (docs/HTTP.md, "Users"). It stays when the
+// Account: what one user has used of the HTTP API since the start, and whether there is more for him now (security.md, "Users"). It stays when the
 // users file is read again. Any thread.
 #pragma once
 

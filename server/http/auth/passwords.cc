@@ -95,7 +95,7 @@ Passwords::Answer Passwords::check(const std::string& stored, const std::string&
   if (waiting_.size() >= kWaitingMax || static_cast<std::size_t>(of_one) >= kWaitingOfOneMax) return Answer::kBusy;
   waiting_[*name] = {address, {again}};
   if (!lane_) {
-    const auto failed = [](const std::string& what) { base::log_error("http: a login was given up: " + what); };
+    const auto failed = [](const std::string& what) { base::log_error("http: a login was aborted: " + what); };
     lane_ = base::ThreadLane::start("hql-http-login", failed, base::ThreadLane::Urgency::kPatient);
   }
   lane_->post([this, name = *name, stored, given] { find_out(name, stored, given); });

@@ -1,4 +1,4 @@
-// POST /session and DELETE /session: a browser logs in and out (server/http/auth/sessions.h, docs/HTTP.md "Sessions"). On the loop of the server.
+// POST /session and DELETE /session: a browser logs in and out (server/http/auth/sessions.h, http.md "Sessions"). On the loop of the server.
 #pragma once
 
 #include "server/http/routes.h"

@@ -1,4 +1,4 @@
-// Sessions: keep a browser logged in (docs/HTTP.md, "Sessions"). What the browser has is a token in a cookie that no script can read: who has logged
+// Sessions: keep a browser logged in (security.md, "Sessions"). What the browser has is a token in a cookie that no script can read: who has logged
 // in, and until when, sealed with a key that every node of the cluster makes of the same secrets. So each of them knows a session that another one
 // has begun, also after a restart, and remembers only those that were ended. On the loop of the server.
 #pragma once

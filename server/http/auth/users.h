@@ -1,4 +1,4 @@
-// Users of the HTTP API: the decoder of `api_users_file`, a JSON array as rqlite's `-auth` has it, with some keys more (docs/HTTP.md, "Users").
+// Users of the HTTP API: the decoder of `api_users_file`, a JSON array as rqlite's `-auth` has it, with some keys more (security.md, "Users").
 // Pure. Value types, any thread.
 #pragma once
 

@@ -68,7 +68,7 @@ void UsersFile::look() {
   } else if (plain && (info.st_mode & S_IROTH) != 0 && tell_) {
     tell_(path_ + " has passwords, and its mode lets every user of this machine read it: chmod 600 " + path_);
   } else if (read_ && tell_) {
-    tell_(path_ + " was read again: " + std::to_string(users_->size()) + " users");
+    tell_(path_ + " was reloaded: " + std::to_string(users_->size()) + " users");
   }
   read_ = true;
 }

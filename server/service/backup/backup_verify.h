@@ -8,7 +8,7 @@
 namespace server {
 
 // Verifies the latest state of this cluster in `target`. With `backup_continuous` it must have everything that is committed now.
-// Returns JSON (docs/SQL.md). kCorrupt, kDiverged, and the errors of a restore.
+// Returns JSON (docs/reference/sql.md). kCorrupt, kDiverged, and the errors of a restore.
 base::Result<std::string> verify_latest(BackupSite& site, backup::Target& target);
 // Verifies one full backup, in every target that has it.
 base::Result<std::string> verify_backup(BackupSite& site, const std::string& id);

@@ -140,7 +140,9 @@ Status ClusterRestore::take_lead(const node::NodeStatus& status) {
   backup::Answer<base::NodeId> leader;
   node_.transfer_leader(status.node_id, node_.now() + kTransferMax, leader.slot());
   const auto led = leader.wait(site_.stopping);
-  if (!led) base::log_info("backup: the leader does not restore, and has not handed over yet: " + led.error().message);
+  if (!led)
+    base::log_info("backup: the leader does not restore, and has not transferred leadership yet: " +
+                   led.error().message);
   return {};
 }
 

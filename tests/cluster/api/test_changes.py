@@ -1,4 +1,4 @@
-"""The stream of changes and the webhook (docs/HTTP.md, "Changes"): who follows them has a copy of the database, whatever happens to connections,
+"""The stream of changes and the webhook (docs/guides/cdc.md): who follows them has a copy of the database, whatever happens to connections,
 nodes and servers meanwhile."""
 import http.client
 import http.server

@@ -1,4 +1,4 @@
-"""Resuming GET /changes and the webhook (docs/HTTP.md, "Changes") when the log is short, is compacted, has fenced commits, or came by a snapshot."""
+"""Resuming GET /changes and the webhook (docs/guides/cdc.md) when the log is short, is compacted, has fenced commits, or came by a snapshot."""
 import itertools
 import json
 import os

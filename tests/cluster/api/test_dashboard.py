@@ -1,4 +1,4 @@
-"""The dashboard in a real Chromium (docs/DASHBOARD.md): log in, browse and change rows, run SQL, lose the leader and the node of the page."""
+"""The dashboard in a real Chromium (docs/guides/dashboard.md): log in, browse and change rows, run SQL, lose the leader and the node of the page."""
 import gzip
 import http.client
 import os
@@ -498,7 +498,7 @@ def three_nodes(workspace):
         page.wait(".verdict.good", "One node may fail")
         first.kill()
         page.wait(".node.gone", "unreachable")
-        page.wait(".verdict.warn", f"took over from node {first.node_id}")
+        page.wait(".verdict.warn", f"took over as leader from node {first.node_id}")
         first.start()
         page.wait(".verdict.good", "One node may fail")
 

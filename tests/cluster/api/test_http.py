@@ -1,4 +1,4 @@
-"""The HTTP server of real nodes (docs/HTTP.md), asked by curl and by Python's http.client: health, status, members, leadership, metrics, login."""
+"""The HTTP server of real nodes (http.md), asked by curl and by Python's http.client: health, status, members, leadership, metrics, login."""
 import json
 import os
 import resource

@@ -1,4 +1,4 @@
-"""Whole databases over HTTP: files of any size go in, and copies come out in each form that rqlite has (docs/HTTP.md, "Whole databases")."""
+"""Whole databases over HTTP: files of any size go in, and copies come out in each form that rqlite has (http.md, "Export and import")."""
 import concurrent.futures
 import glob
 import gzip

@@ -1,5 +1,5 @@
 """libSQL's clients against nodes of ours, unchanged from their registries, and the parts of their protocol that these clients do not use
-(docs/HTTP.md, "libSQL")."""
+(docs/reference/http.md, "libSQL")."""
 import base64
 import json
 import os

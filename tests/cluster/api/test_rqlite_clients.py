@@ -1,4 +1,4 @@
-"""rqlite's clients against nodes of ours, unchanged from their registries, and every form of request and answer that they may use (docs/HTTP.md)."""
+"""rqlite's clients against nodes of ours, unchanged from their registries, and every form of request and answer that they may use (http.md)."""
 import base64
 import json
 import os

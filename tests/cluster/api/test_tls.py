@@ -201,7 +201,7 @@ def sentences(workspace):
 
     cert = 'tls_api_cert = "one.pem"'
     assert "tls_api_cert: tls_api_key is missing" in start(cert)
-    assert "tls_ca: this node has no certificate of that authority" in start('tls_ca = "authority.pem"')
+    assert "tls_ca: this node has no certificate from that CA" in start('tls_ca = "authority.pem"')
     assert "tls_raft_optional: this node does not speak TLS" in start("tls_raft_optional = true")
     assert "authority.cnf\": holds no certificate" in start('tls_api_cert = "authority.cnf"', 'tls_api_key = "one.key"')
     assert "none.key\": cannot be read" in start(cert, 'tls_api_key = "none.key"')

@@ -1,4 +1,4 @@
-"""Users of the HTTP API (docs/HTTP.md, "Users"): permissions, limits, what they see of each other, secrets in files, and writes that are repeated."""
+"""Users of the HTTP API (security.md, "Users"): permissions, limits, what they see of each other, secrets in files, and writes that are repeated."""
 import http.client
 import json
 import os

@@ -1,4 +1,4 @@
-"""Backups that restore: under load, to any moment, with changed keys, and a whole cluster that is lost (docs/BACKUP.md)."""
+"""Backups that restore: under load, to any moment, with changed keys, and a whole cluster that is lost (docs/operations/backup-restore.md)."""
 import base64
 import datetime
 import glob

@@ -1,4 +1,4 @@
-"""New clusters from a backup (`backup_restore`), and two clusters in one store (docs/BACKUP.md)."""
+"""New clusters from a backup (`backup_restore`), and two clusters in one store (docs/operations/backup-restore.md)."""
 import contextlib
 import os
 import shutil

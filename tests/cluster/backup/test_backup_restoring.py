@@ -1,4 +1,4 @@
-"""Restores and verifications (docs/BACKUP.md): beside a running cluster, and from a store with damaged objects."""
+"""Restores and verifications (docs/operations/backup-restore.md): beside a running cluster, and from a store with damaged objects."""
 import base64
 import concurrent.futures
 import contextlib

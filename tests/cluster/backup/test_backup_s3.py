@@ -1,4 +1,4 @@
-"""Backups on an S3 server (tests/cluster/harness/s3.py), and a line to it that breaks (docs/BACKUP.md)."""
+"""Backups on an S3 server (tests/cluster/harness/s3.py), and a line to it that breaks (docs/operations/backup-restore.md)."""
 import json
 import os
 import shutil

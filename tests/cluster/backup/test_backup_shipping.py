@@ -1,4 +1,4 @@
-"""Storing the log (docs/BACKUP.md): its pace, what does not hold it up, its end at a stop, and what the status says about it."""
+"""Storing the log (docs/operations/backup-restore.md): its pace, what does not hold it up, its end at a stop, and what the status says about it."""
 import os
 import shutil
 import sys

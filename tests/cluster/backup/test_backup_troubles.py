@@ -1,4 +1,4 @@
-"""Backups on bad days (docs/BACKUP.md): a full disk, lines that break, keys that expire, wrong clocks, servers that answer with half of it. The
+"""Backups on bad days (backup-restore.md): a full disk, lines that break, keys that expire, wrong clocks, servers that answer with half of it. The
 error says what to do, no half backup counts, writers notice nothing, and the next backup works. Nothing tells a secret."""
 import glob
 import http.client

@@ -1,4 +1,4 @@
-"""Where the credentials for S3 come from, and their renewal (docs/S3.md). The issuers are servers of the test, on loopback."""
+"""Where the credentials for S3 come from, and their renewal (docs/operations/s3.md). The issuers are servers of the test, on loopback."""
 import hashlib
 import hmac
 import http.server

@@ -1,4 +1,4 @@
-"""The requests to an S3 server (docs/S3.md): prefix, ranges, retries, answers that must not be believed, and unfinished uploads."""
+"""The requests to an S3 server (docs/operations/s3.md): prefix, ranges, retries, answers that must not be believed, and unfinished uploads."""
 import email.utils
 import os
 import subprocess

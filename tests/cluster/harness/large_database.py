@@ -12,4 +12,4 @@ def grow(server, size):
 
 
 def pages_came(server):
-    return [int(text.split("; ")[1].split()[0]) for text in copies_of(server) if " pages came" in text]
+    return [int(text.split("; ")[1].split()[0]) for text in copies_of(server) if " pages received" in text]

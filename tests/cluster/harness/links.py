@@ -1,7 +1,7 @@
 """Links between the nodes of a cluster that a test can delay, and cut or stall one pair at a time.
 
 Each node is reached through a door of its own: a proxy at the address that the configuration names, while the node listens beside it. The first
-bytes of a connection say which node dials (docs/FORMATS.md, "Wire"), so the door knows which link it is.
+bytes of a connection say which node dials (docs/internals/formats.md, "Wire"), so the door knows which link it is.
 """
 import queue
 import re

@@ -1,5 +1,5 @@
 """Strangers flood the Raft ports of a cluster with slow links while a node restarts: it joins all the same. Rates and times
-are printed, not asserted (bench/README.md). A flood of HTTP requests takes no memory."""
+are printed, not asserted (docs/benchmarks.md). A flood of HTTP requests takes no memory."""
 import os
 import socket
 import struct

@@ -86,7 +86,7 @@ def no_node_can_read_its_files(workspace):
     cluster.start()
     for server, (_, cause) in zip(cluster.servers, causes, strict=True):
         [kept] = glob.glob(server.data_dir + "/db.aside-*")
-        assert f" W {server.data_dir}/db was set aside as {kept}\n" in server.tail(1000)
+        assert f" W {server.data_dir}/db was quarantined as {kept}\n" in server.tail(1000)
         waits(server, kept, cause)
     cluster.kill()
     one, two, _ = cluster.start().servers

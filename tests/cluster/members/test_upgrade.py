@@ -1,4 +1,4 @@
-"""The operations of docs/INSTALL.md. The upgrade: three nodes get a new version one after the other, while applications on each of them write. Their
+"""docs/operations/upgrade.md: three nodes get a new version one after the other, while applications on each of them write. Their
 plain SQL has a busy timeout and notices nothing. Every acknowledged write is on every node exactly once.
 Then a backup is restored, and a machine replaced.
 
@@ -142,18 +142,18 @@ def version_of(program):
 
 
 VERSION = version_of(os.path.join(BUILD, "bin", "hiqlite"))
-PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "docs", "INSTALL.md")
+PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "docs", "operations", "upgrade.md")
 done = set()  # commands, as the page has them
 
 
 def operate(server, *words):
-    done.add(" ".join(["hiqlite", words[0], "-c FILE", *map(os.path.basename, words[1:])]))
+    done.add(" ".join(["hiqlite", words[0], *map(os.path.basename, words[1:])]))
     return server.run(*words)
 
 
 def check_page():
     with open(PAGE, encoding="utf-8") as page:
-        operations = page.read().split("\n## Operations\n")[1].split("\n## ")[0]
+        operations = page.read().split("\n## Rolling upgrade\n")[1].split("\n## ")[0]
     wanted = set(re.findall(r"^hiqlite .*", operations, re.M))
     assert wanted and wanted <= done, wanted - done
 

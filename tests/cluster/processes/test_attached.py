@@ -278,7 +278,7 @@ def damaged_page_is_repaired(workspace):
             file.write(b"w")
         guest.open("app", URI)
         assert "HQL_DIVERGED" in refusal(guest, "INSERT INTO t VALUES ('refused')").last
-        wait_until(lambda: any("whole again" in text for [text] in guest.ask("SELECT text FROM hql_events")), "the repair")
+        wait_until(lambda: any("is repaired" in text for [text] in guest.ask("SELECT text FROM hql_events")), "the repair")
         guest.ask("INSERT INTO t VALUES ('new')", on="app")
         assert guest.ask("SELECT group_concat(v) FROM t", on="app") == [["good,new"]]
     finally:

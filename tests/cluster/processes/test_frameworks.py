@@ -1,4 +1,4 @@
-"""Applications of Django and SQLAlchemy as docs/PYTHON.md tells it: the code of that page, and applications that know nothing of replication. Each
+"""Applications of Django and SQLAlchemy as python.md tells it: the code of that page, and applications that know nothing of replication. Each
 has four gunicorn workers on a follower of three nodes; both write to one database, and workers are killed. Then sums and unique numbers hold."""
 import collections
 import contextlib
@@ -107,8 +107,8 @@ if __name__ == "__main__":
 
 
 def page(name, config=None):
-    """The code of docs/PYTHON.md whose first line names that file; with the paths of this test."""
-    with open(os.path.join(ROOT, "docs", "PYTHON.md"), encoding="utf-8") as file:
+    """The code of docs/guides/python.md whose first line names that file; with the paths of this test."""
+    with open(os.path.join(ROOT, "docs", "guides", "python.md"), encoding="utf-8") as file:
         blocks = re.findall(r"```python\n(# ([\w.]+).*?)```", file.read(), re.S)
     text = next(text for text, first in blocks if first == name)
     return text.replace("/opt/hiqlite/libhiqlite", os.path.abspath(EXTENSION)).replace("/etc/hiqlite/node.toml", config or "")

@@ -1,4 +1,4 @@
-"""Several nodes in one process (docs/SQL.md, "Opening"): each with a data directory of its own, and `node=` in the URI says which one is meant."""
+"""Several nodes in one process (sql.md, "Opening"): each with a data directory of its own, and `node=` in the URI says which one is meant."""
 import json
 import os
 import sys

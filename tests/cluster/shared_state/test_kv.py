@@ -262,7 +262,7 @@ def restart_of_all_nodes(workspace):
         cluster.start().wait_healthy()
         damaged = cluster.servers[1]
         wait_until(lambda: (store(damaged) or {}).get("entries") == 5001 and store(damaged)["whole"], "everything from the others")
-        assert any("begins anew" in str(event) for event in client(workspace, damaged).ask("SELECT * FROM hql_events"))
+        assert any("is reset" in str(event) for event in client(workspace, damaged).ask("SELECT * FROM hql_events"))
         wait_until(lambda: store(damaged)["unsaved"] == 0, "a new file")
         assert sqlite3.connect(path).execute("SELECT count(*) FROM entries WHERE removed = 0").fetchone() == (5001,)
     finally:

@@ -1,4 +1,4 @@
-"""What a user gets to read when something is wrong: ownership, ports, quorum, configuration, arguments, forwarded SQL (SQL.md)."""
+"""What a user gets to read when something is wrong: ownership, ports, quorum, configuration, arguments, forwarded SQL (docs/reference/sql.md)."""
 import json
 import os
 import shutil

@@ -1,4 +1,4 @@
-"""Where hql_* functions may be called, and what they do at their limits (docs/SQL.md). One node in a Python program."""
+"""Where hql_* functions may be called, and what they do at their limits (docs/reference/sql.md). One node in a Python program."""
 import contextlib
 import json
 import os

@@ -1,4 +1,4 @@
-"""hql_query() keeps a connection between the calls of one caller (docs/SQL.md). That saves reading the schema, and changes no result."""
+"""hql_query() keeps a connection between the calls of one caller (docs/reference/sql.md). That saves reading the schema, and changes no result."""
 import json
 import os
 import subprocess

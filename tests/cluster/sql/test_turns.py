@@ -13,7 +13,7 @@ from harness.links import Links  # noqa: E402
 from harness.rqlite import Api, api_port  # noqa: E402
 
 URI = "file:app.db?vfs=hiqlite"
-LEASE_LOST = 19205  # docs/ERRORS.md
+LEASE_LOST = 19205  # docs/reference/errors.md
 ROWS = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < {}) INSERT INTO t SELECT randomblob({}) FROM c"
 
 

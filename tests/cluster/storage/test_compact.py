@@ -1,4 +1,4 @@
-"""hql_compact() beside readers of the log (docs/SQL.md): it removes what they have read, and keeps the rest."""
+"""hql_compact() beside readers of the log (docs/reference/sql.md): it removes what they have read, and keeps the rest."""
 import os
 import sys
 

@@ -24,7 +24,7 @@ def away_longer_than_the_log_and_wiped(workspace):
             wait_until(lambda: floor_of(leader) > had, "the leader's log to forget")
             victim.start()
             leader.run("status", "--wait", "redundant", "--timeout", "60000")
-            assert any("the log goes on" in text for text in copies_of(victim)), ask(victim, "SELECT kind, text FROM hql_events")
+            assert any("snapshot installed" in text for text in copies_of(victim)), ask(victim, "SELECT kind, text FROM hql_events")
         check(cluster, writer.stop())
         cluster.stop()
     finally:
@@ -54,7 +54,7 @@ def readers_stay_open_while_a_copy_is_installed(workspace):
         wait_until(lambda: floor_of(leader) > had, "the leader's log to forget")
         rows = writer.stop()
         victim.go_on()
-        wait_until(lambda: any("the log goes on" in text for text in copies_of(victim)), "the copy")
+        wait_until(lambda: any("snapshot installed" in text for text in copies_of(victim)), "the copy")
         ours.ask("SELECT hql_barrier()")
         for reader in readers:
             reader.ask("PRAGMA shrink_memory", on="db")
@@ -81,7 +81,7 @@ def damaged_database_is_mended(workspace):
             file.seek(40 * 4096)
             file.write(b"x" * 8192)
         victim.start()
-        wait_until(lambda: any("whole again" in text for text in copies_of(victim)), "the database to be mended")
+        wait_until(lambda: any("is repaired" in text for text in copies_of(victim)), "the database to be mended")
         check(cluster, writer.stop())
         cluster.stop()
     finally:
@@ -100,7 +100,7 @@ def disk_changes_bytes_under_a_running_node(workspace):
             with open(victim.file(), "r+b") as file:
                 file.seek(50 * 4096 + 100)
                 file.write(b"rot")
-            wait_until(lambda: any("whole again" in text for text in copies_of(victim)[before:]), "the database to be mended")
+            wait_until(lambda: any("is repaired" in text for text in copies_of(victim)[before:]), "the database to be mended")
         check(cluster, writer.stop())
         cluster.stop()
     finally:

@@ -112,7 +112,7 @@ def member_without_the_end_of_its_log(workspace):
             assert set(writer.acknowledged) <= set(ids(server)), server.node_id
         status = victim.status()
         assert status["databases"][0]["state"] == "ok", status
-        assert "hiqlite.db was ahead of the log" in status["last_error"] and "made again from the log" in status["last_error"], status
+        assert "hiqlite.db was ahead of the log" in status["last_error"] and "rebuilt from the log" in status["last_error"], status
         events = victim.run("shell", "hiqlite.db", "SELECT text FROM hql_events WHERE kind = 'ahead_of_log'").stdout
         assert "ahead of the log" in events, events
         aside = [name for name in os.listdir(os.path.dirname(victim.file())) if ".set-aside-" in name]

@@ -112,11 +112,11 @@ def rotten_page_is_written_on_the_leader(workspace):
         follower.execute("UPDATE t SET v = v || '!' WHERE id = 100")
         assert cluster.leader() is not leader
         # Two, when the transaction of the next leader came first.
-        wait_until(lambda: any(re.search("whole again; [12] pages came", text) for text in copies_of(leader)), "the page to be mended")
+        wait_until(lambda: any(re.search("is repaired; [12] pages received", text) for text in copies_of(leader)), "the page to be mended")
         cluster.wait_equal()
         assert read_plain(leader.file(), "SELECT v FROM t WHERE id = 100")[0].encode()[:600] == text
         assert content(leader) == content(follower)
-        assert ask(leader, "SELECT count(*) FROM hql_events WHERE text LIKE '%has other bytes than its hash says%'") != ["0"]
+        assert ask(leader, "SELECT count(*) FROM hql_events WHERE text LIKE '%does not match its hash%'") != ["0"]
         cluster.stop()
     finally:
         cluster.kill()

@@ -53,7 +53,7 @@ def disk_use(folder):
 
 
 def took_snapshot(server):
-    return any(text.startswith("the log goes on after") for text in copies_of(server))
+    return any(text.startswith("snapshot installed") for text in copies_of(server))
 
 
 def wipe(server):
@@ -156,7 +156,7 @@ def snapshot_that_fails(workspace):
         pass
     node.start()
     wait_caught_up(cluster)
-    assert any(text.startswith("given up") for text in copies_of(node)) and not took_snapshot(node)
+    assert any(text.startswith("snapshot transfer failed") for text in copies_of(node)) and not took_snapshot(node)
     finish(cluster, 30)
 
 

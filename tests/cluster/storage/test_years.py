@@ -119,7 +119,7 @@ def years_in_minutes(workspace):
         rows = scaled(4000, 200000, 2000000)  # 12 MB: each budget 12 times
         while writer.rows < rows:
             goal = min(rows, writer.rows + 1000)
-            if stops < 10 and sum("whole again" in text for text in copies_of(ill)) == stops:
+            if stops < 10 and sum("is repaired" in text for text in copies_of(ill)) == stops:
                 stops += 1
                 with open(ill.file("ill.db"), "r+b") as file:  # it stops, and is mended; another page each time, since a mended one is in the -wal
                     file.seek((stops + 4) * 4096 + 100)
@@ -137,7 +137,7 @@ def years_in_minutes(workspace):
             assert log < 5 * MIB, f"node {server.node_id}: {log} bytes of log"
             assert wal < 3 * MIB, f"node {server.node_id}: {wal} bytes of -wal"
             assert memory < 64 * MIB, f"node {server.node_id}: {memory} bytes more memory"
-        wait_until(lambda: sum("whole again" in text for text in copies_of(ill)) >= stops > 0, "ill.db to be mended")
+        wait_until(lambda: sum("is repaired" in text for text in copies_of(ill)) >= stops > 0, "ill.db to be mended")
         wait_until(lambda: os.path.getsize(read.file() + "-wal") < 3 * MIB or writer.rows > 2 * rows, "the -wal to begin anew")
         dead.start()
         leader.run("status", "--wait", "redundant", "--timeout", "60000")
@@ -167,7 +167,7 @@ def connected_node_loses_to_the_budget(workspace):
             slow.go_on()
             slow.run("status", "--wait", "healthy", "--timeout", "60000")
         text = told()[0]
-        assert f"node {slow.node_id} (" in text and "log_keep is 1.0 MiB" in text and "copies the databases" in text, text
+        assert f"node {slow.node_id} (" in text and "log_keep is 1.0 MiB" in text and "needs a snapshot transfer" in text, text
         check(cluster, writer.stop())
         cluster.stop()
     finally:

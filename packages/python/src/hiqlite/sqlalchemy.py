@@ -1,4 +1,4 @@
-"""create_engine("hiqlite:///app.db"): SQLAlchemy's SQLite, on a replicated database. See docs/PYTHON.md for what to know about transactions."""
+"""create_engine("hiqlite:///app.db"): SQLAlchemy's SQLite, on a replicated database. See python.md for what to know about transactions."""
 from sqlalchemy import pool
 from sqlalchemy.dialects.sqlite.pysqlite import SQLiteDialect_pysqlite
 

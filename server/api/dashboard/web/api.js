@@ -1,4 +1,4 @@
-// Requests to the node that has served this page (docs/HTTP.md). Who has logged in, a cookie tells that no script can read. The node believes it only
+// Requests to the node that has served this page (http.md). Who has logged in, a cookie tells that no script can read. The node believes it only
 // with the header below, which no page of another host can send.
 import {jsonOf} from './values.js';
 

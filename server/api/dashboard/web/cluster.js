@@ -13,7 +13,7 @@ export const page_of = (address) => `${location.protocol}//${address}/dashboard/
 // The last change of the leader that this page has seen.
 function takeover() {
   const {from, to, time} = state.takeover || {};
-  return time ? ` At ${clock(time)} node ${to} took over from node ${from}.` : '';
+  return time ? ` At ${clock(time)} node ${to} took over as leader from node ${from}.` : '';
 }
 
 // {mood, title, text}: good, warn or bad; what is the case, and what it means.
@@ -36,7 +36,7 @@ function verdict(status) {
   if (reachable < needed)
     return {
       mood: 'bad',
-      title: 'No majority: nothing can be written',
+      title: 'No quorum: nothing can be written',
       text: `Of ${voters} voters node ${status.node_id} reaches ${reachable}, itself included; a write needs ${needed}. Start a missing node.`,
     };
   if (!status.leader_id || leader_gone)
@@ -81,7 +81,7 @@ async function hand_over(id) {
   const done = await confirm(
     `Make node ${id} the leader?`,
     'Writes wait for a moment and then go on by themselves. Nothing is lost.',
-    `Hand over to node ${id}`,
+    `Transfer leadership to node ${id}`,
     {
       answer: () => ask('leader', {body: JSON.stringify({id: String(id)}), timeout: 15000}),
     },
@@ -125,7 +125,7 @@ function add() {
     body: [
       h('p', {}, `On the new machine, write this to node${id}.toml:`),
       h('pre', {class: 'code', tabindex: 0}, config),
-      h('p', {}, 'Then start it. It takes all data, and votes when it has them:'),
+      h('p', {}, 'Then start it. It gets a snapshot, and votes when it has caught up:'),
       h('pre', {class: 'code', tabindex: 0}, `hiqlite join ${way.raft_addr} -c node${id}.toml`),
     ],
     async answer() {
@@ -244,7 +244,7 @@ export class ClusterView {
               h(
                 'tr',
                 {},
-                ['Node', 'Role', 'Lag', 'Disk', 'Version', 'Clients at', 'Nodes at'].map((title) => h('th', {scope: 'col'}, title)),
+                ['Node', 'Role', 'Lag', 'Disk', 'Version', 'HTTP address', 'Raft address'].map((title) => h('th', {scope: 'col'}, title)),
                 h('td'),
               ),
             ),
@@ -252,7 +252,7 @@ export class ClusterView {
           ),
         ),
       ),
-      h('section', {class: 'card wide'}, h('h2', {}, 'What happened'), this.events),
+      h('section', {class: 'card wide'}, h('h2', {}, 'Events'), this.events),
     );
   }
 
@@ -285,9 +285,9 @@ export class ClusterView {
     const facts = {
       Leader: leader ? `node ${leader.id}` : state.silent_since ? 'not known' : 'none',
       Term: count(status.term),
-      'May still fail': status.survives > 0 ? plural(status.survives, 'node') : 'none',
-      'Last entry': count(status.commit_index),
-      'Written now': `${count(Math.round(state.speed.transactions))} transactions/s`,
+      'Failure tolerance': status.survives > 0 ? plural(status.survives, 'node') : 'none',
+      'Last log index': count(status.commit_index),
+      'Write rate': `${count(Math.round(state.speed.transactions))} transactions/s`,
       'Log on disk': bytes(status.log_bytes),
       'Acknowledged means': status.acknowledged,
       ...backups_of(status),

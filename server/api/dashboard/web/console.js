@@ -16,9 +16,9 @@ const ROWS_SHOWN = 1000;
 const TEXT_SHOWN = 60;
 
 const LEVELS = {
-  weak: ['all that was acknowledged', {level: 'weak'}],
+  weak: ['linearizable', {level: 'weak'}],
   second: ['at most 1 s old', {level: 'none', freshness: '1s'}],
-  none: ['what this node has', {level: 'none'}],
+  none: ['local', {level: 'none'}],
 };
 
 function history() {
@@ -157,7 +157,7 @@ export class ConsoleView {
     this.database = new DatabaseChoice({'aria-label': 'Database'}, () => this.note_choice());
     this.level = h(
       'select',
-      {'aria-label': 'How fresh reads are'},
+      {'aria-label': 'Read consistency'},
       Object.entries(LEVELS).map(([value, [title]]) => h('option', {value}, title)),
     );
     this.together = h('input', {type: 'checkbox', checked: true});
@@ -182,14 +182,14 @@ export class ConsoleView {
           this.button,
           h('label', {}, 'in ', this.database.element),
           h('button', {title: 'How SQLite will find the rows. Nothing runs.', onclick: () => this.explain()}, 'Plan'),
-          h('label', {}, 'reads see ', this.level),
+          h('label', {}, 'read consistency ', this.level),
           h('label', {title: 'If one statement fails, nothing is changed.'}, this.together, 'all or nothing'),
           h('label', {title: 'As PRAGMA foreign_keys = ON'}, this.foreign, 'foreign keys'),
           this.limit,
         ),
       ),
       h('div', {class: 'outcome'}, this.note, this.results),
-      h('details', {class: 'card past'}, h('summary', {}, 'Earlier'), this.past),
+      h('details', {class: 'card past'}, h('summary', {}, 'History'), this.past),
     );
     this.show_history();
   }

@@ -16,11 +16,11 @@ const CHARTS = [
   ['Transactions', 'transactions_per_s', per_second, {}, () => 'written by any node'],
   ['Lag', 'lag_ms', lag, {least: 10}, ({lag_entries: entries}) => (entries === null ? '' : plural(entries, 'entry', 'entries'))],
   ['HTTP requests', 'requests_per_s', per_second, {}, () => 'of clients'],
-  ['99 of 100 answers', 'answer_99_ms', duration, {least: 1}, ({answer_median_ms: half}) => (half ? `half in ${duration(half)}` : '')],
+  ['Latency, p99', 'answer_99_ms', duration, {least: 1}, ({answer_median_ms: half}) => (half ? `median ${duration(half)}` : '')],
   ['Log entries', 'entries_per_s', per_second, {}, () => 'committed'],
   ['Log', 'log_bytes', bytes, {base: 1024}, () => 'on disk'],
   ['Memory', 'memory_bytes', bytes, {base: 1024}, () => 'of the process'],
-  ['Processor', 'processors', (number) => `${Math.round(number * 100)} %`, {least: 0.1}, () => '100 % is one core'],
+  ['CPU', 'processors', (number) => `${Math.round(number * 100)} %`, {least: 0.1}, () => '100 % is one core'],
 ];
 
 export class LiveView {

@@ -1,0 +1,100 @@
+"""The three machines of docs/operations/deploy.md, as folders and terminals on this one. Shell functions stand in for systemd."""
+import contextlib
+import json
+import os
+import shutil
+import tomllib
+from pathlib import Path
+
+from manual import ROOT, Page, Ports, Terminal
+
+# isort: split
+from harness import wait_until
+from harness.s3 import BUCKET, S3, Way
+
+PAGES = {path.stem: Page(path.relative_to(ROOT)) for path in sorted((ROOT / "docs" / "operations").glob("*.md"))}
+
+SYSTEMD = """
+export PATH=$PWD/build/release/bin:$PATH
+mkfifo ready
+journalctl() { tail -n 50 journal; }
+systemctl() {
+  case $1 in
+    start | enable) hiqlite serve --ready-fd 3 3>ready >>journal 2>&1 & service=$!; read -r <ready || { cat journal; false; } ;;
+    stop) kill $service; wait $service ;;
+    kill) kill -9 $service; wait $service || true ;;
+    restart) systemctl stop; systemctl start ;;
+    *) false ;;
+  esac
+}
+"""
+
+
+class Machine(Terminal):
+    def __init__(self, folder, ports, replacements):
+        self.etc, self.data = Path(folder, "etc"), Path(folder, "data")
+        super().__init__(folder, ports, {"/etc/hiqlite": self.etc, "/var/lib/hiqlite": self.data, "runuser -u hiqlite -- ": "",
+                                         "chown hiqlite": f"chown {os.getuid()}", "-o hiqlite": f"-o {os.getuid()}", **replacements})
+        self.etc.mkdir()
+        self.config = self.etc / "hiqlite.toml"
+        self.sh(SYSTEMD)
+        self.run(*PAGES["deploy"].take("Deploy"))
+
+    def configure(self, text):
+        """Adds or replaces these keys."""
+        keys = tomllib.loads(self.config.read_text()) | tomllib.loads(self.put(text))
+        self.config.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in keys.items()))
+
+    def ask(self, sql, db="app.db"):
+        return self.sh(f'hiqlite exec --timeout 60000 --db {db} "{sql}"').splitlines()
+
+    def local(self, sql):
+        """What this node's own file has, once it is current."""
+        return self.sh(f'hiqlite shell app.db "SELECT hql_barrier(); {sql}"').splitlines()[1:]
+
+    def status(self):
+        return json.loads(self.sh("hiqlite status --json"))
+
+    def wait(self, state):
+        self.sh(f"hiqlite status --wait {state} --timeout 60000")
+
+    def lose(self):
+        self.sh("systemctl kill")
+        shutil.rmtree(self.data)
+
+
+class Deployment(contextlib.ExitStack):
+    def __init__(self, workspace):
+        super().__init__()
+        self.folder, self.ports, self.s3 = workspace.path, Ports(), S3(workspace)
+        self.way = Way(self.s3)
+        self.settings = {"<first secret>": os.urandom(32).hex(), "<second secret>": os.urandom(32).hex(), "my-backups": BUCKET,
+                         "https://s3.eu-central-1.amazonaws.com": self.way.url, "eu-central-1": "us-east-1",
+                         "<access key>": self.s3.key, "<secret key>": self.s3.secret}
+        self.machines = []
+
+    def add(self):
+        number = len(self.machines) + 1
+        machine = self.enter_context(Machine(f"{self.folder}/machine{number}", self.ports, self.settings))
+        [config] = PAGES["deploy"].take("2. Configure")
+        machine.config.write_text(machine.put(config.text).replace("node_id = 1", f"node_id = {number}"))
+        self.machines.append(machine)
+        return machine
+
+    def start(self):
+        """Returns the three machines, with a table that has one row."""
+        while len(self.machines) < 3:
+            self.add()
+        for machine in self.machines:
+            machine.run(*PAGES["deploy"].take("3. Start"))
+        self.machines[0].run(*PAGES["deploy"].take("4. Check"))
+        self.machines[0].ask("INSERT INTO person(name) VALUES ('Ada')")
+        return tuple(self.machines)
+
+    def leader(self):
+        return wait_until(lambda: next((machine for machine in self.machines[:3] if machine.status()["role"] == "leader"), None), "a leader")
+
+    def wait_for_backup(self):
+        """Until a restore has all that is committed now."""
+        index = int(self.machines[0].ask("SELECT hql_barrier()")[0])
+        wait_until(lambda: (self.leader().status()["backup"]["restorable_index"] or 0) >= index, "the log in the bucket", 90)

@@ -1,0 +1,133 @@
+"""The README, the quickstart and the guides: every code block runs as it is written."""
+import contextlib
+import hashlib
+import hmac
+import http.server
+import os
+import shutil
+import sys
+import threading
+from pathlib import Path
+
+from manual import ROOT, Page, Ports, Terminal
+
+# isort: split
+from harness import BUILD, main, read_plain, wait_until
+from harness.hosts import skip
+from packages import install, npm_words
+
+QUICKSTART = Page("docs/quickstart.md")
+README = Page("README.md")
+HTTP = Page("docs/reference/http.md")
+# tests/cluster/processes/test_frameworks.py runs python.md, under gunicorn.
+GUIDES = {path.stem: Page(path.relative_to(ROOT)) for path in sorted((ROOT / "docs" / "guides").glob("*.md")) if path.stem != "python"}
+
+
+@contextlib.contextmanager
+def cluster(workspace):
+    """The shell that the guides assume."""
+    with Terminal(workspace.path, Ports()) as terminal:
+        terminal.run(*QUICKSTART.take("Start a cluster", "Write and read"))
+        yield terminal
+
+
+def ask(terminal, sql, db="app.db"):
+    return terminal.sh(f'hiqlite exec --db {db} "{sql}"').splitlines()
+
+
+def readme(workspace):
+    commands, row = README.take()
+    # readme_demo runs the first command, and the second one runs this test.
+    assert [line.split()[0] for line in commands.text.splitlines()] == ["scripts/demo", "scripts/check"]
+    with Terminal(workspace.path, Ports()) as terminal:
+        assert terminal.run(row) == "1\n"
+    assert read_plain(f"{workspace.path}/hiqlite-data/db/app.db", "SELECT * FROM t") == ["replicated"]
+
+
+def quickstart(workspace):
+    with Terminal(workspace.path, Ports()) as terminal:
+        terminal.run(*QUICKSTART.take())
+        terminal.sh("for job in $(jobs -p); do wait $job; done")
+        assert not list(Path(workspace.path).glob("cluster/data*/node.json")), "every node has stopped cleanly"
+
+
+def drivers(workspace):
+    with cluster(workspace) as terminal:
+        terminal.run(*GUIDES["languages"].take())
+        assert terminal.run(*GUIDES["processes"].take()) == "3\n"
+        assert '"nodes"' in terminal.run(*GUIDES["remote-clients"].take())
+        assert ask(terminal, "SELECT name FROM person") == ["Ada", "Ryan", "Rasmus", "Barbara"]
+
+
+def sql_guides(workspace):
+    with cluster(workspace) as terminal:
+        for name in ("transactions", "caches-locks-messages", "kv", "migrations"):
+            terminal.run(*GUIDES[name].take())
+        assert ask(terminal, "SELECT min(name), (SELECT euro FROM price) FROM person") == ["ADA|121"]
+        terminal.run(*HTTP.take())
+        assert ask(terminal, "SELECT * FROM t", "copy.db") == ["Ada"]
+
+
+def change_data_capture(workspace):
+    posts = []
+
+    class Receiver(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            posts.append((self.rfile.read(int(self.headers["Content-Length"])), self.headers["X-Hiqlite-Signature"]))
+            self.send_response(204)
+            self.end_headers()
+
+    program, settings = GUIDES["cdc"].take()
+    with cluster(workspace) as terminal, http.server.HTTPServer(("127.0.0.1", 0), Receiver) as receiver:
+        threading.Thread(target=receiver.serve_forever, daemon=True).start()
+        terminal.run(*QUICKSTART.take("Stop"))
+        terminal.sh("wait")
+        for config in terminal.folder.glob("cluster/*.toml"):
+            config.write_text(config.read_text() + settings.text.replace("https://example.com", f"http://127.0.0.1:{receiver.server_port}"))
+        terminal.sh("for n in 1 2 3; do hiqlite serve -c cluster/node$n.toml & done; hiqlite status --wait redundant --timeout 60000")
+        terminal.sh(f": > mirror; {terminal.program(program)} >> mirror &")
+        mirror = terminal.folder / "mirror"
+        wait_until(mirror.read_text, "the first position")
+        ask(terminal, "INSERT INTO person(name) VALUES ('Grace')")
+        wait_until(lambda: "{2: {'id': 2, 'name': 'Grace'}}" in mirror.read_text(), "the row in the mirror")
+        # The webhook begins at some moment after the start.
+        wait_until(lambda: posts or not ask(terminal, "UPDATE person SET name = name || '!'"), "a post")
+        body, signature = posts[0]
+        assert b'"table":"person"' in body and signature == "sha256=" + hmac.new(b"a random text", body, hashlib.sha256).hexdigest()
+
+
+def from_hiqlite(workspace):
+    with Terminal(workspace.path, Ports()) as terminal:
+        terminal.sh("""export PATH=$PWD/build/release/bin:$PATH HQL_CONFIG=cluster/node1.toml
+                       sqlite3 backup_node_1.sqlite "CREATE TABLE t AS SELECT 'kept'"
+                       hiqlite generate-config --nodes 3 --port 8100 --out cluster""")
+        terminal.run(*GUIDES["from-hiqlite"].take())
+        terminal.sh("for n in 2 3; do hiqlite serve -c cluster/node$n.toml & done; hiqlite status --wait redundant --timeout 60000")
+        wait_until(lambda: terminal.sh("hiqlite exec 'SELECT * FROM t' || true") == "kept\n", "the restore")
+
+
+def from_rqlite(workspace):
+    with cluster(workspace) as terminal:
+        terminal.replacements["old-host:4001/db/"] = "127.0.0.1:8201/db/app.db/"  # a node has rqlite's route
+        terminal.run(*GUIDES["from-rqlite"].take())
+        assert ask(terminal, "SELECT name FROM person", "hiqlite.db") == ["Ada"]
+
+
+def from_libsql(workspace):
+    folder, npm = os.path.abspath(f"{BUILD}/docs-libsql-js"), shutil.which("npm")
+    if trouble := "npm is not installed" if npm is None else install(folder, npm_words(npm, "@libsql/client")):
+        skip(f"@libsql/client is missing: {trouble}", "npm")
+    with cluster(workspace) as terminal:
+        (terminal.folder / "node_modules").symlink_to(f"{folder}/node_modules")
+        terminal.sh("hiqlite shell app.db .dump > dump.sql")
+        assert terminal.run(*GUIDES["from-libsql"].take()).startswith("1\n")
+        assert ask(terminal, "SELECT name FROM person", "shop.db") == ["Ada"]
+
+
+def no_block_is_left_out(_):
+    assert not (left := [name for page in (README, QUICKSTART, HTTP, *GUIDES.values()) for name in page.left_out()]), left
+
+
+if __name__ == "__main__":
+    scenes = [readme, quickstart, sql_guides, change_data_capture, from_hiqlite, from_rqlite, drivers, from_libsql]
+    main(*scenes, *([] if sys.argv[1:] else [no_block_is_left_out]))

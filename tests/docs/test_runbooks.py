@@ -1,0 +1,203 @@
+"""docs/operations: each test causes a symptom on the cluster of deploy.md, types the runbook, and checks the result."""
+import base64
+import datetime
+import json
+import os
+import shutil
+import ssl
+import sys
+
+from machines import PAGES, Deployment
+
+# isort: split
+from harness import main, read_plain, wait_until
+from harness.authority import Authority
+from harness.small_disk import SmallDisk, skip_without_mount
+
+TROUBLE, DISASTER, BACKUP = PAGES["troubleshooting"], PAGES["disaster-recovery"], PAGES["backup-restore"]
+MEMBERS, SECURITY = PAGES["membership"], PAGES["security"]
+NAMES = "SELECT name FROM person"
+
+
+def restore_after_drop_table(workspace):
+    with Deployment(workspace) as cluster:
+        one, two, _ = cluster.start()
+        settings, commands = BACKUP.take("Set up")
+        one.configure(settings.text)
+        assert "ok: " in one.run(commands)
+        one.sh('hiqlite shell app.db "CREATE INDEX by_name ON person(name); CREATE TRIGGER seen AFTER DELETE ON person BEGIN SELECT 1; END"')
+        cluster.wait_for_backup()
+        one.replacements["2026-12-01T10:00:06Z"] = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+        one.ask("CREATE TABLE later(x)")
+        cluster.wait_for_backup()
+        one.ask("DROP TABLE person")
+        cluster.wait_for_backup()
+        one.run(*BACKUP.take("Point-in-time recovery"))
+        assert two.local(NAMES) == two.ask(NAMES, "before.db") == ["Ada"]
+        assert two.local("SELECT name FROM sqlite_schema ORDER BY 1") == ["by_name", "later", "person", "seen"]
+
+
+def failing_backup_and_total_loss(workspace):
+    with Deployment(workspace) as cluster:
+        cluster.settings |= {name: base64.b64encode(os.urandom(32)).decode() for name in ("<new key>", "<old key>")}
+        for _ in range(3):
+            cluster.add().configure(BACKUP.take("Encryption")[0].text)
+        machines = cluster.start()
+        look, confirm = TROUBLE.take("A backup fails")
+        cluster.way.outage = "reset"
+        machines[0].ask("INSERT INTO person(name) VALUES ('Grace')")
+        wait_until(lambda: "storing the log" in cluster.leader().run(look), "the alarm")
+        assert "backup alarm" in cluster.leader().run(*TROUBLE.take("Troubleshooting"))
+        cluster.way.outage = None
+        wait_until(lambda: not cluster.leader().status()["backup"]["error"], "the end of the alarm", 90)
+        cluster.leader().run(confirm)
+
+        for machine in machines:
+            machine.lose()
+        for machine in machines:
+            machine.configure(DISASTER.take("All nodes are lost")[0].text)
+            machine.sh("systemctl start")
+        wait_until(lambda: "200" in machines[1].sh("curl -sk -o /dev/null -w '%{http_code}' https://10.0.0.2:8200/ready"), "the restore", 90)
+        assert machines[1].ask(NAMES) == ["Ada", "Grace"]
+
+
+def membership(workspace):
+    with Deployment(workspace) as cluster:
+        one, two, three = cluster.start()
+        three.lose()
+        one.ask("INSERT INTO person(name) VALUES ('Grace')")
+        three.configure('nodes = ["1 10.0.0.1:8100 10.0.0.1:8200", "2 10.0.0.2:8100 10.0.0.2:8200", "3 10.0.0.5:8100 10.0.0.5:8200"]')
+        three.run(*MEMBERS.take("Replace a lost node"))
+        assert three.local(NAMES) == ["Ada", "Grace"]
+
+        four = cluster.add()
+        settings, commands = MEMBERS.take("Add a node")
+        four.configure(settings.text)
+        four.run(commands)
+        assert four.local(NAMES) == ["Ada", "Grace"]
+        wait_until(lambda: one.run(*MEMBERS.take("Membership")).count("|voter|") == 4, "four voters")
+        one.run(*MEMBERS.take("Remove a node"))
+        assert one.ask("SELECT id FROM hql_members ORDER BY 1") == ["1", "2", "3"]
+        assert one.run(*MEMBERS.take("Transfer leadership")) == "2\n"
+        assert "|member|" in one.run(*PAGES["monitoring"].take("Logs and events"))
+
+
+def no_leader_and_quorum_loss(workspace):
+    with Deployment(workspace) as cluster:
+        one, two, three = cluster.start()
+        look, start = TROUBLE.take("No leader")
+        assert one.local(NAMES) == ["Ada"]
+        two.sh("systemctl kill")
+        three.sh("systemctl kill")
+        wait_until(lambda: one.status()["state"] == "no_quorum", "the loss of the leader")
+        assert json.loads(one.run(look).splitlines()[0]) == {"voters": 3, "reachable": 1, "needed": 2}
+        two.run(start)
+        one.ask("INSERT INTO person(name) VALUES ('Grace')")
+
+        two.lose()
+        wait_until(lambda: "lost its majority" in one.sh("hiqlite bootstrap --force 2>&1 || true"), "the end of the grace period")
+        one.run(*DISASTER.take("Quorum loss"))
+        one.ask("INSERT INTO person(name) VALUES ('Edsger')")
+        shutil.rmtree(three.data)
+        for machine in (two, three):
+            machine.sh("systemctl start")
+        for machine in (two, three):
+            machine.wait("healthy")
+            assert machine.local(NAMES) == ["Ada", "Grace", "Edsger"]
+        one.wait("redundant")
+
+
+def corrupt_files(workspace):
+    with Deployment(workspace) as cluster:
+        machines = one, two, _ = cluster.start()
+        assert two.local(NAMES) == ["Ada"]
+        two.sh("systemctl stop; sqlite3 data/db/app.db 'DELETE FROM person'; systemctl start")
+        two.run(*DISASTER.take("Corrupt files"))
+        two.wait("healthy")
+        assert two.local(NAMES) == one.local(NAMES) == ["Ada"]
+
+        for machine in machines:
+            machine.sh("systemctl stop; rm data/meta")
+        for machine in machines:
+            machine.sh("systemctl start")
+        wait_until(lambda: all(member["reachable"] for member in one.status()["members"]) and not one.status()["missing"], "the others")
+        assert one.status()["state"] == "waiting_for_nodes"
+        one.run(*DISASTER.take("Recover quarantined data"))
+        two.wait("healthy")
+        assert two.ask(NAMES) == ["Ada"]
+
+
+def database_is_locked(workspace):
+    with Deployment(workspace) as cluster:
+        one, two, _ = cluster.start()
+        [look] = TROUBLE.take("Database is locked")
+        assert one.run(look) == "app.db|ok||\n"
+        one.sh("""mkfifo typed; hiqlite shell app.db <typed & writer=$!; exec 9>typed; echo "BEGIN; DELETE FROM person;" >&9""")
+        wait_until(lambda: "attached process" in one.run(look), "the writer")
+        one.sh("kill -9 $writer; wait $writer || true")
+        two.ask("INSERT INTO person(name) VALUES ('Grace')")
+        assert two.local(NAMES) == ["Ada", "Grace"]
+
+
+def rotation(workspace):
+    authority = Authority(workspace.path)
+    files, rotate = SECURITY.take("TLS", "Rotate a certificate")
+    with Deployment(workspace) as cluster:
+        authority.issue("node")
+        for _ in range(3):
+            machine = cluster.add()
+            machine.sh("cp ../node.key ../node.pem etc")
+            machine.configure(files.text)
+        machines = one, _, three = cluster.start()
+
+        authority.issue("new")
+        one.sh("cp ../new.key ../new.pem .")
+        one.run(rotate)
+        new = (one.folder / "new.pem").read_text()
+        wait_until(lambda: ssl.get_server_certificate(("127.0.0.1", cluster.ports.first + 100), ca_certs=authority.ca) == new, "the new certificate")
+
+        secret = os.urandom(32).hex()
+        for machine in machines:
+            machine.configure(f'secret_api = "{secret}"')
+            machine.run(*PAGES["upgrade"].take("Rolling restart"))
+        status = "curl -s -o /dev/null -w '%{http_code}' --cacert ../authority.pem https://10.0.0.3:8200/nodes -u :"
+        assert (one.sh(status + secret), one.sh(status + "'<second secret>'")) == ("200", "401")
+
+        one.wait("redundant")
+        leader, secret = cluster.leader(), os.urandom(32).hex()
+        for machine in sorted(machines, key=lambda machine: machine is leader):
+            machine.configure(f'secret_raft = "{secret}"')
+            machine.run(*SECURITY.take("Rotate a secret"))
+        one.wait("redundant")
+        one.ask("INSERT INTO person(name) VALUES ('Grace')")
+        assert three.local(NAMES) == ["Ada", "Grace"]
+
+
+def disk_full(workspace):
+    skip_without_mount()
+    with Deployment(workspace) as cluster:
+        one = cluster.add()
+        disk = SmallDisk(str(one.data), "128m")
+        cluster.callback(disk.unmount)
+        _, two, _ = cluster.start()
+        two.ask("SELECT hql_transfer_leader(2)")
+        disk.fill()
+        two.ask("CREATE TABLE large AS SELECT randomblob(12000000)")
+        wait_until(lambda: one.status()["state"] == "disk_full", "the state")
+        look, confirm = TROUBLE.take("Disk full")
+        assert "filler" in one.run(look)
+        disk.free()
+        one.run(confirm)
+        wait_until(lambda: one.local("SELECT count(*) FROM sqlite_schema") == ["2"], "the table")
+        assert read_plain(one.data / "db" / "app.db", NAMES) == ["Ada"]
+
+
+def no_block_is_left_out(_):
+    PAGES["upgrade"].take("Rolling upgrade")  # tests/cluster/members/test_upgrade.py runs it
+    assert not (left := [name for page in PAGES.values() for name in page.left_out()]), left
+
+
+if __name__ == "__main__":
+    scenes = [restore_after_drop_table, failing_backup_and_total_loss, membership, no_leader_and_quorum_loss, corrupt_files, database_is_locked,
+              rotation, disk_full]
+    main(*scenes, *([] if sys.argv[1:] else [no_block_is_left_out]))
