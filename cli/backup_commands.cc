@@ -144,7 +144,7 @@ base::Status verify(const Parsed& parsed, const node::Config& config) {
     return {};
   }
   HQL_ASSIGN(found, base::read_json(text, "the answer of the node"));
-  std::printf("ok: %s restores up to %s, entry %llu\n", found.value("place", "").c_str(),
+  std::printf("ok: %s restores up to %s, index %llu\n", found.value("place", "").c_str(),
               found.value("time", "").c_str(), number_of(found, "index"));
   for (const Json& row : found["databases"])
     std::printf("  %s: integrity_check ok; digest %s equals %s\n", row.value("name", "").c_str(),

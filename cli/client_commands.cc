@@ -116,8 +116,10 @@ void print_quorum(const Json& status) {
   if (line += missing; !line.empty()) std::printf("%s\n", line.c_str());
   if (quorum["voters"] <= 1) return;
   const std::uint64_t survives = status["survives"];
-  std::printf("survives the loss of %s more node%s\n", survives == 0 ? "no" : std::to_string(survives).c_str(),
-              survives > 1 ? "s" : "");
+  if (survives == 0)
+    std::printf("no failure tolerance\n");
+  else
+    std::printf("survives the loss of %s more node%s\n", std::to_string(survives).c_str(), survives > 1 ? "s" : "");
 }
 
 // Asks the person at the terminal. Scripts use --yes.
@@ -133,6 +135,24 @@ bool confirmed(const Parsed& parsed) {
   std::getline(std::cin, answer);
   if (answer != "yes") std::fprintf(stderr, "hiqlite bootstrap: nothing was changed\n");
   return answer == "yes";
+}
+
+// `name` may have dots, as in "backup.error". A part of null is null.
+Result<Json> field_of(const Json& status, const std::string& name) {
+  const Json* field = &status;
+  for (std::size_t begin = 0; begin <= name.size() && !field->is_null();) {
+    const std::size_t end = std::min(name.find('.', begin), name.size());
+    const auto found = field->find(name.substr(begin, end - begin));
+    if (found == field->end()) {
+      std::string all;
+      for (const auto& [key, value] : field->items()) all += (all.empty() ? "" : ", ") + key;
+      const std::string known = field->is_object() ? "known are " + all : name.substr(0, begin - 1) + " has no fields";
+      return base::make_error(base::Code::kArgument, "--field \"" + name + "\": " + known);
+    }
+    field = &*found;
+    begin = end + 1;
+  }
+  return *field;
 }
 
 void print_unending(const char* what, const Json& statement) {
@@ -161,7 +181,9 @@ void print_status(const Json& status) {
   print_backup(status.value("backup", Json()));
   if (!shown(status["last_error"]).empty()) std::printf("last error: %s\n", shown(status["last_error"]).c_str());
   std::printf("\n");
-  print_rows(status["members"], {"id", "role", "raft_addr", "reachable", "match_index"});
+  std::vector<const char*> columns = {"id", "role", "raft_addr", "reachable"};
+  if (status["role"] == "leader") columns.push_back("match_index");  // no other node knows it
+  print_rows(status["members"], columns);
   std::printf("\n");
   print_rows(status["databases"], {"id", "name", "applied_index", "digest", "page_count", "state"});
   if (const auto count = status.value("database_count", std::size_t{0}); count > status["databases"].size())
@@ -195,13 +217,9 @@ int run_status(const Parsed& parsed) {
   if (!reply) return report(reply.error());
   const Json& status = *reply;
   if (parsed.has("field")) {
-    const std::string name = parsed.get("field");
-    if (!status.contains(name)) {
-      std::string all;
-      for (const auto& [key, value] : status.items()) all += (all.empty() ? "" : ", ") + key;
-      return usage_error(*parsed.command, "--field \"" + name + "\": known are " + all);
-    }
-    std::printf("%s\n", shown(status[name]).c_str());
+    const auto field = field_of(status, parsed.get("field"));
+    if (!field) return usage_error(*parsed.command, field.error().message);
+    std::printf("%s\n", shown(*field).c_str());
   } else if (parsed.has("json")) {
     std::printf("%s\n", base::dump_json_indented(status, 2).c_str());
   } else {

@@ -86,7 +86,7 @@ Status explain(backup::Catalog& catalog, const std::string& folder, const backup
     std::printf("database  %s, %llu bytes\n", row.name.c_str(),
                 static_cast<unsigned long long>(row.size) * row.page_size);
   if (!plan.log.empty())
-    std::printf("log       up to entry %llu, in %zu pieces%s\n",
+    std::printf("log       up to index %llu, in %zu pieces%s\n",
                 static_cast<unsigned long long>(wish.moment.index.value_or(plan.last()).value), plan.log.size(),
                 wish.moment.time ? "; those after the time are not fetched" : "");
   std::printf("nothing was written (--dry-run)\n");
@@ -120,7 +120,7 @@ Status write_file(const Parsed& parsed, backup::Catalog& catalog, const std::str
   HQL_TRY(base::posix_env().sync_dir(parent.empty() ? "." : parent));
   warn(restored.damage, "; this restore did without it, and is complete");
   warn(restored.notes);
-  std::printf("%s: %s as it was at %s, entry %llu\n", out.c_str(), wish.database.c_str(),
+  std::printf("%s: %s as it was at %s, index %llu\n", out.c_str(), wish.database.c_str(),
               base::time_text(restored.time).c_str(),
               static_cast<unsigned long long>(restored.catalogue.at.index.value));
   return {};

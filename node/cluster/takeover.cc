@@ -75,7 +75,9 @@ Result<std::string> Takeover::plan() const {
   if (const base::Status may = databases_.may_propose(); !may) return may.error();
   if (!driver_.has_core()) return hub_.unavailable();
   const raft::Status raft = driver_.core().status();
-  if (raft.leader) return refused(site_.node_name(raft.leader.id) + " leads this cluster, or did a moment ago");
+  if (raft.leader)
+    return refused(site_.node_name(raft.leader.id) +
+                   " leads this cluster, or did a moment ago; if it is gone, retry in a few seconds");
   // Counted from the start of this node, when it has not heard a leader since.
   if (static_cast<Micros>(raft.ticks_since_heartbeat) * site_.config.heartbeat_ms * base::kMillisecond < kSettled)
     return refused("this node started, or lost its leader, a moment ago, and may still meet others: try again in " +
@@ -111,7 +113,8 @@ base::Status Takeover::may_know_better(const raft::Status& raft) const {
     const std::string name = site_.node_name(id);
     if (peer.hello.cluster && site_.now() - told.at > kFresh)
       return refused(name + " is connected and has not said yet where its log ends; try again in some seconds");
-    if (told.hears_leader) return refused(name + " hears a leader, or did a moment ago");
+    if (told.hears_leader)
+      return refused(name + " hears a leader, or did a moment ago; if it is gone, retry in a few seconds");
     if (told.last > raft.last)
       return refused("the log of " + name + " is longer (" + end_text(told.last) + ", here " + end_text(raft.last) +
                      "): run this there");
@@ -179,7 +182,7 @@ void Takeover::meet(base::NodeId peer, const Ballot& cluster) {
   }
   members_.end_this_life(Phase::kStopped, Code::kSuperseded,
                          name +
-                             " goes on without this node: the cluster lost its quorum and had a forced reconfiguration "
+                             " has removed this node: the cluster lost its quorum and had a forced reconfiguration "
                              "(hiqlite bootstrap --force)");
 }
 

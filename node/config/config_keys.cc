@@ -209,7 +209,8 @@ const ConfigKey kKeys[] = {
        return number(at, raw, 0, 0) ? Status() : set_int(at, raw, 1000, 2000000000, c.scrub_interval_ms);
      },
      [](const Config& c) { return std::to_string(c.scrub_interval_ms); }},
-    {"wal_file_max", "size", "Size limit of a database's -wal file, 1MiB..4GiB. A long read transaction can exceed it.",
+    {"wal_file_max", "size",
+     "Size limit of SQLite's -wal file for each database, 1MiB..4GiB. A long read transaction can exceed it.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(size, byte_count(at, raw, 1 << 20, std::int64_t{4} << 30));
        c.wal_file_max = static_cast<std::uint64_t>(size);
@@ -260,13 +261,14 @@ const ConfigKey kKeys[] = {
     {"tls_raft_optional", "boolean", "Also connect with nodes that have no TLS, while a cluster migrates to it.",
      set_flag<&Config::tls_raft_optional>, flag_of<&Config::tls_raft_optional>},
     {"election_timeout_ms", "integer",
-     "A follower starts an election after one to two times this long without a heartbeat, 50..60000.",
+     "Election timeout: a follower starts a leader election after one to two times this long without a heartbeat, "
+     "50..60000.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 50, 60000, c.election_timeout_ms); },
      [](const Config& c) { return std::to_string(c.election_timeout_ms); }},
     {"heartbeat_ms", "integer", "Heartbeat interval of the leader, 5..10000; at most a third of election_timeout_ms.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 5, 10000, c.heartbeat_ms); },
      [](const Config& c) { return std::to_string(c.heartbeat_ms); }},
-    {"commit_timeout_ms", "integer", "How long a write waits for a quorum, 10..3600000.",
+    {"commit_timeout_ms", "integer", "Write timeout: how long a write waits for a quorum, 10..3600000.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 10, 3600000, c.commit_timeout_ms); },
      [](const Config& c) { return std::to_string(c.commit_timeout_ms); }},
     {"statement_timeout_ms", "integer", "Time limit of a forwarded or HTTP statement, 10..3600000.",

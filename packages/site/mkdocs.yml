@@ -11,6 +11,7 @@ theme:
   palette:
     - {media: "(prefers-color-scheme: light)", scheme: default, primary: indigo, toggle: {icon: material/weather-night, name: Dark}}
     - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: indigo, toggle: {icon: material/weather-sunny, name: Light}}
+extra_css: [style.css]
 markdown_extensions: [tables, fenced_code, {toc: {permalink: true}}, pymdownx.highlight, pymdownx.superfences]
 plugins:
   - search: {separator: '[\s\-,:=\[\]()"`/<>]+|\.(?!\d)'}

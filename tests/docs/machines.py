@@ -1,4 +1,5 @@
-"""The three machines of docs/operations/deploy.md, as folders and terminals on this one. Shell functions stand in for systemd."""
+"""The three machines of docs/operations/deploy.md, as folders and terminals on this one. Shell functions stand in for systemd.
+As root, the service runs as `nobody`, so that the commands meet the permissions of a real installation."""
 import contextlib
 import json
 import os
@@ -9,18 +10,24 @@ from pathlib import Path
 from manual import ROOT, Page, Ports, Terminal
 
 # isort: split
-from harness import wait_until
+from harness import BUILD, wait_until
 from harness.s3 import BUCKET, S3, Way
 
 PAGES = {path.stem: Page(path.relative_to(ROOT)) for path in sorted((ROOT / "docs" / "operations").glob("*.md"))}
 
+USER = os.getuid() or 65534
+AS_USER = "" if os.getuid() else f"setpriv --reuid {USER} --regid {USER} --clear-groups "  # unlike runuser it keeps the process id
+
 SYSTEMD = """
-export PATH=$PWD/build/release/bin:$PATH
+export PATH=$PWD/../bin:$PATH
 mkfifo ready
 journalctl() { tail -n 50 journal; }
 systemctl() {
   case $1 in
-    start | enable) hiqlite serve --ready-fd 3 3>ready >>journal 2>&1 & service=$!; read -r <ready || { cat journal; false; } ;;
+    start | enable)
+      install -d -o hiqlite -m 700 data
+      runuser -u hiqlite -- hiqlite serve --ready-fd 3 3>ready >>journal 2>&1 & service=$!
+      read -r <ready || { cat journal; false; } ;;
     stop) kill $service; wait $service ;;
     kill) kill -9 $service; wait $service || true ;;
     restart) systemctl stop; systemctl start ;;
@@ -33,8 +40,8 @@ systemctl() {
 class Machine(Terminal):
     def __init__(self, folder, ports, replacements):
         self.etc, self.data = Path(folder, "etc"), Path(folder, "data")
-        super().__init__(folder, ports, {"/etc/hiqlite": self.etc, "/var/lib/hiqlite": self.data, "runuser -u hiqlite -- ": "",
-                                         "chown hiqlite": f"chown {os.getuid()}", "-o hiqlite": f"-o {os.getuid()}", **replacements})
+        super().__init__(folder, ports, {"/etc/hiqlite": self.etc, "/var/lib/hiqlite": self.data, "runuser -u hiqlite -- ": AS_USER,
+                                         "chown hiqlite": f"chown {USER}", "-o hiqlite": f"-o {USER}", **replacements})
         self.etc.mkdir()
         self.config = self.etc / "hiqlite.toml"
         self.sh(SYSTEMD)
@@ -50,7 +57,10 @@ class Machine(Terminal):
 
     def local(self, sql):
         """What this node's own file has, once it is current."""
-        return self.sh(f'hiqlite shell app.db "SELECT hql_barrier(); {sql}"').splitlines()[1:]
+        return self.write(f"SELECT hql_barrier(); {sql}").splitlines()[1:]
+
+    def write(self, sql):
+        return self.sh(f'runuser -u hiqlite -- hiqlite shell app.db "{sql}"')
 
     def status(self):
         return json.loads(self.sh("hiqlite status --json"))
@@ -68,6 +78,10 @@ class Deployment(contextlib.ExitStack):
         super().__init__()
         self.folder, self.ports, self.s3 = workspace.path, Ports(), S3(workspace)
         self.way = Way(self.s3)
+        os.chmod(self.folder, 0o755)
+        for name in ("bin/hiqlite", "lib/libhiqlite.so", "lib/libhiqlite-core.so"):  # the build may be out of that user's reach
+            Path(self.folder, name).parent.mkdir(exist_ok=True)
+            shutil.copy(Path(BUILD, name), Path(self.folder, name))
         self.settings = {"<first secret>": os.urandom(32).hex(), "<second secret>": os.urandom(32).hex(), "my-backups": BUCKET,
                          "https://s3.eu-central-1.amazonaws.com": self.way.url, "eu-central-1": "us-east-1",
                          "<access key>": self.s3.key, "<secret key>": self.s3.secret}

@@ -14,6 +14,7 @@ from manual import ROOT, Page, Ports, Terminal
 # isort: split
 from harness import BUILD, main, read_plain, wait_until
 from harness.hosts import skip
+
 from packages import install, npm_words
 
 QUICKSTART = Page("docs/quickstart.md")

@@ -3,6 +3,7 @@ import base64
 import datetime
 import json
 import os
+import re
 import shutil
 import ssl
 import sys
@@ -11,12 +12,12 @@ from machines import PAGES, Deployment
 
 # isort: split
 from harness import main, read_plain, wait_until
-from harness.authority import Authority
 from harness.small_disk import SmallDisk, skip_without_mount
 
 TROUBLE, DISASTER, BACKUP = PAGES["troubleshooting"], PAGES["disaster-recovery"], PAGES["backup-restore"]
 MEMBERS, SECURITY = PAGES["membership"], PAGES["security"]
 NAMES = "SELECT name FROM person"
+CONFIRMED = {"bootstrap --force": "bootstrap --force --yes"}
 
 
 def restore_after_drop_table(workspace):
@@ -25,16 +26,22 @@ def restore_after_drop_table(workspace):
         settings, commands = BACKUP.take("Set up")
         one.configure(settings.text)
         assert "ok: " in one.run(commands)
-        one.sh('hiqlite shell app.db "CREATE INDEX by_name ON person(name); CREATE TRIGGER seen AFTER DELETE ON person BEGIN SELECT 1; END"')
+        one.write("DROP TABLE person; CREATE TABLE person(id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT)")
+        [good] = one.write("INSERT INTO person(name) VALUES ('Ada'), ('gone'); DELETE FROM person WHERE id = 2; SELECT hql_last_index()").split()
+        one.write("CREATE INDEX by_name ON person(name); CREATE TRIGGER seen AFTER DELETE ON person BEGIN SELECT 1; END")
         cluster.wait_for_backup()
         one.replacements["2026-12-01T10:00:06Z"] = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
         one.ask("CREATE TABLE later(x)")
         cluster.wait_for_backup()
         one.ask("DROP TABLE person")
+        one.replacements["good=120 bad=450"] = f"good={good} bad={one.ask('SELECT hql_barrier()')[0]}"
         cluster.wait_for_backup()
         one.run(*BACKUP.take("Point-in-time recovery"))
         assert two.local(NAMES) == two.ask(NAMES, "before.db") == ["Ada"]
-        assert two.local("SELECT name FROM sqlite_schema ORDER BY 1") == ["by_name", "later", "person", "seen"]
+        assert two.local("SELECT name FROM sqlite_schema ORDER BY 1") == ["by_name", "later", "person", "seen", "sqlite_sequence"]
+        assert two.ask("INSERT INTO person(name) VALUES ('Grace') RETURNING id") == ["3"]
+        one.run(*BACKUP.take("Find the last good commit"))
+        assert read_plain(one.folder / "before.db", "SELECT name FROM person UNION ALL SELECT count(*) FROM later") == ["Ada", "0"]
 
 
 def failing_backup_and_total_loss(workspace):
@@ -91,11 +98,16 @@ def no_leader_and_quorum_loss(workspace):
         three.sh("systemctl kill")
         wait_until(lambda: one.status()["state"] == "no_quorum", "the loss of the leader")
         assert json.loads(one.run(look).splitlines()[0]) == {"voters": 3, "reachable": 1, "needed": 2}
+        assert "no failure tolerance" in (shown := one.sh("hiqlite status")) and "match_index" not in shown
+        assert one.sh("hiqlite status --field quorum.needed; hiqlite status --field kv.whole") == "2\nnull\n"
+        assert "known are voters" in one.sh("hiqlite status --field quorum.nobody 2>&1 || true")
+        assert "term has no fields" in one.sh("hiqlite status --field term.x 2>&1 || true")
         two.run(start)
         one.ask("INSERT INTO person(name) VALUES ('Grace')")
 
         two.lose()
         wait_until(lambda: "lost its majority" in one.sh("hiqlite bootstrap --force 2>&1 || true"), "the end of the grace period")
+        one.replacements |= CONFIRMED
         one.run(*DISASTER.take("Quorum loss"))
         one.ask("INSERT INTO person(name) VALUES ('Edsger')")
         shutil.rmtree(three.data)
@@ -122,6 +134,7 @@ def corrupt_files(workspace):
             machine.sh("systemctl start")
         wait_until(lambda: all(member["reachable"] for member in one.status()["members"]) and not one.status()["missing"], "the others")
         assert one.status()["state"] == "waiting_for_nodes"
+        one.replacements |= CONFIRMED
         one.run(*DISASTER.take("Recover quarantined data"))
         two.wait("healthy")
         assert two.ask(NAMES) == ["Ada"]
@@ -130,37 +143,45 @@ def corrupt_files(workspace):
 def database_is_locked(workspace):
     with Deployment(workspace) as cluster:
         one, two, _ = cluster.start()
-        [look] = TROUBLE.take("Database is locked")
-        assert one.run(look) == "app.db|ok||\n"
-        one.sh("""mkfifo typed; hiqlite shell app.db <typed & writer=$!; exec 9>typed; echo "BEGIN; DELETE FROM person;" >&9""")
+        look, find = TROUBLE.take("Database is locked")
+        assert one.run(look) == "app.db|ok||\n" and one.run(find) == ""
+        one.sh("""mkfifo typed; runuser -u hiqlite -- hiqlite shell app.db <typed & writer=$!
+                  exec 9>typed; echo "BEGIN; DELETE FROM person;" >&9""")
         wait_until(lambda: "attached process" in one.run(look), "the writer")
+        assert {line.split("/")[2] for line in one.run(find).splitlines()} == {one.sh("echo $writer").strip()}
         one.sh("kill -9 $writer; wait $writer || true")
         two.ask("INSERT INTO person(name) VALUES ('Grace')")
         assert two.local(NAMES) == ["Ada", "Grace"]
 
 
 def rotation(workspace):
-    authority = Authority(workspace.path)
-    files, rotate = SECURITY.take("TLS", "Rotate a certificate")
+    make_ca, issue, settings, check = SECURITY.take("Your own CA")
     with Deployment(workspace) as cluster:
-        authority.issue("node")
-        for _ in range(3):
-            machine = cluster.add()
-            machine.sh("cp ../node.key ../node.pem etc")
-            machine.configure(files.text)
-        machines = one, _, three = cluster.start()
+        cluster.settings["IP:10.0.0.1"] = "IP:127.0.0.1"
+        machines = one, two, three = cluster.start()
+        one.run(make_ca)
+        for machine in (two, three):
+            machine.sh("cp ../machine1/ca.* .")
+        for machine in machines:
+            machine.run(issue)
+        for text in (re.sub("tls_ca = .*", "tls_raft_danger_tls_no_verify = true", settings.text),
+                     settings.text + "tls_raft_danger_tls_no_verify = false"):
+            for machine in machines:
+                machine.configure(text)
+                machine.run(*PAGES["upgrade"].take("Rolling restart"))
+                machine.wait("redundant")
+        one.run(check)
 
-        authority.issue("new")
-        one.sh("cp ../new.key ../new.pem .")
-        one.run(rotate)
-        new = (one.folder / "new.pem").read_text()
-        wait_until(lambda: ssl.get_server_certificate(("127.0.0.1", cluster.ports.first + 100), ca_certs=authority.ca) == new, "the new certificate")
+        one.sh(issue.text.split("install")[0])
+        one.run(*SECURITY.take("Rotate a certificate"))
+        new, address = (one.folder / "node.pem").read_text(), ("127.0.0.1", cluster.ports.first + 100)
+        wait_until(lambda: ssl.get_server_certificate(address, ca_certs=one.folder / "ca.pem") == new, "the new certificate")
 
         secret = os.urandom(32).hex()
         for machine in machines:
             machine.configure(f'secret_api = "{secret}"')
             machine.run(*PAGES["upgrade"].take("Rolling restart"))
-        status = "curl -s -o /dev/null -w '%{http_code}' --cacert ../authority.pem https://10.0.0.3:8200/nodes -u :"
+        status = "curl -s -o /dev/null -w '%{http_code}' --cacert ca.pem https://10.0.0.3:8200/nodes -u :"
         assert (one.sh(status + secret), one.sh(status + "'<second secret>'")) == ("200", "401")
 
         one.wait("redundant")

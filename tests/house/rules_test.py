@@ -27,7 +27,8 @@ def known_tests():
 
 
 def rows():
-    return [[cell.strip() for cell in line.strip("|").split("|")] for line in read("invariants.md").splitlines() if line.startswith("| R")]
+    lines = read("docs/internals/invariants.md").splitlines()
+    return [[cell.strip() for cell in line.strip("|").split("|")] for line in lines if line.startswith("| R")]
 
 
 class Rules(unittest.TestCase):

@@ -183,7 +183,7 @@ export class ConsoleView {
           h('label', {}, 'in ', this.database.element),
           h('button', {title: 'How SQLite will find the rows. Nothing runs.', onclick: () => this.explain()}, 'Plan'),
           h('label', {}, 'read consistency ', this.level),
-          h('label', {title: 'If one statement fails, nothing is changed.'}, this.together, 'all or nothing'),
+          h('label', {title: 'If one statement fails, nothing is changed.'}, this.together, 'one transaction'),
           h('label', {title: 'As PRAGMA foreign_keys = ON'}, this.foreign, 'foreign keys'),
           this.limit,
         ),
