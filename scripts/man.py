@@ -23,7 +23,7 @@ def main(program, page):
         rest, _, example = rest.partition("\n\nexample:\n")
         about, _, options = rest.partition("\n\noptions:\n")
         lines += [f".SS {escaped(usage.removeprefix('usage: '))}", escaped(about.strip())]
-        for option, text in re.findall(r"^  (\S.*?)  +(\S.*)$", options, re.M):
+        for option, text in re.findall(r"^ +(\S.*?)  +(\S.*)$", options, re.M):
             lines += [".TP", rf"\fB{escaped(option)}\fR", escaped(text)]
         lines += [".PP", "Example:", ".EX", escaped(example.strip()), ".EE"]
     lines += [".SH EXIT STATUS", escaped(everything.partition("exit codes:")[2].strip())]
