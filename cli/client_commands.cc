@@ -137,18 +137,20 @@ bool confirmed(const Parsed& parsed) {
   return answer == "yes";
 }
 
+base::Error unknown_field(const std::string& name, const Json& parent) {
+  std::string all;
+  for (const auto& [key, value] : parent.items()) all += (all.empty() ? "" : ", ") + key;
+  const std::string known = parent.is_object() ? "known are " + all : "its parent has no fields";
+  return base::make_error(base::Code::kArgument, "--field \"" + name + "\": " + known);
+}
+
 // `name` may have dots, as in "backup.error". A part of null is null.
 Result<Json> field_of(const Json& status, const std::string& name) {
   const Json* field = &status;
   for (std::size_t begin = 0; begin <= name.size() && !field->is_null();) {
     const std::size_t end = std::min(name.find('.', begin), name.size());
     const auto found = field->find(name.substr(begin, end - begin));
-    if (found == field->end()) {
-      std::string all;
-      for (const auto& [key, value] : field->items()) all += (all.empty() ? "" : ", ") + key;
-      const std::string known = field->is_object() ? "known are " + all : name.substr(0, begin - 1) + " has no fields";
-      return base::make_error(base::Code::kArgument, "--field \"" + name + "\": " + known);
-    }
+    if (found == field->end()) return unknown_field(name, *field);
     field = &*found;
     begin = end + 1;
   }

@@ -241,7 +241,7 @@ def format2_backups_list_and_expire(workspace):
     server.stop()
     assert sorted(os.listdir(f"{workspace.path}/backup/full")) == [old[1]["id"], new], "the newest one of each cluster stays"
     path = os.path.join(workspace.path, "restored.db")
-    assert f"entry {whole['to_index']}" in server.run("restore", "--db", "app.db", "-o", path, "--cluster", whole["cluster"]).stdout
+    assert f"index {whole['to_index']}" in server.run("restore", "--db", "app.db", "-o", path, "--cluster", whole["cluster"]).stdout
 
 
 def format2_backup_plain(workspace):

@@ -101,7 +101,7 @@ def no_leader_and_quorum_loss(workspace):
         assert "no failure tolerance" in (shown := one.sh("hiqlite status")) and "match_index" not in shown
         assert one.sh("hiqlite status --field quorum.needed; hiqlite status --field kv.whole") == "2\nnull\n"
         assert "known are voters" in one.sh("hiqlite status --field quorum.nobody 2>&1 || true")
-        assert "term has no fields" in one.sh("hiqlite status --field term.x 2>&1 || true")
+        assert "has no fields" in one.sh("hiqlite status --field term.x 2>&1 || true")
         two.run(start)
         one.ask("INSERT INTO person(name) VALUES ('Grace')")
 
