@@ -99,9 +99,10 @@ def write(workspace, name, text):
     """Behind a link, as Kubernetes mounts a token."""
     path = os.path.join(workspace.path, name)
     os.makedirs(os.path.dirname(path), exist_ok=True)
-    with open(path + ".new", "w", encoding="utf-8") as file:
+    new = f"{path}.new{threading.get_ident()}"  # the relay's rules write from several threads
+    with open(new, "w", encoding="utf-8") as file:
         file.write(text)
-    os.replace(path + ".new", path + ".real")
+    os.replace(new, path + ".real")
     if not os.path.islink(path):
         os.symlink(path + ".real", path)
     return path
