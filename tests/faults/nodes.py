@@ -13,7 +13,7 @@ import os
 import shutil
 import signal
 
-from harness import EXTENSION, PATIENCE, Cluster, host_environment, wait_until
+from harness import EXTENSION, PATIENCE, Cluster, host_environment, read_proc, wait_until
 from harness.hosts import Driver
 from harness.links import Links
 
@@ -21,14 +21,6 @@ APPLICATION = os.path.join(os.path.dirname(os.path.abspath(__file__)), "applicat
 APPLICATIONS_PER_NODE = 2
 DELAY_S = 0.0004  # of a healthy link, each way
 PR_SET_CHILD_SUBREAPER = 36
-
-
-def read_proc(path):
-    try:
-        with open(path, encoding="utf-8") as file:
-            return file.read()
-    except (FileNotFoundError, ProcessLookupError):  # the process or thread has just ended
-        return ""
 
 
 def children():

@@ -55,6 +55,14 @@ def host_environment(**extra):
     return env
 
 
+def read_proc(path):
+    try:
+        with open(path, encoding="utf-8") as file:
+            return file.read()
+    except (FileNotFoundError, ProcessLookupError):  # the process or thread has just ended
+        return ""
+
+
 def wait_until(condition, what, patience=None):
     """Polls `condition` until it is true; the value. The poll interval is not a guess about the time it takes."""
     deadline = time.monotonic() + (patience or PATIENCE)
@@ -182,9 +190,9 @@ class Server:
         """SIGSTOP; returns when every thread stands still."""
         def still():
             for task in os.listdir(f"/proc/{self.process.pid}/task"):
-                with open(f"/proc/{self.process.pid}/task/{task}/stat", encoding="ascii") as stat:
-                    if stat.read().rsplit(")", 1)[1].split()[0] != "T":
-                        return False
+                stat = read_proc(f"/proc/{self.process.pid}/task/{task}/stat")
+                if stat and stat.rsplit(")", 1)[1].split()[0] != "T":
+                    return False
             return True
         self.signal(signal.SIGSTOP)
         wait_until(still, f"node {self.node_id} to stand still")

@@ -115,8 +115,11 @@ def files():
 def ticks_of(thread):
     # the processor time that the thread of this name has had
     for task in os.listdir("/proc/self/task"):
-        with open(f"/proc/self/task/{task}/stat", encoding="ascii") as stat:
-            name, fields = stat.read().split("(", 1)[1].rsplit(")", 1)
+        try:
+            with open(f"/proc/self/task/{task}/stat", encoding="ascii") as stat:
+                name, fields = stat.read().split("(", 1)[1].rsplit(")", 1)
+        except (FileNotFoundError, ProcessLookupError):  # it has just ended: join() returns a little earlier
+            continue
         if name == thread:
             return int(fields.split()[11])
     return 0
@@ -131,13 +134,19 @@ def wait_for(condition):
     while not condition():
         os.sched_yield()
 
+# Each side sees the end of the other, so that a failure shows its traceback and not a timeout.
+parent_ended, parent_lives = os.pipe()
+
 def fork():
     report, write = os.pipe()
     child = os.fork()
     if child == 0:
+        os.close(parent_lives)
         connect().execute("CREATE TABLE t(x)")  # SQLite works, although its mutexes were in use
         os.write(write, json.dumps(files()).encode())
-        signal.pause()  # it lives until the parent has tried its directory
+        os.read(parent_ended, 1)  # it lives until the parent has tried its directory
+        os._exit(1)
+    os.close(write)
     return child, json.loads(os.read(report, 4096))
 
 def end(child):

@@ -1,4 +1,5 @@
 """hql_query() keeps a connection between the calls of one caller (docs/reference/sql.md). That saves reading the schema, and changes no result."""
+import contextlib
 import json
 import os
 import subprocess
@@ -29,7 +30,11 @@ def bytes_read(python):
 def open_databases(python):
     """One file for each connection."""
     folder = f"/proc/{python.process.pid}/fd"
-    return [path for path in (os.path.realpath(os.path.join(folder, name)) for name in os.listdir(folder)) if path.endswith("/hiqlite.db-wal")]
+    paths = []
+    for name in os.listdir(folder):
+        with contextlib.suppress(FileNotFoundError):  # it has just been closed
+            paths.append(os.readlink(os.path.join(folder, name)))
+    return [path for path in paths if path.endswith("/hiqlite.db-wal")]
 
 
 def exercise(python, config):
