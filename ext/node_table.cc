@@ -20,10 +20,9 @@ std::atomic<NodeTable*>& place_of_table() {
 
 void before_fork() NO_THREAD_SAFETY_ANALYSIS { node_table().mutex.lock(); }
 void after_fork_in_parent() NO_THREAD_SAFETY_ANALYSIS { node_table().mutex.unlock(); }
-// The child of a fork must not keep connections and locks of its parent alive. The parent's table is whole, because its mutex was held.
+// The parent's table is whole, because its mutex was held.
 bool after_fork_in_child() NO_THREAD_SAFETY_ANALYSIS {
   targets_changed();
-  server::OwnedNode::close_all_in_child();
   NodeTable& parents = node_table();
   auto* const own = new NodeTable;
   own->parents = parents.homes.empty() ? parents.parents : parents.homes;

@@ -17,8 +17,8 @@
 #include <array>
 #include <utility>
 
+#include "base/os/descriptors.h"
 #include "base/os/posix_env.h"
-#include "net/descriptors.h"
 #include "net/local/local_wire.h"
 #include "net/tls/tls_errors.h"
 
@@ -56,8 +56,7 @@ void notice_gone_hosts(int fd, int untaken_ms) {
 
 ClientSocket::~ClientSocket() {
   if (fd_ < 0) return;
-  untrack_descriptor(fd_);
-  ::close(fd_);
+  base::close_tracked(fd_);
 }
 
 base::Result<std::unique_ptr<ClientSocket>> ClientSocket::open_local(const std::string& path, base::Micros deadline) {
@@ -68,10 +67,9 @@ base::Result<std::unique_ptr<ClientSocket>> ClientSocket::open_local(const std::
   const base::Micros left = deadline - now();
   if (left <= 0) return timed_out();
   std::unique_ptr<ClientSocket> made(new ClientSocket);
-  made->fd_ = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  made->fd_ = base::socket_tracked(AF_UNIX, SOCK_STREAM);
   if (made->fd_ < 0)
     return base::make_error(base::Code::kIo, std::string("cannot make a socket: ") + ::strerror(errno));
-  track_descriptor(made->fd_);
   // While the server's queue of connections is full, connect(2) waits. The send timeout limits that.
   const timeval limit{.tv_sec = left / base::kSecond, .tv_usec = left % base::kSecond};
   int error = 0;
@@ -106,10 +104,9 @@ base::Result<std::unique_ptr<ClientSocket>> ClientSocket::open_tcp(const Address
   base::Error last = timed_out();
   for (const addrinfo* each = found; each != nullptr && now() < deadline; each = each->ai_next) {
     std::unique_ptr<ClientSocket> made(new ClientSocket);
-    made->fd_ = ::socket(each->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    made->fd_ = base::socket_tracked(each->ai_family, SOCK_STREAM | SOCK_NONBLOCK);
     if (made->fd_ < 0)
       return base::make_error(base::Code::kIo, std::string("cannot make a socket: ") + ::strerror(errno));
-    track_descriptor(made->fd_);
     notice_gone_hosts(made->fd_, kUntakenMs);
     int error = ::connect(made->fd_, each->ai_addr, each->ai_addrlen) == 0 ? 0 : errno;
     if (error == EINPROGRESS) {

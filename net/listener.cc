@@ -10,6 +10,7 @@
 
 #include <memory>
 
+#include "base/os/descriptors.h"
 #include "net/address.h"
 
 namespace net {
@@ -59,7 +60,7 @@ base::Result<Listener> open_listener(const std::string& listen, const std::strin
                                 "\": without `secret_raft` a node listens on loopback addresses only; set "
                                 "`secret_raft` to the same 16 or more random characters on all nodes");
   }
-  const int fd = ::socket(raw->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  const int fd = base::socket_tracked(raw->sa_family, SOCK_STREAM | SOCK_NONBLOCK);
   if (fd < 0) return address_error(address, key, errno);
   const int on = 1;
   const socklen_t size = raw->sa_family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
@@ -68,7 +69,7 @@ base::Result<Listener> open_listener(const std::string& listen, const std::strin
   if (::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 || ::bind(fd, raw, size) != 0 ||
       ::listen(fd, kBacklog) != 0 || ::getsockname(fd, reinterpret_cast<sockaddr*>(&bound), &bound_size) != 0) {
     const int error = errno;
-    ::close(fd);
+    base::close_tracked(fd);
     return address_error(address, key, error);
   }
   address.port = port_of(reinterpret_cast<const sockaddr*>(&bound));

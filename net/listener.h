@@ -13,7 +13,7 @@ namespace net {
 enum class Reach : std::uint8_t { kLoopbackOnly, kAnywhere };
 
 struct Listener {
-  int fd = -1;          // bound, listening, non-blocking; the caller owns it
+  int fd = -1;          // bound, listening, non-blocking; the caller closes it, by base/os/descriptors.h
   std::string address;  // "host:port" with the real port
 };
 

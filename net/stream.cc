@@ -4,7 +4,7 @@
 #include <array>
 #include <vector>
 
-#include "net/descriptors.h"
+#include "base/os/descriptors.h"
 
 namespace net {
 namespace {
@@ -45,7 +45,7 @@ int Stream::open(std::shared_ptr<Owner> owner, Kind kind) {
 }
 
 int Stream::connected(int status) {
-  if (status == 0 && uv_fileno(&handle_.any, &fd_) == 0) track_descriptor(fd_);
+  if (status == 0 && uv_fileno(&handle_.any, &fd_) == 0) base::track_descriptor(fd_);
   return status;
 }
 
@@ -132,7 +132,7 @@ void Stream::say_goodbye() {
 void Stream::close(Closing how) {
   reading_ = false;
   if (std::exchange(closed_, true) || !owner_) return;
-  untrack_descriptor(std::exchange(fd_, -1));
+  const base::ClosingDescriptor closing(std::exchange(fd_, -1));
   const uv_close_cb release = [](uv_handle_t* handle) {
     // This may be the last reference. Then the owner, and this stream in it, are destroyed here.
     const std::shared_ptr<Owner> last = std::move(stream_of(handle->data).owner_);

@@ -10,9 +10,9 @@
 #include <filesystem>
 #include <system_error>
 
+#include "base/os/descriptors.h"
 #include "base/os/file_owner.h"
 #include "base/os/posix_env.h"
-#include "net/descriptors.h"
 
 namespace server {
 namespace {
@@ -22,7 +22,7 @@ constexpr off_t kWholeFile = 0;
 constexpr off_t kFirstByte = 1;
 
 base::Result<int> open_mark(const std::string& path, int flags = O_CREAT) {
-  const int fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW | flags, 0600);
+  const int fd = base::open_tracked(path.c_str(), O_RDWR | O_NOFOLLOW | flags);
   if (fd >= 0) return fd;
   const bool denied = errno == EACCES || errno == EPERM;
   return base::make_error(denied ? base::Code::kPermission : base::Code::kIo,
@@ -44,8 +44,7 @@ base::Result<bool> lock(int fd, short type, const std::string& path, off_t lengt
 
 Mark::~Mark() {
   if (fd_ < 0) return;
-  net::untrack_descriptor(fd_);
-  ::close(fd_);
+  base::close_tracked(fd_);
 }
 
 base::Status Mark::set() {
@@ -53,7 +52,6 @@ base::Status Mark::set() {
     HQL_ASSIGN(fd, open_mark(path_));
     fd_ = fd;
     base::give_to_owner_of(data_dir_, fd_);
-    net::track_descriptor(fd_);  // a forked child must not keep the lock
   }
   HQL_ASSIGN(locked, lock(fd_, F_RDLCK, path_));
   if (!locked) return base::make_error(base::Code::kBusy, "the node of " + path_ + " is just starting; try again");
@@ -81,7 +79,7 @@ base::Status wait_for_writers(const std::string& data_dir, base::Micros deadline
     ::nanosleep(&pause, nullptr);  // tidy: allow(sleep) another process cannot tell this one
     locked = lock(fd, F_WRLCK, path, kFirstByte);
   }
-  ::close(fd);
+  base::close_tracked(fd);
   if (!locked) return locked.error();
   if (*locked) return {};
   return base::make_error(base::Code::kOwned,
@@ -117,7 +115,7 @@ bool is_marked(const std::string& data_dir, const std::string& name) {
   other.l_type = F_WRLCK;
   other.l_whence = SEEK_SET;
   const bool known = ::fcntl(*fd, F_OFD_GETLK, &other) == 0;
-  ::close(*fd);
+  base::close_tracked(*fd);
   return !known || other.l_type != F_UNLCK;
 }
 

@@ -21,7 +21,6 @@
 #include "exec/executor.h"
 #include "exec/joining.h"
 #include "exec/kv_file.h"
-#include "net/descriptors.h"
 #include "net/local/local_server.h"
 #include "net/loop_lane.h"
 #include "net/peer/tcp_transport.h"
@@ -391,11 +390,6 @@ Status fill_standard_descriptors() {
 }
 
 }  // namespace
-
-void OwnedNode::close_all_in_child() noexcept {
-  base::posix_env_abandon_files();
-  net::abandon_descriptors();
-}
 
 base::Result<std::unique_ptr<OwnedNode>> OwnedNode::start(node::Config config) {
   HQL_TRY(fill_standard_descriptors());

@@ -20,10 +20,6 @@ class OwnedNode {
   // Takes the data directory, recovers, listens, and starts the node. Blocks meanwhile, but does not wait for a quorum.
   // kOwned (names pid and node), kAddress, kCorrupt, kConfig, kIo, kPermission, kFull.
   static base::Result<std::unique_ptr<OwnedNode>> start(node::Config config);
-  // For a forked child. Closes the inherited descriptors of the data directories
-  // and sockets of all nodes, also of a node that is just starting or stopping.
-  // Frees nothing. Async-signal-safe.
-  static void close_all_in_child() noexcept;
   virtual ~OwnedNode() = default;
   // A clean stop: refuses new work, makes waiters fail, makes sync points and checkpoints until `deadline`
   // (Env::now()), joins the lanes, and releases the data directory. After the deadline it skips everything that the

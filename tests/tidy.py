@@ -77,7 +77,8 @@ BANNED = [
      "the host's handlers are never touched (R2); lanes block signals"),
     ("atexit", r"(?<![\w.>])(?:std::|::)?(?:atexit|on_exit|at_quick_exit)\s*\(", outside("ext/lifecycle.cc", "tests"),
      "ext/lifecycle.h: one handler for everything of ours"),
-    ("atfork", r"\bpthread_atfork\s*\(", outside("ext/lifecycle.cc", "vfs", "tests"), "ext/lifecycle.h, or vfs/process/fork.h for descriptors"),
+    ("atfork", r"\bpthread_atfork\s*\(", outside("base/os/descriptors.cc", "ext/lifecycle.cc", "vfs", "tests"),
+     "ext/lifecycle.h, or base/os/descriptors.h for descriptors"),
     ("json", r"\b\w*[jJ]son(?:<[^;()]*>)?::(?:parse|accept|from_(?:cbor|msgpack|ubjson|bjdata|bson))\b|\b(?:sax_parse|json_sax|json_literals)\b"
              r"|(?<![\w.])_json\b|\bnlohmann::(?:json|ordered_json|basic_json|detail)\b|(?:\.|->)dump\s*\(",
      outside("base/text/json.h", "base/text/json.cc", "tests"),

@@ -11,13 +11,12 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
-#include <atomic>
 #include <cerrno>
 #include <cstdio>
 #include <system_error>
 
 #include "base/fault.h"
+#include "base/os/descriptors.h"
 
 namespace base {
 namespace {
@@ -64,35 +63,6 @@ Error sync_failed(Error error) {
   return error;
 }
 
-// One bit per descriptor of ours, for posix_env_abandon_files(). It can be read after fork() without a lock.
-constexpr std::size_t kTrackedMax = 65536;  // above the usual RLIMIT_NOFILE; a child inherits higher descriptors
-std::array<std::atomic<std::uint64_t>, kTrackedMax / 64> g_open_files{};
-
-void track(int fd) {
-  const auto number = static_cast<std::size_t>(fd);
-  if (number < kTrackedMax) g_open_files[number / 64].fetch_or(std::uint64_t{1} << (number % 64));
-}
-void untrack(int fd) {
-  const auto number = static_cast<std::size_t>(fd);
-  if (number < kTrackedMax) g_open_files[number / 64].fetch_and(~(std::uint64_t{1} << (number % 64)));
-}
-
-// open(2) with O_CLOEXEC that never returns 0, 1 or 2. A host may run
-// with stderr closed; what it prints would then go into our file.
-// Returns -1 and sets errno on failure.
-int open_above_stdio(const char* path, int flags) {
-  int fd;
-  do {
-    fd = ::open(path, flags | O_CLOEXEC, 0600);
-  } while (fd < 0 && errno == EINTR);
-  if (fd < 0 || fd > STDERR_FILENO) return fd;
-  const int moved = ::fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
-  const int saved = errno;
-  ::close(fd);
-  errno = saved;
-  return moved;
-}
-
 // A directory is opened only to be synced, after something in it was created or renamed. To call a missing descriptor a failed sync would poison
 // a log whose disk is sound (R13). So this waits for one, but not for ever.
 int open_directory(const char* path) {
@@ -100,7 +70,7 @@ int open_directory(const char* path) {
   constexpr int kTryAgainMs = 10;
   const Micros deadline = posix_env().now() + kWaitMax;
   while (true) {
-    const int fd = open_above_stdio(path, O_RDONLY | O_DIRECTORY);
+    const int fd = open_tracked(path, O_RDONLY | O_DIRECTORY);
     if (fd >= 0 || (errno != EMFILE && errno != ENFILE) || posix_env().now() >= deadline) return fd;
     (void)::poll(nullptr, 0, kTryAgainMs);
   }
@@ -108,11 +78,8 @@ int open_directory(const char* path) {
 
 class PosixFile final : public File {
  public:
-  PosixFile(int fd, std::string path) : fd_(fd), path_(std::move(path)) { track(fd_); }
-  ~PosixFile() override {
-    untrack(fd_);
-    ::close(fd_);
-  }
+  PosixFile(int fd, std::string path) : fd_(fd), path_(std::move(path)) {}
+  ~PosixFile() override { close_tracked(fd_); }
   PosixFile(const PosixFile&) = delete;
   PosixFile& operator=(const PosixFile&) = delete;
 
@@ -192,7 +159,7 @@ class PosixEnv final : public Env {
     if (mode == OpenMode::kCreate) flags = O_RDWR | O_CREAT;
     // Do not follow a link: somebody could put one in the place of
     // our file, and we would then write another file with our rights.
-    const int fd = open_above_stdio(path.c_str(), flags | O_NOFOLLOW);
+    const int fd = open_tracked(path.c_str(), flags | O_NOFOLLOW);
     if (fd < 0 && errno == ELOOP)
       return make_error(Code::kPermission,
                         "open " + path + ": it is a link, and links are not followed here; put the file itself there");
@@ -234,7 +201,7 @@ class PosixEnv final : public Env {
     if (fd < 0) return sync_failed(failed(errno, "open directory", path));
     const int rc = ::fsync(fd);
     const int error_number = errno;
-    ::close(fd);
+    close_tracked(fd);
     if (rc != 0) return sync_failed(failed_io(error_number, "sync directory", path));
     return ok();
   }
@@ -289,22 +256,6 @@ class PosixEnv final : public Env {
 Env& posix_env() {
   static PosixEnv* const env = new PosixEnv;  // outlives every static destructor (R2)
   return *env;
-}
-
-void posix_env_abandon_files() noexcept {
-  const int saved = errno;
-  const int null_fd = ::open("/dev/null", O_RDWR | O_CLOEXEC);
-  for (std::size_t word = 0; word < g_open_files.size(); ++word) {
-    const std::uint64_t bits = g_open_files[word].exchange(0);
-    for (std::size_t bit = 0; bits >> bit != 0; ++bit) {
-      if ((bits >> bit & 1) == 0) continue;
-      const int fd = static_cast<int>(word * 64 + bit);
-      if (null_fd < 0 || ::dup3(null_fd, fd, O_CLOEXEC) < 0) ::close(fd);
-      if (bit == 63) break;
-    }
-  }
-  if (null_fd >= 0) ::close(null_fd);
-  errno = saved;
 }
 
 }  // namespace base

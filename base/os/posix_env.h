@@ -9,16 +9,10 @@ namespace base {
 // There is one for the process. It has no state and is never destroyed.
 // It creates files with mode 0600 and directories with 0700 (the umask
 // still applies), does not open a path that ends in a link, and
-// returns descriptors that are O_CLOEXEC and never 0, 1 or 2.
+// returns descriptors that are O_CLOEXEC and never 0, 1 or 2. A forked child gives them up (base/os/descriptors.h).
 Env& posix_env();
 
 // The monotonic clock of this machine.
 inline Micros now() { return posix_env().now(); }
-
-// For the child handler of pthread_atfork (R2). Replaces every descriptor
-// that a File of posix_env() holds by /dev/null. So the child keeps
-// none of our files open, and a later close() of such a number
-// cannot close a descriptor of the host. Async-signal-safe.
-void posix_env_abandon_files() noexcept;
 
 }  // namespace base

@@ -16,7 +16,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "net/descriptors.h"
+#include "base/os/descriptors.h"
 #include "net/local/local_wire.h"
 #include "net/local/request_stream.h"
 #include "net/stream.h"
@@ -35,13 +35,10 @@ constexpr std::size_t kUnreadRepliesMax = std::size_t{128} << 20;  // a client t
 class LocalServer::Impl : public std::enable_shared_from_this<LocalServer::Impl> {
  public:
   Impl(LoopLane& lane, std::string path, SocketPath socket_path, int fd, struct stat file)
-      : lane_(lane), path_(std::move(path)), socket_path_(std::move(socket_path)), fd_(fd), file_(file) {
-    track_descriptor(fd_);
-  }
+      : lane_(lane), path_(std::move(path)), socket_path_(std::move(socket_path)), fd_(fd), file_(file) {}
   ~Impl() {
     if (fd_ < 0) return;
-    untrack_descriptor(fd_);
-    ::close(fd_);
+    base::close_tracked(fd_);
     remove_file();
   }
 
@@ -211,8 +208,7 @@ void LocalServer::Impl::stop() {
   for (const auto& client : std::exchange(clients_, {})) client->close();
   if (listener_ == nullptr) return;
   remove_file();
-  untrack_descriptor(fd_);
-  fd_ = -1;  // uv_close closes it
+  const base::ClosingDescriptor closing(std::exchange(fd_, -1));  // uv_close closes it
   Listener* const listener = std::exchange(listener_, nullptr);
   listener->impl = nullptr;
   uv_close(reinterpret_cast<uv_handle_t*>(&listener->pipe),
@@ -233,11 +229,11 @@ base::Error bind_error(const std::string& path, int error) {
 // A file that this user may not open does not count: the caller holds the
 // lock of the data directory, so its owner cannot be behind that file.
 bool somebody_answers(const sockaddr_un& address) {
-  const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  const int fd = base::socket_tracked(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK);
   if (fd < 0) return true;
   const bool answers = ::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ||
                        (errno != ECONNREFUSED && errno != ENOENT && errno != EACCES);
-  ::close(fd);
+  base::close_tracked(fd);
   return answers;
 }
 
@@ -260,7 +256,7 @@ base::Result<std::unique_ptr<LocalServer>> LocalServer::listen(LoopLane& lane, c
     }
     if (::unlink(path.c_str()) != 0 && errno != ENOENT) return bind_error(path, errno);
   }
-  const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  const int fd = base::socket_tracked(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK);
   if (fd < 0) return base::make_error(base::Code::kAddress, std::string("cannot make a socket: ") + ::strerror(errno));
   // Set the mode of the socket before bind(2): the file then has it from
   // the start. Do not change the umask, which belongs to the whole process.
@@ -268,7 +264,7 @@ base::Result<std::unique_ptr<LocalServer>> LocalServer::listen(LoopLane& lane, c
       ::fchmod(fd, 0600) == 0 && ::bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
   if (!bound || ::listen(fd, kBacklog) != 0 || ::lstat(path.c_str(), &file) != 0) {
     const int error = errno;
-    ::close(fd);
+    base::close_tracked(fd);
     if (bound) ::unlink(path.c_str());
     return bind_error(path, error);
   }

@@ -7,9 +7,9 @@
 #include <future>
 
 #include "base/check.h"
+#include "base/os/descriptors.h"
 #include "base/os/posix_env.h"
 #include "net/address.h"
-#include "net/descriptors.h"
 #include "net/listener.h"
 #include "net/peer/transport_impl.h"
 
@@ -38,15 +38,10 @@ TcpTransport::Impl::Impl(LoopLane& lane, TransportOptions options, int listener_
       options_(std::move(options)),
       address_(std::move(address)),
       listener_fd_(listener_fd),
-      random_(base::posix_env().random()) {
-  track_descriptor(listener_fd_);
-}
+      random_(base::posix_env().random()) {}
 
 TcpTransport::Impl::~Impl() {
-  if (listener_fd_ >= 0) {
-    untrack_descriptor(listener_fd_);
-    ::close(listener_fd_);
-  }
+  if (listener_fd_ >= 0) base::close_tracked(listener_fd_);
 }
 
 void TcpTransport::Impl::start(base::TransportHandler& handler) {
@@ -79,8 +74,7 @@ void TcpTransport::Impl::stop() {
   listener->impl = nullptr;
   uv_close(reinterpret_cast<uv_handle_t*>(&listener->poll),
            [](uv_handle_t* handle) { delete static_cast<Listener*>(handle->data); });
-  untrack_descriptor(listener_fd_);
-  ::close(std::exchange(listener_fd_, -1));  // the loop does not watch it any more
+  base::close_tracked(std::exchange(listener_fd_, -1));  // the loop does not watch it any more
 }
 
 // ---- peers ----

@@ -11,9 +11,9 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mutex.h"
+#include "base/os/descriptors.h"
 #include "base/os/posix_env.h"
 #include "net/address.h"
-#include "net/descriptors.h"
 #include "net/loop_lane.h"
 #include "server/http/connection.h"
 
@@ -50,7 +50,6 @@ class Server::Impl {
               sessions_of(options), host),
         listener_(std::move(listener)) {
     hall_.tls = options.tls;
-    net::track_descriptor(listener_.fd);
   }
 
   base::Status run();
@@ -142,7 +141,7 @@ void Server::Impl::tick() {
 void Server::Impl::close_listener() {
   const int fd = std::exchange(listener_.fd, -1);
   if (fd < 0) return;
-  net::untrack_descriptor(fd);
+  const base::ClosingDescriptor closing(fd);
   if (socket_ == nullptr) {
     ::close(fd);
     return;

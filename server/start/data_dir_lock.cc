@@ -11,7 +11,7 @@
 #include <cstring>
 
 #include "base/log.h"
-#include "net/descriptors.h"
+#include "base/os/descriptors.h"
 #include "server/start/data_dir_access.h"
 
 namespace server {
@@ -46,12 +46,11 @@ base::Result<DataDirLock> DataDirLock::take(const std::string& data_dir, base::N
   std::free(real);
   HQL_TRY(check_owner(path));
   const std::string file = path + "/lock";
-  const int fd = ::open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+  const int fd = base::open_tracked(file.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW);
   if (fd < 0 && errno == ELOOP)
     return base::make_error(base::Code::kPermission,
                             "data_dir: " + file + " is a link, and no file of a node is; remove it");
   if (fd < 0) return io_error("data_dir: cannot open " + file);
-  net::track_descriptor(fd);
   DataDirLock lock(fd, path);
   struct flock whole {};
   whole.l_type = F_WRLCK;
@@ -81,8 +80,7 @@ DataDirLock::DataDirLock(DataDirLock&& other) noexcept : fd_(other.fd_), path_(s
 
 DataDirLock::~DataDirLock() {
   if (fd_ < 0) return;
-  net::untrack_descriptor(fd_);
-  ::close(fd_);
+  base::close_tracked(fd_);
 }
 
 }  // namespace server

@@ -2,7 +2,7 @@
 // <data_dir>/lock, held as long as the node runs (ARCHITECTURE 9).
 // The file's text names the owner, for people and for the error that the next process gets.
 // A forked child closes its copy of the descriptor, as for sockets
-// (net/descriptors.h); otherwise it would keep the lock. Any thread.
+// (base/os/descriptors.h); otherwise it would keep the lock. Any thread.
 #pragma once
 
 #include <string>

@@ -8,7 +8,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <climits>
 #include <filesystem>
 
 #include "tests/base/temp_dir.h"
@@ -179,27 +178,6 @@ TEST(PosixEnv, StdinClosed_OpenedFile_NotDescriptorZero) {
   ASSERT_EQ(::waitpid(child, &status, 0), child);
   EXPECT_TRUE(WIFEXITED(status));
   EXPECT_EQ(WEXITSTATUS(status), 0);
-}
-
-TEST(PosixEnv, ForkedChild_AfterAbandon_HoldsNoFile) {
-  const TempDir dir;
-  auto file = posix_env().open(dir / "f", OpenMode::kCreate).value();
-  const std::vector<int> open_on = descriptors_of(dir / "f");
-  ASSERT_EQ(open_on.size(), 1U);
-  const pid_t child = ::fork();
-  ASSERT_GE(child, 0);
-  if (child == 0) {
-    posix_env_abandon_files();
-    char target[PATH_MAX] = {};
-    const std::string link = "/proc/self/fd/" + std::to_string(open_on[0]);
-    const bool read = ::readlink(link.c_str(), target, sizeof target - 1) > 0;
-    ::_exit(read && std::string_view(target) == "/dev/null" ? 0 : 1);
-  }
-  int status = 0;
-  ASSERT_EQ(::waitpid(child, &status, 0), child);
-  EXPECT_TRUE(WIFEXITED(status));
-  EXPECT_EQ(WEXITSTATUS(status), 0);
-  EXPECT_TRUE(file->write(0, view_of("x"))) << "the parent's descriptor is untouched";
 }
 
 TEST(EnvHelpers, WriteFileAtomic_Replaces_AndLeavesNoTemporary) {

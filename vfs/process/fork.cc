@@ -8,6 +8,7 @@
 #include <atomic>
 #include <string>
 
+#include "base/os/descriptors.h"
 #include "base/os/forked_mutex.h"
 #include "base/sqlite.h"
 
@@ -49,6 +50,7 @@ base::Error forked_error() {
 }
 
 base::Status watch_sqlite_for_fork() {
+  HQL_TRY(base::watch_descriptors_for_fork());
   static const int failed = [] {
     for (std::size_t at = 0; at < held.size(); ++at) held[at] = sqlite3_mutex_alloc(kStaticMutexes[at]);
     return ::pthread_atfork(before_fork, after_fork_in_parent, after_fork_in_child);
