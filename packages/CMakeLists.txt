@@ -9,8 +9,8 @@ install(FILES debian/hiqlite.toml DESTINATION /etc/hiqlite COMPONENT program)
 
 # The manual page is made from `hiqlite --help`, so that it cannot be out of date.
 set(page ${CMAKE_CURRENT_BINARY_DIR}/hiqlite.1)
-add_custom_command(OUTPUT ${page} COMMAND python3 ${CMAKE_SOURCE_DIR}/scripts/man.py $<TARGET_FILE:hiqlite> ${page}
-  DEPENDS hiqlite ${CMAKE_SOURCE_DIR}/scripts/man.py VERBATIM)
+add_custom_command(OUTPUT ${page} COMMAND python3 -B ${CMAKE_SOURCE_DIR}/scripts/man.py $<TARGET_FILE:hiqlite> ${page}
+  DEPENDS hiqlite ${CMAKE_SOURCE_DIR}/scripts/man.py ${CMAKE_SOURCE_DIR}/scripts/command_help.py VERBATIM)
 add_custom_target(manual DEPENDS ${page})
 install(FILES ${page} DESTINATION share/man/man1 COMPONENT program OPTIONAL)
 

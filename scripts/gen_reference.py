@@ -15,6 +15,8 @@ import urllib.request
 from collections.abc import Iterable
 from pathlib import Path
 
+from command_help import read_help
+
 ROOT = Path(__file__).resolve().parent.parent
 PROGRAM = Path(os.environ.get("HQL_BUILD", ROOT / "build" / "release")).resolve() / "bin" / "hiqlite"
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("HQL_")}
@@ -87,22 +89,18 @@ def config_page() -> str:
 
 
 def cli_page() -> str:
-    commands, codes = run("--help").split("exit codes:")
+    commands, codes = read_help(run)
     page = f"# Commands\n\nThis is what `hiqlite <command> --help` prints.\n\nExit codes: {' '.join(codes.split())}.\n"
     shared: dict[str, str] = {}
     sections = ""
-    for name in re.findall(r"^  ([\w-]+) ", commands, re.MULTILINE):
-        text, example = run(name, "--help").split("\n\nexample:\n")
-        text, _, flags = text.partition("\n\noptions:\n")
-        usage, about = text.removeprefix("usage: ").split("\n\n", 1)
-        options = dict(re.findall(r"^ +(\S.*?)  +(\S.*)$", flags, re.MULTILINE))
+    for name, usage, about, options, example in commands:
         for flag in ("-c, --config FILE", "--data-dir DIR"):
             if flag in options:
                 shared[flag] = options.pop(flag)
         sections += f"\n## {name}\n\n`{usage.strip()}`\n\n{prose(about)}\n"
         if options:
             sections += "\n" + table(["option", "meaning"], ([f"`{flag}`", prose(meaning)] for flag, meaning in options.items()))
-        sections += f"\n```sh\n{example.strip()}\n```\n"
+        sections += f"\n```sh\n{example}\n```\n"
     return page + "\n" + table(["with every `-c`", "meaning"], ([f"`{flag}`", prose(meaning)] for flag, meaning in shared.items())) + sections
 
 

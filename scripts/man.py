@@ -1,8 +1,10 @@
-#!/usr/bin/python3
+#!/usr/bin/python3 -B
 """Writes the manual page of `hiqlite` from what the program says of itself: man.py <program> <page>."""
 import re
 import subprocess
 import sys
+
+from command_help import read_help
 
 
 def say(*words):
@@ -14,19 +16,15 @@ def escaped(text):
 
 
 def main(program, page):
-    everything = say(program, "--help")
-    commands = re.findall(r"^  ([\w-]+) +(\S.*)$", everything.split("exit codes")[0], re.M)
+    commands, codes = read_help(lambda *words: say(program, *words))
     lines = [".TH HIQLITE 1", ".SH NAME", r"hiqlite \- SQLite, replicated", ".SH SYNOPSIS",
              r".B hiqlite \fIcommand\fR [\fIoptions\fR]", ".SH COMMANDS"]
-    for name, _ in commands:
-        usage, _, rest = say(program, name, "--help").partition("\n\n")
-        rest, _, example = rest.partition("\n\nexample:\n")
-        about, _, options = rest.partition("\n\noptions:\n")
-        lines += [f".SS {escaped(usage.removeprefix('usage: '))}", escaped(about.strip())]
-        for option, text in re.findall(r"^ +(\S.*?)  +(\S.*)$", options, re.M):
+    for command in commands:
+        lines += [f".SS {escaped(command.usage)}", escaped(command.about)]
+        for option, text in command.options.items():
             lines += [".TP", rf"\fB{escaped(option)}\fR", escaped(text)]
-        lines += [".PP", "Example:", ".EX", escaped(example.strip()), ".EE"]
-    lines += [".SH EXIT STATUS", escaped(everything.partition("exit codes:")[2].strip())]
+        lines += [".PP", "Example:", ".EX", escaped(command.example), ".EE"]
+    lines += [".SH EXIT STATUS", escaped(codes)]
     with open(page, "w", encoding="utf-8") as file:
         file.write("\n".join(lines) + "\n")
 
