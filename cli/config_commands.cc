@@ -11,7 +11,6 @@
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
 #include "cli/command.h"
-#include "node/config/config_keys.h"
 #include "node/config/config_variables.h"
 #include "server/backup/settings.h"
 #include "server/backup/store/store.h"
@@ -49,18 +48,15 @@ std::string random_secret() {
 }
 
 base::Json keys_as_json(const node::Config& config) {
-  const std::vector<node::ConfigRow> rows = node::describe(config);  // in the order of the keys
-  const node::Config defaults;
   base::Json keys = base::Json::array();
-  for (const node::ConfigKey& key : node::config_keys()) {
-    const node::ConfigRow& row = rows[keys.size()];
-    keys.push_back({{"key", key.name},
-                    {"type", key.type},
-                    {"default", key.get(defaults)},
-                    {"variable", node::variable_name(key.name)},
+  for (const node::ConfigRow& row : node::describe(config)) {
+    keys.push_back({{"key", row.key},
+                    {"type", row.type},
+                    {"default", row.default_value},
+                    {"variable", node::variable_name(row.key)},
                     {"value", row.value},
                     {"origin", row.origin},
-                    {"description", key.description}});
+                    {"description", row.description}});
   }
   return keys;
 }

@@ -220,14 +220,15 @@ std::vector<ConfigRow> describe(const Config& config) {
   std::vector<ConfigRow> rows;
   for (const ConfigKey& key : config_keys()) {
     const std::string value = key.get(config);
+    const std::string default_value = key.get(defaults);
     const bool overridden = config.overridden.count(key.name) != 0;
     const auto elsewhere = config.secret_origins.find(key.name);
     rows.push_back({key.name, value,
                     overridden                                 ? "environment"
                     : elsewhere != config.secret_origins.end() ? elsewhere->second
-                    : value == key.get(defaults)               ? "default"
+                    : value == default_value                   ? "default"
                                                                : config.source,
-                    key.description});
+                    key.description, key.type, default_value});
   }
   return rows;
 }

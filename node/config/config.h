@@ -138,6 +138,8 @@ struct ConfigRow {
   std::string value;
   std::string origin;  // default | <source> | environment
   std::string description;
+  std::string type;
+  std::string default_value;
 };
 std::vector<ConfigRow> describe(const Config& config);
 // kArgument, naming `what`, for a text that is not "host:port" with a port.
