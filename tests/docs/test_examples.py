@@ -3,8 +3,6 @@ import contextlib
 import hashlib
 import hmac
 import http.server
-import os
-import shutil
 import sys
 import threading
 from pathlib import Path
@@ -12,10 +10,8 @@ from pathlib import Path
 from manual import ROOT, Page, Ports, Terminal
 
 # isort: split
-from harness import BUILD, main, read_plain, wait_until
-from harness.hosts import skip
-
-from packages import install, npm_words
+from harness import main, read_plain, wait_until
+from harness.hosts import libsql_modules
 
 QUICKSTART = Page("docs/quickstart.md")
 README = Page("README.md")
@@ -115,11 +111,9 @@ def from_rqlite(workspace):
 
 
 def from_libsql(workspace):
-    folder, npm = os.path.abspath(f"{BUILD}/docs-libsql-js"), shutil.which("npm")
-    if trouble := "npm is not installed" if npm is None else install(folder, npm_words(npm, "@libsql/client")):
-        skip(f"@libsql/client is missing: {trouble}", "npm")
+    modules = libsql_modules()
     with cluster(workspace) as terminal:
-        (terminal.folder / "node_modules").symlink_to(f"{folder}/node_modules")
+        (terminal.folder / "node_modules").symlink_to(modules)
         terminal.sh("hiqlite shell app.db .dump > dump.sql")
         assert terminal.run(*GUIDES["from-libsql"].take()).startswith("1\n")
         assert ask(terminal, "SELECT name FROM person", "shop.db") == ["Ada"]

@@ -3,16 +3,15 @@
 import base64
 import json
 import os
-import shutil
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BUILD, Cluster, main, wait_until  # noqa: E402
-from harness.hosts import Driver, skip  # noqa: E402
+from harness.hosts import Driver, libsql_modules, skip  # noqa: E402
 from harness.rqlite import Api, api_port  # noqa: E402
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "..", "..", "house"))
-from packages import install, npm_words  # noqa: E402
+from packages import install  # noqa: E402
 
 SECRET = "a long secret for clients"
 
@@ -189,17 +188,11 @@ const plain = (key, value) => typeof value === 'bigint' ? Number(value) : value 
 
 class JavaScript:
     def __init__(self, workspace, url):
-        folder = os.path.join(BUILD, "libsql-js")
-        node, npm = shutil.which("node"), shutil.which("npm")
-        if node is None or npm is None:
-            skip("npm or node is not installed", "npm")
-        trouble = install(folder, npm_words(npm, "@libsql/client", "drizzle-orm"))
-        if trouble:
-            skip(f"npm could not install @libsql/client: {trouble}", "npm")
+        modules = libsql_modules()
         program = os.path.join(workspace.path, "client.js")
         with open(program, "w", encoding="utf-8") as file:
             file.write(JAVASCRIPT)
-        self.driver = Driver([node, program, url, SECRET], workspace.path, env=dict(os.environ, NODE_PATH=os.path.join(folder, "node_modules")))
+        self.driver = Driver(["node", program, url, SECRET], workspace.path, env=dict(os.environ, NODE_PATH=modules))
 
     def ask(self, code):
         self.driver.send(code)

@@ -139,6 +139,17 @@ class Python(Driver):
         return self.call({"on": on, "sql": sql, "parameters": parameters})
 
 
+def libsql_modules():
+    """The node_modules that has @libsql/client and drizzle-orm, installed once; ends the test as skipped when that is not possible."""
+    folder = os.path.abspath(os.path.join(BUILD, "libsql-js"))
+    npm = shutil.which("npm")
+    if npm is None or shutil.which("node") is None:
+        skip("npm or node is not installed", "npm")
+    if trouble := install(folder, npm_words(npm, "@libsql/client", "drizzle-orm")):
+        skip(f"npm could not install @libsql/client: {trouble}", "npm")
+    return os.path.join(folder, "node_modules")
+
+
 def node22():
     """The path of Node 22, installed once into the build directory by npm; ends the test as skipped when that is not possible."""
     folder = os.path.join(BUILD, "node22")
