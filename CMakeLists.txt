@@ -48,6 +48,7 @@ pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
+pkg_check_modules(MSGPACK REQUIRED IMPORTED_TARGET msgpack)
 pkg_check_modules(CURL REQUIRED libcurl)
 pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3)
 if(HQL_TESTS)
@@ -57,6 +58,8 @@ endif()
 find_library(HTTP_PARSER libhttp_parser.a REQUIRED)
 add_library(hql_http_parser INTERFACE)
 target_link_libraries(hql_http_parser INTERFACE ${HTTP_PARSER})
+# The shared library, as its licence (LGPL) suggests.
+find_library(CSV csv REQUIRED)
 
 # Flags that every target of ours gets; HQL_TEST_CODE is a property of test binaries. Programs have -fPIC as the libraries have: a precompiled header wants one set of flags.
 add_library(hql_flags INTERFACE)

@@ -16,7 +16,8 @@ from pathlib import Path
 
 EVERYWHERE = re.compile(r"(libc|libm|libgcc_s|libstdc\+\+|ld-linux-[\w-]+)\.so\.\d+")
 # Each library with its package of Debian.
-RENAMED = {"libuv.so.1": "libuv1", "liblz4.so.1": "liblz4-1", "libzstd.so.1": "libzstd1", "libz.so.1": "zlib1g", "libsqlite3.so.0": "libsqlite3-0"}
+RENAMED = {"libuv.so.1": "libuv1", "liblz4.so.1": "liblz4-1", "libzstd.so.1": "libzstd1", "libz.so.1": "zlib1g", "libsqlite3.so.0": "libsqlite3-0",
+           "libmsgpackc.so.2": "libmsgpackc2", "libcsv.so.3": "libcsv3"}
 # These keep their names, and are used only where the system has none. Its OpenSSL gets security updates, knows where its authorities are, and fits
 # its libcurl. server/http/auth/passwords.cc asks for libsodium by name.
 SPARE = {"libssl.so.3": "libssl3", "libcrypto.so.3": "libssl3", "libsodium.so.23": "libsodium23"}

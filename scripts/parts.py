@@ -9,7 +9,8 @@ PARTS = [
     ("libuv1", "MIT", "beside"), ("libssl3", "Apache-2.0", "beside"), ("liblz4-1", "BSD-2-Clause", "beside"),
     ("libzstd1", "BSD-3-Clause", "beside"), ("libsodium23", "ISC", "beside"), ("libsqlite3-0", "blessing", "beside"),
     ("libhttp-parser-dev", "MIT", "inside"), ("libtomlplusplus-dev", "MIT", "inside"), ("nlohmann-json3-dev", "MIT", "inside"),
-    ("libxxhash-dev", "BSD-2-Clause", "inside"), ("zlib1g", "Zlib", "beside")]
+    ("libxxhash-dev", "BSD-2-Clause", "inside"), ("zlib1g", "Zlib", "beside"), ("libmsgpackc2", "BSL-1.0", "beside"),
+    ("libcsv3", "LGPL-2.1-or-later", "beside")]
 
 
 def version_of(package):

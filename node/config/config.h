@@ -45,6 +45,9 @@ struct Config {
   std::string listen_addr_raft;                           // default: the own address in `nodes`
   std::string listen_addr_api;                            // the same for clients; "none": nobody listens
   std::uint64_t http_body_max = std::uint64_t{64} << 20;  // bytes of one request
+  bool api_load_replaces = false;                         // /db/load acts as with ?replace
+  bool foreign_keys = false;                              // enforced in the SQL that the node runs for others
+  std::vector<std::string> extensions;                    // of SQLite, for every connection that the node opens
   // TLS (ARCHITECTURE 12). Paths of PEM files; server/start/find_config.cc makes relative ones relative to the configuration file.
   bool tls_auto_certificates = false;  // self-signed ones where no file is named
   std::string tls_raft_key;

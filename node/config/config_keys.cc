@@ -228,13 +228,25 @@ const ConfigKey kKeys[] = {
        return c.listen_addr_api == "none" ? Status() : set_address(at, raw, c.listen_addr_api);
      },
      [](const Config& c) { return c.listen_addr_api; }},
-    {"http_body_max", "size", "Maximum size of an HTTP request body, 64KiB..1GiB. Uploaded SQLite files are exempt.",
+    {"http_body_max", "size", "Maximum size of an HTTP request body, 64KiB..1GiB. Imported files are exempt.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(size, byte_count(at, raw, 64 << 10, 1 << 30));
        c.http_body_max = static_cast<std::uint64_t>(size);
        return {};
      },
      [](const Config& c) { return std::to_string(c.http_body_max); }},
+    {"api_load_replaces", "boolean",
+     "A SQLite file sent to /db/load replaces a database that has tables, as in rqlite, without `?replace`.",
+     set_flag<&Config::api_load_replaces>, flag_of<&Config::api_load_replaces>},
+    {"foreign_keys", "boolean", "Enforce foreign keys in all SQL that this node receives, and in migrations.",
+     set_flag<&Config::foreign_keys>, flag_of<&Config::foreign_keys>},
+    {"extensions", "list", "SQLite extensions for every connection that the node opens: [\"path\", ...].",
+     [](const Context& at, const Raw& raw, Config& c) -> Status {
+       HQL_ASSIGN(paths, items(at, raw));
+       c.extensions = paths;
+       return {};
+     },
+     [](const Config& c) { return join_texts(c.extensions); }},
     {"tls_auto_certificates", "boolean",
      "TLS between nodes and for clients, with self-signed certificates made at each start. Certificate files take "
      "precedence.",
