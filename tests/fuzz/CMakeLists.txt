@@ -23,7 +23,8 @@ function(fuzz_code folder)
 endfunction()
 
 fuzz_code(base SOURCES text/base64.cc bytes.cc check.cc checksum.cc code.cc env.cc error_bytes.cc fault.cc text/json.cc text/json_writer.cc
-          log.cc os/descriptors.cc os/posix_env.cc result.cc text/percent.cc thread_lane.cc text/utc_time.cc value.cc LIBS PkgConfig::SSL)
+          log.cc os/descriptors.cc os/posix_env.cc result.cc text/percent.cc thread_lane.cc text/utc_time.cc value.cc
+          text/text_reader.cc text/utf8.cc LIBS PkgConfig::SSL)
 fuzz_code(raft SOURCES configuration.cc hard_state.cc message.cc DEPS base)
 fuzz_code(pages SOURCES body.cc name.cc patch.cc sums.cc sums_file.cc tx.cc DEPS base LIBS PkgConfig::LZ4)
 fuzz_code(wal SOURCES batch.cc dump.cc format.cc format1.cc log.cc migration.cc open.cc recovery.cc replay.cc segment.cc DEPS base)
