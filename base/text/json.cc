@@ -1,4 +1,6 @@
-// Implements base/text/json.h and base/text/json_scan.h. The only file that instantiates the parser and the serializer of nlohmann/json.
+// Implements base/text/json.h and base/text/json_scan.h. The only file that instantiates the lexer and the serializer of nlohmann/json.
+// The library reads and escapes the tokens. The brackets and commas between them are handled here, because the library's parser refuses
+// 1e999 and its serializer writes infinity as null. tests/fuzz/base_json.cc compares both with the library.
 #include "base/text/json.h"
 
 #include <cstdint>
@@ -9,6 +11,7 @@
 #include <vector>
 
 #include "base/text/json_scan.h"
+#include "base/text/json_writer.h"
 
 namespace base {
 namespace {
@@ -19,15 +22,31 @@ struct JsonLimits {
   std::size_t value_count;
 };
 
-// Stands between the parser and a handler, and stops at the first part that is over a limit.
+// Tells a handler the parts of a text, and stops at the first part that is over a limit.
 class BoundedParser {
  public:
-  BoundedParser(const JsonLimits& limits, JsonHandler& handler) : limits_(limits), handler_(handler) {}
+  BoundedParser(std::string_view text, const JsonLimits& limits, JsonHandler& handler)
+      : size_(text.size()),
+        limits_(limits),
+        handler_(handler),
+        lexer_(nlohmann::detail::input_adapter(text.data(), text.data() + text.size())) {}
 
-  bool parse(std::string_view text) {
-    if (text.size() > limits_.size)
-      return refuse("has " + std::to_string(text.size()) + " bytes; the limit is " + std::to_string(limits_.size));
-    return Json::sax_parse(text.data(), text.data() + text.size(), this);
+  bool parse() {
+    if (size_ > limits_.size)
+      return refuse("has " + std::to_string(size_) + " bytes; the limit is " + std::to_string(limits_.size));
+    for (next();;) {
+      const std::size_t depth = closers_.size();
+      if (!begin_value()) return false;
+      const bool has_opened = closers_.size() > depth;
+      next();
+      if (!has_opened || token_ == closers_.back()) {
+        if (!close_all()) return false;
+        if (closers_.empty()) return expect(Token::end_of_input);
+        if (!expect(Token::value_separator)) return false;
+        next();
+      }
+      if (closers_.back() == Token::end_object && !key()) return false;
+    }
   }
   [[nodiscard]] bool over_limit() const { return !refusal_.empty(); }
   [[nodiscard]] Error error(std::string_view what) const {
@@ -36,37 +55,62 @@ class BoundedParser {
     return make_error(Code::kArgument, "invalid JSON " + std::string(what) + place);
   }
 
-  // The interface of nlohmann::json_sax.
-  bool null() { return count() && handler_.null(); }
-  bool boolean(bool value) { return count() && handler_.boolean(value); }
-  bool number_integer(std::int64_t value) { return count() && handler_.number_integer(value); }
-  bool number_unsigned(std::uint64_t value) { return count() && handler_.number_unsigned(value); }
-  bool number_float(double value, const std::string&) { return count() && handler_.number_float(value); }
-  bool string(std::string& value) { return count() && handler_.string(value); }
-  static bool binary(Json::binary_t&) { return false; }  // JSON text has none
-  bool start_object(std::size_t) { return enter() && handler_.start_object(); }
-  bool key(std::string& name) { return handler_.key(name); }
-  bool start_array(std::size_t) { return enter() && handler_.start_array(); }
-  bool end_object() {
-    --depth_;
-    return handler_.end_object();
+ private:
+  using Lexer = nlohmann::detail::lexer<Json, nlohmann::detail::iterator_input_adapter<const char*>>;
+  using Token = Lexer::token_type;
+
+  void next() { token_ = lexer_.scan(); }
+  // A scalar, or the opening bracket of an array or object.
+  bool begin_value() {
+    switch (token_) {
+      case Token::literal_null:
+        return count() && handler_.null();
+      case Token::literal_true:
+      case Token::literal_false:
+        return count() && handler_.boolean(token_ == Token::literal_true);
+      case Token::value_integer:
+        return count() && handler_.number_integer(lexer_.get_number_integer());
+      case Token::value_unsigned:
+        return count() && handler_.number_unsigned(lexer_.get_number_unsigned());
+      case Token::value_float:
+        return count() && handler_.number_float(lexer_.get_number_float());
+      case Token::value_string:
+        return count() && handler_.string(lexer_.get_string());
+      case Token::begin_array:
+        return enter(Token::end_array) && handler_.start_array();
+      case Token::begin_object:
+        return enter(Token::end_object) && handler_.start_object();
+      default:
+        return syntax_error();
+    }
   }
-  bool end_array() {
-    --depth_;
-    return handler_.end_array();
+  bool close_all() {
+    for (; !closers_.empty() && token_ == closers_.back(); next()) {
+      closers_.pop_back();
+      if (!(token_ == Token::end_object ? handler_.end_object() : handler_.end_array())) return false;
+    }
+    return true;
   }
-  bool parse_error(std::size_t position, const std::string&, const Json::exception&) {
-    position_ = position;
+  // The name of a member, and its colon.
+  bool key() {
+    if (!expect(Token::value_string) || !handler_.key(lexer_.get_string())) return false;
+    next();
+    if (!expect(Token::name_separator)) return false;
+    next();
+    return true;
+  }
+  bool expect(Token wanted) { return token_ == wanted || syntax_error(); }
+  bool syntax_error() {
+    position_ = lexer_.get_position().chars_read_total;
     return false;
   }
-
- private:
   bool count() {
     return ++value_count_ <= limits_.value_count ||
            refuse("has more values than the limit of " + std::to_string(limits_.value_count));
   }
-  bool enter() {
-    if (++depth_ <= limits_.depth) return count();
+  bool enter(Token closer) {
+    closers_.push_back(closer);
+    if (closers_.size() <= limits_.depth) return count();
     return refuse("is nested deeper than the limit of " + std::to_string(limits_.depth) + " levels");
   }
   bool refuse(std::string why) {
@@ -74,9 +118,12 @@ class BoundedParser {
     return false;
   }
 
+  const std::size_t size_;
   const JsonLimits limits_;
   JsonHandler& handler_;
-  std::size_t depth_ = 0;
+  Lexer lexer_;
+  Token token_ = Token::uninitialized;
+  std::vector<Token> closers_;  // of the arrays and objects that are open
   std::size_t value_count_ = 0;
   std::size_t position_ = 0;  // of a syntax error, from 1
   std::string refusal_;
@@ -145,18 +192,43 @@ class TreeBuilder final : public JsonHandler {
   Json root_;
 };
 
+// `spaces`: of indentation for each level; below 0: all on one line.
+void append_tree(std::string& out, const Json& json, int spaces, int depth) {
+  const auto new_line = [&](int level) {
+    if (spaces >= 0) out.append(1, '\n').append(static_cast<std::size_t>(spaces * level), ' ');
+  };
+  if (json.is_number_float()) {
+    RealDigits digits;
+    out += json_real(json.get<double>(), digits);
+    return;
+  }
+  if (!json.is_structured() || json.empty()) {
+    out += json.dump(-1, ' ', false, Json::error_handler_t::replace);
+    return;
+  }
+  out += json.is_object() ? '{' : '[';
+  for (auto each = json.begin(); each != json.end(); ++each) {
+    if (each != json.begin()) out += ',';
+    new_line(depth + 1);
+    if (json.is_object()) out += json_string(each.key()) + (spaces >= 0 ? ": " : ":");
+    append_tree(out, *each, spaces, depth + 1);
+  }
+  new_line(depth);
+  out += json.is_object() ? '}' : ']';
+}
+
 }  // namespace
 
 Status scan_json(std::string_view text, std::string_view what, JsonHandler& handler) {
-  BoundedParser parser({kJsonScanSizeMax, kJsonScanDepthMax, std::numeric_limits<std::size_t>::max()}, handler);
-  if (!parser.parse(text)) return parser.error(what);
+  BoundedParser parser(text, {kJsonScanSizeMax, kJsonScanDepthMax, std::numeric_limits<std::size_t>::max()}, handler);
+  if (!parser.parse()) return parser.error(what);
   return {};
 }
 
 Result<Json> read_json(std::string_view text, std::string_view what) {
   TreeBuilder builder;
-  BoundedParser parser({kJsonSizeMax, kJsonDepthMax, kJsonValueCountMax}, builder);
-  if (parser.parse(text)) return builder.take();
+  BoundedParser parser(text, {kJsonSizeMax, kJsonDepthMax, kJsonValueCountMax}, builder);
+  if (parser.parse()) return builder.take();
   if (parser.over_limit()) return parser.error(what);
   return Json(Json::value_t::discarded);
 }
@@ -170,11 +242,11 @@ Json read_json_or_discard(std::string_view text) {
 std::string dump_json(const Json& json) { return dump_json_indented(json, -1); }
 
 std::string dump_json_indented(const Json& json, int spaces) {
-  return json.dump(spaces, ' ', false, Json::error_handler_t::replace);
+  std::string out;
+  append_tree(out, json, spaces, 0);
+  return out;
 }
 
 std::string json_string(std::string_view text) { return dump_json(Json(std::string(text))); }
-
-std::string json_number(double number) { return dump_json(Json(number)); }
 
 }  // namespace base

@@ -20,19 +20,17 @@ inline constexpr std::size_t kJsonDepthMax = 64;                     // arrays a
 inline constexpr std::size_t kJsonSizeMax = std::size_t{256} << 20;  // the largest request, with room for escapes
 inline constexpr std::size_t kJsonValueCountMax = 10'000'000;        // bounds the memory of the tree
 
-// Parses `text`. If an object has a name twice, the last value counts.
+// Parses `text`. If an object has a name twice, the last value counts. A number beyond the range of a double, such as 1e999, is infinity.
 // Text that is not JSON gives a discarded value, which has no type: the caller's check of the shape reports it, and says what it expects.
 // kArgument: the text is over a limit. The message starts with `what`, such as "hql_txn(): argument 1", and does not quote the text.
 Result<Json> read_json(std::string_view text, std::string_view what);
 // For callers that have nobody to report to. Text over a limit gives a discarded value too.
 Json read_json_or_discard(std::string_view text);
 
-// In all output, bytes that are not UTF-8 become U+FFFD.
+// In all output, bytes that are not UTF-8 become U+FFFD, and infinity is 1e999.
 std::string dump_json(const Json& json);
 std::string dump_json_indented(const Json& json, int spaces);
 // `text` in quotes, with escapes.
 std::string json_string(std::string_view text);
-// The shortest text that reads back as `number`; null if it is not finite.
-std::string json_number(double number);
 
 }  // namespace base

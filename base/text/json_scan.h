@@ -23,7 +23,7 @@ class JsonHandler {
   virtual bool boolean(bool value) = 0;
   virtual bool number_integer(std::int64_t value) = 0;  // only numbers with a minus sign
   virtual bool number_unsigned(std::uint64_t value) = 0;
-  virtual bool number_float(double value) = 0;
+  virtual bool number_float(double value) = 0;  // infinity for a number beyond the range, such as 1e999
   virtual bool string(std::string& value) = 0;
   virtual bool start_object() = 0;
   virtual bool key(std::string& name) = 0;

@@ -7,16 +7,16 @@
 
 #include "base/text/base64.h"
 #include "base/text/json.h"
+#include "base/text/utf8.h"
 
 namespace base {
 namespace {
 
 constexpr std::size_t kPiece = std::size_t{48} << 10;  // of a value; base64 takes three bytes at a time
 
-bool needs_escape(char letter) {
-  const auto code = static_cast<unsigned char>(letter);
-  return code < 0x20 || code >= 0x7f || letter == '"' || letter == '\\';
-}
+bool needs_escape(char letter) { return static_cast<unsigned char>(letter) < 0x20 || letter == '"' || letter == '\\'; }
+
+bool is_plain_ascii(char letter) { return static_cast<unsigned char>(letter) < 0x80 && !needs_escape(letter); }
 
 }  // namespace
 
@@ -25,6 +25,18 @@ std::string_view whole_characters(std::string_view text, std::size_t size_max) {
   for (std::size_t end = size_max; end + 4 > size_max; --end)
     if ((static_cast<unsigned char>(text[end]) & 0xc0) != 0x80) return text.substr(0, end);
   return text.substr(0, size_max);  // no UTF-8
+}
+
+std::string_view json_real(double value, RealDigits& digits) {
+  if (std::isnan(value)) return "null";
+  if (std::isinf(value)) return value < 0 ? "-1e999" : "1e999";
+  const double size = std::fabs(value);
+  const bool fixed = size == 0 || (size >= 1e-4 && size < 1e15);
+  char* end = std::to_chars(digits.data(), digits.data() + digits.size(), value,
+                            fixed ? std::chars_format::fixed : std::chars_format::scientific)
+                  .ptr;
+  if (fixed && value == std::trunc(value)) end = std::copy_n(".0", 2, end);
+  return {digits.data(), end};
 }
 
 JsonWriter& JsonWriter::begin(std::string_view part) {
@@ -59,7 +71,10 @@ JsonWriter& JsonWriter::text(std::string_view text) {
   while (!text.empty() && wanted()) {
     const std::string_view piece = whole_characters(text, kPiece);
     text.remove_prefix(piece.size());
-    if (std::none_of(piece.begin(), piece.end(), needs_escape)) {  // as nearly all text is
+    const std::string_view rest(std::find_if_not(piece.begin(), piece.end(), is_plain_ascii), piece.end());
+    const bool valid = rest.empty() || is_utf8(rest);
+    if (!valid) count_changed();
+    if (valid && std::none_of(rest.begin(), rest.end(), needs_escape)) {  // as nearly all text is
       add(piece);
       continue;
     }
@@ -80,13 +95,16 @@ JsonWriter& JsonWriter::base64(std::string_view bytes, Padding padding) {
 }
 
 JsonWriter& JsonWriter::real(double value) {
-  char text[32];
-  return std::isfinite(value) ? raw({text, std::to_chars(text, text + sizeof text, value).ptr}) : null();
+  RealDigits digits;
+  std::string_view text = json_real(value, digits);
+  if (text.ends_with(".0") && text != "-0.0") text.remove_suffix(2);  // many parsers drop the sign of -0
+  return raw(text);
 }
 
 JsonWriter& JsonWriter::value(const Value& value) {
-  if (const auto* integer = std::get_if<std::int64_t>(&value)) return number(*integer);
-  if (const auto* floating = std::get_if<double>(&value)) return raw(json_number(*floating));
+  RealDigits digits;
+  if (const auto* whole = std::get_if<std::int64_t>(&value)) return number(*whole);
+  if (const auto* floating = std::get_if<double>(&value)) return raw(json_real(*floating, digits));
   if (const auto* string = std::get_if<std::string>(&value)) return text(*string);
   if (const auto* bytes = std::get_if<Blob>(&value)) return blob(text_of(bytes->bytes));
   return null();

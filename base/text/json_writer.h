@@ -2,6 +2,8 @@
 // in order. One thread at a time.
 #pragma once
 
+#include <array>
+#include <charconv>
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
@@ -9,6 +11,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/text/tree_writer.h"
 #include "base/value.h"
 
 namespace base {
@@ -16,38 +19,44 @@ namespace base {
 // The beginning of `text`, at most `size_max` bytes (4 or more), that ends between two characters of UTF-8.
 std::string_view whole_characters(std::string_view text, std::size_t size_max);
 
-class JsonWriter {
+// Room for the longest, such as -2.2250738585072014e-308.
+using RealDigits = std::array<char, 32>;
+// The shortest text that reads back as `value`, always with a point or an exponent. It may point into `digits`.
+// JSON has no word for infinity: that is 1e999 or -1e999, which overflows to it in most parsers. NaN is null.
+std::string_view json_real(double value, RealDigits& digits);
+
+class JsonWriter : public TreeWriter {
  public:
   enum class Padding : std::uint8_t { kWith, kWithout };
-  virtual ~JsonWriter() = default;
 
-  JsonWriter& begin_object() { return begin("{"); }
-  JsonWriter& end_object() { return finish("}"); }
-  JsonWriter& begin_array() { return begin("["); }
-  JsonWriter& end_array() { return finish("]"); }
+  JsonWriter& begin_object() final { return begin("{"); }
+  JsonWriter& end_object() final { return finish("}"); }
+  JsonWriter& begin_array() final { return begin("["); }
+  JsonWriter& end_array() final { return finish("]"); }
   // For one JSON text on each line.
   JsonWriter& end_line();
-  JsonWriter& key(std::string_view name);
+  JsonWriter& key(std::string_view name) final;
   // Constant JSON up to the place of a value, such as {"type":"text","value": in one piece. For what each cell of a result has.
   JsonWriter& begin(std::string_view part);
 
-  // Bytes that are not UTF-8 become U+FFFD. Long values are written in pieces.
-  JsonWriter& text(std::string_view text);
+  // Bytes that are not UTF-8 become U+FFFD, and changed_count() grows. Long values are written in pieces.
+  JsonWriter& text(std::string_view text) final;
   JsonWriter& text_or_null(const char* value) { return value != nullptr ? text(value) : null(); }
   JsonWriter& base64(std::string_view bytes, Padding padding = Padding::kWith);
   template <std::integral Number>
   JsonWriter& number(Number value) {
-    return raw(std::to_string(value));
+    char digits[24];
+    return raw({digits, std::to_chars(digits, digits + sizeof digits, value).ptr});
   }
-  // As Go and Rust write it: 1.0 is "1". JSON has no infinity: that is null.
-  JsonWriter& real(double value);
-  JsonWriter& boolean(bool value) { return raw(value ? "true" : "false"); }
-  JsonWriter& null() { return raw("null"); }
+  JsonWriter& integer(std::int64_t value) final { return number(value); }
+  // As json_real(), but 1.0 is "1", as rqlite writes it.
+  JsonWriter& real(double value) final;
+  JsonWriter& boolean(bool value) final { return raw(value ? "true" : "false"); }
+  JsonWriter& null() final { return raw("null"); }
   // As docs/reference/sql.md has SQL values: 1.0 stays "1.0", and a blob is {"$blob":"base64"}.
-  JsonWriter& value(const Value& value);
-  JsonWriter& blob(std::string_view bytes) { return begin_object().key("$blob").base64(bytes).end_object(); }
-  // A value that is JSON already.
-  JsonWriter& raw(std::string_view json);
+  JsonWriter& value(const Value& value) final;
+  JsonWriter& blob(std::string_view bytes) final { return begin_object().key("$blob").base64(bytes).end_object(); }
+  JsonWriter& raw(std::string_view json) final;
 
   // False: nobody reads on, and long values are cut off.
   [[nodiscard]] virtual bool wanted() const { return true; }

@@ -7,6 +7,8 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "base/text/json_writer.h"
+
 namespace base {
 namespace {
 
@@ -35,7 +37,7 @@ TEST(Json, Size_BeyondTheLimit_IsRefused) {
 }
 
 TEST(Json, Syntax_Wrong_GivesNoValue) {
-  for (const char* const text : {"", "[", "[1,]", "{\"a\"}", "1 2", "\"\xff\"", "1e999"})
+  for (const char* const text : {"", "[", "[1,]", "{\"a\"}", "1 2", "\"\xff\"", "1e", "[1}", "{\"a\":1,}", "[,]", "]"})
     EXPECT_EQ(read_and_dump(text), "not JSON") << text;
 }
 
@@ -46,8 +48,31 @@ TEST(Json, Members_KeepTheirOrder_AndTheLastOfOneNameCounts) {
 
 TEST(Json, Output_OfWhatJsonCannotHold_IsReplaced) {
   EXPECT_EQ(json_string("a\"\n\xff"), "\"a\\\"\\n\xEF\xBF\xBD\"");
-  EXPECT_EQ(json_number(0.1), "0.1");
-  EXPECT_EQ(json_number(std::numeric_limits<double>::infinity()), "null");
+  EXPECT_EQ(dump_json(std::numeric_limits<double>::quiet_NaN()), "null");
+}
+
+TEST(Json, Infinity_IsReadAndWritten) {
+  EXPECT_EQ(read_and_dump(R"([1e999,-9e99999,{"a":1.8E308},"1e9999"])"), R"([1e999,-1e999,{"a":1e999},"1e9999"])");
+}
+
+TEST(Json, Reals_KeepTheirBitsAndTheirType) {
+  const std::string text =
+      "[0.0,-0.0,1.0,0.1,100000.0,0.0001,1e-05,1e+15,5e-324,-2.2250738585072014e-308,1.7976931348623157e+308]";
+  EXPECT_EQ(read_and_dump(text), text);
+}
+
+TEST(Json, Indented_IsAsTheLibraryWritesIt) {
+  const Json json = read_json_or_discard(R"({"a":[1,{"b":null},[],{}],"c\n":{"d":2.5}})");
+  EXPECT_EQ(dump_json_indented(json, 4), json.dump(4));
+}
+
+TEST(JsonWriter, Text_ThatIsNotUtf8_IsCounted) {
+  JsonText out;
+  out.begin_array().text("caf\xc3\xa9").text("\"\xef\xbf\xbd").real(1).real(-0.0).value(1.0);
+  EXPECT_EQ(out.changed_count(), 0U);
+  out.text("caf\xe9").end_array();
+  EXPECT_EQ(out.changed_count(), 1U);
+  EXPECT_EQ(out.take(), "[\"caf\xc3\xa9\",\"\\\"\xef\xbf\xbd\",1,-0.0,1.0,\"caf\xef\xbf\xbd\"]");
 }
 
 }  // namespace

@@ -2,7 +2,6 @@
 #include "server/api/hrana/results.h"
 
 #include <algorithm>
-#include <cmath>
 
 #include "exec/rows.h"
 
@@ -23,10 +22,8 @@ void write_row(base::JsonWriter& out, const std::vector<exec::Cell>& cells) {
   for (const exec::Cell& cell : cells) {
     if (cell.type == SQLITE_INTEGER)
       out.begin(R"({"type":"integer","value":)").text(std::to_string(cell.integer));
-    else if (cell.type == SQLITE_FLOAT && std::isfinite(cell.real))
+    else if (cell.type == SQLITE_FLOAT)
       out.begin(R"({"type":"float","value":)").real(cell.real);
-    else if (cell.type == SQLITE_FLOAT)  // JSON has no infinity. Most parsers read this as one.
-      out.begin(R"({"type":"float","value":)").raw(cell.real < 0 ? "-1e999" : "1e999");
     else if (cell.type == SQLITE_TEXT)
       out.begin(R"({"type":"text","value":)").text(cell.text);
     else if (cell.type == SQLITE_BLOB)
