@@ -25,6 +25,7 @@ endfunction()
 fuzz_code(base SOURCES text/base64.cc bytes.cc check.cc checksum.cc code.cc env.cc error_bytes.cc fault.cc text/json.cc text/json_writer.cc
           log.cc os/descriptors.cc os/posix_env.cc result.cc text/percent.cc thread_lane.cc text/utc_time.cc value.cc
           text/text_reader.cc text/utf8.cc LIBS PkgConfig::SSL)
+fuzz_code(base/text SOURCES msgpack_scan.cc msgpack_writer.cc DEPS base LIBS PkgConfig::MSGPACK)
 fuzz_code(raft SOURCES configuration.cc hard_state.cc message.cc DEPS base)
 fuzz_code(pages SOURCES body.cc name.cc patch.cc sums.cc sums_file.cc tx.cc DEPS base LIBS PkgConfig::LZ4)
 fuzz_code(wal SOURCES batch.cc dump.cc format.cc format1.cc log.cc migration.cc open.cc recovery.cc replay.cc segment.cc DEPS base)
@@ -39,7 +40,7 @@ fuzz_code(node SOURCES config/config.cc config/config_file.cc config/config_keys
 fuzz_code(cache SOURCES caches.cc command.cc counters.cc locks.cc removals.cc saved.cc state.cc table.cc topics.cc DEPS base LIBS PkgConfig::ZSTD)
 fuzz_code(kv SOURCES clock.cc comparison.cc core.cc message.cc placement.cc requests.cc store.cc DEPS base)
 fuzz_code(exec APART SOURCES json.cc request.cc results.cc sandbox/sql_outline.cc DEPS base)
-fuzz_code(server SOURCES api/hrana/body.cc api/rqlite/sql_body.cc http/auth/users.cc DEPS exec)
+fuzz_code(server SOURCES api/hrana/body.cc api/rqlite/sql_body.cc http/auth/users.cc DEPS exec base_text)
 fuzz_code(server/backup SOURCES s3/s3_credential_source.cc s3/s3_range.cc s3/s3_xml.cc DEPS base)
 fuzz_code(tests/wal SOURCES disk_env.cc DEPS base)
 add_library(fuzz_disk ALIAS fuzz_tests_wal)

@@ -3,13 +3,17 @@
 //   {"columns":["id"],"types":["integer"],"values":[[1],[2]],"time":0.1}   without rows it has no "values"
 //   {"types":{"id":"integer"},"rows":[{"id":1},{"id":2}],"time":0.1}       associative
 //   {"error":"..."}   also behind rows that came before the error
+// Behind its rows, a result has "warning" if JSON could not show one of its values as it is.
 #include "server/api/rqlite/sql_results.h"
 
 #include "base/sqlite.h"
+#include "base/text/utf8.h"
 #include "server/api/rqlite/sql_time.h"
 
 namespace http {
 namespace {
+
+constexpr char kUseMsgpack[] = "send `Accept: application/msgpack`";
 
 // The type of an expression is that of its value in the first row.
 std::string type_of(const exec::Cell& cell) {
@@ -29,7 +33,7 @@ std::string type_of(const exec::Cell& cell) {
 
 bool is_time(const std::string& type) { return type == "datetime" || type == "timestamp" || type == "date"; }
 
-// A blob in such a column is shown as text.
+// A blob in such a column is shown as text, if it is UTF-8.
 bool is_text(const std::string& type) {
   for (const std::string_view prefix :
        {"text", "json", "varchar", "varying character", "nchar", "native character", "nvarchar", "clob"})
@@ -37,10 +41,19 @@ bool is_text(const std::string& type) {
   return false;
 }
 
+void add_exact_value(base::TreeWriter& out, const exec::Cell& cell) {
+  if (cell.type == SQLITE_INTEGER) out.integer(cell.integer);
+  if (cell.type == SQLITE_FLOAT) out.real(cell.real);
+  if (cell.type == SQLITE_TEXT) out.text(cell.text);
+  if (cell.type == SQLITE_BLOB) out.blob(cell.text);
+  if (cell.type == SQLITE_NULL) out.null();
+}
+
 }  // namespace
 
-SqlResults::SqlResults(SqlOutput& output, const SqlOptions& options) : output_(output), options_(options) {
-  output_.begin_object().key("results").begin_array();
+SqlResults::SqlResults(SqlOutput& output, const SqlOptions& options)
+    : output_(output), tree_(output.tree()), options_(options) {
+  tree_.begin_object().key("results").begin_array();
 }
 
 void SqlResults::columns(const std::vector<exec::Column>& columns) {
@@ -54,36 +67,40 @@ void SqlResults::columns(const std::vector<exec::Column>& columns) {
 
 void SqlResults::begin_rows(const std::vector<exec::Cell>* first) {
   const bool associative = options_.associative;
-  output_.begin_object();
+  const std::size_t changed = tree_.changed_count();
+  tree_.begin_object();
   if (!associative) {
-    output_.key("columns").begin_array();
-    for (const exec::Column& column : columns_) output_.text(column.name);
-    output_.end_array();
+    tree_.key("columns").begin_array();
+    for (const exec::Column& column : columns_) tree_.text(column.name);
+    tree_.end_array();
   }
-  output_.key("types");
-  associative ? output_.begin_object() : output_.begin_array();
+  tree_.key("types");
+  associative ? tree_.begin_object() : tree_.begin_array();
   for (std::size_t i = 0; i < columns_.size(); ++i) {
     const std::string& type = columns_[i].type;
-    if (associative) output_.key(columns_[i].name);
-    output_.text(type.empty() && first != nullptr ? type_of((*first)[i]) : type);
+    if (associative) tree_.key(columns_[i].name);
+    tree_.text(type.empty() && first != nullptr ? type_of((*first)[i]) : type);
   }
-  associative ? output_.end_object() : output_.end_array();
-  if (associative || first != nullptr) output_.key(associative ? "rows" : "values").begin_array();
+  associative ? tree_.end_object() : tree_.end_array();
+  if (associative || first != nullptr) tree_.key(associative ? "rows" : "values").begin_array();
+  if (tree_.changed_count() != changed)
+    warning_ = std::string("the name or type of a column is not valid UTF-8, and shows U+FFFD; ") + kUseMsgpack;
 }
 
 bool SqlResults::row(const std::vector<exec::Cell>& cells) {
   if (!has_rows_) begin_rows(&cells);
   has_rows_ = true;
-  options_.associative ? output_.begin_object() : output_.begin_array();
+  options_.associative ? tree_.begin_object() : tree_.begin_array();
   for (std::size_t i = 0; i < cells.size(); ++i) {
-    if (options_.associative) output_.key(columns_[i].name);
-    add_value(cells[i], columns_[i]);
+    if (options_.associative) tree_.key(columns_[i].name);
+    output_.is_msgpack() ? add_exact_value(tree_, cells[i]) : add_json_value(cells[i], columns_[i]);
   }
-  options_.associative ? output_.end_object() : output_.end_array();
+  options_.associative ? tree_.end_object() : tree_.end_array();
   return output_.wanted();
 }
 
-void SqlResults::add_value(const exec::Cell& cell, const exec::Column& column) {
+// With the conversions of rqlite.
+void SqlResults::add_json_value(const exec::Cell& cell, const exec::Column& column) {
   if (cell.type == SQLITE_INTEGER && column.type == "boolean") {
     output_.boolean(cell.integer > 0);
   } else if (cell.type == SQLITE_INTEGER) {
@@ -93,55 +110,78 @@ void SqlResults::add_value(const exec::Cell& cell, const exec::Column& column) {
     output_.real(cell.real);
   } else if (cell.type == SQLITE_TEXT) {
     const std::string time = is_time(column.type) ? as_time(cell.text) : "";
+    const std::size_t changed = output_.changed_count();
     output_.text(time.empty() ? cell.text : std::string_view(time));
-  } else if (cell.type != SQLITE_BLOB) {
-    output_.null();
-  } else if (is_text(column.type)) {
-    output_.text(cell.text);
-  } else if (!options_.blob_array) {
-    output_.base64(cell.text);
+    if (output_.changed_count() != changed)
+      warn(column, "text that is not valid UTF-8, and shows U+FFFD; select CAST(... AS BLOB)");
+  } else if (cell.type == SQLITE_BLOB) {
+    add_json_blob(cell.text, column);
   } else {
-    output_.begin_array();
-    for (std::size_t i = 0; i < cell.text.size() && output_.wanted(); ++i)
-      output_.number(static_cast<unsigned char>(cell.text[i]));
-    output_.end_array();
+    output_.null();
   }
+}
+
+void SqlResults::add_json_blob(std::string_view bytes, const exec::Column& column) {
+  if (options_.blob_array) {
+    output_.begin_array();
+    for (std::size_t i = 0; i < bytes.size() && output_.wanted(); ++i)
+      output_.number(static_cast<unsigned char>(bytes[i]));
+    output_.end_array();
+  } else if (!is_text(column.type)) {
+    output_.base64(bytes);
+  } else if (base::is_utf8(bytes)) {
+    output_.text(bytes);
+  } else {
+    output_.base64(bytes);
+    warn(column, "a blob that is not valid UTF-8, and shows it as base64; add `blob_array`");
+  }
+}
+
+void SqlResults::warn(const exec::Column& column, std::string_view what) {
+  if (warning_.empty()) warning_ = "column \"" + column.name + "\" has " + std::string(what) + ", or " + kUseMsgpack;
+}
+
+void SqlResults::add_warning() {
+  if (!warning_.empty()) tree_.key("warning").text(warning_);
+  warning_.clear();
 }
 
 void SqlResults::add_time(base::Micros time) {
   if (options_.timings)
-    output_.key("time").real(static_cast<double>(time > 0 ? time : 1) / static_cast<double>(base::kSecond));
+    tree_.key("time").real(static_cast<double>(time > 0 ? time : 1) / static_cast<double>(base::kSecond));
 }
 
 void SqlResults::done(const exec::Done& done) {
   if (returns_rows_) {
     if (!has_rows_) begin_rows(nullptr);
-    if (has_rows_ || options_.associative) output_.end_array();
+    if (has_rows_ || options_.associative) tree_.end_array();
   } else {
-    output_.begin_object();
-    if (done.last_rowid != 0) output_.key("last_insert_id").number(done.last_rowid);
-    if (done.rows_changed != 0) output_.key("rows_affected").number(done.rows_changed);
-    if (options_.associative) output_.key("rows").null();
+    tree_.begin_object();
+    if (done.last_rowid != 0) tree_.key("last_insert_id").number(done.last_rowid);
+    if (done.rows_changed != 0) tree_.key("rows_affected").number(done.rows_changed);
+    if (options_.associative) tree_.key("rows").null();
   }
+  add_warning();
   add_time(done.time);
-  output_.end_object();
+  tree_.end_object();
   returns_rows_ = false;
 }
 
 void SqlResults::failed(const std::string& message) {
   if (returns_rows_ && has_rows_)
-    output_.end_array();
+    tree_.end_array();
   else
-    output_.begin_object();
-  output_.key("error").text(message).end_object();
+    tree_.begin_object();
+  add_warning();
+  tree_.key("error").text(message).end_object();
   returns_rows_ = false;
 }
 
 void SqlResults::end(base::Index index, base::Micros time) {
-  output_.end_array();
+  tree_.end_array();
   add_time(time);
-  if (options_.raft_index) output_.key("raft_index").number(index.value);
-  output_.end_object();
+  if (options_.raft_index) tree_.key("raft_index").number(index.value);
+  tree_.end_object();
   output_.end();
 }
 

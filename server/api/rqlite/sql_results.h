@@ -1,7 +1,9 @@
-// SqlResults: what statements did, as the JSON that rqlite's clients read: {"results":[...]}. It writes while the rows come. One thread at a time.
+// SqlResults: what statements did, as the JSON that rqlite's clients read: {"results":[...]}. MessagePack has the same shape, with values
+// exactly as they are stored. It writes while the rows come. One thread at a time.
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/ids.h"
@@ -25,12 +27,17 @@ class SqlResults final : public exec::ResultSink {
 
  private:
   void begin_rows(const std::vector<exec::Cell>* first);
-  void add_value(const exec::Cell& cell, const exec::Column& column);
+  void add_json_value(const exec::Cell& cell, const exec::Column& column);
+  void add_json_blob(std::string_view bytes, const exec::Column& column);
+  void warn(const exec::Column& column, std::string_view what);
+  void add_warning();
   void add_time(base::Micros time);
 
   SqlOutput& output_;
+  base::TreeWriter& tree_;  // of output_, for what both formats have
   const SqlOptions& options_;
   std::vector<exec::Column> columns_;
+  std::string warning_;        // the first of the current statement
   bool returns_rows_ = false;  // the current statement has columns
   bool has_rows_ = false;      // and at least one row
 };

@@ -5,22 +5,42 @@
 
 namespace http {
 
+bool SqlMeter::has_room_for(std::size_t more) {
+  if (const base::Status room = output_.reserve(more); !room) over_ = room.error().message;
+  return over_.empty();
+}
+
+void SqlMeter::exceed(const std::string& limit) {
+  over_ = "an answer to user \"" + caller_.user().name + "\" may have " + limit;
+}
+
+void SqlMeter::columns(const std::vector<exec::Column>& columns) {
+  if (shows_rows_ && has_room_for(0)) next_.columns(columns);
+}
+
 bool SqlMeter::row(const std::vector<exec::Cell>& cells) {
   if (!shows_rows_) return false;
   const UserLimits& limits = caller_.limits();
-  if (limits.rows != 0 && rows_ >= limits.rows) over_ = std::to_string(limits.rows) + " rows (`rows`)";
+  if (limits.rows != 0 && rows_ >= limits.rows) exceed(std::to_string(limits.rows) + " rows (`rows`)");
   if (limits.bytes != 0 && output_.size() + exec::json_size_of(cells) >= limits.bytes)
-    over_ = std::to_string(limits.bytes) + " bytes (`bytes`)";
-  if (!over_.empty()) return false;
+    exceed(std::to_string(limits.bytes) + " bytes (`bytes`)");
+  if (!over_.empty() || (output_.is_msgpack() && !has_room_for(exec::size_of(cells)))) return false;
   ++rows_;
   return next_.row(cells);
 }
 
+// Each of 100,000 statements may fail with a long message.
+void SqlMeter::failed(const std::string& message) {
+  constexpr std::size_t kShort = 100;
+  if (!over_.empty()) return end_over();
+  const bool fits = message.size() <= kShort || output_.reserve(message.size());
+  next_.failed(fits ? message : std::string(base::whole_characters(message, kShort)) + "...");
+}
+
 void SqlMeter::end_over() {
   caller_.account().add_refused();
-  next_.failed(
-      "an answer to user \"" + caller_.user().name + "\" may have " + over_ +
-      (work_ == Work::kReads ? "; ask for less, with LIMIT" : "; the statement is committed, do not repeat it"));
+  next_.failed(over_ + (work_ == Work::kReads ? "; ask for less, with LIMIT"
+                                              : "; the statement is committed, do not repeat it"));
   over_.clear();
 }
 

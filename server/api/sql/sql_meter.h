@@ -1,5 +1,5 @@
-// SqlMeter: between what statements return and the answer. It counts rows for the account of the user, and ends what is over the limits of that user.
-// One thread at a time.
+// SqlMeter: between what statements return and the answer. It counts rows for the account of the user, and ends what is over the limits of that user
+// or of the output. One thread at a time.
 #pragma once
 
 #include <cstdint>
@@ -19,8 +19,7 @@ class SqlMeter final : public exec::ResultSink {
     kWrites,  // it has run, and is committed: the rows that are too many are left out
   };
   // All must outlive this object. Who may write and not read (`query`) gets no rows of what was written.
-  SqlMeter(exec::ResultSink& next, const SqlOutput& output, const Caller& caller, const std::string& database,
-           Work work)
+  SqlMeter(exec::ResultSink& next, SqlOutput& output, const Caller& caller, const std::string& database, Work work)
       : next_(next),
         output_(output),
         caller_(caller),
@@ -30,18 +29,18 @@ class SqlMeter final : public exec::ResultSink {
   SqlMeter(const SqlMeter&) = delete;
   SqlMeter& operator=(const SqlMeter&) = delete;
 
-  void columns(const std::vector<exec::Column>& columns) override {
-    if (shows_rows_) next_.columns(columns);
-  }
+  void columns(const std::vector<exec::Column>& columns) override;
   bool row(const std::vector<exec::Cell>& cells) override;
   void done(const exec::Done& done) override { over_.empty() ? next_.done(done) : end_over(); }
-  void failed(const std::string& message) override { over_.empty() ? next_.failed(message) : end_over(); }
+  void failed(const std::string& message) override;
 
  private:
+  bool has_room_for(std::size_t more);
+  void exceed(const std::string& limit);
   void end_over();
 
   exec::ResultSink& next_;
-  const SqlOutput& output_;
+  SqlOutput& output_;
   const Caller& caller_;
   const Work work_;
   const bool shows_rows_;

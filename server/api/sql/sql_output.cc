@@ -1,6 +1,8 @@
 // See sql_output.h.
 #include "server/api/sql/sql_output.h"
 
+#include "server/api/sql/media_type.h"
+
 namespace http {
 namespace {
 
@@ -54,7 +56,21 @@ void SqlOutput::flow() {
   text_.clear();
 }
 
+base::Status SqlOutput::reserve(std::size_t more) {
+  constexpr std::size_t kStep = std::size_t{1} << 20;
+  if (!is_msgpack()) return {};
+  const std::size_t size = packed_.size() + more;
+  if (size > kMsgpackAnswerMax)
+    return base::make_error(base::Code::kTooLarge, "an answer in MessagePack may have 64 MiB, one in JSON any size");
+  if (size < held_ + kStep) return {};
+  if (!answer_->hold(size - held_))
+    return base::make_error(base::Code::kBusy, "too many large answers are under way to keep these rows");
+  held_ = size;
+  return {};
+}
+
 void SqlOutput::end() {
+  if (is_msgpack()) return answer_->send(200, kMsgpack, packed_.take());
   if (!begun_) return answer_->send(200, content_type_, std::move(text_));
   if (!text_.empty()) answer_->write(text_);
   answer_->end();
