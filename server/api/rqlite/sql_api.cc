@@ -27,7 +27,10 @@ constexpr std::size_t kWrittenOnLoop = 64 << 10;  // bytes of results
 constexpr std::size_t kCopiesOfReply = 2;         // as it came, and decoded
 constexpr base::Micros kTimeoutMax = base::Micros{24} * 3600 * base::kSecond;
 
-Layout layout_of(const SqlOptions& options) { return options.pretty ? Layout::kPretty : Layout::kCompact; }
+Layout layout_of(const SqlOptions& options) {
+  if (options.answer_format == Format::kMessagePack) return Layout::kMessagePack;
+  return options.pretty ? Layout::kPretty : Layout::kCompact;
+}
 
 // What all statements of a write may take together; 0: what the leader says.
 base::Micros time_for_all(const SqlOptions& options, base::Micros standard) {
@@ -130,7 +133,7 @@ void SqlApi::parse(const Shared& call, Step then) {
       return send_error(*call->answer, 400, "the parameter q, the statement, is missing");
     return (this->*then)(call);
   }
-  auto statements = statements_in(call->request.body);
+  auto statements = statements_in(call->request.body, format_of_body(call->request));
   if (!statements) return send_error(*call->answer, 400, statements.error().message);
   std::size_t parsed = 0;
   for (const exec::Statement& statement : *statements) parsed += parsed_size(statement);
@@ -205,8 +208,8 @@ void SqlApi::answer_write(const Shared& call, const base::Result<node::ExecuteRe
     Summary summary;
     const bool good = status && exec::read_results(answer.json, summary) && !summary.has_failed;
     if (good) {
-      output.begin_object().key("results").begin_array().end_array();
-      output.key("sequence_number").number(next_sequence(node_.now())).end_object();
+      output.tree().begin_object().key("results").begin_array().end_array();
+      output.tree().key("sequence_number").number(next_sequence(node_.now())).end_object();
       return output.end();
     }
   }

@@ -2,9 +2,11 @@
 #include "server/api/rqlite/sql_body.h"
 
 #include <cstdint>
+#include <string_view>
 #include <utility>
 
 #include "base/text/json_scan.h"
+#include "base/text/msgpack_scan.h"
 
 namespace http {
 namespace {
@@ -14,9 +16,16 @@ using exec::Value;
 // Where it is: outside, in the list of statements, in one statement, in its object of names, in a blob.
 enum class Place : std::uint8_t { kOutside, kList, kStatement, kNames, kBlob };
 
-// The functions are those of base::JsonHandler; false ends the parsing.
-class Reader final : public base::JsonHandler {
+// The functions are those of base::MsgpackHandler; false ends the parsing.
+class Reader final : public base::MsgpackHandler {
  public:
+  explicit Reader(Format format) : format_(format) {}
+
+  base::Status read(const std::string& body) {
+    return format_ == Format::kJsonText ? base::scan_json(body, "body", *this)
+                                        : base::scan_msgpack(body, "body", *this);
+  }
+
   std::vector<exec::Statement> statements;
   std::string trouble;
 
@@ -39,6 +48,7 @@ class Reader final : public base::JsonHandler {
     has_sql_ = true;
     return true;
   }
+  bool binary(std::string_view it) override { return value(Value(exec::Blob{base::copy_of(base::view_of(it))})); }
   bool start_object() override {
     if (place_ != Place::kStatement || !has_sql_) return wrong("an object");
     place_ = Place::kNames;
@@ -118,6 +128,7 @@ class Reader final : public base::JsonHandler {
     return statements.size() <= exec::kStatementCountMax;
   }
 
+  const Format format_;
   Place place_ = Place::kOutside;
   Place around_ = Place::kOutside;  // where the blob is
   bool has_sql_ = false;
@@ -130,9 +141,9 @@ class Reader final : public base::JsonHandler {
 
 }  // namespace
 
-base::Result<std::vector<exec::Statement>> statements_in(const std::string& body) {
-  Reader reader;
-  const base::Status parsed = base::scan_json(body, "body", reader);
+base::Result<std::vector<exec::Statement>> statements_in(const std::string& body, Format format) {
+  Reader reader(format);
+  const base::Status parsed = reader.read(body);
   if (reader.statements.size() > exec::kStatementCountMax)
     return base::make_error(base::Code::kTooLarge,
                             "a request may hold at most " + std::to_string(exec::kStatementCountMax) + " statements");

@@ -1,5 +1,5 @@
-// The statements in the body of a request: a JSON array of "sql" and ["sql", parameter, ...]. A parameter is a value, or an object with values by
-// name; an array of numbers from 0 to 255 is a blob. Any thread.
+// The statements in the body of a request: an array, in JSON or MessagePack, of "sql" and ["sql", parameter, ...]. A parameter is a value, or
+// an object with values by name; an array of numbers from 0 to 255 is a blob. Any thread.
 #pragma once
 
 #include <string>
@@ -7,6 +7,7 @@
 
 #include "base/result.h"
 #include "exec/request.h"
+#include "server/api/sql/media_type.h"
 
 namespace http {
 
@@ -17,7 +18,7 @@ inline std::size_t parsed_size(const exec::Statement& statement) {
   return sizeof statement + statement.params.capacity() * sizeof(exec::Value);
 }
 
-// Texts without SQL are left out, so there may be none. kArgument: says which statement is wrong, or where the JSON is.
-base::Result<std::vector<exec::Statement>> statements_in(const std::string& body);
+// Texts without SQL are left out, so there may be none. kArgument: says which statement is wrong, or where the syntax is.
+base::Result<std::vector<exec::Statement>> statements_in(const std::string& body, Format format = Format::kJsonText);
 
 }  // namespace http

@@ -51,6 +51,7 @@ base::Result<SqlOptions> sql_options(const Request& request, bool learner) {
   options.blob_array = request.has("blob_array");
   options.raft_index = request.has("raft_index");
   options.pretty = request.has("pretty");
+  options.answer_format = format_of_answer(request);
   options.queue = request.has("queue");
   options.foreign_keys = request.has("foreign_keys") && request.parameter("foreign_keys") != "0";
   if (request.has("qualify_columns")) options.column_names = exec::ColumnNames::kWithTable;

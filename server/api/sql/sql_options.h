@@ -7,6 +7,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "exec/request.h"
+#include "server/api/sql/media_type.h"
 #include "server/http/request.h"
 
 namespace http {
@@ -19,8 +20,9 @@ struct SqlOptions {
   bool blob_array = false;   // blobs as arrays of numbers, not as base64
   bool raft_index = false;
   bool pretty = false;
-  bool queue = false;         // the answer has a sequence number instead of results
-  bool foreign_keys = false;  // enforce them
+  bool queue = false;                        // the answer has a sequence number instead of results
+  bool foreign_keys = false;                 // enforce them
+  Format answer_format = Format::kJsonText;  // as the header Accept says
   exec::ColumnNames column_names = exec::ColumnNames::kPlain;
   // How fresh reads are: nothing: what this node has. 0: all that was acknowledged; else all that was acknowledged so long ago.
   std::optional<base::Micros> age_max = 0;
