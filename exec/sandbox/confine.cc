@@ -58,9 +58,11 @@ std::string place_of(Confined how) {
   return how == Confined::kForwarded ? "forwarded SQL"
          : how == Confined::kReading ? "a read over HTTP"
          : how == Confined::kQuery   ? "hql_query()"
+         : how == Confined::kImport  ? "an import"
                                      : "a stream over HTTP";
 }
 
+bool has_own_connection(Confined how) { return how == Confined::kStream || how == Confined::kImport; }
 bool only_reads(Confined how) { return how == Confined::kReading || how == Confined::kQuery; }
 
 std::string refused_pragma(Confined how, const std::string& where, const char* name, const char* value) {
@@ -69,7 +71,7 @@ std::string refused_pragma(Confined how, const std::string& where, const char* n
     if (value != nullptr && !is_in(kPragmasAboutSomething, name)) return pragma + " can only be read in " + where;
     return is_in(kPragmas, name) || is_in(kPragmasToRead, name) ? "" : pragma + " is not possible in " + where;
   }
-  if (how == Confined::kStream && (is_in(kPragmasToRead, name) || is_in(kPragmasOfStreams, name))) return "";
+  if (has_own_connection(how) && (is_in(kPragmasToRead, name) || is_in(kPragmasOfStreams, name))) return "";
   if (!is_in(kPragmas, name)) return pragma + " is not possible in " + where;
   if (value != nullptr && is_in(kFixed, name))
     return pragma + " can only be read in " + where + ": what it sets is fixed at creation";
@@ -93,8 +95,10 @@ std::string refused_function(Confined how, Sees sees, const std::string& where, 
   if (sqlite3_strnicmp(name, "hql_", 4) != 0) return "";
   if (sees == Sees::kDatabase && sqlite3_stricmp(name, "hql_version") != 0) return only_its_databases(name);
   if (only_reads(how) || sees == Sees::kNodeToRead)
-    return is_in(kLooking, name) ? "" : std::string(name) + "() is not possible in " + where + ", which only reads";
-  if (how == Confined::kStream) {
+    return is_in(kLooking, name) ? ""
+                                 : std::string(name) + "() is not possible in " + where +
+                                       ", which only reads tables, caches and counters";
+  if (has_own_connection(how)) {
     if (is_in(kLooking, name) || is_in(kJoining, name) || sqlite3_stricmp(name, "hql_fence") == 0) return "";
     return std::string(name) + "() is not possible in " + where + "; call it on a node, on a connection of your own";
   }
@@ -122,11 +126,11 @@ std::string refusal(Confined how, Sees sees, int action, const char* one, const 
       if (how == Confined::kStream && one != nullptr && *one == '\0') return "";
       return "ATTACH and DETACH are not possible in " + where +
              (how == Confined::kForwarded ? ": it runs on the leader, in one replicated database"
-              : how == Confined::kQuery   ? ""
-                                          : ": name the database in the address");
+              : how == Confined::kQuery || how == Confined::kImport ? ""
+                                                                    : ": name the database in the address");
     case SQLITE_TRANSACTION:
     case SQLITE_SAVEPOINT:
-      if (how == Confined::kStream) return "";
+      if (has_own_connection(how)) return "";
       return "BEGIN, COMMIT, ROLLBACK and SAVEPOINT are not possible in " + where +
              (how == Confined::kForwarded
                   ? " of one statement: send the whole transaction in one request, such as hql_txn or hql_batch"

@@ -15,6 +15,7 @@ enum class Confined : std::uint8_t {
   kForwarded,  // run by the leader's executor, perhaps twice
   kReading,    // run on a read-only connection of a node
   kStream,     // run on a connection that one HTTP client has for itself, with its transactions and settings
+  kImport,     // a file of SQL or rows, on a connection of its own (exec/transfer/import.h)
   kQuery,      // hql_query(), on a read-only connection in its caller's process
   kOperator,   // `hiqlite exec` calls functions of the node, as any program of its user may: nothing is refused
 };

@@ -112,6 +112,42 @@ std::size_t count_statements(std::string_view sql) {
 
 bool is_blank(std::string_view sql) { return take_first_token(sql).empty(); }
 
+std::string_view without_blank_beginning(std::string_view sql) {
+  std::string_view rest = sql;
+  const std::string_view first = take_first_token(rest);
+  return sql.substr(sql.size() - rest.size() - first.size());
+}
+
+std::size_t statement_size(std::string_view sql) {
+  std::string_view rest = without_blank_beginning(sql);
+  std::string_view made = rest;
+  if (!begins_with(made, {"EXPLAIN", "QUERY", "PLAN"}, &made)) begins_with(made, {"EXPLAIN"}, &made);
+  const bool is_trigger = begins_with(made, {"CREATE", "TRIGGER"}) ||
+                          begins_with(made, {"CREATE", "TEMP", "TRIGGER"}) ||
+                          begins_with(made, {"CREATE", "TEMPORARY", "TRIGGER"});
+  for (std::string_view second_last, last, token; !(token = take_token(rest)).empty();
+       second_last = std::exchange(last, token))
+    if (token == ";" && (!is_trigger || (second_last == ";" && is_word(last, "END")))) return sql.size() - rest.size();
+  return std::string_view::npos;
+}
+
+bool begins_with(std::string_view sql, std::initializer_list<std::string_view> capitals, std::string_view* rest) {
+  for (const std::string_view word : capitals) {
+    std::string_view token = take_token(sql);
+    if (token.size() > 2 && std::string_view("\"'`[").find(token.front()) != std::string_view::npos)
+      token = token.substr(1, token.size() - 2);
+    if (!is_word(token, word)) return false;
+  }
+  if (rest != nullptr) *rest = sql;
+  return true;
+}
+
+std::string_view values_of(std::string_view sql) {
+  for (std::string_view token; !(token = take_token(sql)).empty();)
+    if (is_word(token, "VALUES")) return {token.data(), token.size() + sql.size()};
+  return {};
+}
+
 Verb verb_of(std::string_view sql) {
   constexpr std::pair<std::string_view, Verb> kVerbs[] = {
       {"SELECT", Verb::kSelect},     {"INSERT", Verb::kChangeRows},  {"UPDATE", Verb::kChangeRows},

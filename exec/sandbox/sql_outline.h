@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <initializer_list>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,6 +17,16 @@ std::string outline_of(std::string_view sql);
 std::size_t count_statements(std::string_view sql);
 // Whether it has only white space, comments and semicolons.
 bool is_blank(std::string_view sql);
+
+// `sql` without the white space, comments and semicolons at its beginning.
+std::string_view without_blank_beginning(std::string_view sql);
+// The size of the first statement with its semicolon, as sqlite3_complete() finds it. npos: it has no end yet.
+std::size_t statement_size(std::string_view sql);
+// Whether it begins with these words, in any letter case. A name may be in quotes. `rest` gets what follows them.
+bool begins_with(std::string_view sql, std::initializer_list<std::string_view> capitals,
+                 std::string_view* rest = nullptr);
+// The text from the first word VALUES on; "": there is none.
+std::string_view values_of(std::string_view sql);
 
 // What the first statement is, by its first words. Only SQLite knows more: a statement that begins with WITH is kOther, and may write.
 enum class Verb : std::uint8_t {
