@@ -10,9 +10,12 @@
 #include <cstdio>
 #include <memory>
 #include <optional>
+#include <string_view>
 #include <utility>
 #include <vector>
 
+#include "base/text/hex.h"
+#include "base/text/utf8.h"
 #include "cache/answers.h"
 #include "node/key_values.h"
 #include "server/api/admin/process.h"
@@ -51,15 +54,20 @@ class Page {
   std::string take() { return std::move(text_); }
 
  private:
-  static std::string escaped(const std::string& content) {
+  // Prometheus refuses the whole page if one label is not UTF-8. A byte that is not becomes U+FFFD and two hex digits.
+  // So do the three bytes of a U+FFFD in the name: two different names never get the same label.
+  static std::string escaped(std::string_view content) {
+    constexpr std::string_view kMark = "\xEF\xBF\xBD";
     std::string out;
-    for (const char letter : content) {
-      if (letter == '\n') {
-        out += "\\n";
-        continue;
+    while (!content.empty()) {
+      const std::size_t size = std::min(base::utf8_prefix(content), content.find(kMark));
+      for (const char letter : content.substr(0, size)) {
+        if (letter == '"' || letter == '\\' || letter == '\n') out += '\\';
+        out += letter == '\n' ? 'n' : letter;
       }
-      if (letter == '"' || letter == '\\') out += '\\';
-      out += letter;
+      if (size == content.size()) break;
+      out.append(kMark).append(base::hex(base::view_of(content.substr(size, 1))));
+      content.remove_prefix(size + 1);
     }
     return out;
   }
