@@ -19,8 +19,10 @@ constexpr Column kSiblingColumns[] = {Column::kValue, Column::kVersion, Column::
 class KvTableRows final : public TableRows {
  public:
   KvTableRows(const Column* columns, const TableCall& call) : columns_(columns), db_(call.db), asked_(call.text(0)) {
+    // An argument NULL is the condition `prefix = NULL`, which no row meets.
+    const bool is_null = call.argument(0) != nullptr && sqlite3_value_type(call.argument(0)) == SQLITE_NULL;
     // Without a key, the siblings of every key are meant, or of none: neither has an answer.
-    rows_.more = !asked_.empty() || columns_ != kSiblingColumns;
+    rows_.more = !is_null && (!asked_.empty() || columns_ != kSiblingColumns);
   }
 
   base::Result<bool> next() override {
