@@ -21,11 +21,12 @@ base::Result<Value> value_of(const Json& json, const std::string& where) {
   if (json.is_number_integer()) return Value(json.get<std::int64_t>());
   if (json.is_number()) return Value(json.get<double>());
   if (json.is_string()) return Value(json.get<std::string>());
-  if (json.is_object() && json.size() == 1 && json.contains("$blob") && json["$blob"].is_string()) {
+  for (const std::string tag : {"$blob", "$text"}) {
+    if (!json.is_object() || json.size() != 1 || !json.contains(tag) || !json[tag].is_string()) continue;
     base::Bytes bytes;
-    if (!base::decode_base64(json["$blob"].get<std::string>(), bytes))
-      return argument(where + ": \"$blob\" is not base64");
-    return Value(Blob{std::move(bytes)});
+    if (!base::decode_base64(json[tag].get<std::string>(), bytes))
+      return argument(where + ": \"" + tag + "\" is not base64");
+    return tag == "$text" ? Value(std::string(base::text_of(bytes))) : Value(Blob{std::move(bytes)});
   }
   return argument(where + ": expected null, a number, a string, true, false or {\"$blob\":\"base64\"}");
 }
@@ -49,7 +50,7 @@ void write_row(base::JsonWriter& out, sqlite3_stmt* statement) {
           type == SQLITE_TEXT ? sqlite3_column_text(statement, i) : sqlite3_column_blob(statement, i);
       const std::string_view bytes(static_cast<const char*>(data),
                                    static_cast<std::size_t>(sqlite3_column_bytes(statement, i)));
-      type == SQLITE_TEXT ? out.text(bytes) : out.blob(bytes);
+      type == SQLITE_TEXT ? out.exact_text(bytes) : out.blob(bytes);
     }
   }
   out.end_object();

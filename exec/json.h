@@ -1,5 +1,5 @@
-// Rows and values as JSON, as docs/reference/sql.md describes them: objects with column names, blobs as {"$blob":"base64"}, and
-// null for reals that JSON cannot express (infinities). Any thread.
+// Rows and values as JSON, as docs/reference/sql.md describes them: objects with column names, blobs as {"$blob":"base64"},
+// texts that are not UTF-8 as {"$text":"base64"}, and infinity as 1e999. Any thread.
 #pragma once
 
 #include <string>

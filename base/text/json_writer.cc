@@ -84,6 +84,14 @@ JsonWriter& JsonWriter::text(std::string_view text) {
   return finish("\"");
 }
 
+JsonWriter& JsonWriter::exact_text(std::string_view text) {
+  if (text.size() <= kPiece && std::all_of(text.begin(), text.end(), is_plain_ascii)) {
+    begin("\"").add(text);
+    return finish("\"");
+  }
+  return is_utf8(text) ? this->text(text) : begin_object().key("$text").base64(text).end_object();
+}
+
 JsonWriter& JsonWriter::base64(std::string_view bytes, Padding padding) {
   begin("\"");
   for (std::size_t at = 0; at < bytes.size() && wanted(); at += kPiece) {
@@ -105,7 +113,7 @@ JsonWriter& JsonWriter::value(const Value& value) {
   RealDigits digits;
   if (const auto* whole = std::get_if<std::int64_t>(&value)) return number(*whole);
   if (const auto* floating = std::get_if<double>(&value)) return raw(json_real(*floating, digits));
-  if (const auto* string = std::get_if<std::string>(&value)) return text(*string);
+  if (const auto* string = std::get_if<std::string>(&value)) return exact_text(*string);
   if (const auto* bytes = std::get_if<Blob>(&value)) return blob(text_of(bytes->bytes));
   return null();
 }

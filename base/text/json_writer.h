@@ -53,9 +53,11 @@ class JsonWriter : public TreeWriter {
   JsonWriter& real(double value) final;
   JsonWriter& boolean(bool value) final { return raw(value ? "true" : "false"); }
   JsonWriter& null() final { return raw("null"); }
-  // As docs/reference/sql.md has SQL values: 1.0 stays "1.0", and a blob is {"$blob":"base64"}.
+  // As docs/reference/sql.md has SQL values: 1.0 stays "1.0", a blob is {"$blob":"base64"}, and a text is as exact_text() has it.
   JsonWriter& value(const Value& value) final;
   JsonWriter& blob(std::string_view bytes) final { return begin_object().key("$blob").base64(bytes).end_object(); }
+  // A string, or {"$text":"base64"} if it is not UTF-8.
+  JsonWriter& exact_text(std::string_view text);
   JsonWriter& raw(std::string_view json) final;
 
   // False: nobody reads on, and long values are cut off.

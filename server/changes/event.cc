@@ -8,7 +8,9 @@
 
 #include "base/sqlite.h"
 #include "base/text/json_writer.h"
+#include "base/text/msgpack_writer.h"
 #include "base/text/utc_time.h"
+#include "server/changes/event_msgpack.h"
 
 namespace changes {
 namespace {
@@ -24,16 +26,40 @@ void write_values(base::JsonWriter& out, const std::string& name, const Row& row
   out.end_object();
 }
 
-void add_item(Event& event, std::vector<EventItem>& items, EventItem item) {
+// `json` is an object that has not ended yet. Values are exact, so only a name can have changed.
+void add_item(Event& event, std::vector<EventItem>& items, const std::string& table, base::JsonText& json) {
+  if (json.changed_count() > 0)
+    json.key("warning").text("a name is not valid UTF-8, and shows U+FFFD; rename the table, column or object");
+  json.end_object();
+  EventItem item{table, json.take()};
   event.size += item.json.size() + item.table.size() + sizeof item;
   items.push_back(std::move(item));
 }
 
-void write_items(base::JsonWriter& out, const std::vector<EventItem>& items, const TableNames& tables) {
-  out.begin_array();
-  for (const EventItem& item : items)
-    if (tables.empty() || tables.count(item.table) != 0) out.raw(item.json);
-  out.end_array();
+void write_item(base::JsonText& out, const EventItem& item, int) { out.raw(item.json); }
+
+void write_item(base::MsgpackWriter& out, const EventItem& item, int value_depth) {
+  write_as_msgpack(out, item.json, value_depth);
+}
+
+template <class Writer>
+std::string encoded(const Event& event, const std::string& database, const TableNames& tables) {
+  Writer out;
+  const auto write_items = [&](const char* name, const std::vector<EventItem>& items, int value_depth) {
+    out.key(name).begin_array();
+    for (const EventItem& item : items)
+      if (tables.empty() || tables.count(item.table) != 0) write_item(out, item, value_depth);
+    out.end_array();
+  };
+  out.begin_object().key("index").number(event.index.value);
+  out.key("time").text(base::time_text(event.time)).key("db").text(database);
+  if (!event.schema.empty()) write_items("schema", event.schema, 1);
+  if (!event.rows.empty() || event.schema.empty()) write_items("changes", event.rows, 2);
+  if (!event.reset.empty()) out.key("reset").text(event.reset);
+  if (event.part > 1 || event.more) out.key("part").number(event.part);
+  if (event.more) out.key("more").boolean(true);
+  out.end_object();
+  return out.take();
 }
 
 }  // namespace
@@ -46,8 +72,7 @@ void add_row(Event& event, const RowChange& change) {
   if (change.rowid) json.key("rowid").number(*change.rowid);
   if (change.before) write_values(json, "before", *change.before);
   if (change.after) write_values(json, "after", *change.after);
-  json.end_object();
-  add_item(event, event.rows, {any.table->name, json.take()});
+  add_item(event, event.rows, any.table->name, json);
 }
 
 void add_schema(Event& event, const std::vector<SchemaObject>& before, const std::vector<SchemaObject>& after) {
@@ -64,10 +89,9 @@ void add_schema(Event& event, const std::vector<SchemaObject>& before, const std
     const SchemaObject& any = is != nullptr ? *is : *was;
     base::JsonText json;
     json.begin_object().key("type").text(any.type).key("name").text(any.name).key("table").text(any.table);
-    if (was != nullptr) json.key("before").text(was->sql);
-    if (is != nullptr) json.key("after").text(is->sql);
-    json.end_object();
-    add_item(event, event.schema, {any.table, json.take()});
+    if (was != nullptr) json.key("before").exact_text(was->sql);
+    if (is != nullptr) json.key("after").exact_text(is->sql);
+    add_item(event, event.schema, any.table, json);
   }
 }
 
@@ -82,21 +106,11 @@ bool concerns(const Event& event, const TableNames& tables) {
 }
 
 std::string to_json(const Event& event, const std::string& database, const TableNames& tables) {
-  base::JsonText out;
-  out.begin_object()
-      .key("index")
-      .number(event.index.value)
-      .key("time")
-      .text(base::time_text(event.time))
-      .key("db")
-      .text(database);
-  if (!event.schema.empty()) write_items(out.key("schema"), event.schema, tables);
-  if (!event.rows.empty() || event.schema.empty()) write_items(out.key("changes"), event.rows, tables);
-  if (!event.reset.empty()) out.key("reset").text(event.reset);
-  if (event.part > 1 || event.more) out.key("part").number(event.part);
-  if (event.more) out.key("more").boolean(true);
-  out.end_object();
-  return out.take();
+  return encoded<base::JsonText>(event, database, tables);
+}
+
+std::string to_msgpack(const Event& event, const std::string& database, const TableNames& tables) {
+  return encoded<base::MsgpackWriter>(event, database, tables);
 }
 
 }  // namespace changes

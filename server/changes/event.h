@@ -43,5 +43,7 @@ using TableNames = std::set<std::string, TableOrder>;  // empty: all
 bool concerns(const Event& event, const TableNames& tables);
 // One line of JSON, with what concerns these tables.
 std::string to_json(const Event& event, const std::string& database, const TableNames& tables);
+// The same as one object of MessagePack.
+std::string to_msgpack(const Event& event, const std::string& database, const TableNames& tables);
 
 }  // namespace changes

@@ -1,5 +1,5 @@
 // Fuzz target: the JSON reader (base/text/json.h). Within the limits it accepts what the library's own tree builder accepts,
-// and builds the same tree. Beyond the limit of depth it refuses.
+// and builds the same tree. Beyond the limit of depth it refuses. It also takes 1e999, which the library refuses.
 //
 // input: levels u8 | text; the text is put inside that many arrays, and read with and without them
 #include <algorithm>
@@ -13,6 +13,22 @@ namespace {
 
 using base::Json;
 
+// Finds out why the library refuses a text.
+struct Refusal : nlohmann::detail::json_sax_acceptor<Json> {
+  int id = 0;
+  bool parse_error(std::size_t, const std::string&, const Json::exception& error) {
+    id = error.id;
+    return false;
+  }
+};
+
+bool overflows(const std::string& text) {
+  constexpr int kNumberOverflow = 406;
+  Refusal refusal;
+  Json::sax_parse(text, &refusal);
+  return refusal.id == kNumberOverflow;
+}
+
 void check(const std::string& text) {
   std::size_t depth = 0;
   const auto note_depth = [&depth](int around, Json::parse_event_t event, Json&) {
@@ -22,6 +38,10 @@ void check(const std::string& text) {
   };
   const Json expected = Json::parse(text, note_depth, false);
   const auto read = base::read_json(text, "input");
+  if (expected.is_discarded() && overflows(text)) {
+    if (read && !read->is_discarded()) FUZZ_REQUIRE(base::read_json_or_discard(base::dump_json(*read)) == *read);
+    return;
+  }
   FUZZ_REQUIRE(read.has_value() == (depth <= base::kJsonDepthMax));
   if (!read) {
     FUZZ_REQUIRE(read.error().code == base::Code::kArgument);
@@ -50,5 +70,6 @@ std::vector<fuzz::Seed> fuzz::seeds() {
   return {{"valid-values", text(0, R"([null, true, -5, 18446744073709551615, 1.5e3, "text \u00e9"])")},
           {"valid-name-twice", text(1, R"({"b": 1, "a": {"c": []}, "b": [2]})")},
           {"valid-deepest", text(63, "{}")},
+          {"infinity", text(0, "[1e999, -1e999]")},
           {"too-deep", text(64, "[")}};
 }

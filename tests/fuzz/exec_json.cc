@@ -1,11 +1,9 @@
 // Fuzz target: JSON that users pass and get (exec/json.h). Values and statements that are read and written again are read the same; any bytes
-// as a text make valid JSON, and bytes that are UTF-8 come back.
+// as a text make valid JSON, bytes that are UTF-8 come back, and as a value all bytes do.
 //
 // input: choice u8 % 3: 0 values, 1 statements, 2 text | bytes
 #include <bit>
-#include <cstdio>
 
-#include "base/text/base64.h"
 #include "exec/json.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -20,17 +18,9 @@ std::string in_quotes(const std::string& text) {
 }
 
 std::string write(const Value& value) {
-  if (const auto* integer = std::get_if<std::int64_t>(&value)) return std::to_string(*integer);
-  if (const auto* real = std::get_if<double>(&value)) {
-    char text[40];
-    std::snprintf(text, sizeof text, "%.17g", *real);
-    const std::string number = text;
-    return number.find_first_of(".e") == std::string::npos ? number + ".0" : number;
-  }
-  std::string out;
-  if (const auto* text = std::get_if<std::string>(&value)) out = in_quotes(*text);
-  if (const auto* blob = std::get_if<exec::Blob>(&value)) out = "{\"$blob\":\"" + base::base64(blob->bytes) + "\"}";
-  return out.empty() ? "null" : out;
+  base::JsonText out;
+  out.value(value);
+  return out.take();
 }
 
 std::string write(const std::vector<Value>& values) {
@@ -90,6 +80,9 @@ void check_statements(const std::string& text) {
 }
 
 void check_text(const std::string& text) {
+  const auto exact = values_of("[" + write(Value(text)) + "]");
+  FUZZ_REQUIRE_OK(exact);
+  FUZZ_REQUIRE(same(*exact, {Value(text)}));
   const std::string written = in_quotes(text);
   const auto read = values_of("[" + written + "]");
   FUZZ_REQUIRE_OK(read);

@@ -1,9 +1,12 @@
-// Fuzz target: bodies of the SQL API (server/api/rqlite/sql_body.h). What is read, written as JSON and read again is the same, and limits are kept.
+// Fuzz target: bodies of the SQL API (server/api/rqlite/sql_body.h). What is read, written as JSON or MessagePack and read again is the same,
+// and limits are kept.
 //
-// input: the body
+// input: the body, which is read in both formats
+#include <cmath>
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "base/text/msgpack_writer.h"
 #include "server/api/rqlite/sql_body.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -21,6 +24,7 @@ std::string write(const exec::Value& value) {
     return "[" + out + "]";
   }
   if (const auto* real = std::get_if<double>(&value)) {
+    if (std::isinf(*real)) return *real < 0 ? "-1e999" : "1e999";
     char number[40];
     std::snprintf(number, sizeof number, "%.17g", *real);
     out = number;
@@ -50,9 +54,37 @@ std::string write(const std::vector<exec::Statement>& statements) {
   return "[" + out + "]";
 }
 
+std::string pack(const std::vector<exec::Statement>& statements) {
+  base::MsgpackWriter out;
+  out.begin_array();
+  for (const exec::Statement& statement : statements) {
+    out.begin_array().text(statement.sql);
+    for (std::size_t i = 0; i < statement.params.size(); ++i) {
+      if (i < statement.names.size() && !statement.names[i].empty())
+        out.begin_object().key(statement.names[i]).value(statement.params[i]).end_object();
+      else
+        out.value(statement.params[i]);
+    }
+    out.end_array();
+  }
+  out.end_array();
+  return out.take();
+}
+
+void check_msgpack(const std::string& body) {
+  const auto statements = http::statements_in(body, http::Format::kMessagePack);
+  if (!statements) return FUZZ_REQUIRE(!statements.error().message.empty());
+  fuzz::accepted();
+  const std::string packed = pack(*statements);
+  const auto again = http::statements_in(packed, http::Format::kMessagePack);
+  FUZZ_REQUIRE_OK(again);
+  FUZZ_REQUIRE(pack(*again) == packed);
+}
+
 }  // namespace
 
 void fuzz::run(base::ByteView input) {
+  check_msgpack(std::string(base::text_of(input)));
   const auto statements = http::statements_in(std::string(base::text_of(input)));
   if (!statements) return FUZZ_REQUIRE(!statements.error().message.empty());
   fuzz::accepted();
@@ -69,8 +101,12 @@ void fuzz::run(base::ByteView input) {
 
 std::vector<fuzz::Seed> fuzz::seeds() {
   const auto text = [](std::string_view json) { return base::copy_of(base::view_of(json)); };
-  return {{"valid-texts", text(R"(["DELETE FROM t", "SELECT 1"])")},
-          {"valid-values", text(R"j([["INSERT INTO t VALUES (?, ?)", 1, -2.5e3, "x \u00e9", null, true, [0, 255]]])j")},
-          {"valid-names", text(R"([["SELECT :a, ?2", {"a": 1, "b": [7]}, 2]])")},
-          {"too-large", text("[[\"a\", 18446744073709551616]]")}};
+  return {
+      {"valid-texts", text(R"(["DELETE FROM t", "SELECT 1"])")},
+      {"valid-values", text(R"j([["INSERT INTO t VALUES (?, ?)", 1, -2.5e3, "x \u00e9", null, true, [0, 255]]])j")},
+      {"valid-names", text(R"([["SELECT :a, ?2", {"a": 1, "b": [7]}, 2]])")},
+      {"valid-msgpack", text(pack({{"SELECT ?, ?, ?, ?", {std::int64_t{-300}, 2.5, "\xff", exec::Blob{{std::byte{1}}}}},
+                                   {"SELECT :a", {exec::Value()}, {"a"}}}))},
+      {"msgpack-too-long", text("\xdd\xff\xff\xff\xff")},
+      {"too-large", text("[[\"a\", 18446744073709551616]]")}};
 }

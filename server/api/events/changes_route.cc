@@ -48,11 +48,12 @@ void add_changes_route(Routes& routes, node::Node& node, changes::Feeds& feeds) 
     if (const auto valid = pages::valid_database_name(database); !valid)
       return send_error(*answer, 400, valid.error().message);
     if (const auto refusal = admit(request, Permission::kQuery, database, 1)) return send_refusal(*answer, *refusal);
-    if (request.method == "HEAD") return answer->send(200, "text/event-stream", "");
+    const Format format = format_of_answer(request);
+    if (request.method == "HEAD") return answer->send(200, EventStream::content_type(format), "");
     const auto from = position_of(request);
     if (!from) return send_error(*answer, 400, from.error().message);
-    feeds.listen_from(database,
-                      std::make_shared<EventStream>(answer, database, names_in(request.parameter("tables")), *from));
+    feeds.listen_from(database, std::make_shared<EventStream>(answer, database, names_in(request.parameter("tables")),
+                                                              *from, format));
   };
   routes.add("GET", "/changes", handler, Access::kAsks);
 }

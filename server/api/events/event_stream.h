@@ -1,5 +1,5 @@
-// EventStream: a client of GET /changes, which gets server-sent events (html.spec.whatwg.org, "Server-sent events"). docs/guides/cdc.md, says
-// what clients see. Thread of the feed.
+// EventStream: a client of GET /changes, which gets server-sent events (html.spec.whatwg.org, "Server-sent events"), or the same as
+// objects of MessagePack. docs/guides/cdc.md says what clients see. Thread of the feed.
 #pragma once
 
 #include <memory>
@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "server/api/sql/media_type.h"
 #include "server/changes/consumer.h"
 #include "server/http/request.h"
 
@@ -15,8 +16,16 @@ namespace http {
 class EventStream final : public changes::Consumer {
  public:
   EventStream(std::shared_ptr<Answer> answer, std::string database, changes::TableNames tables,
-              std::optional<base::Index> from)
-      : answer_(std::move(answer)), database_(std::move(database)), tables_(std::move(tables)), from_(from) {}
+              std::optional<base::Index> from, Format format)
+      : answer_(std::move(answer)),
+        database_(std::move(database)),
+        tables_(std::move(tables)),
+        from_(from),
+        format_(format) {}
+
+  static const char* content_type(Format format) {
+    return format == Format::kMessagePack ? kMsgpack : "text/event-stream";
+  }
 
   [[nodiscard]] std::optional<base::Index> from() const override { return from_; }
   void begin(base::Index position) override;
@@ -28,10 +37,13 @@ class EventStream final : public changes::Consumer {
   [[nodiscard]] bool gone() override { return answer_->gone(); }
 
  private:
+  [[nodiscard]] bool is_msgpack() const { return format_ == Format::kMessagePack; }
+
   const std::shared_ptr<Answer> answer_;  // shared with the server
   const std::string database_;
   const changes::TableNames tables_;
   const std::optional<base::Index> from_;
+  const Format format_;
   bool begun_ = false;
   bool half_ = false;  // of a commit: its last part must come
 };

@@ -20,17 +20,12 @@ constexpr std::uint64_t kOfThisProcess = std::uint64_t{1} << 63;
 
 using base::now;
 
-// Not in the middle of a character.
-std::string cut(const std::string& text, std::size_t size) {
-  while (size > 0 && (static_cast<unsigned char>(text[size]) & 0xC0U) == 0x80U) --size;
-  return text.substr(0, size);
-}
-
 std::string json_of(const cache::Message& message) {
   base::Value payload = message.payload;
   const std::size_t size = base::size_of(payload);
   if (size > Listeners::kPayloadMax) {
-    if (auto* const text = std::get_if<std::string>(&payload)) *text = cut(*text, Listeners::kPayloadMax);
+    if (auto* const text = std::get_if<std::string>(&payload))
+      text->resize(base::whole_characters(*text, Listeners::kPayloadMax).size());
     if (auto* const blob = std::get_if<base::Blob>(&payload)) blob->bytes.resize(Listeners::kPayloadMax);
   }
   base::JsonText json;

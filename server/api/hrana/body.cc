@@ -131,7 +131,8 @@ class Reader final : public base::JsonHandler {
 
   bool null() override { return ignored_ > 0 || (!places_.empty() && !is_array(places_.back())) || wrong("null"); }
   bool boolean(bool it) override { return scalar(Value(std::int64_t{it ? 1 : 0})); }
-  bool number_integer(std::int64_t it) override { return scalar(Value(it)); }
+  // Only numbers with a minus sign come here, and Go writes the float -0.0 as -0.
+  bool number_integer(std::int64_t it) override { return scalar(it == 0 ? Value(-0.0) : Value(it)); }
   bool number_unsigned(std::uint64_t it) override {
     if (it > INT64_MAX) return scalar(Value(static_cast<double>(it)));
     return scalar(Value(static_cast<std::int64_t>(it)));

@@ -49,6 +49,12 @@ void write_numbers(base::JsonWriter& out, const exec::Done& done) {
   done.last_rowid == 0 ? out.null() : out.text(std::to_string(done.last_rowid));
 }
 
+// `changed_count`: of `out` before the statement. No error, so that the other rows of the table stay readable.
+void write_warning(base::JsonWriter& out, std::size_t changed_count) {
+  if (out.changed_count() != changed_count)
+    out.key("warning").text("a text of this result is not valid UTF-8, and shows U+FFFD; select CAST(... AS BLOB)");
+}
+
 }  // namespace
 
 std::string error_json(const base::Error& error, const std::string& code) {
@@ -95,6 +101,7 @@ void StatementResult::done(const exec::Done& done) {
   if (!too_large_.empty()) return;
   if (!has_columns_) out_.begin_object().key("cols").raw("[]").key("rows").begin_array();
   write_numbers(out_.end_array(), done);
+  write_warning(out_, changed_count_);
   out_.key("query_duration_ms").real(static_cast<double>(done.time) / static_cast<double>(base::kMillisecond));
 }
 
@@ -121,6 +128,7 @@ bool CursorEntries::row(const std::vector<exec::Cell>& cells) {
 void CursorEntries::done(const exec::Done& done) {
   if (!begun_) columns({});
   write_numbers(begin_entry("step_end"), done);
+  write_warning(output_, changed_count_);
   output_.end_object().end_line();
 }
 

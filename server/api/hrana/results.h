@@ -26,7 +26,12 @@ class StatementResult final : public exec::ResultSink {
   enum class Rows : std::uint8_t { kWanted, kNotWanted };
   // `out` and `client` must outlive this object.
   StatementResult(base::JsonText& out, Rows rows, const Answer& client)
-      : out_(out), client_(client), begin_(out.size()), held_(out.size()), rows_(rows) {}
+      : out_(out),
+        client_(client),
+        begin_(out.size()),
+        changed_count_(out.changed_count()),
+        held_(out.size()),
+        rows_(rows) {}
 
   void columns(const std::vector<exec::Column>& columns) override;
   // False: too_large(). What this statement wrote is gone then.
@@ -45,7 +50,8 @@ class StatementResult final : public exec::ResultSink {
   base::JsonText& out_;
   const Answer& client_;
   const std::size_t begin_;
-  std::size_t held_;  // the size of `out_` that client_ knows of
+  const std::size_t changed_count_;  // of `out_` at the beginning
+  std::size_t held_;                 // the size of `out_` that client_ knows of
   const Rows rows_;
   bool has_columns_ = false;
   std::string too_large_;
@@ -56,7 +62,7 @@ class CursorEntries final : public exec::ResultSink {
  public:
   // `output` must outlive this object.
   CursorEntries(SqlOutput& output, std::size_t step, StatementResult::Rows rows)
-      : output_(output), step_(step), rows_(rows) {}
+      : output_(output), step_(step), changed_count_(output.changed_count()), rows_(rows) {}
 
   void columns(const std::vector<exec::Column>& columns) override;
   // May wait for the client. False: it has gone.
@@ -71,6 +77,7 @@ class CursorEntries final : public exec::ResultSink {
 
   SqlOutput& output_;
   const std::size_t step_;
+  const std::size_t changed_count_;  // of `output_` at the beginning
   const StatementResult::Rows rows_;
   bool begun_ = false;
 };

@@ -54,6 +54,20 @@ TEST(SqlBody, Mistakes_AreNamed) {
     EXPECT_NE(read(body).find("expected is"), std::string::npos) << body << ": " << read(body);
 }
 
+TEST(MediaType, Accept_ChoosesByWeight) {
+  const auto is_msgpack = [](const char* accept) {
+    Request request;
+    request.headers["accept"] = accept;
+    return format_of_answer(request) == Format::kMessagePack;
+  };
+  for (const char* const accept :
+       {"application/msgpack", "*/*, Application/X-Msgpack", "application/json;q=0.5, application/vnd.msgpack; q=0.6"})
+    EXPECT_TRUE(is_msgpack(accept)) << accept;
+  for (const char* const accept :
+       {"", "*/*", "application/msgpack;q=0", "application/json, application/msgpack;q=0.9", ",;q="})
+    EXPECT_FALSE(is_msgpack(accept)) << accept;
+}
+
 TEST(SqlOptions, Levels_SayHowFresh) {
   const auto age = [](std::map<std::string, std::string> query, bool learner = false) {
     Request request;
