@@ -11,6 +11,8 @@
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
 #include "cli/command.h"
+#include "cli/host.h"
+#include "exec/extensions.h"
 #include "node/config/config_variables.h"
 #include "server/backup/settings.h"
 #include "server/backup/store/store.h"
@@ -105,6 +107,8 @@ int run_check_config(const Parsed& parsed) {
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   if (const auto files = server::Certificates::load(*config); !files) return report(files.error());
+  use_sqlite();
+  if (const auto loaded = exec::check_extensions(); !loaded) return report(loaded.error());
   const auto settings = backup::read_settings(*config);
   if (!settings) return report(settings.error());
   std::vector<std::string> doubts = settings->doubts;

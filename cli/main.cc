@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "cli/command.h"
+#include "exec/extensions.h"
 #include "server/start/find_config.h"
 
 namespace cli {
@@ -164,6 +165,7 @@ base::Result<node::Config> load_config(const Parsed& parsed) {
   // hql_start() logs them for `serve` and `join`. When it is not reached, a misspelled variable may be the reason.
   if (name == "check-config" || (runs && !config))
     for (const std::string& warning : warnings) std::fprintf(stderr, "warning: %s\n", warning.c_str());
+  if (config) exec::use_extensions(config->node_id, config->extensions);
   return config;
 }
 

@@ -67,10 +67,13 @@ int run_shell(const Parsed& parsed) {
     type("SELECT hql_remote(" + address + ");");
     type(".open file:" + name + "?vfs=hiqlite&mode=rw");
     type("SELECT hql_consistency('local');");  // fails if the open did: sqlite3 would go on with a database in memory
-    type(".bail off");
   } else {
     type("SELECT hql_remote(" + address + ", '{\"explain_writes\":true}');");
+    type(".bail on");
   }
+  for (const std::string& extension : config->extensions) type(".load " + dot_quoted(extension));
+  if (config->foreign_keys) type("PRAGMA foreign_keys = ON;");
+  type(".bail off");
   type(".output");
   words.push_back(writes ? ":memory:" : read_only_uri(file));
   if (parsed.words.size() > 1) words.push_back(parsed.words[1]);

@@ -1,6 +1,7 @@
 // See connection.h.
 #include "exec/connection.h"
 
+#include "exec/extensions.h"
 #include "vfs/shim.h"
 
 namespace exec {
@@ -18,6 +19,7 @@ base::Result<base::Connection> open_connection(const std::string& name, int flag
   const int rc = sqlite3_open_v2(name.c_str(), &raw, flags, vfs_name);
   base::Connection db(raw);
   if (rc != SQLITE_OK) return last_error(raw, what);
+  HQL_TRY(load_extensions(raw));
   return db;
 }
 

@@ -12,7 +12,7 @@ namespace exec {
 
 // "file:<database>?vfs=hiqlite". `node`: which of the nodes of this process; nothing: the only one.
 std::string uri_of(const std::string& database, const std::optional<base::NodeId>& node);
-// As sqlite3_open_v2(). Errors: as last_error(); kStopped when the host has shut SQLite down.
+// As sqlite3_open_v2(), with the extensions of exec/extensions.h. Errors: theirs, and as last_error(); kStopped when the host has shut SQLite down.
 base::Result<base::Connection> open_connection(const std::string& name, int flags, const char* vfs_name = nullptr,
                                                const std::string& what = "");
 // The shim's error if this thread has one, since SQLite does not keep its text. Otherwise SQLite's, behind `what`.

@@ -43,9 +43,12 @@ std::string directory_for(const node::Config& config, const std::string& text) {
                                                               {"tls_api_cert", config.tls_api_cert},
                                                               {"tls_ca", config.tls_ca}};
   const bool is_file = text.starts_with('/');  // its own paths are relative to its folder
-  const bool needed = std::any_of(std::begin(paths), std::end(paths), [&](const auto& path) {
-    return !path.second.empty() && path.second[0] != '/' && (!is_file || config.overridden.count(path.first) != 0);
-  });
+  // Whether their paths were relative is not known any more.
+  const bool for_extensions = !config.extensions.empty() && (!is_file || config.overridden.count("extensions") != 0);
+  const bool needed =
+      for_extensions || std::any_of(std::begin(paths), std::end(paths), [&](const auto& path) {
+        return !path.second.empty() && path.second[0] != '/' && (!is_file || config.overridden.count(path.first) != 0);
+      });
   std::error_code gone;
   const std::string current = needed ? std::filesystem::current_path(gone).string() : "";
   return current.empty() ? "/" : current;

@@ -106,7 +106,7 @@ CallDefaults defaults_of(sqlite3* db) {
   CallDefaults defaults{{}, 0};
   const bool running = (*owned)->use([&defaults](node::Node& node) {
     const node::Config& config = node.config();
-    defaults = {config.filename_db, static_cast<std::uint32_t>(config.commit_timeout_ms)};
+    defaults = {config.filename_db, static_cast<std::uint32_t>(config.commit_timeout_ms), config.foreign_keys};
   });
   return running ? defaults : CallDefaults();
 }

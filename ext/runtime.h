@@ -84,6 +84,7 @@ bool uses_remote(sqlite3* db);
 struct CallDefaults {
   std::string database;
   std::uint32_t timeout_ms = static_cast<std::uint32_t>(node::Config().commit_timeout_ms);
+  bool foreign_keys = false;  // the key; for migrations, which run in the caller's process
 };
 CallDefaults defaults_of(sqlite3* db);
 // The database of that node whose file is the connection's main database, opened without the VFS. Empty: there is none.

@@ -1,6 +1,8 @@
 // How this process comes to a node: it starts one, attaches to that of another process, or uses those of other hosts (ext/runtime.h).
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <charconv>
 #include <exception>
 #include <new>
@@ -10,6 +12,7 @@
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
+#include "exec/extensions.h"
 #include "ext/attached_owner.h"
 #include "ext/lifecycle.h"
 #include "ext/node_table.h"
@@ -85,9 +88,22 @@ Result<std::pair<base::NodeId, std::string>> node_behind(const std::string& data
   return std::pair(base::NodeId(status.value("node_id", std::uint64_t{0})), status.value("data_dir", data_dir));
 }
 
-// The owner's filename_db and commit_timeout_ms.
-Result<CallDefaults> defaults_behind(const std::string& data_dir) {
+// The value of `extensions` in hql_config: absolute paths, with ", " between them.
+std::vector<std::string> paths_in(std::string list) {
+  std::vector<std::string> paths;
+  for (std::size_t end = 0; !list.empty(); list.erase(0, end + 2)) {
+    end = std::min(list.find(", /"), list.size());
+    paths.push_back(list.substr(0, end));
+  }
+  return paths;
+}
+
+// Takes over what the owner's configuration says about the SQL of this process.
+Result<CallDefaults> follow_config_behind(const std::string& data_dir, base::NodeId id) {
   HQL_ASSIGN(reply, server::ask(data_dir, {rpc::Op::kConfig}, 0));
+  // Root may attach too. It loads no code that the node's user names, only that of its own configuration.
+  struct stat info {};
+  const bool same_user = ::stat(data_dir.c_str(), &info) == 0 && info.st_uid == ::geteuid();
   CallDefaults defaults;
   for (const auto& row : base::read_json_or_discard(base::text_of(reply))) {
     if (!row.is_object()) continue;
@@ -95,6 +111,8 @@ Result<CallDefaults> defaults_behind(const std::string& data_dir) {
     const std::string value = row.value("value", "");
     if (key == "filename_db") defaults.database = value;
     if (key == "commit_timeout_ms") std::from_chars(value.data(), value.data() + value.size(), defaults.timeout_ms);
+    if (key == "foreign_keys") defaults.foreign_keys = value == "true";
+    if (key == "extensions" && same_user) exec::use_extensions(id, paths_in(value));
   }
   return defaults;
 }
@@ -192,6 +210,7 @@ Result<base::NodeId> start_node(const std::optional<std::string>& given) {
   while (!running && running.error().code == Code::kOwned) {
     if (const auto owner = node_behind(config.data_dir)) {
       if (owner->first != config.node_id) break;
+      exec::use_extensions(config.node_id, config.extensions);
       return attach_to_owner(home_of(given, config).place);
     }
     if (base::posix_env().now() >= deadline) break;
@@ -226,7 +245,7 @@ Result<base::NodeId> attach_to_owner(server::NodePlace place) {
   HQL_ASSIGN(owner, node_behind(place.data_dir));
   const auto& [id, data_dir] = owner;
   place.data_dir = data_dir;
-  HQL_ASSIGN(defaults, defaults_behind(data_dir));
+  HQL_ASSIGN(defaults, follow_config_behind(data_dir, id));
   watch_forks();
   NodeTable& all = node_table();
   base::NodeId before;

@@ -19,6 +19,7 @@
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
 #include "exec/executor.h"
+#include "exec/extensions.h"
 #include "exec/joining.h"
 #include "exec/kv_file.h"
 #include "net/local/local_server.h"
@@ -247,6 +248,8 @@ Status RealNode::run(node::Config config) {
   HQL_ASSIGN(certificates, Certificates::load(config));
   certificates_ = std::move(certificates);
   id_ = config.node_id;
+  exec::use_extensions(id_, config.extensions);
+  HQL_TRY(exec::check_extensions());
   config.data_dir = data_dir();
   HQL_ASSIGN(loop, net::LoopLane::start("hql-loop", failure_of("hql-loop")));
   loop_ = std::move(loop);
@@ -370,6 +373,7 @@ Status RealNode::stop(base::Micros deadline) {
   scratch_.reset();
   executors_.reset();
   images_.reset();
+  exec::use_extensions(id_, {});
   ::unlink((data_dir() + "/node.json").c_str());
   keep_start_room(data_dir());
   lock_.reset();

@@ -243,6 +243,10 @@ const ConfigKey kKeys[] = {
     {"extensions", "list", "SQLite extensions for every connection that the node opens: [\"path\", ...].",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(paths, items(at, raw));
+       for (std::string& path : paths) {
+         path.erase(0, path.find_first_not_of(' '));  // "a, b" in the environment
+         if (path.empty()) return at.error("a path is empty; remove it");
+       }
        c.extensions = paths;
        return {};
      },

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text/json.h"
+#include "exec/request.h"
 #include "exec/submit.h"
 #include "node/cluster/member_order.h"
 #include "node/key_values.h"
@@ -51,6 +52,13 @@ std::string config_json(const node::Config& config) {
 }
 
 void execute(const Service& service, rpc::Call call, base::Micros deadline, Answered done) {
+  // The key of this node counts, whichever process or host the call comes from.
+  if (service.node.config().foreign_keys) {
+    auto request = exec::decode_request(call.request);
+    if (!request) return done(request.error());
+    request->foreign_keys = 1;
+    call.request = exec::encode(*request);
+  }
   exec::submit(service.node, service.scratch, std::move(call.text), std::move(call.request), deadline,
                [done = std::move(done)](Result<node::ExecuteReply> reply) {
                  if (!reply) return done(reply.error());

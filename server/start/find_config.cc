@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <filesystem>
 #include <utility>
 
 #include "base/log.h"
@@ -46,6 +47,15 @@ base::Result<node::Variables> read_variables(Secrets wanted) {
                             "environment: HQL_ENC_KEYS_FROM: cannot read the keys: " + text.error().message);
   HQL_TRY(node::add_key_file(*text, path, variables));
   return variables;
+}
+
+// Paths of extensions are absolute: connections are opened long after the start, and also by other processes.
+void make_absolute(std::vector<std::string>& paths) {
+  for (std::string& path : paths) {
+    std::error_code no_directory;
+    const std::string whole = std::filesystem::absolute(path, no_directory).string();
+    if (!no_directory) path = whole;
+  }
 }
 
 base::Result<node::Config> parse_text(const std::string& text, const std::string& source,
@@ -115,15 +125,13 @@ base::Result<node::Config> parse_file(const std::string& path, const node::Varia
     if (!place.warning.empty()) warnings.push_back(place.warning);
   }
   place_certificates_beside(path, config);
+  if (config.overridden.count("extensions") == 0)
+    for (std::string& extension : config.extensions) extension = beside(path, extension);
   return config;
 }
 
-}  // namespace
-
-base::Result<node::Config> find_config(const std::optional<std::string>& given, Secrets secrets,
-                                       std::vector<std::string>* warnings) {
-  std::vector<std::string> unwanted;
-  std::vector<std::string>& found = warnings != nullptr ? *warnings : unwanted;
+base::Result<node::Config> read_config(const std::optional<std::string>& given, Secrets secrets,
+                                       std::vector<std::string>& found) {
   HQL_ASSIGN(variables, read_variables(secrets));
   const node::SecretSource source = secrets == Secrets::kSpared ? spared_secret : find_secret;
   if (given) {
@@ -136,6 +144,16 @@ base::Result<node::Config> find_config(const std::optional<std::string>& given, 
     return parse_file(path->second, variables, secrets, found);
   if (::access("hiqlite.toml", F_OK) == 0) return parse_file("hiqlite.toml", variables, secrets, found);
   return parse_text("", "(defaults)", variables, source, found);
+}
+
+}  // namespace
+
+base::Result<node::Config> find_config(const std::optional<std::string>& given, Secrets secrets,
+                                       std::vector<std::string>* warnings) {
+  std::vector<std::string> unwanted;
+  HQL_ASSIGN(config, read_config(given, secrets, warnings != nullptr ? *warnings : unwanted));
+  make_absolute(config.extensions);
+  return config;
 }
 
 void warn_of_readable_secrets(const node::Config& config) {

@@ -150,6 +150,26 @@ def libsql_modules():
     return os.path.join(folder, "node_modules")
 
 
+def drizzle_kit_modules():
+    """The node_modules that has drizzle-kit and what it needs for libSQL, installed once; ends the test as skipped when that is not possible."""
+    folder = os.path.abspath(os.path.join(BUILD, "drizzle-kit"))
+    npm = shutil.which("npm")
+    if npm is None or shutil.which("node") is None:
+        skip("npm or node is not installed", "npm")
+    if trouble := install(folder, npm_words(npm, "drizzle-kit@0.31.11", "drizzle-orm", "@libsql/client")):
+        skip(f"npm could not install drizzle-kit: {trouble}", "npm")
+    return os.path.join(folder, "node_modules")
+
+
+def sqlite_vec():
+    """The path of sqlite-vec's vec0.so, installed once; ends the test as skipped when that is not possible."""
+    folder = os.path.abspath(os.path.join(BUILD, "sqlite-vec"))
+    words = ["python3", "-m", "pip", "install", "-q", "--disable-pip-version-check", "--root-user-action=ignore", "--target", folder]
+    if trouble := install(folder, [*words, "sqlite-vec==0.1.9"]):
+        skip(f"pip could not install sqlite-vec: {trouble}", "pip")
+    return os.path.join(folder, "sqlite_vec", "vec0.so")
+
+
 def node22():
     """The path of Node 22, installed once into the build directory by npm; ends the test as skipped when that is not possible."""
     folder = os.path.join(BUILD, "node22")
