@@ -1,8 +1,10 @@
 // migrate: applies SQL files, by hql_migrate() in this process: it attaches to the node that runs, or runs the node meanwhile.
 
 #include <cstdio>
+#include <cstdlib>
 #include <string>
 
+#include "base/log.h"
 #include "cli/command.h"
 #include "cli/host.h"
 #include "exec/connection.h"
@@ -27,6 +29,8 @@ int run_migrate(const Parsed& parsed) {
   if (parsed.words.empty()) return usage_error(*parsed.command, "the folder with the migration files is required");
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
+  // hql_migrate() writes its warnings to the log.
+  if (base::parse_level(config->log_level) > base::Level::kWarn) ::setenv("HQL_LOG_LEVEL", "warn", 1);
   const auto host = open_host();
   if (!host) return failed(host.error());
   const auto started =

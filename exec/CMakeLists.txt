@@ -3,6 +3,8 @@ hql_library(exec
     connection.cc copy.cc damage.cc executor.cc joined_list.cc joining.cc json.cc kv_file.cc migrate.cc request.cc results.cc rows.cc scratch.cc
     statements.cc submit.cc transaction.cc
     extensions.cc
+    migration_files.cc
+    violations.cc
     jail/jail.cc jail/jail_frames.cc jail/jail_process.cc jail/jailed.cc
     sandbox/confine.cc sandbox/leftovers.cc sandbox/sandbox.cc sandbox/sql_outline.cc sandbox/text_functions.cc
   DEPS base pages cache vfs node LIBS PkgConfig::SSL)

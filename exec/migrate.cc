@@ -1,20 +1,17 @@
 // See migrate.h. The table is the one that hiqlite has, so its users can go on with theirs.
 #include "exec/migrate.h"
 
-#include <openssl/evp.h>
-
 #include <algorithm>
 #include <array>
-#include <charconv>
-#include <memory>
 #include <nlohmann/json.hpp>
-#include <span>
+#include <string_view>
 
-#include "base/os/posix_env.h"
-#include "base/text/hex.h"
 #include "base/text/json.h"
 #include "exec/connection.h"
+#include "exec/sandbox/sql_outline.h"
 #include "exec/transaction.h"
+#include "exec/violations.h"
+#include "vfs/boundary.h"
 #include "vfs/shim.h"
 
 namespace exec {
@@ -25,33 +22,11 @@ using base::Json;
 using base::Result;
 using base::Status;
 
-constexpr std::size_t kScriptMax = std::size_t{64} << 20;
 constexpr int kBusyMs = 60'000;  // another node may be at work on a long one
 constexpr char kTable[] =
     "CREATE TABLE IF NOT EXISTS _migrations (id INTEGER NOT NULL PRIMARY KEY, name TEXT NOT NULL, ts INTEGER NOT NULL, "
     "hash TEXT NOT NULL)";
-
-std::string hash_of(const std::string& sql) {
-  std::array<unsigned char, 32> hash{};
-  EVP_Digest(sql.data(), sql.size(), hash.data(), nullptr, EVP_sha256(), nullptr);
-  return base::hex(std::as_bytes(std::span(hash)));
-}
-
-std::string title(const Migration& migration) {
-  return "migration " + std::to_string(migration.id) + " \"" + migration.name + "\"";
-}
-
-Result<std::vector<Migration>> in_order(std::vector<Migration> all) {
-  std::sort(all.begin(), all.end(), [](const Migration& a, const Migration& b) { return a.id < b.id; });
-  for (std::size_t i = 0; i < all.size(); ++i)
-    if (all[i].id != static_cast<std::int64_t>(i) + 1)
-      return base::make_error(
-          Code::kArgument,
-          title(all[i]) + ": migration " + std::to_string(i + 1) +
-              (all[i].id <= static_cast<std::int64_t>(i) ? " is there twice" : " is missing before it") +
-              "; number them 1, 2, 3, ... without gaps");
-  return all;
-}
+constexpr char kNothingApplied[] = "; nothing of it was applied";
 
 Result<base::Connection> open_database(const std::string& database, const std::optional<base::NodeId>& node,
                                        int flags) {
@@ -67,76 +42,149 @@ bool is_on(const char* value) {
   return std::any_of(kOn.begin(), kOn.end(), [&](const char* word) { return sqlite3_stricmp(value, word) == 0; });
 }
 
-// One connection, while it migrates.
+// The line of the first word behind `offset`, which is between two statements.
+std::size_t line_of(std::string_view sql, std::size_t offset) {
+  std::vector<std::size_t> ends;
+  for (std::size_t end = sql.find('\n'); end != std::string_view::npos; end = sql.find('\n', end + 1))
+    ends.push_back(end);
+  const auto is_before = [&](std::size_t end) { return end < offset || is_blank(sql.substr(offset, end - offset)); };
+  return static_cast<std::size_t>(std::partition_point(ends.begin(), ends.end(), is_before) - ends.begin()) + 1;
+}
+
+// One migration, in its transaction.
 class Migrating {
  public:
-  Migrating(sqlite3* db, sqlite3* caller) : db_(db) {
-    sqlite3_db_config(caller, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &foreign_keys_);
-    sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, foreign_keys_, nullptr);
-  }
-
-  Status run(const std::string& sql, const std::string& what) {
-    vfs::set_last_error({});
-    if (sqlite3_exec(db_, sql.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK) return {};
-    return error(what);
-  }
+  Migrating(sqlite3* db, const MigrateParams& params, const Migration& migration)
+      : db_(db), params_(params), migration_(migration), title_(title_of(migration)) {}
 
   // Whether it was applied by this call.
-  Result<bool> apply(const Migration& migration) {
-    HQL_TRY(run("BEGIN IMMEDIATE", title(migration)));
-    auto applied = apply_inside(migration);
-    if (!applied || !*applied) {
-      if (sqlite3_get_autocommit(db_) == 0) sqlite3_exec(db_, "ROLLBACK", nullptr, nullptr, nullptr);
-      return applied;
-    }
-    if (const Status committed = run("COMMIT", title(migration)); !committed) {
-      if (sqlite3_get_autocommit(db_) == 0) sqlite3_exec(db_, "ROLLBACK", nullptr, nullptr, nullptr);
-      return committed.error();
-    }
-    return true;
+  Result<bool> apply() {
+    sqlite3_db_config(db_, SQLITE_DBCONFIG_ENABLE_FKEY, params_.foreign_keys ? 1 : 0, nullptr);
+    HQL_TRY(run("BEGIN IMMEDIATE"));
+    auto applied = apply_inside();
+    if (sqlite3_get_autocommit(db_) == 0) sqlite3_exec(db_, "ROLLBACK", nullptr, nullptr, nullptr);
+    return applied;
   }
 
  private:
-  Result<bool> apply_inside(const Migration& migration) {
-    HQL_TRY(run(kTable, title(migration)));
-    HQL_ASSIGN(find, prepare("SELECT name, hash FROM _migrations WHERE id = ?1"));
-    sqlite3_bind_int64(find.get(), 1, migration.id);
-    const std::string hash = hash_of(migration.sql);
-    if (sqlite3_step(find.get()) == SQLITE_ROW) {
-      if (base::column_text(find.get(), 1) == hash) return false;
-      return base::make_error(Code::kRefused,
-                              title(migration) + " was applied with another text (as \"" +
-                                  base::column_text(find.get(), 0) +
-                                  "\"); give it back its text, and put the change into a new migration");
-    }
-    find.reset();
+  Status run(const char* sql) {
+    vfs::set_last_error({});
+    return sqlite3_exec(db_, sql, nullptr, nullptr, nullptr) == SQLITE_OK ? base::ok() : titled(last_error(db_));
+  }
+
+  Result<bool> apply_inside() {
+    HQL_TRY(run(kTable));
+    HQL_ASSIGN(applied, was_applied());
+    if (applied) return false;
+    if (!migration_.readable) return titled(migration_.readable.error(), "; no migration was applied");
+    HQL_ASSIGN(tables, tables_of(db_));
+    unchanged_ = std::move(tables);
     sqlite3_set_authorizer(db_, authorize, this);
-    const Status ran = run(migration.sql, title(migration));
+    const Status ran = run_script();
     sqlite3_set_authorizer(db_, nullptr, nullptr);
-    if (ran && !savepoints_.empty()) refused_ = "it ends with an open SAVEPOINT; add its RELEASE";
-    if (refused_ != nullptr)
-      return base::make_error(Code::kArgument, title(migration) + ": " + refused_ + "; nothing of it was applied");
-    if (!ran) return ran.error();
-    HQL_ASSIGN(note, prepare("INSERT INTO _migrations (id, name, ts, hash) VALUES (?1, ?2, CAST(strftime('%s', 'now') "
-                             "AS INTEGER), ?3)"));
-    sqlite3_bind_int64(note.get(), 1, migration.id);
-    sqlite3_bind_text(note.get(), 2, migration.name.c_str(), -1, SQLITE_TRANSIENT);
-    sqlite3_bind_text(note.get(), 3, hash.c_str(), -1, SQLITE_TRANSIENT);
-    if (sqlite3_step(note.get()) != SQLITE_DONE) return error(title(migration));
+    HQL_TRY(ran);
+    HQL_ASSIGN(violations, violations_outside(db_, unchanged_));
+    HQL_TRY(refuse_new(violations));
+    HQL_TRY(note());
+    HQL_TRY(run("COMMIT"));
+    if (migration_.encoding == "Windows-1252") params_.warn(title_ + " is not UTF-8, and was read as Windows-1252");
+    for (const Violation& violation : violations)
+      params_.warn(title_ + " was applied, and leaves foreign key violations: " + to_string(violation) +
+                   "; see PRAGMA foreign_key_check");
     return true;
   }
 
-  static int authorize(void* raw, int action, const char* name, const char* value, const char*, const char*) {
-    auto& self = *static_cast<Migrating*>(raw);
+  Result<bool> was_applied() {
+    HQL_ASSIGN(find, prepare("SELECT name, hash FROM _migrations WHERE id = ?1"));
+    sqlite3_bind_int64(find.get(), 1, migration_.id);
+    const int rc = sqlite3_step(find.get());
+    if (rc == SQLITE_DONE) return false;
+    if (rc != SQLITE_ROW) return titled(last_error(db_));
+    if (!has_hash(migration_, base::column_text(find.get(), 1)))
+      return base::make_error(Code::kRefused,
+                              title_ + " was applied with another text (as \"" + base::column_text(find.get(), 0) +
+                                  "\"); give it back its text, and put the change into a new migration");
+    // Releases that did not decode files took the bytes as they were, up to the first zero.
+    if (!migration_.readable)
+      params_.warn(title_ + " was applied earlier, perhaps in part: " + migration_.readable.error().message);
+    return true;
+  }
+
+  Status run_script() {
+    const std::string& sql = migration_.sql;
+    for (const char* at = sql.c_str(); *at != '\0';) {
+      const auto offset = static_cast<std::size_t>(at - sql.c_str());
+      Status ran = run_next(at);
+      if (ran) continue;
+      base::Error error = refused_ != nullptr ? base::make_error(Code::kArgument, refused_) : ran.error();
+      error.message = "line " + std::to_string(line_of(sql, offset)) + ": " + error.message;
+      return titled(error, kNothingApplied);
+    }
+    if (savepoints_.empty()) return {};
+    return titled(base::make_error(Code::kArgument, "it ends with an open SAVEPOINT; add its RELEASE"),
+                  kNothingApplied);
+  }
+
+  // Runs the statement at `at`, and moves `at` behind it.
+  Status run_next(const char*& at) {
+    vfs::set_last_error({});
+    sqlite3_stmt* raw = nullptr;
+    if (sqlite3_prepare_v2(db_, at, -1, &raw, &at) != SQLITE_OK) return last_error(db_);
+    const base::Compiled statement(raw);
+    int rc = raw != nullptr ? SQLITE_ROW : SQLITE_DONE;
+    while (rc == SQLITE_ROW) rc = sqlite3_step(raw);
+    if (rc != SQLITE_DONE) return last_error(db_);
+    // SQLite ignores the PRAGMA in a transaction, and a rebuild of a table would then delete the rows that refer to it. They stay off to the
+    // end of the script: Drizzle turns them on again after the first of several rebuilds.
+    if (turned_off_) sqlite3_db_config(db_, SQLITE_DBCONFIG_ENABLE_FKEY, 0, nullptr);
+    return {};
+  }
+
+  // Where foreign keys are enforced, a migration may keep the violations that it found, but not add any.
+  Status refuse_new(const std::vector<Violation>& violations) {
+    const bool commit_fails = has_deferred_violations(db_);
+    if (violations.empty() || !params_.foreign_keys || !(turned_off_ || commit_fails)) return {};
+    HQL_ASSIGN(committed, open_database(params_.database, params_.node, SQLITE_OPEN_READONLY));
+    for (const Violation& violation : violations) {
+      HQL_ASSIGN(before, violations_in(committed.get(), violation.table));
+      const auto was_there = [&](const Violation& old) {
+        return sqlite3_stricmp(old.parent.c_str(), violation.parent.c_str()) == 0 && old.rows >= violation.rows;
+      };
+      if (violation.rows == 0 || std::any_of(before.begin(), before.end(), was_there)) continue;
+      base::Error error = violated_foreign_key();
+      error.message += ": " + to_string(violation);
+      return titled(error, kNothingApplied);
+    }
+    return {};
+  }
+
+  Status note() {
+    HQL_ASSIGN(insert,
+               prepare("INSERT INTO _migrations (id, name, ts, hash) VALUES (?1, ?2, CAST(strftime('%s', 'now') "
+                       "AS INTEGER), ?3)"));
+    sqlite3_bind_int64(insert.get(), 1, migration_.id);
+    sqlite3_bind_text(insert.get(), 2, migration_.name.c_str(), -1, SQLITE_TRANSIENT);
+    sqlite3_bind_text(insert.get(), 3, hash_of(migration_).c_str(), -1, SQLITE_TRANSIENT);
+    return sqlite3_step(insert.get()) == SQLITE_DONE ? base::ok() : titled(last_error(db_));
+  }
+
+  static int authorize(void* raw, int action, const char* one, const char* two, const char*, const char*) noexcept {
+    return vfs::boundary(SQLITE_DENY, [&] { return static_cast<Migrating*>(raw)->watch(action, one, two); });
+  }
+
+  int watch(int action, const char* one, const char* two) {
     // A COMMIT in the middle would leave a half.
-    if (action == SQLITE_TRANSACTION)
-      self.refused_ = "leave BEGIN, COMMIT and ROLLBACK out, each migration is one transaction";
-    if (action == SQLITE_SAVEPOINT) self.follow(control_of(action, name, value));
-    // SQLite ignores this PRAGMA in a transaction. A script that then rebuilds a table would delete the rows that refer to it.
-    if (action == SQLITE_PRAGMA && self.foreign_keys_ != 0 && value != nullptr &&
-        sqlite3_stricmp(name, "foreign_keys") == 0 && !is_on(value))
-      self.refused_ = "a migration cannot turn foreign keys off; run PRAGMA foreign_keys = OFF before hql_migrate()";
-    return self.refused_ != nullptr ? SQLITE_DENY : SQLITE_OK;
+    if (action == SQLITE_TRANSACTION) {
+      refused_ = "leave BEGIN, COMMIT and ROLLBACK out, each migration is one transaction";
+      return SQLITE_DENY;
+    }
+    if (action == SQLITE_SAVEPOINT) follow(control_of(action, one, two));
+    if (action == SQLITE_PRAGMA && two != nullptr && sqlite3_stricmp(one, "foreign_keys") == 0 && !is_on(two))
+      turned_off_ = true;
+    if (action == SQLITE_INSERT || action == SQLITE_UPDATE || action == SQLITE_DELETE || action == SQLITE_DROP_TABLE)
+      unchanged_.erase(table_name(one));
+    if (action == SQLITE_ALTER_TABLE) unchanged_.erase(table_name(two));
+    return SQLITE_OK;
   }
 
   // Each statement runs right after it is compiled, and an error ends the migration.
@@ -149,69 +197,36 @@ class Migrating {
 
   Result<base::Compiled> prepare(const char* sql) {
     base::Compiled statement = base::compile(db_, sql);
-    if (!statement) return error("_migrations");
+    if (!statement) return titled(last_error(db_, "_migrations"));
     return statement;
   }
 
-  [[nodiscard]] base::Error error(const std::string& what) const {
-    base::Error ours = last_error(db_);
-    ours.message = what + ": " + ours.message;
-    return ours;
+  [[nodiscard]] base::Error titled(base::Error error, const char* end = "") const {
+    error.message = title_ + ": " + error.message + end;
+    return error;
   }
 
   sqlite3* const db_;
-  int foreign_keys_ = 0;
+  const MigrateParams& params_;
+  const Migration& migration_;
+  const std::string title_;
+  TableNames unchanged_;                 // by the script so far
+  bool turned_off_ = false;              // the script has run PRAGMA foreign_keys = OFF
   std::vector<std::string> savepoints_;  // that the script has open
-  const char* refused_ = nullptr;        // why authorize() has ended the script
+  const char* refused_ = nullptr;        // why watch() has ended the script
 };
 
 }  // namespace
 
-Result<std::vector<Migration>> migrations_in(const std::string& folder) {
-  base::Env& env = base::posix_env();
-  HQL_ASSIGN(names, env.list(folder));
-  std::vector<Migration> all;
-  for (const std::string& name : names) {
-    if (!name.ends_with(".sql")) continue;
-    std::string path = folder;
-    path.append("/").append(name);
-    const std::size_t line = name.find('_');
-    Migration migration;
-    const auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), migration.id);
-    if (line == std::string::npos || error != std::errc() || end != name.data() + line)
-      return base::make_error(Code::kArgument, path + ": expected a name such as \"3_add_users.sql\"");
-    migration.name = name.substr(line + 1, name.size() - line - 5);
-    HQL_ASSIGN(bytes, base::read_file(env, path, kScriptMax));
-    migration.sql = base::text_of(bytes);
-    all.push_back(std::move(migration));
-  }
-  if (all.empty()) return base::make_error(Code::kNotFound, "\"" + folder + "\" has no file such as \"1_init.sql\"");
-  return in_order(std::move(all));
-}
-
-Result<std::vector<Migration>> migrations_of_json(const std::string& text) {
-  HQL_ASSIGN(json, base::read_json(text, "hql_migrate()"));
-  if (!json.is_array()) json = Json::array({nullptr});  // reported below, like a wrong element
-  std::vector<Migration> all;
-  for (const Json& one : json) {
-    const bool whole = one.is_object() && one.contains("id") && one["id"].is_number_integer() && one.contains("sql") &&
-                       one["sql"].is_string();
-    if (!whole)
-      return base::make_error(
-          Code::kArgument,
-          "hql_migrate(): expected a folder, or [{\"id\":1,\"name\":\"init\",\"sql\":\"CREATE ...\"}, ...]");
-    all.push_back({one["id"], one.contains("name") && one["name"].is_string() ? one["name"] : "", one["sql"]});
-  }
-  return in_order(std::move(all));
-}
-
-Result<int> migrate(sqlite3* caller, const std::string& database, const std::optional<base::NodeId>& node,
-                    const std::vector<Migration>& migrations) {
-  HQL_ASSIGN(db, open_database(database, node, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE));
+Result<int> migrate(const MigrateParams& params, const std::vector<Migration>& migrations) {
+  HQL_ASSIGN(db, open_database(params.database, params.node, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE));
+  // These come first. They change nothing: each was applied already, or fails.
+  for (const Migration& migration : migrations)
+    if (!migration.readable) HQL_TRY(Migrating(db.get(), params, migration).apply());
   int applied = 0;
-  Migrating migrating(db.get(), caller);
   for (const Migration& migration : migrations) {
-    HQL_ASSIGN(now, migrating.apply(migration));
+    if (!migration.readable) continue;
+    HQL_ASSIGN(now, Migrating(db.get(), params, migration).apply());
     applied += now ? 1 : 0;
   }
   return applied;

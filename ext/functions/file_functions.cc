@@ -46,13 +46,17 @@ void fn_migrate(sqlite3_context* context, int count, sqlite3_value** values) noe
     sqlite3* const db = sqlite3_context_db_handle(context);
     HQL_TRY(refuse_remote());
     HQL_ASSIGN(node, node_of(db));
-    HQL_ASSIGN(migrations, given.starts_with('[') ? exec::migrations_of_json(given) : exec::migrations_in(given));
+    const exec::Warn warn = [](const std::string& text) { tell("migration", "warning: " + text); };
+    HQL_ASSIGN(migrations, given.starts_with('[') ? exec::migrations_of_json(given) : exec::migrations_in(given, warn));
+    const CallDefaults defaults = defaults_of(db);
     const auto info = vfs::connection_info(db);
-    const std::string database = info.managed ? info.name : defaults_of(db).database;
+    const std::string database = info.managed ? info.name : defaults.database;
     if (database.empty())
       return base::make_error(base::Code::kArgument,
                               "hql_migrate(): which database? Open it first: file:app.db?vfs=hiqlite");
-    HQL_ASSIGN(applied, exec::migrate(db, database, node, migrations));
+    int foreign_keys = 0;
+    sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &foreign_keys);
+    HQL_ASSIGN(applied, exec::migrate({database, node, foreign_keys != 0 || defaults.foreign_keys, warn}, migrations));
     sqlite3_result_int(context, applied);
     return {};
   });

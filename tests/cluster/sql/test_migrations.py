@@ -1,12 +1,15 @@
 """hql_migrate() and `hiqlite migrate`: ordered files, each applied once for the whole cluster."""
+import hashlib
 import json
 import os
+import shutil
 import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BIN, PATIENCE, Cluster, host_environment, main  # noqa: E402
-from harness.hosts import Python, Refused  # noqa: E402
+from harness.hosts import Python  # noqa: E402
+from harness.programs import fails  # noqa: E402
 
 INIT = "CREATE TABLE users(id INTEGER PRIMARY KEY, name TEXT);\nINSERT INTO users(name) VALUES ('root');\n"
 
@@ -72,11 +75,7 @@ def foreign_keys(workspace):
                          "INSERT INTO p VALUES (1), (2); INSERT INTO c VALUES (1), (2); DELETE FROM p WHERE i = 1"},
         {"id": 2, "sql": "PRAGMA foreign_keys = OFF; DROP TABLE p; PRAGMA foreign_keys = ON"}])
     program.ask("PRAGMA foreign_keys = ON")
-    try:
-        program.ask("SELECT hql_migrate(?)", scripts)
-        raise AssertionError("the script ran with foreign keys, which it had turned off")
-    except Refused as refusal:
-        assert "before hql_migrate()" in refusal.text, refusal
+    fails(program, "SELECT hql_migrate(?)", 'table "c" has 1 row without a parent in "p"', parameters=[scripts])
     program.ask("PRAGMA foreign_keys = OFF")
     assert program.ask("SELECT hql_migrate(?)", scripts) == [[1]]
     assert program.ask("SELECT id FROM hql_migrations") == [[1], [2]]
@@ -85,4 +84,132 @@ def foreign_keys(workspace):
     assert program.end() == 0
 
 
-main(several_nodes_at_once, inside_a_program, foreign_keys)
+class Folders:
+    """`hiqlite migrate` on one node, with a folder for each database."""
+
+    def __init__(self, workspace, settings=""):
+        self.path = workspace.path
+        self.server = Cluster(workspace, 1, settings).start().wait_healthy().servers[0]
+
+    def migrate(self, db, files):
+        """The exit code, and what was printed."""
+        folder = os.path.join(self.path, db)
+        shutil.rmtree(folder, ignore_errors=True)
+        os.mkdir(folder)
+        for name, content in files.items():
+            with open(os.path.join(folder, name), "wb") as file:
+                file.write(content if isinstance(content, bytes) else content.encode())
+        os.symlink("user@host.123", os.path.join(folder, ".#1_a.sql"))  # the lock of Emacs
+        done = self.server.run("migrate", "--db", db, folder, check=False)
+        return done.returncode, done.stderr + done.stdout
+
+    def expect(self, db, files, fails_with=(), warns=(), applied=None):
+        code, said = self.migrate(db, files)
+        assert (code != 0) == bool(fails_with) and all(words in said for words in (*fails_with, *warns)), (db, code, said)
+        assert ("warning" in said) == bool(warns) and (applied is None or said.endswith(f"{applied} applied\n")), (db, said)
+
+    def ask(self, db, sql):
+        return self.server.execute(sql, db=db).stdout.strip()
+
+    def tables(self, db):
+        done = self.server.execute("SELECT name FROM sqlite_master ORDER BY name", db=db, check=False)
+        return done.stdout.split()
+
+
+TEXT = "-- people\nCREATE TABLE person(\n  name TEXT\n);\nINSERT INTO person VALUES ('José\nPeña');\n"
+SPELLINGS = {"lf": TEXT.encode(), "crlf": TEXT.replace("\n", "\r\n").encode(), "cr": TEXT.replace("\n", "\r").encode(),
+             "bom": TEXT.encode("utf-8-sig"), "bom-crlf": TEXT.replace("\n", "\r\n").encode("utf-8-sig")}
+ENCODINGS = {"cp1252": TEXT.replace("\n", "\r\n").encode("cp1252"), "utf16": TEXT.replace("\n", "\r\n").encode("utf-16"),
+             "utf16be": TEXT.encode("utf-16-be"), "mixed": TEXT.replace("\n", "\r\n", 1).encode()}
+
+
+def as_people_save_them(workspace):
+    folders = Folders(workspace, 'log_level = "error"\n')
+    state = "SELECT hex(name), (SELECT hex(sql) FROM sqlite_master WHERE name = 'person') FROM person"
+    for db, content in {**SPELLINGS, **ENCODINGS}.items():
+        folders.expect(db, {"1_a.sql": content}, warns=["1_a.sql", "Windows-1252"] if db == "cp1252" else [], applied=1)
+        assert folders.ask(db, state) == folders.ask("lf", state), db
+        # Hiqlite and earlier releases have the hash of the bytes.
+        assert db in ENCODINGS or folders.ask(db, "SELECT hash FROM _migrations") == hashlib.sha256(content).hexdigest(), db
+        for other in (content, SPELLINGS["lf"], SPELLINGS["bom-crlf"], ENCODINGS["utf16"]):
+            folders.expect(db, {"1_a.sql": other}, applied=0)
+        folders.expect(db, {"1_a.sql": TEXT.replace("Peña", "Pena")}, fails_with=["another text"])
+    side_files = dict.fromkeys(["._1_a.sql", "1_a.sql~", "3_gone.sql~", ".DS_Store", ".1_a.sql.swp", "1_a.sql.bak", "README.md"], b"\0\5\x16\7")
+    files = {"1_a.sql": "CREATE TABLE a(x)", "2_b.SQL": "CREATE TABLE b(x)", **side_files}
+    folders.expect("names", files, applied=2)
+    folders.expect("names", {**files, "3_c.sql.txt": "CREATE TABLE c(x)"}, warns=["3_c.sql.txt is not applied"], applied=0)
+    folders.expect("names", {**files, "2_b - Copy.sql": ""}, fails_with=["twice", "2_b.SQL", "2_b - Copy.sql"])
+    assert folders.tables("names") == ["_migrations", "a", "b"]
+    folders.server.stop()
+
+
+def mistakes_are_named(workspace):
+    folders = Folders(workspace)
+    zero = b"CREATE TABLE b(x);\n\0\nCREATE TABLE c(x);\n"
+    for content, cause in ((zero, "zero byte"), ("CREATE TABLE b(x);\nINSERT INTO b VALUES ('Привет');".encode("cp1251"), "UTF-8")):
+        folders.expect("unread", {"1_a.sql": "CREATE TABLE a(x)", "2_b.sql": content}, fails_with=["2_b.sql", "line 2", cause])
+        assert folders.tables("unread") == []
+    for wrong, cause in (("SELEC 1", "syntax error"), ("INSERT INTO a\nVALUES (1)", "UNIQUE"), ("COMMIT", "leave BEGIN")):
+        script = f"CREATE TABLE a(x UNIQUE); INSERT INTO a VALUES (1); -- one\r\n\r\n/* two;\r\n */\r\n{wrong};\r\nSELECT 1;\r\n"
+        folders.expect("wrong", {"1_a.sql": script}, fails_with=["1_a.sql", "line 5:", cause])
+        assert folders.tables("wrong") == []
+    # What an earlier release has applied does not stop the next migrations.
+    folders.expect("old", {"1_a.sql": "", "2_b.sql": ""}, applied=2)
+    for number, content in enumerate((zero, ENCODINGS["cp1252"]), 1):
+        folders.ask("old", f"UPDATE _migrations SET hash = '{hashlib.sha256(content).hexdigest()}' WHERE id = {number}")
+    folders.expect("old", {"1_a.sql": zero, "2_b.sql": TEXT.encode("cp1252"), "3_c.sql": ""}, warns=["1_a.sql", "in part"], applied=1)
+    folders.server.stop()
+
+
+FAMILY = """CREATE TABLE p(i INTEGER PRIMARY KEY); CREATE TABLE q(i INTEGER PRIMARY KEY);
+            CREATE TABLE Child(p REFERENCES P ON DELETE CASCADE, q REFERENCES q ON DELETE CASCADE);
+            CREATE TABLE late(p REFERENCES p DEFERRABLE INITIALLY DEFERRED);
+            INSERT INTO p VALUES (1), (2); INSERT INTO q VALUES (1); INSERT INTO child VALUES (1, 1), (2, 1);"""
+
+
+def rebuild(table, condition="1"):
+    return f"""CREATE TABLE new(i INTEGER PRIMARY KEY, more); INSERT INTO new(i) SELECT i FROM {table} WHERE {condition};
+               DROP TABLE {table}; ALTER TABLE new RENAME TO {table};"""
+
+
+def rebuilds(folders):
+    """As Drizzle and Prisma write them. No child is deleted."""
+    files = {"1_a.sql": FAMILY,
+             "2_drizzle.sql": f"PRAGMA foreign_keys=OFF; {rebuild('p')} PRAGMA foreign_keys=ON; {rebuild('q')}",
+             "3_prisma.sql": f"""PRAGMA defer_foreign_keys=ON; PRAGMA foreign_keys=OFF; {rebuild('p')} PRAGMA foreign_key_check;
+                                 PRAGMA foreign_keys=ON; PRAGMA defer_foreign_keys=OFF;"""}
+    folders.expect("app", files, applied=3)
+    assert folders.ask("app", "SELECT count(*) FROM child") == "2"
+    return files
+
+
+LOSES_A_PARENT = "PRAGMA foreign_keys = OFF;" + rebuild("p", "i = 1")
+ORPHAN = 'table "Child" has 1 row without a parent in "P"'
+
+
+def violations_are_reported(workspace):
+    folders = Folders(workspace)
+    files = {**rebuilds(folders), "4_d.sql": LOSES_A_PARENT}
+    folders.expect("app", files, warns=["4_d.sql", ORPHAN], applied=1)
+    files["5_e.sql"] = "CREATE TABLE other(i)"
+    folders.expect("app", files, applied=1)
+    files["6_f.sql"] = "CREATE TABLE odd(i REFERENCES other(i))"
+    folders.expect("app", files, warns=["6_f.sql", "foreign key mismatch"], applied=1)
+    folders.server.stop()
+
+
+def violations_are_refused(workspace):
+    folders = Folders(workspace, "foreign_keys = true\n")
+    files = rebuilds(folders)
+    folders.expect("app", {**files, "4_d.sql": LOSES_A_PARENT}, fails_with=["4_d.sql", ORPHAN])
+    folders.expect("app", {**files, "4_d.sql": "INSERT INTO late VALUES (8), (9)"}, fails_with=['"late" has 2 rows without a parent in "p"'])
+    assert folders.ask("app", "SELECT count(*) FROM p") == "2"
+    # The next file enforces them again. Violations from before do not stop a rebuild.
+    folders.server.run("shell", "app", "PRAGMA foreign_keys = OFF; INSERT INTO child VALUES (7, 1)")
+    files.update({"4_d.sql": "PRAGMA foreign_keys = OFF;" + rebuild("p"), "5_e.sql": "DELETE FROM p"})
+    folders.expect("app", files, warns=[ORPHAN], applied=2)
+    assert folders.ask("app", "SELECT p FROM child") == "7"
+    folders.server.stop()
+
+
+main(several_nodes_at_once, inside_a_program, foreign_keys, as_people_save_them, mistakes_are_named, violations_are_reported, violations_are_refused)
