@@ -1,7 +1,7 @@
 // See api.h. A request goes through these steps:
 //   begin    on the server's loop: the database and how fresh reads are; a large body is parsed by another thread
 //   execute  when it is one write: the leader runs it, and that is all
-//   run      waits, without a thread, until this node knows a database that another one has just created
+//   look     waits, without a thread, until this node knows a database that another one has just created
 //   serve    on the thread of the stream
 #include "server/api/hrana/api.h"
 
@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "base/release.h"
-#include "exec/sandbox/sql_outline.h"
 #include "exec/submit.h"
+#include "pages/tx.h"
 #include "server/api/hrana/requests.h"
 #include "server/api/hrana/results.h"
 #include "server/api/hrana/single_write.h"
@@ -74,13 +74,6 @@ std::size_t size_in_memory(const Body& body) {
   for (const StreamRequest& request : body.requests)
     for (const Step& step : request.steps) size += sizeof step + parsed_size(step.statement.source);
   return size;
-}
-
-bool writes(const Body& body) {
-  for (const StreamRequest& request : body.requests)
-    for (const Step& step : request.steps)
-      if (exec::surely_writes(step.statement.source.sql)) return true;
-  return false;
 }
 
 }  // namespace
@@ -158,7 +151,7 @@ void Api::parse(const Shared& call) {
   const bool may_write = caller.may(Permission::kExecute, call->wishes.database);
   call->wishes.user = caller.user().name;
   call->wishes.may_write = may_write;
-  call->wishes.creates = may_write && (call->wishes.database == node_.config().filename_db || writes(call->body));
+  call->wishes.creates = may_write && call->wishes.database == node_.config().filename_db;
   const bool is_one =
       call->body.requests.size() == 1 && call->body.requests.front().kind == StreamRequest::Kind::kBatch;
   if (call->action == "v3/cursor" && !is_one)
@@ -174,11 +167,22 @@ void Api::parse(const Shared& call) {
                         base::make_error(base::Code::kArgument,
                                          "Idempotency-Key cannot be kept for a request that needs a stream; nothing "
                                          "was applied; send it to /db/execute, or without the header"));
-  if (!call->body.baton.empty() || call->wishes.creates || node_.database_id(call->wishes.database)) return run(call);
-  // Another node may have created it a moment ago.
-  node_.barrier(node_.now() + node_.commit_timeout(), [this, call](const base::Result<base::Index>& index) {
-    if (!index) return send_trouble(*call->answer, index.error());
-    run(call);
+  if (call->wishes.creates || node_.database_id(call->wishes.database)) return run(call);
+  look_for_database(call);
+}
+
+// A stream takes a database for empty when this node does not know it. But it may be on its way from a backup, or another node may have
+// created it a moment ago.
+void Api::look_for_database(const Shared& call) {
+  if (const auto valid = pages::valid_database_name(call->wishes.database); !valid)
+    return send_trouble(*call->answer, valid.error());
+  const base::Micros deadline = node_.now() + node_.commit_timeout();
+  node_.when_recovered(call->wishes.database, deadline, [this, call, deadline](const base::Status& passed) {
+    if (!passed) return send_trouble(*call->answer, passed.error());
+    node_.barrier(deadline, [this, call](const base::Result<base::Index>& index) {
+      if (!index) return send_trouble(*call->answer, index.error());
+      run(call);
+    });
   });
 }
 

@@ -50,6 +50,7 @@ class Api {
   void parse(const Shared& call);
   static std::optional<Refusal> may_run(Call& call);
   void execute(const Shared& call, Statement& write);
+  void look_for_database(const Shared& call);
   void run(const Shared& call);
   base::Task serve(Call& call, Stream& stream, const std::string& baton);
 

@@ -18,7 +18,7 @@ constexpr std::size_t kMuch = std::size_t{4} << 20;  // bytes of an answer
 // How a step of a batch went.
 enum class Went : std::uint8_t { kSkipped, kWell, kWrong };
 
-bool holds(const Condition& condition, const std::vector<Went>& steps, const Stream& stream) {
+bool holds(const Condition& condition, const std::vector<Went>& steps, Stream& stream) {
   const auto part_holds = [&](const Condition& part) { return holds(part, steps, stream); };
   const std::vector<Condition>& parts = condition.parts;
   switch (condition.kind) {
@@ -33,7 +33,7 @@ bool holds(const Condition& condition, const std::vector<Went>& steps, const Str
     case Condition::Kind::kOr:
       return std::any_of(parts.begin(), parts.end(), part_holds);
     case Condition::Kind::kAutocommit:
-      return !stream.in_transaction();
+      return stream.tell_autocommit();
   }
   return false;
 }
@@ -116,7 +116,7 @@ base::Status run_request(Stream& stream, StreamRequest& request, const Answer& c
       stream.forget(*request.steps.front().statement.sql_id);
       return {};
     case Kind::kGetAutocommit:
-      out.key("is_autocommit").boolean(!stream.in_transaction());
+      out.key("is_autocommit").boolean(stream.tell_autocommit());
       return {};
   }
   return {};

@@ -64,36 +64,61 @@ class Rows final : public exec::ResultSink {
 
 }  // namespace
 
-base::Status Stream::connect(const Wishes& wishes) {
-  const std::string& database = wishes.database;
-  if (base::sqlite_is_gone())
-    return base::make_error(base::Code::kStopped, "the process of this node has shut SQLite down; restart it");
-  const auto id = site_.node.database_id(database);
-  const bool same =
-      wishes_.database == database && wishes_.user == wishes.user && wishes_.may_write == wishes.may_write;
-  if (connection_ && same && connected_id_ == id) return {};
-  connection_.reset();
-  const std::string uri = exec::uri_of(database, site_.node.config().node_id) +
-                          "&timeout_ms=" + std::to_string(kWriterPatience / base::kMillisecond);
-  // A SELECT can write too: optimize() of a full-text table.
-  const int flags = (wishes.may_write ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY) |
-                    SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX;
-  HQL_ASSIGN(db, exec::open_connection(uri, flags));
+base::Result<std::unique_ptr<SqlConnection>> Stream::connect(const std::string& uri, int flags) const {
+  HQL_ASSIGN(db, exec::open_connection(uri, flags | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX));
   // libSQL enforces them unless the client says no.
   sqlite3_exec(db.get(), "PRAGMA foreign_keys = ON", nullptr, nullptr, nullptr);
-  connection_ = std::make_unique<SqlConnection>(std::move(db), database, site_, exec::Confined::kStream);
-  connected_id_ = site_.node.database_id(database);
-  return {};
+  return std::make_unique<SqlConnection>(std::move(db), wishes_.database, site_, exec::Confined::kStream);
+}
+
+base::Result<std::unique_ptr<SqlConnection>> Stream::connect_to_database() const {
+  const std::string uri = exec::uri_of(wishes_.database, site_.node.config().node_id) +
+                          "&timeout_ms=" + std::to_string(kWriterPatience / base::kMillisecond);
+  // A SELECT can write too: optimize() of a full-text table.
+  return connect(uri, wishes_.may_write ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY);
 }
 
 base::Status Stream::open(const Wishes& wishes) {
-  if (!wishes.creates && !site_.node.database_id(wishes.database))
-    return base::make_error(base::Code::kNotFound,
-                            "no database \"" + wishes.database + "\"; a first statement that writes creates it");
-  HQL_TRY(connect(wishes));
+  if (base::sqlite_is_gone())
+    return base::make_error(base::Code::kStopped, "the process of this node has shut SQLite down; restart it");
+  const auto id = site_.node.database_id(wishes.database);
+  const bool same =
+      wishes_.database == wishes.database && wishes_.user == wishes.user && wishes_.may_write == wishes.may_write;
+  if (!same || connected_id_ != id) connection_.reset();
   wishes_ = wishes;
+  if (!connection_) {
+    const bool is_real = id || wishes.creates;
+    HQL_ASSIGN(connection, is_real ? connect_to_database() : connect("file::memory:?vfs=unix", SQLITE_OPEN_READONLY));
+    connection_ = std::move(connection);
+    connected_id_ = site_.node.database_id(wishes.database);
+    if (!is_real) stand_in_.emplace();
+  }
   is_open_ = true;
   return {};
+}
+
+// Goes on in the database itself, and creates it if it is missing. After an error the stream is as before.
+base::Status Stream::leave_stand_in(const Answer& client) {
+  HQL_ASSIGN(real, connect_to_database());
+  begin_turn(*real, client);
+  HQL_TRY(stand_in_->hand_over(*connection_, *real));
+  connection_ = std::move(real);
+  connected_id_ = site_.node.database_id(wishes_.database);
+  stand_in_.reset();
+  return {};
+}
+
+// Another client may have created the database. A transaction that has read keeps its empty snapshot.
+base::Status Stream::follow_creation(const Answer& client) {
+  const bool follows = stand_in_ && !StandIn::has_snapshot(*connection_) && site_.node.database_id(wishes_.database);
+  return follows ? leave_stand_in(client) : base::ok();
+}
+
+// What an hql_* function does in a transaction is committed with it.
+bool Stream::needs_database(sqlite3_stmt* statement) const {
+  if (!stand_in_ || only_reads()) return false;
+  return sqlite3_stmt_readonly(statement) == 0 ||
+         (in_transaction() && sqlite3_strlike("%hql\\_%", sqlite3_sql(statement), '\\') == 0);
 }
 
 base::Status Stream::begin_request(std::shared_ptr<const Caller> caller) {
@@ -116,18 +141,19 @@ bool Stream::is_late() const { return request_end_ != 0 && site_.node.now() > re
 
 bool Stream::only_reads() const { return only_reads_ || !caller_->may(Permission::kExecute, wishes_.database); }
 
-void Stream::begin_turn(const Answer& client) {
-  connection_->serve(caller_->user().name, caller_->confined() ? exec::Sees::kDatabase
-                                           : only_reads()      ? exec::Sees::kNodeToRead
-                                                               : exec::Sees::kNode);
+void Stream::begin_turn(SqlConnection& connection, const Answer& client) {
+  connection.serve(caller_->user().name, caller_->confined() ? exec::Sees::kDatabase
+                                         : only_reads()      ? exec::Sees::kNodeToRead
+                                                             : exec::Sees::kNode);
   base::Micros limit = wishes_.time_max;
   if (request_end_ != 0)
     limit = std::clamp<base::Micros>(request_end_ - site_.node.now(), 1, limit > 0 ? limit : INT64_MAX);
-  connection_->begin_turn(client, limit);
+  connection.begin_turn(client, limit);
 }
 
 void Stream::close() {
-  is_open_ = only_reads_ = aborted_ = false;
+  is_open_ = only_reads_ = aborted_ = told_ = false;
+  if (std::exchange(stand_in_, std::nullopt)) connection_.reset();
   stored_.clear();
   stored_size_ = 0;
   if (!connection_ || base::sqlite_is_gone()) return;
@@ -145,6 +171,11 @@ void Stream::rest() {
 
 bool Stream::in_transaction() const { return is_open_ && (aborted_ || sqlite3_get_autocommit(connection_->db()) == 0); }
 
+bool Stream::tell_autocommit() {
+  told_ = aborted_;
+  return sqlite3_get_autocommit(connection_->db()) != 0;
+}
+
 base::Result<const std::string*> Stream::sql_of(const Statement& statement) const {
   if (!statement.sql_id) return &statement.source.sql;
   const auto found = stored_.find(*statement.sql_id);
@@ -154,14 +185,15 @@ base::Result<const std::string*> Stream::sql_of(const Statement& statement) cons
   return &found->second;
 }
 
-// After an error has ended the transaction: what still belongs to it fails, until the client ends it too.
+// After an error has ended the transaction: what still belongs to it fails, until the client ends it too, or has seen that it is over.
 base::Status Stream::leave_aborted(std::string_view sql) {
   if (!aborted_) return {};
   const Verb verb = exec::verb_of(sql);
   const bool commits = verb == Verb::kCommit;
   const bool rolls_back = verb == Verb::kRollback;
-  aborted_ =
-      !commits && !rolls_back && verb != Verb::kBegin && verb != Verb::kBeginWriting && verb != Verb::kBeginReadOnly;
+  aborted_ = !std::exchange(told_, false) && !commits && !rolls_back && verb != Verb::kBegin &&
+             verb != Verb::kBeginWriting && verb != Verb::kBeginReadOnly;
+  if (!aborted_) only_reads_ = false;
   if (rolls_back) sqlite3_exec(connection_->db(), "BEGIN", nullptr, nullptr, nullptr);  // so that there is one to end
   if (!aborted_ && !commits) return {};
   base::Error error = base::make_error(
@@ -218,17 +250,35 @@ base::Status Stream::step(sqlite3_stmt* statement, const exec::Statement& source
                                                             : "; the statement has done its work, do not repeat it"));
 }
 
+// False: `compile` has found no statement.
+base::Result<bool> Stream::compile_and_step(std::string_view sql, const Compile& compile, const exec::Statement& source,
+                                            const Answer& client, exec::ResultSink& sink) {
+  HQL_ASSIGN(compiled, compile_current(sql, compile));
+  if (!compiled) return false;
+  if (needs_database(compiled.get())) {
+    compiled.reset();
+    HQL_TRY(leave_stand_in(client));
+    choose_level(sql);
+    return compile_and_step(sql, compile, source, client, sink);
+  }
+  if (stand_in_) HQL_TRY(stand_in_->has_room());
+  HQL_TRY(step(compiled.get(), source, sink));
+  if (stand_in_) stand_in_->note(compiled.get());
+  return true;
+}
+
 // `sql` begins with the statement that `work` compiles and runs.
 base::Status Stream::take_turn(std::string_view sql, const Answer& client, const std::function<base::Status()>& work) {
   const Verb verb = exec::verb_of(sql);
   const bool rolls_back = verb == Verb::kRollback || verb == Verb::kRollbackTo;
   if (is_late() && !rolls_back) return out_of_time();
-  const bool was_aborted = aborted_;
+  const bool was_aborted = aborted_ && !told_;
+  HQL_TRY(follow_creation(client));
   HQL_TRY(leave_aborted(sql));
   choose_level(sql);
   const bool was_open = in_transaction();
   if (!was_open) transaction_since_ = site_.node.now();
-  begin_turn(client);
+  begin_turn(*connection_, client);
   const base::Status ran = work();
   connection_->end_turn();
   if (!in_transaction()) only_reads_ = false;
@@ -251,9 +301,9 @@ base::Status Stream::run(Statement& statement, const Answer& client, exec::Resul
       exec::verb_of(source.sql) == Verb::kBeginReadOnly && exec::count_statements(source.sql) == 1;
   if (begins_reading) source.sql = "BEGIN";
   base::Status status = take_turn(source.sql, client, [&]() -> base::Status {
-    HQL_ASSIGN(compiled, compile_current(source.sql, [&] { return connection_->prepare(source.sql); }));
-    if (!compiled) return base::make_error(base::Code::kArgument, "the SQL text has no statement");
-    return step(compiled.get(), source, sink);
+    const auto prepare = [&] { return connection_->prepare(source.sql); };
+    HQL_ASSIGN(found, compile_and_step(source.sql, prepare, source, client, sink));
+    return found ? base::ok() : base::make_error(base::Code::kArgument, "the SQL text has no statement");
   });
   if (!status) {
     sink.failed(status.error().message);
@@ -276,8 +326,8 @@ base::Status Stream::run_script(Statement& statement, const Answer& client) {
       return connection_->next(at);
     };
     HQL_TRY(take_turn(rest, client, [&]() -> base::Status {
-      HQL_ASSIGN(compiled, compile_current(rest, next));
-      return compiled ? step(compiled.get(), {}, rows) : base::ok();
+      HQL_TRY(compile_and_step(rest, next, {}, client, rows));
+      return {};
     }));
   }
   return {};
@@ -286,8 +336,9 @@ base::Status Stream::run_script(Statement& statement, const Answer& client) {
 base::Result<base::Compiled> Stream::compile(Statement& statement, const Answer& client) {
   if (is_late()) return out_of_time();
   HQL_ASSIGN(sql, sql_of(statement));
+  HQL_TRY(follow_creation(client));
   HQL_TRY(refresh_schema(*sql));
-  begin_turn(client);
+  begin_turn(*connection_, client);
   auto compiled = connection_->prepare(*sql);
   connection_->end_turn();
   if (compiled && !*compiled) return base::make_error(base::Code::kArgument, "the SQL text has no statement");

@@ -16,6 +16,7 @@
 #include "exec/results.h"
 #include "node/node.h"
 #include "server/api/hrana/body.h"
+#include "server/api/hrana/stand_in.h"
 #include "server/api/sql/sql_connection.h"
 #include "server/http/auth/caller.h"
 #include "server/http/request.h"
@@ -30,7 +31,7 @@ struct Wishes {
   std::string database;  // not empty
   std::string user;
   bool may_write = false;
-  bool creates = false;         // the database, when there is none
+  bool creates = false;         // the database, when there is none, also without a write
   std::string level = "local";  // how fresh reads are, as for hql_consistency()
   base::Micros time_max = 0;    // for each statement; 0: statement_timeout_ms
 };
@@ -45,7 +46,7 @@ class Stream final : public SqlSession {
 
   explicit Stream(SqlSite site) : site_(site) {}
 
-  // Begins for a client. kNotFound: no such database. Others: SQLite's and the node's.
+  // Begins for a client. A database that does not exist is empty, and the first write creates it. Errors: SQLite's and the node's.
   base::Status open(const Wishes& wishes);
   // Before the work for each HTTP request: the permissions and limits of `caller` count for it, as they are now.
   // kTimeout: its transaction was open for too long, and the stream is closed.
@@ -59,6 +60,8 @@ class Stream final : public SqlSession {
 
   // The SQL of the client has not ended its transaction.
   [[nodiscard]] bool in_transaction() const override;
+  // SQLite's autocommit state, for the client. So it learns that an error has ended its transaction, and its next statements run.
+  bool tell_autocommit();
   // Of the log: everything up to it can be read here.
   [[nodiscard]] base::Index index() const { return site_.node.applied(); }
   // --- requests, while it is open. `client` is the one who waits: without it, statements end early ---
@@ -71,23 +74,30 @@ class Stream final : public SqlSession {
   void forget(std::int32_t sql_id);
 
  private:
-  base::Status connect(const Wishes& wishes);
+  base::Result<std::unique_ptr<SqlConnection>> connect(const std::string& uri, int flags) const;
+  base::Result<std::unique_ptr<SqlConnection>> connect_to_database() const;
+  base::Status leave_stand_in(const Answer& client);
+  base::Status follow_creation(const Answer& client);
+  [[nodiscard]] bool needs_database(sqlite3_stmt* statement) const;
   // Its own SQL, or the stored one that it names.
   base::Result<const std::string*> sql_of(const Statement& statement) const;
   base::Status leave_aborted(std::string_view sql);
   [[nodiscard]] bool is_late() const;
   [[nodiscard]] bool only_reads() const;
-  void begin_turn(const Answer& client);
+  void begin_turn(SqlConnection& connection, const Answer& client);
   void choose_level(std::string_view sql);
   base::Status refresh_schema(std::string_view sql);
   using Compile = std::function<base::Result<base::Compiled>()>;
   base::Result<base::Compiled> compile_current(std::string_view sql, const Compile& compile);
   base::Status take_turn(std::string_view sql, const Answer& client, const std::function<base::Status()>& work);
+  base::Result<bool> compile_and_step(std::string_view sql, const Compile& compile, const exec::Statement& source,
+                                      const Answer& client, exec::ResultSink& sink);
   base::Status step(sqlite3_stmt* statement, const exec::Statement& source, exec::ResultSink& sink);
 
   const SqlSite site_;
   std::unique_ptr<SqlConnection> connection_;
   std::optional<base::DatabaseId> connected_id_;  // another one of the same name is another database
+  std::optional<StandIn> stand_in_;               // as long as `connection_` is to an empty database in memory
   Wishes wishes_;
   std::shared_ptr<const Caller> caller_;  // shared with the present request
   Given given_;
@@ -97,6 +107,7 @@ class Stream final : public SqlSession {
   bool only_reads_ = false;  // the transaction began with BEGIN READONLY
   // An error has ended the transaction. What follows until ROLLBACK belongs to it, and must not run outside of it.
   bool aborted_ = false;
+  bool told_ = false;  // the client has seen that, by tell_autocommit()
   std::map<std::int32_t, std::string> stored_;
   std::size_t stored_size_ = 0;
 };

@@ -3,11 +3,13 @@
 import base64
 import json
 import os
+import sqlite3
+import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BUILD, Cluster, main, wait_until  # noqa: E402
-from harness.hosts import Driver, libsql_modules, skip  # noqa: E402
+from harness import BUILD, PATIENCE, Cluster, main, wait_until  # noqa: E402
+from harness.hosts import Driver, drizzle_kit_modules, libsql_modules, skip  # noqa: E402
 from harness.rqlite import Api, api_port  # noqa: E402
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "..", "..", "house"))
@@ -117,7 +119,6 @@ def transactions(port):
     # An error that ends the transaction: nothing of it may run by itself afterwards.
     assert one.run("INSERT OR ROLLBACK INTO t(id) VALUES (7)") == "SQLITE_CONSTRAINT"
     assert one.run("INSERT INTO t(name) VALUES ('stray')") == "SQLITE_ABORT"
-    assert not one.ask({"type": "get_autocommit"})[0]["is_autocommit"]
     assert one.run("COMMIT") == "SQLITE_ABORT" and one.run("BEGIN") == []
     assert one.run("INSERT OR ROLLBACK INTO t(id) VALUES (7)") == "SQLITE_CONSTRAINT"
     assert one.run("ROLLBACK TO x") == "SQLITE_ABORT" and one.run("ROLLBACK") == [] and one.run("ROLLBACK") == "SQLITE_ERROR"
@@ -162,10 +163,155 @@ def refusals(port):
     for path, body, status in [
             ("/v3/pipeline", {}, 400), ("/v3/pipeline", {"requests": [{"type": "dance"}]}, 400), ("/v3/cursor", {"requests": [close]}, 400),
             ("/v3/pipeline", {"baton": "1.1.0", "requests": [close]}, 410), ("/v3/pipeline", {"baton": "9.1.0", "requests": [close]}, 410),
-            ("/v3-protobuf/pipeline", {}, 404), ("/db/none.db/v3/pipeline", {"requests": [select]}, 404),
+            ("/v3-protobuf/pipeline", {}, 404), ("/db/no%20name/v3/pipeline", {"requests": [select]}, 400),
             ("/v1/execute", {"stmt": {"sql": "SELEC"}}, 400), ("/db/x/v3/dance", {}, 404), ("/v3/pipeline?level=x", {}, 400)]:
         answered, said = one.post(body, path)
         assert answered == status and ("message" in json.loads(said) or "dance" in path), (path, body, answered, said)
+
+
+def statement(sql):
+    return {"type": "execute", "stmt": {"sql": sql}}
+
+
+def new_databases(workspace):
+    """A database that does not exist is empty. Only a write creates it, with the pragmas and the transaction that its stream has by then."""
+    cluster = Cluster(workspace, 3).start().wait_healthy()
+    ports = [api_port(cluster, server.node_id) for server in (*cluster.followers(), cluster.leader())]
+    tables = "SELECT count(*) FROM sqlite_master"
+
+    def streams(name):
+        return [Stream(port, f"/db/{name}/v3/pipeline") for port in ports]
+
+    one, two, _ = streams("a")
+    for sql, answer in [(tables, [0]), ("PRAGMA table_info(t)", []), ("SELECT * FROM t", "SQLITE_ERROR"), ("DELETE FROM t", "SQLITE_ERROR"),
+                        ("BEGIN READONLY", []), ("CREATE TABLE t(a)", "SQLITE_READONLY"), ("COMMIT", []), ("PRAGMA foreign_keys = OFF", []),
+                        ("PRAGMA busy_timeout = 1234", [1234]), ("BEGIN", []), (tables, [0]), ("SAVEPOINT s", [])]:
+        assert one.run(sql) == answer, sql
+    assert two.ask({"type": "describe", "sql": "CREATE TABLE t(a)"})[0]["result"]["is_readonly"] is False
+    assert all(b'"a"' not in Api(port).raw("GET", "/databases")[1] for port in ports)
+    for sql, answer in [("CREATE TABLE gone(a)", []), ("ROLLBACK TO s", []), ("CREATE TABLE t(a)", []), ("PRAGMA foreign_keys", [0]),
+                        ("PRAGMA busy_timeout", [1234])]:
+        assert one.run(sql) == answer, sql
+    assert two.run(tables) == [0] and one.run("COMMIT") == [] and two.run("SELECT group_concat(name) FROM sqlite_master") == ["t"]
+    # Another client creates it. A transaction that has read keeps its snapshot, and cannot write.
+    one, two, three = streams("b")
+    assert one.run("BEGIN") == two.run("BEGIN") == [] and one.run(tables) == [0]
+    assert three.ask({"type": "sequence", "sql": "SELECT 1; CREATE TABLE t(a); INSERT INTO t VALUES (1)"}) == [{"type": "sequence"}]
+    assert one.run(tables) == [0] and one.run("CREATE TABLE u(a)") == "SQLITE_BUSY" and one.run("ROLLBACK") == []
+    assert two.run("INSERT INTO t VALUES (2)") == two.run("COMMIT") == [] and one.run("SELECT count(*) FROM t") == [2]
+    one = streams("c")[0]
+    assert one.run("BEGIN") == [] and one.run("SELECT hql_counter_add('n', 1)") != "SQLITE_ERROR" and one.run("ROLLBACK") == []
+    assert one.run("SELECT hql_counter_get('n')") in ([None], [0])
+    cluster.stop()
+
+
+SCHEMA = """CREATE TABLE t(a INTEGER PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE c(a REFERENCES t DEFERRABLE INITIALLY DEFERRED);
+            CREATE TRIGGER r BEFORE INSERT ON t WHEN new.a = 13 BEGIN SELECT RAISE(ROLLBACK, 'unlucky'); END;"""
+CONFLICT, ORPHAN = "INSERT OR ROLLBACK INTO t VALUES (1)", "INSERT INTO c VALUES (99)"
+ENDS = [["COMMIT"], ["END"], ["ROLLBACK"], ["RELEASE s"], ["ROLLBACK TO s"], ["BEGIN"], ["SELEC"], ["INSERT INTO t VALUES (1)"], [CONFLICT],
+        ["INSERT INTO t VALUES (13)"], [CONFLICT, "BEGIN"], [CONFLICT, "SAVEPOINT s"], [CONFLICT, "COMMIT"], [CONFLICT, "SELEC"],
+        [CONFLICT, "ROLLBACK TO s"], [ORPHAN, "COMMIT"], [ORPHAN, "RELEASE s"], [ORPHAN, "COMMIT", "DELETE FROM c", "COMMIT"], ["VACUUM"]]
+
+
+def autocommit(workspace):
+    """After each statement, a client that asks has the state and the rows of plain SQLite."""
+    libsql, _ = python()
+    cluster = Cluster(workspace, 1).start().wait_healthy()
+    port = api_port(cluster, 1)
+    one = Stream(port)
+    one.ask({"type": "sequence", "sql": SCHEMA})
+    plain = sqlite3.connect(":memory:", isolation_level=None)
+    plain.executescript("PRAGMA foreign_keys = ON;" + SCHEMA)
+
+    def by_request(sql):
+        done, state = one.ask(statement(sql), {"type": "get_autocommit"})
+        return "code" not in done, state["is_autocommit"]
+
+    def by_condition(sql):
+        steps = [{"stmt": {"sql": sql}}, {"stmt": {"sql": "SELECT 1"}, "condition": {"type": "is_autocommit"}}]
+        result = one.ask({"type": "batch", "batch": {"steps": steps}})[0]["result"]
+        assert result["step_errors"][1] is None, result
+        return tuple(step is not None for step in result["step_results"])
+
+    rows = "SELECT group_concat(a) FROM t"
+    for run in (by_request, by_condition):
+        for begin in ("BEGIN", "BEGIN IMMEDIATE", "SAVEPOINT s"):
+            for end in ENDS:
+                for sql in [begin, "INSERT INTO t VALUES (2)", *end, "INSERT INTO t VALUES (3)", "ROLLBACK"]:
+                    assert run(sql) == (succeeds(plain, sql), not plain.in_transaction), (run.__name__, begin, end, sql)
+                assert one.run(rows) == list(plain.execute(rows).fetchone()), (begin, end)
+                assert succeeds(plain, "DELETE FROM t WHERE a > 1") and one.run("DELETE FROM t WHERE a > 1") == []
+    # A client may roll back after any error.
+    assert by_request("BEGIN") == (True, False) and by_request(CONFLICT) == (False, True) and by_request("ROLLBACK") == (True, True)
+    # A write that runs out of time ends its transaction.
+    slow = Stream(port, "/v3/pipeline?db_timeout=200ms")
+    endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) INSERT INTO t SELECT max(i) FROM n"
+    _, failed, state = slow.ask(statement("BEGIN"), statement(endless), {"type": "get_autocommit"})
+    assert "code" in failed and state["is_autocommit"], (failed, state)
+    # One write and its end are forwarded. With more statements in its text, it fails as it does in a stream.
+    for sql in ("INSERT INTO t VALUES (5); INSERT INTO t VALUES (6)", "INSERT INTO t VALUES (5); BEGIN", "INSERT INTO t VALUES (1); -- again"):
+        forwarded = Stream(port).ask(statement(sql), {"type": "get_autocommit"}, {"type": "close"})
+        assert forwarded[:2] == one.ask(statement(sql), {"type": "get_autocommit"}) and one.run(rows) == ["1"], forwarded
+    # Python's client begins its transactions by itself, when it believes that there is none.
+    plain.isolation_level = ""
+    client = libsql.connect(f"http://127.0.0.1:{port}")
+    for number, (wrong, end) in enumerate((wrong, end) for wrong in (CONFLICT, "INSERT INTO t VALUES (1)") for end in ("commit", "rollback")):
+        for sql in (f"INSERT INTO t VALUES ({20 + number})", wrong, f"INSERT INTO t VALUES ({30 + number})"):
+            assert (succeeds(client, sql), client.in_transaction) == (succeeds(plain, sql), plain.in_transaction), (wrong, end, sql)
+        for connection in (client, plain):
+            getattr(connection, end)()
+        assert not client.in_transaction and client.execute(rows).fetchone() == plain.execute(rows).fetchone(), (wrong, end)
+    # JavaScript's never asks. What it sends after the error must not be committed.
+    js = JavaScript(workspace, f"http://127.0.0.1:{port}")
+    js.run(f"kept.tx = await client.transaction('write'); await kept.tx.execute('{CONFLICT}').catch(() => 0)")
+    assert "code" in js.ask("await kept.tx.execute('INSERT INTO t VALUES (40)')")
+    js.run("await kept.tx.rollback()")
+    assert js.run("return (await client.execute('SELECT a FROM t WHERE a = 40')).rows") == []
+    js.driver.end()
+    cluster.stop()
+
+
+def succeeds(connection, sql):
+    try:
+        connection.execute(sql)
+    except (sqlite3.Error, ValueError):
+        return False
+    return True
+
+
+DRIZZLE_SCHEMA = """
+import { sql } from 'drizzle-orm';
+import { check, integer, sqliteTable, text } from 'drizzle-orm/sqlite-core';
+export const users = sqliteTable('users', { id: integer('id').primaryKey(), %s }, () => [%s]);
+export const posts = sqliteTable('posts', { author: integer('author').references(() => users.id, { onDelete: 'cascade' }) });
+"""
+
+
+def drizzle_kit(workspace):
+    """`drizzle-kit push` creates a database, and changes its tables."""
+    os.symlink(drizzle_kit_modules(), os.path.join(workspace.path, "node_modules"))
+    cluster = Cluster(workspace, 1).start().wait_healthy()
+    port = api_port(cluster, 1)
+
+    def push(columns, checks=""):
+        with open(os.path.join(workspace.path, "schema.ts"), "w", encoding="utf-8") as file:
+            file.write(DRIZZLE_SCHEMA % (columns, checks))
+        words = ["node_modules/.bin/drizzle-kit", "push", "--dialect=turso", "--schema=schema.ts", f"--url=http://127.0.0.1:{port}/db/shop/"]
+        done = subprocess.run(words, cwd=workspace.path, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=4 * PATIENCE)
+        assert done.returncode == 0 and "Error" not in done.stdout + done.stderr, done
+        return done.stdout
+
+    def run(sql):
+        return Stream(port, "/db/shop/v3/pipeline").run(sql)
+
+    assert "Changes applied" in push("name: text('name')")
+    assert run("INSERT INTO users VALUES (1, 'Ada')") == run("INSERT INTO posts VALUES (1)") == []
+    changed = "name: text('name'), mail: text('mail').unique(), age: integer('age').notNull().default(18)"
+    assert "Changes applied" in push(changed)
+    assert "Changes applied" in push(changed, "check('adult', sql`age >= 18`)")  # rebuilds the table, which must not cascade
+    assert run("UPDATE users SET age = 1") == "SQLITE_CONSTRAINT"
+    assert run("SELECT name, mail, age FROM users JOIN posts ON author = id") == ["Ada", None, 18]
+    cluster.stop()
 
 
 # Each line is the body of an async function with `client` and `kept`, an object that lasts. Answers with what it returns, or with the error.
@@ -277,4 +423,4 @@ def javascript(js):
 
 
 if __name__ == "__main__":
-    main(forms, clients)
+    main(forms, new_databases, autocommit, drizzle_kit, clients)
