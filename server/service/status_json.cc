@@ -50,6 +50,17 @@ Json json_of(const kv::Status& store) {
   return json;
 }
 
+// The keys that differ from their default. Everyone with `status` reads this, so it has the value of no text.
+Json settings_of(const node::Config& config) {
+  Json settings = Json::array();
+  for (const node::ConfigRow& row : node::describe(config)) {
+    if (row.value == row.default_value) continue;
+    const bool shown = row.type == "boolean" || row.type == "integer" || row.type == "size";
+    settings.push_back({{"key", row.key}, {"value", shown ? Json(row.value) : Json(nullptr)}});
+  }
+  return settings;
+}
+
 // Statements that cannot be interrupted: that of the executor, and those of HTTP clients.
 void add_unending(Json& json, std::optional<node::BlockedStatus> blocked, const http::SqlWatch& watch) {
   for (const http::SqlWatch::Runaway& runaway : watch.runaways()) {
@@ -89,6 +100,7 @@ std::string status_json(const Service& service) {
       {"api_error", service.api.trouble},
       {"raft_tls", config.raft_tls()},
       {"api_tls", config.api_tls()},
+      {"settings", settings_of(config)},
       {"log_sync", config.log_sync},
       {"acknowledged", config.acknowledged_means()},
       {"commit_index", status.commit_index.value},

@@ -2,13 +2,17 @@
 import gzip
 import http.client
 import os
+import re
 import shutil
 import sqlite3
+import ssl
 import sys
+import tomllib
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness.browser import ENTER, Browser  # noqa: E402
-from harness import BUILD, STEADY, Cluster, main, wait_until  # noqa: E402
+from harness import BUILD, PATIENCE, STEADY, Cluster, Server, free_ports, main, wait_until  # noqa: E402
+from harness.authority import Authority  # noqa: E402
 from harness.hosts import skip  # noqa: E402
 from harness.http_client import SECRET, api, single  # noqa: E402
 
@@ -502,12 +506,6 @@ def three_nodes(workspace):
         first.start()
         page.wait(".verdict.good", "One node may fail")
 
-        page.click(".add")
-        page.wait("dialog", "hiqlite join 127.0.0.1:")
-        page.wait("dialog", "node_id = 4")
-        page.click("dialog [type=button]")
-        page.wait_gone("dialog")
-
         # Leadership moves by the button of a node that does not lead.
         page.wait(f"tr:nth-child({first.node_id}).follower button")
         page.click(f"tr:nth-child({first.node_id}) button")
@@ -521,6 +519,62 @@ def three_nodes(workspace):
         page.wait_gone("#banner")
         page.wait(".verdict", "Healthy")
     cluster.kill()
+
+
+def join_by_file(workspace, settings, certificates):
+    """Starts a node from the file that the page offers. `certificates`: the new node's answers to the marked places about TLS."""
+    with open(os.path.join(workspace.path, "users.json"), "w", encoding="utf-8") as file:
+        file.write('[{"username": "ada", "password": "her password", "perms": ["all"]}]')
+    login = f'secret_api = "{SECRET}"\napi_users_file = "users.json"\n'
+    cluster = Cluster(workspace, 2, f'{STEADY}{login}filename_db = "shop.db"\nlog_keep = "2GiB"\n{settings}').start().wait_healthy()
+    first = cluster.servers[0]
+    first.execute("CREATE TABLE t AS SELECT 'a row' AS a", db="shop.db")
+    with open(first.config, "rb") as file:
+        known = tomllib.load(file)
+    with Browser() as page:
+        page.open(f"https://{api(first)}/dashboard/")
+        page.type("#user", "ada")
+        page.type("#secret", "her password")
+        page.click(".login .main")
+        page.click("button.add")
+        page.wait("dialog", "hiqlite serve -c node3.toml")
+        offered = page.text("dialog .file")
+        status = page.ask("POST", "/execute/async", {"args": [], "script": "fetch('/status').then((answer) => answer.text()).then(arguments[0])"})
+    assert "secret_api" in status and not any(secret in offered + status for secret in (SECRET, known["secret_raft"], "her password"))
+
+    port = free_ports(1)
+    answers = {"data_dir": "data3", "api_users_file": "users.json", **certificates}
+    addresses = offered.replace("<Raft host:port>", f"127.0.0.1:{port}").replace("<HTTP host:port>", f"127.0.0.1:{port + 100}")
+    filled = re.sub(r"^(\w+) = <(.*)>$", lambda place: f'{place[1]} = "{(known if place[2] == "as on node 1" else answers)[place[1]]}"',
+                    addresses, flags=re.MULTILINE)
+    new = Server(cluster.config(3), os.path.join(workspace.path, "data3"), 3)
+    for text, usable in (addresses, False), (filled, True):
+        with open(new.config, "w", encoding="utf-8") as file:
+            file.write(text)
+        assert (new.run("check-config", check=False).returncode == 0) == usable, text
+    new.start()
+    new.run("status", "--wait", "redundant", "--timeout", str(int(PATIENCE * 1000)))
+    assert [member["role"] for member in new.status()["members"]] == ["voter"] * 3
+    assert {each["key"]: each["value"] for each in new.status()["settings"]}["log_keep"] == str(2 << 30)
+    for login, wanted in (f"Bearer {SECRET}", 200), ("Bearer ada:her password", 200), ("Bearer wrong", 401):
+        client = http.client.HTTPSConnection("127.0.0.1", port + 100, context=ssl._create_unverified_context())
+        client.request("GET", "/db/query?q=SELECT+a+FROM+t", headers={"Authorization": login})
+        answer = client.getresponse()
+        assert answer.status == wanted and (wanted != 200 or b"a row" in answer.read()), login
+        client.close()
+
+
+def add_node_with_self_signed_certificates(workspace):
+    join_by_file(workspace, "tls_auto_certificates = true\n", {})
+
+
+def add_node_with_own_ca(workspace):
+    def files(name):
+        authority.issue(name)
+        return {"tls_ca": authority.ca, **{f"tls_{port}_{kind}": f"{name}.{end}" for port in ("raft", "api")
+                                           for kind, end in (("cert", "pem"), ("key", "key"))}}
+    authority = Authority(workspace.path)
+    join_by_file(workspace, "".join(f'{key} = "{path}"\n' for key, path in files("old").items()), files("new"))
 
 
 def everybody(workspace):
@@ -567,4 +621,4 @@ def everybody(workspace):
 
 
 if __name__ == "__main__":
-    main(one_node, targets, reader, every_node, three_nodes, everybody)
+    main(one_node, targets, reader, every_node, three_nodes, add_node_with_self_signed_certificates, add_node_with_own_ca, everybody)

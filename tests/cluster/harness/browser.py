@@ -29,7 +29,8 @@ class Browser:
         arguments = ["--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--window-size=1280,900"]
         if os.geteuid() == 0:
             arguments.append("--no-sandbox")
-        wanted = {"goog:loggingPrefs": {"browser": "ALL"}, "goog:chromeOptions": {"args": arguments, "binary": shutil.which("chromium")}}
+        wanted = {"goog:loggingPrefs": {"browser": "ALL"}, "goog:chromeOptions": {"args": arguments, "binary": shutil.which("chromium")},
+                  "acceptInsecureCerts": True}  # the tests' nodes have certificates of no public CA
         self.session = ""
         self.session = "/session/" + self.ask("POST", "/session", {"capabilities": {"alwaysMatch": wanted}})["sessionId"]
 

@@ -1,6 +1,7 @@
 // The view "Cluster": how it is, in a sentence and a picture; the nodes; what happened lately.
+import {add_node} from './add_node.js';
 import {ask, read} from './api.js';
-import {confirm, form} from './dialogs.js';
+import {confirm} from './dialogs.js';
 import {bytes, count, duration, h, plural, say} from './dom.js';
 import {Drawing} from './drawing.js';
 import {look, may, state} from './state.js';
@@ -102,40 +103,6 @@ async function remove(id) {
   if (done !== null) look();
 }
 
-// What the new machine needs. Its address is not known here, and the secret is not told.
-function add() {
-  const {members, leader_id} = state.status;
-  const id = Math.max(...members.map((member) => member.id)) + 1;
-  const [way] = members.filter((member) => member.raft_addr).sort((a, b) => (b.id === leader_id) - (a.id === leader_id));
-  if (!way)
-    return confirm(
-      'This node is alone',
-      'It has no address for others. Give it one in the list nodes of its configuration, and a secret_raft, and start it again.',
-      'Good',
-    );
-  const config = [
-    `node_id = ${id}`,
-    `nodes = ["${id} NEW-HOST:8100 NEW-HOST:8200"]`,
-    'secret_raft = "as on the other nodes"',
-    'data_dir = "/var/lib/hiqlite"',
-  ].join('\n');
-  return form({
-    title: `Add node ${id}`,
-    action: 'Copy the file',
-    body: [
-      h('p', {}, `On the new machine, write this to node${id}.toml:`),
-      h('pre', {class: 'code', tabindex: 0}, config),
-      h('p', {}, 'Then start it. It gets a snapshot, and votes when it has caught up:'),
-      h('pre', {class: 'code', tabindex: 0}, `hiqlite join ${way.raft_addr} -c node${id}.toml`),
-    ],
-    async answer() {
-      // A browser gives it only to pages that came by HTTPS, or from this machine.
-      if (!navigator.clipboard) throw new Error('This browser lets the page copy nothing: mark the text, and copy it yourself.');
-      await navigator.clipboard.writeText(config + '\n');
-    },
-  });
-}
-
 function lag_text({kind, lag}, {lag_ms: ms}) {
   if (kind === 'leader') return 'none';
   if (lag === undefined || ms === null) return '–';
@@ -218,7 +185,7 @@ export class ClusterView {
     this.alarm = h('p', {class: 'error wide backup-alarm', role: 'alert', hidden: true});
     this.facts = h('dl', {class: 'facts'});
     this.rows = h('tbody');
-    this.add = h('button', {class: 'small add', hidden: true, onclick: add}, 'Add a node');
+    this.add = h('button', {class: 'small add', hidden: true, onclick: add_node}, 'Add a node');
     this.events = h('ol', {class: 'events'});
     this.events_seen = -1;
     this.element = h(
