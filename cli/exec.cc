@@ -9,11 +9,14 @@
 #include <cstring>
 
 #include "base/text/base64.h"
+#include "base/text/blob_literal.h"
 #include "base/text/json_scan.h"
 #include "cli/command.h"
 #include "cli/host.h"
+#include "exec/connection.h"
 #include "exec/request.h"
 #include "exec/sandbox/sql_outline.h"
+#include "exec/vacuum.h"
 #include "server/rpc/call.h"
 
 namespace cli {
@@ -22,20 +25,6 @@ namespace {
 std::string text_of(double value) {
   char text[64];
   return sqlite3_snprintf(sizeof text, text, "%!.15g", value);
-}
-
-// The bytes between x' and ', or nothing if the word is not such a literal.
-std::optional<exec::Value> blob_of(const std::string& word) {
-  if (word.size() < 3 || word.size() % 2 == 0 || (word[0] != 'x' && word[0] != 'X') || word[1] != '\'' ||
-      word.back() != '\'')
-    return std::nullopt;
-  exec::Blob blob;
-  for (std::size_t at = 2; at + 1 < word.size(); at += 2) {
-    const std::string digits = word.substr(at, 2);
-    if (digits.find_first_not_of("0123456789abcdefABCDEF") != std::string::npos) return std::nullopt;
-    blob.bytes.push_back(static_cast<std::byte>(std::strtoul(digits.c_str(), nullptr, 16)));
-  }
-  return exec::Value(std::move(blob));
 }
 
 // The text of an SQL literal in single quotes, or nothing if the word is not one.
@@ -55,7 +44,7 @@ std::optional<exec::Value> quoted_text_of(const std::string& word) {
 // column gets what was typed, and a numeric column converts them.
 exec::Value parameter_of(const std::string& word) {
   if (::strcasecmp(word.c_str(), "null") == 0) return std::monostate{};
-  if (auto blob = blob_of(word)) return *std::move(blob);
+  if (auto blob = base::blob_of_literal(word)) return *std::move(blob);
   if (auto text = quoted_text_of(word)) return *std::move(text);
   const std::int64_t integer = std::strtoll(word.c_str(), nullptr, 10);
   if (std::to_string(integer) == word) return integer;
@@ -166,6 +155,28 @@ int print(const Parsed& parsed, const std::string& json, std::int64_t changed = 
   return kOk;
 }
 
+base::Result<exec::Answer> forward(const node::Config& config, const std::string& database,
+                                   const exec::Request& request, long timeout_ms) {
+  const rpc::Call execute{.op = rpc::Op::kExecute,
+                          .text = database,
+                          .timeout_ms = static_cast<std::uint32_t>(timeout_ms),
+                          .request = exec::encode(request)};
+  HQL_ASSIGN(reply, ask(config, execute, timeout_ms));
+  return rpc::answer_in(reply, request);
+}
+
+// This process attaches to the node, as `hiqlite shell` does.
+base::Result<exec::Answer> vacuum(const node::Config& config, const std::string& database, long timeout_ms) {
+  HQL_TRY(forward(config, database, exec::vacuum_probe(), timeout_ms));
+  HQL_ASSIGN(host, open_host());
+  HQL_TRY(ask_sql(host.get(), "SELECT hql_remote('unix:' || ?1)", config.data_dir));
+  const auto db = exec::open_connection(exec::uri_of(database, {}) + "&timeout_ms=" + std::to_string(timeout_ms),
+                                        SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI);
+  if (!db) return db.error();
+  if (sqlite3_exec(db->get(), "VACUUM", nullptr, nullptr, nullptr) != SQLITE_OK) return base::sqlite_error(db->get());
+  return exec::Answer{.json = "[]"};
+}
+
 }  // namespace
 
 int run_exec(const Parsed& parsed) {
@@ -180,6 +191,7 @@ int run_exec(const Parsed& parsed) {
   request.kind = parsed.has("json")                 ? exec::RequestKind::kReturning
                  : returns_no_rows(parsed.words[0]) ? exec::RequestKind::kExecute
                                                     : exec::RequestKind::kTransaction;
+  request.foreign_keys = config->foreign_keys ? 1 : 0;
   request.statements.push_back({parsed.words[0], {}});
   for (std::size_t i = 1; i < parsed.words.size(); ++i)
     request.statements[0].params.push_back(parameter_of(parsed.words[i]));
@@ -187,13 +199,8 @@ int run_exec(const Parsed& parsed) {
   const auto here = exec_here(*config, database, request.statements[0]);
   if (!here) return report(here.error());
   if (*here) return print(parsed, parsed.has("json") ? **here : "[{\"rows\":" + **here + "}]");
-  const rpc::Call execute{.op = rpc::Op::kExecute,
-                          .text = database,
-                          .timeout_ms = static_cast<std::uint32_t>(timeout),
-                          .request = exec::encode(request)};
-  const auto reply = ask(*config, execute, timeout);
-  if (!reply) return report(reply.error());
-  const auto answer = rpc::answer_in(*reply, request);
+  const auto answer =
+      exec::is_vacuum(request) ? vacuum(*config, database, timeout) : forward(*config, database, request, timeout);
   if (!answer) return report(answer.error());
   return print(parsed, answer->json, answer->rows_changed);
 }

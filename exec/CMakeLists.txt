@@ -5,6 +5,7 @@ hql_library(exec
     extensions.cc
     migration_files.cc
     violations.cc
+    vacuum.cc
     jail/jail.cc jail/jail_frames.cc jail/jail_process.cc jail/jailed.cc
     sandbox/confine.cc sandbox/leftovers.cc sandbox/sandbox.cc sandbox/sql_outline.cc sandbox/text_functions.cc
   DEPS base pages cache vfs node LIBS PkgConfig::SSL)

@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "base/text/json_writer.h"
+#include "exec/sandbox/sql_outline.h"
 
 namespace exec {
 
@@ -48,21 +49,15 @@ int place_of(sqlite3_stmt* statement, const std::string& name) {
   return sqlite3_bind_parameter_index(statement, name.c_str());
 }
 
-}  // namespace
-
-base::Status bind_all(sqlite3_stmt* statement, const Statement& source) {
-  const auto wanted = static_cast<std::size_t>(sqlite3_bind_parameter_count(statement));
-  if (source.names.empty() && wanted != source.params.size())
-    return base::make_error(base::Code::kArgument, "the statement has " + std::to_string(wanted) + " parameters, " +
-                                                       std::to_string(source.params.size()) + " values were given");
-  std::vector<bool> bound(source.names.empty() ? 0 : wanted + 1);
-  for (std::size_t i = 0; i < source.params.size(); ++i) {
-    int place = static_cast<int>(i) + 1;
-    if (!source.names.empty()) {
-      if (!source.names[i].empty()) place = place_of(statement, source.names[i]);
-      if (place == 0 || static_cast<std::size_t>(place) > wanted) continue;  // one object may be for several statements
-      bound[static_cast<std::size_t>(place)] = true;
-    }
+// `before`: parameters of the earlier statements of the text.
+base::Status bind_by_name(sqlite3_stmt* statement, const Statement& source, std::size_t before) {
+  const int wanted = sqlite3_bind_parameter_count(statement);
+  std::vector<bool> bound(static_cast<std::size_t>(wanted) + 1);
+  for (std::size_t i = 0; wanted > 0 && i < source.params.size(); ++i) {
+    const int place = source.names[i].empty() ? static_cast<int>(i + 1) - static_cast<int>(before)
+                                              : place_of(statement, source.names[i]);
+    if (place <= 0 || place > wanted) continue;  // one object may be for several statements
+    bound[static_cast<std::size_t>(place)] = true;
     if (bind_value(statement, place, source.params[i]) != SQLITE_OK) return error_of(sqlite3_db_handle(statement));
   }
   for (std::size_t place = 1; place < bound.size(); ++place) {
@@ -72,6 +67,34 @@ base::Status bind_all(sqlite3_stmt* statement, const Statement& source) {
                                                        (name != nullptr ? name : "?" + std::to_string(place)));
   }
   return {};
+}
+
+// `what` has `wanted` parameters.
+base::Error wrong_count(const char* what, std::size_t wanted, std::size_t given) {
+  return base::make_error(base::Code::kArgument, std::string(what) + " " + std::to_string(wanted) +
+                                                     (wanted == 1 ? " parameter, " : " parameters, ") +
+                                                     std::to_string(given) +
+                                                     (given == 1 ? " value was given" : " values were given"));
+}
+
+}  // namespace
+
+base::Status TextValues::bind(sqlite3_stmt* statement, std::string_view rest) {
+  const std::size_t before = taken_;
+  taken_ += static_cast<std::size_t>(sqlite3_bind_parameter_count(statement));
+  if (!source_.names.empty()) return bind_by_name(statement, source_, before);
+  const std::size_t given = source_.params.size();
+  const bool is_last = is_blank(rest);
+  if (taken_ > given && !is_last) return wrong_count("the text has at least", taken_, given);
+  if (taken_ != given && is_last) return wrong_count(before == 0 ? "the statement has" : "the text has", taken_, given);
+  for (std::size_t i = before; i < taken_; ++i)
+    if (bind_value(statement, static_cast<int>(i - before) + 1, source_.params[i]) != SQLITE_OK)
+      return error_of(sqlite3_db_handle(statement));
+  return {};
+}
+
+base::Status bind_all(sqlite3_stmt* statement, const Statement& source) {
+  return TextValues(source).bind(statement, "");
 }
 
 std::vector<Column> columns_of(sqlite3_stmt* statement, ColumnNames names) {

@@ -2,6 +2,8 @@
 // On the thread of the statement.
 #pragma once
 
+#include <cstddef>
+#include <string_view>
 #include <vector>
 
 #include "base/sqlite.h"
@@ -16,6 +18,19 @@ int bind_value(sqlite3_stmt* statement, int position, const Value& value);
 Value value_at(sqlite3_stmt* row, int column);
 // Binds all parameters, by place or by name; they must live as long as they are bound. kArgument: a value is missing.
 base::Status bind_all(sqlite3_stmt* statement, const Statement& source);
+
+// Gives the values of one text to its statements. Each takes the next values by place, and any by name.
+class TextValues {
+ public:
+  // `source` must live as long as its values are bound.
+  explicit TextValues(const Statement& source) : source_(source) {}
+  // For each statement in turn. `rest`: the text behind it. kArgument: a value is missing, or the last statement leaves one by place over.
+  base::Status bind(sqlite3_stmt* statement, std::string_view rest);
+
+ private:
+  const Statement& source_;
+  std::size_t taken_ = 0;  // parameters of the earlier statements
+};
 
 // A SQLite that was built without SQLITE_ENABLE_COLUMN_METADATA knows no tables of columns: its names are always plain.
 std::vector<Column> columns_of(sqlite3_stmt* statement, ColumnNames names);

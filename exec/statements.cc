@@ -8,6 +8,7 @@
 #include "exec/json.h"
 #include "exec/rows.h"
 #include "exec/sandbox/sql_outline.h"
+#include "exec/vacuum.h"
 #include "vfs/shim.h"
 
 namespace exec {
@@ -28,6 +29,13 @@ base::Error left_open() {
   return base::make_error(base::Code::kRefused,
                           "the request ends inside a transaction: its COMMIT or RELEASE is missing or has failed, or "
                           "the text is cut off; send a whole transaction in one request; nothing was changed");
+}
+
+base::Error vacuum_refused() {
+  return base::make_error(
+      base::Code::kRefused,
+      "VACUUM is not possible inside the transaction of forwarded SQL: send a plain VACUUM as the only "
+      "statement to /db/execute or `hiqlite exec`, or run it on a connection of your own");
 }
 
 }  // namespace
@@ -65,7 +73,10 @@ int Statements::authorize(const Sandbox::Action& action, std::string& refused) {
   }
   switch (action.code) {
     case SQLITE_PRAGMA:
-      if (action.two != nullptr && sqlite3_stricmp(action.one, "defer_foreign_keys") == 0) leftovers_.note_deferred();
+      if (action.two == nullptr) return SQLITE_OK;
+      if (sqlite3_stricmp(action.one, "defer_foreign_keys") == 0) leftovers_.note_deferred();
+      if (for_results_ && sqlite3_stricmp(action.one, "foreign_keys") == 0)
+        return authorize_foreign_keys(action.two, refused);
       return SQLITE_OK;
     case SQLITE_CREATE_TEMP_INDEX:
     case SQLITE_CREATE_TEMP_TABLE:
@@ -91,6 +102,18 @@ int Statements::authorize(const Sandbox::Action& action, std::string& refused) {
     default:
       return SQLITE_OK;
   }
+}
+
+// rqlite's clients set the pragma when they connect, and dumps begin with it. It may ask for what the request has already.
+int Statements::authorize_foreign_keys(const char* value, std::string& refused) const {
+  int enforced = 0;
+  sqlite3_db_config(db(), SQLITE_DBCONFIG_ENABLE_FKEY, -1, &enforced);
+  constexpr const char* kSpellings[][4] = {{"0", "off", "false", "no"}, {"1", "on", "true", "yes"}};
+  refused +=
+      ": add the parameter foreign_keys=true or foreign_keys=false to the request, or set the key `foreign_keys`";
+  for (const char* const spelling : kSpellings[enforced != 0 ? 1 : 0])
+    if (sqlite3_stricmp(value, spelling) == 0) refused.clear();
+  return SQLITE_IGNORE;
 }
 
 int Statements::control(const char* sql) {
@@ -134,7 +157,7 @@ base::Result<sqlite3_stmt*> Statements::prepare(const std::string& sql) {
   several_ = sandbox_.found_several();
   if (!compiled) return compiled.error();
   sqlite3_stmt* const statement = compiled->get();
-  if (statement == nullptr) return base::make_error(base::Code::kArgument, "the SQL text holds no statement");
+  if (statement == nullptr) return base::make_error(base::Code::kArgument, "the SQL text has no statement");
   if (!keep || asked_) {
     uncached_ = std::move(*compiled);
     return statement;
@@ -148,14 +171,14 @@ base::Result<sqlite3_stmt*> Statements::prepare(const std::string& sql) {
   return statement;
 }
 
-base::Status Statements::step_all(sqlite3_stmt* statement, const Statement& source, const std::function<bool()>& on_row,
-                                  Answer& answer) {
+base::Status Statements::step_all(sqlite3_stmt* statement, const std::function<bool()>& on_row, Answer& answer) {
   if (on_row) HQL_TRY(check_columns(statement));
-  HQL_TRY(bind_all(statement, source));
   if (asked_) return run_control(*asked_, statement, answer);
   const auto changed = sandbox_.run(statement, [&] { return !on_row || on_row() ? base::ok() : too_many_rows(); });
   sqlite3_reset(statement);
   sqlite3_clear_bindings(statement);
+  if (!changed && changed.error().sqlite_code == SQLITE_ERROR && begins_with_vacuum(sqlite3_sql(statement)))
+    return vacuum_refused();
   if (!changed) return changed.error();
   answer.rows_changed += *changed;
   answer.last_rowid = sqlite3_last_insert_rowid(db());
@@ -176,8 +199,7 @@ base::Status Statements::run_control(const Control& control, sqlite3_stmt* state
 }
 
 // Writes its rows as an array.
-base::Status Statements::run_for_rows(sqlite3_stmt* statement, const Statement& source, base::JsonText& rows,
-                                      Answer& answer) {
+base::Status Statements::run_for_rows(sqlite3_stmt* statement, base::JsonText& rows, Answer& answer) {
   std::vector<Cell> cells;
   const auto add = [&] {
     read_row(statement, cells);
@@ -186,19 +208,18 @@ base::Status Statements::run_for_rows(sqlite3_stmt* statement, const Statement& 
     return answer_size_ + rows.size() <= kRowsMax;
   };
   rows.begin_array();
-  HQL_TRY(step_all(statement, source, add, answer));
+  HQL_TRY(step_all(statement, add, answer));
   rows.end_array();
   return {};
 }
 
 // One of several statements: writes what it has done as an object, and counts that in `answer`.
-base::Status Statements::run_listed(sqlite3_stmt* statement, const Statement& source, base::JsonText& list,
-                                    Answer& answer) {
+base::Status Statements::run_listed(sqlite3_stmt* statement, base::JsonText& list, Answer& answer) {
   answer_size_ = list.size();
   const bool with_rows = sqlite3_column_count(statement) > 0;
   Answer one;
   base::JsonText rows;
-  HQL_TRY(with_rows ? run_for_rows(statement, source, rows, one) : step_all(statement, source, {}, one));
+  HQL_TRY(with_rows ? run_for_rows(statement, rows, one) : step_all(statement, {}, one));
   list.begin_object().key("rows_changed").number(one.rows_changed).key("last_rowid").number(one.last_rowid);
   if (with_rows) list.key("rows").raw(rows.take());
   list.end_object();
@@ -207,14 +228,14 @@ base::Status Statements::run_listed(sqlite3_stmt* statement, const Statement& so
   return {};
 }
 
-base::Status Statements::run_script(const std::string& script, RequestKind kind, Answer& answer) {
-  HQL_TRY(refuse_zero_byte(script));
+base::Status Statements::for_each_statement(const Statement& source, RequestKind kind,
+                                            const std::function<base::Status(sqlite3_stmt*, std::string_view)>& run) {
+  HQL_TRY(refuse_zero_byte(source.sql));
   HQL_TRY(refresh_schema());
   text_ = Text::kScript;
-  const char* at = script.c_str();
-  base::JsonText list;
-  list.begin_array();
-  for (const char* const end = at + script.size(); !is_blank({at, end});) {
+  TextValues values(source);
+  const char* at = source.sql.c_str();
+  for (const char* const end = at + source.sql.size(); !is_blank({at, end});) {
     HQL_TRY(sandbox_.may_go_on());
     if (const char* const behind = kind == RequestKind::kDump ? without_dump_pragma({at, end}).data() : at;
         behind != at) {
@@ -224,12 +245,22 @@ base::Status Statements::run_script(const std::string& script, RequestKind kind,
     asked_.reset();
     HQL_ASSIGN(statement, sandbox_.next(at));
     if (!statement) continue;
-    HQL_TRY(run_listed(statement.get(), {}, list, answer));
-    if (kind == RequestKind::kDump && asked_ && asked_->verb == Control::Verb::kRollback)
-      return base::make_error(base::Code::kRefused,
-                              "the text has a ROLLBACK, as a dump has that failed while it was written; make the dump "
-                              "again; nothing was changed");
+    HQL_TRY(values.bind(statement.get(), {at, end}));
+    HQL_TRY(run(statement.get(), {at, end}));
   }
+  return {};
+}
+
+base::Status Statements::run_script(const Statement& source, RequestKind kind, Answer& answer) {
+  base::JsonText list;
+  list.begin_array();
+  HQL_TRY(for_each_statement(source, kind, [&](sqlite3_stmt* statement, std::string_view) -> base::Status {
+    HQL_TRY(run_listed(statement, list, answer));
+    if (kind != RequestKind::kDump || !asked_ || asked_->verb != Control::Verb::kRollback) return {};
+    return base::make_error(base::Code::kRefused,
+                            "the text has a ROLLBACK, as a dump has that failed while it was written; make the dump "
+                            "again; nothing was changed");
+  }));
   list.end_array();
   answer.json = list.take();
   return {};
@@ -242,6 +273,7 @@ base::Result<Answer> Statements::run(const Request& request, base::Micros deadli
   text_ = Text::kStatement;
   transaction_.forget();
   alone_ = request.kind != RequestKind::kBatch && request.kind != RequestKind::kDump && request.statements.size() == 1;
+  for_results_ = request.kind == RequestKind::kEach || request.kind == RequestKind::kAll;
   leftovers_.begin();
   sandbox_.set_sees(request.own_database ? Sees::kDatabase : Sees::kNode);
   auto answer = run_request(request);
@@ -259,23 +291,24 @@ base::Result<Answer> Statements::run(const Request& request, base::Micros deadli
 base::Result<Answer> Statements::run_request(const Request& request) {
   Answer answer;
   if (request.kind == RequestKind::kBatch || request.kind == RequestKind::kDump) {
-    HQL_TRY(run_script(request.statements[0].sql, request.kind, answer));
+    HQL_TRY(run_script(request.statements[0], request.kind, answer));
     return answer;
   }
-  if (request.kind == RequestKind::kEach || request.kind == RequestKind::kAll) return run_for_results(request);
+  if (for_results_) return run_for_results(request);
   const bool many = request.kind == RequestKind::kTransaction;
   base::JsonText json;
   if (many) json.begin_array();
   for (const Statement& source : request.statements) {
     HQL_TRY(sandbox_.may_go_on());
     HQL_ASSIGN(statement, prepare(source.sql));
+    HQL_TRY(bind_all(statement, source));
     if (many) {
-      HQL_TRY(run_listed(statement, source, json, answer));
+      HQL_TRY(run_listed(statement, json, answer));
     } else if (request.kind == RequestKind::kReturning) {
       json.rewind(0);
-      HQL_TRY(run_for_rows(statement, source, json, answer));
+      HQL_TRY(run_for_rows(statement, json, answer));
     } else {
-      HQL_TRY(step_all(statement, source, {}, answer));
+      HQL_TRY(step_all(statement, {}, answer));
     }
   }
   if (many) json.end_array();
@@ -322,25 +355,39 @@ base::Result<Answer> Statements::run_for_results(const Request& request) {
 }
 
 base::Status Statements::run_one(const Statement& source, ColumnNames names, ResultWriter& results, Answer& answer) {
+  if (source.params.empty() && is_blank(source.sql)) return refuse_zero_byte(source.sql);
   const auto statement = prepare(source.sql);
-  if (!statement) {
-    if (!several_ || !source.params.empty()) return statement.error();
-    // A script in one text: only what it has changed is told.
-    return run_script(source.sql, RequestKind::kBatch, answer);
-  }
-  if (sqlite3_column_count(*statement) == 0) return step_all(*statement, source, {}, answer);
+  if (!statement) return several_ ? run_several(source, names, results, answer) : statement.error();
+  HQL_TRY(bind_all(*statement, source));
+  return run_for_cells(*statement, names, results, answer);
+}
+
+// A text of several statements has one result: the rows of the last one if all only read, else the number of changed rows.
+base::Status Statements::run_several(const Statement& source, ColumnNames names, ResultWriter& results,
+                                     Answer& answer) {
+  bool only_reads = true;
+  return for_each_statement(source, RequestKind::kEach, [&](sqlite3_stmt* statement, std::string_view rest) {
+    only_reads = only_reads && sqlite3_stmt_readonly(statement) != 0;
+    return only_reads && is_blank(rest) ? run_for_cells(statement, names, results, answer)
+                                        : step_all(statement, {}, answer);
+  });
+}
+
+base::Status Statements::run_for_cells(sqlite3_stmt* statement, ColumnNames names, ResultWriter& results,
+                                       Answer& answer) {
+  if (sqlite3_column_count(statement) == 0) return step_all(statement, {}, answer);
   // Not before the first step: SQLite compiles the statement again when the schema has changed, and `*` may mean more columns then.
   bool described = false;
   const auto describe = [&] {
-    if (!std::exchange(described, true)) results.columns(columns_of(*statement, names));
+    if (!std::exchange(described, true)) results.columns(columns_of(statement, names));
   };
   std::vector<Cell> cells;
   const auto add = [&] {
     describe();
-    read_row(*statement, cells);
+    read_row(statement, cells);
     return size_of(cells) <= kRowsMax && results.row(cells);
   };
-  HQL_TRY(step_all(*statement, source, add, answer));
+  HQL_TRY(step_all(statement, add, answer));
   describe();
   return {};
 }

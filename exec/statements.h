@@ -8,6 +8,7 @@
 #include <list>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 
 #include "base/result.h"
@@ -56,19 +57,25 @@ class Statements {
   };
   enum class Text : std::uint8_t { kStatement, kControl, kScript };
   int authorize(const Sandbox::Action& action, std::string& refused);
+  int authorize_foreign_keys(const char* value, std::string& refused) const;
   base::Result<Answer> run_request(const Request& request);
   base::Status refresh_schema();
   base::Result<sqlite3_stmt*> prepare(const std::string& sql);
-  base::Status run_for_rows(sqlite3_stmt* statement, const Statement& source, base::JsonText& rows, Answer& answer);
-  base::Status run_listed(sqlite3_stmt* statement, const Statement& source, base::JsonText& list, Answer& answer);
+  // These three run a statement whose values are bound.
+  base::Status run_for_rows(sqlite3_stmt* statement, base::JsonText& rows, Answer& answer);
+  base::Status run_listed(sqlite3_stmt* statement, base::JsonText& list, Answer& answer);
   // `on_row` is called for each row and may be empty. kTooLarge when it returns false.
-  base::Status step_all(sqlite3_stmt* statement, const Statement& source, const std::function<bool()>& on_row,
-                        Answer& answer);
+  base::Status step_all(sqlite3_stmt* statement, const std::function<bool()>& on_row, Answer& answer);
   base::Status run_control(const Control& control, sqlite3_stmt* statement, Answer& answer);
-  base::Status run_script(const std::string& script, RequestKind kind, Answer& answer);
+  // Compiles the statements of a text in turn, binds their values, and calls `run` with each and the text behind it.
+  base::Status for_each_statement(const Statement& source, RequestKind kind,
+                                  const std::function<base::Status(sqlite3_stmt*, std::string_view)>& run);
+  base::Status run_script(const Statement& source, RequestKind kind, Answer& answer);
   // kEach and kAll.
   base::Result<Answer> run_for_results(const Request& request);
   base::Status run_one(const Statement& source, ColumnNames names, ResultWriter& results, Answer& answer);
+  base::Status run_several(const Statement& source, ColumnNames names, ResultWriter& results, Answer& answer);
+  base::Status run_for_cells(sqlite3_stmt* statement, ColumnNames names, ResultWriter& results, Answer& answer);
   base::Status own(const char* sql);
   [[nodiscard]] bool concerns_all(const base::Error& error) const;
   [[nodiscard]] bool fails_alone(const Statement& source, const base::Error& error) const;
@@ -80,6 +87,7 @@ class Statements {
   Text text_ = Text::kStatement;  // what the last text of the request ran as
   bool guarded_ = false;          // kEach: the savepoint that can undo the present text is open
   bool alone_ = false;            // the request has only one statement
+  bool for_results_ = false;      // the request is kEach or kAll
   bool creates_ = false;          // the last prepared statement creates an object
   bool several_ = false;          // the last text that was not prepared has several statements
   bool triggers_ = false;         // the last prepared statement writes in a trigger

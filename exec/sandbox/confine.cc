@@ -72,6 +72,7 @@ std::string refused_pragma(Confined how, const std::string& where, const char* n
     return is_in(kPragmas, name) || is_in(kPragmasToRead, name) ? "" : pragma + " is not possible in " + where;
   }
   if (has_own_connection(how) && (is_in(kPragmasToRead, name) || is_in(kPragmasOfStreams, name))) return "";
+  if (value == nullptr && is_in(kPragmasToRead, name)) return "";
   if (!is_in(kPragmas, name)) return pragma + " is not possible in " + where;
   if (value != nullptr && is_in(kFixed, name))
     return pragma + " can only be read in " + where + ": what it sets is fixed at creation";

@@ -100,7 +100,7 @@ def rows_and_parameters(config):
                           ("99999999999999999999", "text|'99999999999999999999'")):
         assert run("exec", "-c", config, kinds, word).stdout == printed + "\n", word
     assert run("exec", "-c", config, "--", "SELECT ?, ?", "--json", "-x").stdout == "--json|-x\n"
-    assert "the statement has 1 parameters, 2 values were given" in run("exec", "-c", config, "SELECT ?", "1", "2", code=1).stderr
+    assert "the statement has 1 parameter, 2 values were given" in run("exec", "-c", config, "SELECT ?", "1", "2", code=1).stderr
 
 
 def status_exec_and_shell(workspace):

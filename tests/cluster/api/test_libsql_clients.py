@@ -156,7 +156,7 @@ def refusals(port):
                        ("SELECT load_extension('x')", "load_extension"),
                        ("SELECT hql_export('hiqlite.db', '/tmp/x')", "hql_export"), ("SELECT * FROM hql_query('SELECT 1')", "hql_query"),
                        ("PRAGMA writable_schema = ON", "writable_schema"), ("SELECT 1; SELECT 2", "one statement"), ("-- nothing", "no statement"),
-                       ("SELECT ?", "1 parameters, 0 values")]:
+                       ("SELECT ?", "1 parameter, 0 values")]:
         answer = one.ask({"type": "execute", "stmt": {"sql": sql}})[0]
         assert words in answer["message"], (sql, answer)
     select, close = {"type": "execute", "stmt": {"sql": "SELECT 1"}}, {"type": "close"}

@@ -356,7 +356,7 @@ def forwarded_sql(workspace):
         fails(program, "SELECT hql_execute('INSER INTO t VALUES (1)')", 'near "INSER": syntax error', on="app")
         fails(program, "SELECT hql_execute('INSERT INTO t VALUES (1, 2)')", "UNIQUE constraint failed: t.id", on="app", kind="IntegrityError")
         fails(program, "SELECT hql_execute('INSERT INTO t VALUES (9, 13)')", "CHECK constraint failed", on="app", kind="IntegrityError")
-        fails(program, "SELECT hql_execute('INSERT INTO t VALUES (?1, ?2)', 1)", "HQL_ARGUMENT", "2 parameters, 1 values", on="app")
+        fails(program, "SELECT hql_execute('INSERT INTO t VALUES (?1, ?2)', 1)", "HQL_ARGUMENT", "2 parameters, 1 value ", on="app")
         fails(program, "SELECT hql_execute('SELECT 1; DELETE FROM t')", "HQL_ARGUMENT", "one statement expected", on="app")
         fails(program, "SELECT hql_execute('-- nothing')", "HQL_ARGUMENT", "no statement", on="app")
         for sql in ("BEGIN", "COMMIT", "SAVEPOINT x", "ATTACH 'x' AS x", "PRAGMA journal_mode = DELETE", "PRAGMA synchronous = OFF",

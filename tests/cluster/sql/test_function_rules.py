@@ -50,7 +50,7 @@ def foreign_file_runs_nothing(workspace):
         for name in ("by_view", "by_content", "by_uncompress"):
             assert error_of(program, f"SELECT * FROM {name}", on="foreign"), name
         for sql, why in (("SELECT hql_execute('DROP TABLE t')", "only reads"), ("ATTACH 'foreign.db' AS f", "only reads"),
-                         ("SELECT ?", "1 parameters, 0 values"), ("SELECT 1; SELECT 2", "one statement expected")):
+                         ("SELECT ?", "1 parameter, 0 values"), ("SELECT 1; SELECT 2", "one statement expected")):
             assert why in error_of(program, "SELECT * FROM hql_query(?)", sql), sql
         assert program.ask("SELECT row FROM hql_query('SELECT count(*) AS n FROM t; -- still there')") == [['{"n":0}']]
 
