@@ -81,10 +81,10 @@ void readyz(const NodeView& view, const Request& request, const SharedAnswer& an
   if (status.state != "healthy" || view.backups().restoring)
     return answer->send(503, kText, "[+]node ok\n[+]leader ok\n[+]store not ready");
   const std::string good = "[+]node ok\n[+]leader ok\n[+]store ok";
-  if (!request.has("sync")) return answer->send(200, kText, good);
+  if (!request.has("sync")) return answer->send(200, kText, good + "\n[+]db ok");
   node.barrier(node.now() + duration_of(request, "timeout", kTimeout),
                [answer, good](const base::Result<base::Index>& index) {
-                 if (index) return answer->send(200, kText, good + "\n[+]sync ok");
+                 if (index) return answer->send(200, kText, good + "\n[+]sync ok\n[+]db ok");
                  answer->send(503, kText, good + "\n[+]sync " + base::to_string(index.error()));
                });
 }
@@ -95,6 +95,7 @@ Json node_json(const NodeView& view, const node::NodeStatus& status, const node:
   const bool self = member.id == status.node_id;
   std::string address = member.api_addr;
   if (self && (address.empty() || address.compare(address.size() - 2, 2, ":0") == 0)) address = view.server.address();
+  const base::Micros took = base::posix_env().now() - began;
   return {{"id", std::to_string(member.id.value)},
           {"api_addr", address.empty() ? "" : view.server.scheme() + address},
           {"addr", member.raft_addr},
@@ -102,7 +103,8 @@ Json node_json(const NodeView& view, const node::NodeStatus& status, const node:
           {"voter", member.role == "voter"},
           {"reachable", self || member.reachable},
           {"leader", member.id == status.leader_id},
-          {"time", static_cast<double>(base::posix_env().now() - began) / base::kSecond}};
+          {"time", static_cast<double>(took) / base::kSecond},
+          {"time_s", std::to_string(took) + "µs"}};
 }
 
 void nodes(const NodeView& view, const Request& request, Answer& answer) {
@@ -158,6 +160,11 @@ void snapshot(const NodeView& view, const Request&, const SharedAnswer& answer) 
   });
 }
 
+// rqlite deletes its old snapshot files. A node of ours has none.
+void reap(const NodeView&, const Request& request, const SharedAnswer& answer) {
+  send_json(request, *answer, 200, {{"snapshots_reaped", 0}, {"wals_checkpointed", 0}});
+}
+
 // The body may name the next leader.
 void hand_over(const NodeView& view, const Request& request, const SharedAnswer& answer) {
   base::NodeId to;
@@ -176,21 +183,43 @@ void hand_over(const NodeView& view, const Request& request, const SharedAnswer&
   });
 }
 
-// The parts of rqlite's status by which its clients find the leader.
+// As rqlite names them: a learner is a follower there.
+Json rqlite_raft(const node::NodeStatus& status) {
+  return {{"state", status.role == "leader"      ? "Leader"
+                    : status.role == "candidate" ? "Candidate"
+                                                 : "Follower"},
+          {"voter", status.role != "learner"},
+          {"term", status.term.value},
+          {"commit_index", status.commit_index.value},
+          {"applied_index", status.applied_index.value}};
+}
+
+// The parts of rqlite's status by which its clients find the leader, and scripts watch a node.
 Json rqlite_store(const node::NodeStatus& status) {
   Json all = Json::array();
+  std::string addr;
   std::string leader_addr;
   for (const node::MemberStatus& member : status.members) {
     all.push_back({{"id", std::to_string(member.id.value)},
                    {"addr", member.raft_addr},
                    {"suffrage", member.role == "voter" ? "Voter" : "Nonvoter"}});
+    if (member.id == status.node_id) addr = member.raft_addr;
     if (member.id == status.leader_id) leader_addr = member.raft_addr;
   }
   const std::string leader_id = status.leader_id ? std::to_string(status.leader_id.value) : "";
   return {{"node_id", std::to_string(status.node_id.value)},
+          {"addr", addr},
+          {"raft", rqlite_raft(status)},
           {"leader", {{"node_id", leader_id}, {"addr", leader_addr}}},
           {"ready", status.state == "healthy"},
           {"nodes", std::move(all)}};
+}
+
+// Without their folders.
+Json extension_names(const node::Config& config) {
+  Json names = Json::array();
+  for (const std::string& path : config.extensions) names.push_back(path.substr(path.rfind('/') + 1));
+  return names;
 }
 
 // `key` leads into objects: "store.leader".
@@ -249,6 +278,8 @@ void status_of(const NodeView& view, const Request& request, Answer& answer) {
   if (!owner) hide_others(json, caller);
   for (Json& member : json["members"]) view.vitals.describe(base::NodeId(member.value("id", std::uint64_t{0})), member);
   json["store"] = rqlite_store(view.node.status());
+  json["build"] = {{"version", HQL_VERSION}};
+  json["extensions"] = {{"names", extension_names(view.node.config())}};
   const Login& login = view.server.login();
   Json users = Json::array();
   for (const auto& account : login.accounts().all())
@@ -310,6 +341,7 @@ void add_node_routes(Routes& routes, const NodeView& view) {
   add("GET", "/metrics", Permission::kStatus, metrics);
   add("POST", "/leader", Permission::kLeaderOps, hand_over);
   add("POST", "/snapshot", Permission::kSnapshot, snapshot);
+  add("POST", "/reap", Permission::kSnapshot, reap);
   add("DELETE", "/remove", Permission::kRemove, remove_member);
 }
 

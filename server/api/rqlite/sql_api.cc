@@ -1,6 +1,7 @@
 // See sql_api.h. A request goes through these steps:
 //   take     on the server's loop: parameters; a large body is parsed by a reader thread
 //   execute  encodes the statements and sends them to the leader's executor; the answer comes on the node's loop
+//   vacuum   instead, for a VACUUM alone: a reader thread runs it on a connection that may write (exec/vacuum.h)
 //   query    waits until this node is as fresh as wanted, without a thread; then a reader thread runs the statements
 //   either   /db/request: a reader thread looks whether all statements only read
 #include "server/api/rqlite/sql_api.h"
@@ -9,9 +10,11 @@
 #include <atomic>
 #include <utility>
 
+#include "base/os/posix_env.h"
 #include "base/release.h"
 #include "exec/sandbox/sql_outline.h"
 #include "exec/submit.h"
+#include "exec/vacuum.h"
 #include "server/api/rqlite/sql_body.h"
 #include "server/api/rqlite/sql_results.h"
 #include "server/api/sql/sql_meter.h"
@@ -36,6 +39,17 @@ Layout layout_of(const SqlOptions& options) {
 base::Micros time_for_all(const SqlOptions& options, base::Micros standard) {
   const base::Micros wanted = std::min(options.db_timeout > 0 ? options.db_timeout : options.timeout, kTimeoutMax);
   return options.time_max == 0 ? wanted : std::min(options.time_max, wanted > 0 ? wanted : standard);
+}
+
+// A text may be a script.
+std::size_t count_of(const std::vector<exec::Statement>& statements) {
+  std::size_t count = 0;
+  for (const exec::Statement& statement : statements) count += exec::count_statements(statement.sql);
+  return count;
+}
+
+Refusal too_many_reads() {
+  return {503, "too many reads wait on this node; ask another one, or try again later", {{"Retry-After", "1"}}};
 }
 
 // Larger than those before, also after a restart of the node.
@@ -86,10 +100,13 @@ void SqlApi::add_routes(Routes& routes) {
   add("POST", "query", &SqlApi::query);
   add("GET", "query", &SqlApi::query);
   files_.add_routes(routes);
-  // "/db/<name>/execute" and so on.
+  // "/db/<name>/execute" and so on, and "/db/execute/".
   for (const std::string method : {"GET", "POST"}) {
     const Routes::Take handler = [this, method](Request& request, const std::shared_ptr<Answer>& answer) {
-      const std::string action = request.path.substr(request.path.rfind('/') + 1);
+      const bool bare =
+          request.path == "/db/execute/" || request.path == "/db/query/" || request.path == "/db/request/";
+      const std::string path = bare ? request.path.substr(0, request.path.size() - 1) : request.path;
+      const std::string action = path.substr(path.rfind('/') + 1);
       const auto slashes = std::count(request.path.begin(), request.path.end(), '/');
       const Step then = action == "query"     ? &SqlApi::query
                         : method == "GET"     ? nullptr
@@ -98,6 +115,7 @@ void SqlApi::add_routes(Routes& routes) {
                                               : nullptr;
       if (slashes != 3) return false;
       if (then == nullptr) return files_.take(action, request, answer);
+      request.path = path;
       take(std::move(request), answer, then);
       return true;
     };
@@ -108,32 +126,24 @@ void SqlApi::add_routes(Routes& routes) {
 void SqlApi::take(Request request, std::shared_ptr<Answer> answer, Step then) {
   const auto call = std::make_shared<Call>();
   call->began = node_.now();
-  const bool learner = node_.config().learner_only;
-  auto options = sql_options(request, learner);
+  auto options = sql_options(request, node_.config());
   if (!options) return send_error(*answer, 400, options.error().message);
   call->options = std::move(*options);
   call->options.time_max = base::Micros{request.caller->limits().time_ms} * base::kMillisecond;
   call->options.user = request.caller->user().name;
   call->options.own_database = request.caller->confined();
   call->database = call->options.database.empty() ? node_.config().filename_db : call->options.database;
+  call->only_errors = call->options.queue && then == &SqlApi::execute;
   call->request = std::move(request);
   call->answer = std::move(answer);
   if (then != &SqlApi::execute && readers_.full(call->request.caller->sharer()))
-    return send_refusal(
-        *call->answer,
-        {503, "too many reads wait on this node; ask another one, or try again later", {{"Retry-After", "1"}}});
+    return send_refusal(*call->answer, too_many_reads());
   if (call->request.body.size() <= kParsedOnLoop) return parse(call, then);
   on_reader(call, [this, call, then](SqlConnections&) { parse(call, then); });
 }
 
 void SqlApi::parse(const Shared& call, Step then) {
-  if (call->request.method == "GET") {
-    call->statements.push_back({call->request.parameter("q"), {}});
-    if (call->statements[0].sql.empty())
-      return send_error(*call->answer, 400, "the parameter q, the statement, is missing");
-    return (this->*then)(call);
-  }
-  auto statements = statements_in(call->request.body, format_of_body(call->request));
+  auto statements = statements_of(call->request, format_of_body(call->request));
   if (!statements) return send_error(*call->answer, 400, statements.error().message);
   std::size_t parsed = 0;
   for (const exec::Statement& statement : *statements) parsed += parsed_size(statement);
@@ -149,9 +159,7 @@ void SqlApi::on_reader(const Shared& call, SqlReaders::Work work) {
 
 void SqlApi::execute(const Shared& call) {
   const SqlOptions& options = call->options;
-  std::size_t count = 0;  // a text may be a script
-  for (const exec::Statement& statement : call->statements) count += exec::count_statements(statement.sql);
-  if (const auto refusal = admit(call->request, Permission::kExecute, call->database, count))
+  if (const auto refusal = admit(call->request, Permission::kExecute, call->database, count_of(call->statements)))
     return send_refusal(*call->answer, *refusal);
   if (call->statements.empty()) return answer_write(call, node::ExecuteReply{}, SqlOutput::Flow::kNever);
   const base::Micros timeout = options.timeout > 0 ? options.timeout : node_.commit_timeout();
@@ -167,7 +175,9 @@ void SqlApi::execute(const Shared& call) {
       time_for_all(options, node_.config().statement_timeout_ms * base::kMillisecond) / base::kMillisecond);
   request.statements = std::move(call->statements);
   call->statements.resize(request.statements.size());  // their number is still needed
-  exec::submit(node_, scratch_, options.database, exec::encode(request), node_.now() + std::min(timeout, kTimeoutMax),
+  const base::Micros deadline = node_.now() + std::min(timeout, kTimeoutMax);
+  if (exec::is_vacuum(request)) return vacuum(call, deadline);
+  exec::submit(node_, scratch_, options.database, exec::encode(request), deadline,
                [this, call](base::Result<node::ExecuteReply> reply) {
                  if (is_short(*call, reply)) return answer_write(call, reply, SqlOutput::Flow::kNever);
                  if (reply && !call->answer->hold(kCopiesOfReply * reply->body.size())) reply = no_room_for_rows();
@@ -176,6 +186,22 @@ void SqlApi::execute(const Shared& call) {
                  readers_.run(
                      [this, call, kept](SqlConnections&) { answer_write(call, *kept, SqlOutput::Flow::kWaits); },
                      call->request.caller->sharer());
+               });
+}
+
+void SqlApi::vacuum(const Shared& call, base::Micros deadline) {
+  if (readers_.full(call->request.caller->sharer())) return send_refusal(*call->answer, too_many_reads());
+  const auto run = [this, call](SqlConnections& connections) {
+    exec::ResultWriter results(kWrittenOnLoop);
+    const base::Status ran = connections.vacuum(call->database, call->options, *call->answer, results);
+    if (!ran) return answer_write(call, ran.error(), SqlOutput::Flow::kWaits);
+    node::ExecuteReply reply;
+    reply.body = exec::encode(exec::Answer{.json = results.take()});
+    answer_write(call, reply, SqlOutput::Flow::kWaits);
+  };
+  exec::submit(node_, scratch_, call->database, exec::encode(exec::vacuum_probe()), deadline,
+               [this, call, run](const base::Result<node::ExecuteReply>& reply) {
+                 reply ? on_reader(call, run) : answer_write(call, reply, SqlOutput::Flow::kNever);
                });
 }
 
@@ -204,15 +230,9 @@ void SqlApi::answer_write(const Shared& call, const base::Result<node::ExecuteRe
   if (!status && other_node_may_help(status.error().code))
     return send_error(*call->answer, 503, base::to_string(status.error()));
   SqlOutput output(call->answer, layout_of(call->options), flow);
-  if (call->options.queue) {
-    Summary summary;
-    const bool good = status && exec::read_results(answer.json, summary) && !summary.has_failed;
-    if (good) {
-      output.tree().begin_object().key("results").begin_array().end_array();
-      output.tree().key("sequence_number").number(next_sequence(node_.now())).end_object();
-      return output.end();
-    }
-  }
+  Summary summary;
+  if (call->only_errors && status && exec::read_results(answer.json, summary) && !summary.has_failed)
+    answer.json.clear();
   SqlResults results(output, call->options);
   SqlMeter meter(results, output, *call->request.caller, call->database, SqlMeter::Work::kWrites);
   if (status) status = exec::read_results(answer.json, meter);
@@ -220,11 +240,11 @@ void SqlApi::answer_write(const Shared& call, const base::Result<node::ExecuteRe
   if (!status)
     for (std::size_t i = 0; i < call->statements.size(); ++i) results.failed(base::to_string(status.error()));
   results.end(reply && reply->committed.index.value != 0 ? reply->committed.index : node_.applied(),
-              node_.now() - call->began);
+              node_.now() - call->began, call->options.queue ? next_sequence(base::posix_env().wall_clock()) : 0);
 }
 
 void SqlApi::query(const Shared& call) {
-  if (const auto refusal = admit(call->request, Permission::kQuery, call->database, call->statements.size()))
+  if (const auto refusal = admit(call->request, Permission::kQuery, call->database, count_of(call->statements)))
     return send_refusal(*call->answer, *refusal);
   const auto run = [this, call] {
     on_reader(call, [this, call](SqlConnections& connections) { read(call, connections); });

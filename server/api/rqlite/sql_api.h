@@ -34,6 +34,7 @@ class SqlApi {
     std::string database;  // its name, also when the client has named none
     std::vector<exec::Statement> statements;
     base::Micros began = 0;
+    bool only_errors = false;  // a queued write to /db/execute: it has no results unless one is an error
   };
   using Shared = std::shared_ptr<Call>;
   using Step = void (SqlApi::*)(const Shared&);
@@ -41,6 +42,7 @@ class SqlApi {
   void take(Request request, std::shared_ptr<Answer> answer, Step then);
   void parse(const Shared& call, Step then);
   void execute(const Shared& call);
+  void vacuum(const Shared& call, base::Micros deadline);
   void query(const Shared& call);
   void either(const Shared& call);
   void read(const Shared& call, SqlConnections& connections);

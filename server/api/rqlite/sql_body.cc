@@ -1,10 +1,13 @@
 // Reads the body without a tree of it in memory: the parser calls Reader for each part.
 #include "server/api/rqlite/sql_body.h"
 
+#include <strings.h>
+
 #include <cstdint>
 #include <string_view>
 #include <utility>
 
+#include "base/text/blob_literal.h"
 #include "base/text/json_scan.h"
 #include "base/text/msgpack_scan.h"
 
@@ -139,6 +142,29 @@ class Reader final : public base::MsgpackHandler {
   exec::Blob blob_;
 };
 
+std::string_view trimmed(std::string_view text) {
+  constexpr char kSpace[] = " \t\n\v\f\r";
+  text = text.substr(0, text.find_last_not_of(kSpace) + 1);
+  return text.empty() ? text : text.substr(text.find_first_not_of(kSpace));
+}
+
+// fetch() and other clients call every string text/plain, also JSON. No SQL begins with a bracket.
+bool is_plain_sql(const Request& request) {
+  constexpr std::string_view kPlain = "text/plain";
+  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
+  const auto type = request.headers.find("content-type");
+  if (type == request.headers.end() || ::strncasecmp(type->second.c_str(), kPlain.data(), kPlain.size()) != 0)
+    return false;
+  const std::string_view body = request.body;
+  return !trimmed(body.substr(body.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0)).starts_with('[');
+}
+
+void decode_blob_literals(exec::Statement& statement) {
+  for (Value& value : statement.params)
+    if (const auto* const text = std::get_if<std::string>(&value))
+      if (auto blob = base::blob_of_literal(trimmed(*text))) value = *std::move(blob);
+}
+
 }  // namespace
 
 base::Result<std::vector<exec::Statement>> statements_in(const std::string& body, Format format) {
@@ -150,6 +176,23 @@ base::Result<std::vector<exec::Statement>> statements_in(const std::string& body
   if (!parsed)
     return base::make_error(base::Code::kArgument, reader.trouble.empty() ? parsed.error().message : reader.trouble);
   return std::move(reader.statements);
+}
+
+base::Result<std::vector<exec::Statement>> statements_of(const Request& request, Format format) {
+  std::vector<exec::Statement> statements;
+  if (request.method == "GET") {
+    statements.push_back({request.parameter("q"), {}});
+    if (statements[0].sql.empty())
+      return base::make_error(base::Code::kArgument, "the parameter q, the statement, is missing");
+  } else if (is_plain_sql(request)) {
+    if (!request.body.empty()) statements.push_back({request.body, {}});
+  } else {
+    HQL_ASSIGN(parsed, statements_in(request.body, format));
+    statements = std::move(parsed);
+    if (format == Format::kJsonText && !request.has("nohex"))
+      for (exec::Statement& statement : statements) decode_blob_literals(statement);
+  }
+  return statements;
 }
 
 }  // namespace http

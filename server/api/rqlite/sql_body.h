@@ -8,6 +8,7 @@
 #include "base/result.h"
 #include "exec/request.h"
 #include "server/api/sql/media_type.h"
+#include "server/http/request.h"
 
 namespace http {
 
@@ -20,5 +21,8 @@ inline std::size_t parsed_size(const exec::Statement& statement) {
 
 // Texts without SQL are left out, so there may be none. kArgument: says which statement is wrong, or where the syntax is.
 base::Result<std::vector<exec::Statement>> statements_in(const std::string& body, Format format = Format::kJsonText);
+// The same for a request, with what its address and headers add. GET has its text in `q`. A text/plain body is one text, unless it is a JSON array.
+// In JSON, the parameter "x'00ff'" is a blob, unless the address has `nohex`.
+base::Result<std::vector<exec::Statement>> statements_of(const Request& request, Format format);
 
 }  // namespace http

@@ -177,10 +177,11 @@ void SqlResults::failed(const std::string& message) {
   returns_rows_ = false;
 }
 
-void SqlResults::end(base::Index index, base::Micros time) {
+void SqlResults::end(base::Index index, base::Micros time, std::uint64_t sequence_number) {
   tree_.end_array();
   add_time(time);
   if (options_.raft_index) tree_.key("raft_index").number(index.value);
+  if (sequence_number != 0) tree_.key("sequence_number").number(sequence_number);
   tree_.end_object();
   output_.end();
 }

@@ -2,6 +2,7 @@
 // exactly as they are stored. It writes while the rows come. One thread at a time.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,7 +24,8 @@ class SqlResults final : public exec::ResultSink {
   void done(const exec::Done& done) override;
   void failed(const std::string& message) override;
   // Ends the answer. `index`: of the log, shown when the client wants it; `time`: that all of it took.
-  void end(base::Index index, base::Micros time);
+  // `sequence_number`: of a queued write; 0: none.
+  void end(base::Index index, base::Micros time, std::uint64_t sequence_number = 0);
 
  private:
   void begin_rows(const std::vector<exec::Cell>* first);

@@ -7,6 +7,7 @@
 #include "base/sqlite_handle.h"
 #include "exec/connection.h"
 #include "exec/rows.h"
+#include "exec/sandbox/sql_outline.h"
 #include "pages/tx.h"
 
 namespace http {
@@ -20,6 +21,14 @@ bool asks_for_memory(const char* pragma) {
     if (sqlite3_stricmp(pragma, each) == 0) return true;
   return false;
 }
+
+class NoResults final : public exec::ResultSink {
+ public:
+  void columns(const std::vector<exec::Column>&) override {}
+  bool row(const std::vector<exec::Cell>&) override { return true; }
+  void done(const exec::Done&) override {}
+  void failed(const std::string&) override {}
+};
 
 exec::Sees sees_of(const SqlOptions& options) {
   return options.own_database ? exec::Sees::kDatabase : exec::Sees::kNode;
@@ -46,6 +55,7 @@ SqlConnection::SqlConnection(base::Connection db, std::string database, SqlSite 
 int SqlConnection::authorize(const exec::Sandbox::Action& action) {
   const int code = action.code;
   const bool sets = code == SQLITE_PRAGMA && action.two != nullptr;
+  if (code == SQLITE_PRAGMA && !sets && sqlite3_stricmp(action.one, "journal_mode") == 0) asks_journal_mode_ = true;
   if (sets && asks_for_memory(action.one)) return SQLITE_IGNORE;
   // SQLite does not say "temporary" of CREATE TRIGGER temp.r, nor of a virtual table.
   const bool makes = code == SQLITE_CREATE_TEMP_TABLE || code == SQLITE_CREATE_TEMP_VIEW ||
@@ -145,22 +155,41 @@ base::Status SqlConnection::step_rows(sqlite3_stmt* statement, exec::ResultSink&
   return {};
 }
 
-base::Status SqlConnection::run(const exec::Statement& source, exec::ResultSink& sink, exec::ColumnNames names) {
-  HQL_TRY(sandbox_.may_go_on());
-  HQL_ASSIGN(statement, prepare(source.sql));
-  if (!statement) {
-    sink.done({});  // a comment
-    return {};
+base::Status SqlConnection::for_each_read(const std::string& sql,
+                                          const std::function<base::Status(sqlite3_stmt*, std::string_view)>& run) {
+  HQL_TRY(exec::refuse_zero_byte(sql));
+  const char* at = sql.c_str();
+  for (const char* const end = at + sql.size(); !exec::is_blank({at, end});) {
+    HQL_TRY(sandbox_.may_go_on());
+    asks_journal_mode_ = false;
+    HQL_ASSIGN(statement, next(at));
+    if (!statement) continue;
+    if (sqlite3_stmt_readonly(statement.get()) == 0 && !asks_journal_mode_)
+      return base::make_error(base::Code::kRefused,
+                              "attempt to change database via query operation; use /db/execute or /db/request");
+    HQL_TRY(run(statement.get(), {at, end}));
   }
-  if (sqlite3_stmt_readonly(statement.get()) == 0)
-    return base::make_error(base::Code::kRefused,
-                            "attempt to change database via query operation; use /db/execute or /db/request");
-  HQL_TRY(exec::bind_all(statement.get(), source));
-  return step(statement.get(), sink, names);
+  return {};
+}
+
+// A text of several statements has the result of the last one.
+base::Status SqlConnection::run(const exec::Statement& source, exec::ResultSink& sink, exec::ColumnNames names) {
+  exec::TextValues values(source);
+  NoResults ignored;
+  bool told = false;
+  HQL_TRY(for_each_read(source.sql, [&](sqlite3_stmt* statement, std::string_view rest) -> base::Status {
+    HQL_TRY(values.bind(statement, rest));
+    told = exec::is_blank(rest);
+    return step(statement, told ? sink : ignored, names);
+  }));
+  if (!told) sink.done({});  // a comment
+  return {};
 }
 
 void SqlConnection::read(const std::vector<exec::Statement>& statements, const SqlOptions& options,
                          const SqlOutput& client, exec::ResultSink& sink) {
+  // For PRAGMA foreign_keys, which tells what a write with the same parameters gets.
+  sqlite3_db_config(db(), SQLITE_DBCONFIG_ENABLE_FKEY, options.foreign_keys ? 1 : 0, nullptr);
   // One transaction sees one state of the database.
   if (options.transaction) sqlite3_exec(db(), "BEGIN", nullptr, nullptr, nullptr);
   const base::Micros end = options.time_max > 0 ? site_.node.now() + options.time_max : INT64_MAX;
@@ -180,12 +209,20 @@ bool SqlConnection::only_reads(const std::vector<exec::Statement>& statements, c
   serve(options.user, sees_of(options));
   begin_turn(client, options.time_max);
   const bool reads = std::all_of(statements.begin(), statements.end(), [this](const exec::Statement& source) {
-    if (!sandbox_.may_go_on()) return false;
-    const auto statement = prepare(source.sql);
-    return statement && (!*statement || sqlite3_stmt_readonly(statement->get()) != 0);
+    return for_each_read(source.sql, [](sqlite3_stmt*, std::string_view) { return base::ok(); }).has_value();
   });
   end_turn();
   return reads;
+}
+
+base::Status SqlConnection::vacuum(const SqlOptions& options, const Answer& client, exec::ResultSink& sink) {
+  serve(options.user, sees_of(options));
+  begin_turn(client, options.db_timeout > 0 ? options.db_timeout : options.timeout);
+  if (options.time_max > 0) sandbox_.set_deadline(std::min(sandbox_.deadline(), site_.node.now() + options.time_max));
+  const auto statement = prepare("VACUUM");
+  base::Status ran = statement ? step(statement->get(), sink) : statement.error();
+  end_turn();
+  return ran;
 }
 
 base::Result<SqlConnection*> SqlConnections::open(std::string database) {
@@ -205,6 +242,15 @@ base::Result<SqlConnection*> SqlConnections::open(std::string database) {
   HQL_ASSIGN(db, exec::open_connection(uri, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX));
   open_[database] = {id, std::make_unique<SqlConnection>(std::move(db), database, site_)};
   return open_[database].connection.get();
+}
+
+base::Status SqlConnections::vacuum(const std::string& database, const SqlOptions& options, const Answer& client,
+                                    exec::ResultSink& sink) {
+  std::string uri = exec::uri_of(database, site_.node.config().node_id);
+  if (options.timeout >= base::kMillisecond)
+    uri += "&timeout_ms=" + std::to_string(options.timeout / base::kMillisecond);
+  HQL_ASSIGN(db, exec::open_connection(uri, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX));
+  return SqlConnection(std::move(db), database, site_, exec::Confined::kStream).vacuum(options, client, sink);
 }
 
 void SqlConnections::tidy() {

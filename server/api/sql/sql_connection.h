@@ -3,10 +3,12 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/result.h"
@@ -41,6 +43,8 @@ class SqlConnection {
             exec::ResultSink& sink);
   // Whether all of them only read. False also when one cannot be compiled here.
   bool only_reads(const std::vector<exec::Statement>& statements, const SqlOptions& options, const Answer& client);
+  // VACUUM, on a connection that may write. `options` has the limits.
+  base::Status vacuum(const SqlOptions& options, const Answer& client, exec::ResultSink& sink);
   [[nodiscard]] sqlite3* db() const { return sandbox_.db(); }
 
   // --- for a caller that runs the statements itself ---
@@ -71,6 +75,9 @@ class SqlConnection {
   template <class Work>
   auto watched(const char* sql, const Work& work) -> decltype(work());
   base::Status step_rows(sqlite3_stmt* statement, exec::ResultSink& sink, exec::ColumnNames names);
+  // Compiles the statements of a text in turn, and calls `run` with each and the text behind it. kRefused: one would write.
+  base::Status for_each_read(const std::string& sql,
+                             const std::function<base::Status(sqlite3_stmt*, std::string_view)>& run);
   base::Status run(const exec::Statement& source, exec::ResultSink& sink, exec::ColumnNames names);
 
   const std::string database_;
@@ -82,7 +89,8 @@ class SqlConnection {
   bool ends_with_commit_ = false;  // if it has one. A SELECT goes on after that of a function, such as optimize()
   bool has_written_ = false;       // in the open transaction
   bool has_traces_ = false;
-  bool given_up_ = false;  // it had a runaway, and runs nothing more
+  bool asks_journal_mode_ = false;  // the last compiled statement; SQLite counts that as a write
+  bool given_up_ = false;           // it had a runaway, and runs nothing more
 };
 
 // What one thread of server/api/sql/sql_threads.h keeps between its requests.
@@ -109,6 +117,9 @@ class SqlConnections final : public SqlSession {
   // The connection to that database, with its current schema; "" is `filename_db`. kNotFound: there is none of that name.
   // Where nothing was written yet, `filename_db` is an empty database. Others: SQLite's and the node's.
   base::Result<SqlConnection*> open(std::string database);
+  // Runs VACUUM on a new connection to that database, which must exist. What it did goes to `sink`. Errors: SQLite's and the node's.
+  base::Status vacuum(const std::string& database, const SqlOptions& options, const Answer& client,
+                      exec::ResultSink& sink);
   // Closes those that should not be used again.
   void tidy();
   void rest() override { open_.clear(); }

@@ -3,6 +3,7 @@
 
 #include "base/text/base64.h"
 #include "net/crypto.h"
+#include "node/config/config.h"
 #include "pages/tx.h"
 #include "server/http/auth/caller.h"
 #include "server/http/duration.h"
@@ -26,8 +27,20 @@ std::string database_of(const Request& request) {
   return begin == std::string::npos || end <= begin ? "" : request.path.substr(begin + 1, end - begin - 1);
 }
 
+std::string in_lower_case(std::string text) {
+  for (char& letter : text)
+    if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
+  return text;
+}
+
+// It is present, and does not say no.
+bool is_on(const Request& request, const std::string& name) {
+  const std::string value = in_lower_case(request.parameter(name));
+  return request.has(name) && value != "0" && value != "false" && value != "off" && value != "no";
+}
+
 base::Result<std::optional<base::Micros>> age_of(const Request& request, bool learner) {
-  const std::string level = request.parameter("level");
+  const std::string level = in_lower_case(request.parameter("level"));
   HQL_ASSIGN(freshness, duration(request, "freshness"));
   if (request.has("freshness_strict") && !request.has("freshness"))
     return base::make_error(base::Code::kArgument, "freshness_strict requires freshness");
@@ -53,7 +66,7 @@ base::Result<SqlOptions> sql_options(const Request& request, bool learner) {
   options.pretty = request.has("pretty");
   options.answer_format = format_of_answer(request);
   options.queue = request.has("queue");
-  options.foreign_keys = request.has("foreign_keys") && request.parameter("foreign_keys") != "0";
+  options.foreign_keys = is_on(request, "foreign_keys");
   if (request.has("qualify_columns")) options.column_names = exec::ColumnNames::kWithTable;
   HQL_ASSIGN(age, age_of(request, learner));
   options.age_max = age;
@@ -63,6 +76,12 @@ base::Result<SqlOptions> sql_options(const Request& request, bool learner) {
   HQL_ASSIGN(db_timeout, duration(request, "db_timeout"));
   options.db_timeout = db_timeout;
   return options;
+}
+
+base::Result<SqlOptions> sql_options(const Request& request, const node::Config& config) {
+  HQL_ASSIGN(options, sql_options(request, config.learner_only));
+  if (!request.has("foreign_keys")) options.foreign_keys = config.foreign_keys;
+  return std::move(options);
 }
 
 // Two users may choose the same key, and neither sees the other's answer. A digest, so that no user name is too long.

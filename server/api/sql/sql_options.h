@@ -10,6 +10,10 @@
 #include "server/api/sql/media_type.h"
 #include "server/http/request.h"
 
+namespace node {
+struct Config;
+}
+
 namespace http {
 
 struct SqlOptions {
@@ -20,7 +24,7 @@ struct SqlOptions {
   bool blob_array = false;   // blobs as arrays of numbers, not as base64
   bool raft_index = false;
   bool pretty = false;
-  bool queue = false;                        // the answer has a sequence number instead of results
+  bool queue = false;                        // the answer has a sequence number
   bool foreign_keys = false;                 // enforce them
   Format answer_format = Format::kJsonText;  // as the header Accept says
   exec::ColumnNames column_names = exec::ColumnNames::kPlain;
@@ -36,6 +40,8 @@ struct SqlOptions {
 
 // `learner`: this node does not vote; "auto" reads its own data then, as in rqlite. kArgument: names the parameter.
 base::Result<SqlOptions> sql_options(const Request& request, bool learner);
+// The same on a node with this configuration: its key `foreign_keys` is the default of the parameter.
+base::Result<SqlOptions> sql_options(const Request& request, const node::Config& config);
 // exec::Request::once for the header Idempotency-Key; "" without one. kArgument: it is empty.
 base::Result<std::string> once_of(const Request& request);
 

@@ -16,9 +16,9 @@ namespace {
 
 using base::Json;
 
-constexpr std::array<const char*, 13> kNames = {"all",      "execute",    "query", "load", "backup",
-                                                "snapshot", "status",     "ready", "join", "join-read-only",
-                                                "remove",   "leader-ops", "ui"};
+constexpr std::array<const char*, 14> kNames = {
+    "all",   "execute", "query",          "load",   "backup",     "snapshot", "status",
+    "ready", "join",    "join-read-only", "remove", "leader-ops", "ui",       "join-read-replica"};
 constexpr std::uint64_t kRateMax = 1'000'000;
 constexpr std::uint64_t kMost = std::uint64_t{1} << 53;  // a JSON number that every program reads the same
 

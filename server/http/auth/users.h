@@ -27,6 +27,7 @@ enum class Permission : std::uint8_t {
   kRemove,
   kLeaderOps,
   kUi,
+  kJoinReadReplica,
 };
 const char* to_string(Permission permission);
 

@@ -44,8 +44,8 @@ def one_node(workspace):
     assert api(server) == address and f"HTTP on {address}" in server.run("status").stdout
     assert ask(address, "/ping") == (200, "pong\n")
     assert json.loads(curl(f"http://{address}/health"))["status"] == "ok"
-    assert ask(address, "/readyz") == (200, "[+]node ok\n[+]leader ok\n[+]store ok")
-    assert ask(address, "/readyz?sync&timeout=30s")[1].endswith("[+]sync ok")
+    assert ask(address, "/readyz") == (200, "[+]node ok\n[+]leader ok\n[+]store ok\n[+]db ok")
+    assert ask(address, "/readyz?sync&timeout=30s")[1].endswith("[+]sync ok\n[+]db ok")
 
     assert curl("-o", "/dev/null", "-w", "%{http_code}", f"http://{address}/status") == "401"
     status = json.loads(curl("-u", f"anybody:{SECRET}", f"http://{address}/status?pretty"))

@@ -102,7 +102,7 @@ def refusals(api):
             ("/db/query", "SELECT hql_export('hiqlite.db', '/tmp/x')", "only reads"),
             ("/db/query", "SELECT * FROM hql_query('SELECT 1')", "hql_query"),
             ("/db/execute", "INSERT INTO t(name) SELECT row FROM hql_query('SELECT 1')", "hql_query"),
-            ("/db/query", "BEGIN", "transaction"), ("/db/query", "SELECT 1; SELECT 2", "one statement"),
+            ("/db/query", "BEGIN", "transaction"), ("/db/query", "SELECT 1; DELETE FROM t", "attempt to change database"),
             ("/db/query?db_timeout=50ms", endless, "HQL_TIMEOUT"), ("/db/execute?db_timeout=50ms", endless, "HQL_TIMEOUT")]:
         assert words in api.results(path, sql)[0]["error"], (sql, api.results(path, sql))
     for method, path, body, status in [

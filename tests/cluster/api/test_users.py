@@ -52,6 +52,7 @@ def permissions(workspace):
     bob = {"username": "bob", "password": hashed("bob's own"), "perms": ["query", "execute"]}
     users = [bob, {"username": "reader", "password": "r", "perms": ["all"], "read_only": True}, {"username": "*", "perms": ["status"]},
              {"username": "writer", "password": "w", "perms": ["execute"]},
+             {"username": "replica", "password": "p", "perms": ["join", "join-read-only", "join-read-replica"]},
              {"username": "tenant", "password": "t", "perms": ["all"], "databases": ["t_*"]}]
     server, address, path = with_users(workspace, users)
     client = pyrqlite().connect(host="127.0.0.1", port=int(address.split(":")[1]), user="bob", password="bob's own")
@@ -74,6 +75,8 @@ def permissions(workspace):
     # Who writes and may not read is told no rows.
     assert sql(address, "/db/execute", basic("writer", "w"), insert)[1] == [{"last_insert_id": 2, "rows_affected": 1}]
     assert sql(address, "/db/query", basic("writer", "w"), select)[0] == 403
+    assert sql(address, "/db/execute", basic("reader", "r"), "VACUUM")[0] == sql(address, "/db/request", basic("reader", "r"), "VACUUM")[0] == 403
+    assert sql(address, "/db/request", basic("reader", "r"), "SELECT 1; DELETE FROM t")[0] == 403
     # Everybody may see the status, and nothing else; errors of the node, which may quote others, are for those who may do everything.
     assert json.loads(ask(address, "/status")[1])["http"]["user"]["may"] == ["status"]
     assert ask(address, "/db/query?q=SELECT%201")[0] == 401 and ask(address, "/status", headers=basic("bob", "no"))[0] == 401

@@ -52,7 +52,7 @@ def refusals_are_the_same(writers, readers):
                             ("PRAGMA writable_schema = ON", "PRAGMA writable_schema"),
                             ("SELECT * FROM hql_query('SELECT 1')", "hql_query() is not possible")):
             assert reason in error_of(entry_point, sql), (name, sql)
-        if name not in (*SCRIPTS, "request"):
+        if name not in (*SCRIPTS, "query", "request"):
             assert "one statement expected, more follow" in error_of(entry_point, "SELECT 1; SELECT 2"), name
 
 
