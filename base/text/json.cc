@@ -3,6 +3,8 @@
 // 1e999 and its serializer writes infinity as null. tests/fuzz/base_json.cc compares both with the library.
 #include "base/text/json.h"
 
+#include <algorithm>
+#include <cmath>
 #include <cstdint>
 #include <limits>
 #include <map>
@@ -192,7 +194,12 @@ class TreeBuilder final : public JsonHandler {
   Json root_;
 };
 
-// `spaces`: of indentation for each level; below 0: all on one line.
+bool has_infinity(const Json& json) {
+  if (json.is_structured()) return std::any_of(json.begin(), json.end(), has_infinity);
+  return json.is_number_float() && std::isinf(json.get<double>());
+}
+
+// As the library writes a tree, but for infinity; and slower. `spaces`: of indentation for each level; below 0: all on one line.
 void append_tree(std::string& out, const Json& json, int spaces, int depth) {
   const auto new_line = [&](int level) {
     if (spaces >= 0) out.append(1, '\n').append(static_cast<std::size_t>(spaces * level), ' ');
@@ -203,7 +210,7 @@ void append_tree(std::string& out, const Json& json, int spaces, int depth) {
     return;
   }
   if (!json.is_structured() || json.empty()) {
-    out += json.dump(-1, ' ', false, Json::error_handler_t::replace);
+    out += dump_json(json);
     return;
   }
   out += json.is_object() ? '{' : '[';
@@ -242,6 +249,7 @@ Json read_json_or_discard(std::string_view text) {
 std::string dump_json(const Json& json) { return dump_json_indented(json, -1); }
 
 std::string dump_json_indented(const Json& json, int spaces) {
+  if (!has_infinity(json)) return json.dump(spaces, ' ', false, Json::error_handler_t::replace);
   std::string out;
   append_tree(out, json, spaces, 0);
   return out;

@@ -2,8 +2,10 @@
 #include "base/text/json_writer.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <cmath>
+#include <cstdint>
 
 #include "base/text/base64.h"
 #include "base/text/json.h"
@@ -14,9 +16,21 @@ namespace {
 
 constexpr std::size_t kPiece = std::size_t{48} << 10;  // of a value; base64 takes three bytes at a time
 
-bool needs_escape(char letter) { return static_cast<unsigned char>(letter) < 0x20 || letter == '"' || letter == '\\'; }
+constexpr unsigned kNeedsEscape = 1;
+constexpr unsigned kNotAscii = 2;
+constexpr auto kByteKinds = [] {
+  std::array<std::uint8_t, 256> kinds{};
+  for (std::size_t byte = 0; byte < kinds.size(); ++byte)
+    kinds[byte] = byte >= 0x80 ? kNotAscii : byte < 0x20 || byte == '"' || byte == '\\' ? kNeedsEscape : 0;
+  return kinds;
+}();
 
-bool is_plain_ascii(char letter) { return static_cast<unsigned char>(letter) < 0x80 && !needs_escape(letter); }
+// The kinds of all its bytes; 0 for plain ASCII.
+unsigned kinds_in(std::string_view text) {
+  unsigned kinds = 0;
+  for (const char letter : text) kinds |= kByteKinds[static_cast<unsigned char>(letter)];
+  return kinds;
+}
 
 }  // namespace
 
@@ -71,10 +85,10 @@ JsonWriter& JsonWriter::text(std::string_view text) {
   while (!text.empty() && wanted()) {
     const std::string_view piece = whole_characters(text, kPiece);
     text.remove_prefix(piece.size());
-    const std::string_view rest(std::find_if_not(piece.begin(), piece.end(), is_plain_ascii), piece.end());
-    const bool valid = rest.empty() || is_utf8(rest);
+    const unsigned kinds = kinds_in(piece);
+    const bool valid = (kinds & kNotAscii) == 0 || is_utf8(piece);
     if (!valid) count_changed();
-    if (valid && std::none_of(rest.begin(), rest.end(), needs_escape)) {  // as nearly all text is
+    if (valid && (kinds & kNeedsEscape) == 0) {  // as nearly all text is
       add(piece);
       continue;
     }
@@ -85,10 +99,6 @@ JsonWriter& JsonWriter::text(std::string_view text) {
 }
 
 JsonWriter& JsonWriter::exact_text(std::string_view text) {
-  if (text.size() <= kPiece && std::all_of(text.begin(), text.end(), is_plain_ascii)) {
-    begin("\"").add(text);
-    return finish("\"");
-  }
   return is_utf8(text) ? this->text(text) : begin_object().key("$text").base64(text).end_object();
 }
 

@@ -55,15 +55,21 @@ TEST(Json, Infinity_IsReadAndWritten) {
   EXPECT_EQ(read_and_dump(R"([1e999,-9e99999,{"a":1.8E308},"1e9999"])"), R"([1e999,-1e999,{"a":1e999},"1e9999"])");
 }
 
-TEST(Json, Reals_KeepTheirBitsAndTheirType) {
+TEST(JsonWriter, Reals_AreWrittenAsInATree) {
   const std::string text =
       "[0.0,-0.0,1.0,0.1,100000.0,0.0001,1e-05,1e+15,5e-324,-2.2250738585072014e-308,1.7976931348623157e+308]";
   EXPECT_EQ(read_and_dump(text), text);
+  JsonText out;
+  out.begin_array();
+  for (const Json& each : read_json_or_discard(text)) out.value(each.get<double>());
+  out.end_array();
+  EXPECT_EQ(out.take(), text);
 }
 
-TEST(Json, Indented_IsAsTheLibraryWritesIt) {
-  const Json json = read_json_or_discard(R"({"a":[1,{"b":null},[],{}],"c\n":{"d":2.5}})");
-  EXPECT_EQ(dump_json_indented(json, 4), json.dump(4));
+TEST(Json, Indented_WithInfinity_IsAsTheLibraryWritesIt) {
+  const Json json = read_json_or_discard(R"({"a":[1,{"b":1e999},[],{}],"c\n":{"d":2.5}})");
+  std::string expected = json.dump(4);
+  EXPECT_EQ(dump_json_indented(json, 4), expected.replace(expected.find("null"), 4, "1e999"));
 }
 
 TEST(JsonWriter, Text_ThatIsNotUtf8_IsCounted) {
