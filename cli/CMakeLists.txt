@@ -3,7 +3,8 @@ add_executable(hiqlite
     backup_commands.cc backup_store.cc client_commands.cc commands.cc config_commands.cc exec.cc exec_here.cc file_commands.cc host.cc main.cc
     migrate.cc node_files.cc progress_line.cc restore_command.cc shell.cc
     proxy/proxy.cc proxy/proxy_client.cc proxy/proxy_nodes.cc proxy/proxy_stream.cc
-    serve/client_memory.cc serve/client_stack.cc serve/free_memory.cc serve/restart.cc serve/run_requests.cc serve/serve.cc)
+    serve/client_memory.cc serve/client_stack.cc serve/free_memory.cc serve/restart.cc serve/run_requests.cc serve/serve.cc
+    transfer/export_command.cc transfer/import_command.cc transfer/session.cc)
 target_link_libraries(hiqlite PRIVATE hql_flags hql_ext PkgConfig::SQLITE)
 target_compile_definitions(hiqlite PRIVATE HQL_ARCHITECTURE="${CMAKE_LIBRARY_ARCHITECTURE}")
 hql_common_headers(hiqlite hql_base)

@@ -84,6 +84,8 @@ int run_rebuild(const Parsed& parsed);
 int run_backup(const Parsed& parsed);           // backup_commands.cc
 int run_restore(const Parsed& parsed);          // restore_command.cc
 int run_migrate(const Parsed& parsed);          // migrate.cc
+int run_import(const Parsed& parsed);           // transfer/import_command.cc
+int run_export(const Parsed& parsed);           // transfer/export_command.cc
 int run_proxy(const Parsed& parsed);            // proxy.cc
 int run_generate_config(const Parsed& parsed);  // config_commands.cc
 int run_check_config(const Parsed& parsed);

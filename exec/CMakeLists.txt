@@ -9,3 +9,5 @@ hql_library(exec
     jail/jail.cc jail/jail_frames.cc jail/jail_process.cc jail/jailed.cc
     sandbox/confine.cc sandbox/leftovers.cc sandbox/sandbox.cc sandbox/sql_outline.cc sandbox/text_functions.cc
   DEPS base pages cache vfs node LIBS PkgConfig::SSL)
+
+add_subdirectory(transfer)

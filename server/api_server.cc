@@ -12,6 +12,7 @@
 #include "server/api/events/changes_route.h"
 #include "server/http/auth/session_routes.h"
 #include "server/http/reply.h"
+#include "server/service/answers.h"
 #include "server/service/backup/backups.h"
 #include "server/service/remote_service.h"
 
@@ -115,10 +116,16 @@ void ApiServer::start(const Service& service, base::Lane& maintenance) {
   http::add_session_routes(routes, *server_);
   readers_ = std::make_unique<http::SqlReaders>(node, watch_);
   hrana_ = std::make_unique<http::hrana::Api>(node, service.scratch, *readers_, watch_);
-  rqlite_ = std::make_unique<http::SqlApi>(node, service.scratch, *readers_, watch_);
+  rqlite_ = std::make_unique<http::SqlApi>(node, service.scratch, *readers_);
+  const http::KeptAnswers answers{[&node](const std::string& key) { return find_answer(node, key); },
+                                  [&node](sqlite3* db, const std::string& key, base::Bytes answer) {
+                                    return keep_answer(node, db, key, std::move(answer));
+                                  }};
+  files_ = std::make_unique<http::FileApi>(node, *readers_, watch_, answers);
   add_unknown_database_routes(routes);
   hrana_->add_routes(routes);
   rqlite_->add_routes(routes);
+  files_->add_routes(routes);
   http::add_changes_route(routes, node, *feeds_);
   http::add_dashboard_routes(routes);
   server_->repeat(http::Vitals::kEvery, [this] {

@@ -13,6 +13,7 @@
 #include "node/node.h"
 #include "server/api/admin/vitals.h"
 #include "server/api/events/listeners.h"
+#include "server/api/files/file_api.h"
 #include "server/api/hrana/api.h"
 #include "server/api/rqlite/sql_api.h"
 #include "server/api/sql/sql_watch.h"
@@ -46,7 +47,8 @@ class ApiServer {
   http::SqlWatch watch_;
   std::unique_ptr<http::SqlApi> rqlite_;
   std::unique_ptr<http::hrana::Api> hrana_;
-  std::unique_ptr<http::SqlReaders> readers_;  // its threads use those two
+  std::unique_ptr<http::FileApi> files_;
+  std::unique_ptr<http::SqlReaders> readers_;  // its threads use those three
   std::unique_ptr<http::Listeners> listeners_;
   std::unique_ptr<http::Vitals> vitals_;  // uses the server
   std::unique_ptr<changes::Feeds> feeds_;

@@ -24,12 +24,6 @@ constexpr std::pair<std::string_view, const char*> kMarks[] = {{"\xef\xbb\xbf", 
 
 bool is_high(char letter) { return static_cast<unsigned char>(letter) >= 0x80; }
 
-std::size_t lines_in(std::string_view text) {
-  std::size_t count = 0;
-  for (std::size_t at = text.find('\n'); at != std::string_view::npos; at = text.find('\n', at + 1)) ++count;
-  return count;
-}
-
 // Without its last character, if that may go on in the next part.
 std::string_view without_cut_character(std::string_view text) {
   for (std::size_t back = 1; back < kCharacterMax && back <= text.size(); ++back)
@@ -73,6 +67,12 @@ ByteSource source_of(std::string_view bytes) {
             return bytes.copy(reinterpret_cast<char*>(out.data()), out.size(),
                               std::min<std::uint64_t>(offset, bytes.size()));
           }};
+}
+
+std::size_t lines_in(std::string_view text) {
+  std::size_t count = 0;
+  for (std::size_t at = text.find('\n'); at != std::string_view::npos; at = text.find('\n', at + 1)) ++count;
+  return count;
 }
 
 void TextReader::CloseIconv::operator()(void* converter) const { iconv_close(converter); }

@@ -24,6 +24,9 @@ struct ByteSource {
 // `bytes` must outlive it.
 ByteSource source_of(std::string_view bytes);
 
+// How many LF it has.
+std::size_t lines_in(std::string_view text);
+
 class TextReader {
  public:
   struct Options {

@@ -14,7 +14,7 @@ hql_library(api
     events/changes_route.cc events/event_stream.cc events/listeners.cc
     hrana/stand_in.cc
     hrana/api.cc hrana/body.cc hrana/requests.cc hrana/results.cc hrana/single_write.cc hrana/stream.cc
-    rqlite/file_tables.cc rqlite/gzip.cc rqlite/sql_api.cc rqlite/sql_body.cc rqlite/sql_files.cc rqlite/sql_results.cc rqlite/sql_time.cc
+    rqlite/sql_api.cc rqlite/sql_body.cc rqlite/sql_results.cc rqlite/sql_time.cc
     sql/media_type.cc
     sql/sql_connection.cc sql/sql_meter.cc sql/sql_options.cc sql/sql_output.cc sql/sql_threads.cc sql/sql_watch.cc
-  DEPS http changes exec LIBS PkgConfig::ZLIB hql_dashboard)
+  DEPS http changes exec transfer LIBS PkgConfig::ZLIB hql_dashboard)

@@ -1,7 +1,6 @@
 // See upload.h.
 #include "server/http/upload.h"
 
-#include <algorithm>
 #include <exception>
 #include <string_view>
 #include <utility>
@@ -14,7 +13,6 @@
 namespace http {
 namespace {
 
-constexpr std::string_view kSqliteFile("SQLite format 3\0", 16);
 constexpr std::size_t kWaitingMax = std::size_t{256} << 10;  // bytes of one upload that wait for the lane
 
 }  // namespace
@@ -93,16 +91,8 @@ Upload::~Upload() {
 }
 
 base::Status Upload::take(std::string& body) {
-  if (!disk_ && body.starts_with(kSqliteFile)) disk_ = std::make_shared<Disk>(options_);
-  if (!disk_) {
-    const bool is_text = body.size() >= kSqliteFile.size();
-    if (!is_text || std::max<std::uint64_t>(options_.announced, body.size()) <= options_.text_max) return {};
-    return base::make_error(
-        base::Code::kTooLarge,
-        "the body is no SQLite file, and SQL text may have " + std::to_string(options_.text_max) +
-            " bytes (`http_body_max`); a file may have any size: make one with `sqlite3 new.db < dump.sql`");
-  }
   if (body.empty()) return {};
+  if (!disk_) disk_ = std::make_shared<Disk>(options_);
   HQL_ASSIGN(first, disk_->add(body));
   size_ += body.size();
   body.clear();

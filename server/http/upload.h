@@ -1,8 +1,7 @@
-// Upload: the body of a request that may be a SQLite file of any size. Such a body goes to the disk while it arrives. Any other body stays in the
-// request. On the loop of the server, which never waits for the disk: a lane writes, and the connection reads no more while that is behind.
+// Upload: the body of a request that is a file of any size. It goes to the disk while it arrives.
+// On the loop of the server, which never waits for the disk: a lane writes, and the connection reads no more while that is behind.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -17,7 +16,6 @@ class Upload {
   struct Options {
     std::string data_dir;
     std::uint64_t announced = 0;  // bytes; 0: the client has not said
-    std::size_t text_max = 0;     // bytes of a body that is no SQLite file
     base::Task on_room;           // called on the lane, when has_room() has become true again
   };
   // `lane` is shared by all uploads of a server.
@@ -26,10 +24,10 @@ class Upload {
   Upload(const Upload&) = delete;
   Upload& operator=(const Upload&) = delete;
 
-  // `body`: what has arrived and was not taken yet. Empties it if it belongs to a SQLite file. kTooLarge: a text; kFull, kIo: of an earlier part.
+  // `body`: what has arrived and was not taken yet. Empties it. kFull, kIo: of an earlier part.
   base::Status take(std::string& body);
   [[nodiscard]] bool has_room() const;
-  // Bytes that were taken. 0 at the end of the request: it is no SQLite file.
+  // Bytes that were taken.
   [[nodiscard]] std::uint64_t size() const { return size_; }
   // After the last take(), not on the loop: waits until all is written. The path of the file, which goes with this object. kFull, kIo.
   base::Result<std::string> finish();
@@ -39,7 +37,7 @@ class Upload {
 
   const std::shared_ptr<base::Lane> lane_;
   const Options options_;
-  std::shared_ptr<Disk> disk_;  // shared with the tasks of the lane; null: no SQLite file so far
+  std::shared_ptr<Disk> disk_;  // shared with the tasks of the lane; null: no byte so far
   std::uint64_t size_ = 0;
 };
 

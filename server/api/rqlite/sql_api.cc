@@ -99,7 +99,6 @@ void SqlApi::add_routes(Routes& routes) {
   add("POST", "request", &SqlApi::either);
   add("POST", "query", &SqlApi::query);
   add("GET", "query", &SqlApi::query);
-  files_.add_routes(routes);
   // "/db/<name>/execute" and so on, and "/db/execute/".
   for (const std::string method : {"GET", "POST"}) {
     const Routes::Take handler = [this, method](Request& request, const std::shared_ptr<Answer>& answer) {
@@ -113,8 +112,7 @@ void SqlApi::add_routes(Routes& routes) {
                         : action == "execute" ? &SqlApi::execute
                         : action == "request" ? &SqlApi::either
                                               : nullptr;
-      if (slashes != 3) return false;
-      if (then == nullptr) return files_.take(action, request, answer);
+      if (slashes != 3 || then == nullptr) return false;
       request.path = path;
       take(std::move(request), answer, then);
       return true;

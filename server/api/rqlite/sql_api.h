@@ -9,7 +9,6 @@
 #include "exec/request.h"
 #include "exec/scratch.h"
 #include "node/node.h"
-#include "server/api/rqlite/sql_files.h"
 #include "server/api/sql/sql_options.h"
 #include "server/api/sql/sql_readers.h"
 #include "server/http/routes.h"
@@ -19,8 +18,8 @@ namespace http {
 class SqlApi {
  public:
   // All must outlive this object, and this object every answer of the node.
-  SqlApi(node::Node& node, exec::Scratch& scratch, SqlReaders& readers, SqlWatch& watch)
-      : node_(node), scratch_(scratch), readers_(readers), files_(node, scratch, readers, watch) {}
+  SqlApi(node::Node& node, exec::Scratch& scratch, SqlReaders& readers)
+      : node_(node), scratch_(scratch), readers_(readers) {}
 
   // Once, before the server starts. There must be a route "/db/*" already.
   void add_routes(Routes& routes);
@@ -53,7 +52,6 @@ class SqlApi {
   node::Node& node_;
   exec::Scratch& scratch_;
   SqlReaders& readers_;
-  SqlFiles files_;
 };
 
 }  // namespace http

@@ -88,9 +88,6 @@ def uploads_that_fail(workspace):
         WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) INSERT INTO t SELECT i FROM n;
         PRAGMA writable_schema = ON; UPDATE sqlite_master SET sql = 'CREATE TABLE t(a, b AS (length(hex(zeroblob(1000000 + a)))) NOT NULL)'""")
     assert ask(port, "/db/load?replace&db_timeout=100ms", slow)[0] == 504
-    with begin_upload(port, 1 << 30, b"CREATE TABLE t(v); -- and much more") as client:
-        said = client.makefile("rb").read()
-        assert said.startswith(b"HTTP/1.1 413") and b"sqlite3 new.db" in said, said
     # The client goes in the middle, the node is stopped, the node dies: no file stays.
     for end in (None, server.stop, server.kill):
         wait_until(lambda: not copies_in(server), "the last file to go")

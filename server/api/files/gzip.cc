@@ -1,5 +1,5 @@
 // See gzip.h.
-#include "server/api/rqlite/gzip.h"
+#include "server/api/files/gzip.h"
 
 #include <array>
 

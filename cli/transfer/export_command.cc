@@ -1,0 +1,110 @@
+// export: a table, a query or a database into a file, or to standard output.
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <memory>
+#include <utility>
+
+#include "base/os/posix_env.h"
+#include "cli/transfer/session.h"
+#include "exec/copy.h"
+#include "exec/transfer/export.h"
+#include "exec/transfer/supervised.h"
+
+namespace cli {
+namespace {
+
+namespace transfer = exec::transfer;
+
+base::Error failure_of(const std::string& path) {
+  return base::make_error(errno == ENOSPC ? base::Code::kFull : base::Code::kIo,
+                          (path == "-" ? "standard output" : path) + ": " + std::strerror(errno));
+}
+
+base::Status copy_pages(const Session& session, const std::string& path) {
+  HQL_TRY(transfer::open_place(session.place, SQLITE_OPEN_READONLY,
+                               session.supervisor));  // names a database that is missing
+  const auto pages = exec::export_file(session.place.database, path, {});
+  return pages ? base::ok() : session.supervisor.explain(pages.error());
+}
+
+base::Result<std::uint64_t> export_with(Session& session, const transfer::ExportOptions& options,
+                                        const transfer::TakeText& take) {
+  if (options.format != transfer::Format::kSqlite) {
+    HQL_ASSIGN(db, transfer::open_place(session.place, SQLITE_OPEN_READONLY, session.supervisor));
+    return transfer::export_text(std::move(db), options, session.supervisor, take);
+  }
+  HQL_TRY(copy_pages(session, session.spare_path));
+  HQL_ASSIGN(file, base::posix_env().open(session.spare_path, base::OpenMode::kReadOnly));
+  base::Bytes part(std::size_t{1} << 20);
+  for (std::uint64_t at = 0;; at += part.size()) {
+    HQL_ASSIGN(size, file->read(at, part));
+    if (size == 0) return std::uint64_t{0};
+    HQL_TRY(take(base::text_of(base::ByteView(part).first(size))));
+  }
+}
+
+// `path`: "-", a pipe, or a new file.
+base::Result<std::uint64_t> export_to(Session& session, const transfer::ExportOptions& options,
+                                      const std::string& path) {
+  const std::unique_ptr<FILE, int (*)(FILE*)> named(path == "-" ? nullptr : std::fopen(path.c_str(), "we"),
+                                                    std::fclose);
+  FILE* const out = path == "-" ? stdout : named.get();
+  if (out == nullptr) return failure_of(path);
+  if (::isatty(::fileno(out)) == 1) session.supervisor.progress = {};
+  HQL_ASSIGN(rows, export_with(session, options, [&](std::string_view part) {
+               return std::fwrite(part.data(), 1, part.size(), out) == part.size() ? base::ok() : failure_of(path);
+             }));
+  if (std::fflush(out) != 0 || (named && ::fsync(::fileno(out)) != 0 && errno != EINVAL)) return failure_of(path);
+  return rows;
+}
+
+// Only a whole file gets the name.
+base::Result<std::uint64_t> export_to_file(Session& session, const transfer::ExportOptions& options,
+                                           const std::string& path) {
+  const std::string partial = path + ".partial-" + std::to_string(::getpid());
+  base::Result<std::uint64_t> rows = std::uint64_t{0};
+  if (options.format != transfer::Format::kSqlite) {
+    rows = export_to(session, options, partial);
+  } else if (::access((path + "-wal").c_str(), F_OK) == 0 || ::access((path + "-journal").c_str(), F_OK) == 0) {
+    rows = base::make_error(base::Code::kExists,
+                            path + " has a -wal or -journal file, which would damage the export; take another name");
+  } else {
+    session.supervisor.progress("exporting", 0, 0);
+    if (const auto copied = copy_pages(session, partial); !copied) rows = copied.error();
+  }
+  if (rows && std::rename(partial.c_str(), path.c_str()) != 0) rows = failure_of(path);
+  if (!rows) std::remove(partial.c_str());
+  return rows;
+}
+
+}  // namespace
+
+int run_export(const Parsed& parsed) {
+  const std::string path = parsed.get("output", "-");
+  transfer::Named named = parsed.options;
+  if (const auto format = transfer::format_of_path(path)) named.emplace("format", transfer::name_of(*format));
+  if (!parsed.has("table") && !parsed.has("query")) named.emplace("format", "sql");
+  const auto options = transfer::export_options(named, {parsed.get("query"), {}});
+  if (!options) return usage_error(*parsed.command, options.error().message);
+  if (options->format == transfer::Format::kSqlite && path == "-" && ::isatty(STDOUT_FILENO) == 1)
+    return usage_error(*parsed.command, "a SQLite file is not for the terminal; add -o FILE");
+  struct stat info {};
+  const bool exists = path != "-" && ::stat(path.c_str(), &info) == 0;
+  if (exists && S_ISREG(info.st_mode) && !parsed.has("force"))
+    return report(base::make_error(base::Code::kExists, path + " exists; add --force to overwrite it"));
+  return run_session(parsed, [&](Session& session) -> base::Result<std::string> {
+    const bool is_file = path != "-" && (!exists || S_ISREG(info.st_mode));
+    HQL_ASSIGN(rows, is_file ? export_to_file(session, *options, path) : export_to(session, *options, path));
+    const std::string what =
+        transfer::has_rows(options->format) ? std::to_string(rows) + (rows == 1 ? " row of " : " rows of ") : "";
+    return is_file ? "exported " + what + session.place.database + " to " + path + " (format " +
+                         transfer::name_of(options->format) + ")\n"
+                   : "";
+  });
+}
+
+}  // namespace cli

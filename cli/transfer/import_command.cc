@@ -1,0 +1,131 @@
+// import: a file into a database.
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <memory>
+#include <vector>
+
+#include "cli/transfer/session.h"
+#include "exec/transfer/import.h"
+#include "exec/transfer/text_file.h"
+#include "server/http/copy_file.h"
+
+namespace cli {
+namespace {
+
+namespace transfer = exec::transfer;
+
+constexpr off_t kLarge = off_t{32} << 20;
+
+// "data/Products.CSV" -> "Products". "": the name says that it has no rows.
+std::string table_of(const std::string& path) {
+  const auto format = transfer::format_of_path(path);
+  const std::string name = path.substr(path.rfind('/') + 1);
+  return format && !transfer::has_rows(*format) ? "" : name.substr(0, name.rfind('.'));
+}
+
+base::Status copy_pipe(const std::string& path, const std::string& to, const Session& session) {
+  const std::unique_ptr<FILE, int (*)(FILE*)> named(path == "-" ? nullptr : std::fopen(path.c_str(), "re"),
+                                                    std::fclose);
+  FILE* const from = path == "-" ? stdin : named.get();
+  transfer::TextFile file(to, session.config.data_dir);
+  std::string part(std::size_t{1} << 20, '\0');
+  while (from != nullptr && std::feof(from) == 0 && std::ferror(from) == 0) {
+    HQL_TRY(file.add({part.data(), std::fread(part.data(), 1, part.size(), from)}));
+    session.supervisor.progress("reading the input", 0, 0);
+  }
+  return from != nullptr && std::ferror(from) == 0
+             ? base::ok()
+             : base::make_error(base::Code::kIo, path + ": " + std::strerror(errno));
+}
+
+std::string counted(std::uint64_t count, const std::string& noun) {
+  return std::to_string(count) + " " + noun + (count == 1 ? "" : "s");
+}
+
+std::string understood(const transfer::Report& done) {
+  std::string text = std::string("format ") + transfer::name_of(done.format);
+  if (!done.encoding.empty()) text += ", encoding " + done.encoding;
+  if (done.separator != 0)
+    text +=
+        done.separator == '\t' ? std::string(", separator tab") : std::string(", separator \"") + done.separator + "\"";
+  if (done.decimal == ',') text += ", decimal comma";
+  if (done.header_line > 1) text += ", header in line " + std::to_string(done.header_line);
+  return text;
+}
+
+std::string sample_of(const transfer::Report& done) {
+  std::string text;
+  for (const exec::Column& column : done.columns)
+    text.append(text.empty() ? "\n" : " | ")
+        .append(column.name)
+        .append(column.type.empty() ? "" : " ")
+        .append(column.type);
+  for (const auto& row : done.sample.value_or(std::vector<std::vector<transfer::Shown>>())) {
+    for (const transfer::Shown& value : row) {
+      const std::string_view type = value.type;
+      text += &value == row.data() ? "\n" : " | ";
+      text += type == "text"      ? transfer::cited(value.text)
+              : type == "blob"    ? "x'" + value.text + "'"
+              : type == "null"    ? "NULL"
+              : type == "default" ? "DEFAULT"
+                                  : value.text;
+    }
+  }
+  return text;
+}
+
+std::string summary_of(const transfer::Report& done, const transfer::Import& import) {
+  const bool previews = import.options.preview != transfer::Preview::kNo;
+  std::string text = previews ? "would import " : "imported ";
+  if (transfer::has_rows(done.format))
+    text += counted(done.rows.value_or(0), "row") + " into the " + (done.created ? "new " : "") + "table " +
+            done.table + " of ";
+  else
+    text += (done.statements ? counted(*done.statements, "statement")
+             : done.rows     ? counted(*done.rows, "row")
+                             : "the file") +
+            " into ";
+  text += import.place.database + " (" + understood(done) + ")";
+  return previews || done.created ? text + sample_of(done) : text;
+}
+
+}  // namespace
+
+int run_import(const Parsed& parsed) {
+  if (parsed.words.empty()) return usage_error(*parsed.command, "the file is required; - is standard input");
+  const auto options = transfer::import_options(parsed.options);
+  if (!options) return usage_error(*parsed.command, options.error().message);
+  const std::string& path = parsed.words[0];
+  struct stat info {};
+  if (path != "-" && (::stat(path.c_str(), &info) != 0 || ::access(path.c_str(), R_OK) != 0))
+    return report(base::make_error(base::Code::kNotFound, path + ": " + std::strerror(errno)));
+  if (S_ISDIR(info.st_mode))
+    return usage_error(*parsed.command, path + " is a folder; name a file, or use `hiqlite migrate`");
+  return run_session(parsed, [&](Session& session) -> base::Result<std::string> {
+    // A file is read more than once, so a pipe goes to the disk first.
+    const http::CopyFile piped(session.config.data_dir);
+    const bool is_file = S_ISREG(info.st_mode);
+    session.is_large = info.st_size > kLarge;
+    if (!is_file) HQL_TRY(copy_pipe(path, piped.path(), session));
+    transfer::Import import{session.place, is_file ? path : piped.path(), session.spare_path, session.config.data_dir,
+                            *options};
+    import.options.foreign_keys = session.config.foreign_keys || parsed.has("foreign-keys");
+    import.default_table = is_file ? table_of(path) : "";
+    import.replace_advice = "--replace to put the file in their place, or name another database with --db";
+    auto done = transfer::run_import(import, session.supervisor);
+    if (!done)
+      return base::Error{done.error().code, (path == "-" ? "standard input" : path) + ": " + done.error().message,
+                         done.error().sqlite_code};
+    session.clear_progress();
+    std::printf("%s\n", (parsed.has("json") ? transfer::json_of(*done) : summary_of(*done, import)).c_str());
+    std::string warnings;
+    for (const std::string& warning : done->warnings.texts()) warnings.append("warning: ").append(warning).append("\n");
+    return parsed.has("json") ? "" : warnings;
+  });
+}
+
+}  // namespace cli

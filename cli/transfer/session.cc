@@ -1,0 +1,65 @@
+// See session.h.
+#include "cli/transfer/session.h"
+
+#include <cstdio>
+
+#include "base/os/posix_env.h"
+#include "cli/host.h"
+#include "cli/progress_line.h"
+#include "pages/tx.h"
+#include "server/http/copy_file.h"
+
+namespace cli {
+namespace {
+
+constexpr base::Micros kQuiet = base::kSecond / 2;  // shorter work shows no progress
+
+// SQLite keeps only the code of an error of the VFS.
+base::Error with_own_text(sqlite3* host, const base::Error& error) {
+  for (int i = 0; error.code == base::Code::kSql && i < base::code_count(); ++i) {
+    const base::Code code = base::code_at(i);
+    if (base::extended_code(code) != error.sqlite_code || code == base::Code::kSql) continue;
+    const auto text = ask_sql(host, "SELECT hql_last_error()");
+    const base::Error known = restore_code({base::Code::kSql, text ? *text : "", error.sqlite_code});
+    return known.code == code ? known : base::make_error(code, std::string(base::code_info(code).meaning));
+  }
+  return error;
+}
+
+base::Result<std::string> work_with(sqlite3* host, const node::Config& config, const Parsed& parsed,
+                                    const std::function<base::Result<std::string>(Session&)>& work) {
+  const http::CopyFile spare(config.data_dir);
+  Session session{config, {parsed.get("db", config.filename_db)}, {}, spare.path()};
+  HQL_TRY(pages::valid_database_name(session.place.database));
+  if (!parsed.has("local")) HQL_TRY(ask_sql(host, "SELECT hql_barrier('linearizable')"));
+  HQL_ASSIGN(count, ask_sql(host, "SELECT count(*) FROM hql_databases WHERE name = ?1", session.place.database));
+  session.place.exists = count != "0";
+  ProgressLine line;
+  session.clear_progress = [&line] { line.clear(); };
+  session.supervisor.began = base::now();
+  session.supervisor.lock_time = base::Micros{config.commit_timeout_ms} * base::kMillisecond;
+  session.supervisor.explain = [host](const base::Error& error) { return with_own_text(host, error); };
+  session.supervisor.progress = [&](const char* step, std::uint64_t done, std::uint64_t total) {
+    if (session.is_large || base::now() > session.supervisor.began + kQuiet) line.show(step, done, total);
+  };
+  return work(session);
+}
+
+}  // namespace
+
+int run_session(const Parsed& parsed, const std::function<base::Result<std::string>(Session&)>& work) {
+  const auto config = load_config(parsed);
+  if (!config) return report(config.error());
+  const auto host = open_host();
+  if (!host) return report(host.error());
+  const auto started =
+      ask_sql(host->get(), parsed.has("config") ? "SELECT hql_start(?1)" : "SELECT hql_start()", parsed.get("config"));
+  if (!started) return report(started.error());
+  const auto said = work_with(host->get(), *config, parsed, work);
+  if (const auto stopped = ask_sql(host->get(), "SELECT hql_stop()"); !stopped) report(stopped.error());
+  if (!said) return report(said.error());
+  std::fputs(said->c_str(), stderr);
+  return kOk;
+}
+
+}  // namespace cli

@@ -1,0 +1,67 @@
+// CsvRecords: text in, records with their line numbers out. libcsv reads the syntax (RFC 4180, with any line ends). One thread.
+#pragma once
+
+#include <csv.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+
+namespace exec::transfer {
+
+struct CsvField {
+  std::string_view text;
+  bool is_quoted = false;
+};
+struct CsvRecord {
+  std::vector<CsvField> fields;  // none in an empty line; valid during the call
+  std::uint64_t line = 0;        // where it begins
+};
+
+struct CsvDialect {
+  char separator = ',';
+  bool trims = false;      // spaces around a field do not belong to it
+  std::uint64_t skip = 0;  // lines at the beginning that need not be CSV
+};
+
+class CsvRecords {
+ public:
+  using Take = std::function<base::Status(const CsvRecord&)>;
+  CsvRecords(const CsvDialect& dialect, Take take);
+  ~CsvRecords() { csv_free(&parser_); }
+  CsvRecords(const CsvRecords&) = delete;
+  CsvRecords& operator=(const CsvRecords&) = delete;
+
+  // The error of `take`; kArgument or kTooLarge with the line. Add nothing after an error.
+  base::Status add(std::string_view text);
+  base::Status end();
+  // Of the record that is not whole yet, in bytes.
+  [[nodiscard]] std::size_t size() const { return texts_.size() + parser_.entry_pos; }
+
+ private:
+  static void on_field(void* text, std::size_t size, void* self) noexcept;
+  static void on_end(int letter, void* self) noexcept;
+  base::Status add_field(std::string_view text);
+  base::Status end_record(int letter);
+  void skip_lines(std::string_view& text);
+  void parse(std::string_view text, unsigned char options);
+
+  const Take take_;
+  csv_parser parser_{};
+  base::Status status_;
+  bool has_no_memory_ = false;
+  std::uint64_t skip_;
+  std::uint64_t line_ = 1;
+  bool after_cr_ = false;   // an LF now ends no further line
+  bool is_quoted_ = false;  // the field at hand
+  std::string texts_;       // of the fields so far
+  std::vector<std::size_t> ends_;
+  CsvRecord record_;
+};
+
+}  // namespace exec::transfer

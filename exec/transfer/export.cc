@@ -1,0 +1,75 @@
+// See export.h.
+#include "exec/transfer/export.h"
+
+#include <utility>
+
+#include "exec/rows.h"
+#include "exec/transfer/dump.h"
+#include "exec/transfer/row_writer.h"
+#include "exec/transfer/supervised.h"
+
+namespace exec::transfer {
+namespace {
+
+base::Result<std::uint64_t> export_rows(base::Connection db, const ExportOptions& options, const Supervisor& supervisor,
+                                        const TakeText& take) {
+  // The transaction has the schema that the statement is compiled with.
+  HQL_TRY(number_of(db.get(), "BEGIN"));
+  HQL_ASSIGN(bytes, number_of(db.get(), "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size"));
+  Supervised connection(std::move(db), Confined::kReading, supervisor, static_cast<std::uint64_t>(bytes));
+  HQL_ASSIGN(output, Output::of(connection.db(), supervisor, take));
+  HQL_ASSIGN(statement, connection.prepare(options.tables.empty() ? options.query.sql
+                                                                  : "SELECT * FROM " + quoted_name(options.tables[0])));
+  if (!statement || sqlite3_stmt_readonly(statement.get()) == 0 || sqlite3_column_count(statement.get()) == 0)
+    return base::make_error(base::Code::kRefused, "an export needs a statement that only reads, and gives rows");
+  HQL_TRY(check_columns(statement.get()));
+  HQL_TRY(bind_all(statement.get(), options.query));
+  RowWriter writer(options, output.text());
+  HQL_TRY(writer.begin(columns_of(statement.get(), ColumnNames::kPlain)));
+  std::vector<Cell> cells;
+  std::uint64_t count = 0;
+  HQL_TRY(connection.run(statement.get(), [&]() -> base::Status {
+    if (++count > options.rows_max && options.rows_max != 0)
+      return base::make_error(base::Code::kTooLarge,
+                              "an answer to this user may have " + std::to_string(options.rows_max) + " rows (`rows`)");
+    read_row(statement.get(), cells);
+    if (supervisor.hold) HQL_TRY(supervisor.hold(json_size_of(cells)));
+    if (const auto added = writer.add(cells); !added)
+      return base::make_error(added.error().code, "row " + std::to_string(count) + ", " + added.error().message);
+    return output.flush_if_full();
+  }));
+  writer.end();
+  HQL_TRY(output.flush());
+  return count;
+}
+
+}  // namespace
+
+base::Result<ExportOptions> export_options(const Named& named, Statement query) {
+  const auto wrong = [](const char* why) { return base::make_error(base::Code::kArgument, why); };
+  HQL_ASSIGN(format, format_named(named.count("format") != 0 ? named.at("format") : "csv"));
+  HQL_ASSIGN(raw, flag_of(named, "raw"));
+  HQL_ASSIGN(bom, flag_of(named, "bom"));
+  ExportOptions options{.format = format, .query = std::move(query), .raw = raw, .bom = bom};
+  if (named.count("table") != 0) options.tables.push_back(named.at("table"));
+  if (named.count("tables") != 0)
+    for (std::string& name : names_in(named.at("tables"))) options.tables.push_back(std::move(name));
+  if ((raw || bom) && format != Format::kCsv) return wrong("the options `raw` and `bom` are for CSV");
+  if (has_rows(format) && options.tables.size() + (options.query.sql.empty() ? 0 : 1) != 1)
+    return wrong("CSV and JSON hold one `table` or one query; for several tables take the format sql or sqlite");
+  if (!has_rows(format) && !options.query.sql.empty())
+    return wrong("the rows of a query need the format csv, json or jsonl");
+  if (format == Format::kSqlite && !options.tables.empty())
+    return wrong("a SQLite file has all tables; take the format sql to choose some");
+  return options;
+}
+
+base::Result<std::uint64_t> export_text(base::Connection db, const ExportOptions& options, const Supervisor& supervisor,
+                                        const TakeText& take) {
+  if (has_rows(options.format)) return export_rows(std::move(db), options, supervisor, take);
+  HQL_ASSIGN(file, SqliteFile::of(std::move(db), supervisor));
+  HQL_TRY(write_dump(*file, options.tables, take));
+  return std::uint64_t{0};
+}
+
+}  // namespace exec::transfer

@@ -1,0 +1,249 @@
+// See import.h.
+//   a SQLite file       is checked, and its pages are copied (exec/copy.h); chosen tables of it become a dump first
+//   SQL, CSV, JSON      BEGIN IMMEDIATE, the text part by part, COMMIT
+#include "exec/transfer/import.h"
+
+#include <array>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "base/checksum.h"
+#include "base/os/posix_env.h"
+#include "base/os/spare_room.h"
+#include "exec/copy.h"
+#include "exec/request.h"
+#include "exec/sandbox/sql_outline.h"
+#include "exec/transfer/dump.h"
+#include "exec/transfer/file_format.h"
+#include "exec/transfer/row_import.h"
+#include "exec/transfer/script_import.h"
+#include "exec/transfer/text_file.h"
+
+namespace exec::transfer {
+namespace {
+
+constexpr std::uint64_t kCopiesOnDisk = 3;                    // at one time: in the log, the -wal and the database
+constexpr std::uint64_t kSmallFile = std::uint64_t{1} << 20;  // needs no more room than any write
+constexpr std::uint64_t kRehearsedMax = std::uint64_t{16} << 20;
+constexpr std::size_t kKeptMax = std::size_t{64} << 10;  // of a report under its idempotency key
+
+class Importer {
+ public:
+  Importer(const Import& request, const Supervisor& supervisor)
+      : request_(request), supervisor_(supervisor), options_(request.options), clock_(supervisor, 0) {}
+
+  base::Result<Report> run() {
+    HQL_TRY(open(request_.path));
+    HQL_ASSIGN(is_file, is_sqlite_file(head_));
+    if (options_.format && (*options_.format == Format::kSqlite) != is_file)
+      return base::make_error(base::Code::kArgument, std::string("the option `format` is ") +
+                                                         name_of(*options_.format) + ", and this is " +
+                                                         (is_file ? "a" : "no") + " SQLite file");
+    if (is_file) return of_sqlite_file();
+    HQL_ASSIGN(text, open_text());
+    HQL_ASSIGN(format, format_of(text));
+    if (has_rows(format) && options_.table.empty()) options_.table = request_.default_table;
+    HQL_TRY(check(format));
+    return of_text(text, format);
+  }
+
+ private:
+  base::Status open(const std::string& path) {
+    if (path.empty()) return {};
+    HQL_ASSIGN(file, base::posix_env().open(path, base::OpenMode::kReadOnly));
+    HQL_ASSIGN(size, file->size());
+    std::array<std::byte, 64> head{};
+    HQL_ASSIGN(count, file->read(0, head));
+    file_ = std::move(file);
+    size_ = size;
+    head_ = base::text_of(base::ByteView(head).first(count));
+    return {};
+  }
+
+  base::Result<std::size_t> read(std::uint64_t offset, base::MutableByteView out) {
+    HQL_TRY(clock_.may_go_on());
+    tell(step_, offset, size_);
+    return file_ ? file_->read(offset, out) : base::Result<std::size_t>(0);
+  }
+
+  void tell(const char* step, std::uint64_t done = 0, std::uint64_t total = 0) const {
+    if (supervisor_.progress) supervisor_.progress(step, done, total);
+  }
+
+  base::Result<base::TextReader> open_text() {
+    // A dump has the bytes of its database, whatever they are.
+    const bool keeps_bytes = options_.encoding.empty() && head_.starts_with(kDumpBeginning);
+    step_ = "checking the encoding";
+    return base::TextReader::open(
+        {size_, [this](std::uint64_t offset, base::MutableByteView out) { return read(offset, out); }},
+        {keeps_bytes ? "utf-8" : options_.encoding, options_.preview == Preview::kPartial,
+         "save the file as UTF-8, or name it with the option `encoding`"});
+  }
+
+  base::Result<Format> format_of(base::TextReader& text) const {
+    if (options_.format) return *options_.format;
+    if (request_.is_sql_or_file) return Format::kSql;
+    std::string head;
+    HQL_TRY(text.read(head));
+    if (const auto format = format_of_text(head)) return *format;
+    const bool may_be_sql = verb_of(head) != Verb::kOther || begins_with(head, {"PRAGMA"}) ||
+                            begins_with(head, {"WITH"}) || without_blank_beginning(head).empty();
+    return may_be_sql && options_.table.empty() && request_.default_table.empty() ? Format::kSql : Format::kCsv;
+  }
+
+  base::Status check(Format format) const {
+    if (request_.allow) HQL_TRY(request_.allow(format));
+    HQL_TRY(check_options(options_, format));
+    if (options_.preview != Preview::kNo || (size_ <= kSmallFile && format != Format::kSqlite)) return {};
+    return base::SpareRoom(base::posix_env(), request_.data_dir).want(kCopiesOnDisk * size_);
+  }
+
+  base::Result<Report> of_sqlite_file() {
+    if (options_.preview == Preview::kPartial) return Report{Format::kSqlite};
+    file_.reset();  // SQLite loses its locks when another descriptor of the file is closed
+    std::vector<std::string> tables = options_.tables;
+    if (!options_.table.empty()) tables.push_back(options_.table);
+    HQL_TRY(check(Format::kSqlite));
+    tell("checking");
+    {
+      HQL_ASSIGN(file, SqliteFile::open(request_.path, supervisor_));
+      HQL_TRY(file->check());
+      if (options_.preview == Preview::kWhole) return Report{Format::kSqlite};
+      TextFile dump(request_.spare_path, request_.data_dir);
+      if (!tables.empty())
+        HQL_TRY(write_dump(*file, tables, [&dump](std::string_view part) { return dump.add(part); }));
+    }
+    if (tables.empty()) return copy_pages();
+    HQL_TRY(open(request_.spare_path));
+    HQL_ASSIGN(text, open_text());
+    HQL_ASSIGN(report, of_text(text, Format::kSql));
+    return Report{
+        .format = Format::kSqlite, .rows = report.rows, .last_rowid = report.last_rowid, .repeated = report.repeated};
+  }
+
+  base::Result<Report> copy_pages() const {
+    const bool replaces = options_.replace || request_.replaces_file;
+    if (replaces && request_.answers.find)
+      return base::make_error(base::Code::kArgument,
+                              "Idempotency-Key cannot make `replace` safe to repeat; send it without, and only once");
+    HQL_TRY(clock_.may_go_on());  // the client may have heard that nothing is applied
+    tell("importing");
+    const auto pages = import_file(request_.path, request_.place.database, request_.place.node,
+                                   replaces ? OldTables::kReplace : OldTables::kRefuse);
+    if (pages) return Report{Format::kSqlite};
+    if (pages.error().code != base::Code::kExists)
+      return supervisor_.explain ? supervisor_.explain(pages.error()) : pages.error();
+    return base::make_error(base::Code::kExists, "the database \"" + request_.place.database +
+                                                     "\" already has tables; nothing was changed; add " +
+                                                     request_.replace_advice);
+  }
+
+  base::Result<Report> of_text(base::TextReader& text, Format format) {
+    const bool previews = options_.preview != Preview::kNo;
+    const bool exists = request_.place.exists;
+    if (!exists && !previews) HQL_TRY(rehearse(text, format));
+    const int flags = previews ? SQLITE_OPEN_READONLY : SQLITE_OPEN_READWRITE | (exists ? 0 : SQLITE_OPEN_CREATE);
+    HQL_ASSIGN(db, previews && !exists ? open_empty() : open_place(request_.place, flags, supervisor_));
+    Supervised connection(std::move(db), Confined::kImport, supervisor_, size_);
+    if (previews) return read_into(connection, text, format);
+    HQL_ASSIGN(same, fingerprint());
+    HQL_TRY(begin(connection));
+    if (const auto before = request_.answers.find ? request_.answers.find() : std::nullopt)
+      return repeated(*before, same, format);
+    HQL_ASSIGN(report, read_into(connection, text, format));
+    if (request_.answers.keep) HQL_TRY(request_.answers.keep(connection.db(), kept(report, same)));
+    HQL_TRY(clock_.may_go_on());
+    tell("committing");
+    HQL_TRY(connection.own("COMMIT"));
+    return std::move(report);
+  }
+
+  // Nobody may remove a database that others can have written to by now. So a file that fails is found out before its database is created.
+  base::Status rehearse(base::TextReader& text, Format format) {
+    if (size_ > kRehearsedMax) return {};
+    HQL_ASSIGN(db, open_empty());
+    Supervisor without_effects = supervisor_;
+    if (without_effects.sees == Sees::kNode) without_effects.sees = Sees::kNodeToRead;
+    Supervised connection(std::move(db), Confined::kImport, without_effects, size_);
+    HQL_TRY(begin(connection));
+    const auto report = read_into(connection, text, format);
+    if (report) return connection.own("COMMIT");
+    const bool needs_the_node =
+        without_effects.sees != supervisor_.sees && report.error().message.find("hql_") != std::string::npos;
+    return needs_the_node ? base::ok() : report.error();
+  }
+
+  base::Status begin(Supervised& connection) const {
+    sqlite3_db_config(connection.db(), SQLITE_DBCONFIG_ENABLE_FKEY, int{options_.foreign_keys}, nullptr);
+    return connection.own("PRAGMA cache_size = -16384; BEGIN IMMEDIATE");
+  }
+
+  base::Result<Report> read_into(Supervised& connection, base::TextReader& text, Format format) {
+    Report report{format, text.encoding()};
+    step_ = options_.preview == Preview::kNo ? "importing" : "checking";
+    if (has_rows(format))
+      HQL_TRY(import_rows(connection, text, options_, report, [this](const char* step) { step_ = step; }));
+    else
+      HQL_TRY(options_.preview == Preview::kNo ? import_script(connection, text, report)
+                                               : preview_script(supervisor_, text, report));
+    report.warnings.add(text.warning());
+    return report;
+  }
+
+  // Of the file, and of where and how it goes. 0 without an idempotency key.
+  base::Result<std::uint64_t> fingerprint() {
+    if (!request_.answers.find) return std::uint64_t{0};
+    std::uint64_t hash = base::xxh3(base::view_of(options_.table), options_.replace ? 1 : 0);
+    base::Bytes part(kSmallFile);
+    for (std::uint64_t at = 0; at < size_; at += part.size()) {
+      HQL_ASSIGN(count, read(at, part));
+      hash = base::xxh3(base::ByteView(part).first(count), hash);
+    }
+    return hash;
+  }
+
+  // As the executor keeps answers: u64 fingerprint | exec::Answer, with the report as its JSON.
+  static base::Bytes kept(const Report& report, std::uint64_t fingerprint) {
+    Answer answer{static_cast<std::int64_t>(report.rows.value_or(0)), report.last_rowid, json_of(report)};
+    if (answer.json.size() > kKeptMax) answer.json.clear();
+    base::Writer out;
+    out.u64(fingerprint);
+    out.raw(encode(answer));
+    return out.take();
+  }
+
+  static base::Result<Report> repeated(const base::Bytes& before, std::uint64_t fingerprint, Format format) {
+    if (before.size() <= sizeof fingerprint || base::load_u64(before.data()) != fingerprint)
+      return base::make_error(
+          base::Code::kArgument,
+          "this idempotency key was used for another request within the last hour; nothing was applied");
+    HQL_ASSIGN(answer, decode_answer(base::ByteView(before).subspan(sizeof fingerprint)));
+    return Report{
+        .format = format, .rows = answer.rows_changed, .last_rowid = answer.last_rowid, .repeated = answer.json};
+  }
+
+  const Import& request_;
+  const Supervisor& supervisor_;
+  ImportOptions options_;
+  const Clock clock_;
+  std::unique_ptr<base::File> file_;  // null: it is empty
+  std::uint64_t size_ = 0;
+  std::string head_;
+  const char* step_ = "";  // for which the file is read now
+};
+
+}  // namespace
+
+base::Result<Report> run_import(const Import& request, const Supervisor& supervisor) {
+  auto report = Importer(request, supervisor).run();
+  if (report) return report;
+  base::Error error = report.error();
+  const bool says_it =
+      error.message.find("nothing was") != std::string::npos || error.message.find("not applied") != std::string::npos;
+  if (!says_it && error.code != base::Code::kUnknownOutcome && error.code != base::Code::kCommitted)
+    error.message += "; nothing was changed";
+  return error;
+}
+
+}  // namespace exec::transfer

@@ -1,0 +1,186 @@
+// The rows of a JSON file; see row_readers.h.
+#include <algorithm>
+#include <cmath>
+#include <deque>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/text/base64.h"
+#include "base/text/json_scan.h"
+#include "base/text/json_writer.h"
+#include "exec/transfer/csv_text.h"
+#include "exec/transfer/json_objects.h"
+#include "exec/transfer/row_readers.h"
+
+namespace exec::transfer {
+namespace {
+
+// Checks a list or an object in a row, which is stored as it was written. It finds {"$blob":"base64"}, and {"$hex":"00ff"} of earlier exports.
+class Nested final : public base::JsonHandler {
+ public:
+  std::string first_key;
+  std::string first_text;
+  std::size_t parts = 0;
+
+  bool null() override { return count(); }
+  bool boolean(bool) override { return count(); }
+  bool number_integer(std::int64_t) override { return count(); }
+  bool number_unsigned(std::uint64_t) override { return count(); }
+  bool number_float(double) override { return count(); }
+  bool string(std::string& text) override {
+    if (parts == 2) first_text = std::move(text);
+    is_text_ = parts == 2;
+    return count();
+  }
+  bool key(std::string& name) override {
+    if (parts == 1) first_key = std::move(name);
+    return count();
+  }
+  bool start_object() override { return count(); }
+  bool start_array() override { return count(); }
+  bool end_object() override { return true; }
+  bool end_array() override { return true; }
+  [[nodiscard]] bool is_only(const char* name) const { return parts == 3 && is_text_ && first_key == name; }
+
+ private:
+  bool count() {
+    ++parts;
+    return true;
+  }
+  bool is_text_ = false;
+};
+
+class JsonRow final : public base::JsonHandler {
+ public:
+  explicit JsonRow(const RowSource& source) : source_(source) {}
+
+  // Valid until the next one.
+  base::Result<const Row*> read(const JsonObject& object) {
+    object_ = &object;
+    nested_ = 0;
+    ++number_;
+    row_.columns.clear();
+    row_.cells.clear();
+    texts_.clear();
+    row_.line = object.line;
+    const base::Status parsed = base::scan_json(object.text, "in the object that begins here", *this);
+    HQL_TRY(status_);
+    HQL_TRY(parsed);
+    return &row_;
+  }
+
+  bool null() override { return add({}); }
+  bool boolean(bool value) override { return add({SQLITE_INTEGER, value ? 1 : 0}); }
+  bool number_integer(std::int64_t value) override { return add({SQLITE_INTEGER, value}); }
+  bool number_unsigned(std::uint64_t value) override {
+    return value <= INT64_MAX ? add({SQLITE_INTEGER, static_cast<std::int64_t>(value)})
+                              : number_float(static_cast<double>(value));
+  }
+  bool number_float(double value) override {
+    if (std::fabs(value) >= 0x1p63 && has_long_integer(object_->text))
+      warn("an integer beyond 64 bits became a REAL, and lost digits");
+    // SQLite would keep 15 digits.
+    base::RealDigits digits{};
+    return kind() == Kind::kText ? add(SQLITE_TEXT, std::string(base::json_real(value, digits)))
+                                 : add({SQLITE_FLOAT, 0, value});
+  }
+  bool string(std::string& value) override {
+    if (kind() == Kind::kNumber && !plain_number_in(value)) warn("a numeric column got text");
+    return add(SQLITE_TEXT, std::move(value));
+  }
+  bool key(std::string& name) override {
+    status_ = begin_member(name);
+    return status_.has_value();
+  }
+  bool start_array() override {
+    status_ = add_nested(object_->nested.at(nested_++));
+    return status_.has_value();
+  }
+  bool end_array() override { return true; }
+  bool start_object() override { return true; }
+  bool end_object() override { return true; }
+
+ private:
+  static bool has_long_integer(std::string_view text) {
+    for (std::size_t at = 0; (at = text.find(':', at)) != std::string_view::npos;) {
+      at += text.substr(at).starts_with(":-") ? 2U : 1U;
+      const std::size_t end = std::min(text.find_first_not_of("0123456789", at), text.size() - 1);
+      if (end >= at + sizeof "9223372036854775807" - 1 && (text[end] == ',' || text[end] == '}')) return true;
+    }
+    return false;
+  }
+
+  base::Status begin_member(const std::string& name) {
+    const std::size_t place = row_.columns.size();
+    if (place >= last_names_.size() || last_names_[place].first != name) {
+      HQL_ASSIGN(column, source_.table.column_named(name));
+      last_names_.resize(std::max(last_names_.size(), place + 1));
+      last_names_[place] = {name, column};
+    }
+    const std::size_t column = last_names_[place].second;
+    if (column >= last_rows_.size()) last_rows_.resize(column + 1);
+    const std::uint64_t last = std::exchange(last_rows_[column], number_);
+    if (last == number_)
+      return base::make_error(base::Code::kArgument, "the object names the column " + cited(name) + " twice");
+    if (last == 0) source_.report.columns.push_back({source_.table.columns()[column].name});
+    row_.columns.push_back(column);
+    return {};
+  }
+
+  base::Status add_nested(const std::string& text) {
+    Nested nested;
+    HQL_TRY(base::scan_json(text, "in the member " + cited(source_.table.columns()[row_.columns.back()].name), nested));
+    if (!nested.is_only("$blob") && !nested.is_only("$hex")) {
+      if (text.starts_with("[{") && source_.table.is_new() && number_ == 1)
+        warn("a list of objects is stored as one JSON text; if these are the rows, import only the list");
+      add(SQLITE_TEXT, text);
+      return {};
+    }
+    std::string bytes;
+    base::Bytes decoded;
+    if (nested.first_key == "$hex" ? !blob_in("x'" + nested.first_text + "'", bytes)
+                                   : !base::decode_base64(nested.first_text, decoded))
+      return base::make_error(base::Code::kArgument, cited(text) + " is no blob: expected {\"$blob\":\"<base64>\"}");
+    add(SQLITE_BLOB, bytes.append(base::text_of(decoded)));
+    return {};
+  }
+
+  [[nodiscard]] Kind kind() const { return source_.table.columns()[row_.columns.back()].kind; }
+  void warn(const char* text) const { source_.report.warnings.add(text, row_.line); }
+  bool add(const Cell& cell) {
+    row_.cells.push_back(cell);
+    return true;
+  }
+  bool add(int type, std::string text) { return add({.type = type, .text = texts_.emplace_back(std::move(text))}); }
+
+  const RowSource& source_;
+  const JsonObject* object_ = nullptr;
+  std::size_t nested_ = 0;    // of its members so far
+  std::uint64_t number_ = 0;  // of the row
+  Row row_;
+  std::deque<std::string> texts_;                                // of its cells; they stay in their place
+  std::vector<std::pair<std::string, std::size_t>> last_names_;  // most objects have the members of the one before
+  std::vector<std::uint64_t> last_rows_;                         // by column: the last row that has named it
+  base::Status status_;
+};
+
+}  // namespace
+
+base::Status read_json(const RowSource& source, const TakeRow& take) {
+  source.text.rewind();
+  JsonRow row(source);
+  JsonObjects objects([&](const JsonObject& object) -> base::Status {
+    const auto made = row.read(object);
+    return made ? take(**made) : at_line(object.line, made.error());
+  });
+  for (std::string part;; part.clear()) {
+    HQL_ASSIGN(more, source.text.read(part));
+    if (!more) break;
+    HQL_TRY(objects.add(part));
+    if (source.supervisor.hold) HQL_TRY(source.supervisor.hold(objects.size()));
+  }
+  return source.options.preview == Preview::kPartial ? base::ok() : objects.end();
+}
+
+}  // namespace exec::transfer

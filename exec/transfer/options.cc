@@ -1,0 +1,127 @@
+// See options.h.
+#include "exec/transfer/options.h"
+
+#include <strings.h>
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+namespace exec::transfer {
+namespace {
+
+// The first name of each is its own.
+constexpr std::pair<const char*, Format> kFormats[] = {{"csv", Format::kCsv},         {"json", Format::kJson},
+                                                       {"jsonl", Format::kJsonLines}, {"sql", Format::kSql},
+                                                       {"sqlite", Format::kSqlite},   {"db", Format::kSqlite},
+                                                       {"sqlite3", Format::kSqlite},  {"ndjson", Format::kJsonLines}};
+
+base::Error wrong(const std::string& name, const std::string& value, const char* expected) {
+  return base::make_error(base::Code::kArgument,
+                          "the option `" + name + "` is \"" + value + "\": expected " + expected);
+}
+
+base::Status set(ImportOptions& options, const std::string& name, const std::string& value) {
+  if (name == "table") options.table = value;
+  if (name == "encoding") options.encoding = value;
+  if (name == "null") options.null = value;
+  if (name == "columns") options.columns = names_in(value);
+  if (name == "format") {
+    HQL_ASSIGN(format, format_named(value));
+    options.format = format;
+  } else if (name == "separator") {
+    const bool is_tab = value == "tab" || value == "\\t" || value == "\t";
+    if (!is_tab && (value.size() != 1 || value[0] < ' ' || value[0] > '~' || value[0] == '"'))
+      return wrong(name, value, "one ASCII character, such as ; or tab");
+    options.separator = is_tab ? '\t' : value[0];
+  } else if (name == "decimal") {
+    if (value != "." && value != ",") return wrong(name, value, "a point or a comma");
+    options.decimal = value[0];
+  } else if (name == "skip") {
+    const char* const end = value.data() + value.size();
+    const auto read = std::from_chars(value.data(), end, options.skip.emplace());
+    if (read.ec != std::errc() || read.ptr != end) return wrong(name, value, "a number of lines");
+  }
+  return {};
+}
+
+}  // namespace
+
+const char* name_of(Format format) {
+  return std::find_if(std::begin(kFormats), std::end(kFormats),
+                      [format](const auto& each) { return each.second == format; })
+      ->first;
+}
+
+base::Result<Format> format_named(const std::string& name) {
+  for (const auto& [known, format] : kFormats)
+    if (::strcasecmp(name.c_str(), known) == 0) return format;
+  return wrong("format", name, "csv, json, jsonl, sql or sqlite");
+}
+
+std::optional<Format> format_of_path(const std::string& path) {
+  const std::size_t dot = path.rfind('.');
+  const auto format = format_named(dot == std::string::npos ? "" : path.substr(dot + 1));
+  return format ? std::optional(*format) : std::nullopt;
+}
+
+base::Result<bool> flag_of(const Named& named, const std::string& name, bool absent) {
+  const auto found = named.find(name);
+  if (found == named.end()) return absent;
+  const std::string& value = found->second;
+  if (value.empty() || value == "1" || value == "true") return true;
+  if (value == "0" || value == "false") return false;
+  return wrong(name, value, "true or false");
+}
+
+std::vector<std::string> names_in(const std::string& text) {
+  std::vector<std::string> names;
+  for (std::size_t begin = 0, end = 0; begin < text.size(); begin = end + 1) {
+    end = std::min(text.find(',', begin), text.size());
+    std::string name = text.substr(begin, end - begin);
+    name.erase(name.find_last_not_of(' ') + 1).erase(0, name.find_first_not_of(' '));
+    names.push_back(std::move(name));
+  }
+  return names;
+}
+
+base::Result<ImportOptions> import_options(const Named& named) {
+  ImportOptions options;
+  for (const auto& [name, value] : named) HQL_TRY(set(options, name, value));
+  HQL_ASSIGN(raw, flag_of(named, "raw"));
+  HQL_ASSIGN(replace, flag_of(named, "replace"));
+  options.raw = raw;
+  options.replace = replace;
+  const auto preview = named.find("preview");
+  if (preview != named.end() && preview->second == "partial") {
+    options.preview = Preview::kPartial;
+  } else {
+    HQL_ASSIGN(whole, flag_of(named, "preview"));
+    options.preview = whole ? Preview::kWhole : Preview::kNo;
+  }
+  return options;
+}
+
+base::Status check_options(const ImportOptions& options, Format format) {
+  const std::pair<const char*, bool> of_csv[] = {
+      {"separator", options.separator != 0}, {"decimal", options.decimal != 0},     {"skip", options.skip.has_value()},
+      {"null", options.null.has_value()},    {"columns", !options.columns.empty()}, {"raw", options.raw}};
+  const auto refuse = [format](const std::string& name, const char* formats) {
+    return base::make_error(base::Code::kArgument, "the option `" + name + "` is for " + formats +
+                                                       ", and the format of this file is " + name_of(format));
+  };
+  for (const auto& [name, is_set] : of_csv)
+    if (is_set && format != Format::kCsv) return refuse(name, "CSV");
+  if (!options.encoding.empty() && format == Format::kSqlite) return refuse("encoding", "text");
+  if (!options.table.empty() && format == Format::kSql) return refuse("table", "CSV, JSON and SQLite files");
+  if (!options.tables.empty() && format != Format::kSqlite) return refuse("tables", "SQLite files");
+  if (options.table.empty() && has_rows(format))
+    return base::make_error(base::Code::kArgument, "the file has rows; name their table with the option `table`");
+  if (options.replace &&
+      (format == Format::kSql || (format == Format::kSqlite && !(options.table.empty() && options.tables.empty()))))
+    return base::make_error(base::Code::kArgument,
+                            "`replace` needs a whole SQLite file, or rows; not SQL text or chosen tables");
+  return {};
+}
+
+}  // namespace exec::transfer

@@ -1,0 +1,56 @@
+// The formats and options of imports and exports, as the HTTP API and the command line name them (docs/guides/import-export.md).
+// Value types, any thread.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+
+namespace exec::transfer {
+
+enum class Format : std::uint8_t { kCsv, kJson, kJsonLines, kSql, kSqlite };
+const char* name_of(Format format);
+// kArgument lists the names.
+base::Result<Format> format_named(const std::string& name);
+// By its extension, in any letter case.
+std::optional<Format> format_of_path(const std::string& path);
+inline bool has_rows(Format format) { return format != Format::kSql && format != Format::kSqlite; }
+
+enum class Preview : std::uint8_t {
+  kNo,
+  kWhole,
+  kPartial,  // the file is only the beginning of one
+};
+
+struct ImportOptions {
+  std::optional<Format> format;     // nothing: by the content
+  std::string table;                // for rows
+  std::vector<std::string> tables;  // of a SQLite file; none: the whole database
+  std::string encoding;             // "": by the content
+  char separator = 0;               // 0: by the content, as `decimal`
+  char decimal = 0;
+  std::optional<std::uint64_t> skip;  // lines above the header
+  std::optional<std::string> null;    // an unquoted field with this text is NULL
+  std::vector<std::string> columns;   // the file has no header
+  bool raw = false;                   // no apostrophe is removed, and a numeric column takes text
+  bool replace = false;
+  bool foreign_keys = false;
+  Preview preview = Preview::kNo;
+};
+
+// The parameters of a request, or the options of a command. A flag is on with "", "1" and "true".
+using Named = std::map<std::string, std::string>;
+// kArgument: it has another value than those, "0" and "false".
+base::Result<bool> flag_of(const Named& named, const std::string& name, bool absent = false);
+// Names with commas between them.
+std::vector<std::string> names_in(const std::string& text);
+// Other names than those of ImportOptions are the caller's. kArgument names the option.
+base::Result<ImportOptions> import_options(const Named& named);
+// kArgument: an option is set that means nothing for this format.
+base::Status check_options(const ImportOptions& options, Format format);
+
+}  // namespace exec::transfer

@@ -1,0 +1,221 @@
+// See row_import.h.
+#include "exec/transfer/row_import.h"
+
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "exec/rows.h"
+#include "exec/transaction.h"
+#include "exec/transfer/row_readers.h"
+
+namespace exec::transfer {
+namespace {
+
+// What the values of a new table are.
+class Types {
+ public:
+  base::Status add(const Row& row) {
+    constexpr std::int64_t kExactMax = std::int64_t{1} << 53;
+    for (std::size_t i = 0; i < row.cells.size(); ++i) {
+      const Cell& cell = row.cells[i];
+      if (row.columns[i] >= seen_.size()) seen_.resize(row.columns[i] + 1);
+      if (cell.type != SQLITE_NULL) seen_[row.columns[i]] |= bit(cell.type);
+      if (cell.integer > kExactMax || cell.integer < -kExactMax) seen_[row.columns[i]] |= kLongInteger;
+    }
+    return {};
+  }
+
+  // Mixed values of CSV stay as they were written. Those of JSON have their own types.
+  [[nodiscard]] std::string of(std::size_t column, Format format) const {
+    const unsigned seen = column < seen_.size() ? seen_[column] : 0;
+    if ((seen & ~kLongInteger) == bit(SQLITE_INTEGER)) return "INTEGER";
+    if ((seen & ~bit(SQLITE_INTEGER)) == bit(SQLITE_FLOAT)) return "REAL";
+    if (seen == bit(SQLITE_BLOB)) return "BLOB";
+    return seen == bit(SQLITE_TEXT) || (format == Format::kCsv && (seen == 0 || (seen & bit(SQLITE_TEXT)) != 0))
+               ? "TEXT"
+               : "";
+  }
+
+ private:
+  static constexpr unsigned kLongInteger = 1;  // a REAL cannot hold it
+  static unsigned bit(int type) { return 1U << static_cast<unsigned>(type); }
+  std::vector<unsigned> seen_;
+};
+
+class Sample {
+ public:
+  base::Status add(const Row& row) {
+    constexpr std::uint64_t kRowsShown = 10;
+    if (++count_ > kRowsShown) return {};
+    std::map<std::size_t, Shown>& values = rows_.emplace_back();
+    for (std::size_t i = 0; i < row.cells.size(); ++i) values[row.columns[i]] = shown(row.cells[i]);
+    return {};
+  }
+
+  void describe(const Table& table, Report& report) {
+    report.rows = count_;
+    report.sample.emplace();
+    for (std::map<std::size_t, Shown>& values : rows_) {
+      std::vector<Shown>& row = report.sample->emplace_back();
+      for (const Column& column : report.columns) row.push_back(values[table.find(column.name).value_or(0)]);
+    }
+  }
+
+ private:
+  std::uint64_t count_ = 0;
+  std::vector<std::map<std::size_t, Shown>> rows_;  // by column
+};
+
+int bind_cell(sqlite3_stmt* statement, int place, const Cell& cell) {
+  const char* const bytes = cell.text.empty() ? "" : cell.text.data();
+  switch (cell.type) {
+    case SQLITE_INTEGER:
+      return sqlite3_bind_int64(statement, place, cell.integer);
+    case SQLITE_FLOAT:
+      return sqlite3_bind_double(statement, place, cell.real);
+    case SQLITE_TEXT:
+      return sqlite3_bind_text64(statement, place, bytes, cell.text.size(), SQLITE_STATIC, SQLITE_UTF8);
+    case SQLITE_BLOB:
+      return sqlite3_bind_blob64(statement, place, bytes, cell.text.size(), SQLITE_STATIC);
+    default:
+      return sqlite3_bind_null(statement, place);
+  }
+}
+
+// Foreign keys are deferred, so that a row may refer to a later one.
+class Inserter {
+ public:
+  Inserter(Supervised& connection, const Table& table, Report& report)
+      : connection_(connection), table_(table), report_(report), name_("main." + quoted_name(table.name())) {}
+
+  base::Status begin(const ImportOptions& options) {
+    report_.rows = 0;
+    HQL_TRY(connection_.own("PRAGMA defer_foreign_keys = ON"));
+    if (!table_.is_new() && !options.replace) return {};
+    std::string columns;
+    for (const TableColumn& column : table_.columns())
+      columns.append(columns.empty() ? "" : ", ")
+          .append(quoted_name(column.name))
+          .append(column.type.empty() ? "" : " ")
+          .append(column.type);
+    HQL_ASSIGN(statement, connection_.prepare(table_.is_new() ? "CREATE TABLE " + name_ + "(" + columns + ")"
+                                                              : "DELETE FROM " + name_));
+    HQL_TRY(connection_.run(statement.get()));
+    violated_by_delete_ = has_deferred_violations(connection_.db());
+    return {};
+  }
+
+  base::Status insert(const Row& row) {
+    const auto changed = run(row);
+    if (!changed) return at_line(row.line, changed.error());
+    if (*changed == 0 && !table_.is_view())
+      report_.warnings.add("a row was ignored by ON CONFLICT IGNORE or by a trigger of the table", row.line);
+    else
+      ++*report_.rows;
+    if (!has_deferred_violations(connection_.db())) {
+      violated_since_ = 0;
+      violated_by_delete_ = false;
+    } else if (violated_since_ == 0) {
+      violated_since_ = row.line;
+    }
+    return {};
+  }
+
+  base::Status end() const {
+    if (!has_deferred_violations(connection_.db())) return {};
+    base::Error error = violated_foreign_key();
+    error.message += violated_by_delete_ ? ": a row lacks its parent, perhaps one that `replace` has deleted"
+                                         : ": this row or a later one has no parent";
+    return violated_by_delete_ ? error : at_line(violated_since_, error);
+  }
+
+ private:
+  base::Result<std::int64_t> run(const Row& row) {
+    if (current_ == nullptr || row.columns != columns_) HQL_TRY(choose_statement(row.columns));
+    int place = 0;
+    for (std::size_t i = 0; i < row.cells.size(); ++i)
+      if (!table_.columns()[row.columns[i]].is_generated && bind_cell(current_, ++place, row.cells[i]) != SQLITE_OK)
+        return error_of(connection_.db());
+    auto changed = connection_.run(current_);
+    sqlite3_reset(current_);
+    return changed;
+  }
+
+  // An object of JSON leaves the columns that it does not name to their defaults.
+  base::Status choose_statement(const std::vector<std::size_t>& columns) {
+    constexpr std::size_t kKeptMax = 64;
+    current_ = nullptr;
+    if (statements_.size() >= kKeptMax) statements_.clear();
+    base::Compiled& statement = statements_[columns];
+    if (!statement) {
+      std::string names;
+      std::string places;
+      for (const std::size_t column : columns) {
+        if (table_.columns()[column].is_generated) continue;
+        names.append(names.empty() ? "" : ", ").append(quoted_name(table_.columns()[column].name));
+        places += places.empty() ? "?" : ", ?";
+      }
+      HQL_ASSIGN(made,
+                 connection_.prepare("INSERT INTO " + name_ +
+                                     (names.empty() ? " DEFAULT VALUES" : "(" + names + ") VALUES (" + places + ")")));
+      statement = std::move(made);
+    }
+    columns_ = columns;
+    current_ = statement.get();
+    return {};
+  }
+
+  Supervised& connection_;
+  const Table& table_;
+  Report& report_;
+  const std::string name_;
+  std::map<std::vector<std::size_t>, base::Compiled> statements_;
+  std::vector<std::size_t> columns_;  // of `current_`
+  sqlite3_stmt* current_ = nullptr;
+  std::uint64_t violated_since_ = 0;  // the line from which on a parent is missing
+  bool violated_by_delete_ = false;
+};
+
+}  // namespace
+
+base::Status import_rows(Supervised& connection, base::TextReader& text, const ImportOptions& options, Report& report,
+                         const std::function<void(const char*)>& begin_step) {
+  HQL_ASSIGN(table, Table::read(connection.db(), options.table));
+  const auto read = report.format == Format::kCsv ? read_csv : read_json;
+  report.table = table.name();
+  report.created = table.is_new();
+  if (table.is_new()) {
+    begin_step("finding the types");
+    Report unused;
+    Types types;
+    HQL_TRY(read({text, options, connection.supervisor(), table, unused},
+                 [&types](const Row& row) { return types.add(row); }));
+    if (table.columns().empty())
+      return base::make_error(base::Code::kArgument, "the file names no column, so no table can be created");
+    for (std::size_t i = 0; i < table.columns().size(); ++i) table.set_type(i, types.of(i, report.format));
+  }
+  begin_step(options.preview == Preview::kNo ? "importing" : "checking");
+  const RowSource source{text, options, connection.supervisor(), table, report};
+  if (options.preview != Preview::kNo) {
+    Sample sample;
+    HQL_TRY(read(source, [&sample](const Row& row) { return sample.add(row); }));
+    sample.describe(table, report);
+    if (options.preview == Preview::kPartial) report.rows.reset();
+  } else {
+    Inserter inserter(connection, table, report);
+    HQL_TRY(inserter.begin(options));
+    HQL_TRY(read(source, [&inserter](const Row& row) { return inserter.insert(row); }));
+    HQL_TRY(inserter.end());
+  }
+  for (Column& column : report.columns) {
+    const TableColumn& own = table.columns()[table.find(column.name).value_or(0)];
+    column.type = own.type;
+    if (own.is_generated)
+      report.warnings.add("the column " + cited(own.name) + " is generated, so its values in the file were not used");
+  }
+  return {};
+}
+
+}  // namespace exec::transfer

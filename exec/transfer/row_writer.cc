@@ -1,0 +1,131 @@
+// See row_writer.h.
+#include "exec/transfer/row_writer.h"
+
+#include <csv.h>
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "base/text/hex.h"
+#include "base/text/json_writer.h"
+#include "base/text/utf8.h"
+#include "exec/transfer/csv_text.h"
+#include "exec/transfer/report.h"
+
+namespace exec::transfer {
+namespace {
+
+constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
+
+// It has a separator of some dialect, or without quotes it would be read as something else: NULL, a number, a blob, SQL or JSON.
+bool needs_quotes(std::string_view text) {
+  const auto is_special = [](unsigned char letter) {
+    return letter < ' ' || letter == ',' || letter == ';' || letter == '|' || letter == '"';
+  };
+  std::string bytes;
+  return text.empty() || std::any_of(text.begin(), text.end(), is_special) || trimmed(text).size() != text.size() ||
+         text == kCsvNull || text.starts_with(kByteOrderMark) || text.starts_with('[') || text.starts_with('{') ||
+         text.starts_with("sep=") || number_in(text, '.') || blob_in(text, bytes);
+}
+
+class JsonInto final : public base::JsonWriter {
+ public:
+  explicit JsonInto(std::string& out) : out_(out) {}
+
+ private:
+  void add(std::string_view part) override { out_ += part; }
+  std::string& out_;
+};
+
+}  // namespace
+
+base::Status RowWriter::check(std::string_view text) const {
+  const char* const what = !base::is_utf8(text) ? "is not UTF-8"
+                           : options_.format == Format::kCsv && text.find('\0') != std::string_view::npos
+                               ? "has a zero byte"
+                               : nullptr;
+  if (what == nullptr) return {};
+  return base::make_error(base::Code::kArgument,
+                          std::string("the text ") + what + ", which " + name_of(options_.format) +
+                              " cannot hold; export sql or sqlite, or select it with CAST(... AS BLOB)");
+}
+
+base::Status RowWriter::begin(std::vector<Column> columns) {
+  columns_ = std::move(columns);
+  const bool is_csv = options_.format == Format::kCsv;
+  if (options_.bom) out_ += kByteOrderMark;
+  std::set<std::string_view> names;
+  for (const Column& column : columns_) {
+    if (const auto checked = check(column.name); !checked)
+      return base::make_error(base::Code::kArgument, "the name of a column: " + checked.error().message);
+    if (!names.insert(column.name).second && !is_csv)
+      return base::make_error(base::Code::kArgument, "two columns are named " + cited(column.name) +
+                                                         ", and JSON would keep one; rename with AS");
+    if (is_csv && !kinds_.empty()) out_ += ',';
+    if (is_csv) add_csv_text(column.name, Kind::kText, false);
+    kinds_.push_back(kind_of(column.type));
+  }
+  out_ += is_csv ? "\r\n" : options_.format == Format::kJson ? "[" : "";
+  return {};
+}
+
+base::Status RowWriter::add(const std::vector<Cell>& cells) {
+  for (std::size_t i = 0; i < cells.size(); ++i)
+    if (const auto checked = cells[i].type == SQLITE_TEXT ? check(cells[i].text) : base::ok(); !checked)
+      return base::make_error(base::Code::kArgument,
+                              "column " + cited(columns_[i].name) + ": " + checked.error().message);
+  options_.format == Format::kCsv ? add_csv(cells) : add_json(cells);
+  has_rows_ = true;
+  return {};
+}
+
+void RowWriter::end() {
+  if (options_.format == Format::kJson) out_ += "]\n";
+}
+
+void RowWriter::add_csv(const std::vector<Cell>& cells) {
+  if (std::all_of(cells.begin(), cells.end(), [](const Cell& cell) { return cell.type == SQLITE_NULL; }))
+    out_ += kCsvNull;
+  base::RealDigits digits{};
+  for (std::size_t i = 0; i < cells.size(); ++i) {
+    const Cell& cell = cells[i];
+    if (i > 0) out_ += ',';
+    if (cell.type == SQLITE_INTEGER) out_ += std::to_string(cell.integer);
+    if (cell.type == SQLITE_FLOAT) out_ += base::json_real(cell.real, digits);
+    if (cell.type == SQLITE_BLOB) out_.append("x'").append(base::hex(base::view_of(cell.text))).append("'");
+    if (cell.type == SQLITE_TEXT) add_csv_text(cell.text, kinds_[i], i == 0 && cell.text == columns_[0].name);
+  }
+  out_ += "\r\n";
+}
+
+void RowWriter::add_csv_text(std::string_view text, Kind kind, bool in_quotes) {
+  std::string marked;
+  if (!options_.raw && (kind == Kind::kNumber || needs_apostrophe(text))) text = marked.append("'").append(text);
+  if (!in_quotes && !needs_quotes(text)) {
+    out_ += text;
+    return;
+  }
+  const std::size_t begin = out_.size();
+  out_.resize(begin + 2 * text.size() + 2);
+  out_.resize(begin + csv_write(&out_[begin], out_.size() - begin, text.empty() ? "" : text.data(), text.size()));
+}
+
+void RowWriter::add_json(const std::vector<Cell>& cells) {
+  if (has_rows_ && options_.format == Format::kJson) out_ += ",\n";
+  JsonInto json(out_);
+  json.begin_object();
+  for (std::size_t i = 0; i < cells.size(); ++i) {
+    const Cell& cell = cells[i];
+    json.key(columns_[i].name);
+    if (cell.type == SQLITE_INTEGER) json.number(cell.integer);
+    if (cell.type == SQLITE_FLOAT) json.value(cell.real);
+    if (cell.type == SQLITE_BLOB) json.blob(cell.text);
+    if (cell.type == SQLITE_TEXT) json.text(cell.text);
+    if (cell.type == SQLITE_NULL) json.null();
+  }
+  json.end_object();
+  if (options_.format == Format::kJsonLines) out_ += '\n';
+}
+
+}  // namespace exec::transfer

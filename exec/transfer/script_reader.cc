@@ -1,0 +1,47 @@
+// See script_reader.h.
+#include "exec/transfer/script_reader.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "exec/sandbox/sql_outline.h"
+#include "exec/transfer/report.h"
+
+namespace exec::transfer {
+
+base::Status read_statements(base::TextReader& text, const Supervisor& supervisor,
+                             const std::function<base::Status(const ScriptStatement&)>& take) {
+  std::string buffer;
+  std::uint64_t line = 1;
+  for (bool more = true; more;) {
+    // Twice as much as was not enough: a long statement is scanned only a few times.
+    for (const std::size_t wanted = std::min(2 * buffer.size(), kPieceMax); more && buffer.size() <= wanted;) {
+      HQL_ASSIGN(has_read, text.read(buffer));
+      more = has_read;
+    }
+    if (supervisor.hold) HQL_TRY(supervisor.hold(buffer.size()));
+    std::string_view rest = buffer;
+    for (;;) {
+      const std::size_t size = statement_size(rest);
+      const bool has_semicolon = size != std::string_view::npos;
+      const std::string_view piece = rest.substr(0, size);
+      const std::string_view sql = without_blank_beginning(piece);
+      if (!has_semicolon && (more || sql.empty())) break;
+      line += base::lines_in(piece.substr(0, piece.size() - sql.size()));
+      rest.remove_prefix(piece.size());
+      char& behind = buffer[buffer.size() - rest.size()];
+      const char kept = std::exchange(behind, '\0');
+      HQL_TRY(take({sql, line, has_semicolon}));
+      behind = kept;
+      line += base::lines_in(sql);
+    }
+    buffer.erase(0, buffer.size() - rest.size());
+    if (buffer.size() > kPieceMax)
+      return at_line(line, base::make_error(base::Code::kTooLarge,
+                                            "a statement is longer than 256 MiB, or a quote is not closed"));
+  }
+  return {};
+}
+
+}  // namespace exec::transfer

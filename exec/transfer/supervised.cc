@@ -1,0 +1,124 @@
+// See supervised.h.
+#include "exec/transfer/supervised.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/os/posix_env.h"
+#include "exec/connection.h"
+#include "vfs/shim.h"
+
+namespace exec::transfer {
+namespace {
+
+constexpr std::uint64_t kBytesForEachLimit = std::uint64_t{64} << 20;
+
+// What is the node's trouble, and not the statement's, gets a code of its own.
+base::Error explained(const base::Error& error, const Supervisor& supervisor) {
+  base::Error known = supervisor.explain ? supervisor.explain(error) : error;
+  const int code = known.code == base::Code::kSql ? known.sqlite_code & 0xff : SQLITE_ERROR;
+  if (code == SQLITE_BUSY)
+    return base::make_error(base::Code::kBusy,
+                            "another transaction has kept the write lock for longer than commit_timeout_ms");
+  if (code == SQLITE_FULL) return base::make_error(base::Code::kFull, "the disk of this node is full; make room");
+  return known;
+}
+
+std::string in_quotes(std::string_view text, char quote) {
+  std::string out(1, quote);
+  for (std::size_t at = 0; (at = text.find(quote)) != std::string_view::npos; text.remove_prefix(at + 1))
+    out.append(text.substr(0, at + 1)).push_back(quote);
+  return out.append(text) + quote;
+}
+
+}  // namespace
+
+Clock::Clock(const Supervisor& supervisor, std::uint64_t bytes)
+    : supervisor_(supervisor),
+      each_(supervisor.each.time *
+            static_cast<base::Micros>(supervisor.each_is_default ? 1 + bytes / kBytesForEachLimit : 1)),
+      end_(supervisor.all.time > 0 ? supervisor.began + supervisor.all.time : kNever) {}
+
+base::Micros Clock::begin_statement() {
+  if (each_ > 0) statement_end_ = base::now() + each_;
+  return std::min(statement_end_, end_);
+}
+
+base::Status Clock::may_go_on() const {
+  if (supervisor_.may_go_on) HQL_TRY(supervisor_.may_go_on());
+  if (std::min(statement_end_, end_) == kNever || base::now() <= std::min(statement_end_, end_)) return {};
+  const bool is_all = end_ <= statement_end_;
+  return base::make_error(base::Code::kTimeout,
+                          std::string(is_all ? "it" : "a statement") + " took longer than " +
+                              std::to_string((is_all ? supervisor_.all.time : each_) / base::kMillisecond) +
+                              " ms, the limit of " + (is_all ? supervisor_.all : supervisor_.each).setting);
+}
+
+Supervised::Supervised(base::Connection db, Confined how, const Supervisor& supervisor, std::uint64_t bytes)
+    : supervisor_(supervisor),
+      writes_(how == Confined::kImport),
+      clock_(supervisor, bytes),
+      sandbox_(std::move(db), {how,
+                               [this](const Sandbox::Action& action, std::string& refused) {
+                                 return authorize_ ? authorize_(action, refused) : SQLITE_OK;
+                               },
+                               [this] { return clock_.may_go_on(); }}) {
+  sandbox_.set_sees(supervisor.sees);
+}
+
+template <class Work>
+auto Supervised::watched(const char* sql, const Work& work) -> decltype(work()) {
+  const base::Micros deadline = clock_.begin_statement();
+  const std::unique_ptr<Watch> watch = supervisor_.watch ? supervisor_.watch({db(), sql, deadline, writes_}) : nullptr;
+  auto result = work();
+  if (watch && !watch->end()) return out_of_time(Confined::kImport);
+  clock_.end_statement();
+  if (!result) return explained(result.error(), supervisor_);
+  return result;
+}
+
+base::Result<base::Compiled> Supervised::next(const char*& sql) {
+  return watched(sql, [&] { return sandbox_.next(sql); });
+}
+
+base::Result<base::Compiled> Supervised::prepare(const std::string& sql) {
+  return watched(sql.c_str(), [&] { return sandbox_.prepare(sql); });
+}
+
+base::Result<std::int64_t> Supervised::run(sqlite3_stmt* statement, const std::function<base::Status()>& on_row) {
+  return watched(sqlite3_sql(statement), [&] { return sandbox_.run(statement, on_row); });
+}
+
+base::Status Supervised::own(const std::string& sql) {
+  vfs::clear_last_error();
+  if (sqlite3_exec(db(), sql.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK) return {};
+  return explained(last_error(db()), supervisor_);
+}
+
+base::Result<base::Connection> open_place(const Place& place, int flags, const Supervisor& supervisor) {
+  if (!place.exists && (flags & SQLITE_OPEN_CREATE) == 0)
+    return base::make_error(base::Code::kNotFound, "there is no database \"" + place.database + "\"");
+  // hql_import: a plain file of this name in the current directory is no reason to refuse.
+  auto db = open_connection(uri_of(place.database, place.node) + "&hql_import=1",
+                            flags | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX);
+  if (!db) return explained(db.error(), supervisor);
+  sqlite3_busy_timeout(db->get(),
+                       static_cast<int>(std::min<base::Micros>(supervisor.lock_time / base::kMillisecond, INT32_MAX)));
+  return db;
+}
+
+base::Result<base::Connection> open_empty() {
+  return open_connection("", SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, "unix");
+}
+
+base::Result<std::int64_t> number_of(sqlite3* db, const std::string& sql) {
+  const base::Compiled statement = base::compile(db, sql.c_str());
+  const int rc = statement ? sqlite3_step(statement.get()) : SQLITE_ERROR;
+  if (rc != SQLITE_ROW && rc != SQLITE_DONE) return last_error(db);
+  return std::int64_t{rc == SQLITE_ROW ? sqlite3_column_int64(statement.get(), 0) : 0};
+}
+
+std::string quoted_name(std::string_view name) { return in_quotes(name, '"'); }
+std::string quoted_text(std::string_view text) { return in_quotes(text, '\''); }
+
+}  // namespace exec::transfer

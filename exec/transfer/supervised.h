@@ -1,0 +1,76 @@
+// Supervised: a connection on which an import or export runs, within the limits of its supervisor. One thread.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "base/sqlite_handle.h"
+#include "exec/sandbox/sandbox.h"
+#include "exec/transfer/supervisor.h"
+
+namespace exec::transfer {
+
+// The time limits of a supervisor, for one statement after the other.
+class Clock {
+ public:
+  // `supervisor` must outlive this object. `bytes`: of the data.
+  Clock(const Supervisor& supervisor, std::uint64_t bytes);
+  // Returns the deadline of the statement that begins.
+  base::Micros begin_statement();
+  // The deadline of all.
+  [[nodiscard]] base::Micros end() const { return end_; }
+  void end_statement() { statement_end_ = kNever; }
+  // kTimeout names the setting; or the error of the supervisor.
+  [[nodiscard]] base::Status may_go_on() const;
+
+ private:
+  static constexpr base::Micros kNever = INT64_MAX;
+  const Supervisor& supervisor_;
+  const base::Micros each_;
+  const base::Micros end_;
+  base::Micros statement_end_ = kNever;
+};
+
+class Supervised {
+ public:
+  using Authorize = std::function<int(const Sandbox::Action&, std::string& refused)>;
+  // `supervisor` must outlive this object. An open transaction is rolled back at its end.
+  Supervised(base::Connection db, Confined how, const Supervisor& supervisor, std::uint64_t bytes);
+
+  [[nodiscard]] sqlite3* db() const { return sandbox_.db(); }
+  [[nodiscard]] const Supervisor& supervisor() const { return supervisor_; }
+  // Is asked after the sandbox, as Sandbox::Policy::authorize. May be empty.
+  void set_authorize(Authorize authorize) { authorize_ = std::move(authorize); }
+
+  // As in Sandbox.
+  base::Result<base::Compiled> next(const char*& sql);
+  base::Result<base::Compiled> prepare(const std::string& sql);
+  base::Result<std::int64_t> run(sqlite3_stmt* statement, const std::function<base::Status()>& on_row = {});
+  // Our own SQL, which is not confined.
+  base::Status own(const std::string& sql);
+
+ private:
+  template <class Work>
+  auto watched(const char* sql, const Work& work) -> decltype(work());
+
+  const Supervisor& supervisor_;
+  const bool writes_;
+  Clock clock_;
+  Authorize authorize_;
+  Sandbox sandbox_;
+};
+
+// A connection to that database. `flags`: SQLITE_OPEN_READONLY and so on. kNotFound: there is none, and it may not be created.
+base::Result<base::Connection> open_place(const Place& place, int flags, const Supervisor& supervisor);
+// An empty, temporary database that is not replicated.
+base::Result<base::Connection> open_empty();
+// The first column of the first row of our own SQL; 0 without one.
+base::Result<std::int64_t> number_of(sqlite3* db, const std::string& sql);
+// As SQL has a name, and a text.
+std::string quoted_name(std::string_view name);
+std::string quoted_text(std::string_view text);
+
+}  // namespace exec::transfer

@@ -1,0 +1,126 @@
+// See table.h.
+#include "exec/transfer/table.h"
+
+#include <algorithm>
+#include <initializer_list>
+#include <utility>
+
+#include "base/sqlite_handle.h"
+#include "base/text/utf8.h"
+#include "exec/connection.h"
+#include "exec/transfer/report.h"
+#include "exec/transfer/supervised.h"
+
+namespace exec::transfer {
+namespace {
+
+std::string in_small_letters(std::string_view name) {
+  std::string out(name);
+  for (char& letter : out)
+    if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
+  return out;
+}
+
+// Latin-1, Greek and Cyrillic. towlower() would depend on the locale of the host.
+std::uint32_t small_letter(std::uint32_t point) {
+  if ((point >= 0xc0 && point <= 0xde) || (point >= 0x391 && point <= 0x3ab) || (point >= 0x410 && point <= 0x42f))
+    return point + 0x20;
+  return point >= 0x400 && point <= 0x40f ? point + 0x50 : point;
+}
+
+// "First Name ", "first-name" and "FIRST_NAME" are alike.
+std::string likeness_of(std::string_view name) {
+  const std::string text = in_small_letters(name);
+  std::string out;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    std::uint32_t point = static_cast<unsigned char>(text[at]);
+    const bool has_two_bytes = (point & 0xe0U) == 0xc0 && at + 1 < text.size();
+    if (has_two_bytes) point = (point & 0x1fU) << 6U | (static_cast<unsigned char>(text[++at]) & 0x3fU);
+    if (point <= ' ' || point == '_' || point == '-' || (has_two_bytes && point == 0xa0)) continue;
+    if (has_two_bytes)
+      base::append_utf8(out, small_letter(point));
+    else
+      out += text[at];
+  }
+  return out;
+}
+
+}  // namespace
+
+// SQLite's "Determination Of Column Affinity". POINT and INTERVAL have INTEGER affinity by accident.
+Kind kind_of(std::string_view declared_type) {
+  const std::string type = in_small_letters(declared_type);
+  const auto has = [&type](std::initializer_list<const char*> parts) {
+    return std::any_of(parts.begin(), parts.end(),
+                       [&](const char* part) { return type.find(part) != std::string::npos; });
+  };
+  if (has({"int"})) return has({"point", "interval"}) ? Kind::kAny : Kind::kNumber;
+  if (has({"char", "clob", "text"})) return Kind::kText;
+  return !has({"blob"}) && has({"real", "floa", "doub", "dec", "num", "money"}) ? Kind::kNumber : Kind::kAny;
+}
+
+base::Result<Table> Table::read(sqlite3* db, const std::string& name) {
+  if (name.find('\0') != std::string::npos)
+    return base::make_error(base::Code::kArgument, "the name of the table has a zero byte");
+  Table table;
+  table.name_ = name;
+  // Before the pragma: a statement makes SQLite read the current schema.
+  HQL_ASSIGN(views, number_of(db, "SELECT count(*) FROM main.sqlite_master WHERE type = 'view' AND name = " +
+                                      quoted_text(name) + " COLLATE NOCASE"));
+  table.is_view_ = views != 0;
+  const base::Compiled info = base::compile(db, ("PRAGMA main.table_xinfo(" + quoted_text(name) + ")").c_str());
+  int rc = SQLITE_ERROR;
+  while (info && (rc = sqlite3_step(info.get())) == SQLITE_ROW) {
+    const std::string type = base::column_text(info.get(), 2);
+    const int hidden = sqlite3_column_int(info.get(), 6);  // 1: of a virtual table; 2, 3: generated
+    if (hidden != 1) table.add({base::column_text(info.get(), 1), type, kind_of(type), hidden != 0});
+  }
+  if (rc != SQLITE_DONE) return last_error(db);
+  table.is_new_ = table.columns_.empty();
+  return table;
+}
+
+void Table::add(TableColumn column) {
+  by_name_[in_small_letters(column.name)] = columns_.size();
+  const auto [like, is_first] = by_likeness_.emplace(likeness_of(column.name), columns_.size());
+  if (!is_first) like->second.reset();
+  columns_.push_back(std::move(column));
+}
+
+std::optional<std::size_t> Table::find(std::string_view name) const {
+  if (const auto same = by_name_.find(in_small_letters(name)); same != by_name_.end()) return same->second;
+  const auto like = by_likeness_.find(likeness_of(name));
+  return like == by_likeness_.end() || is_new_ ? std::nullopt : like->second;
+}
+
+base::Result<std::size_t> Table::column_named(std::string_view name) {
+  constexpr std::size_t kColumnsMax = 2000;  // SQLITE_MAX_COLUMN
+  constexpr std::size_t kNameMax = 1000;
+  constexpr std::size_t kListedMax = 300;  // bytes
+  if (const auto found = find(name)) return *found;
+  if (is_new_ &&
+      (columns_.size() >= kColumnsMax || name.size() > kNameMax || name.find('\0') != std::string_view::npos))
+    return base::make_error(
+        base::Code::kArgument,
+        cited(name) + ": a new table may have 2000 columns, with names of 1000 bytes and no zero byte");
+  if (is_new_) {
+    add({.name = std::string(name)});
+    return columns_.size() - 1;
+  }
+  std::string list;
+  for (const TableColumn& column : columns_) {
+    list += list.empty() ? "" : ", ";
+    const bool is_full = list.size() > kListedMax;
+    list += is_full ? "..." : cited(column.name);
+    if (is_full) break;
+  }
+  return base::make_error(base::Code::kArgument,
+                          "the table " + cited(name_) + " has no column " + cited(name) + "; it has " + list);
+}
+
+void Table::set_type(std::size_t column, const std::string& type) {
+  columns_[column].type = type;
+  columns_[column].kind = kind_of(type);
+}
+
+}  // namespace exec::transfer

@@ -1,0 +1,182 @@
+// See imports.h.
+#include "server/api/files/imports.h"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <utility>
+#include <vector>
+
+#include "base/text/json.h"
+#include "exec/transfer/import.h"
+#include "exec/transfer/sqlite_file.h"
+#include "server/api/sql/sql_output.h"
+#include "server/http/auth/caller.h"
+#include "server/http/copy_file.h"
+#include "server/http/reply.h"
+#include "server/http/upload.h"
+
+namespace http {
+namespace {
+
+namespace transfer = exec::transfer;
+
+// JSON Lines for a client that shows how far the import is. One that does not read misses some.
+class ProgressLines {
+ public:
+  explicit ProgressLines(const FileCall& call) : call_(call) {}
+
+  void add(const char* step, std::uint64_t done, std::uint64_t total) {
+    constexpr base::Micros kEvery = 200 * base::kMillisecond;
+    const base::Micros now = call_.node.now();
+    if ((step == step_ && now < next_) || !call_.answer->has_room()) return;
+    step_ = step;
+    next_ = now + kEvery;
+    base::JsonText line;
+    line.begin_object()
+        .key("step")
+        .text(step)
+        .key("done")
+        .number(done)
+        .key("total")
+        .number(total)
+        .end_object()
+        .end_line();
+    send(line.take());
+  }
+  void end(const std::string& line) {
+    send(line);
+    call_.answer->end();
+  }
+
+ private:
+  void send(const std::string& line) {
+    if (!std::exchange(begun_, true))
+      call_.answer->begin(200, {{"Content-Type", "application/jsonl"}, {"X-Content-Type-Options", "nosniff"}});
+    call_.answer->add(line);
+  }
+
+  const FileCall& call_;
+  std::string step_;
+  base::Micros next_ = 0;
+  bool begun_ = false;
+};
+
+// "": the body is empty.
+base::Result<std::string> path_of_body(const FileCall& call) {
+  const auto& upload = call.request.upload;
+  return upload && upload->size() > 0 ? upload->finish() : std::string();
+}
+
+base::Result<std::vector<std::string>> tables_wanted(const Request& request) {
+  if (!request.has("tables")) return std::vector<std::string>();
+  HQL_ASSIGN(list, base::read_json(request.parameter("tables"), "`tables`"));
+  if (!list.is_array() || list.empty() ||
+      !std::all_of(list.begin(), list.end(), [](const base::Json& each) { return each.is_string(); }))
+    return base::make_error(base::Code::kArgument,
+                            "`tables` must be a JSON list of names, such as [\"product\"]; nothing was changed");
+  return list.get<std::vector<std::string>>();
+}
+
+base::Result<transfer::Report> import_of(FileCall& call, const KeptAnswers& answers, transfer::Import import,
+                                         const transfer::Supervisor& supervisor) {
+  const node::Config& config = call.node.config();
+  HQL_ASSIGN(options, transfer::import_options(call.request.query));
+  HQL_ASSIGN(foreign_keys, transfer::flag_of(call.request.query, "foreign_keys", config.foreign_keys));
+  HQL_ASSIGN(tables, tables_wanted(call.request));
+  HQL_ASSIGN(once, once_of(call.request));
+  HQL_ASSIGN(path, path_of_body(call));
+  const CopyFile spare(config.data_dir);
+  import.place = call.place;
+  import.path = path;
+  import.spare_path = spare.path();
+  import.data_dir = config.data_dir;
+  import.options = std::move(options);
+  import.options.foreign_keys = foreign_keys;
+  import.options.tables = std::move(tables);
+  import.replaces_file = import.is_sql_or_file && config.api_load_replaces && !call.request.has("replace");
+  import.replace_advice = "?replace to put the file in their place, or name another database with ?db=";
+  // The database exists when these are called.
+  const auto key = [&] {
+    return std::to_string(call.node.database_id(call.place.database).value_or(base::DatabaseId()).value) + " " + once;
+  };
+  if (!once.empty()) import.answers = {[&] { return answers.find(key());
+}
+, [&](sqlite3* db, base::Bytes answer) { return answers.keep(db, key(), std::move(answer)); }
+};  // namespace
+return transfer::run_import(import, supervisor);
+}  // namespace http
+
+base::Result<std::string> tables_of_body(FileCall& call) {
+  HQL_ASSIGN(path, path_of_body(call));
+  const transfer::Supervisor supervisor = call.supervisor();
+  HQL_ASSIGN(file, transfer::SqliteFile::open(path, supervisor));
+  HQL_TRY(file->check());
+  return file->tables();
+}
+
+void list_tables(FileCall& call) {
+  const auto tables = tables_of_body(call);
+  return tables ? call.answer->send(200, kJson, *tables) : send_error(*call.answer, tables.error());
+}
+
+}  // namespace
+
+void answer_import(FileCall& call, const KeptAnswers& answers) {
+  transfer::Import import;
+  import.allow = [&call](transfer::Format format)->base::Status { const Caller& caller = *call.request.caller;
+  if (caller.may(Permission::kLoad, call.place.database) || transfer::has_rows(format)) return {};
+  return base::make_error(base::Code::kPermission,
+                          "user \"" + caller.user().name + "\" needs the permission `load` for SQL and SQLite files");
+};
+transfer::Supervisor supervisor = call.supervisor();
+ProgressLines progress(call);
+if (call.request.has("progress"))
+  supervisor.progress = [&progress](const char* step, std::uint64_t done, std::uint64_t total) {
+    progress.add(step, done, total);
+  };
+const auto report = import_of(call, answers, std::move(import), supervisor);
+if (call.request.has("progress"))
+  return progress.end(report ? transfer::json_of(*report) + "\n" : error_body(base::to_string(report.error())));
+if (!report) return send_error(*call.answer, report.error());
+SqlOutput output(call.answer, call.options.pretty ? Layout::kPretty : Layout::kCompact, SqlOutput::Flow::kNever);
+output.raw(transfer::json_of(*report)).end_line();
+output.end();
+}
+
+void answer_load(FileCall& call, const KeptAnswers& answers) {
+  if (call.request.has("tables") && call.request.parameter("tables").empty()) return list_tables(call);
+  const base::Micros began = call.node.now();
+  transfer::Import import;
+  import.is_sql_or_file = true;
+  bool is_text = false;
+  import.allow = [&](transfer::Format format) { is_text = format != transfer::Format::kSqlite;
+  return base::ok();
+};
+const auto report = import_of(call, answers, std::move(import), call.supervisor());
+// Of chosen tables, a statement can fail too; one of the file itself has no line.
+const bool has_failed =
+    !report && report.error().code == base::Code::kSql && (is_text || report.error().message.starts_with("line "));
+if (!report && !has_failed) return send_error(*call.answer, report.error());
+SqlOutput output(call.answer, call.options.pretty ? Layout::kPretty : Layout::kCompact, SqlOutput::Flow::kNever);
+output.begin_object().key("results").begin_array();
+if (has_failed) output.begin_object().key("error").text(base::to_string(report.error())).end_object();
+if (report && report->rows) {
+  output.begin_object();
+  if (report->last_rowid != 0) output.key("last_insert_id").number(report->last_rowid);
+  if (*report->rows != 0) output.key("rows_affected").number(*report->rows);
+  output.end_object();
+}
+output.end_array();
+if (const auto warnings = report ? report->warnings.texts() : std::vector<std::string>(); !warnings.empty()) {
+  output.key("warnings").begin_array();
+  for (const std::string& warning : warnings) output.text(warning);
+  output.end_array();
+}
+if (call.options.timings)
+  output.key("time").real(static_cast<double>(call.node.now() - began) / static_cast<double>(base::kSecond));
+if (call.options.raft_index) output.key("raft_index").number(call.node.applied().value);
+output.end_object();
+output.end();
+}
+
+}  // namespace http
