@@ -1,7 +1,8 @@
 # Import and export of tables and databases, for the HTTP API and the command line.
 hql_library(transfer
   SOURCES
-    csv_layout.cc csv_records.cc csv_rows.cc csv_text.cc csv_values.cc dump.cc export.cc file_format.cc import.cc json_objects.cc json_rows.cc
-    options.cc output.cc report.cc row_import.cc row_writer.cc script_import.cc script_reader.cc sql_literal.cc sqlite_file.cc supervised.cc table.cc
-    unistr.cc
+    export.cc file_format.cc import.cc json_objects.cc json_rows.cc options.cc output.cc report.cc row_import.cc row_writer.cc sqlite_file.cc
+    supervised.cc table.cc
+    csv/csv_layout.cc csv/csv_records.cc csv/csv_rows.cc csv/csv_text.cc csv/csv_values.cc
+    sql/dump.cc sql/script_import.cc sql/script_reader.cc sql/sql_literal.cc sql/unistr.cc
   DEPS exec LIBS ${CSV})

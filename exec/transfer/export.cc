@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "exec/rows.h"
-#include "exec/transfer/dump.h"
 #include "exec/transfer/row_writer.h"
+#include "exec/transfer/sql/dump.h"
 #include "exec/transfer/supervised.h"
 
 namespace exec::transfer {

@@ -14,10 +14,10 @@
 #include "exec/copy.h"
 #include "exec/request.h"
 #include "exec/sandbox/sql_outline.h"
-#include "exec/transfer/dump.h"
 #include "exec/transfer/file_format.h"
 #include "exec/transfer/row_import.h"
-#include "exec/transfer/script_import.h"
+#include "exec/transfer/sql/dump.h"
+#include "exec/transfer/sql/script_import.h"
 #include "exec/transfer/text_file.h"
 
 namespace exec::transfer {

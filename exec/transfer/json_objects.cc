@@ -2,7 +2,6 @@
 #include "exec/transfer/json_objects.h"
 
 #include "exec/transfer/report.h"
-#include "exec/transfer/script_reader.h"
 
 namespace exec::transfer {
 namespace {

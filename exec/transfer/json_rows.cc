@@ -9,7 +9,7 @@
 #include "base/text/base64.h"
 #include "base/text/json_scan.h"
 #include "base/text/json_writer.h"
-#include "exec/transfer/csv_text.h"
+#include "exec/transfer/csv/csv_text.h"
 #include "exec/transfer/json_objects.h"
 #include "exec/transfer/row_readers.h"
 

@@ -2,6 +2,7 @@
 // Value types, any thread.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -11,6 +12,9 @@
 #include "base/result.h"
 
 namespace exec::transfer {
+
+// Bytes of one statement, and of one row of CSV or JSON. The sandbox takes no longer value.
+inline constexpr std::size_t kPieceMax = std::size_t{256} << 20;
 
 enum class Format : std::uint8_t { kCsv, kJson, kJsonLines, kSql, kSqlite };
 const char* name_of(Format format);

@@ -10,7 +10,7 @@
 #include "base/text/hex.h"
 #include "base/text/json_writer.h"
 #include "base/text/utf8.h"
-#include "exec/transfer/csv_text.h"
+#include "exec/transfer/csv/csv_text.h"
 #include "exec/transfer/report.h"
 
 namespace exec::transfer {

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "exec/transfer/csv_records.h"
+#include "exec/transfer/csv/csv_records.h"
 #include "exec/transfer/options.h"
 #include "exec/transfer/report.h"
 #include "exec/transfer/table.h"

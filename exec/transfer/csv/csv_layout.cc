@@ -1,13 +1,13 @@
 // See csv_layout.h. The first records are read with each separator. For a table that exists, the record with the most names of its columns is
 // the header. For a new one, the separator gives the most records of one width, and the header is the first that is mostly filled.
-#include "exec/transfer/csv_layout.h"
+#include "exec/transfer/csv/csv_layout.h"
 
 #include <algorithm>
 #include <map>
 #include <set>
 #include <utility>
 
-#include "exec/transfer/csv_text.h"
+#include "exec/transfer/csv/csv_text.h"
 
 namespace exec::transfer {
 namespace {

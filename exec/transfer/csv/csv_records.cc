@@ -1,12 +1,11 @@
 // See csv_records.h. libcsv does not tell its callback whether a field was quoted, and its strict mode refuses a quote inside a plain field
 // (5" disk). So each quote goes to it alone, and its state is read afterwards.
-#include "exec/transfer/csv_records.h"
+#include "exec/transfer/csv/csv_records.h"
 
 #include <utility>
 
 #include "base/text/text_reader.h"
 #include "exec/transfer/report.h"
-#include "exec/transfer/script_reader.h"
 #include "vfs/boundary.h"
 
 namespace exec::transfer {

@@ -1,6 +1,6 @@
 // See dump.h. A virtual table is its row of sqlite_master and the tables in which its module keeps the data. Only so do a contentless
 // full-text index and its settings survive, and whoever loads the dump does not need the module.
-#include "exec/transfer/dump.h"
+#include "exec/transfer/sql/dump.h"
 
 #include <algorithm>
 #include <cstdint>
@@ -9,7 +9,7 @@
 #include "exec/rows.h"
 #include "exec/sandbox/sql_outline.h"
 #include "exec/transfer/report.h"
-#include "exec/transfer/sql_literal.h"
+#include "exec/transfer/sql/sql_literal.h"
 
 namespace exec::transfer {
 namespace {

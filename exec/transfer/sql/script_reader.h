@@ -1,7 +1,6 @@
 // Cuts SQL text of any size into its statements. It holds only the one at hand. One thread.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <string_view>
@@ -10,9 +9,6 @@
 #include "exec/transfer/supervisor.h"
 
 namespace exec::transfer {
-
-// Of one statement, and of one row of CSV or JSON. The sandbox takes no longer value.
-inline constexpr std::size_t kPieceMax = std::size_t{256} << 20;
 
 struct ScriptStatement {
   std::string_view sql;  // from its first word on; a zero byte follows

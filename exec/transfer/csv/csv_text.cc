@@ -1,5 +1,5 @@
 // See csv_text.h.
-#include "exec/transfer/csv_text.h"
+#include "exec/transfer/csv/csv_text.h"
 
 #include <algorithm>
 #include <charconv>

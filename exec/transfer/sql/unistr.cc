@@ -1,5 +1,5 @@
 // See unistr.h. The escapes are \\, \XXXX, \uXXXX, \+XXXXXX and \UXXXXXXXX, with hexadecimal digits.
-#include "exec/transfer/unistr.h"
+#include "exec/transfer/sql/unistr.h"
 
 #include <charconv>
 #include <cstdint>

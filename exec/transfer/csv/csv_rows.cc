@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <string>
 
-#include "exec/transfer/csv_layout.h"
-#include "exec/transfer/csv_values.h"
+#include "exec/transfer/csv/csv_layout.h"
+#include "exec/transfer/csv/csv_values.h"
 #include "exec/transfer/row_readers.h"
 
 namespace exec::transfer {

@@ -4,7 +4,7 @@
 //   PRAGMA writable_schema         has no effect. We insert the row of a virtual table into sqlite_master, and take no other row
 //   sqlite_sequence                is created when a statement needs it
 //   unistr()                       is defined where SQLite is older than 3.50
-#include "exec/transfer/script_import.h"
+#include "exec/transfer/sql/script_import.h"
 
 #include <algorithm>
 #include <optional>
@@ -16,8 +16,8 @@
 #include "exec/rows.h"
 #include "exec/sandbox/sql_outline.h"
 #include "exec/transaction.h"
-#include "exec/transfer/script_reader.h"
-#include "exec/transfer/unistr.h"
+#include "exec/transfer/sql/script_reader.h"
+#include "exec/transfer/sql/unistr.h"
 
 namespace exec::transfer {
 namespace {

@@ -1,5 +1,5 @@
 // See script_reader.h.
-#include "exec/transfer/script_reader.h"
+#include "exec/transfer/sql/script_reader.h"
 
 #include <algorithm>
 #include <string>

@@ -1,5 +1,5 @@
 // See sql_literal.h.
-#include "exec/transfer/sql_literal.h"
+#include "exec/transfer/sql/sql_literal.h"
 
 #include <algorithm>
 #include <charconv>

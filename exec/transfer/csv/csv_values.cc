@@ -1,11 +1,11 @@
 // See csv_values.h. 19,25 and 1,234.5 show their decimal mark; 1,234 does not. A column keeps the first mark that it shows. One that has shown none
 // reads 1,234 as a decimal if other columns have that mark, and 1.234 also in any file that is not separated by semicolons. Else it is an error.
-#include "exec/transfer/csv_values.h"
+#include "exec/transfer/csv/csv_values.h"
 
 #include <cmath>
 #include <utility>
 
-#include "exec/transfer/csv_text.h"
+#include "exec/transfer/csv/csv_text.h"
 
 namespace exec::transfer {
 namespace {
