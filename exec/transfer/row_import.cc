@@ -145,9 +145,9 @@ class Inserter {
 
   // An object of JSON leaves the columns that it does not name to their defaults.
   base::Status choose_statement(const std::vector<std::size_t>& columns) {
-    constexpr std::size_t kKeptMax = 64;
+    constexpr std::size_t kStatementsMax = 64;
     current_ = nullptr;
-    if (statements_.size() >= kKeptMax) statements_.clear();
+    if (statements_.size() >= kStatementsMax) statements_.clear();
     base::Compiled& statement = statements_[columns];
     if (!statement) {
       std::string names;

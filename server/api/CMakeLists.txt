@@ -12,6 +12,7 @@ hql_library(api
     admin/disk_use.cc admin/history.cc admin/metrics.cc admin/node_routes.cc admin/process.cc admin/vitals.cc
     dashboard/dashboard.cc
     events/changes_route.cc events/event_stream.cc events/listeners.cc
+    files/exports.cc files/file_api.cc files/file_call.cc files/gzip.cc files/imports.cc
     hrana/stand_in.cc
     hrana/api.cc hrana/body.cc hrana/requests.cc hrana/results.cc hrana/single_write.cc hrana/stream.cc
     rqlite/sql_api.cc rqlite/sql_body.cc rqlite/sql_results.cc rqlite/sql_time.cc
