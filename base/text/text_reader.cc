@@ -210,6 +210,7 @@ Result<bool> TextReader::read(std::string& out) {
 
 // A CR in a literal of a file with other line ends is data. So is one in a script of one line.
 Status TextReader::unify_line_ends() {
+  line_end_ = LineEnd::kAsItIs;
   rewind();
   std::string head;
   HQL_TRY(read(head));

@@ -16,7 +16,7 @@
 namespace exec::transfer {
 namespace {
 
-// Checks a list or an object in a row, which is stored as it was written. It finds {"$blob":"base64"}, and {"$hex":"00ff"} of earlier exports.
+// Checks a list or an object in a row, which is stored as it was written. It finds {"$blob":"base64"}, {"$text":"base64"}, and {"$hex":"00ff"} of earlier exports.
 class Nested final : public base::JsonHandler {
  public:
   std::string first_key;
@@ -131,7 +131,7 @@ class JsonRow final : public base::JsonHandler {
   base::Status add_nested(const std::string& text) {
     Nested nested;
     HQL_TRY(base::scan_json(text, "in the member " + cited(source_.table.columns()[row_.columns.back()].name), nested));
-    if (!nested.is_only("$blob") && !nested.is_only("$hex")) {
+    if (!nested.is_only("$blob") && !nested.is_only("$text") && !nested.is_only("$hex")) {
       if (text.starts_with("[{") && source_.table.is_new() && number_ == 1)
         warn("a list of objects is stored as one JSON text; if these are the rows, import only the list");
       add(SQLITE_TEXT, text);
@@ -142,7 +142,7 @@ class JsonRow final : public base::JsonHandler {
     if (nested.first_key == "$hex" ? !blob_in("x'" + nested.first_text + "'", bytes)
                                    : !base::decode_base64(nested.first_text, decoded))
       return base::make_error(base::Code::kArgument, cited(text) + " is no blob: expected {\"$blob\":\"<base64>\"}");
-    add(SQLITE_BLOB, bytes.append(base::text_of(decoded)));
+    add(nested.first_key == "$text" ? SQLITE_TEXT : SQLITE_BLOB, bytes.append(base::text_of(decoded)));
     return {};
   }
 

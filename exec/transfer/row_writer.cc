@@ -11,6 +11,7 @@
 #include "base/text/json_writer.h"
 #include "base/text/utf8.h"
 #include "exec/transfer/csv/csv_text.h"
+#include "exec/transfer/file_format.h"
 #include "exec/transfer/report.h"
 
 namespace exec::transfer {
@@ -29,6 +30,11 @@ bool needs_quotes(std::string_view text) {
          text.starts_with("sep=") || number_in(text, '.') || blob_in(text, bytes);
 }
 
+// An import looks for SQL at the beginning of a file.
+bool may_be_sql(const std::string& first_name) {
+  return first_name.starts_with("/*") || first_name.starts_with("--") || format_of_text(first_name);
+}
+
 class JsonInto final : public base::JsonWriter {
  public:
   explicit JsonInto(std::string& out) : out_(out) {}
@@ -40,30 +46,20 @@ class JsonInto final : public base::JsonWriter {
 
 }  // namespace
 
-base::Status RowWriter::check(std::string_view text) const {
-  const char* const what = !base::is_utf8(text) ? "is not UTF-8"
-                           : options_.format == Format::kCsv && text.find('\0') != std::string_view::npos
-                               ? "has a zero byte"
-                               : nullptr;
-  if (what == nullptr) return {};
-  return base::make_error(base::Code::kArgument,
-                          std::string("the text ") + what + ", which " + name_of(options_.format) +
-                              " cannot hold; export sql or sqlite, or select it with CAST(... AS BLOB)");
-}
-
 base::Status RowWriter::begin(std::vector<Column> columns) {
   columns_ = std::move(columns);
   const bool is_csv = options_.format == Format::kCsv;
   if (options_.bom) out_ += kByteOrderMark;
   std::set<std::string_view> names;
   for (const Column& column : columns_) {
-    if (const auto checked = check(column.name); !checked)
-      return base::make_error(base::Code::kArgument, "the name of a column: " + checked.error().message);
+    if (!base::is_utf8(column.name))
+      return base::make_error(base::Code::kArgument, "the name of the column " + cited(column.name) +
+                                                         " is not UTF-8; rename it with AS, or export sql");
     if (!names.insert(column.name).second && !is_csv)
       return base::make_error(base::Code::kArgument, "two columns are named " + cited(column.name) +
                                                          ", and JSON would keep one; rename with AS");
     if (is_csv && !kinds_.empty()) out_ += ',';
-    if (is_csv) add_csv_text(column.name, Kind::kText, false);
+    if (is_csv) add_csv_text(column.name, Kind::kText, kinds_.empty() && may_be_sql(column.name));
     kinds_.push_back(kind_of(column.type));
   }
   out_ += is_csv ? "\r\n" : options_.format == Format::kJson ? "[" : "";
@@ -71,10 +67,14 @@ base::Status RowWriter::begin(std::vector<Column> columns) {
 }
 
 base::Status RowWriter::add(const std::vector<Cell>& cells) {
-  for (std::size_t i = 0; i < cells.size(); ++i)
-    if (const auto checked = cells[i].type == SQLITE_TEXT ? check(cells[i].text) : base::ok(); !checked)
-      return base::make_error(base::Code::kArgument,
-                              "column " + cited(columns_[i].name) + ": " + checked.error().message);
+  for (std::size_t i = 0; i < cells.size() && options_.format == Format::kCsv; ++i) {
+    const std::string_view text = cells[i].type == SQLITE_TEXT ? cells[i].text : "";
+    const bool has_zero = text.find('\0') != std::string_view::npos;
+    if (has_zero || !base::is_utf8(text))
+      return base::make_error(base::Code::kArgument, "column " + cited(columns_[i].name) + ": the text " +
+                                                         (has_zero ? "has a zero byte" : "is not UTF-8") +
+                                                         ", which CSV cannot hold; export json, sql or sqlite");
+  }
   options_.format == Format::kCsv ? add_csv(cells) : add_json(cells);
   has_rows_ = true;
   return {};
@@ -121,7 +121,7 @@ void RowWriter::add_json(const std::vector<Cell>& cells) {
     if (cell.type == SQLITE_INTEGER) json.number(cell.integer);
     if (cell.type == SQLITE_FLOAT) json.value(cell.real);
     if (cell.type == SQLITE_BLOB) json.blob(cell.text);
-    if (cell.type == SQLITE_TEXT) json.text(cell.text);
+    if (cell.type == SQLITE_TEXT) json.exact_text(cell.text);
     if (cell.type == SQLITE_NULL) json.null();
   }
   json.end_object();

@@ -23,7 +23,6 @@ class RowWriter {
   void end();
 
  private:
-  [[nodiscard]] base::Status check(std::string_view text) const;
   void add_csv(const std::vector<Cell>& cells);
   void add_csv_text(std::string_view text, Kind kind, bool in_quotes);
   void add_json(const std::vector<Cell>& cells);

@@ -116,7 +116,7 @@ void answer_with(FileCall& call, const transfer::ExportOptions& options) {
 // Empty: the request names a table.
 base::Result<exec::Statement> query_of(const Request& request) {
   if (request.body.empty()) return exec::Statement{request.parameter("q"), {}};
-  HQL_ASSIGN(statements, statements_in(request.body, format_of_body(request)));
+  HQL_ASSIGN(statements, statements_of(request, format_of_body(request)));
   if (statements.size() == 1) return std::move(statements[0]);
   return base::make_error(base::Code::kArgument,
                           "an export takes one statement, and the body has " + std::to_string(statements.size()));

@@ -73,7 +73,7 @@ const std::string& FileApi::database_of(const SqlOptions& options) const {
 // Only who may import gets room on the disk. The others are refused by begin(), or for the size of their body.
 std::shared_ptr<Upload> FileApi::upload_for(const Request& head, std::uint64_t announced, base::Task on_room) {
   if (!imports(action_of(head))) return nullptr;
-  const auto options = sql_options(head, node_.config().learner_only);
+  const auto options = sql_options(head, node_.config());
   if (!options || !head.caller->may(permission_for(head, database_of(*options)), database_of(*options))) return nullptr;
   if (!uploads_)
     uploads_ = base::ThreadLane::start(
@@ -82,7 +82,7 @@ std::shared_ptr<Upload> FileApi::upload_for(const Request& head, std::uint64_t a
 }
 
 void FileApi::begin(Request request, std::shared_ptr<Answer> answer) {
-  auto options = sql_options(request, node_.config().learner_only);
+  auto options = sql_options(request, node_.config());
   if (!options) return send_error(*answer, 400, options.error().message);
   const std::string database = database_of(*options);
   if (const auto refusal = admit(request, permission_for(request, database), database, 1))

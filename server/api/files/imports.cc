@@ -81,7 +81,6 @@ base::Result<transfer::Report> import_of(FileCall& call, const KeptAnswers& answ
                                          const transfer::Supervisor& supervisor) {
   const node::Config& config = call.node.config();
   HQL_ASSIGN(options, transfer::import_options(call.request.query));
-  HQL_ASSIGN(foreign_keys, transfer::flag_of(call.request.query, "foreign_keys", config.foreign_keys));
   HQL_ASSIGN(tables, tables_wanted(call.request));
   HQL_ASSIGN(once, once_of(call.request));
   HQL_ASSIGN(path, path_of_body(call));
@@ -91,7 +90,7 @@ base::Result<transfer::Report> import_of(FileCall& call, const KeptAnswers& answ
   import.spare_path = spare.path();
   import.data_dir = config.data_dir;
   import.options = std::move(options);
-  import.options.foreign_keys = foreign_keys;
+  import.options.foreign_keys = call.options.foreign_keys;
   import.options.tables = std::move(tables);
   import.replaces_file = import.is_sql_or_file && config.api_load_replaces && !call.request.has("replace");
   import.replace_advice = "?replace to put the file in their place, or name another database with ?db=";

@@ -1,0 +1,250 @@
+"""Files as people save them: each gives the rows of the clean file, or an error with its line, and changes nothing (import-export.md)."""
+import base64
+import concurrent.futures
+import csv
+import gzip
+import io
+import json
+import os
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from harness import SANITIZED, Cluster, main, scaled  # noqa: E402
+from harness.awkward import connect, shell  # noqa: E402
+from harness.files import Files  # noqa: E402
+from harness.large import Memory  # noqa: E402
+from harness.steady_writer import Writer  # noqa: E402
+
+TABLE = "CREATE TABLE item(id INTEGER PRIMARY KEY, größe TEXT, unit_price REAL, code TEXT)"
+NAMES = ["id", "größe", "unit_price", "code"]
+ROWS = [(1, "Café", 19.25, "007"), (2, 'a, "b"; c\nd', 1234.5, "3.10"), (3, '5" disk', -0.5, None)]
+CLEAN = 'id,größe,unit_price,code\n1,Café,19.25,007\n2,"a, ""b""; c\nd",1234.5,3.10\n3,5" disk,-0.5,\n'
+GERMAN = 'id;größe;unit_price;code\r\n1;Café;19,25;007\r\n2;"a, ""b""; c\nd";1.234,50;3.10\r\n3;"5"" disk";-0,5;\r\n'
+SCRIPT = TABLE + """;
+-- the rows
+INSERT INTO item VALUES (1, 'Café', 19.25, '007'), (2, 'a, "b"; c
+d', 1234.5, '3.10');
+INSERT INTO item VALUES (3, '5" disk', -0.5, NULL);
+"""
+
+
+def written(rows=(NAMES, *ROWS), **dialect):
+    text = io.StringIO()
+    csv.writer(text, **dialect).writerows(rows)
+    return text.getvalue()
+
+
+def encodings_of(text):
+    return [text.encode(name) for name in ("utf-8", "utf-8-sig", "cp1252", "utf-16", "utf-16-le", "utf-16-be", "utf-32")]
+
+
+def saved_forms():
+    objects = [dict(zip(NAMES, row, strict=True)) for row in ROWS]
+    return [
+        *encodings_of(CLEAN), *encodings_of(GERMAN), *encodings_of(json.dumps(objects, ensure_ascii=False)), CLEAN.rstrip("\n"), CLEAN + "\x1a",
+        written(lineterminator="\r"), written(delimiter="\t"), written(delimiter="|"), "sep=;\r\n" + GERMAN,
+        "Stock, May\n\n" + CLEAN, "Stock;;;\r\n;;;\r\n" + GERMAN + ";;;\r\n\r\n", CLEAN.replace("\n3,", "\n\n,,,\nid,größe,unit_price,code\n3,"),
+        written([("", *row, "", "") for row in (NAMES, *ROWS)]), CLEAN.replace("1234.5", '"1,234.50"'),
+        written([NAMES, *((*row[:2], str(row[2]).replace(".", ","), row[3]) for row in ROWS)]),
+        'id, größe, unit_price, code\n1, Café, 19.25, 007\n2, "a, ""b""; c\nd", 1234.5, 3.10\n3, 5" disk, -0.5, \n',
+        json.dumps(objects), json.dumps(objects, indent=2).replace("\n", "\r\n"), "".join(json.dumps(each) + "\n\n" for each in objects),
+        json.dumps([{key: value for key, value in each.items() if value is not None} for each in objects])]
+
+
+class Node(Files):
+    def __init__(self, workspace, settings=""):
+        self.cluster = Cluster(workspace, 1, settings).start().wait_healthy()
+        super().__init__(workspace, self.cluster)
+
+    def rows(self, sql="SELECT * FROM item", db="hiqlite.db"):
+        return connect(self.copy(db)).execute(sql).fetchall()
+
+    def databases(self):
+        return self.server.execute("SELECT name FROM hql_databases").stdout.split()
+
+
+def rows_as_saved(workspace):
+    node = Node(workspace)
+    node.load(TABLE)
+    only_for_old_table = [CLEAN.replace("id,größe,unit_price", "ID,GRÖßE,Unit Price"), written([row[::-1] for row in (NAMES, *ROWS)]),
+                          json.dumps([dict(zip(["Id", "Größe", "UNIT_PRICE", "code"], row, strict=True)) for row in ROWS])]
+    for content in saved_forms() + only_for_old_table:
+        assert node.put(content, table="item", replace="")["rows"] == 3 and node.rows() == ROWS, (content, node.rows())
+    for number, content in enumerate(saved_forms()):
+        said = node.put(content, table=f"new{number}")
+        assert said["created"] and [each["type"] for each in said["columns"]] == ["INTEGER", "TEXT", "REAL", "TEXT"], (content, said)
+        assert node.rows(f"SELECT id, größe, unit_price, code FROM new{number}") == ROWS, content
+    for words in (["-csv", "-header"], ["-json"]):
+        node.put(shell(":memory:", *words, SCRIPT + "SELECT * FROM item"), table="item", replace="")
+        assert node.rows() == ROWS, words
+    for content, options, row in [
+            ("id;unit_price\n1;1.234\n", {"decimal": ","}, (1, None, 1234.0, None)), ("id;unit_price\n1;1.234\n", {"decimal": "."}, (1, None, 1.234, None)),
+            ("1,Москва\n".encode("cp1251"), {"encoding": "windows-1251", "columns": "id, größe"}, (1, "Москва", None, None)),
+            ("id,unit_price,code\n1,NA,NA\n", {"null": "NA"}, (1, None, None, None)), ("a,b\nid:code\n1:a,b\n", {"skip": 1, "separator": ":"}, (1, None, None, "a,b")),
+            ("id,unit_price,code\n1,n/a,'=1\n", {"raw": ""}, (1, None, "n/a", "'=1")), ('"id","unit_price","code"\n"1","",""\n', {}, (1, None, None, "")),
+            ('{"id":1,"größe":{"$hex":"00ff"},"unit_price":true,"code":{"a": [1.10, "b c"]}}', {}, (1, b"\0\xff", 1.0, '{"a":[1.10,"b c"]}'))]:
+        node.put(content, table="item", replace="", **options)
+        assert node.rows() == [row], (content, node.rows())
+    node.put("ip,phone,long,hex,price\n192.168.100.200,+49301234,12345678901234567890,12e3,2\n10.200.100.100,555 123 456,1,1,2.5\n", table="codes")
+    assert node.rows("SELECT * FROM codes")[0] == ("192.168.100.200", "+49301234", "12345678901234567890", "12e3", 2.0)
+    node.cluster.stop()
+
+
+def ambiguous_and_broken_rows(workspace):
+    node = Node(workspace)
+    node.load(SCRIPT + "CREATE TABLE part(id INTEGER PRIMARY KEY, of REFERENCES part)")
+    far = "id,unit_price\n" + "".join(f"{n},1.234\n" for n in range(10, 100_000))
+    for content, *words in [
+            ("id;unit_price\n7;2\n8;1.234\n", "line 3", '"1.234"', "`decimal`"), ('id,unit_price\n7,"1,234"\n', "line 2", "`decimal`"),
+            (far + '7,"1.234,5"\n', "line 99992", "decimal mark"), ("id,unit_price\n7,1\n8,€5\n", "line 3", '"€5"', "not a number"),
+            ("id,größe\n7,Москва\n".replace("größe", "code").encode("cp1251"), "line 2", "`encoding`"), ("id,code\n7,Café\n".encode("mac-roman"), "line 2", "`encoding`"),
+            ("id,code\n7,é\n".encode() + b"8,\xe9\n", "line 3", "`encoding`"), ("id,code\n7,a\0\n8,b\n", "line 2", "zero byte"),
+            ("id,code\n7,a\n".encode("utf-16")[:-1], "line 2", "UTF-16"), ("id,colour\n7,red\n", "line 1", 'no column "colour"'),
+            ("7,a\n8,b\n", "line 1", "`columns`"), ("7,a\nid,code\n8,b\n", "line 1", "`skip`"), ("id,code,ID\n7,a,7\n", "twice"),
+            ('id,code\n7,"a\nb"\n8,c,d\n', "line 4", "3 fields"), ("id,code\n7\n", "line 2", "1 field"), ("id,,code\n7,x,a\n", "line 2", "no name"),
+            ('id,code\n7,"a\n8,b\n', "line 2", "quote"), ('id,code\n7,"a"b\n8,"c"\n', "line 2", "quote"), ("id,code\n7,a\n1,b\n", "line 3", "UNIQUE"),
+            ("", "empty"), ('[{"id":7},\n{"id":8}', "line 2", "cut off"), ('{"id":7}\n{"id":8,}', "line 2", "JSON"), ('{"id":7,"ID":8}', "twice"),
+            ("[[7]]", "line 1", "not expected"), ('{"id":7,"code":{"$blob":"?"}}', "no blob"), ('{"id":7,"code":[1 2]}', "JSON"),
+            (gzip.compress(b"id\n7\n"), "gunzip"), (b"PK\x03\x04", "save the sheet as CSV"), (b"\0\x05\x16\x07\0\2", "side file"), (SCRIPT, "`table`")]:
+        said = node.refusal("import", content, table="item", replace="false")
+        assert all(word in said for word in words) and said.endswith("nothing was changed"), (content[:80], said)
+    for option, value in (("separator", "ab"), ("decimal", ";"), ("skip", "-1"), ("format", "xml"), ("encoding", "klingon"), ("raw", "maybe")):
+        assert value in node.refusal("import", CLEAN, table="item", **{option: value}), option
+    assert "`table`" in node.refusal("import", CLEAN) and "for CSV" in node.refusal("import", "[]", table="item", separator=";")
+    assert "line 3" in node.refusal("import", "id,of\n1,1\n2,9\n3,1\n", table="part", foreign_keys="")
+    assert "`skip`" in node.refusal("import", "name\nSmith, John\nDoe, Jane\n", table="people")
+    assert "line 3" in node.refusal("import", "a,b\n1,2\n3\n", table="t", db="absent")
+    assert node.rows() == ROWS and node.rows("SELECT count(*) FROM sqlite_master") == [(2,)] and node.databases() == ["hiqlite.db"]
+    assert node.put("id,of\n1,2\n2,1\n", table="part", foreign_keys="")["rows"] == 2
+    node.cluster.stop()
+
+
+def previews_and_warnings(workspace):
+    node = Node(workspace)
+    said = node.put(("Stock\r\n\r\n" + GERMAN).encode("cp1252"), table="item", preview="")
+    assert {key: said[key] for key in ("format", "encoding", "separator", "decimal", "header_line", "rows", "created")} == {
+        "format": "csv", "encoding": "Windows-1252", "separator": ";", "decimal": ",", "header_line": 3, "rows": 3, "created": True}
+    assert [(each["type"], each["text"]) for each in said["sample"][0]] == [("integer", "1"), ("text", "Café"), ("real", "19.25"), ("text", "007")]
+    assert len(said["warnings"]) == 2 and node.put(SCRIPT, preview="")["statements"] == 3
+    assert len(node.put(CLEAN[:CLEAN.index("c\nd")], table="item", preview="partial")["sample"]) == 1
+    assert node.ask("backup", db="absent")[0] == 404 and connect(node.copy()).execute("PRAGMA page_count").fetchall() == [(1,)]
+    node.load("CREATE TABLE t(n INTEGER UNIQUE ON CONFLICT IGNORE, s TEXT DEFAULT 'none', twice AS (2 * n))")
+    for content, warning in [("n\n1\n1\n", "line 3: a row was ignored"), ("n\n" + "9" * 20, "lost digits"), ('{"n":' + "8" * 20 + "}", "lost digits"),
+                             ('{"n":"19,25"}', "got text"), ("n,s\n2,'=1\n", "apostrophe"), ("n,twice\n3,0\n", "generated"), ("n\n4\n\n5\n", "empty row")]:
+        (got,) = node.put(content, table="t")["warnings"]
+        assert warning in got, (content, got)
+    assert node.rows("SELECT * FROM t WHERE n IN (2, 3)") == [(2, "=1", 4), (3, "none", 6)]
+    *steps, last = map(json.loads, node.http("import", "n\n6\n", table="t", progress="").splitlines())
+    assert steps[-1]["step"] == "committing" and last["rows"] == 1
+    assert "line 2" in json.loads(node.http("import", "n\nx\n", table="t", progress="").splitlines()[-1])["error"]
+    # The name of the file is the table.
+    done = node.command("import", node.path(GERMAN.encode("cp1252"), "Item.CSV"))
+    assert done.stdout.startswith(b"imported 3 rows into the new table Item") and done.stderr.startswith(b"warning: line 1 is not UTF-8"), done
+    target = node.path("old", "out.JSON")
+    assert b"--force" in node.command("export", "--table", "item", "-o", target, code=1).stderr
+    node.command("export", "--query", "SELECT id FROM item WHERE id > 2", "-o", target, "--force")
+    with open(target, encoding="utf-8") as file:
+        assert json.load(file) == [{"id": 3}]
+    assert node.http("export", json.dumps([["SELECT code FROM item WHERE id = ?", 1]])) == b"code\r\n'007\r\n"
+    assert "only reads" in node.refusal("export", q="DELETE FROM item RETURNING *") and node.rows() == ROWS
+    node.cluster.stop()
+
+
+def scripts_as_saved(workspace):
+    node = Node(workspace, "statement_timeout_ms = 500\n")
+    frames = ["-- tables\npragma foreign_keys = off;\nbegin;\n%s\nend transaction;\n-- done", "/* a; */BEGIN IMMEDIATE;%sCOMMIT", "SAVEPOINT s;%sRELEASE s;",
+              "PRAGMA journal_mode = OFF; PRAGMA synchronous = 0;%s"]
+    for number, content in enumerate([*encodings_of(SCRIPT), *encodings_of(SCRIPT.replace("\n", "\r\n")), SCRIPT.replace("\n", "\r"),
+                                      *(frame % SCRIPT for frame in frames)]):
+        node.load(content, db=f"d{number}")
+        assert node.rows(db=f"d{number}") == ROWS, content
+    # As newer shells write it, and a CR LF that is data.
+    node.load("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(v);\nINSERT INTO t VALUES(unistr('a\\u000a\\\\\\+01F600')), ('a\r\nb');\n"
+              "PRAGMA writable_schema=ON;\nCREATE TABLE IF NOT EXISTS sqlite_sequence(name,seq);\nDELETE FROM sqlite_sequence;\nCOMMIT;\n")
+    assert node.rows("SELECT v FROM t") == [("a\n\\😀",), ("a\r\nb",)]
+    before = node.databases()
+    endless = "SELECT 1;\nCREATE TABLE u AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n;"
+    schema = "PRAGMA writable_schema=ON;\nINSERT INTO sqlite_schema VALUES('table', 't', 't', 0, '%s');"
+    for content, options, status, *words in [
+            (SCRIPT + "\n/* ; */\nINSERT INTO none VALUES (1);", {}, 400, "line 8", "no such table"), (SCRIPT[:-25], {}, 400, "line 5", "cut off"),
+            ("BEGIN;\n" + SCRIPT, {}, 400, "COMMIT"), (SCRIPT + ".mode csv\n", {}, 400, "line 6", "sqlite3 shell"),
+            (SCRIPT + "\0SELECT 1;", {}, 400, "line 6", "zero byte"), (SCRIPT + "INSERT INTO item(id) VALUES (?);", {}, 400, "line 6", "parameter"),
+            (schema % "CREATE TABLE t(a CHECK (hql_stop()))", {}, 400, "only the row of a virtual table"),
+            (schema % "CREATE VIRTUAL TABLE other USING fts5(a)", {}, 400, "malformed"),
+            ("CREATE TABLE t(a);" + schema % "CREATE VIRTUAL TABLE t USING fts5(a)", {}, 400, "already exists"),
+            ("CREATE TABLE t(a); PRAGMA writable_schema=ON; UPDATE sqlite_master SET sql = ''", {}, 400, "may not be modified"),
+            ("CREATE TABLE p(id PRIMARY KEY); CREATE TABLE c(p REFERENCES p); INSERT INTO c VALUES (1)", {"foreign_keys": ""}, 400, "FOREIGN KEY"),
+            (endless, {}, 504, "line 2", "500 ms", "statement_timeout_ms"), (endless, {"db_timeout": "50ms"}, 504, "50 ms", "db_timeout"),
+            (endless, {"timeout": "600ms"}, 504, "600 ms", "parameter timeout")]:
+        said = node.refusal("import", content, status, db="absent", **options)
+        assert all(word in said for word in words), (content, said)
+    assert node.ask("load", SCRIPT[:-25], db="absent")[0] == 400 and node.databases() == before
+    node.load("SELECT hql_counter_add('loads', 1); CREATE TABLE t(a)", db="counted")
+    assert node.server.execute("SELECT hql_counter_get('loads')").stdout == "1\n"
+    node.cluster.stop()
+
+
+def tables_of_a_file(workspace):
+    node = Node(workspace, "api_load_replaces = true\n")
+    path = node.path()
+    shell(path, SCRIPT + "CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES ('pear'); CREATE TABLE f_notes(a); CREATE TABLE \"a,b\"(a)")
+    with open(path, "rb") as file:
+        content = file.read()
+    node.load("CREATE TABLE kept(a)")
+    node.command("import", "--table", "F", path)
+    node.load(content, tables=json.dumps(["a,b", "item"]))
+    assert node.rows("SELECT * FROM f('pear')") == [("pear",)] and node.rows() == ROWS
+    assert node.rows("SELECT name FROM sqlite_master WHERE name IN ('kept', 'f_notes', 'a,b') ORDER BY 1") == [("a,b",), ("kept",)]
+    assert "?replace" in node.refusal("import", content, 409) and node.ask("load", content, replace="false")[0] == 409
+    node.load(content)
+    assert node.rows("SELECT name FROM sqlite_master WHERE name IN ('kept', 'f_notes')") == [("f_notes",)]
+    node.cluster.stop()
+
+
+def only_who_may(workspace):
+    users = os.path.join(workspace.path, "users.json")
+    with open(os.open(users, os.O_WRONLY | os.O_CREAT, 0o600), "w", encoding="utf-8") as file:
+        json.dump([{"username": "reader", "password": "pw", "perms": ["query"], "limits": {"rows": 2}},
+                   {"username": "writer", "password": "pw", "perms": ["execute", "query"], "databases": ["hiqlite.db"]}], file)
+    node = Node(workspace, f'api_users_file = "{users}"\n')
+    reader, writer = ({"Authorization": "Basic " + base64.b64encode(name + b":pw").decode()} for name in (b"reader", b"writer"))
+    assert node.ask("import", CLEAN, writer, table="item")[0] == node.ask("export", None, writer, table="item")[0] == 200
+    for action, body, login, options in [("import", CLEAN, reader, {"table": "item"}), ("import", "DROP TABLE item", writer, {}),
+                                         ("import", CLEAN, writer, {"table": "item", "db": "other"}), ("export", None, writer, {"format": "SQL"}),
+                                         ("export", None, reader, {"format": "db"}), ("export", None, writer, {"table": "item", "db": "other"})]:
+        assert node.ask(action, body, login, **options)[0] in (401, 403), (action, options)
+    assert b"2 rows" in node.ask("export", None, reader, table="item")[1]
+    assert b"all databases share" in node.ask("export", None, writer, table="hql_databases")[1]
+    node.cluster.stop()
+
+
+def large_files_under_load(workspace):
+    """With default settings, beside a writer of the same database."""
+    cluster = Cluster(workspace, 3).start().wait_healthy()
+    first, second = (Files(workspace, cluster, server.node_id) for server in cluster.followers())
+    count = scaled(20_000 if SANITIZED else 80_000, 300_000, 1_000_000)
+    text = "".join(f'{n},"{n:01000}\n;"\n' for n in range(count))
+    writer = Writer(cluster)
+    memory = Memory([first.server.process.pid])
+    assert first.put("id,v\n" + text, table="by_csv")["rows"] == count
+    dump = second.http("export", table="by_csv", format="sql").replace(b'"by_csv"', b"by_dump")
+    # The same request at two nodes at once is applied once.
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        answers = list(pool.map(lambda files: files.ask("load", dump, {"Idempotency-Key": "one"}), (first, second)))
+    assert answers[0] == answers[1] and json.loads(answers[0][1])["results"][0]["rows_affected"] == count, answers
+    assert b"another request" in second.ask("load", "SELECT 1", {"Idempotency-Key": "one"})[1]
+    assert SANITIZED or memory.more()[0] < 64, memory.more()
+    lines = second.command("export", "--table", "by_dump", "--format", "jsonl").stdout
+    assert first.command("import", "--table", "by_json", "-", given=lines).stdout.startswith(f"imported {count} rows".encode())
+    writer.until(writer.rows + 40)
+    written_rows = writer.stop()
+    cluster.wait_equal()
+    db = connect(second.copy())
+    assert db.execute("SELECT count(*) FROM t").fetchall() == [(written_rows,)]
+    for table in ("by_csv", "by_dump", "by_json"):
+        assert db.execute(f"SELECT count(*), sum(v = printf('%01000d', id) || char(10) || ';') FROM {table}").fetchall() == [(count, count)]
+    cluster.stop()
+
+
+if __name__ == "__main__":
+    main(rows_as_saved, ambiguous_and_broken_rows, previews_and_warnings, scripts_as_saved, tables_of_a_file, only_who_may, large_files_under_load)
