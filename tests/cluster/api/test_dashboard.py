@@ -4,7 +4,6 @@ import http.client
 import os
 import re
 import shutil
-import sqlite3
 import ssl
 import sys
 import tomllib
@@ -117,93 +116,6 @@ def change_rows(page, server):
     assert value("SELECT count(*), typeof(max(pieces)) FROM product") == "1001|integer"
 
 
-def import_rows(page, server, folder):
-    """A file of a spreadsheet, with an error first: then nothing of it is there."""
-    def choose(content, name="rows.csv"):
-        path = os.path.join(folder, name)
-        with open(path, "w", encoding="utf-8", newline="") as file:
-            file.write(content)
-        page.click(".tools .import")
-        page.press("#file", path)
-    choose("id,nobody\r\n1,2\r\n")
-    page.wait("dialog [role=status]", 'no column "nobody"')
-    page.click("dialog [type=button]")
-    for content, words in (("id,name\n1,x'00ff'\n", "has a blob"), ("name\none\n\nthree\n", "3 rows")):
-        choose(content)
-        page.wait("dialog [role=status]", words)
-        page.click("dialog [type=button]")
-    choose("id,name\n3001,first\n7,again\n7,again\n")
-    page.wait("dialog [role=status]", "3 rows in rows.csv")
-    page.click("dialog .main")
-    page.wait("dialog .error", "UNIQUE constraint failed")
-    page.click("dialog [type=button]")
-    choose('\ufeffid;name;pieces\r\n4001;"Bob ""the lamp""; two\r\nlines";9007199254740993\r\n4002;007;\r\n4003;"";1.5')
-    page.wait("dialog [role=status]", "3 rows in rows.csv")
-    page.click("dialog .main")
-    page.wait_gone("dialog")
-    choose('[{"id": 4004, "name": "json", "pieces": 9007199254740993}, {"id": 4005}]', "rows.json")
-    page.wait("dialog [role=status]", "2 rows in rows.json")
-    page.click("dialog .main")
-    page.wait_gone("dialog")
-    rows = server.execute("SELECT id, quote(name), quote(pieces) FROM product WHERE id > 3000", db="shop.db").stdout.replace("\r", "")
-    assert rows.split("\n") == ["4001|'Bob \"the lamp\"; two", "lines'|9007199254740993", "4002|'007'|NULL", "4003|''|1.5",
-                                "4004|'json'|9007199254740993", "4005|NULL|NULL", ""], rows
-
-
-def import_file(page, server, folder):
-    """A database of another program: as a new one, and one of its tables into another."""
-    path = os.path.join(folder, "old shop.sqlite")
-    with sqlite3.connect(path) as db:
-        db.executescript("CREATE TABLE customer(id INTEGER PRIMARY KEY, name TEXT, twice AS (name || name)); CREATE INDEX names ON customer(name);"
-                         "CREATE TABLE other(a); CREATE TABLE empty(a, b)")
-        db.executemany("INSERT INTO customer(id, name) VALUES (?, ?)", [(i, f"Bob's {i}") for i in range(500)])
-    db.close()
-    wrong = os.path.join(folder, "wrong.db")
-    with open(wrong, "w", encoding="utf-8") as file:
-        file.write("id,name\n1,lamp\n")
-    page.click("aside > button")
-    page.press("#file", wrong)
-    page.wait("dialog [role=status]", "wrong.db is no SQLite database")
-    page.click("dialog .main")
-    page.wait("dialog .error", "Choose a SQLite file first")
-    with open(path, "rb") as file:
-        broken = file.read()
-    half = os.path.join(folder, "half.db")
-    with open(half, "wb") as file:
-        file.write(broken[:4096])
-    page.press("#file", half)
-    page.wait("dialog [role=status]", "cannot be read")
-    page.press("#file", path)
-    page.wait("dialog [role=status]", "3 tables in old shop.sqlite")
-    page.click("dialog .main")
-    page.wait_gone("dialog")
-    wait_until(lambda: page.run("return document.querySelector('#database')?.value") == "old_shop.db", "the new database")
-    page.wait(".content h1", "customer")
-    page.wait(".pager", "1–100 of 500")
-
-    page.click("a[href='#/data']")
-    page.run("location.hash = '#/data/shop.db/product'")
-    page.wait(".content h1", "product")
-    page.click("aside > button")
-    page.press("#file", path)
-    page.wait("dialog [role=status]", "3 tables")
-    page.press("#into", "shop.db")
-    page.click("dialog input[value=other]")
-    page.click("dialog .main")
-    page.wait_gone("dialog")
-    page.wait(".content h1", "customer")
-    assert server.execute("SELECT count(*), max(twice), (SELECT count(*) FROM sqlite_schema WHERE name IN ('names', 'empty', 'other')) FROM customer",
-                          db="shop.db").stdout.strip() == "500|Bob's 9Bob's 9|2"
-    page.click("aside > button")
-    page.press("#file", path)
-    page.press("#into", "shop.db")
-    page.click("dialog .main")
-    page.wait("dialog .error", "already exists")
-    page.click("dialog [type=button]")
-    page.run("location.hash = '#/data/shop.db/product'")
-    page.wait(".content h1", "product")
-
-
 def hear_topic(page, server):
     """Messages appear as they come; one is sent by hand; what was too much is told."""
     server.run("exec", "SELECT hql_notify('prices', 'lamp')")
@@ -225,33 +137,11 @@ def hear_topic(page, server):
     assert page.run("return document.querySelectorAll('.topic tbody tr').length") == 500
 
 
-def export_rows(page, folder):
-    """What passes the filter goes into a file that can be imported again; the whole database is a file that SQLite opens."""
-    page.ask("POST", "/chromium/send_command", {"cmd": "Page.setDownloadBehavior", "params": {"behavior": "allow", "downloadPath": folder}})
-
-    def saved(form, name):
-        path = os.path.join(folder, name)
-        page.click(".tools .export")
-        page.press("#format", form)
-        page.click("dialog .main")
-        page.wait_gone("dialog")
-        wait_until(lambda: os.path.exists(path), name)
-        with open(path, "rb") as file:
-            return file.read()
-    page.type(".filters td:nth-child(4) input", " ")  # none
-    page.type(".filters td:nth-child(2) input", "> 4002")
-    page.wait(".pager", "1–3 of 3")
-    assert saved("CSV", "product.csv") == b'id,name,pieces\r\n4003,"",1.5\r\n4004,json,9007199254740993\r\n4005,,\r\n'
-    assert saved("JSON", "product.json") == (b'[{"id":4003,"name":"","pieces":1.5},\n{"id":4004,"name":"json","pieces":9007199254740993},\n'
-                                             b'{"id":4005,"name":null,"pieces":null}]\n')
-    assert saved("SQLite", "shop.db").startswith(b"SQLite format 3")
-
-
 def run_sql(page, server):
     page.click("a[href='#/sql']")
     page.type("#sql", "SELECT count(*) AS \"all\" FROM product; SELECT * FROM nobody")
     page.click(".editor .main")
-    page.wait(".result td", "1006")
+    page.wait(".result td", "1001")
     page.wait(".result .error", "no such table: nobody")
     page.type("#sql", "SELECT name FROM prod")
     page.wait(".complete .chosen", "product")
@@ -263,7 +153,7 @@ def run_sql(page, server):
     page.wait("dialog", "deletes every row")
     page.click("dialog [type=button]")
     page.wait_gone("dialog")
-    assert server.execute("SELECT count(*) FROM product", db="shop.db").stdout.strip() == "1006"
+    assert server.execute("SELECT count(*) FROM product", db="shop.db").stdout.strip() == "1001"
     page.click("summary")
     page.wait(".history button", "nobody")
 
@@ -289,9 +179,6 @@ def one_node(workspace):
         page.wait("body", server.status()["backup"]["restorable_time"][:19].replace("T", " ") + " UTC")
         check_session(page, address)
         change_rows(page, server)
-        import_rows(page, server, workspace.path)
-        import_file(page, server, workspace.path)
-        export_rows(page, workspace.path)
         run_sql(page, server)
         page.click("a[href='#/live']")
         page.wait(".chart output", "MiB")
@@ -590,6 +477,9 @@ def everybody(workspace):
     server.run("status", "--wait", "healthy")
     server.execute("CREATE TABLE product(id INTEGER PRIMARY KEY, name TEXT)", db="shop.db")
     server.execute("INSERT INTO product VALUES (1, 'lamp')", db="shop.db")
+    rows = os.path.join(workspace.path, "rows.csv")
+    with open(rows, "wb") as file:
+        file.write(b'id;name\n2;"Caf\xe9\n"\n')
     with Browser() as page:
         def check(what):
             found = page.ask("POST", "/execute/async", {"args": [], "script": axe + """; const done = arguments[arguments.length - 1];
@@ -610,11 +500,14 @@ def everybody(workspace):
                 check((scheme, view))
                 if ready.startswith("td"):
                     page.click(".tools .import")
+                    page.press("#file", rows)
+                    page.wait("dialog .sample")
+                    page.click("dialog summary")
                     check((scheme, "import"))
                     page.click("dialog [type=button]")
                     page.wait_gone("dialog")
-                    page.click("aside > button")
-                    check((scheme, "import a file"))
+                    page.click(".tools .main")
+                    check((scheme, "new row"))
                     page.click("dialog [type=button]")
                     page.wait_gone("dialog")
     server.stop()

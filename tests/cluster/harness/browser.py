@@ -92,6 +92,22 @@ class Browser:
         self.ask("POST", field + "/clear", {})
         self.ask("POST", field + "/value", {"text": text})
 
+    def fill(self, selector, value):
+        """Replaces the value of a field or a list at once, as pasting or choosing does. It takes what no key types."""
+        script = """const field = document.querySelector(arguments[0]);
+            if (!field?.checkVisibility() || field.matches(':disabled')) return false;
+            field.value = arguments[1];
+            for (const kind of ['input', 'change']) field.dispatchEvent(new Event(kind, {bubbles: true}));
+            return true"""
+        wait_until(lambda: self.run(script, selector, value), f"the field {selector}")
+
+    def texts(self, selector):
+        """The exact text of each such element."""
+        return self.run("return [...document.querySelectorAll(arguments[0])].map((each) => each.textContent)", selector)
+
+    def save_downloads_in(self, folder):
+        self.ask("POST", "/chromium/send_command", {"cmd": "Page.setDownloadBehavior", "params": {"behavior": "allow", "downloadPath": folder}})
+
     def complaints(self):
         """Errors of scripts, and what the page was not allowed to do. Requests that failed are none."""
         lines = [entry["message"] for entry in self.ask("POST", "/se/log", {"type": "browser"})]

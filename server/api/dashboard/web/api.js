@@ -1,10 +1,11 @@
 // Requests to the node that has served this page (http.md). Who has logged in, a cookie tells that no script can read. The node believes it only
 // with the header below, which no page of another host can send.
-import {jsonOf} from './values.js';
+import {MSGPACK, RawText, pack, unpack} from './msgpack.js';
+import {packed_of} from './values.js';
 
 const ANSWER_MAX = 32 << 20; // bytes of one answer that the page takes
 const RENEW = 600_000; // ms; a session ends when nothing renews it for an hour
-const HEADERS = {'X-Requested-With': 'dashboard'};
+export const HEADERS = {'X-Requested-With': 'dashboard'};
 export const WRONG = 'That is not the password, or not the secret of this node.';
 
 let renewed = 0; // when; 0: nobody has logged in by this page yet
@@ -22,29 +23,42 @@ export function onLogin(callback) {
   askForLogin = callback;
 }
 
-async function textOf(response) {
-  const reader = response.body.getReader();
-  const decoder = new TextDecoder();
-  let text = '';
-  for (let size = 0; ;) {
-    const {done, value} = await reader.read();
-    if (done) return text + decoder.decode();
-    size += value.length;
-    if (size > ANSWER_MAX) {
-      reader.cancel();
-      throw new Failure(
-        'The answer is larger than 32 MiB, which is too much for this page: add a LIMIT. What was written stays written.',
-        413,
-      );
-    }
-    text += decoder.decode(value, {stream: true});
-  }
+export function unanswered(writes) {
+  return new Failure('The node has not answered.' + (writes ? ' If this was a write, it may have been applied: look before you repeat it.' : ''), 0);
 }
 
-// The text of the answer, or with `file` its bytes. `path` is relative to the address of the node: "status".
-export async function ask(path, {body, method = body === undefined ? 'GET' : 'POST', timeout = 60000, quiet = false, file = false, headers = {}} = {}) {
+// The Failure for an answer with this status and text. `quiet`: 401 does not ask for a login.
+export function refusal(status, text, quiet = false) {
+  let why = text;
+  try {
+    why = JSON.parse(text).error || text;
+  } catch {
+    /* not JSON: the text itself */
+  }
+  if (status === 401 && !quiet) askForLogin(/^the session has ended/.test(why) ? 'Your session has ended, or the password was changed.' : '');
+  return new Failure(why, status);
+}
+
+async function content_of(response) {
+  const reader = response.body.getReader();
+  const parts = [];
+  let size = 0;
+  for (let part; !(part = await reader.read()).done; parts.push(part.value)) {
+    size += part.value.length;
+    if (size > ANSWER_MAX) {
+      reader.cancel();
+      throw new Failure('The answer is larger than 32 MiB, which is too much for this page: add a LIMIT. What was written stays written.', 413);
+    }
+  }
+  const content = new Uint8Array(size);
+  parts.reduce((at, part) => (content.set(part, at), at + part.length), 0);
+  return content;
+}
+
+// The bytes of the answer. `path` is relative to the address of the node: "status". `body`: JSON text, or a Blob with its type.
+async function exchange(path, {body, method = body === undefined ? 'GET' : 'POST', timeout = 60000, quiet = false, headers = {}} = {}) {
   let response;
-  let text;
+  let content;
   try {
     response = await fetch('../' + path, {
       method,
@@ -54,45 +68,48 @@ export async function ask(path, {body, method = body === undefined ? 'GET' : 'PO
       credentials: 'same-origin',
       signal: AbortSignal.timeout(timeout),
     });
-    text = file && response.ok ? await response.blob() : await textOf(response);
+    content = await content_of(response);
   } catch (error) {
-    if (error instanceof Failure) throw error;
-    const write = body === undefined ? '' : ' If this was a write, it may have been applied: look before you repeat it.';
-    throw new Failure('The node has not answered.' + write, 0);
+    throw error instanceof Failure ? error : unanswered(body !== undefined);
   }
-  if (response.ok) return text;
-  let why = text;
-  try {
-    why = JSON.parse(text).error || text;
-  } catch {
-    /* not JSON: the text itself */
-  }
-  if (response.status === 401 && !quiet) askForLogin(/^the session has ended/.test(why) ? 'Your session has ended, or the password was changed.' : '');
-  throw new Failure(why, response.status);
+  if (!response.ok) throw refusal(response.status, new TextDecoder().decode(content), quiet);
+  return content;
 }
+
+export const ask = async (path, options) => new TextDecoder().decode(await exchange(path, options));
 
 // Integers beyond 2^53 become texts, so that no digit changes.
 const TOKENS = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?/g;
 const as_text = (token) => (/^-?\d{16,}$/.test(token) ? `"${token}"` : token);
 // Most answers have none, and a large one is read many times faster then.
-export const parse = (text) => JSON.parse(/\d{16}/.test(text) ? text.replace(TOKENS, as_text) : text);
+const parse = (text) => JSON.parse(/\d{16}/.test(text) ? text.replace(TOKENS, as_text) : text);
 
 export const get = async (path, options) => parse(await ask(path, options));
 
-// Runs statements `{sql, values}` (sql.js) on a database; an array with a result for each. `how`: "query" only reads, "request" does both.
+// Of statements `{sql, values}` (sql.js). SQL travels as MessagePack: in JSON, 5.0 becomes 5, and dates and booleans are rewritten as in rqlite.
+export const body_of = (statements) => pack(statements.map(({sql, values = []}) => [sql, ...values.map(packed_of)]));
+
+// Runs statements on a database; an array with a result for each, as msgpack.js reads it. `how`: "query" only reads, "request" does both.
 export async function run(how, database, statements, parameters = {}) {
   const query = new URLSearchParams({...(database ? {db: database} : {}), ...parameters});
-  const body = statements.map(({sql, values = []}) => `[${[JSON.stringify(sql), ...values.map(jsonOf)].join(',')}]`);
-  return (await get(`db/${how}?${query}`, {body: `[${body.join(',')}]`})).results;
+  return unpack(await exchange(`db/${how}?${query}`, {body: body_of(statements), headers: {Accept: MSGPACK}})).results;
 }
 
-// What this node has; the first error is thrown.
-export async function read(database, ...statements) {
+// The rows of each statement, from what this node has; the first error is thrown.
+export async function read_exactly(database, ...statements) {
   const results = await run('query', database, statements, {level: 'none', transaction: ''});
   const failed = results.find((result) => result.error);
-  if (failed) throw new Failure(failed.error, 200);
+  if (failed) throw new Failure(String(failed.error), 200);
   return results.map((result) => result.values || []);
 }
+
+function plain(packed) {
+  if (typeof packed === 'bigint') return Number.isSafeInteger(Number(packed)) ? Number(packed) : String(packed);
+  return packed instanceof RawText ? String(packed) : packed;
+}
+
+// The same for names and counts, as numbers and strings.
+export const read = async (...query) => (await read_exactly(...query)).map((rows) => rows.map((row) => row.map(plain)));
 
 // The answer sets the cookie. Without a name, `password` is the secret of the node.
 export async function log_in(name, password) {

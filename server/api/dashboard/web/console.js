@@ -1,13 +1,16 @@
 // The view "SQL": runs what is typed, on one database, and shows what each statement did.
 import {run} from './api.js';
+import {NOT_UTF8, beginning, visible} from './cells.js';
 import {Completion} from './complete.js';
 import {DatabaseChoice} from './database_choice.js';
 import {confirm} from './dialogs.js';
-import {count, duration, h, plural, say, target} from './dom.js';
-import {save} from './export.js';
+import {count, duration, h, plural, say, target, warning} from './dom.js';
+import {export_query} from './export.js';
+import {RawText} from './msgpack.js';
 import {plan_of} from './plan.js';
-import {danger, split} from './sql.js';
+import {danger, is_query, split} from './sql.js';
 import {may, state} from './state.js';
+import {literal, value_of} from './values.js';
 
 const HISTORY = 'hiqlite history';
 const HISTORY_MAX = 50;
@@ -38,43 +41,26 @@ function remember(script) {
   }
 }
 
-const is_number = (value) => typeof value === 'number' || /^-?\d{16,}$/.test(value);
+const is_number = (packed) => ['number', 'bigint'].includes(typeof packed);
 
-const text_of = (value) => (Array.isArray(value) ? `x'${value.map((byte) => byte.toString(16).padStart(2, '0')).join('')}'` : String(value ?? ''));
-
-function cell(value) {
-  if (value === null) return h('td', {class: 'null'}, 'NULL');
-  const text = text_of(value);
-  if (text.length <= TEXT_SHOWN) return h('td', {class: is_number(value) ? 'integer' : 'text'}, text);
+function cell(packed) {
+  const value = value_of(packed);
+  const {type} = value;
+  const text = type === 'blob' || type === 'null' ? literal(value) : value.text;
+  const short = beginning(text, TEXT_SHOWN);
+  if (short === text) return h('td', {class: type, title: type}, visible(text));
   // A click shows all of a long text.
-  const short = text.slice(0, TEXT_SHOWN) + '…';
-  return h(
-    'td',
-    {
-      class: 'text long',
-      title: `${count(text.length)} characters`,
-      onclick: ({currentTarget: self}) => {
-        if (getSelection().isCollapsed) self.textContent = self.classList.toggle('whole') ? text : short;
-      },
-    },
-    short,
-  );
+  const onclick = ({currentTarget: self}) => {
+    if (getSelection().isCollapsed) self.replaceChildren(...(self.classList.toggle('whole') ? [text] : visible(short + '…')));
+  };
+  return h('td', {class: `${type} long`, title: `${type}, ${count(text.length)} characters`, onclick}, visible(short + '…'));
 }
 
-function lines_of(result, separator) {
-  const field = (text) => (/[",\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text);
-  return [result.columns, ...result.values].map((row) => row.map(text_of).map(field).join(separator) + '\r\n');
-}
-
-const save_csv = (result) => save(new Blob(lines_of(result, ','), {type: 'text/csv'}), 'result.csv');
-
-function copy_button(result) {
-  const copy = ({currentTarget: self}) =>
-    navigator.clipboard.writeText(lines_of(result, '\t').join('')).then(
-      () => say(self, 'Copied'),
-      () => say(self, 'Not allowed'),
-    );
-  return h('button', {class: 'small copy', title: 'Copy these rows, for a spreadsheet', onclick: copy}, 'Copy');
+function warning_of({warning: told, columns, values = []}) {
+  const odd = values.slice(0, ROWS_SHOWN).find((row) => row.some((packed) => packed instanceof RawText));
+  const column = odd && columns[odd.findIndex((packed) => packed instanceof RawText)];
+  const text = told ?? (odd && `Column "${column}" has ${NOT_UTF8}. CAST(... AS BLOB) shows them.`);
+  return text && warning(text);
 }
 
 function outcome(result) {
@@ -83,7 +69,8 @@ function outcome(result) {
   return result.rows_affected ? `${plural(result.rows_affected, 'row')} changed` : 'done';
 }
 
-function show(statement, result) {
+// `on_export()` is for queries only: an export runs the statement again.
+function show(statement, result, on_export) {
   const rows = result.values || [];
   return h(
     'section',
@@ -97,8 +84,7 @@ function show(statement, result) {
         {},
         outcome(result),
         result.time && h('small', {}, duration(result.time * 1000)),
-        rows.length > 0 && h('button', {class: 'small', title: 'Save these rows as a file', onclick: () => save_csv(result)}, 'CSV'),
-        rows.length > 0 && navigator.clipboard && copy_button(result), // browsers allow it with https:// and on localhost
+        rows.length > 0 && is_query(statement) && h('button', {class: 'small export', onclick: on_export}, 'Export'),
       ),
     ),
     result.columns &&
@@ -127,6 +113,7 @@ function show(statement, result) {
         ),
       ),
     rows.length > ROWS_SHOWN && h('p', {class: 'soft'}, `The first ${count(ROWS_SHOWN)} of ${count(rows.length)} rows.`),
+    warning_of(result),
     result.error && h('p', {class: 'error', role: 'alert'}, result.error),
   );
 }
@@ -267,20 +254,21 @@ export class ConsoleView {
     this.asked = null;
     say(this.note, `${database}: running…`);
     const began = performance.now();
+    const [, consistency] = LEVELS[this.level.value];
     try {
       const results = await run(
         'request',
         database,
         statements.map((sql) => ({sql})),
         {
-          ...LEVELS[this.level.value][1],
+          ...consistency,
           timings: '',
-          blob_array: '',
           ...(this.together.checked ? {transaction: ''} : {}),
-          ...(this.foreign.checked ? {foreign_keys: ''} : {}),
+          foreign_keys: this.foreign.checked ? '1' : '0',
         },
       );
-      this.results.replaceChildren(...results.map((result, i) => show(statements[i] || '', result)));
+      const card = (result, i) => show(statements[i] || '', result, () => export_query(database, statements[i], consistency));
+      this.results.replaceChildren(...results.map(card));
       const failed = results.some((result) => result.error);
       const whole = this.together.checked && statements.length > 1 ? 'Nothing was changed, because one statement failed. ' : '';
       say(this.note, `${database}: ${failed ? whole : ''}${plural(statements.length, 'statement')} in ${duration(performance.now() - began)}`);

@@ -1,5 +1,6 @@
 // The view "Data": databases, their tables, and the rows or the structure of one of them. Its address is #/data/<database>/<table>/<part>.
 import {DatabaseChoice} from './database_choice.js';
+import {form} from './dialogs.js';
 import {h, plural} from './dom.js';
 import {Grid} from './grid.js';
 import {import_file} from './import_file.js';
@@ -102,6 +103,7 @@ export class DataView {
     this.count = h('p', {class: 'soft'});
     this.aside = h('aside', {}, h('label', {for: 'database'}, 'Database'), this.database.element, this.tables, this.count);
     this.main = h('div', {class: 'content'});
+    this.report = h('div', {class: 'report', role: 'status'});
     this.element = h('div', {class: 'data'});
   }
 
@@ -112,6 +114,9 @@ export class DataView {
     const asked = (this.asked = {});
     this.address = location.hash;
     this.grid = null;
+    this.names = []; // of the tables that take rows
+    this.report.replaceChildren(...(this.news ?? []));
+    this.news = null;
     this.exists = state.databases.has(database);
     this.settle(database, table, part);
     if (!database) return this.element.replaceChildren(nothing('No database yet', 'The first write makes one.', this.import_button('')));
@@ -131,7 +136,7 @@ export class DataView {
       if (asked !== this.asked) return;
       this.grid = grid;
       this.applied = null;
-      this.main.replaceChildren(...content);
+      this.main.replaceChildren(this.report, ...content);
     } catch (failure) {
       if (asked === this.asked) this.main.replaceChildren(h('p', {class: 'error', role: 'alert'}, failure.message));
     }
@@ -154,14 +159,25 @@ export class DataView {
     return location.hash !== this.address;
   }
 
+  // Shows what was imported, and a report on it. `table`: the one to offer first.
+  async import(database, table) {
+    const {asked, grid} = this;
+    this.report.replaceChildren();
+    const done = await import_file(database, this.names, table);
+    if (!done) return;
+    if (done.left && !(await form({title: 'The import has finished', action: 'Show it', body: done.report}))) return;
+    if (grid && asked === this.asked && done.database === database && done.table === grid.table.name) {
+      await grid.load(); // with its filters
+      return this.report.replaceChildren(...done.report);
+    }
+    const place = [done.database, done.table].filter(Boolean);
+    this.news = done.report;
+    if (location.hash === link(...place)) this.open(...place);
+    else location.hash = link(...place);
+  }
+
   import_button(database) {
-    const take = async () => {
-      const taken = await import_file(database);
-      if (!taken) return;
-      if (location.hash === link(...taken)) this.open(...taken);
-      else location.hash = link(...taken);
-    };
-    return may('load') && h('button', {class: 'small', onclick: take}, 'Import a SQLite file');
+    return (may('load') || may('execute')) && h('button', {class: 'small', onclick: () => this.import(database, '')}, 'Import a file');
   }
 
   show_database(database) {
@@ -177,6 +193,7 @@ export class DataView {
 
   show_tables(database, tables, chosen) {
     this.listed = database;
+    this.names = tables.filter(({type}) => type !== 'view').map(({name}) => name);
     this.tables.replaceChildren(
       ...tables.map(({name, type}) =>
         h('a', {href: link(database, name), title: name, 'aria-current': name === chosen && 'page'}, name, type === 'view' && h('small', {}, 'view')),
@@ -196,7 +213,7 @@ export class DataView {
       h('nav', {class: 'tabs', 'aria-label': 'Parts'}, tab('rows', 'Rows'), tab('structure', 'Structure')),
     );
     if (part === 'structure') return {content: [head, structure(table)]};
-    const grid = new Grid(database, table);
+    const grid = new Grid(database, table, () => this.import(database, name));
     await grid.load();
     return {content: [head, grid.element], grid};
   }

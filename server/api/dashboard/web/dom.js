@@ -18,6 +18,8 @@ export const svg = (name, attributes = {}, ...children) =>
 // Names what a button acts on, beside that button: target('in', 'shop.db').
 export const target = (preposition, name) => h('span', {class: 'target'}, `${preposition} `, h('strong', {}, name));
 
+export const warning = (text) => h('p', {class: 'warning'}, text);
+
 // Changes the text only when it differs, so that a screen reader does not read it again.
 export function say(element, text) {
   if (element.textContent !== text) element.textContent = text;

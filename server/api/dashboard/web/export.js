@@ -1,74 +1,60 @@
-// Rows as a file for other programs, or the whole database as SQLite has it.
-import {ask, read} from './api.js';
-import {form} from './dialogs.js';
+// The dialog that exports rows, a table or a database. The node writes the file.
+import {body_of} from './api.js';
+import {field, form} from './dialogs.js';
 import {h, target} from './dom.js';
-import {sql} from './sql.js';
 import {may} from './state.js';
-import {decoded, encoded, jsonOf, literal, name, typed} from './values.js';
+import {Progress, download} from './transfer.js';
 
-export function save(content, filename) {
-  const address = URL.createObjectURL(content);
-  h('a', {href: address, download: filename}).click();
-  setTimeout(() => URL.revokeObjectURL(address), 60_000);
-}
+// A choice is {value, title, filename, parameters, body}.
+const of_rows = (stem, select) =>
+  Object.entries({csv: 'CSV', json: 'JSON', jsonl: 'JSON Lines'}).map(([format, title]) => ({
+    value: format,
+    title: `${title}: these rows`,
+    filename: `${stem}.${format}`,
+    parameters: {format},
+    body: body_of([select]),
+  }));
 
-// An empty field is NULL, "" is an empty text; bytes are x'00ff'. A text that looks like something else is in quotes.
-function csv_of(value) {
-  if (value.type === 'null') return '';
-  if (value.type !== 'text') return literal(value);
-  const ambiguous = typed(value.text).type !== 'text' || /^$|^\s|\s$|^x'|[",;\t\r\n]/.test(value.text);
-  return ambiguous ? `"${value.text.replaceAll('"', '""')}"` : value.text;
-}
-const csv_line = (values) => values.map(csv_of).join(',') + '\r\n';
+const of_database = (database, table) => [
+  {value: 'table', title: 'SQL: the whole table', filename: `${table}.sql`, parameters: {format: 'sql', table}},
+  {value: 'sql', title: 'SQL: the whole database', filename: `${database.replace(/\.db$/, '')}.sql`, parameters: {format: 'sql'}},
+  {value: 'sqlite', title: 'SQLite file: the whole database', filename: database, parameters: {format: 'sqlite'}},
+];
 
-function json_line(columns, values) {
-  const each = (value, i) => `${JSON.stringify(columns[i])}:${value.type === 'blob' ? JSON.stringify({$hex: value.text}) : jsonOf(value)}`;
-  return `{${values.map(each).join(',')}}`;
-}
-
-const FORMATS = {
-  csv: {
-    title: 'CSV: these rows',
-    type: 'text/csv',
-    write: (columns, rows) => [csv_line(columns.map((column) => ({type: 'text', text: column}))), ...rows.map(csv_line)],
-  },
-  json: {
-    title: 'JSON: these rows',
-    type: 'application/json',
-    write: (columns, rows) => ['[', rows.map((row) => json_line(columns, row)).join(',\n'), ']\n'],
-  },
-  db: {title: 'SQLite: the whole database'},
-};
-
-// `rest`: the end of the SELECT that chooses and sorts the rows.
-async function write(database, table, rest, format) {
-  if (format === 'db') {
-    const query = new URLSearchParams({db: database});
-    return save(await ask(`db/backup?${query}`, {file: true, timeout: 600_000}), database);
-  }
-  const columns = table.columns.map((column) => column.name);
-  const [rows] = await read(database, sql`SELECT ${columns.map((column) => encoded(name(column), true)).join(', ')} ${rest}`);
-  const {type, write: lines} = FORMATS[format];
-  const values = rows.map((row) => row.map((value) => decoded(value, true)));
-  save(new Blob(lines(columns, values), {type}), `${table.name}.${format}`);
-}
-
-export function export_rows(database, table, rest) {
+function export_dialog(title, note, database, choices, consistency) {
   const format = h(
     'select',
-    {id: 'format'},
-    Object.entries(FORMATS)
-      .filter(([value]) => value !== 'db' || may('backup'))
-      .map(([value, {title}]) => h('option', {value}, title)),
+    {id: 'format', onchange: () => csv.toggleAttribute('hidden', format.value !== 'csv')},
+    choices.map((choice) => h('option', {value: choice.value}, choice.title)),
   );
+  const spreadsheet = h('input', {id: 'spreadsheet', type: 'checkbox', checked: true});
+  const csv = h('label', {class: 'flag'}, spreadsheet, ' For spreadsheets ', h('small', {}, "a byte order mark, and ' before text like =1+1"));
+  const progress = new Progress();
   return form({
-    title: `Export ${table.name}`,
+    title,
     action: 'Save',
     target: target('from', database),
-    body: [
-      h('div', {class: 'field'}, h('label', {for: 'format'}, 'Format'), format),
-      h('p', {class: 'soft'}, 'These rows: all that pass the filters, in the order that you see.'),
-    ],
-    answer: () => write(database, table, rest, format.value),
+    progress: progress.element,
+    body: [field('Format', format), h('p', {class: 'soft'}, note), csv],
+    answer(signal) {
+      const {filename, parameters, body} = choices[format.selectedIndex];
+      const dialect = format.value === 'csv' && (spreadsheet.checked ? {bom: ''} : {raw: ''});
+      const query = new URLSearchParams({db: database, ...parameters, ...dialect, ...(body && consistency)});
+      return download(`db/export?${query}`, body, filename, {signal, progress}).finally(() => progress.hide());
+    },
   });
 }
+
+// `select`: the statement that gives the rows of the grid, which shows this node's data.
+export const export_table = (database, table, select) =>
+  export_dialog(
+    `Export ${table}`,
+    'These rows: all that pass the filters, in the order that you see.',
+    database,
+    [...of_rows(table, select), ...(may('backup') ? of_database(database, table) : [])],
+    {level: 'none'},
+  );
+
+// The node exports from a connection that cannot write, so no write is ever repeated.
+export const export_query = (database, sql, consistency) =>
+  export_dialog('Export the result', 'The query runs again: the file has the rows as they are now.', database, of_rows('result', {sql}), consistency);

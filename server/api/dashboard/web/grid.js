@@ -1,34 +1,19 @@
 // The rows of one table: a page of them at a time, sorted and filtered by the node.
-import {read} from './api.js';
-import {bytes, count, h, say, target} from './dom.js';
-import {export_rows} from './export.js';
-import {import_rows} from './import.js';
+import {read_exactly} from './api.js';
+import {excerpt_cell, excerpt_sql} from './cells.js';
+import {count, h, say, target} from './dom.js';
+import {export_table} from './export.js';
+import {condition} from './filter.js';
 import {delete_rows, edit_cell, insert_row} from './rows.js';
 import {join, sql} from './sql.js';
 import {may} from './state.js';
-import {decoded, encoded, name, text, typed} from './values.js';
+import {name, value_of} from './values.js';
 
 const PAGE = 100;
 const COUNTED = 100_000; // more rows are not counted: that would read the whole table
 
-// "> 5", "= fiona", "null", "!null"; a number alone is equal, a text alone is contained.
-function condition(column, input) {
-  const it = name(column.name);
-  const match = /^(<=|>=|<>|!=|=|<|>)\s*(.*)$/s.exec(input);
-  if (/^!?null$/i.test(input)) return sql`${it} IS ${input[0] === '!' ? 'NOT NULL' : 'NULL'}`;
-  if (match) return sql`${it} ${match[1]} ${typed(match[2])}`;
-  if (typed(input).type !== 'text' && !/char|text|clob/i.test(column.type)) return sql`${it} = ${typed(input)}`;
-  return sql`${it} LIKE ${text(`%${input.replace(/[\\%_]/g, '\\$&')}%`)} ESCAPE '\\'`;
-}
-
-function cell_text(value) {
-  if (value.type === 'null') return 'NULL';
-  if (value.type === 'blob') return `${bytes(value.size)}: ${value.text.toLowerCase()}${value.cut ? '…' : ''}`;
-  return value.cut ? value.text + '…' : value.text;
-}
-
 export class Grid {
-  constructor(database, table) {
+  constructor(database, table, on_import) {
     this.database = database;
     this.table = table;
     this.page = 0;
@@ -55,7 +40,7 @@ export class Grid {
         'div',
         {class: 'tools'},
         changes && h('button', {class: 'main', onclick: () => this.after(insert_row(database, table))}, 'New row'),
-        changes && h('button', {class: 'import', onclick: () => this.after(import_rows(database, table))}, 'Import'),
+        changes && h('button', {class: 'import', onclick: on_import}, 'Import'),
         h('button', {class: 'export', onclick: () => this.export_rows()}, 'Export'),
         this.remove,
         target('in', database),
@@ -161,12 +146,10 @@ export class Grid {
     const asked = (this.asked = {});
     const {from, order} = this.selection();
     const page = ` LIMIT ${PAGE} OFFSET ${this.page * PAGE}`;
-    const columns = [...table.key.map((each) => encoded(each, true)), ...table.columns.map((column) => encoded(name(column.name)))].join(
-      ', ',
-    );
+    const columns = [...table.key, ...table.columns.map((column) => excerpt_sql(name(column.name)))].join(', ');
     this.element.setAttribute('aria-busy', 'true');
     try {
-      const [rows, [[total]]] = await read(
+      const [rows, [[total]]] = await read_exactly(
         this.database,
         table.key.length !== 1
           ? sql`SELECT ${columns} ${from}${order}${page}`
@@ -176,10 +159,7 @@ export class Grid {
       );
       if (asked !== this.asked) return; // somebody has typed on
       this.error.hidden = true;
-      this.show(
-        rows.map((row) => row.map((value, i) => decoded(value, i < table.key.length))),
-        total,
-      );
+      this.show(rows, Number(total));
     } catch (failure) {
       if (asked !== this.asked) return;
       this.error.textContent = failure.message;
@@ -191,7 +171,7 @@ export class Grid {
 
   show(rows, total) {
     const keys = this.table.key.length;
-    this.keys = rows.map((row) => row.slice(0, keys));
+    this.keys = rows.map((row) => row.slice(0, keys).map(value_of));
     this.chosen.clear();
     this.show_chosen();
     const first = this.page * PAGE;
@@ -222,11 +202,7 @@ export class Grid {
                 },
               }),
             ),
-          row
-            .slice(keys)
-            .map((value, c) =>
-              h('td', {class: value.type, 'data-row': r, 'data-column': c, tabindex: r + c === 0 ? 0 : -1}, cell_text(value)),
-            ),
+          row.slice(keys).map((packed, c) => excerpt_cell(packed, {'data-row': r, 'data-column': c, tabindex: r + c === 0 ? 0 : -1})),
         ),
       ),
     );
@@ -254,7 +230,7 @@ export class Grid {
 
   export_rows() {
     const {from, order} = this.selection();
-    return export_rows(this.database, this.table, sql`${from}${order}`);
+    return export_table(this.database, this.table.name, sql`SELECT * ${from}${order}`);
   }
 
   turn(pages) {

@@ -1,86 +1,141 @@
-// A SQLite file: all of it as a new database, or some of its tables into one that is there.
-import {ask, get} from './api.js';
-import {form} from './dialogs.js';
-import {bytes, h, plural, say, target} from './dom.js';
+// The dialog that imports a file, after a preview.
+import {complain, complaint, field, form} from './dialogs.js';
+import {h, say} from './dom.js';
+import {import_tables, import_whole, is_sqlite, preview_sqlite, preview_text} from './import.js';
+import {Destination} from './import_destination.js';
+import {ImportOptions, has_rows} from './import_options.js';
+import {preview_of, report_of, summary_of} from './import_preview.js';
 import {look} from './state.js';
+import {Progress} from './transfer.js';
 
-const HEAD = 'SQLite format 3\0';
-const TIMEOUT = 600_000; // ms
+const INVITATION = 'CSV, JSON, JSON Lines, SQL or a SQLite file, of any size. You see a preview before anything is written.';
 
-export const is_sqlite = async (file) => (await file.slice(0, HEAD.length).text()) === HEAD;
+class Import {
+  constructor(database, tables, table) {
+    this.destination = new Destination(database, tables, table);
+    this.options = new ImportOptions();
+    this.progress = new Progress();
+    this.error = complaint();
+    this.input = h('input', {id: 'file', type: 'file', onclick: () => this.forget(), onchange: () => this.choose()});
+    this.summary = h('p', {class: 'soft', role: 'status'}, INVITATION);
+    this.preview = h('div', {class: 'preview'});
+    const changed = (event) => !this.element.disabled && !event.target.closest('.choices') && this.check();
+    this.rest = h('div', {class: 'stack', hidden: true, onchange: changed}, this.destination.element, this.preview, this.options.element);
+    this.element = h('fieldset', {class: 'stack'}, field('File', this.input), this.summary, this.rest);
+  }
 
-const load = (file, parameters) =>
-  ask(`db/load?${new URLSearchParams(parameters)}`, {body: file, timeout: TIMEOUT, headers: {'Content-Type': 'application/octet-stream'}});
+  // Otherwise a browser does not tell when the same file, corrected, is chosen again.
+  forget() {
+    this.input.value = '';
+    this.choose();
+  }
 
-async function tables_in(file) {
-  if (!(await is_sqlite(file))) throw new Error(`${file.name} is no SQLite database: it begins in another way.`);
-  return JSON.parse(await load(file, {tables: ''})).tables;
-}
+  choose() {
+    [this.file] = this.input.files;
+    this.error.hidden = true;
+    this.rest.hidden = true;
+    say(this.summary, this.file ? `Reading ${this.file.name}…` : INVITATION);
+    if (this.file) this.destination.name_after(this.file);
+    this.check();
+  }
 
-// Where the data is now: [database, table]; null when nothing was imported.
-export function import_file(database) {
-  const found = h('p', {class: 'soft', role: 'status'}, 'A database that another program has written, such as shop.db.');
-  const name = h('input', {id: 'name', autocomplete: 'off', spellcheck: 'false', oninput: () => show()});
-  const destination = h('span');
-  const into = h(
-    'select',
-    {id: 'into', onchange: () => show()},
-    h('option', {value: ''}, 'a new database, with everything'),
-    database && h('option', {value: database}, `${database}: tables that you choose`),
-  );
-  const tables = h('div', {class: 'choices', role: 'group', 'aria-label': 'Tables'});
-  const rest = h(
-    'div',
-    {class: 'fields', hidden: true},
-    h('div', {class: 'field'}, h('label', {for: 'into'}, 'Into'), into),
-    h('div', {class: 'field new'}, h('label', {for: 'name'}, 'Name of the new database'), name),
-    tables,
-  );
-  const show = () => {
-    rest.querySelector('.new').hidden = into.value !== '';
-    tables.hidden = into.value === '';
-    destination.replaceChildren(rest.hidden ? '' : target('into', into.value || name.value));
-  };
-  let file = null;
-  async function choose(chosen) {
-    file = null;
-    rest.hidden = true;
-    show();
-    say(found, 'Reading…');
+  parameters(format) {
+    const rows = has_rows(format);
+    const {database, table, replace} = this.destination.chosen(rows);
+    return {db: database, ...(rows && {table, replace}), ...this.options.parameters(format)};
+  }
+
+  // Resolves to the node's preview, or to {format, failure}.
+  async ask_node(file, how) {
+    let format = this.options.format_of(file);
     try {
-      const all = await tables_in(chosen);
-      if (chosen !== input.files[0]) return; // another file was chosen meanwhile
-      say(found, `${plural(all.length, 'table')} in ${chosen.name}, ${bytes(chosen.size)}.`);
-      name.value = chosen.name.replace(/\.(sqlite3?|db3?)$/i, '').replace(/[^\w.-]+/g, '_') + '.db';
-      tables.replaceChildren(
-        ...all.map(({name: table, rows}) =>
-          h('label', {}, h('input', {type: 'checkbox', value: table, checked: true}), ` ${table} `, h('small', {}, plural(rows, 'row'))),
-        ),
-      );
-      file = chosen;
-      rest.hidden = false;
-      show();
+      if (!(await is_sqlite(file))) return await preview_text(file, this.parameters(format), how);
+      format = 'sqlite';
+      return await preview_sqlite(file, !this.destination.chosen(false).is_new_database, how);
     } catch (failure) {
-      if (chosen === input.files[0]) say(found, failure.message);
+      return {format, failure};
     }
   }
-  const input = h('input', {id: 'file', type: 'file', accept: '.db,.db3,.sqlite,.sqlite3', onchange: () => input.files[0] && choose(input.files[0])});
+
+  check() {
+    this.stop();
+    this.failed = false;
+    const {file} = this;
+    if (!file) return;
+    const {signal} = (this.checking = new AbortController());
+    this.preview.setAttribute('aria-busy', 'true');
+    this.checked = this.ask_node(file, {signal, progress: this.progress}).then((found) => {
+      if (!signal.aborted) this.show(found);
+      return found;
+    });
+  }
+
+  stop() {
+    this.checking?.abort();
+    this.progress.hide();
+  }
+
+  show(found) {
+    this.failed = Boolean(found.failure);
+    this.progress.hide();
+    this.rest.hidden = false;
+    this.destination.show(has_rows(found.format), found.tables);
+    this.options.show(found.format);
+    this.options.element.open ||= this.failed;
+    this.preview.removeAttribute('aria-busy');
+    this.preview.replaceChildren(...(found.failure ? [] : preview_of(found)));
+    say(this.summary, found.failure ? `${this.file.name} cannot be imported like this.` : summary_of(found, this.file));
+    if (found.failure) complain(this.error, found.failure.message);
+    else this.error.hidden = true;
+  }
+
+  async write(signal) {
+    const {file} = this;
+    if (!file) throw new Error('Choose a file first.');
+    if (this.failed) this.check(); // the cause may be gone
+    const found = await this.checked;
+    signal.throwIfAborted();
+    if (found.failure) throw found.failure;
+    this.destination.check(found);
+    const rows = has_rows(found.format);
+    const {database, is_new_database, table, parts} = this.destination.chosen();
+    const some = found.format === 'sqlite' && !is_new_database;
+    if (some && parts.length === 0) throw new Error('Choose a table.');
+    const how = {signal, progress: this.progress};
+    const result = await (some ? import_tables(file, database, parts, how) : import_whole(file, this.parameters(found.format), how));
+    await look(); // a new database is in the list then
+    return {
+      database,
+      left: signal.aborted,
+      table: rows ? result.table : some ? parts[0] : '',
+      report: report_of(result, file, rows ? table : database),
+    };
+  }
+
+  // The file and the options stay as they are while it runs.
+  async run(signal) {
+    this.element.disabled = true;
+    try {
+      return await this.write(signal);
+    } finally {
+      this.element.disabled = false;
+      this.progress.hide();
+    }
+  }
+}
+
+// Resolves to {database, table, report, left}, or to null when nothing was imported. `left`: the user has closed the dialog, too late to stop it.
+// For the arguments, see Destination.
+export function import_file(database, tables, table) {
+  const it = new Import(database, tables, table);
   return form({
-    title: 'Import a SQLite file',
+    title: 'Import a file',
     action: 'Import',
-    target: destination,
-    body: [h('div', {class: 'field'}, h('label', {for: 'file'}, 'File'), input), found, rest],
-    async answer() {
-      if (!file) throw new Error('Choose a SQLite file first.');
-      const wanted = [...tables.querySelectorAll('input:checked')].map((box) => box.value);
-      if (into.value && wanted.length === 0) throw new Error('Choose a table.');
-      if (!into.value && !name.value) throw new Error('Give the new database a name.'); // the node would take its default database
-      const place = into.value ? [into.value, wanted[0]] : [name.value];
-      const answer = await load(file, into.value ? {db: into.value, tables: JSON.stringify(wanted)} : {db: name.value});
-      const failed = JSON.parse(answer).results?.find((result) => result.error);
-      if (failed) throw new Error(`${failed.error}. Nothing was imported.`);
-      await look(); // a new database is in the list then
-      return place;
-    },
-  });
+    wide: true,
+    target: it.destination.target,
+    error: it.error,
+    progress: it.progress.element,
+    body: it.element,
+    answer: (signal) => it.run(signal),
+  }).finally(() => it.stop());
 }

@@ -47,8 +47,8 @@ export function split(script) {
 
 const VERBS = ['SELECT', 'VALUES', 'INSERT', 'REPLACE', 'UPDATE', 'DELETE', 'DROP', 'CREATE', 'ALTER', 'PRAGMA', 'EXPLAIN'];
 
-// Why this statement should be confirmed; "" when it need not be.
-export function danger(statement) {
+// What stands outside of parentheses, and the first of it that says what the statement does.
+function outline(statement) {
   let depth = 0;
   const words = [];
   for (const token of statement.match(TOKEN) || []) {
@@ -56,7 +56,14 @@ export function danger(statement) {
     else if (token === ')') --depth;
     else if (depth === 0 && !means_nothing(token)) words.push(token.toUpperCase());
   }
-  const verb = words.find((word) => VERBS.includes(word));
+  return {words, verb: words.find((word) => VERBS.includes(word))};
+}
+
+export const is_query = (statement) => ['SELECT', 'VALUES'].includes(outline(statement).verb);
+
+// Why this statement should be confirmed; "" when it need not be.
+export function danger(statement) {
+  const {words, verb} = outline(statement);
   if (verb === 'DROP') return 'removes it with everything in it, on every node.';
   if ((verb === 'DELETE' || verb === 'UPDATE') && !words.includes('WHERE'))
     return `has no WHERE: it ${verb === 'DELETE' ? 'deletes' : 'changes'} every row.`;

@@ -19,7 +19,7 @@ export async function tables_of(database) {
 }
 
 // The SQL expressions that name one row: the rowid, or the primary key of a table without one. None: its rows cannot be changed.
-async function key_of(database, table, type, columns) {
+async function key_of(database, {name: table, type, columns, made}) {
   if (type === 'view') return [];
   const taken = columns.map((column) => column.name.toLowerCase());
   const rowid = ['rowid', '_rowid_', 'oid'].find((word) => !taken.includes(word));
@@ -31,10 +31,12 @@ async function key_of(database, table, type, columns) {
   } catch (failure) {
     if (!/no such column/.test(failure.message)) throw failure;
   }
-  return columns
-    .filter((column) => column.key)
-    .sort((a, b) => a.key - b.key)
-    .map((column) => name(column.name));
+  // The key may tell apart what its column takes for equal: a TEXT COLLATE NOCASE, PRIMARY KEY (a COLLATE BINARY).
+  const [parts] = await read(
+    database,
+    sql`SELECT i.name, i.coll FROM pragma_index_list(${text(table)}) l, pragma_index_xinfo(l.name) i WHERE l.origin = 'pk' AND i.key ORDER BY i.seqno`,
+  );
+  return parts.map(([column, collation]) => name(column) + (/collate/i.test(made) ? ` COLLATE ${name(collation)}` : ''));
 }
 
 export async function structure_of(database, table) {
@@ -64,6 +66,6 @@ export async function structure_of(database, table) {
     foreign: foreign.map(([from, to, on, gone]) => ({from, to, on, gone})),
     made: made.map(([, statement]) => statement + ';').join('\n\n'),
   };
-  found.key = await key_of(database, table, found.type, found.columns);
+  found.key = await key_of(database, found);
   return found;
 }

@@ -1,65 +1,47 @@
-// Values of SQLite as {type, text}, without loss: an integer has 64 bits, 5.0 is not 5, and a text is not a number.
-// `cut`: the text is only the beginning; `size`: the bytes of a blob, whose text is hexadecimal.
-
-const SHOWN = 200; // characters of a text in the grid
-const BLOB_SHOWN = 8;
+// Values of SQLite as {type, text}, without loss: an integer has 64 bits, 5.0 is not 5, and a text is not a number. The text of a blob is
+// hexadecimal. A text that is not UTF-8 also has `raw`, a RawText.
+import {RawText} from './msgpack.js';
 
 export const NULL = {type: 'null', text: ''};
 export const text = (value) => ({type: 'text', text: value});
 export const name = (identifier) => `"${identifier.replaceAll('"', '""')}"`;
 
-// An SQL expression that gives a value with its type as first letter. Real numbers and NULL stay as they are.
-export function encoded(expression, whole = false) {
-  const start = (length) => (whole ? expression : `substr(${expression}, 1, ${length})`);
-  return `CASE typeof(${expression}) WHEN 'integer' THEN 'i' || ${expression} WHEN 'text' THEN 't' || ${start(SHOWN + 1)}
-    WHEN 'blob' THEN 'b' || length(${expression}) || ':' || hex(${start(BLOB_SHOWN)})
-    WHEN 'real' THEN CASE WHEN abs(${expression}) < 1e999 THEN ${expression} ELSE 'r' || ${expression} END END`;
+export const hex_of = (bytes) => Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
+export const bytes_of = (hex) => Uint8Array.from(hex.match(/../g) ?? [], (pair) => parseInt(pair, 16));
+
+// The fewest digits that give the same number again.
+function real_text(number) {
+  if (!Number.isFinite(number)) return number > 0 ? 'Inf' : '-Inf';
+  if (Object.is(number, -0)) return '-0.0';
+  return /[.e]/.test(String(number)) ? String(number) : `${number}.0`;
 }
 
-export function decoded(value, whole = false) {
-  if (value === null) return NULL;
-  if (typeof value === 'number')
-    return {type: 'real', text: Number.isInteger(value) && Math.abs(value) < 1e21 ? value + '.0' : String(value)};
-  const rest = value.slice(1);
-  if (value[0] === 'i') return {type: 'integer', text: rest};
-  if (value[0] === 'r') return {type: 'real', text: rest};
-  if (value[0] === 'b') {
-    const [size, hex] = rest.split(':');
-    return {type: 'blob', text: hex, size: Number(size), cut: Number(size) * 2 > hex.length};
-  }
-  const cut = !whole && rest.length > SHOWN;
-  return {type: 'text', text: cut ? rest.slice(0, SHOWN) : rest, cut};
+// From and to what msgpack.js reads and writes.
+export function value_of(packed) {
+  if (packed === null) return NULL;
+  if (typeof packed === 'bigint') return {type: 'integer', text: String(packed)};
+  if (typeof packed === 'number') return {type: 'real', text: real_text(packed)};
+  if (packed instanceof Uint8Array) return {type: 'blob', text: hex_of(packed)};
+  return packed instanceof RawText ? {...text(String(packed)), raw: packed} : text(packed);
 }
 
-// As a parameter of a statement.
-export function jsonOf(value) {
-  if (value.type === 'null') return 'null';
-  if (value.type === 'integer') return value.text;
-  if (value.type === 'real') return /[.e]/i.test(value.text) ? value.text : value.text + '.0';
-  if (value.type === 'blob') return `[${(value.text.match(/../g) || []).map((byte) => parseInt(byte, 16)).join(',')}]`;
-  return JSON.stringify(value.text);
+export function packed_of(value) {
+  if (value.type === 'null') return null;
+  if (value.type === 'integer') return BigInt(value.text);
+  if (value.type === 'real') return Number(value.text.replace('Inf', 'Infinity'));
+  return value.type === 'blob' ? bytes_of(value.text) : (value.raw ?? value.text);
 }
+
+// Characters that a person can neither see nor type. A text area turns CR into LF.
+export const UNTYPABLE = /[^\P{Cc}\n\t]/gu;
 
 // As a person would write it in SQL.
 export function literal(value) {
   if (value.type === 'null') return 'NULL';
   if (value.type === 'blob') return `x'${value.text}'`;
-  return value.type === 'text' ? `'${value.text.replaceAll("'", "''")}'` : value.text;
-}
-
-const INTEGER = /^-?(0|[1-9]\d{0,18})$/;
-const REAL = /^-?\d+\.\d+(e[-+]?\d+)?$|^-?\d+e[-+]?\d+$/i;
-const fits = (digits) => BigInt(digits) >= -(2n ** 63n) && BigInt(digits) < 2n ** 63n;
-
-// What somebody typed: a number if SQLite would print it in the same way, else a text.
-export function typed(input) {
-  if (INTEGER.test(input) && input !== '-0' && fits(input)) return {type: 'integer', text: input};
-  return {type: REAL.test(input) ? 'real' : 'text', text: input};
-}
-
-// Why `text` is no value of that type; "" when it is one.
-export function trouble(type, input) {
-  if (type === 'integer' && !(INTEGER.test(input) && fits(input))) return 'An integer has digits only, and fits into 64 bits.';
-  if (type === 'real' && !(REAL.test(input) || INTEGER.test(input))) return 'A number looks like 12.5 or 1e9.';
-  return '';
+  if (value.type !== 'text') return value.text.replace('Inf', '9e999');
+  if (value.raw) return `CAST(x'${hex_of(value.raw.bytes)}' AS TEXT)`;
+  const quoted = `'${value.text.replaceAll("'", "''")}'`;
+  const spelled = quoted.replace(UNTYPABLE, (letter) => `' || char(${letter.codePointAt(0)}) || '`);
+  return spelled === quoted ? quoted : `(${spelled})`;
 }
