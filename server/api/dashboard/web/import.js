@@ -19,9 +19,10 @@ async function head_of(file) {
 
 export const is_sqlite = async (file) => (await head_of(file)) === SQLITE;
 
-export function preview_text(file, parameters, how) {
+export async function preview_text(file, parameters, how) {
   const partial = file.size > CHECKED_WHOLE;
-  return upload(path('import', {...parameters, preview: partial ? 'partial' : '', progress: ''}), partial ? file.slice(0, BEGINNING) : file, how);
+  const route = path('import', {...parameters, preview: partial ? 'partial' : '', progress: ''});
+  return {...(await upload(route, partial ? file.slice(0, BEGINNING) : file, how)), partial};
 }
 
 // The list of its `tables` needs all of the file, so a large one is sent only if `needs_tables`.

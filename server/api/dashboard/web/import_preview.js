@@ -5,8 +5,9 @@ import {FORMATS} from './import_options.js';
 
 const SEPARATORS = {',': 'comma', ';': 'semicolon', '\t': 'tab', ' ': 'space'};
 
-// "3 rows"; "" when the node has not counted.
-function amount({format, rows, statements, tables}) {
+// "3 rows"; "" when the node has not counted the whole file.
+function amount({format, rows, statements, tables, partial}) {
+  if (partial) return '';
   if (tables) return plural(tables.length, 'table');
   const [number, what] = format === 'sql' ? [statements, 'statement'] : [rows, 'row'];
   return number === undefined ? '' : plural(number, what);
