@@ -189,9 +189,19 @@ paths:
         - {name: associative, in: query, allowEmptyValue: true, schema: {type: string}, description: rows as objects}
         - {name: qualify_columns, in: query, allowEmptyValue: true, schema: {type: string}, description: columns are named with their tables}
         - {name: timings, in: query, allowEmptyValue: true, schema: {type: string}, description: with times in seconds}
-      requestBody: &statements {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Statements'}}}}
+        - {name: nohex, in: query, allowEmptyValue: true, schema: {type: string}, description: "the value x'00ff' stays text"}
+      requestBody: &statements
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/Statements'}}
+          application/msgpack: {schema: {$ref: '#/components/schemas/Statements'}}
+          text/plain: {schema: {type: string}, example: SELECT 1}
       responses: &results
-        '200': {description: A result for each statement, content: {application/json: {schema: {$ref: '#/components/schemas/Results'}}}}
+        '200':
+          description: A result for each statement; it may have an error or a warning
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/Results'}}
+            application/msgpack: {schema: {$ref: '#/components/schemas/Results'}}
         default: {$ref: '#/components/responses/Error'}
   /db/query:
     post:
@@ -230,7 +240,7 @@ paths:
   /db/load:
     post: &load
       tags: [sql]
-      summary: Takes a SQLite file of any size, or runs SQL text
+      summary: Takes a SQLite file or SQL text of any size
       parameters:
         - {$ref: '#/components/parameters/db'}
         - {name: tables, in: query, allowEmptyValue: true, schema: {type: string}, example: '["product"]', description: 'only these tables of the file; empty: says which there are'}
@@ -241,6 +251,64 @@ paths:
     post:
       <<: *load
       summary: Another name of /db/load
+  /db/import:
+    post:
+      tags: [sql]
+      summary: Imports CSV, JSON, JSON Lines, SQL or a SQLite file of any size, all or nothing
+      parameters:
+        - {$ref: '#/components/parameters/db'}
+        - {$ref: '#/components/parameters/format'}
+        - {$ref: '#/components/parameters/db_timeout'}
+        - {name: table, in: query, schema: {type: string}, example: product, description: gets the rows; is created if it is missing}
+        - {name: encoding, in: query, schema: {type: string}, example: utf-8, description: by the content without it}
+        - {name: separator, in: query, schema: {type: string}, example: ';', description: of CSV; one character or tab}
+        - {name: decimal, in: query, schema: {type: string, enum: ['.', ',']}, description: decimal mark of CSV}
+        - {name: skip, in: query, schema: {type: integer, minimum: 0}, description: lines above the header}
+        - {name: columns, in: query, schema: {type: string}, description: 'names with commas, for CSV without a header'}
+        - {name: 'null', in: query, schema: {type: string}, description: a field that means NULL}
+        - {name: raw, in: query, allowEmptyValue: true, schema: {type: string}, description: keeps apostrophes; allows text in numeric columns}
+        - {name: replace, in: query, allowEmptyValue: true, schema: {type: string}, description: deletes the old rows or the old database}
+        - {name: foreign_keys, in: query, allowEmptyValue: true, schema: {type: string}, description: enforces them}
+        - {name: preview, in: query, allowEmptyValue: true, schema: {type: string}, description: 'writes nothing; partial: the body is cut off'}
+        - {name: progress, in: query, allowEmptyValue: true, schema: {type: string}, description: JSON Lines; the last is the result or an error}
+      requestBody:
+        required: true
+        content:
+          text/plain: {schema: {type: string}, example: "name;price\nlamp;19,25\n"}
+          application/octet-stream: {schema: {type: string, format: binary}}
+      responses:
+        '200':
+          description: What was understood and done
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/Import'}}
+            application/jsonl: {schema: {type: string}}
+        default: {$ref: '#/components/responses/Error'}
+  /db/export:
+    get: &export
+      tags: [sql]
+      summary: Exports a table, a query or a database from one snapshot
+      parameters:
+        - {$ref: '#/components/parameters/db'}
+        - {$ref: '#/components/parameters/format'}
+        - {$ref: '#/components/parameters/level'}
+        - {name: table, in: query, schema: {type: string}, description: a table or view}
+        - {name: q, in: query, schema: {type: string}, example: SELECT 1, description: a query}
+        - {name: raw, in: query, allowEmptyValue: true, schema: {type: string}, description: CSV without apostrophes for spreadsheets}
+        - {name: bom, in: query, allowEmptyValue: true, schema: {type: string}, description: CSV with a byte order mark}
+      responses:
+        '200':
+          description: The file
+          content:
+            text/csv: {schema: {type: string}}
+            application/json: {schema: {type: array, items: {type: object}}}
+            application/jsonl: {schema: {type: string}}
+            application/sql: {schema: {type: string}}
+            application/octet-stream: {schema: {type: string, format: binary}}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      <<: *export
+      summary: Exports the rows of one statement with values
+      requestBody: *statements
 
   /v2:
     get: &version
@@ -284,6 +352,7 @@ components:
     basic: {type: http, scheme: basic, description: any user name; secret_api as the password}
   parameters:
     db: {name: db, in: query, schema: {type: string}, example: hiqlite.db, description: the database; filename_db without it}
+    format: {name: format, in: query, schema: {type: string, enum: [csv, json, jsonl, sql, sqlite]}, description: of the file}
     level:
       name: level
       in: query
@@ -303,13 +372,20 @@ components:
       type: object
       properties:
         {id: {type: string}, api_addr: {type: string}, addr: {type: string}, version: {type: string}, voter: {type: boolean}, reachable: {type: boolean},
-         leader: {type: boolean}, time: {type: number}}
+         leader: {type: boolean}, time: {type: number}, time_s: {type: string}}
     Statements:
       type: array
       description: '"sql", or ["sql", value, ...]'
       items: {oneOf: [{type: string}, {type: array, prefixItems: [{type: string}], minItems: 1, items: {type: [string, number, 'null', boolean]}}]}
       examples: [[['INSERT INTO t(name) VALUES (?)', fiona]]]
     Results: {type: object, required: [results], properties: {results: {type: array, items: {type: object}}, time: {type: number}}}
+    Import:
+      type: object
+      required: [format, warnings]
+      properties:
+        {format: {type: string}, encoding: {type: string}, separator: {type: string}, decimal: {type: string}, header_line: {type: integer},
+         table: {type: string}, created: {type: boolean}, columns: {type: array}, rows: {type: integer}, statements: {type: integer},
+         sample: {type: array}, warnings: {type: array, items: {type: string}}}
     Value:
       type: object
       required: [type]

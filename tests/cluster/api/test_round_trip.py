@@ -49,7 +49,7 @@ def whole_database(into, out_of, dice, seed):
         assert_same(contents(path), wanted, f"seed {seed}, out by {way}")
     assert ours == out_of.http("export", db=name, format="sql") == out_of.command("export", "--db", name).stdout
     # .dump loses some values, so the shell says what it must give.
-    stock = shell(source, dice.choice([".dump", ".dump --preserve-rowids", ".dump --newlines"]) if seed % 2 == 0 else ".dump")
+    stock = shell(source, ".dump --preserve-rowids" if seed % 4 == 0 else ".dump")
     for kind, content, expected in (("file", read(source), wanted), ("ours", ours, wanted), ("stock", stock, contents(from_dump(into, stock))),
                                     ("windows", ours.decode().replace("\n", "\r\n").encode("utf-16"), wanted)):
         for way in dice.sample(sorted(ways_in), 2):

@@ -1,4 +1,5 @@
 """Imports and exports on one node, by each way."""
+import itertools
 import json
 import os
 import subprocess
@@ -7,15 +8,16 @@ import urllib.parse
 from harness import PATIENCE, host_environment
 from harness.rqlite import Api, api_port
 
+NUMBERS = itertools.count()
+
 
 class Files:
     def __init__(self, workspace, cluster, node=1):
-        self.folder, self.server, self.port, self.count = workspace.path, cluster.servers[node - 1], api_port(cluster, node), 0
+        self.folder, self.server, self.port = workspace.path, cluster.servers[node - 1], api_port(cluster, node)
 
     def path(self, content=None, name=None):
         """Of a new file."""
-        self.count += 1
-        path = os.path.join(self.folder, name or f"file{self.port}-{self.count}")
+        path = os.path.join(self.folder, name or f"file{next(NUMBERS)}")
         if content is not None:
             with open(path, "wb") as file:
                 file.write(content.encode() if isinstance(content, str) else content)
