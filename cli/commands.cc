@@ -147,6 +147,7 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
         {"--decimal", nullptr, "CHAR", "decimal mark of CSV, . or ,; default: by the content"},
         {"--skip", nullptr, "N", "lines above the header of CSV; default: by the content"},
         {"--columns", nullptr, "A,B", "names for CSV without a header"},
+        {"--ignore", nullptr, "A,B", "columns of CSV or JSON that are left out"},
         {"--null", nullptr, "TEXT", "a field of CSV that means NULL, such as NA"},
         {"--raw", nullptr, nullptr, "CSV: keep leading apostrophes, and allow text in numeric columns"},
         {"--foreign-keys", nullptr, nullptr, "enforce foreign keys; default: foreign_keys"},

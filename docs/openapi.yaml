@@ -110,6 +110,13 @@ paths:
       responses:
         '200': {description: Up to this index, content: {application/json: {schema: {type: object, properties: {index: {type: integer}}}}}}
         default: {$ref: '#/components/responses/Error'}
+  /reap:
+    post:
+      tags: [node]
+      summary: Does nothing; for rqlite's shell
+      responses:
+        '200': {description: Two zeros, content: {application/json: {schema: {type: object}}}}
+        default: {$ref: '#/components/responses/Error'}
   /metrics:
     get:
       tags: [node]
@@ -162,7 +169,7 @@ paths:
         - {name: from, in: query, schema: {type: integer, minimum: 0}, description: what came after this position; without it Last-Event-ID, or from now on}
         - {name: Last-Event-ID, in: header, schema: {type: integer, minimum: 0}, description: the same as browsers send it}
       responses:
-        '200': {description: 'Events with data such as {"index": 42, "db": "app.db", "changes": [...]}', content: {text/event-stream: {schema: {type: string}}}}
+        '200': {description: 'Events with data such as {"index": 42, "db": "app.db", "changes": [...]}', content: {text/event-stream: {schema: {type: string}}, application/msgpack: {schema: {type: string, format: binary}}}}
         '410':
           description: This node cannot serve the position. `nodes` has the API addresses of those that could some seconds ago; `from` is a position that works
           content: {application/json: {schema: {type: object, required: [error, from], properties: {error: {type: string}, from: {type: integer}, nodes: {type: array, items: {type: string}}}}}}
@@ -265,6 +272,7 @@ paths:
         - {name: decimal, in: query, schema: {type: string, enum: ['.', ',']}, description: decimal mark of CSV}
         - {name: skip, in: query, schema: {type: integer, minimum: 0}, description: lines above the header}
         - {name: columns, in: query, schema: {type: string}, description: 'names with commas, for CSV without a header'}
+        - {name: ignore, in: query, schema: {type: string}, description: 'columns of the file that are left out, with commas'}
         - {name: 'null', in: query, schema: {type: string}, description: a field that means NULL}
         - {name: raw, in: query, allowEmptyValue: true, schema: {type: string}, description: keeps apostrophes; allows text in numeric columns}
         - {name: replace, in: query, allowEmptyValue: true, schema: {type: string}, description: deletes the old rows or the old database}

@@ -39,6 +39,7 @@ SECTIONS = {"node_id": "Cluster", "data_dir": "Data", "secret_raft": "Authentica
 METRICS = """# Metrics
 
 `GET /metrics` serves these in Prometheus's text format. [Monitoring](../operations/monitoring.md) lists the alerts.
+In a label, a byte that is not UTF-8 becomes U+FFFD and two hex digits.
 
 """
 

@@ -66,7 +66,7 @@ class MsgpackScanner {
     const bool is_map = tag <= 0x8f || tag >= 0xde;
     open_.push_back({is_map ? 2 * length : length, is_map});
     if (open_.back().left > bytes_.size() - offset_)
-      return refuse(std::string(kTruncated) + " for " + std::to_string(length) + " elements");
+      return refuse(std::string(kTruncated).append(" for ").append(std::to_string(length)).append(" elements"));
     if (open_.size() > kJsonScanDepthMax)
       return refuse("nested deeper than the limit of " + std::to_string(kJsonScanDepthMax) + " levels");
     return is_map ? handler_.start_object() : handler_.start_array();

@@ -8,6 +8,13 @@
 #include "exec/sandbox/sql_outline.h"
 
 namespace exec::transfer {
+namespace {
+
+std::string_view without_space(std::string_view text) {
+  return text.substr(std::min(text.find_first_not_of(" \t\r\n"), text.size()));
+}
+
+}  // namespace
 
 base::Result<bool> is_sqlite_file(std::string_view head) {
   constexpr std::pair<std::string_view, const char*> kOthers[] = {
@@ -26,11 +33,11 @@ base::Result<bool> is_sqlite_file(std::string_view head) {
 }
 
 std::optional<Format> format_of_text(std::string_view head) {
-  const auto skip_space = [](std::string_view text) {
-    return text.substr(std::min(text.find_first_not_of(" \t\r\n"), text.size()));
-  };
-  const std::string_view text = skip_space(head);
-  const std::string_view second = text.empty() ? text : skip_space(text.substr(1)).substr(0, 1);
+  std::string_view text = without_space(head);
+  // JSON has no comment and no fence, and its reader says so better than that of CSV.
+  if (text.starts_with("//") || text.starts_with("```") || text.starts_with("# "))
+    text = without_space(text.substr(std::min(text.find('\n'), text.size())));
+  const std::string_view second = text.empty() ? text : without_space(text.substr(1)).substr(0, 1);
   if (text.starts_with('{') && (second == "\"" || second == "}")) return Format::kJsonLines;
   if (text.starts_with('[') && second.find_first_not_of("{[]\"") == std::string_view::npos) return Format::kJson;
   const std::string_view sql = without_blank_beginning(head);

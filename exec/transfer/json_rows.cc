@@ -1,6 +1,7 @@
 // The rows of a JSON file; see row_readers.h.
 #include <algorithm>
 #include <cmath>
+#include <cstdlib>
 #include <deque>
 #include <string>
 #include <utility>
@@ -16,7 +17,8 @@
 namespace exec::transfer {
 namespace {
 
-// Checks a list or an object in a row, which is stored as it was written. It finds {"$blob":"base64"}, {"$text":"base64"}, and {"$hex":"00ff"} of earlier exports.
+// Checks a list or an object in a row, which is stored as it was written. It finds {"$blob":"base64"} and {"$text":"base64"},
+// and {"$hex":"00ff"} of earlier exports.
 class Nested final : public base::JsonHandler {
  public:
   std::string first_key;
@@ -51,6 +53,19 @@ class Nested final : public base::JsonHandler {
   bool is_text_ = false;
 };
 
+// The parser counts bytes of a text that has lost its white space. So the error shows the place instead.
+base::Status scan(std::string_view text, base::JsonHandler& handler) {
+  constexpr std::string_view kAt = ", at byte ";
+  constexpr std::size_t kBefore = 30;
+  base::Status parsed = base::scan_json(text, "in the object that begins here", handler);
+  const std::size_t at = parsed ? std::string::npos : parsed.error().message.find(kAt);
+  if (at == std::string::npos) return parsed;
+  const std::string& message = parsed.error().message;
+  const std::size_t place = std::min<std::size_t>(std::strtoull(&message[at + kAt.size()], nullptr, 10), text.size());
+  return base::make_error(base::Code::kArgument,
+                          message.substr(0, at) + ", near " + cited(text.substr(place - std::min(place, kBefore))));
+}
+
 class JsonRow final : public base::JsonHandler {
  public:
   explicit JsonRow(const RowSource& source) : source_(source) {}
@@ -64,7 +79,7 @@ class JsonRow final : public base::JsonHandler {
     row_.cells.clear();
     texts_.clear();
     row_.line = object.line;
-    const base::Status parsed = base::scan_json(object.text, "in the object that begins here", *this);
+    const base::Status parsed = scan(object.text, *this);
     HQL_TRY(status_);
     HQL_TRY(parsed);
     return &row_;
@@ -112,11 +127,14 @@ class JsonRow final : public base::JsonHandler {
   }
 
   base::Status begin_member(const std::string& name) {
+    ignores_ = is_ignored(source_.options, name);
+    if (ignores_) return {};
     const std::size_t place = row_.columns.size();
     if (place >= last_names_.size() || last_names_[place].first != name) {
-      HQL_ASSIGN(column, source_.table.column_named(name));
+      const auto column = source_.table.column_named(name);
+      if (!column) return base::make_error(base::Code::kArgument, column.error().message + kIgnoreAdvice);
       last_names_.resize(std::max(last_names_.size(), place + 1));
-      last_names_[place] = {name, column};
+      last_names_[place] = {name, *column};
     }
     const std::size_t column = last_names_[place].second;
     if (column >= last_rows_.size()) last_rows_.resize(column + 1);
@@ -130,7 +148,7 @@ class JsonRow final : public base::JsonHandler {
 
   base::Status add_nested(const std::string& text) {
     Nested nested;
-    HQL_TRY(base::scan_json(text, "in the member " + cited(source_.table.columns()[row_.columns.back()].name), nested));
+    HQL_TRY(scan(text, nested));
     if (!nested.is_only("$blob") && !nested.is_only("$text") && !nested.is_only("$hex")) {
       if (text.starts_with("[{") && source_.table.is_new() && number_ == 1)
         warn("a list of objects is stored as one JSON text; if these are the rows, import only the list");
@@ -146,10 +164,12 @@ class JsonRow final : public base::JsonHandler {
     return {};
   }
 
-  [[nodiscard]] Kind kind() const { return source_.table.columns()[row_.columns.back()].kind; }
-  void warn(const char* text) const { source_.report.warnings.add(text, row_.line); }
+  [[nodiscard]] Kind kind() const { return ignores_ ? Kind::kAny : source_.table.columns()[row_.columns.back()].kind; }
+  void warn(const char* text) const {
+    if (!ignores_) source_.report.warnings.add(text, row_.line);
+  }
   bool add(const Cell& cell) {
-    row_.cells.push_back(cell);
+    if (!ignores_) row_.cells.push_back(cell);
     return true;
   }
   bool add(int type, std::string text) { return add({.type = type, .text = texts_.emplace_back(std::move(text))}); }
@@ -162,6 +182,7 @@ class JsonRow final : public base::JsonHandler {
   std::deque<std::string> texts_;                                // of its cells; they stay in their place
   std::vector<std::pair<std::string, std::size_t>> last_names_;  // most objects have the members of the one before
   std::vector<std::uint64_t> last_rows_;                         // by column: the last row that has named it
+  bool ignores_ = false;                                         // the member at hand
   base::Status status_;
 };
 

@@ -26,6 +26,7 @@ base::Status set(ImportOptions& options, const std::string& name, const std::str
   if (name == "encoding") options.encoding = value;
   if (name == "null") options.null = value;
   if (name == "columns") options.columns = names_in(value);
+  if (name == "ignore") options.ignore = names_in(value);
   if (name == "format") {
     HQL_ASSIGN(format, format_named(value));
     options.format = format;
@@ -65,6 +66,12 @@ std::optional<Format> format_of_path(const std::string& path) {
   return format ? std::optional(*format) : std::nullopt;
 }
 
+bool is_ignored(const ImportOptions& options, std::string_view name) {
+  return std::any_of(options.ignore.begin(), options.ignore.end(), [name](const std::string& each) {
+    return each.size() == name.size() && ::strncasecmp(each.data(), name.data(), name.size()) == 0;
+  });
+}
+
 base::Result<bool> flag_of(const Named& named, const std::string& name, bool absent) {
   const auto found = named.find(name);
   if (found == named.end()) return absent;
@@ -76,7 +83,7 @@ base::Result<bool> flag_of(const Named& named, const std::string& name, bool abs
 
 std::vector<std::string> names_in(const std::string& text) {
   std::vector<std::string> names;
-  for (std::size_t begin = 0, end = 0; begin < text.size(); begin = end + 1) {
+  for (std::size_t begin = 0, end = 0; !text.empty() && begin <= text.size(); begin = end + 1) {
     end = std::min(text.find(',', begin), text.size());
     std::string name = text.substr(begin, end - begin);
     name.erase(name.find_last_not_of(' ') + 1).erase(0, name.find_first_not_of(' '));
@@ -112,11 +119,13 @@ base::Status check_options(const ImportOptions& options, Format format) {
   };
   for (const auto& [name, is_set] : of_csv)
     if (is_set && format != Format::kCsv) return refuse(name, "CSV");
+  if (!options.ignore.empty() && !has_rows(format)) return refuse("ignore", "CSV and JSON");
   if (!options.encoding.empty() && format == Format::kSqlite) return refuse("encoding", "text");
   if (!options.table.empty() && format == Format::kSql) return refuse("table", "CSV, JSON and SQLite files");
   if (!options.tables.empty() && format != Format::kSqlite) return refuse("tables", "SQLite files");
   if (options.table.empty() && has_rows(format))
-    return base::make_error(base::Code::kArgument, "the file has rows; name their table with the option `table`");
+    return base::make_error(base::Code::kArgument,
+                            "the file seems to have rows; name their table with the option `table`, or set `format`");
   if (options.replace &&
       (format == Format::kSql || (format == Format::kSqlite && !(options.table.empty() && options.tables.empty()))))
     return base::make_error(base::Code::kArgument,

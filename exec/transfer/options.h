@@ -7,6 +7,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/result.h"
@@ -40,11 +41,15 @@ struct ImportOptions {
   std::optional<std::uint64_t> skip;  // lines above the header
   std::optional<std::string> null;    // an unquoted field with this text is NULL
   std::vector<std::string> columns;   // the file has no header
+  std::vector<std::string> ignore;    // columns of the file that are left out
   bool raw = false;                   // no apostrophe is removed, and a numeric column takes text
   bool replace = false;
   bool foreign_keys = false;
   Preview preview = Preview::kNo;
 };
+
+// Whether `ignore` names it, in any letter case.
+bool is_ignored(const ImportOptions& options, std::string_view name);
 
 // The parameters of a request, or the options of a command. A flag is on with "", "1" and "true".
 using Named = std::map<std::string, std::string>;

@@ -1,6 +1,7 @@
 // See row_import.h.
 #include "exec/transfer/row_import.h"
 
+#include <array>
 #include <map>
 #include <string>
 #include <utility>
@@ -21,27 +22,45 @@ class Types {
     for (std::size_t i = 0; i < row.cells.size(); ++i) {
       const Cell& cell = row.cells[i];
       if (row.columns[i] >= seen_.size()) seen_.resize(row.columns[i] + 1);
-      if (cell.type != SQLITE_NULL) seen_[row.columns[i]] |= bit(cell.type);
-      if (cell.integer > kExactMax || cell.integer < -kExactMax) seen_[row.columns[i]] |= kLongInteger;
+      Seen& seen = seen_[row.columns[i]];
+      if (cell.type == SQLITE_TEXT && seen.counts[SQLITE_TEXT] == 0) seen.first_text = {row.line, cited(cell.text)};
+      ++seen.counts.at(static_cast<std::size_t>(cell.type));
+      seen.has_long_integer = seen.has_long_integer || cell.integer > kExactMax || cell.integer < -kExactMax;
     }
     return {};
   }
 
-  // Mixed values of CSV stay as they were written. Those of JSON have their own types.
-  [[nodiscard]] std::string of(std::size_t column, Format format) const {
-    const unsigned seen = column < seen_.size() ? seen_[column] : 0;
-    if ((seen & ~kLongInteger) == bit(SQLITE_INTEGER)) return "INTEGER";
-    if ((seen & ~bit(SQLITE_INTEGER)) == bit(SQLITE_FLOAT)) return "REAL";
-    if (seen == bit(SQLITE_BLOB)) return "BLOB";
-    return seen == bit(SQLITE_TEXT) || (format == Format::kCsv && (seen == 0 || (seen & bit(SQLITE_TEXT)) != 0))
-               ? "TEXT"
-               : "";
+  void give_to(Table& table, Report& report) {
+    seen_.resize(table.columns().size());
+    for (std::size_t i = 0; i < seen_.size(); ++i) {
+      const Seen& seen = seen_[i];
+      table.set_type(i, type_of(seen, report.format));
+      const std::uint64_t numbers = seen.counts[SQLITE_INTEGER] + seen.counts[SQLITE_FLOAT];
+      if (table.columns()[i].type == "TEXT" && numbers > 0)
+        report.warnings.add(seen.first_text.second + " is not a plain number, so the column " +
+                                cited(table.columns()[i].name) + " is TEXT",
+                            seen.first_text.first);
+    }
   }
 
  private:
-  static constexpr unsigned kLongInteger = 1;  // a REAL cannot hold it
-  static unsigned bit(int type) { return 1U << static_cast<unsigned>(type); }
-  std::vector<unsigned> seen_;
+  struct Seen {
+    std::array<std::uint64_t, SQLITE_NULL + 1> counts{};  // by type
+    bool has_long_integer = false;                        // a REAL cannot hold it
+    std::pair<std::uint64_t, std::string> first_text;     // with its line
+  };
+
+  // Mixed values of CSV stay as they were written. Those of JSON have their own types.
+  static const char* type_of(const Seen& seen, Format format) {
+    const auto has = [&seen](std::size_t type) { return seen.counts.at(type) > 0; };
+    const bool has_number = has(SQLITE_INTEGER) || has(SQLITE_FLOAT);
+    if (has(SQLITE_TEXT)) return format == Format::kCsv || (!has_number && !has(SQLITE_BLOB)) ? "TEXT" : "";
+    if (has(SQLITE_BLOB)) return has_number ? "" : "BLOB";
+    if (has(SQLITE_FLOAT)) return seen.has_long_integer ? "" : "REAL";
+    return has_number ? "INTEGER" : format == Format::kCsv ? "TEXT" : "";
+  }
+
+  std::vector<Seen> seen_;  // by column
 };
 
 class Sample {
@@ -194,7 +213,7 @@ base::Status import_rows(Supervised& connection, base::TextReader& text, const I
                  [&types](const Row& row) { return types.add(row); }));
     if (table.columns().empty())
       return base::make_error(base::Code::kArgument, "the file names no column, so no table can be created");
-    for (std::size_t i = 0; i < table.columns().size(); ++i) table.set_type(i, types.of(i, report.format));
+    types.give_to(table, report);
   }
   begin_step(options.preview == Preview::kNo ? "importing" : "checking");
   const RowSource source{text, options, connection.supervisor(), table, report};

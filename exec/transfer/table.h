@@ -31,6 +31,8 @@ struct TableColumn {
   bool is_generated = false;
 };
 
+inline constexpr char kIgnoreAdvice[] = "; the option `ignore` leaves a column out";
+
 class Table {
  public:
   // One that does not exist has no columns.

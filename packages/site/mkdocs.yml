@@ -37,6 +37,7 @@ nav:
       - docs/guides/kv.md
       - docs/guides/cdc.md
       - docs/guides/dashboard.md
+      - docs/guides/import-export.md
       - docs/guides/from-hiqlite.md
       - docs/guides/from-rqlite.md
       - docs/guides/from-libsql.md

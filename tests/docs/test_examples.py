@@ -62,7 +62,13 @@ def sql_guides(workspace):
             terminal.run(*GUIDES[name].take())
         assert ask(terminal, "SELECT min(name), (SELECT euro FROM price) FROM person") == ["ADA|121"]
         terminal.run(*HTTP.take())
-        assert ask(terminal, "SELECT * FROM t", "copy.db") == ["Ada"]
+        assert ask(terminal, "SELECT * FROM t UNION ALL SELECT * FROM t2", "copy.db") == ["Ada", "Ada"]
+
+
+def import_and_export(workspace):
+    with cluster(workspace) as terminal:
+        terminal.run(*GUIDES["import-export"].take())
+        assert ask(terminal, "SELECT * FROM product", "copy.db") == ["lamp|19.25|007", "desk|1234.5|042"]
 
 
 def change_data_capture(workspace):
@@ -124,5 +130,5 @@ def no_block_is_left_out(_):
 
 
 if __name__ == "__main__":
-    scenes = [readme, quickstart, sql_guides, change_data_capture, from_hiqlite, from_rqlite, drivers, from_libsql]
+    scenes = [readme, quickstart, sql_guides, import_and_export, change_data_capture, from_hiqlite, from_rqlite, drivers, from_libsql]
     main(*scenes, *([] if sys.argv[1:] else [no_block_is_left_out]))

@@ -58,6 +58,9 @@ def help_examples_run(workspace):
         assert "node 1: healthy" in example("status")
         example("migrate")
         assert (example("exec"), example("shell")) == ("1\n", "Ada\n")
+        assert example("import").startswith("imported 1 row into the new table product")
+        example("export")
+        assert (terminal.folder / "person.csv").read_bytes() == b"name\r\nAda\r\n"
         example("backup")
         example("restore")
         assert read_plain(terminal.folder / "restored.db", "SELECT * FROM person") == ["Ada"]

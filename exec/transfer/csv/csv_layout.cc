@@ -108,14 +108,14 @@ base::Status map_columns(CsvLayout& layout, Table& table, const ImportOptions& o
   std::set<std::size_t> seen;
   for (std::size_t i = 0; i < layout.names.size(); ++i) {
     const std::string_view name = name_in(layout.names[i], options);
-    if (name.empty() && (header == nullptr || !header->quoted[i] || !table.find(name))) {
+    if (is_ignored(options, name) || (name.empty() && (header == nullptr || !header->quoted[i] || !table.find(name)))) {
       layout.columns.emplace_back();
       continue;
     }
     const auto column = table.column_named(name);
     if (!column)
       return base::make_error(base::Code::kArgument,
-                              column.error().message + (seen.empty() && header != nullptr ? kNoHeader : ""));
+                              column.error().message + (seen.empty() && header != nullptr ? kNoHeader : kIgnoreAdvice));
     if (!seen.insert(*column).second)
       return base::make_error(base::Code::kArgument, "the column " + cited(name) + " is named twice");
     layout.columns.emplace_back(*column);

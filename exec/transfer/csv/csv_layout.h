@@ -16,10 +16,11 @@
 namespace exec::transfer {
 
 struct CsvLayout {
-  CsvDialect dialect;                               // it skips the lines above the header
-  std::uint64_t header_line = 0;                    // 0: there is none
-  std::vector<std::string> names;                   // as the header has them
-  std::vector<std::optional<std::size_t>> columns;  // of the table, for each of these; nothing: it has no name
+  CsvDialect dialect;              // it skips the lines above the header
+  std::uint64_t header_line = 0;   // 0: there is none
+  std::vector<std::string> names;  // as the header has them
+  std::vector<std::optional<std::size_t>>
+      columns;  // of the table, for each of these; nothing: it has no name, or is ignored
 };
 
 // Whether it has no text, and no quotes.

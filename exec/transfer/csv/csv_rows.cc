@@ -19,9 +19,8 @@ class CsvRows {
         take_(take),
         values_(source.table, source.options, layout.dialect.separator, source.report.warnings) {
     for (std::size_t i = 0; i < layout.columns.size(); ++i) {
-      if (!layout.columns[i]) continue;
-      row_.columns.push_back(*layout.columns[i]);
-      width_ = i + 1;
+      if (layout.columns[i]) row_.columns.push_back(*layout.columns[i]);
+      if (layout.columns[i] || !layout.names[i].empty()) width_ = i + 1;
     }
     row_.cells.resize(row_.columns.size());
     for (const std::size_t column : row_.columns)
@@ -75,7 +74,7 @@ class CsvRows {
         row_.cells[cell++] = value;
       } else if (i >= layout_.columns.size() && !is_empty(field)) {
         return wrong_width(record);
-      } else if (!is_empty(field) && !field.text.empty() && layout_.header_line != 0) {
+      } else if (!is_empty(field) && !field.text.empty() && layout_.header_line != 0 && layout_.names[i].empty()) {
         return base::make_error(
             base::Code::kArgument,
             cited(field.text) + " is in field " + std::to_string(i + 1) +

@@ -7,13 +7,13 @@ import io
 import json
 import os
 import sys
+import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import SANITIZED, Cluster, main, scaled  # noqa: E402
+from harness import SANITIZED, Cluster, main, scaled, wait_until  # noqa: E402
 from harness.awkward import connect, shell  # noqa: E402
 from harness.files import Files  # noqa: E402
 from harness.large import Memory  # noqa: E402
-from harness.steady_writer import Writer  # noqa: E402
 
 TABLE = "CREATE TABLE item(id INTEGER PRIMARY KEY, größe TEXT, unit_price REAL, code TEXT)"
 NAMES = ["id", "größe", "unit_price", "code"]
@@ -78,10 +78,15 @@ def rows_as_saved(workspace):
         node.put(shell(":memory:", *words, SCRIPT + "SELECT * FROM item"), table="item", replace="")
         assert node.rows() == ROWS, words
     for content, options, row in [
-            ("id;unit_price\n1;1.234\n", {"decimal": ","}, (1, None, 1234.0, None)), ("id;unit_price\n1;1.234\n", {"decimal": "."}, (1, None, 1.234, None)),
+            ("id;unit_price\n1;1.234\n", {"decimal": ","}, (1, None, 1234.0, None)),
+            ("id;unit_price\n1;1.234\n", {"decimal": "."}, (1, None, 1.234, None)),
             ("1,Москва\n".encode("cp1251"), {"encoding": "windows-1251", "columns": "id, größe"}, (1, "Москва", None, None)),
-            ("id,unit_price,code\n1,NA,NA\n", {"null": "NA"}, (1, None, None, None)), ("a,b\nid:code\n1:a,b\n", {"skip": 1, "separator": ":"}, (1, None, None, "a,b")),
-            ("id,unit_price,code\n1,n/a,'=1\n", {"raw": ""}, (1, None, "n/a", "'=1")), ('"id","unit_price","code"\n"1","",""\n', {}, (1, None, None, "")),
+            ("id,unit_price,code\n1,NA,NA\n", {"null": "NA"}, (1, None, None, None)),
+            ("a,b\nid:code\n1:a,b\n", {"skip": 1, "separator": ":"}, (1, None, None, "a,b")),
+            ("id,Note,code\n1,x,a\n", {"ignore": "note"}, (1, None, None, "a")),
+            ('{"x":[1],"id":1,"y":2.5}', {"ignore": "x,y"}, (1, None, None, None)),
+            ("id,unit_price,code\n1,n/a,'=1\n", {"raw": ""}, (1, None, "n/a", "'=1")),
+            ('"id","unit_price","code"\n"1","",""\n', {}, (1, None, None, "")),
             ('{"id":1,"größe":{"$hex":"00ff"},"unit_price":true,"code":{"a": [1.10, "b c"]}}', {}, (1, b"\0\xff", 1.0, '{"a":[1.10,"b c"]}'))]:
         node.put(content, table="item", replace="", **options)
         assert node.rows() == [row], (content, node.rows())
@@ -97,15 +102,17 @@ def ambiguous_and_broken_rows(workspace):
     for content, *words in [
             ("id;unit_price\n7;2\n8;1.234\n", "line 3", '"1.234"', "`decimal`"), ('id,unit_price\n7,"1,234"\n', "line 2", "`decimal`"),
             (far + '7,"1.234,5"\n', "line 99992", "decimal mark"), ("id,unit_price\n7,1\n8,€5\n", "line 3", '"€5"', "not a number"),
-            ("id,größe\n7,Москва\n".replace("größe", "code").encode("cp1251"), "line 2", "`encoding`"), ("id,code\n7,Café\n".encode("mac-roman"), "line 2", "`encoding`"),
+            ("id,code\n7,Москва\n".encode("cp1251"), "line 2", "`encoding`"), ("id,code\n7,Café\n".encode("mac-roman"), "line 2", "`encoding`"),
             ("id,code\n7,é\n".encode() + b"8,\xe9\n", "line 3", "`encoding`"), ("id,code\n7,a\0\n8,b\n", "line 2", "zero byte"),
             ("id,code\n7,a\n".encode("utf-16")[:-1], "line 2", "UTF-16"), ("id,colour\n7,red\n", "line 1", 'no column "colour"'),
             ("7,a\n8,b\n", "line 1", "`columns`"), ("7,a\nid,code\n8,b\n", "line 1", "`skip`"), ("id,code,ID\n7,a,7\n", "twice"),
             ('id,code\n7,"a\nb"\n8,c,d\n', "line 4", "3 fields"), ("id,code\n7\n", "line 2", "1 field"), ("id,,code\n7,x,a\n", "line 2", "no name"),
             ('id,code\n7,"a\n8,b\n', "line 2", "quote"), ('id,code\n7,"a"b\n8,"c"\n', "line 2", "quote"), ("id,code\n7,a\n1,b\n", "line 3", "UNIQUE"),
-            ("", "empty"), ('[{"id":7},\n{"id":8}', "line 2", "cut off"), ('{"id":7}\n{"id":8,}', "line 2", "JSON"), ('{"id":7,"ID":8}', "twice"),
+            ("", "empty"), ('[{"id":7},\n{"id":8}', "line 2", "cut off"), ('{"id":7}\n{"id":8,}', "line 2", '"{"id":8,}"'),
+            ('// rows\n[{"id":7}]', "line 1", "JSON"), ('{"id":7,"ID":8}', "twice"),
             ("[[7]]", "line 1", "not expected"), ('{"id":7,"code":{"$blob":"?"}}', "no blob"), ('{"id":7,"code":[1 2]}', "JSON"),
-            (gzip.compress(b"id\n7\n"), "gunzip"), (b"PK\x03\x04", "save the sheet as CSV"), (b"\0\x05\x16\x07\0\2", "side file"), (SCRIPT, "`table`")]:
+            (gzip.compress(b"id\n7\n"), "gunzip"), (b"PK\x03\x04", "save the sheet as CSV"), (b"\0\x05\x16\x07\0\2", "side file"),
+            (SCRIPT, "`table`")]:
         said = node.refusal("import", content, table="item", replace="false")
         assert all(word in said for word in words) and said.endswith("nothing was changed"), (content[:80], said)
     for option, value in (("separator", "ab"), ("decimal", ";"), ("skip", "-1"), ("format", "xml"), ("encoding", "klingon"), ("raw", "maybe")):
@@ -130,10 +137,13 @@ def previews_and_warnings(workspace):
     assert node.ask("backup", db="absent")[0] == 404 and connect(node.copy()).execute("PRAGMA page_count").fetchall() == [(1,)]
     node.load("CREATE TABLE t(n INTEGER UNIQUE ON CONFLICT IGNORE, s TEXT DEFAULT 'none', twice AS (2 * n))")
     for content, warning in [("n\n1\n1\n", "line 3: a row was ignored"), ("n\n" + "9" * 20, "lost digits"), ('{"n":' + "8" * 20 + "}", "lost digits"),
-                             ('{"n":"19,25"}', "got text"), ("n,s\n2,'=1\n", "apostrophe"), ("n,twice\n3,0\n", "generated"), ("n\n4\n\n5\n", "empty row")]:
+                             ('{"n":"19,25"}', "got text"), ("n,s\n2,'=1\n", "apostrophe"), ("n,twice\n3,0\n", "generated"),
+                             ("n\n4\n\n5\n", "empty row")]:
         (got,) = node.put(content, table="t")["warnings"]
         assert warning in got, (content, got)
     assert node.rows("SELECT * FROM t WHERE n IN (2, 3)") == [(2, "=1", 4), (3, "none", 6)]
+    (got,) = node.put("n\n1\nn/a\n", table="mixed")["warnings"]
+    assert got == 'line 3: "n/a" is not a plain number, so the column "n" is TEXT'
     *steps, last = map(json.loads, node.http("import", "n\n6\n", table="t", progress="").splitlines())
     assert steps[-1]["step"] == "committing" and last["rows"] == 1
     assert "line 2" in json.loads(node.http("import", "n\nx\n", table="t", progress="").splitlines()[-1])["error"]
@@ -152,7 +162,8 @@ def previews_and_warnings(workspace):
 
 def scripts_as_saved(workspace):
     node = Node(workspace, "statement_timeout_ms = 500\n")
-    frames = ["-- tables\npragma foreign_keys = off;\nbegin;\n%s\nend transaction;\n-- done", "/* a; */BEGIN IMMEDIATE;%sCOMMIT", "SAVEPOINT s;%sRELEASE s;",
+    frames = ["-- tables\npragma foreign_keys = off;\nbegin;\n%s\nend transaction;\n-- done", "/* a; */BEGIN IMMEDIATE;%sCOMMIT",
+              "SAVEPOINT s;%sRELEASE s;",
               "PRAGMA journal_mode = OFF; PRAGMA synchronous = 0;%s"]
     for number, content in enumerate([*encodings_of(SCRIPT), *encodings_of(SCRIPT.replace("\n", "\r\n")), SCRIPT.replace("\n", "\r"),
                                       *(frame % SCRIPT for frame in frames)]):
@@ -218,13 +229,39 @@ def only_who_may(workspace):
     node.cluster.stop()
 
 
+class Writer(threading.Thread):
+    """One row after the other. While an import has the write lock, a write may fail, and must say that it was not applied."""
+
+    def __init__(self, files):
+        super().__init__(daemon=True)
+        self.files, self.acknowledged, self.errors, self.ended = files, 0, [], False
+        files.load("CREATE TABLE t(v)")
+        self.start()
+
+    def run(self):
+        while not self.ended:
+            said = self.files.ask("execute", '["INSERT INTO t VALUES (1)"]', timeout="2m")[1]
+            if b"error" in said:
+                self.errors.append(said)
+            else:
+                self.acknowledged += 1
+
+    def stop(self):
+        more = self.acknowledged + 40
+        wait_until(lambda: self.acknowledged >= more, "writes after the imports")
+        self.ended = True
+        self.join()
+        assert all(b"HQL_TIMEOUT" in each or b"HQL_BUSY" in each for each in self.errors), self.errors
+        return self.acknowledged
+
+
 def large_files_under_load(workspace):
     """With default settings, beside a writer of the same database."""
     cluster = Cluster(workspace, 3).start().wait_healthy()
     first, second = (Files(workspace, cluster, server.node_id) for server in cluster.followers())
-    count = scaled(20_000 if SANITIZED else 80_000, 300_000, 1_000_000)
+    count = scaled(80_000, 300_000, 1_000_000)
     text = "".join(f'{n},"{n:01000}\n;"\n' for n in range(count))
-    writer = Writer(cluster)
+    writer = Writer(Files(workspace, cluster, cluster.leader().node_id))
     memory = Memory([first.server.process.pid])
     assert first.put("id,v\n" + text, table="by_csv")["rows"] == count
     dump = second.http("export", table="by_csv", format="sql").replace(b'"by_csv"', b"by_dump")
@@ -236,7 +273,6 @@ def large_files_under_load(workspace):
     assert SANITIZED or memory.more()[0] < 64, memory.more()
     lines = second.command("export", "--table", "by_dump", "--format", "jsonl").stdout
     assert first.command("import", "--table", "by_json", "-", given=lines).stdout.startswith(f"imported {count} rows".encode())
-    writer.until(writer.rows + 40)
     written_rows = writer.stop()
     cluster.wait_equal()
     db = connect(second.copy())
