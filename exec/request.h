@@ -33,7 +33,7 @@ enum class RequestKind : std::uint8_t {
   // For the HTTP API. The answer has the results of exec/results.h. A request of one statement fails as kExecute does.
   kEach = 5,  // several statements; one that fails changes nothing, and the others count
   kAll = 6,   // several statements, all or none; the results end with the one that failed
-  kDump = 7,  // as kBatch, for the output of `.dump`: PRAGMA foreign_keys has no effect, ROLLBACK is an error
+  kDump = 7,  // /db/load of earlier releases: as kBatch, but PRAGMA foreign_keys has no effect, ROLLBACK is an error
 };
 
 // How the columns of results are named: "id", or "product.id". An expression has no table.

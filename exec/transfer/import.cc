@@ -148,6 +148,7 @@ class Importer {
     Supervised connection(std::move(db), Confined::kImport, supervisor_, size_);
     if (previews) return read_into(connection, text, format);
     HQL_ASSIGN(same, fingerprint());
+    tell("waiting for the write lock");
     HQL_TRY(begin(connection));
     if (const auto before = request_.answers.find ? request_.answers.find() : std::nullopt)
       return repeated(*before, same, format);
@@ -176,7 +177,7 @@ class Importer {
 
   base::Status begin(Supervised& connection) const {
     sqlite3_db_config(connection.db(), SQLITE_DBCONFIG_ENABLE_FKEY, int{options_.foreign_keys}, nullptr);
-    return connection.own("PRAGMA cache_size = -16384; BEGIN IMMEDIATE");
+    return connection.own("PRAGMA cache_size = -8192; BEGIN IMMEDIATE");
   }
 
   base::Result<Report> read_into(Supervised& connection, base::TextReader& text, Format format) {
@@ -187,6 +188,7 @@ class Importer {
     else
       HQL_TRY(options_.preview == Preview::kNo ? import_script(connection, text, report)
                                                : preview_script(supervisor_, text, report));
+    if (options_.preview == Preview::kPartial) report.rows = report.statements = std::nullopt;
     report.warnings.add(text.warning());
     return report;
   }
@@ -241,8 +243,9 @@ base::Result<Report> run_import(const Import& request, const Supervisor& supervi
   base::Error error = report.error();
   const bool says_it =
       error.message.find("nothing was") != std::string::npos || error.message.find("not applied") != std::string::npos;
-  if (!says_it && error.code != base::Code::kUnknownOutcome && error.code != base::Code::kCommitted)
-    error.message += "; nothing was changed";
+  const bool may_be_applied = error.code == base::Code::kUnknownOutcome || error.code == base::Code::kCommitted ||
+                              (error.code == base::Code::kSql && (error.sqlite_code & 0xff) == SQLITE_IOERR);
+  if (!says_it && !may_be_applied) error.message += "; nothing was changed";
   return error;
 }
 

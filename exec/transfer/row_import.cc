@@ -65,24 +65,36 @@ class Types {
 
 class Sample {
  public:
+  explicit Sample(const Table& table) : table_(table) {}
+
   base::Status add(const Row& row) {
     constexpr std::uint64_t kRowsShown = 10;
     if (++count_ > kRowsShown) return {};
     std::map<std::size_t, Shown>& values = rows_.emplace_back();
-    for (std::size_t i = 0; i < row.cells.size(); ++i) values[row.columns[i]] = shown(row.cells[i]);
+    for (std::size_t i = 0; i < row.cells.size(); ++i)
+      values[row.columns[i]] = shown(as_stored(row.cells[i], table_.columns()[row.columns[i]]));
     return {};
   }
 
-  void describe(const Table& table, Report& report) {
+  void describe(Report& report) {
     report.rows = count_;
     report.sample.emplace();
     for (std::map<std::size_t, Shown>& values : rows_) {
       std::vector<Shown>& row = report.sample->emplace_back();
-      for (const Column& column : report.columns) row.push_back(values[table.find(column.name).value_or(0)]);
+      for (const Column& column : report.columns) row.push_back(values[table_.find(column.name).value_or(0)]);
     }
   }
 
  private:
+  // What the affinity of its column makes of an integer.
+  static Cell as_stored(const Cell& cell, const TableColumn& column) {
+    const auto has = [&column](const char* part) { return sqlite3_strlike(part, column.type.c_str(), 0) == 0; };
+    const bool is_real =
+        column.kind == Kind::kNumber && !has("%int%") && (has("%real%") || has("%floa%") || has("%doub%"));
+    return is_real && cell.type == SQLITE_INTEGER ? Cell{SQLITE_FLOAT, 0, static_cast<double>(cell.integer)} : cell;
+  }
+
+  const Table& table_;
   std::uint64_t count_ = 0;
   std::vector<std::map<std::size_t, Shown>> rows_;  // by column
 };
@@ -218,10 +230,9 @@ base::Status import_rows(Supervised& connection, base::TextReader& text, const I
   begin_step(options.preview == Preview::kNo ? "importing" : "checking");
   const RowSource source{text, options, connection.supervisor(), table, report};
   if (options.preview != Preview::kNo) {
-    Sample sample;
+    Sample sample(table);
     HQL_TRY(read(source, [&sample](const Row& row) { return sample.add(row); }));
-    sample.describe(table, report);
-    if (options.preview == Preview::kPartial) report.rows.reset();
+    sample.describe(report);
   } else {
     Inserter inserter(connection, table, report);
     HQL_TRY(inserter.begin(options));

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "base/text/utf8.h"
 #include "server/changes/btree.h"
 
 namespace changes {
@@ -30,22 +31,6 @@ std::int64_t read_integer(ByteView bytes) {
   return static_cast<std::int64_t>(value);
 }
 
-void append_utf8(std::string& out, std::uint32_t code) {
-  const auto add = [&](std::uint32_t byte) { out += static_cast<char>(byte); };
-  if (code < 0x80) return add(code);
-  if (code < 0x800) {
-    add(0xC0 | code >> 6);
-  } else if (code < 0x10000) {
-    add(0xE0 | code >> 12);
-    add(0x80 | (code >> 6 & 0x3F));
-  } else {
-    add(0xF0 | code >> 18);
-    add(0x80 | (code >> 12 & 0x3F));
-    add(0x80 | (code >> 6 & 0x3F));
-  }
-  add(0x80 | (code & 0x3F));
-}
-
 // `big_endian`: the encoding 3 of SQLite. Half a pair becomes U+FFFD.
 std::string text_of_utf16(ByteView bytes, bool big_endian) {
   std::string out;
@@ -60,7 +45,7 @@ std::string text_of_utf16(ByteView bytes, bool big_endian) {
       code = pair ? 0x10000 + ((code - 0xD800) << 10) + (low - 0xDC00) : 0xFFFD;
       if (pair) at += 2;
     }
-    append_utf8(out, code);
+    base::append_utf8(out, code);
   }
   return out;
 }

@@ -24,6 +24,13 @@ bool take_one_of(std::string_view& text, std::initializer_list<std::string_view>
   return false;
 }
 
+// Digits, perhaps with a point between them, as nearly all numbers are.
+bool is_as_in_c(std::string_view text, char decimal) {
+  const auto* const end = std::find_if_not(text.begin(), text.end(), is_digit);
+  return end == text.end() ||
+         (end != text.begin() && *end == '.' && decimal == '.' && std::all_of(end + 1, text.end(), is_digit));
+}
+
 // `plain` is a number as C writes it. from_chars() rounds exactly, and knows no locale.
 Cell cell_of(std::string_view plain) {
   const char* const end = plain.data() + plain.size();
@@ -42,6 +49,7 @@ Cell cell_of(std::string_view plain) {
 
 std::optional<Cell> number_in(std::string_view text, char decimal) {
   if (text.empty() || text.size() > kNumberMax) return std::nullopt;
+  if (is_as_in_c(text, decimal)) return cell_of(text);
   char plain[kNumberMax];
   std::size_t size = 0;
   if (take_one_of(text, {"-", "\xe2\x88\x92"}))  // and the minus sign of Unicode

@@ -114,12 +114,18 @@ class Script {
     if (control_ && control_->verb == Control::Verb::kRollback)
       return refused("the text has a ROLLBACK, as a dump has that failed while it was written; make the dump again");
     if (control_) return transaction_.apply(*control_);
-    if (foreign_keys_ && !transaction_.is_open())  // as in SQLite, it has no effect in a transaction
-      sqlite3_db_config(connection_.db(), SQLITE_DBCONFIG_ENABLE_FKEY, int{*foreign_keys_}, nullptr);
+    if (foreign_keys_) set_foreign_keys(*foreign_keys_ ? 1 : 0);
     HQL_TRY(bind_all(statement.get(), {}));
     HQL_ASSIGN(changed, connection_.run(statement.get()));
     *report_.rows += static_cast<std::uint64_t>(changed);
     return {};
+  }
+
+  void set_foreign_keys(int wanted) {
+    int enforced = 0;
+    sqlite3_db_config(connection_.db(), SQLITE_DBCONFIG_ENABLE_FKEY, transaction_.is_open() ? -1 : wanted, &enforced);
+    if (enforced != wanted)
+      report_.warnings.add("PRAGMA foreign_keys has no effect inside a transaction; put it before BEGIN", line_);
   }
 
   // Nobody can create sqlite_sequence. It comes with the first table that has AUTOINCREMENT, and stays.

@@ -6,6 +6,8 @@
 #include <cstdint>
 #include <utility>
 
+#include "base/text/utf8.h"
+
 namespace backup {
 namespace {
 
@@ -14,13 +16,6 @@ constexpr char kXmlSpaces[] = " \t\r\n";
 constexpr std::size_t kEntitySizeMax = 12;
 constexpr std::pair<std::string_view, char> kEntities[] = {
     {"lt", '<'}, {"gt", '>'}, {"amp", '&'}, {"quot", '"'}, {"apos", '\''}};
-
-void append_utf8(std::uint32_t point, std::string& out) {
-  constexpr std::uint32_t kLeads[] = {0x00, 0xC0, 0xE0, 0xF0};
-  std::uint32_t more = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
-  out += static_cast<char>(kLeads[more] | (point >> (6 * more)));
-  while (more-- > 0) out += static_cast<char>(0x80U | ((point >> (6 * more)) & 0x3FU));
-}
 
 // `entity` stands between '&' and ';'. False: it is not known.
 bool append_entity(std::string_view entity, std::string& out) {
@@ -36,7 +31,7 @@ bool append_entity(std::string_view entity, std::string& out) {
   const char* const end = entity.data() + entity.size();
   const auto read = std::from_chars(entity.data(), end, point, is_hex ? 16 : 10);
   if (read.ec != std::errc() || read.ptr != end || point > 0x10FFFF) return false;
-  append_utf8(point, out);
+  base::append_utf8(out, point);
   return true;
 }
 

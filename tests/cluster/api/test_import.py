@@ -173,6 +173,9 @@ def scripts_as_saved(workspace):
     node.load("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(v);\nINSERT INTO t VALUES(unistr('a\\u000a\\\\\\+01F600')), ('a\r\nb');\n"
               "PRAGMA writable_schema=ON;\nCREATE TABLE IF NOT EXISTS sqlite_sequence(name,seq);\nDELETE FROM sqlite_sequence;\nCOMMIT;\n")
     assert node.rows("SELECT v FROM t") == [("a\n\\😀",), ("a\r\nb",)]
+    assert node.load("BEGIN;\nPRAGMA foreign_keys = ON; COMMIT; PRAGMA page_size = 512")["warnings"] == [
+        "line 2: PRAGMA foreign_keys has no effect inside a transaction; put it before BEGIN",
+        "line 2: PRAGMA page_size was skipped: the node decides that"]
     before = node.databases()
     endless = "SELECT 1;\nCREATE TABLE u AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n;"
     schema = "PRAGMA writable_schema=ON;\nINSERT INTO sqlite_schema VALUES('table', 't', 't', 0, '%s');"

@@ -51,6 +51,8 @@ def refusals_are_the_same(writers, readers):
                             ("SELECT fts3_tokenizer('simple')", "fts3_tokenizer() is not possible"),
                             ("PRAGMA writable_schema = ON", "PRAGMA writable_schema"),
                             ("SELECT * FROM hql_query('SELECT 1')", "hql_query() is not possible")):
+            if name == "load" and "writable_schema" in sql:  # a dump has it; there it has no effect
+                sql, reason = sql + "; DELETE FROM sqlite_master", "may not be modified"
             assert reason in error_of(entry_point, sql), (name, sql)
         if name not in (*SCRIPTS, "query", "request"):
             assert "one statement expected, more follow" in error_of(entry_point, "SELECT 1; SELECT 2"), name

@@ -6,11 +6,12 @@ export const FORMATS = {csv: 'CSV', json: 'JSON', jsonl: 'JSON Lines', sql: 'SQL
 
 const ENCODINGS = ['utf-8', 'utf-16le', 'utf-16be', 'windows-1250', 'windows-1251', 'windows-1252'];
 const FOR_CSV = ['separator', 'decimal', 'skip', 'null', 'columns', 'raw'];
+const FOR_ROWS = ['ignore', 'foreign_keys'];
 
 export const has_rows = (format) => format !== 'sql' && format !== 'sqlite';
 
 // `format` is "" for rows whose format is not known.
-const applies = ({name}, format) => (FOR_CSV.includes(name) ? ['', 'csv'].includes(format) : name !== 'foreign_keys' || has_rows(format));
+const applies = ({name}, format) => (FOR_CSV.includes(name) ? ['', 'csv'].includes(format) : !FOR_ROWS.includes(name) || has_rows(format));
 
 const choice = (name, titles) =>
   h(
@@ -41,6 +42,7 @@ export class ImportOptions {
         described(entry('skip', 'detect', {inputmode: 'numeric'}), 'lines above the header'),
         described(entry('null', 'an empty field'), 'text that means NULL'),
         described(entry('columns', 'id,name,price'), 'if there is no header'),
+        described(entry('ignore', 'none'), 'columns to leave out'),
       ),
       flag('raw', 'keep leading apostrophes; allow text in numeric columns'),
       flag('foreign_keys', 'check them', true),
