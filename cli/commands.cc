@@ -139,7 +139,7 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
         kDataDir,
         kDatabase,
         {"--table", nullptr, "NAME", "gets the rows, and is created if missing; default: the name of the file"},
-        {"--preview", nullptr, nullptr, "check the file and show its first rows; write nothing"},
+        {"--preview", nullptr, nullptr, "show what is understood; write nothing, and check no constraint"},
         {"--replace", nullptr, nullptr, "delete the rows of the table first; a SQLite file replaces the database"},
         {"--format", nullptr, "FORMAT", "csv, json, jsonl, sql or sqlite; default: by the content"},
         {"--encoding", nullptr, "NAME", "such as utf-8 or windows-1251; default: by the content"},

@@ -141,13 +141,13 @@ Status TextReader::survey() {
   options_.encoding = invalid == 0 ? kUtf8 : "Windows-1252";
   is_checked_ = true;
   if (invalid == 0) return {};
-  const std::string where = "line " + std::to_string(foreign != 0 && valid == 0 ? foreign : invalid);
-  if (valid != 0)
-    return make_error(Code::kArgument, where + ": the encoding is not UTF-8, but that of line " +
-                                           std::to_string(valid) + " is; " + options_.advice);
+  const std::string where = "line " + std::to_string(foreign != 0 ? foreign : invalid);
   if (foreign != 0)
     return make_error(Code::kArgument, where + ": the encoding is neither UTF-8 nor Windows-1252; " + options_.advice);
-  warning_ = where + " is not UTF-8, so the file was read as Windows-1252";
+  if (valid != 0)
+    return make_error(Code::kArgument, where + ": the encoding is not UTF-8, although line " + std::to_string(valid) +
+                                           " looks so; " + options_.advice);
+  warning_ = where + " is not UTF-8, so the file was read as Windows-1252; if letters are wrong, " + options_.advice;
   return {};
 }
 

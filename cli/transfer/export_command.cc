@@ -66,6 +66,9 @@ base::Result<std::uint64_t> export_to(Session& session, const transfer::ExportOp
 base::Result<std::uint64_t> export_to_file(Session& session, const transfer::ExportOptions& options,
                                            const std::string& path) {
   const std::string partial = path + ".partial-" + std::to_string(::getpid());
+  if (const std::string folder = path.substr(0, path.rfind('/') + 1);
+      !folder.empty() && ::access(folder.c_str(), W_OK) != 0)
+    return failure_of(folder);
   base::Result<std::uint64_t> rows = std::uint64_t{0};
   if (options.format != transfer::Format::kSqlite) {
     rows = export_to(session, options, partial);
@@ -87,6 +90,9 @@ int run_export(const Parsed& parsed) {
   const std::string path = parsed.get("output", "-");
   transfer::Named named = parsed.options;
   if (const auto format = transfer::format_of_path(path)) named.emplace("format", transfer::name_of(*format));
+  if (named.count("format") == 0 && path.find('.', path.rfind('/') + 1) != std::string::npos)
+    return usage_error(*parsed.command,
+                       path + " does not end in .csv, .json, .jsonl, .sql, .sqlite or .db; add --format");
   if (!parsed.has("table") && !parsed.has("query")) named.emplace("format", "sql");
   const auto options = transfer::export_options(named, {parsed.get("query"), {}});
   if (!options) return usage_error(*parsed.command, options.error().message);

@@ -85,9 +85,9 @@ std::string summary_of(const transfer::Report& done, const transfer::Import& imp
     text += counted(done.rows.value_or(0), "row") + " into the " + (done.created ? "new " : "") + "table " +
             done.table + " of ";
   else
-    text += (done.statements ? counted(*done.statements, "statement")
-             : done.rows     ? counted(*done.rows, "row")
-                             : "the file") +
+    text += (done.statements                ? counted(*done.statements, "statement")
+             : import.options.table.empty() ? "the file"
+                                            : "the table " + import.options.table) +
             " into ";
   text += import.place.database + " (" + understood(done) + ")";
   return previews || done.created ? text + sample_of(done) : text;

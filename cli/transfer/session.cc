@@ -1,7 +1,10 @@
 // See session.h.
 #include "cli/transfer/session.h"
 
+#include <unistd.h>
+
 #include <cstdio>
+#include <cstdlib>
 
 #include "base/os/posix_env.h"
 #include "cli/host.h"
@@ -13,6 +16,11 @@ namespace cli {
 namespace {
 
 constexpr base::Micros kQuiet = base::kSecond / 2;  // shorter work shows no progress
+
+bool names_a_node(const Parsed& parsed) {
+  return parsed.has("config") || std::getenv("HQL_CONFIG") != nullptr || std::getenv("HQL_DATA_DIR") != nullptr ||
+         ::access("hiqlite.toml", F_OK) == 0;
+}
 
 // SQLite keeps only the code of an error of the VFS.
 base::Error with_own_text(sqlite3* host, const base::Error& error) {
@@ -31,7 +39,10 @@ base::Result<std::string> work_with(sqlite3* host, const node::Config& config, c
   const http::CopyFile spare(config.data_dir);
   Session session{config, {parsed.get("db", config.filename_db)}, {}, spare.path()};
   HQL_TRY(pages::valid_database_name(session.place.database));
-  if (!parsed.has("local")) HQL_TRY(ask_sql(host, "SELECT hql_barrier('linearizable')"));
+  if (const auto fresh = ask_sql(host, parsed.has("local") ? "SELECT 1" : "SELECT hql_barrier('linearizable')"); !fresh)
+    return base::make_error(
+        fresh.error().code,
+        fresh.error().message + (parsed.command->run == run_export ? "; --local exports what this node has" : ""));
   HQL_ASSIGN(count, ask_sql(host, "SELECT count(*) FROM hql_databases WHERE name = ?1", session.place.database));
   session.place.exists = count != "0";
   ProgressLine line;
@@ -50,6 +61,10 @@ base::Result<std::string> work_with(sqlite3* host, const node::Config& config, c
 int run_session(const Parsed& parsed, const std::function<base::Result<std::string>(Session&)>& work) {
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
+  if (!names_a_node(parsed))
+    std::fprintf(stderr,
+                 "warning: there is no -c, $HQL_CONFIG or ./hiqlite.toml, so this uses the embedded node in %s\n",
+                 config->data_dir.c_str());
   const auto host = open_host();
   if (!host) return report(host.error());
   const auto started =

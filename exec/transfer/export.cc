@@ -55,6 +55,7 @@ base::Result<ExportOptions> export_options(const Named& named, Statement query) 
   if (named.count("tables") != 0)
     for (std::string& name : names_in(named.at("tables"))) options.tables.push_back(std::move(name));
   if ((raw || bom) && format != Format::kCsv) return wrong("the options `raw` and `bom` are for CSV");
+  if (!options.tables.empty() && !options.query.sql.empty()) return wrong("name a `table` or give a query, not both");
   if (has_rows(format) && options.tables.size() + (options.query.sql.empty() ? 0 : 1) != 1)
     return wrong("CSV and JSON hold one `table` or one query; for several tables take the format sql or sqlite");
   if (!has_rows(format) && !options.query.sql.empty())

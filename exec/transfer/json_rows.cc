@@ -1,6 +1,5 @@
 // The rows of a JSON file; see row_readers.h.
 #include <algorithm>
-#include <cmath>
 #include <cstdlib>
 #include <deque>
 #include <string>
@@ -9,7 +8,6 @@
 
 #include "base/text/base64.h"
 #include "base/text/json_scan.h"
-#include "base/text/json_writer.h"
 #include "exec/transfer/csv/csv_text.h"
 #include "exec/transfer/json_objects.h"
 #include "exec/transfer/row_readers.h"
@@ -73,6 +71,7 @@ class JsonRow final : public base::JsonHandler {
   // Valid until the next one.
   base::Result<const Row*> read(const JsonObject& object) {
     object_ = &object;
+    rest_ = object.text;
     nested_ = 0;
     ++number_;
     row_.columns.clear();
@@ -87,19 +86,12 @@ class JsonRow final : public base::JsonHandler {
 
   bool null() override { return add({}); }
   bool boolean(bool value) override { return add({SQLITE_INTEGER, value ? 1 : 0}); }
-  bool number_integer(std::int64_t value) override { return add({SQLITE_INTEGER, value}); }
+  bool number_integer(std::int64_t value) override { return add_number({SQLITE_INTEGER, value}); }
   bool number_unsigned(std::uint64_t value) override {
-    return value <= INT64_MAX ? add({SQLITE_INTEGER, static_cast<std::int64_t>(value)})
+    return value <= INT64_MAX ? number_integer(static_cast<std::int64_t>(value))
                               : number_float(static_cast<double>(value));
   }
-  bool number_float(double value) override {
-    if (std::fabs(value) >= 0x1p63 && has_long_integer(object_->text))
-      warn("an integer beyond 64 bits became a REAL, and lost digits");
-    // SQLite would keep 15 digits.
-    base::RealDigits digits{};
-    return kind() == Kind::kText ? add(SQLITE_TEXT, std::string(base::json_real(value, digits)))
-                                 : add({SQLITE_FLOAT, 0, value});
-  }
+  bool number_float(double value) override { return add_number({SQLITE_FLOAT, 0, value}); }
   bool string(std::string& value) override {
     if (kind() == Kind::kNumber && !plain_number_in(value)) warn("a numeric column got text");
     return add(SQLITE_TEXT, std::move(value));
@@ -117,13 +109,25 @@ class JsonRow final : public base::JsonHandler {
   bool end_object() override { return true; }
 
  private:
-  static bool has_long_integer(std::string_view text) {
-    for (std::size_t at = 0; (at = text.find(':', at)) != std::string_view::npos;) {
-      at += text.substr(at).starts_with(":-") ? 2U : 1U;
-      const std::size_t end = std::min(text.find_first_not_of("0123456789", at), text.size() - 1);
-      if (end >= at + sizeof "9223372036854775807" - 1 && (text[end] == ',' || text[end] == '}')) return true;
+  // A TEXT column gets a number as it was written.
+  bool add_number(const Cell& cell) {
+    const std::string_view written = next_number();
+    if (kind() == Kind::kText) return add({.type = SQLITE_TEXT, .text = written});
+    if (cell.type == SQLITE_FLOAT && written.find_first_of(".eE") == std::string_view::npos && written != "-0")
+      warn("an integer beyond 64 bits became a REAL, and lost digits");
+    return add(cell);
+  }
+
+  // The parser has accepted the text up to its end.
+  std::string_view next_number() {
+    for (bool in_string = false; !rest_.empty(); rest_.remove_prefix(in_string && rest_.front() == '\\' ? 2 : 1)) {
+      const char letter = rest_.front();
+      if (!in_string && (letter == '-' || (letter >= '0' && letter <= '9'))) break;
+      in_string = in_string != (letter == '"');
     }
-    return false;
+    const std::string_view number = rest_.substr(0, rest_.find_first_not_of("0123456789+-.eE"));
+    rest_.remove_prefix(number.size());
+    return number;
   }
 
   base::Status begin_member(const std::string& name) {
@@ -152,6 +156,8 @@ class JsonRow final : public base::JsonHandler {
     if (!nested.is_only("$blob") && !nested.is_only("$text") && !nested.is_only("$hex")) {
       if (text.starts_with("[{") && source_.table.is_new() && number_ == 1)
         warn("a list of objects is stored as one JSON text; if these are the rows, import only the list");
+      if (text.starts_with(R"({"0":)") && number_ == 1)
+        warn("this looks like columns from pandas, and is stored as one row; write orient=\"records\"");
       add(SQLITE_TEXT, text);
       return {};
     }
@@ -176,6 +182,7 @@ class JsonRow final : public base::JsonHandler {
 
   const RowSource& source_;
   const JsonObject* object_ = nullptr;
+  std::string_view rest_;     // of its text, behind the last number
   std::size_t nested_ = 0;    // of its members so far
   std::uint64_t number_ = 0;  // of the row
   Row row_;

@@ -26,7 +26,7 @@ base::Status set(ImportOptions& options, const std::string& name, const std::str
   if (name == "encoding") options.encoding = value;
   if (name == "null") options.null = value;
   if (name == "columns") options.columns = names_in(value);
-  if (name == "ignore") options.ignore = names_in(value);
+  if (name == "ignore") options.ignore = value.empty() ? std::vector<std::string>(1) : names_in(value);
   if (name == "format") {
     HQL_ASSIGN(format, format_named(value));
     options.format = format;

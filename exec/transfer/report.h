@@ -53,6 +53,8 @@ struct Report {
 };
 std::string json_of(const Report& report);
 
+// For a file of one line.
+inline constexpr char kLineEndsAdvice[] = "; if curl -d has removed its line ends, use --data-binary";
 // kArgument: "line 7: ...".
 base::Error wrong_line(std::uint64_t line, const std::string& what);
 // The error with "line 7: " before its message.

@@ -3,6 +3,7 @@
 
 #include <array>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -115,7 +116,8 @@ int bind_cell(sqlite3_stmt* statement, int place, const Cell& cell) {
   }
 }
 
-// Foreign keys are deferred, so that a row may refer to a later one.
+// Foreign keys are deferred, so that a row may refer to a later one. With `replace` they are only checked at the end: ON DELETE CASCADE would
+// delete the children of rows that come back.
 class Inserter {
  public:
   Inserter(Supervised& connection, const Table& table, Report& report)
@@ -125,6 +127,11 @@ class Inserter {
     report_.rows = 0;
     HQL_TRY(connection_.own("PRAGMA defer_foreign_keys = ON"));
     if (!table_.is_new() && !options.replace) return {};
+    if (!table_.is_new() && options.foreign_keys) {
+      sqlite3_db_config(connection_.db(), SQLITE_DBCONFIG_ENABLE_FKEY, 0, nullptr);
+      HQL_ASSIGN(before, orphans());
+      orphans_before_ = std::move(before);
+    }
     std::string columns;
     for (const TableColumn& column : table_.columns())
       columns.append(columns.empty() ? "" : ", ")
@@ -134,7 +141,6 @@ class Inserter {
     HQL_ASSIGN(statement, connection_.prepare(table_.is_new() ? "CREATE TABLE " + name_ + "(" + columns + ")"
                                                               : "DELETE FROM " + name_));
     HQL_TRY(connection_.run(statement.get()));
-    violated_by_delete_ = has_deferred_violations(connection_.db());
     return {};
   }
 
@@ -145,24 +151,56 @@ class Inserter {
       report_.warnings.add("a row was ignored by ON CONFLICT IGNORE or by a trigger of the table", row.line);
     else
       ++*report_.rows;
-    if (!has_deferred_violations(connection_.db())) {
+    if (!has_deferred_violations(connection_.db()))
       violated_since_ = 0;
-      violated_by_delete_ = false;
-    } else if (violated_since_ == 0) {
+    else if (violated_since_ == 0)
       violated_since_ = row.line;
+    return {};
+  }
+
+  base::Status end() {
+    base::Error error = violated_foreign_key();
+    if (has_deferred_violations(connection_.db())) {
+      error.message += ": this row or a later one has no parent";
+      return at_line(violated_since_, error);
+    }
+    if (!orphans_before_) return {};
+    HQL_ASSIGN(after, orphans());
+    for (const auto& [tables, count] : after) {
+      if (count <= (*orphans_before_)[tables]) continue;
+      error.message.append(": rows of ")
+          .append(cited(tables.first))
+          .append(" would have no parent in ")
+          .append(cited(tables.second));
+      return error;
     }
     return {};
   }
 
-  base::Status end() const {
-    if (!has_deferred_violations(connection_.db())) return {};
-    base::Error error = violated_foreign_key();
-    error.message += violated_by_delete_ ? ": a row lacks its parent, perhaps one that `replace` has deleted"
-                                         : ": this row or a later one has no parent";
-    return violated_by_delete_ ? error : at_line(violated_since_, error);
+ private:
+  using Orphans = std::map<std::pair<std::string, std::string>, std::int64_t>;  // by child and parent table
+
+  // Of the keys from and to this table.
+  base::Result<Orphans> orphans() {
+    const std::string name = quoted_text(table_.name()) + " COLLATE NOCASE";
+    HQL_ASSIGN(
+        statement,
+        connection_.prepare(
+            "SELECT m.name, c.parent, count(*) FROM main.sqlite_master m, pragma_foreign_key_check(m.name, 'main') c "
+            "WHERE m.type = 'table' AND (m.name = " +
+            name + " OR c.parent = " + name +
+            ") "
+            "AND EXISTS (SELECT 1 FROM pragma_foreign_key_list(m.name, 'main') k WHERE m.name = " +
+            name + " OR k.\"table\" = " + name + ") GROUP BY 1, 2"));
+    Orphans found;
+    sqlite3_stmt* const row = statement.get();
+    HQL_TRY(connection_.run(row, [&] {
+      found[{base::column_text(row, 0), base::column_text(row, 1)}] = sqlite3_column_int64(row, 2);
+      return base::ok();
+    }));
+    return found;
   }
 
- private:
   base::Result<std::int64_t> run(const Row& row) {
     if (current_ == nullptr || row.columns != columns_) HQL_TRY(choose_statement(row.columns));
     int place = 0;
@@ -205,8 +243,8 @@ class Inserter {
   std::map<std::vector<std::size_t>, base::Compiled> statements_;
   std::vector<std::size_t> columns_;  // of `current_`
   sqlite3_stmt* current_ = nullptr;
-  std::uint64_t violated_since_ = 0;  // the line from which on a parent is missing
-  bool violated_by_delete_ = false;
+  std::uint64_t violated_since_ = 0;       // the line from which on a parent is missing
+  std::optional<Orphans> orphans_before_;  // nothing: SQLite enforces the keys, or nobody does
 };
 
 }  // namespace

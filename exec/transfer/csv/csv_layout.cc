@@ -114,8 +114,8 @@ base::Status map_columns(CsvLayout& layout, Table& table, const ImportOptions& o
     }
     const auto column = table.column_named(name);
     if (!column)
-      return base::make_error(base::Code::kArgument,
-                              column.error().message + (seen.empty() && header != nullptr ? kNoHeader : kIgnoreAdvice));
+      return base::make_error(base::Code::kArgument, column.error().message + kIgnoreAdvice +
+                                                         (seen.empty() && header != nullptr ? kNoHeader : ""));
     if (!seen.insert(*column).second)
       return base::make_error(base::Code::kArgument, "the column " + cited(name) + " is named twice");
     layout.columns.emplace_back(*column);
@@ -154,12 +154,16 @@ base::Result<CsvLayout> find_layout(std::string_view head, bool is_whole, Table&
   if (options.columns.empty()) {
     if (!best->status && best->score == 0) return best->status.error();
     if (best->lines.empty()) return base::make_error(base::Code::kArgument, "the file is empty: it has no header");
+    if (head.find_first_of("\r\n") == std::string_view::npos && (table.is_new() || best->score % 2 == 0))
+      return wrong_line(1, std::string("the file has only this line") + kLineEndsAdvice);
     HQL_TRY(check_title(*best, table, warnings));
     const Line& header = best->lines[best->header];
     layout.header_line = header.number;
     layout.dialect.skip = header.number - 1;
     const Reading exact = read(head, is_whole, layout.dialect);
     layout.dialect.trims = exact.lines.empty() || exact.lines[0].fields != header.fields;
+    if (layout.dialect.trims)
+      warnings.add("the header has spaces around its names, so those around all values were removed", header.number);
     layout.names = header.fields;
   }
   const auto mapped =

@@ -74,11 +74,12 @@ class CsvRows {
         row_.cells[cell++] = value;
       } else if (i >= layout_.columns.size() && !is_empty(field)) {
         return wrong_width(record);
-      } else if (!is_empty(field) && !field.text.empty() && layout_.header_line != 0 && layout_.names[i].empty()) {
+      } else if (!is_empty(field) && !field.text.empty() && layout_.header_line != 0 && layout_.names[i].empty() &&
+                 !is_ignored(source_.options, "")) {
         return base::make_error(
             base::Code::kArgument,
             cited(field.text) + " is in field " + std::to_string(i + 1) +
-                ", which has no name in the header; give it one, or set the options `columns` and `skip`");
+                ", which has no name in the header; give it one, or set the option `ignore` to \"\"");
       }
     }
     return {};

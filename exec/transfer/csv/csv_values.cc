@@ -2,6 +2,7 @@
 // reads 1,234 as a decimal if other columns have that mark, and 1.234 also in any file that is not separated by semicolons. Else it is an error.
 #include "exec/transfer/csv/csv_values.h"
 
+#include <algorithm>
 #include <cmath>
 #include <utility>
 
@@ -12,6 +13,17 @@ namespace {
 
 constexpr char kApostropheRemoved[] =
     "an apostrophe that protects text in a spreadsheet was removed; the option `raw` keeps it";
+
+// For a REAL. An integer of 64 bits may have more.
+bool has_too_many_digits(std::string_view digits) {
+  constexpr std::ptrdiff_t kDigitsMax = 17;
+  if (digits.size() <= kDigitsMax || digits.find_first_of(".,") == std::string_view::npos) return false;
+  digits = digits.substr(0, digits.find_first_of("eE"));
+  digits = digits.substr(0, digits.find_last_not_of("0.,") + 1);
+  digits.remove_prefix(std::min(digits.find_first_not_of("0.,"), digits.size()));
+  return std::count_if(digits.begin(), digits.end(), [](char letter) { return letter >= '0' && letter <= '9'; }) >
+         kDigitsMax;
+}
 
 // What else programs write in a numeric column.
 std::optional<Cell> word_in(std::string_view text) {
@@ -76,7 +88,8 @@ bool CsvValues::is_null(const CsvField& field) const {
 }
 
 bool CsvValues::is_text_by_quotes(const CsvField& field) const {
-  return field.is_quoted && !quotes_all_ && field.text.find(separator_) == std::string_view::npos;
+  return field.is_quoted && !quotes_all_ && field.text.find(separator_) == std::string_view::npos &&
+         field.text.find(',') == std::string_view::npos;  // Excel quotes a comma between tabs too
 }
 
 Cell CsvValues::text_of(std::string_view text, std::uint64_t line) {
@@ -161,7 +174,7 @@ base::Result<Cell> CsvValues::of_new_column(const CsvField& field, std::size_t c
   const std::string_view digits = text.substr(text.starts_with('-') ? 1 : 0);
   const bool is_code =
       text.starts_with('+') || (digits.size() > 1 && digits[0] == '0' && digits[1] != '.' && digits[1] != ',');
-  if (is_code || is_text_by_quotes(field)) return text_of(field.text, line);
+  if (is_code || is_text_by_quotes(field) || has_too_many_digits(digits)) return text_of(field.text, line);
   const auto number = number_of(text, column);
   if (!number) return Cell{.type = SQLITE_FLOAT};  // if the column stays numeric, its second reading reports it
   const bool has_decimals =

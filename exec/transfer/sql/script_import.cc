@@ -51,8 +51,11 @@ class Script {
     line_ = statement.line;
     ++*report_.statements;
     const base::Status ran = run(statement.sql);
+    if (ran && !statement.has_semicolon && *report_.statements > 1 && !control_)
+      report_.warnings.add("the last statement has no semicolon; check that the file is not cut off", line_);
     if (ran) return {};
     base::Error error = ran.error();
+    if (error.message.ends_with(" already exists")) error.message += "; drop it first, or import into another database";
     if (error.code == base::Code::kSql && !statement.has_semicolon &&
         (transaction_.is_open() || error.message == "incomplete input"))
       error =
@@ -88,6 +91,10 @@ class Script {
   base::Status run(std::string_view sql) {
     if (sql.starts_with('.'))
       return refused(cited(sql.substr(0, sql.find('\n'))) + " is a command of the sqlite3 shell, not SQL; remove it");
+    if (begins_with(sql, {"VACUUM", ";"})) {
+      report_.warnings.add("VACUUM was skipped, since an import is one transaction; run it by `hiqlite exec`", line_);
+      return {};
+    }
     std::string_view name;
     if (begins_with(sql, {"INSERT", "INTO"}, &name)) {
       if (begins_with(name, {"SQLITE_SCHEMA"}) || begins_with(name, {"SQLITE_MASTER"}))
@@ -121,11 +128,13 @@ class Script {
     return {};
   }
 
+  // SQLite ignores it inside a transaction. But a rebuild of a table that believes them off would delete the rows that refer to it.
   void set_foreign_keys(int wanted) {
     int enforced = 0;
-    sqlite3_db_config(connection_.db(), SQLITE_DBCONFIG_ENABLE_FKEY, transaction_.is_open() ? -1 : wanted, &enforced);
+    sqlite3_db_config(connection_.db(), SQLITE_DBCONFIG_ENABLE_FKEY,
+                      transaction_.is_open() && wanted != 0 ? -1 : wanted, &enforced);
     if (enforced != wanted)
-      report_.warnings.add("PRAGMA foreign_keys has no effect inside a transaction; put it before BEGIN", line_);
+      report_.warnings.add("PRAGMA foreign_keys = ON has no effect inside a transaction; put it before BEGIN", line_);
   }
 
   // Nobody can create sqlite_sequence. It comes with the first table that has AUTOINCREMENT, and stays.

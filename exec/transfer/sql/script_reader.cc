@@ -9,6 +9,14 @@
 #include "exec/transfer/report.h"
 
 namespace exec::transfer {
+namespace {
+
+// `blank`: the end of a file of one line.
+bool hides_statements(std::string_view blank) {
+  return blank.find('\n') == std::string_view::npos && blank.find(';', blank.find("--")) != std::string_view::npos;
+}
+
+}  // namespace
 
 base::Status read_statements(base::TextReader& text, const Supervisor& supervisor,
                              const std::function<base::Status(const ScriptStatement&)>& take) {
@@ -27,6 +35,9 @@ base::Status read_statements(base::TextReader& text, const Supervisor& superviso
       const bool has_semicolon = size != std::string_view::npos;
       const std::string_view piece = rest.substr(0, size);
       const std::string_view sql = without_blank_beginning(piece);
+      if (!has_semicolon && !more && sql.empty() && line == 1 && hides_statements(piece))
+        return wrong_line(line,
+                          std::string("the rest of the file is a comment with statements in it") + kLineEndsAdvice);
       if (!has_semicolon && (more || sql.empty())) break;
       line += base::lines_in(piece.substr(0, piece.size() - sql.size()));
       rest.remove_prefix(piece.size());

@@ -134,13 +134,14 @@ void answer_export(FileCall& call) {
 }
 
 void answer_backup(FileCall& call) {
-  const std::string format = call.request.parameter("fmt");
-  const std::string tables = call.request.parameter("tables");
+  // It also takes the names that /db/export has.
+  const std::string format = call.request.parameter(call.request.has("fmt") ? "fmt" : "format");
+  const std::string tables = call.request.parameter(call.request.has("tables") ? "tables" : "table");
   const auto refuse = [&call](const std::string& why) {
     send_error(*call.answer, base::make_error(base::Code::kArgument, why));
   };
   // "delete" asks for that journal mode, which every copy has.
-  if (!format.empty() && format != "sql" && format != "binary" && format != "delete")
+  if (!format.empty() && format != "sql" && format != "binary" && format != "delete" && format != "sqlite")
     return refuse("fmt=" + format + " is not known; sql is a dump, and without it comes the SQLite file");
   if (!tables.empty() && format != "sql")
     return refuse("a SQLite file has all tables; add fmt=sql to get only " + tables);

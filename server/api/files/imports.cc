@@ -61,6 +61,16 @@ class ProgressLines {
   bool begun_ = false;
 };
 
+base::Status check_media_type(const Request& request) {
+  const auto type = request.headers.find("content-type");
+  if (type == request.headers.end() ||
+      (!type->second.starts_with("multipart/") && format_of_body(request) != Format::kMessagePack))
+    return {};
+  return base::make_error(base::Code::kArgument,
+                          "the body must be the file itself, not a form or MessagePack; with curl, use -X POST -T "
+                          "FILE; nothing was changed");
+}
+
 // "": the body is empty.
 base::Result<std::string> path_of_body(const FileCall& call) {
   const auto& upload = call.request.upload;
@@ -69,17 +79,22 @@ base::Result<std::string> path_of_body(const FileCall& call) {
 
 base::Result<std::vector<std::string>> tables_wanted(const Request& request) {
   if (!request.has("tables")) return std::vector<std::string>();
+  if (!request.parameter("tables").starts_with('[')) return transfer::names_in(request.parameter("tables"));
   HQL_ASSIGN(list, base::read_json(request.parameter("tables"), "`tables`"));
   if (!list.is_array() || list.empty() ||
       !std::all_of(list.begin(), list.end(), [](const base::Json& each) { return each.is_string(); }))
-    return base::make_error(base::Code::kArgument,
-                            "`tables` must be a JSON list of names, such as [\"product\"]; nothing was changed");
+    return base::make_error(
+        base::Code::kArgument,
+        "`tables` must be names with commas, or a JSON list such as [\"product\"]; nothing was changed");
   return list.get<std::vector<std::string>>();
 }
 
 base::Result<transfer::Report> import_of(FileCall& call, const KeptAnswers& answers, transfer::Import import,
                                          const transfer::Supervisor& supervisor) {
   const node::Config& config = call.node.config();
+  HQL_TRY(check_media_type(call.request));
+  if (import.is_sql_or_file && call.request.has("preview"))
+    return base::make_error(base::Code::kArgument, "`preview` is a parameter of /db/import; nothing was changed");
   HQL_ASSIGN(options, transfer::import_options(call.request.query));
   HQL_ASSIGN(tables, tables_wanted(call.request));
   HQL_ASSIGN(once, once_of(call.request));

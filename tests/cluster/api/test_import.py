@@ -14,6 +14,7 @@ from harness import SANITIZED, Cluster, main, scaled, wait_until  # noqa: E402
 from harness.awkward import connect, shell  # noqa: E402
 from harness.files import Files  # noqa: E402
 from harness.large import Memory  # noqa: E402
+from harness.rqlite import Api  # noqa: E402
 
 TABLE = "CREATE TABLE item(id INTEGER PRIMARY KEY, größe TEXT, unit_price REAL, code TEXT)"
 NAMES = ["id", "größe", "unit_price", "code"]
@@ -60,7 +61,7 @@ class Node(Files):
         return connect(self.copy(db)).execute(sql).fetchall()
 
     def databases(self):
-        return self.server.execute("SELECT name FROM hql_databases").stdout.split()
+        return json.loads(Api(self.port).raw("GET", "/databases")[1])["databases"]
 
 
 def rows_as_saved(workspace):
@@ -132,9 +133,9 @@ def previews_and_warnings(workspace):
     assert {key: said[key] for key in ("format", "encoding", "separator", "decimal", "header_line", "rows", "created")} == {
         "format": "csv", "encoding": "Windows-1252", "separator": ";", "decimal": ",", "header_line": 3, "rows": 3, "created": True}
     assert [(each["type"], each["text"]) for each in said["sample"][0]] == [("integer", "1"), ("text", "Café"), ("real", "19.25"), ("text", "007")]
-    assert len(said["warnings"]) == 2 and node.put(SCRIPT, preview="")["statements"] == 3
+    assert [each[:6] for each in said["warnings"]] == ["line 4", "line 1", "line 3"] and node.put(SCRIPT, preview="")["statements"] == 3
     assert len(node.put(CLEAN[:CLEAN.index("c\nd")], table="item", preview="partial")["sample"]) == 1
-    assert node.ask("backup", db="absent")[0] == 404 and connect(node.copy()).execute("PRAGMA page_count").fetchall() == [(1,)]
+    assert node.databases() == [] and connect(node.copy()).execute("PRAGMA page_count").fetchall() == [(1,)]
     node.load("CREATE TABLE t(n INTEGER UNIQUE ON CONFLICT IGNORE, s TEXT DEFAULT 'none', twice AS (2 * n))")
     for content, warning in [("n\n1\n1\n", "line 3: a row was ignored"), ("n\n" + "9" * 20, "lost digits"), ('{"n":' + "8" * 20 + "}", "lost digits"),
                              ('{"n":"19,25"}', "got text"), ("n,s\n2,'=1\n", "apostrophe"), ("n,twice\n3,0\n", "generated"),
@@ -173,8 +174,8 @@ def scripts_as_saved(workspace):
     node.load("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(v);\nINSERT INTO t VALUES(unistr('a\\u000a\\\\\\+01F600')), ('a\r\nb');\n"
               "PRAGMA writable_schema=ON;\nCREATE TABLE IF NOT EXISTS sqlite_sequence(name,seq);\nDELETE FROM sqlite_sequence;\nCOMMIT;\n")
     assert node.rows("SELECT v FROM t") == [("a\n\\😀",), ("a\r\nb",)]
-    assert node.load("BEGIN;\nPRAGMA foreign_keys = ON; COMMIT; PRAGMA page_size = 512")["warnings"] == [
-        "line 2: PRAGMA foreign_keys has no effect inside a transaction; put it before BEGIN",
+    assert node.load("BEGIN;\nPRAGMA foreign_keys = ON; COMMIT; PRAGMA page_size = 512;")["warnings"] == [
+        "line 2: PRAGMA foreign_keys = ON has no effect inside a transaction; put it before BEGIN",
         "line 2: PRAGMA page_size was skipped: the node decides that"]
     before = node.databases()
     endless = "SELECT 1;\nCREATE TABLE u AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n;"
@@ -195,6 +196,40 @@ def scripts_as_saved(workspace):
     assert node.ask("load", SCRIPT[:-25], db="absent")[0] == 400 and node.databases() == before
     node.load("SELECT hql_counter_add('loads', 1); CREATE TABLE t(a)", db="counted")
     assert node.server.execute("SELECT hql_counter_get('loads')").stdout == "1\n"
+    node.cluster.stop()
+
+
+def children_survive(workspace):
+    node = Node(workspace, "foreign_keys = true\n")
+    node.load("""CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE c(p REFERENCES P ON DELETE CASCADE);
+                 INSERT INTO p VALUES (1), (2); INSERT INTO c VALUES (1), (2); PRAGMA foreign_keys = OFF; INSERT INTO c VALUES (9);""")
+    node.command("import", "--replace", node.path("id\n2\n1\n3\n", "p.csv"))
+    assert 'rows of "c" would have no parent in "P"' in node.refusal("import", "id\n1\n", table="p", replace="")
+    assert 'rows of "c"' in node.refusal("import", "p\n7\n8\n", table="c", replace="")
+    node.load("""BEGIN; PRAGMA foreign_keys = OFF; CREATE TABLE p2(id INTEGER PRIMARY KEY, more); INSERT INTO p2(id) SELECT id FROM p;
+                 DROP TABLE p; ALTER TABLE p2 RENAME TO p; COMMIT;""")
+    assert node.rows("SELECT * FROM c") == [(1,), (2,), (9,)] and node.rows("SELECT id FROM p") == [(1,), (2,), (3,)]
+    node.cluster.stop()
+
+
+def mistakes_of_people(workspace):
+    node = Node(workspace)
+    assert '"dry_run" is not known' in node.refusal("import", CLEAN, table="item", dry_run="")
+    assert '"fmt" is not known' in node.refusal("export", table="item", fmt="json") and "/db/import" in node.refusal("load", SCRIPT, preview="")
+    for content, options in ((CLEAN, {"table": "item"}), (SCRIPT, {})):
+        assert "--data-binary" in node.refusal("import", content.replace("\n", "").replace('"', ""), **options)
+    for kind in ("multipart/form-data; boundary=x", "application/msgpack"):
+        assert b"the file itself" in node.ask("import", "--x\r\nid\r\n", {"Content-Type": kind}, table="item")[1]
+    assert node.databases() == []
+    assert [each.split(":")[0] for each in node.load(SCRIPT + "VACUUM;\nDELETE FROM item WHERE id = 9")["warnings"]] == ["line 6", "line 7"]
+    assert "another database" in node.refusal("import", SCRIPT)
+    assert node.http("backup", format="sql", table="item").startswith(b"PRAGMA")
+    assert b"--format" in node.command("export", "--table", "item", "-o", node.path(name="item.xlsx"), code=2).stderr
+    node.put('{"id":4,"größe":1.10,"unit_price":-2e0,"code":12345678901234567890123}', table="item")
+    node.put(",id\n0,5\n", table="item", ignore="")
+    assert node.rows()[3:] == [(4, "1.10", -2.0, "12345678901234567890123"), (5, None, None, None)]
+    node.put('a\tb\n"1,234.50"\t12345678901234567.89\n', table="tabs")
+    assert node.rows("SELECT * FROM tabs") == [(1234.5, "12345678901234567.89")]
     node.cluster.stop()
 
 
@@ -286,4 +321,5 @@ def large_files_under_load(workspace):
 
 
 if __name__ == "__main__":
-    main(rows_as_saved, ambiguous_and_broken_rows, previews_and_warnings, scripts_as_saved, tables_of_a_file, only_who_may, large_files_under_load)
+    main(rows_as_saved, ambiguous_and_broken_rows, previews_and_warnings, scripts_as_saved, children_survive, mistakes_of_people,
+         tables_of_a_file, only_who_may, large_files_under_load)
