@@ -201,14 +201,14 @@ paths:
         required: true
         content:
           application/json: {schema: {$ref: '#/components/schemas/Statements'}}
-          application/msgpack: {schema: {$ref: '#/components/schemas/Statements'}}
+          application/msgpack: {schema: {type: string, format: binary, description: the same shape}}
           text/plain: {schema: {type: string}, example: SELECT 1}
       responses: &results
         '200':
           description: A result for each statement; it may have an error or a warning
           content:
             application/json: {schema: {$ref: '#/components/schemas/Results'}}
-            application/msgpack: {schema: {$ref: '#/components/schemas/Results'}}
+            application/msgpack: {schema: {type: string, format: binary, description: the same shape}}
         default: {$ref: '#/components/responses/Error'}
   /db/query:
     post:
