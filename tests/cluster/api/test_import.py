@@ -320,6 +320,32 @@ def large_files_under_load(workspace):
     cluster.stop()
 
 
+def leader_dies_meanwhile(workspace):
+    """The import is whole or absent, as its response says. A repeat with the same key gives it once."""
+    cluster = Cluster(workspace, 3).start().wait_healthy()
+    count = 200_000
+    text = "id,v\n" + "".join(f"{n},{n:050}x\n" for n in range(count))
+    for step in ("importing", "committing"):
+        leader = cluster.leader()
+        files = Files(workspace, cluster, cluster.followers()[0].node_id)
+        files.load(f"CREATE TABLE {step}(id, v)")
+        connection = Api(files.port).connection
+        connection.request("POST", f"/db/import?table={step}&progress", text, {"Idempotency-Key": step})
+        lines = map(json.loads, connection.getresponse())
+        assert any(line.get("step") == step for line in lines)
+        leader.kill()
+        *_, last = lines
+        cluster.leader()
+        rows = connect(files.copy()).execute(f"SELECT count(*) FROM {step}").fetchone()[0]
+        assert rows in ([count] if "rows" in last else [0, count] if "UNKNOWN_OUTCOME" in last["error"] else [0]), (last, rows)
+        assert json.loads(files.ask("import", text, {"Idempotency-Key": step}, table=step)[1])["rows"] == count
+        leader.start()
+        cluster.wait_healthy().wait_equal()
+        assert connect(files.copy()).execute(f"SELECT count(*) FROM {step}").fetchall() == [(count,)]
+        print(step, last.get("error", "committed"))
+    cluster.stop()
+
+
 if __name__ == "__main__":
     main(rows_as_saved, ambiguous_and_broken_rows, previews_and_warnings, scripts_as_saved, children_survive, mistakes_of_people,
-         tables_of_a_file, only_who_may, large_files_under_load)
+         tables_of_a_file, only_who_may, large_files_under_load, leader_dies_meanwhile)

@@ -82,7 +82,7 @@ def memory_of_answers(workspace):
     zeros = "SELECT CAST(zeroblob(25000000) AS TEXT)"  # six bytes of JSON for each
     assert len(writer.query(zeros)) > 150e6
     assert len(writer.post("v3/cursor", {"batch": {"steps": [{"stmt": {"sql": zeros}}]}})) > 150e6
-    assert "32 MiB" in writer.stream(zeros) and "32 MiB" in writer.execute("SELECT 1; " + zeros)
+    assert "32 MiB" in writer.stream(zeros) and "32 MiB" in writer.execute(f"SELECT 1; {zeros} UNION ALL {zeros}")
     assert "`bytes`" in limited.query(zeros)
     assert len(writer.query("SELECT json_extract('{}', hex(zeroblob(1000000)))")) < 3000
     name = '"' + 20000 * "n" + '"'
