@@ -107,9 +107,11 @@ int run_export(const Parsed& parsed) {
     HQL_ASSIGN(rows, is_file ? export_to_file(session, *options, path) : export_to(session, *options, path));
     const std::string what =
         transfer::has_rows(options->format) ? std::to_string(rows) + (rows == 1 ? " row of " : " rows of ") : "";
-    return is_file ? "exported " + what + session.place.database + " to " + path + " (format " +
-                         transfer::name_of(options->format) + ")\n"
-                   : "";
+    session.clear_progress();
+    if (is_file)
+      std::printf("exported %s%s to %s (format %s)\n", what.c_str(), session.place.database.c_str(), path.c_str(),
+                  transfer::name_of(options->format));
+    return std::string();
   });
 }
 

@@ -69,6 +69,10 @@ int run_session(const Parsed& parsed, const std::function<base::Result<std::stri
   if (!host) return report(host.error());
   const auto started =
       ask_sql(host->get(), parsed.has("config") ? "SELECT hql_start(?1)" : "SELECT hql_start()", parsed.get("config"));
+  if (!started && started.error().code == base::Code::kPermission)
+    return report(
+        base::make_error(base::Code::kPermission, "only the user of the node can " + std::string(parsed.command->name) +
+                                                      " here; use runuser, or HTTP (" + started.error().message + ")"));
   if (!started) return report(started.error());
   const auto said = work_with(host->get(), *config, parsed, work);
   if (const auto stopped = ask_sql(host->get(), "SELECT hql_stop()"); !stopped) report(stopped.error());

@@ -20,9 +20,7 @@ Statement* single_write(Body& body) {
     if (kind != (is_last ? Kind::kClose : Kind::kGetAutocommit)) return nullptr;
   }
   Statement& statement = first.steps.front().statement;
-  const std::string& sql = statement.source.sql;
-  // A stream refuses a text with several statements; the leader would run them.
-  return exec::verb_of(sql) == exec::Verb::kChangeRows && exec::count_statements(sql) == 1 ? &statement : nullptr;
+  return exec::verb_of(statement.source.sql) == exec::Verb::kChangeRows ? &statement : nullptr;
 }
 
 base::Result<std::string> result_of(const Statement& statement, const base::Result<node::ExecuteReply>& reply,

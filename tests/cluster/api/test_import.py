@@ -150,7 +150,7 @@ def previews_and_warnings(workspace):
     assert "line 2" in json.loads(node.http("import", "n\nx\n", table="t", progress="").splitlines()[-1])["error"]
     # The name of the file is the table.
     done = node.command("import", node.path(GERMAN.encode("cp1252"), "Item.CSV"))
-    assert done.stdout.startswith(b"imported 3 rows into the new table Item") and done.stderr.startswith(b"warning: line 1 is not UTF-8"), done
+    assert done.stdout.startswith(b"imported 3 rows into the new table Item") and b"warning: line 1 is not UTF-8" in done.stderr, done
     target = node.path("old", "out.JSON")
     assert b"--force" in node.command("export", "--table", "item", "-o", target, code=1).stderr
     node.command("export", "--query", "SELECT id FROM item WHERE id > 2", "-o", target, "--force")

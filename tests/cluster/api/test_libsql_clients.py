@@ -248,10 +248,11 @@ def autocommit(workspace):
     endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) INSERT INTO t SELECT max(i) FROM n"
     _, failed, state = slow.ask(statement("BEGIN"), statement(endless), {"type": "get_autocommit"})
     assert "code" in failed and state["is_autocommit"], (failed, state)
-    # One write and its end are forwarded. With more statements in its text, it fails as it does in a stream.
-    for sql in ("INSERT INTO t VALUES (5); INSERT INTO t VALUES (6)", "INSERT INTO t VALUES (5); BEGIN", "INSERT INTO t VALUES (1); -- again"):
-        forwarded = Stream(port).ask(statement(sql), {"type": "get_autocommit"}, {"type": "close"})
-        assert forwarded[:2] == one.ask(statement(sql), {"type": "get_autocommit"}) and one.run(rows) == ["1"], forwarded
+    # One write and its end are forwarded. Its text may have more statements, but leaves no transaction open.
+    for sql, fails in (("INSERT INTO t VALUES (5); DELETE FROM t WHERE rowid = last_insert_rowid()", False),
+                       ("INSERT INTO t VALUES (5); BEGIN", True), ("INSERT INTO t VALUES (1); -- again", True)):
+        result, state, _ = Stream(port).ask(statement(sql), {"type": "get_autocommit"}, {"type": "close"})
+        assert ("code" in result) == fails and state["is_autocommit"] and one.run(rows) == ["1"], result
     # Python's client begins its transactions by itself, when it believes that there is none.
     plain.isolation_level = ""
     client = libsql.connect(f"http://127.0.0.1:{port}")
