@@ -25,7 +25,7 @@ base::Result<Value> value_of(const Json& json, const std::string& where) {
     if (!json.is_object() || json.size() != 1 || !json.contains(tag) || !json[tag].is_string()) continue;
     base::Bytes bytes;
     if (!base::decode_base64(json[tag].get<std::string>(), bytes))
-      return argument(where + ": \"" + tag + "\" is not base64");
+      return argument(std::string(where).append(": \"").append(tag).append("\" is not base64"));
     return tag == "$text" ? Value(std::string(base::text_of(bytes))) : Value(Blob{std::move(bytes)});
   }
   return argument(where + ": expected null, a number, a string, true, false or {\"$blob\":\"base64\"}");

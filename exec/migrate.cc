@@ -82,7 +82,7 @@ class Migrating {
     sqlite3_set_authorizer(db_, authorize, this);
     const Status ran = run_script();
     sqlite3_set_authorizer(db_, nullptr, nullptr);
-    HQL_TRY(ran);
+    if (!ran) return ran.error();
     HQL_ASSIGN(violations, violations_outside(db_, unchanged_));
     HQL_TRY(refuse_new(violations));
     HQL_TRY(note());

@@ -116,7 +116,8 @@ Result<std::vector<Migration>> migrations_in(const std::string& folder, const Wa
   for (const std::string& name : names) {
     const auto id = id_in(name);
     if (id && std::none_of(all.begin(), all.end(), [&](const Migration& each) { return each.id == *id; }))
-      warn(folder + "/" + name + " is not applied: the name of a migration ends with \".sql\"");
+      warn(std::string(folder).append("/").append(name) +
+           " is not applied: the name of a migration ends with \".sql\"");
   }
   if (all.empty()) return base::make_error(Code::kNotFound, "\"" + folder + "\" has no file such as \"1_init.sql\"");
   return in_order(std::move(all));

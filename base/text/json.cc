@@ -202,7 +202,8 @@ bool has_infinity(const Json& json) {
 // As the library writes a tree, but for infinity; and slower. `spaces`: of indentation for each level; below 0: all on one line.
 void append_tree(std::string& out, const Json& json, int spaces, int depth) {
   const auto new_line = [&](int level) {
-    if (spaces >= 0) out.append(1, '\n').append(static_cast<std::size_t>(spaces * level), ' ');
+    if (spaces >= 0)
+      out.append(1, '\n').append(static_cast<std::size_t>(spaces) * static_cast<std::size_t>(level), ' ');
   };
   if (json.is_number_float()) {
     RealDigits digits;

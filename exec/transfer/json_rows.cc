@@ -80,7 +80,7 @@ class JsonRow final : public base::JsonHandler {
     row_.line = object.line;
     const base::Status parsed = scan(object.text, *this);
     HQL_TRY(status_);
-    HQL_TRY(parsed);
+    if (!parsed) return parsed.error();
     return &row_;
   }
 
