@@ -10,6 +10,7 @@ import random
 import shutil
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 from typing import Any
@@ -41,11 +42,14 @@ def timed(*words: str | Path) -> tuple[float, float]:
     """Seconds, and the peak memory in MiB."""
     os.sync()
     began = time.monotonic()
-    with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
-        _, status, usage = os.wait4(process.pid, 0)
-    if status != 0:
-        sys.exit(f"failed: {' '.join(map(str, words))}")
-    return time.monotonic() - began, usage.ru_maxrss / 1024
+    with tempfile.TemporaryFile("w+") as output:
+        with subprocess.Popen(words, stdout=output, stderr=output) as process:
+            _, status, usage = os.wait4(process.pid, 0)
+        seconds = time.monotonic() - began
+        if status != 0:
+            output.seek(0)
+            sys.exit(f"failed after {seconds:.0f} s: {' '.join(map(str, words))}\n{output.read()[-2000:]}")
+    return seconds, usage.ru_maxrss / 1024
 
 
 def peak_of(pid: int) -> float:
@@ -60,7 +64,7 @@ def into_cluster(path: Path, rows: int, way: str) -> tuple[float, float]:
         is_csv = path.suffix == ".csv"
         leader.execute(TABLE if is_csv else "CREATE TABLE other(a)")
         url = f"http://{leader.status()['api_addr']}/db/import{'?table=sale' * is_csv}"
-        command = ["curl", "-sf", "-X", "POST", "-T", path, url] if way == "http" else [harness.BIN, "import", "-c", leader.config, path]
+        command = ["curl", "-sS", "--fail-with-body", "-X", "POST", "-T", path, url] if way == "http" else [harness.BIN, "import", "-c", leader.config, path]
         seconds, own_peak = timed(*command)
         count = leader.execute("SELECT count(*) FROM sale", timeout_ms=600_000).stdout
         if int(count) != rows:

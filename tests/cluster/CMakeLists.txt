@@ -36,7 +36,8 @@ hql_python_test(cluster_http_files SCRIPT api/test_http_files.py LABELS cluster 
   ARGS large_file uploads_that_fail unusual_files only_who_may three_nodes forms_of_copies)
 hql_python_test(cluster_import SCRIPT api/test_import.py LABELS cluster memory TIMEOUT 900
   ARGS --without=large_files_under_load --without=leader_dies_meanwhile)
-hql_python_test(cluster_import_large SCRIPT api/test_import.py LABELS cluster TIMEOUT 900 ARGS large_files_under_load leader_dies_meanwhile)
+hql_python_test(cluster_import_large SCRIPT api/test_import.py LABELS cluster TIMEOUT 900
+  ARGS large_files_under_load commit_longer_than_its_timeout leader_dies_meanwhile)
 hql_python_test(cluster_http_small_disk SCRIPT api/test_http_files.py LABELS cluster ARGS small_disk)
 hql_python_test(cluster_changes_resume SCRIPT api/test_changes_resume.py LABELS cluster TIMEOUT 900)
 hql_python_test(cluster_entry_points SCRIPT sql/test_entry_points.py LABELS cluster memory)

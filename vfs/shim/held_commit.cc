@@ -208,11 +208,15 @@ base::Error outcome_error(const ShimConnection& connection, const Outcome& outco
 }
 
 // One attempt: makes the transaction and proposes it. `prepared` gets what the commit needs afterwards.
-Outcome attempt(ShimConnection& connection, sqlite3_file* wal, base::ByteView page, base::Micros deadline,
+// The time that it takes to make the transaction is added to `deadline`: it grows with the size, and each part has a deadline of its own.
+Outcome attempt(ShimConnection& connection, sqlite3_file* wal, base::ByteView page, base::Micros& deadline,
                 Prepared& prepared) {
   Capture& capture = connection.capture;
+  Gate& gate = connection.node->gate();
+  const base::Micros left = deadline - gate.now();
   ChainWriter chain(connection);
   auto made = make_transaction(connection, wal, page, chain);
+  deadline = gate.now() + left;
   // The digest is known now, so from here on nobody dooms this
   // transaction (DatabaseImpl::can_be_doomed). Check a last time.
   if (connection.doomed()) return {OutcomeKind::kNotApplied, {}, connection.doom_reason()};
@@ -227,6 +231,7 @@ Outcome attempt(ShimConnection& connection, sqlite3_file* wal, base::ByteView pa
         rechecksum(wal, connection.page_size, capture.first_frame(), capture.held_frame(), capture.held_header(), page);
     if (!done) return {OutcomeKind::kNotApplied, {}, done.error()};
     prepared.re_encoded = true;
+    deadline = gate.now() + left;
   }
   prepared.digest_after = prepared.tx.header.digest_after;
   prepared.size_after = prepared.tx.header.size_after;
@@ -240,7 +245,7 @@ Outcome attempt(ShimConnection& connection, sqlite3_file* wal, base::ByteView pa
 // its requests come again by themselves (R7).
 Outcome propose_until_decided(ShimConnection& connection, sqlite3_file* wal, base::ByteView page, Prepared& prepared) {
   Gate& gate = connection.node->gate();
-  const base::Micros deadline = gate.now() + gate.commit_timeout();
+  base::Micros deadline = gate.now() + gate.commit_timeout();
   for (int attempts = 1;; ++attempts) {
     Outcome outcome = attempt(connection, wal, page, deadline, prepared);
     if (outcome.kind != OutcomeKind::kAbsent || connection.is_executor()) return outcome;

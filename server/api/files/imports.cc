@@ -89,36 +89,36 @@ base::Result<std::vector<std::string>> tables_wanted(const Request& request) {
   return list.get<std::vector<std::string>>();
 }
 
-base::Result<transfer::Report> import_of(FileCall& call, const KeptAnswers& answers, transfer::Import import,
+base::Result<transfer::Report> import_of(FileCall& call, const KeptAnswers& answers, transfer::Import job,
                                          const transfer::Supervisor& supervisor) {
   const node::Config& config = call.node.config();
   HQL_TRY(check_media_type(call.request));
-  if (import.is_sql_or_file && call.request.has("preview"))
+  if (job.is_sql_or_file && call.request.has("preview"))
     return base::make_error(base::Code::kArgument, "`preview` is a parameter of /db/import; nothing was changed");
   HQL_ASSIGN(options, transfer::import_options(call.request.query));
   HQL_ASSIGN(tables, tables_wanted(call.request));
   HQL_ASSIGN(once, once_of(call.request));
   HQL_ASSIGN(path, path_of_body(call));
   const CopyFile spare(config.data_dir);
-  import.place = call.place;
-  import.path = path;
-  import.spare_path = spare.path();
-  import.data_dir = config.data_dir;
-  import.options = std::move(options);
-  import.options.foreign_keys = call.options.foreign_keys;
-  import.options.tables = std::move(tables);
-  import.replaces_file = import.is_sql_or_file && config.api_load_replaces && !call.request.has("replace");
-  import.replace_advice = "?replace to put the file in their place, or name another database with ?db=";
+  job.place = call.place;
+  job.path = path;
+  job.spare_path = spare.path();
+  job.data_dir = config.data_dir;
+  job.options = std::move(options);
+  job.options.foreign_keys = call.options.foreign_keys;
+  job.options.tables = std::move(tables);
+  job.replaces_file = job.is_sql_or_file && config.api_load_replaces && !call.request.has("replace");
+  job.replace_advice = "?replace to put the file in their place, or name another database with ?db=";
   // The database exists when these are called.
   const auto key = [&] {
     return std::to_string(call.node.database_id(call.place.database).value_or(base::DatabaseId()).value) + " " + once;
   };
-  if (!once.empty()) import.answers = {[&] { return answers.find(key());
+  if (!once.empty()) {
+    job.answers.find = [&] { return answers.find(key()); };
+    job.answers.keep = [&](sqlite3* db, base::Bytes answer) { return answers.keep(db, key(), std::move(answer)); };
+  }
+  return transfer::run_import(job, supervisor);
 }
-, [&](sqlite3* db, base::Bytes answer) { return answers.keep(db, key(), std::move(answer)); }
-};  // namespace
-return transfer::run_import(import, supervisor);
-}  // namespace http
 
 base::Result<std::string> tables_of_body(FileCall& call) {
   HQL_ASSIGN(path, path_of_body(call));
@@ -136,61 +136,63 @@ void list_tables(FileCall& call) {
 }  // namespace
 
 void answer_import(FileCall& call, const KeptAnswers& answers) {
-  transfer::Import import;
-  import.allow = [&call](transfer::Format format)->base::Status { const Caller& caller = *call.request.caller;
-  if (caller.may(Permission::kLoad, call.place.database) || transfer::has_rows(format)) return {};
-  return base::make_error(base::Code::kPermission,
-                          "user \"" + caller.user().name + "\" needs the permission `load` for SQL and SQLite files");
-};
-transfer::Supervisor supervisor = call.supervisor();
-ProgressLines progress(call);
-if (call.request.has("progress"))
-  supervisor.progress = [&progress](const char* step, std::uint64_t done, std::uint64_t total) {
-    progress.add(step, done, total);
+  transfer::Import job;
+  job.allow = [&call](transfer::Format format) -> base::Status {
+    const Caller& caller = *call.request.caller;
+    if (caller.may(Permission::kLoad, call.place.database) || transfer::has_rows(format)) return {};
+    return base::make_error(base::Code::kPermission,
+                            "user \"" + caller.user().name + "\" needs the permission `load` for SQL and SQLite files");
   };
-const auto report = import_of(call, answers, std::move(import), supervisor);
-if (call.request.has("progress"))
-  return progress.end(report ? transfer::json_of(*report) + "\n" : error_body(base::to_string(report.error())));
-if (!report) return send_error(*call.answer, report.error());
-SqlOutput output(call.answer, call.options.pretty ? Layout::kPretty : Layout::kCompact, SqlOutput::Flow::kNever);
-output.raw(transfer::json_of(*report)).end_line();
-output.end();
+  transfer::Supervisor supervisor = call.supervisor();
+  ProgressLines progress(call);
+  if (call.request.has("progress"))
+    supervisor.progress = [&progress](const char* step, std::uint64_t done, std::uint64_t total) {
+      progress.add(step, done, total);
+    };
+  const auto report = import_of(call, answers, std::move(job), supervisor);
+  if (call.request.has("progress"))
+    return progress.end(report ? transfer::json_of(*report) + "\n" : error_body(base::to_string(report.error())));
+  if (!report) return send_error(*call.answer, report.error());
+  SqlOutput output(call.answer, call.options.pretty ? Layout::kPretty : Layout::kCompact, SqlOutput::Flow::kNever);
+  output.raw(transfer::json_of(*report)).end_line();
+  output.end();
 }
 
 void answer_load(FileCall& call, const KeptAnswers& answers) {
   if (call.request.has("tables") && call.request.parameter("tables").empty()) return list_tables(call);
   const base::Micros began = call.node.now();
-  transfer::Import import;
-  import.is_sql_or_file = true;
+  transfer::Import job;
+  job.is_sql_or_file = true;
   bool is_text = false;
-  import.allow = [&](transfer::Format format) { is_text = format != transfer::Format::kSqlite;
-  return base::ok();
-};
-const auto report = import_of(call, answers, std::move(import), call.supervisor());
-// Of chosen tables, a statement can fail too; one of the file itself has no line.
-const bool has_failed =
-    !report && report.error().code == base::Code::kSql && (is_text || report.error().message.starts_with("line "));
-if (!report && !has_failed) return send_error(*call.answer, report.error());
-SqlOutput output(call.answer, call.options.pretty ? Layout::kPretty : Layout::kCompact, SqlOutput::Flow::kNever);
-output.begin_object().key("results").begin_array();
-if (has_failed) output.begin_object().key("error").text(base::to_string(report.error())).end_object();
-if (report && report->rows) {
-  output.begin_object();
-  if (report->last_rowid != 0) output.key("last_insert_id").number(report->last_rowid);
-  if (*report->rows != 0) output.key("rows_affected").number(*report->rows);
-  output.end_object();
-}
-output.end_array();
-if (const auto warnings = report ? report->warnings.texts() : std::vector<std::string>(); !warnings.empty()) {
-  output.key("warnings").begin_array();
-  for (const std::string& warning : warnings) output.text(warning);
+  job.allow = [&](transfer::Format format) {
+    is_text = format != transfer::Format::kSqlite;
+    return base::ok();
+  };
+  const auto report = import_of(call, answers, std::move(job), call.supervisor());
+  // Of chosen tables, a statement can fail too; one of the file itself has no line.
+  const bool has_failed =
+      !report && report.error().code == base::Code::kSql && (is_text || report.error().message.starts_with("line "));
+  if (!report && !has_failed) return send_error(*call.answer, report.error());
+  SqlOutput output(call.answer, call.options.pretty ? Layout::kPretty : Layout::kCompact, SqlOutput::Flow::kNever);
+  output.begin_object().key("results").begin_array();
+  if (has_failed) output.begin_object().key("error").text(base::to_string(report.error())).end_object();
+  if (report && report->rows) {
+    output.begin_object();
+    if (report->last_rowid != 0) output.key("last_insert_id").number(report->last_rowid);
+    if (*report->rows != 0) output.key("rows_affected").number(*report->rows);
+    output.end_object();
+  }
   output.end_array();
-}
-if (call.options.timings)
-  output.key("time").real(static_cast<double>(call.node.now() - began) / static_cast<double>(base::kSecond));
-if (call.options.raft_index) output.key("raft_index").number(call.node.applied().value);
-output.end_object();
-output.end();
+  if (const auto warnings = report ? report->warnings.texts() : std::vector<std::string>(); !warnings.empty()) {
+    output.key("warnings").begin_array();
+    for (const std::string& warning : warnings) output.text(warning);
+    output.end_array();
+  }
+  if (call.options.timings)
+    output.key("time").real(static_cast<double>(call.node.now() - began) / static_cast<double>(base::kSecond));
+  if (call.options.raft_index) output.key("raft_index").number(call.node.applied().value);
+  output.end_object();
+  output.end();
 }
 
 }  // namespace http

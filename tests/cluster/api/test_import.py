@@ -10,7 +10,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import SANITIZED, Cluster, main, scaled, wait_until  # noqa: E402
+from harness import SANITIZED, STEADY, Cluster, main, scaled, wait_until  # noqa: E402
 from harness.awkward import connect, shell  # noqa: E402
 from harness.files import Files  # noqa: E402
 from harness.large import Memory  # noqa: E402
@@ -320,6 +320,19 @@ def large_files_under_load(workspace):
     cluster.stop()
 
 
+def commit_longer_than_its_timeout(workspace):
+    """commit_timeout_ms limits each wait for a quorum, not the replication of a whole large transaction."""
+    cluster = Cluster(workspace, 3, STEADY + "commit_timeout_ms = 3000\n").start(HQL_FAULT="wal.sync:delay_ms=200").wait_healthy()
+    files = Files(workspace, cluster, cluster.leader().node_id)
+    text = "v\n" + ("v" * 3999 + "\n") * 12_000
+    assert files.put(text, table="t")["rows"] == 12_000
+    files.command("import", "--db", "other.db", "--table", "t", files.path(text[:2 + 4000 * 5000]))
+    for db, count in (("hiqlite.db", 12_000), ("other.db", 5000)):
+        cluster.wait_equal(db)
+        assert connect(files.copy(db)).execute("SELECT count(*) FROM t").fetchall() == [(count,)]
+    cluster.kill()
+
+
 def leader_dies_meanwhile(workspace):
     """The import is whole or absent, as its response says. A repeat with the same key gives it once."""
     cluster = Cluster(workspace, 3).start().wait_healthy()
@@ -348,4 +361,4 @@ def leader_dies_meanwhile(workspace):
 
 if __name__ == "__main__":
     main(rows_as_saved, ambiguous_and_broken_rows, previews_and_warnings, scripts_as_saved, children_survive, mistakes_of_people,
-         tables_of_a_file, only_who_may, large_files_under_load, leader_dies_meanwhile)
+         tables_of_a_file, only_who_may, large_files_under_load, commit_longer_than_its_timeout, leader_dies_meanwhile)

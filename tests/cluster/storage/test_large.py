@@ -42,7 +42,7 @@ def ask(server, sql):
 
 
 def start(workspace):
-    cluster = Cluster(workspace, 3, STEADY + "commit_timeout_ms = 120000\n")  # how long a large commit takes is up to the disk
+    cluster = Cluster(workspace, 3, STEADY)
     for server in cluster.servers[1:]:
         server.start(wait_ready=False)
     return cluster, Leader(workspace.path, cluster)
