@@ -151,13 +151,15 @@ def thousands_of_objects(workspace):
     with open(os.path.join(server.data_dir, "backup", "full", name, "manifest.json"), encoding="utf-8") as file:
         manifest = json.load(file)
     line = http.client.HTTPConnection("127.0.0.1", s3.port, timeout=60)
-    day = 86_400_000_000
+    day = 86_400
+    taken = [1_577_836_800 + number * day for number in range(MANY)]  # from 2020 on; retention reads the time in the id
+    ids = [time.strftime("%Y%m%dT000000000Z-1", time.gmtime(each)) for each in taken]
     count = MANY - 20
     for number in range(count, MANY):
-        assert s3.ask("PUT", f"full/2020{number:04}T000000000Z-1/shared.zst", b"x", line)[0] == 200
+        assert s3.ask("PUT", f"full/{ids[number]}/shared.zst", b"x", line)[0] == 200
     for number in range(count):
-        manifest["id"] = f"2020{number:04}T000000000Z-1"
-        manifest["made_us"] -= day // 10
+        manifest["id"] = ids[number]
+        manifest["made_us"] = taken[number] * 1_000_000
         assert s3.ask("PUT", f"full/{manifest['id']}/manifest.json", json.dumps(manifest).encode(), line)[0] == 200
     began = time.monotonic()
     assert len(backups(server)) == count + 2
@@ -169,7 +171,7 @@ def thousands_of_objects(workspace):
     print(f"{count} backups, {MANY} objects: listed in {listed - began:.1f} s, the newest found in {found - listed:.1f} s, "
           f"old ones gone in {gone - found:.1f} s")
     assert len([row for row in backups(server) if row[1] == "s3"]) == 2, "those of the last day"
-    assert s3.ask("GET", f"full/2020{MANY - 1:04}T000000000Z-1/shared.zst")[0] == 404
+    assert s3.ask("GET", f"full/{ids[-1]}/shared.zst")[0] == 404
     server.stop()
 
 
