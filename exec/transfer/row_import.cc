@@ -8,12 +8,32 @@
 #include <utility>
 #include <vector>
 
+#include "base/sqlite_handle.h"
+#include "exec/connection.h"
 #include "exec/rows.h"
 #include "exec/transaction.h"
 #include "exec/transfer/row_readers.h"
 
 namespace exec::transfer {
 namespace {
+
+base::Result<Table> read_table(sqlite3* db, const std::string& name) {
+  if (name.find('\0') != std::string::npos)
+    return base::make_error(base::Code::kArgument, "the name of the table has a zero byte");
+  // Before the pragma: a statement makes SQLite read the current schema.
+  HQL_ASSIGN(views, number_of(db, "SELECT count(*) FROM main.sqlite_master WHERE type = 'view' AND name = " +
+                                      quoted_text(name) + " COLLATE NOCASE"));
+  std::vector<TableColumn> columns;
+  const base::Compiled info = base::compile(db, ("PRAGMA main.table_xinfo(" + quoted_text(name) + ")").c_str());
+  int rc = SQLITE_ERROR;
+  while (info && (rc = sqlite3_step(info.get())) == SQLITE_ROW) {
+    const std::string type = base::column_text(info.get(), 2);
+    const int hidden = sqlite3_column_int(info.get(), 6);  // 1: of a virtual table; 2, 3: generated
+    if (hidden != 1) columns.push_back({base::column_text(info.get(), 1), type, kind_of(type), hidden != 0});
+  }
+  if (rc != SQLITE_DONE) return last_error(db);
+  return Table(name, std::move(columns), views != 0);
+}
 
 // What the values of a new table are.
 class Types {
@@ -251,7 +271,7 @@ class Inserter {
 
 base::Status import_rows(Supervised& connection, base::TextReader& text, const ImportOptions& options, Report& report,
                          const std::function<void(const char*)>& begin_step) {
-  HQL_ASSIGN(table, Table::read(connection.db(), options.table));
+  HQL_ASSIGN(table, read_table(connection.db(), options.table));
   const auto read = report.format == Format::kCsv ? read_csv : read_json;
   report.table = table.name();
   report.created = table.is_new();

@@ -5,11 +5,8 @@
 #include <initializer_list>
 #include <utility>
 
-#include "base/sqlite_handle.h"
 #include "base/text/utf8.h"
-#include "exec/connection.h"
 #include "exec/transfer/report.h"
-#include "exec/transfer/supervised.h"
 
 namespace exec::transfer {
 namespace {
@@ -59,25 +56,9 @@ Kind kind_of(std::string_view declared_type) {
   return !has({"blob"}) && has({"real", "floa", "doub", "dec", "num", "money"}) ? Kind::kNumber : Kind::kAny;
 }
 
-base::Result<Table> Table::read(sqlite3* db, const std::string& name) {
-  if (name.find('\0') != std::string::npos)
-    return base::make_error(base::Code::kArgument, "the name of the table has a zero byte");
-  Table table;
-  table.name_ = name;
-  // Before the pragma: a statement makes SQLite read the current schema.
-  HQL_ASSIGN(views, number_of(db, "SELECT count(*) FROM main.sqlite_master WHERE type = 'view' AND name = " +
-                                      quoted_text(name) + " COLLATE NOCASE"));
-  table.is_view_ = views != 0;
-  const base::Compiled info = base::compile(db, ("PRAGMA main.table_xinfo(" + quoted_text(name) + ")").c_str());
-  int rc = SQLITE_ERROR;
-  while (info && (rc = sqlite3_step(info.get())) == SQLITE_ROW) {
-    const std::string type = base::column_text(info.get(), 2);
-    const int hidden = sqlite3_column_int(info.get(), 6);  // 1: of a virtual table; 2, 3: generated
-    if (hidden != 1) table.add({base::column_text(info.get(), 1), type, kind_of(type), hidden != 0});
-  }
-  if (rc != SQLITE_DONE) return last_error(db);
-  table.is_new_ = table.columns_.empty();
-  return table;
+Table::Table(std::string name, std::vector<TableColumn> columns, bool is_view)
+    : name_(std::move(name)), is_new_(columns.empty()), is_view_(is_view) {
+  for (TableColumn& column : columns) add(std::move(column));
 }
 
 void Table::add(TableColumn column) {

@@ -36,7 +36,7 @@ inline constexpr char kIgnoreAdvice[] = "; the option `ignore` leaves a column o
 class Table {
  public:
   // One that does not exist has no columns.
-  static base::Result<Table> read(sqlite3* db, const std::string& name);
+  Table(std::string name, std::vector<TableColumn> columns, bool is_view);
 
   [[nodiscard]] const std::string& name() const { return name_; }
   [[nodiscard]] bool is_new() const { return is_new_; }

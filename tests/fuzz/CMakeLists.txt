@@ -40,7 +40,8 @@ fuzz_code(node SOURCES config/config.cc config/config_file.cc config/config_keys
 fuzz_code(cache SOURCES caches.cc command.cc counters.cc locks.cc removals.cc saved.cc state.cc table.cc topics.cc DEPS base LIBS PkgConfig::ZSTD)
 fuzz_code(kv SOURCES clock.cc comparison.cc core.cc message.cc placement.cc requests.cc store.cc DEPS base)
 fuzz_code(exec APART SOURCES json.cc request.cc results.cc sandbox/sql_outline.cc DEPS base)
-fuzz_code(exec/transfer APART SOURCES csv/csv_records.cc csv/csv_text.cc json_objects.cc options.cc report.cc DEPS exec LIBS ${CSV})
+fuzz_code(exec/transfer APART SOURCES csv/csv_layout.cc csv/csv_records.cc csv/csv_text.cc json_objects.cc options.cc report.cc table.cc
+          DEPS exec LIBS ${CSV})
 fuzz_code(server SOURCES api/hrana/body.cc api/rqlite/sql_body.cc http/auth/users.cc DEPS exec base_text)
 fuzz_code(server/backup SOURCES s3/s3_credential_source.cc s3/s3_range.cc s3/s3_xml.cc DEPS base)
 fuzz_code(tests/wal SOURCES disk_env.cc DEPS base)

@@ -1,15 +1,19 @@
 // Fuzz target: the readers of imported files (exec/transfer, base/text/text_reader.h). Any split of the text gives the same records and objects,
-// statements end where sqlite3_complete() says, and a number is what strtod() reads.
+// the header of a CSV file is a line of it, statements end where sqlite3_complete() says, and a number is what strtod() reads.
 //
 // input: u8 where the text is split | the file
 #include <sqlite3.h>
 
 #include <cstdlib>
+#include <set>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "base/text/text_reader.h"
 #include "base/text/utf8.h"
 #include "exec/sandbox/sql_outline.h"
+#include "exec/transfer/csv/csv_layout.h"
 #include "exec/transfer/csv/csv_records.h"
 #include "exec/transfer/csv/csv_text.h"
 #include "exec/transfer/json_objects.h"
@@ -52,6 +56,27 @@ std::string objects_of(std::string_view text, std::size_t split) {
   return seen;
 }
 
+// The rows are read with the dialect that was found, so the first of its records must be the header.
+void check_layout(std::string_view text, std::vector<transfer::TableColumn> columns) {
+  transfer::Table table("t", std::move(columns), false);
+  transfer::Warnings warnings;
+  const auto layout = transfer::find_layout(text, true, table, {}, warnings);
+  if (!layout) return;
+  FUZZ_REQUIRE(layout->columns.size() == layout->names.size());
+  std::set<std::size_t> used;
+  for (const auto column : layout->columns)
+    FUZZ_REQUIRE(!column || (*column < table.columns().size() && used.insert(*column).second));
+  std::vector<std::string> first;
+  transfer::CsvRecords records(layout->dialect, [&first](const transfer::CsvRecord& record) {
+    if (first.empty())
+      for (const transfer::CsvField& field : record.fields) first.emplace_back(field.text);
+    return base::ok();
+  });
+  std::string error;
+  feed(records, text, 0, error);
+  FUZZ_REQUIRE(first == layout->names || (first.empty() && !error.empty()));
+}
+
 void check_number(const std::string& text) {
   static_cast<void>(transfer::number_in(text, ','));
   FUZZ_REQUIRE(transfer::needs_apostrophe(text) == transfer::has_apostrophe("'" + text));
@@ -87,6 +112,8 @@ void fuzz::run(base::ByteView bytes) {
   FUZZ_REQUIRE(objects_of(text, split) == objects_of(text, 0));
   check_number(text.substr(0, split));
   check_statement(text);
+  check_layout(text, {});
+  check_layout(text, {{.name = "a"}, {.name = "b"}, {.name = "c"}});
 }
 
 std::vector<fuzz::Seed> fuzz::seeds() {

@@ -15,6 +15,14 @@ constexpr unsigned char kStrict = CSV_STRICT | CSV_REPALL_NL;
 constexpr std::size_t kGrowth = std::size_t{1} << 20;  // of the buffer for one field
 constexpr std::size_t kFieldsMax = 32'768;             // a spreadsheet has half as many columns
 
+// LF, CR LF or CR, as skip_lines() counts them.
+std::size_t line_ends_in(std::string_view text) {
+  std::size_t count = base::lines_in(text);
+  for (std::size_t at = text.find('\r'); at != std::string_view::npos; at = text.find('\r', at + 1))
+    if (text.substr(at, 2) != "\r\n") ++count;
+  return count;
+}
+
 }  // namespace
 
 CsvRecords::CsvRecords(const CsvDialect& dialect, Take take) : take_(std::move(take)), skip_(dialect.skip) {
@@ -46,7 +54,7 @@ void CsvRecords::on_end(int letter, void* self) noexcept {
 base::Status CsvRecords::add_field(std::string_view text) {
   if (ends_.size() >= kFieldsMax)
     return wrong_line(record_.line, "it has more than " + std::to_string(kFieldsMax) + " fields");
-  if (is_quoted_) line_ += base::lines_in(text);
+  if (is_quoted_) line_ += line_ends_in(text);
   texts_ += text;
   ends_.push_back(texts_.size());
   record_.fields.push_back({{}, std::exchange(is_quoted_, false)});

@@ -75,6 +75,8 @@ def rows_as_saved(workspace):
         said = node.put(content, table=f"new{number}")
         assert said["created"] and [each["type"] for each in said["columns"]] == ["INTEGER", "TEXT", "REAL", "TEXT"], (content, said)
         assert node.rows(f"SELECT id, größe, unit_price, code FROM new{number}") == ROWS, content
+    said = node.put('"Stock\rof\rMay"\r\r' + written(lineterminator="\r"), table="item", replace="")
+    assert said["header_line"] == 5 and len(said["warnings"]) == 1 and node.rows() == ROWS, said
     for words in (["-csv", "-header"], ["-json"]):
         node.put(shell(":memory:", *words, SCRIPT + "SELECT * FROM item"), table="item", replace="")
         assert node.rows() == ROWS, words
