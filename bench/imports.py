@@ -64,7 +64,8 @@ def into_cluster(path: Path, rows: int, way: str) -> tuple[float, float]:
         is_csv = path.suffix == ".csv"
         leader.execute(TABLE if is_csv else "CREATE TABLE other(a)")
         url = f"http://{leader.status()['api_addr']}/db/import{'?table=sale' * is_csv}"
-        command = ["curl", "-sS", "--fail-with-body", "-X", "POST", "-T", path, url] if way == "http" else [harness.BIN, "import", "-c", leader.config, path]
+        curl = ["curl", "-sS", "--fail-with-body", "-X", "POST", "-T", path, url]
+        command = curl if way == "http" else [harness.BIN, "import", "-c", leader.config, path]
         seconds, own_peak = timed(*command)
         count = leader.execute("SELECT count(*) FROM sale", timeout_ms=600_000).stdout
         if int(count) != rows:
