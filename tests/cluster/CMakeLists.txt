@@ -35,7 +35,7 @@ hql_python_test(cluster_s3_credentials SCRIPT backup/test_s3_credentials.py LABE
 hql_python_test(cluster_http_files SCRIPT api/test_http_files.py LABELS cluster memory TIMEOUT 900
   ARGS large_file uploads_that_fail unusual_files only_who_may three_nodes forms_of_copies)
 hql_python_test(cluster_import SCRIPT api/test_import.py LABELS cluster memory TIMEOUT 900
-  ARGS --without=large_files_under_load --without=leader_dies_meanwhile)
+  ARGS --without=large_files_under_load --without=commit_longer_than_its_timeout --without=leader_dies_meanwhile)
 hql_python_test(cluster_import_large SCRIPT api/test_import.py LABELS cluster TIMEOUT 900
   ARGS large_files_under_load commit_longer_than_its_timeout leader_dies_meanwhile)
 hql_python_test(cluster_http_small_disk SCRIPT api/test_http_files.py LABELS cluster ARGS small_disk)
