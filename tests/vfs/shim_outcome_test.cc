@@ -203,6 +203,46 @@ TEST_F(ShimOutcome, BlobClosed_FailedCommitIsToldOnce) {
   EXPECT_EQ(reader_.rows("SELECT hex(x) FROM b"), "6B65707400000000");
 }
 
+// A snapshot dooms the local writer, and may contain its transaction. Here another node's entry plays that part.
+TEST_F(ShimOutcome, DoomedWhileItsOutcomeIsUnknown_StaysUnknown) {
+  vfs::ExecutorMark mark;
+  std::unique_ptr<Db> executor;
+  {
+    const vfs::ExecutorScope scope(&mark);
+    executor = std::make_unique<Db>("app.db");
+  }
+  world_.gate().decide([this](const pages::Tx&) {
+    world_.gate().foreign_commit("app.db", "INSERT INTO t VALUES (2)");
+    const base::Micros deadline = base::posix_env().now() + 5 * base::kSecond;
+    while (world_.database("app.db").status().doomed_since == 0 && base::posix_env().now() < deadline) sched_yield();
+    EXPECT_NE(world_.database("app.db").status().doomed_since, 0);
+    return vfs::Outcome{OutcomeKind::kUnknown, {}, base::make_error(Code::kUnknownOutcome, "because of the test")};
+  });
+  for (Db* const db : {&db_, executor.get()}) {
+    // The file grows, so the rollback reads page 1 again.
+    ASSERT_EQ(db->exec("BEGIN IMMEDIATE; INSERT INTO t VALUES (zeroblob(20000))"), SQLITE_OK);
+    EXPECT_EQ(db->exec("COMMIT"), code(SQLITE_IOERR, Code::kUnknownOutcome));
+    EXPECT_EQ(vfs::last_error().code, Code::kUnknownOutcome) << vfs::last_error().message;
+    world_.settle();
+  }
+  world_.gate().commit_all();
+  ASSERT_EQ(db_.exec("INSERT INTO t VALUES (3)"), SQLITE_OK);
+  EXPECT_EQ(plain_.rows("SELECT x FROM t"), "1\n2\n2\n3");
+}
+
+// HQL_LOST_WRITE would invite the application to write the row again.
+TEST_F(ShimOutcome, ReturningResetEarly_UnknownOutcomeStaysUnknown) {
+  sqlite3_stmt* insert = nullptr;
+  ASSERT_EQ(sqlite3_prepare_v2(db_.get(), "INSERT INTO t VALUES (2) RETURNING x", -1, &insert, nullptr), SQLITE_OK);
+  ASSERT_EQ(sqlite3_step(insert), SQLITE_ROW);
+  world_.gate().fail_all(OutcomeKind::kUnknown, Code::kUnknownOutcome, "because of the test");
+  (void)sqlite3_finalize(insert);  // a driver drops this code
+  world_.gate().commit_all();
+  EXPECT_EQ(db_.exec("SELECT * FROM t"), code(SQLITE_IOERR, Code::kUnknownOutcome));
+  EXPECT_NE(vfs::last_error().message.find("RETURNING"), std::string::npos);
+  expect_only_first_row();
+}
+
 // What a statement is told itself is not told again.
 TEST_F(ShimOutcome, DoomedInsideAStatement_IsNotALostWrite) {
   ASSERT_EQ(db_.exec("BEGIN IMMEDIATE; INSERT INTO t VALUES (2)"), SQLITE_OK);

@@ -201,10 +201,9 @@ Outcome propose(ShimConnection& connection, pages::Tx tx, base::Micros deadline)
   return unknown;
 }
 
-base::Error outcome_error(const ShimConnection& connection, const Outcome& outcome) {
-  if (outcome.kind == OutcomeKind::kUnknown && outcome.error.code != base::Code::kUnknownOutcome)
-    return base::make_error(base::Code::kUnknownOutcome, "database " + connection.name + ": " + outcome.error.message);
-  return outcome.error;
+base::Error unknown_error(const ShimConnection& connection, const Outcome& outcome) {
+  if (outcome.error.code == base::Code::kUnknownOutcome) return outcome.error;
+  return base::make_error(base::Code::kUnknownOutcome, "database " + connection.name + ": " + outcome.error.message);
 }
 
 // One attempt: makes the transaction and proposes it. `prepared` gets what the commit needs afterwards.
@@ -294,8 +293,10 @@ int commit_held_frame(ShimConnection& connection, sqlite3_file* wal, base::ByteV
   base::Bytes missing = missing_part(capture, page);
   Prepared prepared;
   const Outcome outcome = propose_until_decided(connection, wal, page, prepared);
+  connection.outcome_unknown = outcome.kind == OutcomeKind::kUnknown;
+  if (connection.outcome_unknown) return refuse(connection, unknown_error(connection, outcome));
   if (outcome.kind != OutcomeKind::kCommitted)
-    return connection.doomed() ? refuse_doomed(connection) : refuse(connection, outcome_error(connection, outcome));
+    return connection.doomed() ? refuse_doomed(connection) : refuse(connection, outcome.error);
   std::copy(capture.held_header().begin(), capture.held_header().end(), missing.begin());  // rechecksum() changes it
 
   connection.database->commit_allowed(connection, outcome.id, prepared.digest_after, prepared.size_after,

@@ -97,6 +97,8 @@ class ShimConnection final : public Connection {
   bool checkpoint_writes = false;  // WRITER belongs to that lock; SQLite takes it only for some checkpoints
   Grant grant;
   base::LogId committed_in_hold;  // {}: nothing was committed since WRITER was taken
+  // Of the transaction that has WRITER. Then a doom does not say that it failed: the snapshot or drop that doomed it may come after it in the log.
+  bool outcome_unknown = false;
   base::LogId last_commit;
   bool lost_write = false;  // the next lock call must report it
   base::Error lost_write_cause;

@@ -205,8 +205,9 @@ int before_lock(ShimConnection& connection) {
                                        "without SQLITE_OPEN_SHAREDCACHE or cache=shared"));
   if (!connection.lost_write) return SQLITE_OK;
   connection.lost_write = false;
+  const bool unknown = connection.lost_write_cause.code == base::Code::kUnknownOutcome;
   return report(&connection,
-                base::make_error(base::Code::kLostWrite,
+                base::make_error(unknown ? base::Code::kUnknownOutcome : base::Code::kLostWrite,
                                  "database " + connection.name +
                                      ": a statement with RETURNING was reset before it ended, or a blob handle "
                                      "closed, and its commit then failed: " +

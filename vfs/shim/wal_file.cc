@@ -36,7 +36,7 @@ bool in_explicit_transaction(const ShimConnection& connection) {
 
 // SQLITE_OK: the transaction goes on. The executor reads the reason itself, and IOERR ends its batch at once.
 int doomed_code(ShimConnection& connection, Access access) {
-  if (!connection.doomed()) return SQLITE_OK;
+  if (!connection.doomed() || connection.outcome_unknown) return SQLITE_OK;
   const base::Error reason = connection.doom_reason();
   if (!is_busy(reason) || connection.is_executor())
     return report(&connection, reason, SQLITE_IOERR | (base::code_info(reason.code).number << 8));

@@ -102,6 +102,7 @@ void begin_hold(ShimConnection& connection, WriterHold hold) {
   connection.writeback = {};
   connection.joined = {};
   connection.committed_in_hold = {};
+  connection.outcome_unknown = false;
   connection.mapped.begin_write();
   connection.queue->took(&connection);
 }
