@@ -31,6 +31,7 @@ class Links:
         self.greeting = None  # the last one that passed
         self.cut_pairs, self.open, self.lock, self.doors = set(), [], threading.Lock(), []
         self.stalled_pairs, self.healed = set(), threading.Condition(self.lock)
+        self.deaf = None  # the node to which no bytes are delivered
         for behind, server in enumerate(cluster.servers, free_ports(len(cluster.servers))):
             with open(server.config, encoding="utf-8") as file:
                 text = file.read()
@@ -60,7 +61,8 @@ class Links:
                 greeting += more
             self.greeting = greeting
             sleep_until(time.monotonic() + 3 * self.delay_s)  # SYN, its answer, and the greeting
-            pair = frozenset((node, struct.unpack_from("<Q", greeting, 8 + 16)[0]))
+            (dialler,) = struct.unpack_from("<Q", greeting, 8 + 16)
+            pair = frozenset((node, dialler))
             inside = socket.create_connection(("127.0.0.1", behind))  # not under the lock: a flooded port may take seconds
             with self.lock:
                 if pair in self.cut_pairs:
@@ -69,19 +71,19 @@ class Links:
                 self.open.append((pair, outside, inside))
         except OSError:
             return outside.close()
-        back = threading.Thread(target=self.copy, args=(pair, inside, outside), daemon=True)
+        back = threading.Thread(target=self.copy, args=(pair, dialler, inside, outside), daemon=True)
         back.start()
-        self.copy(pair, outside, inside, greeting)
+        self.copy(pair, node, outside, inside, greeting)
         back.join()
         with self.lock:
             self.open = [each for each in self.open if each[1] is not outside]
         inside.close()
         return outside.close()
 
-    def copy(self, pair, one, other, first=b""):
+    def copy(self, pair, receiver, one, other, first=b""):
         on_the_way = queue.SimpleQueue()
         on_the_way.put((0, first))
-        delivery = threading.Thread(target=self.deliver, args=(pair, on_the_way, one, other), daemon=True)
+        delivery = threading.Thread(target=self.deliver, args=(pair, receiver, on_the_way, one, other), daemon=True)
         delivery.start()
         try:
             while data := one.recv(65536):
@@ -91,20 +93,20 @@ class Links:
         on_the_way.put(None)
         delivery.join()
 
-    def wait_while_stalled(self, pair):
+    def wait_while_stalled(self, pair, receiver):
         with self.healed:
-            self.healed.wait_for(lambda: pair not in self.stalled_pairs)
+            self.healed.wait_for(lambda: pair not in self.stalled_pairs and receiver != self.deaf)
 
-    def deliver(self, pair, on_the_way, one, other):
+    def deliver(self, pair, receiver, on_the_way, one, other):
         try:
             other.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             for due, data in iter(on_the_way.get, None):
                 sleep_until(due)
-                self.wait_while_stalled(pair)
+                self.wait_while_stalled(pair, receiver)
                 other.sendall(data)
         except OSError:
             pass
-        self.wait_while_stalled(pair)
+        self.wait_while_stalled(pair, receiver)
         for each in (one, other):
             try:
                 each.shutdown(socket.SHUT_RDWR)
@@ -129,9 +131,14 @@ class Links:
         with self.lock:
             self.stalled_pairs = pairs_between(groups)
 
+    def stall_to(self, node):
+        """As stall(), in one direction: what `node` sends still arrives."""
+        with self.lock:
+            self.deaf = node
+
     def heal(self):
         with self.lock:
-            self.cut_pairs, self.stalled_pairs = set(), set()
+            self.cut_pairs, self.stalled_pairs, self.deaf = set(), set(), None
             self.healed.notify_all()
 
     def close(self):

@@ -13,7 +13,7 @@ from harness.links import Links  # noqa: E402
 from harness.rqlite import Api, api_port  # noqa: E402
 
 URI = "file:app.db?vfs=hiqlite"
-LEASE_LOST = 19205  # docs/reference/errors.md
+LEASE_LOST, UNKNOWN_OUTCOME = 19205, 19466  # docs/reference/errors.md
 ROWS = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < {}) INSERT INTO t SELECT randomblob({}) FROM c"
 
 
@@ -154,6 +154,17 @@ def overtaken_transaction_is_busy(workspace):
         assert read_plain(cluster.servers[2].file("app.db"), "PRAGMA integrity_check") == ["ok"]
 
 
+def compact_the_log(leader):
+    """A node that has heard nothing since this call then needs a snapshot."""
+    [[had]] = leader.ask("SELECT hql_last_index()")
+
+    def log_has_moved_on():
+        leader.ask("SELECT hql_execute(?)", ROWS.format(1, 300000))
+        leader.ask("SELECT hql_compact()")
+        return leader.ask("SELECT floor_index > ? + 1 FROM hql_raft", had) == [[1]]
+    wait_until(log_has_moved_on, "the leader to compact what node 3 lacks")
+
+
 def writes_wait_for_a_snapshot_transfer(workspace):
     """Each kind of write waits on node 3 before that node hears that it needs a snapshot."""
     writes = {"app": "INSERT INTO t VALUES ('plain')", "execute": "SELECT hql_execute('INSERT INTO t VALUES (''executed'')')",
@@ -168,13 +179,7 @@ def writes_wait_for_a_snapshot_transfer(workspace):
             program.ask("SELECT hql_barrier()")
             program.open(kind, URI)
         links.cut([1, 2], [3])
-        [[had]] = leader.ask("SELECT hql_last_index()")
-
-        def log_has_moved_on():
-            leader.ask("SELECT hql_execute(?)", ROWS.format(1, 300000))
-            leader.ask("SELECT hql_compact()")
-            return leader.ask("SELECT floor_index > ? + 1 FROM hql_raft", had) == [[1]]
-        wait_until(log_has_moved_on, "the leader to compact what node 3 lacks")
+        compact_the_log(leader)
         for kind, program in programs.items():
             program.send(json.dumps({"on": kind, "sql": writes[kind], "parameters": []}))
         links.heal()
@@ -187,6 +192,32 @@ def writes_wait_for_a_snapshot_transfer(workspace):
         links.close()
 
 
+def commit_that_comes_back_in_a_snapshot_is_unknown(workspace):
+    """The leader commits a transaction of node 3, which never gets that entry. A BUSY code would make the application write the row twice."""
+    with three_nodes(workspace, 'log_keep = "1MiB"\nwal_size = "256KiB"\n') as (cluster, program_on):
+        links = Links(cluster)
+        cluster.start()
+        leader, program = program_on(1), program_on(3)
+        lead_from_node_1(cluster, leader)
+        connect(program)
+        for sql in ("CREATE TABLE t(v)", "BEGIN IMMEDIATE", "INSERT INTO t VALUES ('once')"):
+            program.ask(sql, on="app")
+        connect(leader)
+        links.stall_to(3)
+        program.send(json.dumps({"on": "app", "sql": "COMMIT", "parameters": []}))
+        once = "SELECT count(*) FROM t WHERE v = 'once'"
+        wait_until(lambda: leader.ask(once, on="app") == [[1]], "the commit on the leader")
+        links.cut([1, 2], [3])
+        compact_the_log(leader)
+        links.heal()
+        answer = json.loads(program.line())
+        assert answer.get("code") == UNKNOWN_OUTCOME, answer
+        program.ask("SELECT hql_barrier()")
+        assert program.ask("SELECT count(*) > 0 FROM hql_events WHERE kind = 'copy'") == [[1]]
+        assert program.ask(once, on="app") == [[1]]
+        links.close()
+
+
 if __name__ == "__main__":
     main(sequential_transactions_are_never_locked, lease_holder_that_was_paused_misses_nothing, overtaken_transaction_is_busy,
-         writes_wait_for_a_snapshot_transfer)
+         writes_wait_for_a_snapshot_transfer, commit_that_comes_back_in_a_snapshot_is_unknown)
