@@ -196,12 +196,14 @@ def commit_that_comes_back_in_a_snapshot_is_unknown(workspace):
     """The leader commits a transaction of node 3, which never gets that entry. A BUSY code would make the application write the row twice."""
     with three_nodes(workspace, 'log_keep = "1MiB"\nwal_size = "256KiB"\n') as (cluster, program_on):
         links = Links(cluster)
-        cluster.start()
-        leader, program = program_on(1), program_on(3)
+        for server in cluster.servers[:2]:
+            server.start()
+        leader, program = program_on(1), program_on(3)  # a snapshot dooms only transactions in the process that owns the node
         lead_from_node_1(cluster, leader)
         connect(program)
         for sql in ("CREATE TABLE t(v)", "BEGIN IMMEDIATE", "INSERT INTO t VALUES ('once')"):
             program.ask(sql, on="app")
+        leader.ask("SELECT hql_barrier()")
         connect(leader)
         links.stall_to(3)
         program.send(json.dumps({"on": "app", "sql": "COMMIT", "parameters": []}))
