@@ -216,8 +216,7 @@ Outcome attempt(ShimConnection& connection, sqlite3_file* wal, base::ByteView pa
   ChainWriter chain(connection);
   auto made = make_transaction(connection, wal, page, chain);
   deadline = gate.now() + left;
-  // The digest is known now, so from here on nobody dooms this
-  // transaction (DatabaseImpl::can_be_doomed). Check a last time.
+  // The last check before the proposal. A snapshot, a drop or another node's transaction can still doom it, but then the log decides.
   if (connection.doomed()) return {OutcomeKind::kNotApplied, {}, connection.doom_reason()};
   if (!made) {
     const bool lost = made.error().code == base::Code::kLeaseLost;  // while its parts were on their way
