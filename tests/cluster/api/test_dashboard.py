@@ -10,7 +10,7 @@ import tomllib
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness.browser import ENTER, Browser  # noqa: E402
-from harness import BUILD, PATIENCE, STEADY, Cluster, Server, free_ports, main, wait_until  # noqa: E402
+from harness import BUILD, PATIENCE, STEADY, Cluster, Server, free_ports, main, read_plain, wait_until  # noqa: E402
 from harness.authority import Authority  # noqa: E402
 from harness.hosts import skip  # noqa: E402
 from harness.http_client import SECRET, api, single  # noqa: E402
@@ -186,6 +186,26 @@ def one_node(workspace):
         page.wait(".shared td", "9,007,199,254,740,993")
         hear_topic(page, server)
     server.stop()
+
+
+def unknown_outcome(workspace):
+    """The only follower is paused during a commit. The console says "Nothing was changed" only when that is sure."""
+    cluster = Cluster(workspace, 2, STEADY).start().wait_healthy()
+    leader, (follower,) = cluster.leader(), cluster.followers()
+    leader.execute("CREATE TABLE t(a)")
+    with Browser() as page:
+        page.open(f"http://{api(leader)}/dashboard/#/sql")
+        page.type("#sql", "INSERT INTO t VALUES (1); INSERT INTO nobody VALUES (2)")
+        page.click(".editor .main")
+        page.wait(".outcome", "Nothing was changed")
+        page.type("#sql", "INSERT INTO t VALUES (1); INSERT INTO t VALUES (2)")
+        follower.pause()
+        page.click(".editor .main")
+        page.wait(".result .error", "HQL_UNKNOWN_OUTCOME")
+        assert "Nothing was changed" not in page.text(".outcome"), page.text(".outcome")
+    follower.go_on()
+    wait_until(lambda: read_plain(leader.file(), "SELECT a FROM t") == ["1", "2"], "the rows of the second request")
+    cluster.kill()
 
 
 # Holds back the page's requests for one database while `window.held` is a list.
@@ -514,4 +534,4 @@ def everybody(workspace):
 
 
 if __name__ == "__main__":
-    main(one_node, targets, reader, every_node, three_nodes, add_node_with_self_signed_certificates, add_node_with_own_ca, everybody)
+    main(one_node, unknown_outcome, targets, reader, every_node, three_nodes, add_node_with_self_signed_certificates, add_node_with_own_ca, everybody)

@@ -17,6 +17,7 @@ const HISTORY_MAX = 50;
 const DATABASE = 'hiqlite database';
 const ROWS_SHOWN = 1000;
 const TEXT_SHOWN = 60;
+const MAY_BE_APPLIED = /^hiqlite: HQL_(UNKNOWN_OUTCOME|COMMITTED):/;
 
 const LEVELS = {
   weak: ['linearizable', {level: 'weak'}],
@@ -269,7 +270,7 @@ export class ConsoleView {
       );
       const card = (result, i) => show(statements[i] || '', result, () => export_query(database, statements[i], consistency));
       this.results.replaceChildren(...results.map(card));
-      const failed = results.some((result) => result.error);
+      const failed = results.some((result) => result.error && !MAY_BE_APPLIED.test(result.error));
       const whole = this.together.checked && statements.length > 1 ? 'Nothing was changed, because one statement failed. ' : '';
       say(this.note, `${database}: ${failed ? whole : ''}${plural(statements.length, 'statement')} in ${duration(performance.now() - began)}`);
     } catch (failure) {
