@@ -13,8 +13,9 @@ namespace cli {
 
 int run_requests(const std::string& data_dir) {
   constexpr unsigned kFirstOfHost = 3;
-  ::close_range(kFirstOfHost, ~0U, 0);  // descriptors of the node's process
-  ::mallopt(M_ARENA_MAX, 1);            // each one more takes 64 MiB of the address space, which is limited
+  constexpr long kCloseRange = 436;               // close_range(2), which glibc has only since 2.34
+  ::syscall(kCloseRange, kFirstOfHost, ~0U, 0U);  // descriptors of the node's process
+  ::mallopt(M_ARENA_MAX, 1);                      // each one more takes 64 MiB of the address space, which is limited
   const rlimit none{0, 0};
   ::setrlimit(RLIMIT_CORE, &none);
   // When the machine has no memory left, this process ends first.
