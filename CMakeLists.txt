@@ -1,5 +1,7 @@
 # libhiqlite: one target per folder, layers as in docs/internals/architecture.md (a folder links only lower rows).
 cmake_minimum_required(VERSION 3.25)
+include(packages/requirements.cmake)
+hql_require_compiler()
 project(libhiqlite VERSION 0.1.0 LANGUAGES C CXX)
 
 set(CMAKE_CXX_STANDARD 20)
@@ -15,12 +17,31 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 set(HQL_SANITIZE "" CACHE STRING "address | thread | (empty)")
 option(HQL_FUZZ "build the fuzzers (clang)" OFF)
-option(HQL_TESTS "build the tests and benchmarks; they need GoogleTest" ON)
-option(HQL_TOGETHER "unity build: compile several files of a folder as one" OFF)
+option(HQL_TESTS "build the tests and benchmarks; they need GoogleTest" OFF)
+option(HQL_TOGETHER "unity build: compile several files of a folder as one" ON)
 set(HQL_TOGETHER_KB 400 CACHE STRING "the most source code in one unit; less makes a rebuild shorter, and a build from nothing longer")
 set(HQL_FOLDERS "" CACHE STRING "build only these folders (all when empty)")
 
-find_program(HQL_PYTHON python3 HINTS /usr/bin REQUIRED)
+# A build that asks for nothing else has the flags of the preset `release`.
+foreach(language C CXX)
+  if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_${language}_FLAGS MATCHES "(^| )-O")
+    string(STRIP "-O2 -g1 ${CMAKE_${language}_FLAGS}" CMAKE_${language}_FLAGS)
+  endif()
+endforeach()
+set(CMAKE_INSTALL_RPATH_USE_LINK_PATH ON)  # libraries outside the system's folders are found after the installation too
+
+hql_require_libraries()
+find_package(Threads REQUIRED)
+add_library(hql_http_parser INTERFACE)
+target_link_libraries(hql_http_parser INTERFACE ${HTTP_PARSER})
+
+# lld is faster, and any linker will do. The build id ties a stripped file to its debug symbols.
+include(CheckLinkerFlag)
+check_linker_flag(CXX -fuse-ld=lld HQL_LLD)
+if(HQL_LLD)
+  add_link_options(-fuse-ld=lld)
+endif()
+add_link_options(LINKER:--build-id=sha1)
 
 # Checkouts in different folders share one compiler cache: ccache makes every path below the checkout relative (BASEDIR, NOHASHDIR). So no
 # flag and no generated file may contain an absolute path of the checkout. ccache takes what is compiled with a precompiled header only with
@@ -40,27 +61,6 @@ if(source_from_build)
   add_compile_options(-ffile-prefix-map=${source_from_build}/=)
 endif()
 
-find_package(PkgConfig REQUIRED)
-find_package(Threads REQUIRED)
-pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
-pkg_check_modules(SSL REQUIRED IMPORTED_TARGET libssl libcrypto)
-pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)
-pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
-pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
-pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
-pkg_check_modules(MSGPACK REQUIRED IMPORTED_TARGET msgpack)
-pkg_check_modules(CURL REQUIRED libcurl)
-pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3)
-if(HQL_TESTS)
-  find_package(GTest REQUIRED)
-endif()
-# The archive, not the shared library: users need no package more.
-find_library(HTTP_PARSER libhttp_parser.a REQUIRED)
-add_library(hql_http_parser INTERFACE)
-target_link_libraries(hql_http_parser INTERFACE ${HTTP_PARSER})
-# The shared library, as its licence (LGPL) suggests.
-find_library(CSV csv REQUIRED)
-
 # Flags that every target of ours gets; HQL_TEST_CODE is a property of test binaries. Programs have -fPIC as the libraries have: a precompiled header wants one set of flags.
 add_library(hql_flags INTERFACE)
 target_include_directories(hql_flags INTERFACE ${CMAKE_SOURCE_DIR})
@@ -69,8 +69,7 @@ target_compile_options(hql_flags INTERFACE -fPIC -Wall -Wextra -Wconversion -Wsh
 set(is_test $<BOOL:$<TARGET_PROPERTY:HQL_TEST_CODE>>)
 # Tests call optimized code, and are not optimized themselves unless they compute much (HQL_COMPUTES): that halves their time to compile.
 target_compile_options(hql_flags INTERFACE $<${is_test}:$<IF:$<BOOL:$<TARGET_PROPERTY:HQL_COMPUTES>>,-O1,-O0>>)
-target_link_libraries(hql_flags INTERFACE Threads::Threads)
-target_link_options(hql_flags INTERFACE -fuse-ld=lld)
+target_link_libraries(hql_flags INTERFACE Threads::Threads ${CMAKE_DL_LIBS})
 target_compile_definitions(hql_flags INTERFACE HQL_VERSION="${PROJECT_VERSION}" _GNU_SOURCE)
 set(HQL_UNDEFINED -fsanitize=undefined -fno-sanitize-recover=undefined)
 if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")

@@ -35,9 +35,9 @@ set_target_properties(hiqlite_stub PROPERTIES
   OUTPUT_NAME hiqlite
   LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/loader/stub.map)
 target_include_directories(hiqlite_stub PRIVATE ${CMAKE_SOURCE_DIR})
+target_link_libraries(hiqlite_stub PRIVATE ${CMAKE_DL_LIBS})
 target_compile_definitions(hiqlite_stub PRIVATE _GNU_SOURCE)
 target_compile_options(hiqlite_stub PRIVATE -Wall -Wextra -Wconversion -Wshadow)
 target_link_options(hiqlite_stub PRIVATE
-  -fuse-ld=lld
   LINKER:--version-script=${CMAKE_CURRENT_SOURCE_DIR}/loader/stub.map
   LINKER:-z,now LINKER:-z,relro LINKER:--no-undefined)

@@ -3,15 +3,23 @@
 set(HQL_LIBDIR lib/${CMAKE_LIBRARY_ARCHITECTURE})
 install(TARGETS hiqlite_stub hiqlite_core LIBRARY DESTINATION ${HQL_LIBDIR} COMPONENT extension)
 install(TARGETS hiqlite RUNTIME DESTINATION bin COMPONENT program)
-install(FILES debian/hiqlite.service DESTINATION lib/systemd/system COMPONENT program)
 install(FILES debian/hiqlite.sysusers DESTINATION lib/sysusers.d RENAME hiqlite.conf COMPONENT program)
-install(FILES debian/hiqlite.toml DESTINATION /etc/hiqlite COMPONENT program)
+configure_file(install_service.cmake install_service.cmake @ONLY)
+install(SCRIPT ${CMAKE_CURRENT_BINARY_DIR}/install_service.cmake COMPONENT program)
+
+# What the package of a language has, when it is built from the source (pyproject.toml, scripts/bundle).
+install(TARGETS hiqlite_stub hiqlite_core hiqlite
+  LIBRARY DESTINATION lib COMPONENT bundle EXCLUDE_FROM_ALL
+  RUNTIME DESTINATION bin COMPONENT bundle EXCLUDE_FROM_ALL)
 
 # The manual page is made from `hiqlite --help`, so that it cannot be out of date.
 set(page ${CMAKE_CURRENT_BINARY_DIR}/hiqlite.1)
-add_custom_command(OUTPUT ${page} COMMAND python3 -B ${CMAKE_SOURCE_DIR}/scripts/man.py $<TARGET_FILE:hiqlite> ${page}
+add_custom_command(OUTPUT ${page} COMMAND ${HQL_PYTHON} -B ${CMAKE_SOURCE_DIR}/scripts/man.py $<TARGET_FILE:hiqlite> ${page}
   DEPENDS hiqlite ${CMAKE_SOURCE_DIR}/scripts/man.py ${CMAKE_SOURCE_DIR}/scripts/command_help.py VERBATIM)
-add_custom_target(manual DEPENDS ${page})
+if(NOT CMAKE_CROSSCOMPILING AND NOT HQL_SANITIZE)
+  set(by_default ALL)
+endif()
+add_custom_target(manual ${by_default} DEPENDS ${page})
 install(FILES ${page} DESTINATION share/man/man1 COMPONENT program OPTIONAL)
 
 set(CPACK_GENERATOR DEB)

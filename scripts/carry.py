@@ -3,7 +3,8 @@
 
     carry.py FOLDER SYSTEM TRIPLET
 
-FOLDER has our lib/ and bin/. SYSTEM is the root of the Debian that they were built with, TRIPLET its machine, such as x86_64-linux-gnu.
+FOLDER has our lib/ and bin/. SYSTEM is the root of the Debian that they were built with, or the folder of scripts/portable-root. TRIPLET is its
+machine, such as x86_64-linux-gnu.
 
 A process has only one library of each name. So a copy gets a name of its own (libhiqlite-uv.so.1): the host never gets ours, nor we the host's.
 """
@@ -14,14 +15,13 @@ import subprocess
 import sys
 from pathlib import Path
 
-EVERYWHERE = re.compile(r"(libc|libm|libgcc_s|libstdc\+\+|ld-linux-[\w-]+)\.so\.\d+")
-# Each library with its package of Debian.
-RENAMED = {"libuv.so.1": "libuv1", "liblz4.so.1": "liblz4-1", "libzstd.so.1": "libzstd1", "libz.so.1": "zlib1g", "libsqlite3.so.0": "libsqlite3-0",
-           "libmsgpackc.so.2": "libmsgpackc2", "libcsv.so.3": "libcsv3"}
+from parts import PARTS
+
+EVERYWHERE = re.compile(r"(libc|libm|libdl|libpthread|librt|libgcc_s|libstdc\+\+|ld-linux-[\w-]+)\.so\.\d+")
+PART_OF = {name: part for part in PARTS for name in part.files}
 # These keep their names, and are used only where the system has none. Its OpenSSL gets security updates, knows where its authorities are, and fits
 # its libcurl. server/http/auth/passwords.cc asks for libsodium by name.
-SPARE = {"libssl.so.3": "libssl3", "libcrypto.so.3": "libssl3", "libsodium.so.23": "libsodium23"}
-COMPILED_IN = ["libhttp-parser-dev", "libtomlplusplus-dev", "nlohmann-json3-dev", "libxxhash-dev"]
+SPARE = {"libssl.so.3", "libcrypto.so.3", "libsodium.so.23"}
 
 
 def patchelf(*words):
@@ -46,41 +46,58 @@ def mend_note(file, former_address):
     file.write_bytes(data)
 
 
+def copy_library(system, triplet, name, copy):
+    source = next(path for place in (f"usr/lib/{triplet}", f"lib/{triplet}", "lib") if (path := system / place / name).exists())
+    data = source.read_bytes()
+    if (system / "conda-meta").exists():
+        # micromamba wrote its folder into the file. OpenSSL would read its configuration and its authorities from there; now it is /usr/lib/ssl.
+        prefix = bytes(system.resolve())
+        data = re.sub(re.escape(prefix) + rb"[^\0]*", lambda text: text[0].replace(prefix, b"/usr/lib").ljust(len(text[0]), b"\0"), data)
+    copy.write_bytes(data)
+    if (system / "conda-meta").exists():
+        subprocess.run(["strip", copy], check=True)  # Debian's are stripped
+
+
 def copy_libraries(folder, system, triplet):
-    """Returns the packages that they are from."""
-    packages = set()
+    """Returns the parts that they are from."""
+    parts = set()
     waiting = [folder / "lib/libhiqlite-core.so", folder / "bin/hiqlite"]
+    patchelf("--remove-rpath", folder / "lib/libhiqlite.so")
     while waiting:
         file = waiting.pop()
         note = find_note(file)
         needed = [name for name in patchelf("--print-needed", file).split() if not EVERYWHERE.fullmatch(name)]
         for name in needed:
-            packages.add(RENAMED.get(name) or SPARE.get(name) or sys.exit(f"{file.name} needs {name}: add it to scripts/carry.py and parts.py"))
-            copy = folder / "lib" / (name.replace("lib", "libhiqlite-", 1) if name in RENAMED else name)
+            parts.add(PART_OF.get(name) or sys.exit(f"{file.name} needs {name}: add it to scripts/parts.py"))
+            copy = folder / "lib" / (name if name in SPARE else name.replace("lib", "libhiqlite-", 1))
             if not copy.exists():
-                source = system / "usr/lib" / triplet / name
-                shutil.copyfile(source if source.exists() else system / "lib" / triplet / name, copy)
+                copy_library(system, triplet, name, copy)
                 waiting.append(copy)
-                if name in RENAMED:
+                if name not in SPARE:
                     patchelf("--set-soname", copy.name, copy)
-            if name in RENAMED:
+            if name not in SPARE:
                 patchelf("--replace-needed", name, copy.name, file)
         if needed:
             patchelf("--set-rpath", f"/usr/lib/{triplet}:/usr/lib64:$ORIGIN/../lib", file)
         if note:
             mend_note(file, note[0])
-    return packages
+    return parts
 
 
-def copy_licences(folder, system, packages):
+def copy_licences(folder, system, parts):
     folder.mkdir()
-    for package in packages:
-        shutil.copyfile(system / "usr/share/doc" / package / "copyright", folder / package)
+    for part in parts:
+        notice = system / "usr/share/doc" / part.debian / "copyright"
+        if (system / "conda-meta").exists():
+            # SQLite's package has no notice there: it is in the public domain.
+            from_debian = not part.conda or part.licence == "blessing"
+            notice = Path("/usr/share/doc", part.debian, "copyright") if from_debian else system / "share/doc" / part.conda / "copyright"
+        shutil.copyfile(notice, folder / part.debian)
     shutil.copy("/usr/share/common-licenses/Apache-2.0", folder)  # OpenSSL's notice only points to it
 
 
 def main(folder, system, triplet):
-    copy_licences(folder / "licenses", system, [*copy_libraries(folder, system, triplet), *COMPILED_IN])
+    copy_licences(folder / "licenses", system, [*copy_libraries(folder, system, triplet), *(part for part in PARTS if not part.files)])
 
 
 main(Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3])

@@ -1,6 +1,10 @@
 # They are made of build/release.
 if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")
-  hql_python_test(packages SCRIPT run.py ARGS --built deb python npm LABELS hosts TIMEOUT 900)
+  hql_python_test(packages SCRIPT run.py ARGS --built deb python npm tar LABELS hosts TIMEOUT 900)
   set_property(TEST packages APPEND PROPERTY ENVIRONMENT "HQL_HOSTS_CACHE=${CMAKE_BINARY_DIR}")
+  hql_python_test(packages_from_source SCRIPT from_source.py ARGS missing cmake pip sdist npm LABELS hosts TIMEOUT 1800)
+  hql_python_test(packages_from_source_soak SCRIPT from_source.py ARGS cargo crate bare LABELS soak TIMEOUT 7200)
+  hql_python_test(packages_portable SCRIPT portable.py LABELS soak TIMEOUT 7200)
+  set_property(TEST packages_from_source packages_from_source_soak packages_portable APPEND PROPERTY ENVIRONMENT "HQL_HOSTS_CACHE=${CMAKE_BINARY_DIR}")
 endif()
 hql_python_test(packages_kubernetes SCRIPT kubernetes.py LABELS soak)

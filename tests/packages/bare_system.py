@@ -1,4 +1,4 @@
-"""A minimal Debian 12 in a folder, for `run.py bare`. Needs root. Each command has namespaces of its own, so no mount and no process outlives it."""
+"""A minimal system in a folder, such as a Debian 12. Needs root. Each command has namespaces of its own, so no mount and no process outlives it."""
 import glob
 import json
 import os
@@ -30,7 +30,7 @@ class BareSystem:
         offline = [] if network else ["--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
         words = ["unshare", "--pid", "--kill-child", f"--mount-proc={self.root}/proc", *offline, "chroot", f"--userspec={self.user}", self.root,
                  "/usr/bin/env", "-i", "-C", folder, *self.environment, "sh", "-ec", script]
-        done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=900, check=False)
+        done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=3600, check=False)
         assert done.returncode == 0, f"{script}: {done.stdout[-1000:]}{done.stderr[-2000:]}"
         return done.stdout
 

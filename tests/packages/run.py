@@ -1,6 +1,6 @@
 """The packages that scripts/packages builds, installed as a user does, each running the program of its own page.
 
-    run.py deb python npm            what CI has
+    run.py deb python npm tar        what CI has
     run.py go rust gem               where their tools are; rust takes minutes
     run.py arm64                     on another machine, under qemu-aarch64-static; takes long
     run.py bare                      deb, Dockerfile, python, npm and gem, each on a minimal Debian 12; needs root; takes minutes
@@ -8,13 +8,13 @@
 """
 import glob
 import os
-import re
 import shutil
 import subprocess
 import sys
 import tempfile
 
 from bare_system import BareSystem
+from installing import built, check_command, check_symbols, program_of, run, twice, write
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
@@ -23,42 +23,6 @@ sys.path.insert(0, os.path.join(ROOT, "tests", "hosts"))
 from run import BUILD, Missing, need, node22, npm_words  # noqa: E402
 from harness.hosts import skip  # noqa: E402
 from product_environment import product_environment  # noqa: E402
-
-# What docs/install.md asks of a system.
-GLIBC = (2, 36)
-SYSTEM_LIBRARIES = {"libc.so.6", "libm.so.6", "libstdc++.so.6", "libgcc_s.so.1", "ld-linux-x86-64.so.2", "ld-linux-aarch64.so.1"}
-
-
-def run(words, folder, **environment):
-    env = {key: value for key, value in os.environ.items() if not key.startswith("HQL_")}
-    done = subprocess.run(words, cwd=folder, capture_output=True, text=True, timeout=900, env={**env, **environment},
-                          stdin=subprocess.DEVNULL, check=False)
-    assert done.returncode == 0, f"{' '.join(words)}: {done.stderr[-2000:]}"
-    return done.stdout
-
-
-def program_of(language, block):
-    """The program on the page of a package."""
-    with open(os.path.join(ROOT, "packages", language, "README.md"), encoding="utf-8") as page:
-        return re.search(rf"```{block}\n(.*?)```", page.read(), re.S).group(1)
-
-
-def write(folder, name, text):
-    path = os.path.join(folder, name)
-    with open(path, "w", encoding="utf-8") as file:
-        file.write(text)
-    return path
-
-
-def built(ending):
-    """The newest package with that ending."""
-    found = [os.path.join(PACKAGES, name) for name in os.listdir(PACKAGES) if name.endswith(ending)]
-    return max(found, key=os.path.getmtime)
-
-
-def twice(words, folder, **environment):
-    """A program that adds a row and prints how many there are."""
-    assert [run(words, folder, **environment).split() for _ in range(2)] == [["1"], ["2"]]
 
 
 def debs():
@@ -70,13 +34,7 @@ def check_whole(pattern):
     """The package that is installed there has all that its files need. To run them does not show it: this machine has the libraries."""
     [package] = glob.glob(pattern)
     program = os.path.join(package, "bin", "hiqlite")
-    for file in [program, *glob.glob(package + "/lib/*.so*")]:
-        headers = run(["objdump", "-p", file], package, LC_ALL="C")
-        for name in set(re.findall(r"NEEDED +(\S+)", headers)) - SYSTEM_LIBRARIES:
-            assert os.path.exists(os.path.join(package, "lib", name)), f"{file} needs {name}, which the package lacks"
-            assert re.search(r"RUNPATH .*\$ORIGIN/\.\./lib$", headers, re.M), f"{file} does not look for {name} in the package"
-        for major, minor in re.findall(r"GLIBC_(\d+)\.(\d+)", headers):
-            assert (int(major), int(minor)) <= GLIBC, f"{file} needs glibc {major}.{minor}"
+    run([os.path.join(ROOT, "scripts", "check_binaries.py"), "2.36", package], package)
     assert {"libuv1", "libssl3", "Apache-2.0"} <= set(os.listdir(os.path.join(package, "licenses")))
     assert run([program, "version"], package).startswith("hiqlite ")
 
@@ -96,6 +54,8 @@ def deb(folder):
     assert run([hiqlite, "migrate", scripts], folder) == "1 applied\n", "it finds its extension"
     with open(os.path.join(folder, "usr", "share", "man", "man1", "hiqlite.1"), encoding="utf-8") as page:
         assert ".SS hiqlite restore" in page.read()
+    assert os.path.exists(folder + "/etc/hiqlite/hiqlite.toml") and os.path.exists(folder + "/usr/lib/systemd/system/hiqlite.service")
+    assert not os.path.exists(folder + "/usr/etc")
 
 
 def arm64(folder):
@@ -118,6 +78,7 @@ def python(folder):
     interpreter = os.path.join(folder, "venv", "bin", "python")
     run([interpreter, "-m", "pip", "install", "-q", "--disable-pip-version-check", built(".whl")], folder)
     check_whole(folder + "/venv/lib/*/site-packages/hiqlite")
+    check_command(folder + "/venv/bin/hiqlite")
     twice([interpreter, write(folder, "page.py", program_of("python", "python"))], folder)
     # A Python that cannot load extensions.
     other = """import hiqlite
@@ -141,7 +102,18 @@ def npm(folder):
     node = node22()
     run(npm_words(need("npm"), built(".tgz")), folder)
     check_whole(folder + "/node_modules/hiqlite")
+    check_command(folder + "/node_modules/.bin/hiqlite")
     twice([node, "--no-warnings", write(folder, "page.cjs", program_of("npm", "js"))], folder)
+
+
+def tar(folder):
+    run(["tar", "-xf", built(f"{os.uname().machine}.tar.gz"), "--strip-components=1"], folder)
+    check_whole(folder)
+    check_command(folder + "/bin/hiqlite")
+    check_symbols(folder, built("-symbols.tar.gz"))
+    # The check of every package can fail: this build needs a newer glibc than a release may.
+    refused = subprocess.run([os.path.join(ROOT, "scripts", "check_binaries.py"), "2.28", folder], capture_output=True, text=True, check=False)
+    assert refused.returncode == 1 and "libhiqlite-core.so: needs GLIBC_2.34" in refused.stderr and "needs GLIBCXX_" in refused.stderr, refused
 
 
 def gem(folder):
@@ -166,7 +138,8 @@ def rust(folder):
     run([cargo, "init", "--name", "page", "--vcs", "none", "."], folder)
     run([cargo, "add", "--path", os.path.join(ROOT, "packages", "rust")], folder)
     write(folder, "src/main.rs", program_of("rust", "rust"))
-    run([cargo, "build", "-q"], folder, CARGO_TARGET_DIR=os.path.join(BUILD, "rust-package"))
+    run([cargo, "build", "-q"], folder, CARGO_TARGET_DIR=os.path.join(BUILD, "rust-package"),
+        HIQLITE_EXTENSION=os.path.join(BUILD, "lib", "libhiqlite.so"))
     twice([os.path.join(BUILD, "rust-package", "debug", "page")], folder, HIQLITE_EXTENSION=os.path.join(BUILD, "lib", "libhiqlite.so"))
 
 
@@ -202,7 +175,7 @@ def bare_page(system, package, install, interpreter, page):
     assert not glob.glob(system.root + "/usr/lib/*/libuv.so*"), "the system is not bare"
     system.run(install)
     assert system.run(f"{interpreter} page; {interpreter} page") == "1\n2\n"
-    program = system.run("find . -path '*/bin/hiqlite'").strip()
+    program = system.run("find . -path '*/hiqlite*/bin/hiqlite'").strip()
     assert system.run(f"echo a-password | {program} hash-password").startswith("$argon2id$")
     served = f"{program} serve >&2 & {program} status --wait healthy >&2; {interpreter} page; kill $!; wait $!"
     assert system.run(served) == "3\n"
@@ -242,8 +215,10 @@ def bare(folder):
 def main(words):
     names = [word for word in words if word != "--built"]
     script = [os.path.join(ROOT, "scripts", "packages"), *(["--built"] if "--built" in words else [])]
-    tests = {test.__name__: test for test in (deb, arm64, python, npm, gem, go, rust, bare)}
+    tests = {test.__name__: test for test in (deb, arm64, python, npm, tar, gem, go, rust, bare)}
     made = [name for name in ("deb", "python", "npm", "gem") if name in names or "bare" in names]
+    if "tar" in names:
+        made += ["tar", "symbols"]
     lacking = []
     if made:
         run([*script, *made], ROOT)

@@ -1,6 +1,7 @@
 //! SQLite, replicated: every process is a node. The names are those of the crate `hiqlite`, the connections those of `rusqlite`.
 //!
-//! The extension `libhiqlite.so` comes from the package `libsqlite3-mod-hiqlite`, or from the path in `HIQLITE_EXTENSION`.
+//! The extension `libhiqlite.so` is built with this crate; see [`extension`].
+pub mod extension;
 pub use rusqlite;
 use rusqlite::{Connection, LoadExtensionGuard, Params, Result, Row};
 
@@ -15,7 +16,7 @@ impl Client {
     /// `$HQL_CONFIG`, `./hiqlite.toml`, else one embedded node.
     pub fn start(config: Option<&str>, database: &str) -> Result<Self> {
         let boot = Connection::open_in_memory()?;
-        let extension = std::env::var("HIQLITE_EXTENSION").unwrap_or_else(|_| "libhiqlite".into());
+        let extension = extension::path()?;
         unsafe {
             let _guard = LoadExtensionGuard::new(&boot)?;
             boot.load_extension(extension, None::<&str>)?;

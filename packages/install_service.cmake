@@ -1,0 +1,26 @@
+# Installs the unit of systemd and its configuration file. It runs with `cmake --install`, because only then the prefix is known.
+cmake_path(ABSOLUTE_PATH CMAKE_INSTALL_PREFIX NORMALIZE OUTPUT_VARIABLE prefix)
+string(REGEX REPLACE "/$" "" prefix "${prefix}")
+set(configuration "${prefix}/etc/hiqlite")
+if(prefix STREQUAL "/usr")
+  set(configuration /etc/hiqlite)
+endif()
+
+if(EXISTS "$ENV{DESTDIR}${configuration}/hiqlite.toml")
+  message(STATUS "Keeping: $ENV{DESTDIR}${configuration}/hiqlite.toml")
+else()
+  file(INSTALL "@CMAKE_CURRENT_SOURCE_DIR@/debian/hiqlite.toml" DESTINATION "${configuration}")
+endif()
+
+# Not written into the build folder first: the user who installs may be another than the one who built.
+file(INSTALL "@CMAKE_CURRENT_SOURCE_DIR@/debian/hiqlite.service" DESTINATION "${prefix}/lib/systemd/system")
+if(NOT prefix STREQUAL "/usr")
+  set(quote "")
+  if(prefix MATCHES " ")
+    set(quote "\"")
+  endif()
+  file(READ "@CMAKE_CURRENT_SOURCE_DIR@/debian/hiqlite.service" unit)
+  string(REPLACE /usr/bin/hiqlite "${quote}${prefix}/bin/hiqlite${quote}" unit "${unit}")
+  string(REPLACE /etc/hiqlite/hiqlite.toml "${quote}${configuration}/hiqlite.toml${quote}" unit "${unit}")
+  file(WRITE "$ENV{DESTDIR}${prefix}/lib/systemd/system/hiqlite.service" "${unit}")
+endif()
