@@ -62,10 +62,18 @@ std::uint16_t port_of(const sockaddr* address) {
 std::string address_text(const sockaddr* address) {
   std::array<char, INET6_ADDRSTRLEN> text{};
   const void* host = nullptr;
-  if (address->sa_family == AF_INET) host = &reinterpret_cast<const sockaddr_in*>(address)->sin_addr;
-  if (address->sa_family == AF_INET6) host = &reinterpret_cast<const sockaddr_in6*>(address)->sin6_addr;
+  int family = address->sa_family;
+  if (family == AF_INET) host = &reinterpret_cast<const sockaddr_in*>(address)->sin_addr;
+  if (family == AF_INET6) {
+    const in6_addr& v6 = reinterpret_cast<const sockaddr_in6*>(address)->sin6_addr;
+    host = &v6;
+    if (IN6_IS_ADDR_V4MAPPED(&v6)) {
+      family = AF_INET;
+      host = &v6.s6_addr[12];
+    }
+  }
   if (host == nullptr) return "?";
-  if (inet_ntop(address->sa_family, host, text.data(), text.size()) == nullptr) return "?";
+  if (inet_ntop(family, host, text.data(), text.size()) == nullptr) return "?";
   return to_string({text.data(), port_of(address)});
 }
 

@@ -25,7 +25,7 @@ std::string to_string(const Address& address);
 
 // The socket address of a numeric host; nothing for a name.
 std::optional<sockaddr_storage> numeric_address(const Address& address);
-// "127.0.0.1:80" of an IPv4 or IPv6 socket address, "?" of another.
+// "127.0.0.1:80" of an IPv4 or IPv6 socket address, "?" of another. An IPv4 peer has the same text on a socket of either family.
 std::string address_text(const sockaddr* address);
 std::uint16_t port_of(const sockaddr* address);
 // 127.0.0.0/8, ::1 and IPv4-mapped 127.0.0.0/8.

@@ -41,6 +41,9 @@ struct Library {
   decltype(&curl_multi_perform) perform;
   decltype(&curl_multi_poll) poll;
   decltype(&curl_multi_info_read) outcome;
+  decltype(&curl_url) url_init;
+  decltype(&curl_url_set) url_set;
+  decltype(&curl_url_cleanup) url_cleanup;
 };
 
 std::optional<Library> load() {
@@ -69,6 +72,9 @@ std::optional<Library> load() {
   look_up("curl_multi_perform", curl.perform);
   look_up("curl_multi_poll", curl.poll);
   look_up("curl_multi_info_read", curl.outcome);
+  look_up("curl_url", curl.url_init);
+  look_up("curl_url_set", curl.url_set);
+  look_up("curl_url_cleanup", curl.url_cleanup);
   if (!whole || curl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) return std::nullopt;
   return curl;
 }
@@ -76,6 +82,12 @@ std::optional<Library> load() {
 const std::optional<Library>& library() {
   static const std::optional<Library> loaded = load();
   return loaded;
+}
+
+base::Error no_library() {
+  return base::make_error(Code::kConfig,
+                          "requests to a server need libcurl 7.66 or later, which this system does not have; install "
+                          "the package libcurl4");
 }
 
 base::Error out_of_memory() { return base::make_error(Code::kInternal, "libcurl: no memory"); }
@@ -279,6 +291,17 @@ bool HttpRequest::interrupted() const {
 
 base::Error interruption() { return base::make_error(Code::kStopped, "the node is stopping; the transfer was ended"); }
 
+Status check_url(const std::string& url) {
+  const auto& curl = library();
+  if (!curl) return no_library();
+  CURLU* const parsed = curl->url_init();
+  if (parsed == nullptr) return out_of_memory();
+  const CURLUcode code = curl->url_set(parsed, CURLUPART_URL, url.c_str(), CURLU_GUESS_SCHEME);
+  curl->url_cleanup(parsed);
+  if (code == CURLUE_OK) return {};
+  return base::make_error(Code::kConfig, "it is no valid URL; check its host and port, and percent-encode spaces");
+}
+
 HttpClient::HttpClient() = default;
 HttpClient::~HttpClient() {
   if (easy_ != nullptr) library()->cleanup(easy_);
@@ -287,10 +310,7 @@ HttpClient::~HttpClient() {
 
 Result<HttpAnswer> HttpClient::send(const HttpRequest& request) {
   const auto& curl = library();
-  if (!curl)
-    return base::make_error(Code::kConfig,
-                            "requests to a server need libcurl 7.66 or later, which this system does not have; install "
-                            "the package libcurl4");
+  if (!curl) return no_library();
   if (easy_ == nullptr) easy_ = curl->init();
   if (multi_ == nullptr) multi_ = curl->multi_init();
   if (easy_ == nullptr || multi_ == nullptr) return out_of_memory();

@@ -66,6 +66,9 @@ struct HttpRequest {
 // The error of a request that was interrupted.
 base::Error interruption();
 
+// Connects to nothing. kConfig: the system has no libcurl, or libcurl refuses the URL, which is not quoted.
+base::Status check_url(const std::string& url);
+
 // Keeps its connection to the server for the next request: a new one costs several times as much as a small request. One thread at a time.
 class HttpClient {
  public:

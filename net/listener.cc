@@ -48,32 +48,65 @@ base::Error address_error(const Address& address, const std::string& key, int er
                           key + " \"" + to_string(address) + "\": " + why + "; choose another address or port");
 }
 
-}  // namespace
+struct Bound {
+  int fd;
+  Address address;
+};
 
-base::Result<Listener> open_listener(const std::string& listen, const std::string& key, Reach reach) {
-  HQL_ASSIGN(address, parse_address(listen, key));
+base::Result<Bound> bind_socket(Address address, const std::string& key, Reach reach) {
   HQL_ASSIGN(socket_address, look_up(address, key));
   const auto* const raw = reinterpret_cast<const sockaddr*>(&socket_address);
   if (reach == Reach::kLoopbackOnly && !is_loopback(raw)) {
     return base::make_error(base::Code::kConfig,
-                            key + " \"" + listen +
+                            key + " \"" + to_string(address) +
                                 "\": without `secret_raft` a node listens on loopback addresses only; set "
                                 "`secret_raft` to the same 16 or more random characters on all nodes");
   }
+  const bool v6 = raw->sa_family == AF_INET6;
+  const bool any = v6 && IN6_IS_ADDR_UNSPECIFIED(&reinterpret_cast<const sockaddr_in6*>(raw)->sin6_addr);
   const int fd = base::socket_tracked(raw->sa_family, SOCK_STREAM | SOCK_NONBLOCK);
+  if (fd < 0 && any && errno == EAFNOSUPPORT) return bind_socket({"0.0.0.0", address.port}, key, reach);
   if (fd < 0) return address_error(address, key, errno);
   const int on = 1;
-  const socklen_t size = raw->sa_family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
+  const int off = 0;
   sockaddr_storage bound{};
   socklen_t bound_size = sizeof bound;
-  if (::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 || ::bind(fd, raw, size) != 0 ||
-      ::listen(fd, kBacklog) != 0 || ::getsockname(fd, reinterpret_cast<sockaddr*>(&bound), &bound_size) != 0) {
+  if (::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
+      (any && ::setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) != 0) ||
+      ::bind(fd, raw, v6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in)) != 0 ||
+      ::getsockname(fd, reinterpret_cast<sockaddr*>(&bound), &bound_size) != 0) {
     const int error = errno;
     base::close_tracked(fd);
     return address_error(address, key, error);
   }
   address.port = port_of(reinterpret_cast<const sockaddr*>(&bound));
-  return Listener{fd, to_string(address)};
+  return Bound{fd, address};
+}
+
+}  // namespace
+
+base::Result<Listener> open_listener(const std::string& listen, const std::string& key, Reach reach) {
+  HQL_ASSIGN(address, parse_address(listen, key));
+  HQL_ASSIGN(bound, bind_socket(address, key, reach));
+  if (::listen(bound.fd, kBacklog) == 0) return Listener{bound.fd, to_string(bound.address)};
+  const int error = errno;
+  base::close_tracked(bound.fd);
+  return address_error(address, key, error);
+}
+
+base::Status check_listener(const std::string& listen, const std::string& key, Reach reach) {
+  HQL_ASSIGN(address, parse_address(listen, key));
+  if (!numeric_address(address)) return {};
+  const auto bound = bind_socket({address.host, 0}, key, reach);
+  if (bound) {
+    base::close_tracked(bound->fd);
+    return {};
+  }
+  base::Error error = bound.error();
+  const std::string tried = to_string({address.host, 0});
+  if (const auto at = error.message.find(tried); at != std::string::npos)
+    error.message.replace(at, tried.size(), listen);
+  return error;
 }
 
 }  // namespace net

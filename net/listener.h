@@ -17,8 +17,11 @@ struct Listener {
   std::string address;  // "host:port" with the real port
 };
 
+// "[::]" means all addresses of IPv6 and IPv4, whatever net.ipv6.bindv6only says; on a kernel without IPv6, those of IPv4.
 // `key` is the configuration key that errors name. Errors: kConfig (not "host:port", unknown host, not loopback),
 // kAddress (in use, not an address of this machine, no permission).
 base::Result<Listener> open_listener(const std::string& listen, const std::string& key, Reach reach);
+// The errors of open_listener() that depend on a numeric host. Tries no port, because the node may be running, and looks up no name.
+base::Status check_listener(const std::string& listen, const std::string& key, Reach reach);
 
 }  // namespace net

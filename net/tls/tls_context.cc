@@ -3,6 +3,7 @@
 
 #include <openssl/ssl.h>
 #include <openssl/x509_vfy.h>
+#include <openssl/x509v3.h>
 
 #include <utility>
 #include <vector>
@@ -72,6 +73,33 @@ base::Status TlsContext::change(const TlsSettings& settings) {
 TlsContext::Current TlsContext::current() const {
   const base::MutexLock lock(mutex_);
   return current_;
+}
+
+base::Status TlsContext::check_own(const std::string& host) const {
+  const Current now = current();
+  const TlsErrors errors;
+  const auto unfit = [](const std::string& why) { return base::make_error(Code::kConfig, why); };
+  X509* const leaf = SSL_CTX_get0_certificate(now.context.get());
+  if (X509_check_purpose(leaf, X509_PURPOSE_SSL_SERVER, 0) != 1)
+    return unfit("its key usage does not allow a TLS server; issue one with extendedKeyUsage=serverAuth");
+  if (now.check == CertificateCheck::kNobody) return {};
+  if (now.check == CertificateCheck::kBoth && X509_check_purpose(leaf, X509_PURPOSE_SSL_CLIENT, 0) != 1)
+    return unfit("its key usage does not allow mutual TLS; issue one with extendedKeyUsage=serverAuth,clientAuth");
+  const bool named = !numeric_address({host, 0});
+  if ((named ? X509_check_host(leaf, host.data(), host.size(), 0, nullptr)
+             : X509_check_ip_asc(leaf, host.c_str(), 0)) != 1)
+    return unfit("is not for this node's host; issue one with subjectAltName=" + std::string(named ? "DNS:" : "IP:") +
+                 host);
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_get0_chain_certs(now.context.get(), &chain);
+  const std::shared_ptr<X509_STORE_CTX> check(X509_STORE_CTX_new(), X509_STORE_CTX_free);
+  if (!check || X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(now.context.get()), leaf, chain) != 1 ||
+      X509_STORE_CTX_set_default(check.get(), "ssl_server") != 1)
+    return base::make_error(Code::kInternal, "TLS: " + errors.text());
+  if (X509_verify_cert(check.get()) == 1) return {};
+  return unfit(std::string("cannot be verified (") +
+               X509_verify_cert_error_string(X509_STORE_CTX_get_error(check.get())) +
+               "); put its CA into tls_ca, and intermediate certificates into this file");
 }
 
 base::Result<std::unique_ptr<TlsStream>> TlsContext::accept() const {

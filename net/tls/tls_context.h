@@ -37,6 +37,10 @@ class TlsContext {
   // For connections from now on. Errors: the same; then nothing has changed.
   base::Status change(const TlsSettings& settings);
 
+  // Whether a peer with the same settings would accept the own certificate, when it dials `host` and when it is dialled.
+  // With kNobody it only has to be one for a server. Errors: kConfig, whose text goes on from the name of the file; kInternal.
+  [[nodiscard]] base::Status check_own(const std::string& host) const;
+
   // Errors: kInternal (no memory).
   [[nodiscard]] base::Result<std::unique_ptr<TlsStream>> accept() const;
   // `host`: a name or an address, without a port; the certificate of the other side must be for it.

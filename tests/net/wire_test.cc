@@ -130,6 +130,16 @@ TEST(Address, Texts_ParseOrNameTheKey) {
   }
 }
 
+// A listener on "[::]" must know the hosts of its peers, which it has dialled by IPv4.
+TEST(Address, Ipv4PeerOnIpv6Socket_HasItsIpv4Text) {
+  const auto text_of = [](const std::string& host) {
+    const auto address = numeric_address({host, 80});
+    return address_text(reinterpret_cast<const sockaddr*>(&*address));
+  };
+  EXPECT_EQ(text_of("::ffff:10.0.0.1"), "10.0.0.1:80");
+  EXPECT_EQ(text_of("fd00::1"), "[fd00::1]:80");
+}
+
 TEST(Address, Loopback_IsToldFromTheRest) {
   const auto loopback = [](const char* host) {
     const auto address = numeric_address({host, 1});
