@@ -1,12 +1,12 @@
 // hiqlite shell: runs the stock sqlite3 as a process that is attached to the node (ARCHITECTURE 9).
 // For another user, and while the node does not answer, it opens the node's file read-only.
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cstdio>
 #include <cstring>
 #include <vector>
 
+#include "base/os/file_owner.h"
 #include "base/text/percent.h"
 #include "cli/command.h"
 #include "cli/host.h"
@@ -31,8 +31,7 @@ std::string dot_quoted(const std::string& text) {
 // Only the node's own user writes to its files.
 bool can_write(const node::Config& config, const std::string& name) {
   constexpr long kAnswerMs = 1000;
-  struct stat info {};
-  if (::stat(config.data_dir.c_str(), &info) != 0 || info.st_uid != ::geteuid()) return false;
+  if (!base::is_own(config.data_dir)) return false;
   return ask(config, {.op = rpc::Op::kDatabase, .text = name}, kAnswerMs).has_value();
 }
 

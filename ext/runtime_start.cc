@@ -1,5 +1,4 @@
 // How this process comes to a node: it starts one, attaches to that of another process, or uses those of other hosts (ext/runtime.h).
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -10,6 +9,7 @@
 #include <system_error>
 
 #include "base/log.h"
+#include "base/os/file_owner.h"
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
 #include "exec/extensions.h"
@@ -102,8 +102,7 @@ std::vector<std::string> paths_in(std::string list) {
 Result<CallDefaults> follow_config_behind(const std::string& data_dir, base::NodeId id) {
   HQL_ASSIGN(reply, server::ask(data_dir, {rpc::Op::kConfig}, 0));
   // Root may attach too. It loads no code that the node's user names, only that of its own configuration.
-  struct stat info {};
-  const bool same_user = ::stat(data_dir.c_str(), &info) == 0 && info.st_uid == ::geteuid();
+  const bool same_user = base::is_own(data_dir);
   CallDefaults defaults;
   for (const auto& row : base::read_json_or_discard(base::text_of(reply))) {
     if (!row.is_object()) continue;

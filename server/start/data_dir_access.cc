@@ -1,7 +1,8 @@
-// See data_dir_access.h. Links are never followed. chmod and chown by
-// path are safe, because only this user can write to the directory.
+// See data_dir_access.h. Links are never followed. chmod and chown by path are safe,
+// because only this user, and those to whom root has given a volume, can write to the directory.
 #include "server/start/data_dir_access.h"
 
+#include <fcntl.h>
 #include <grp.h>
 #include <pwd.h>
 #include <sys/stat.h>
@@ -14,6 +15,9 @@
 #include <filesystem>
 #include <system_error>
 #include <vector>
+
+#include "base/log.h"
+#include "base/os/file_owner.h"
 
 namespace server {
 namespace {
@@ -53,6 +57,40 @@ base::Result<bool> only_of_node(const std::string& data_dir) {
   }
   if (error) return base::make_error(Code::kPermission, "data_dir: cannot list " + data_dir + ": " + error.message());
   return true;
+}
+
+base::Error of_another_user(const std::string& data_dir, const std::string& what, uid_t user) {
+  return base::make_error(Code::kPermission, "data_dir \"" + data_dir + "\" " + what + " " + user_name(user) +
+                                                 ", and this process runs as " + user_name(::geteuid()) +
+                                                 ": start it as the owner, give it a directory inside of this one, "
+                                                 "or change the owner (chown -R)");
+}
+
+base::Error open_to_all(const std::string& data_dir) {
+  return base::make_error(Code::kPermission, "data_dir \"" + data_dir +
+                                                 "\" has other files, and every user may write to it: give the node a "
+                                                 "directory of its own, for example " +
+                                                 data_dir + "/hiqlite-data");
+}
+
+// A directory of root that this user may write to. Its mode cannot be changed, so every start sees it as the first one did.
+Status check_volume(const std::string& data_dir, mode_t mode) {
+  bool in_use = false;
+  bool shared = false;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(data_dir, error), end; !error && at != end; at.increment(error)) {
+    const std::string name = at->path().filename().string();
+    struct stat info {};
+    if (::lstat(at->path().c_str(), &info) != 0) continue;  // it has just gone
+    if (of_node(name) && info.st_uid != ::geteuid())
+      return of_another_user(data_dir, "has \"" + name + "\", which belongs to", info.st_uid);
+    const bool of_file_system = name == "lost+found" || (info.st_uid == 0 && name.starts_with('.'));  // .snapshot
+    in_use = in_use || of_node(name);
+    shared = shared || (!of_node(name) && !of_file_system);
+  }
+  if (error) return base::make_error(Code::kPermission, "data_dir: cannot list " + data_dir + ": " + error.message());
+  if ((mode & S_IWOTH) != 0 && shared && !in_use) return open_to_all(data_dir);
+  return {};
 }
 
 // Does nothing to links, and nothing to files of other users.
@@ -103,26 +141,25 @@ Status check_owner(const std::string& data_dir) {
   struct stat info {};
   if (::stat(data_dir.c_str(), &info) != 0)
     return base::make_error(Code::kPermission, "data_dir: " + data_dir + ": " + std::strerror(errno));
+  if (info.st_uid == 0 && ::geteuid() != 0 && ::faccessat(AT_FDCWD, data_dir.c_str(), W_OK | X_OK, AT_EACCESS) == 0)
+    return check_volume(data_dir, info.st_mode);
   // This also refuses root. The owner could not open the files that root
   // creates there, and could make root write to any file through a link.
-  if (info.st_uid != ::geteuid())
-    return base::make_error(Code::kPermission, "data_dir \"" + data_dir + "\" belongs to " + user_name(info.st_uid) +
-                                                   ", and this process runs as " + user_name(::geteuid()) +
-                                                   ": start it as the owner, give it a directory inside of this one, "
-                                                   "or change the owner (chown -R)");
+  if (info.st_uid != ::geteuid()) return of_another_user(data_dir, "belongs to", info.st_uid);
+  if (const auto owner = base::owner_of(data_dir); owner && owner->user != ::geteuid())
+    return of_another_user(data_dir, "belongs to", owner->user);
   if ((info.st_mode & S_IWOTH) == 0) return {};
   HQL_ASSIGN(own, only_of_node(data_dir));
-  if (own) return {};  // set_access() sets its mode
-  return base::make_error(Code::kPermission, "data_dir \"" + data_dir +
-                                                 "\" has other files, and every user may write to it: give the node a "
-                                                 "directory of its own, for example " +
-                                                 data_dir + "/hiqlite-data");
+  return own ? Status() : open_to_all(data_dir);  // set_access() sets its mode
 }
 
 Status set_access(const std::string& data_dir, Readers readers) {
   HQL_ASSIGN(own, only_of_node(data_dir));
   const gid_t group = readers.value_or(kAsItIs);
   if (own) HQL_TRY(set_mode(data_dir, readers ? 0710 : 0700, group));
+  if (struct stat info{}; ::stat(data_dir.c_str(), &info) == 0 && (info.st_mode & S_IWOTH) != 0)
+    base::log_warn("data_dir: every user who can reach " + data_dir +
+                   " may replace the node's files; outside a container, chown it to the node's user");
   std::error_code error;
   for (std::filesystem::directory_iterator at(data_dir, error), end; !error && at != end; at.increment(error)) {
     const std::string name = at->path().filename().string();

@@ -16,6 +16,7 @@ namespace server {
 base::Result<std::optional<gid_t>> readers_of(const std::string& data_group);
 
 // Checks a `data_dir` that exists. kPermission: it belongs to another user, or every user may create files there.
+// It may be root's if this user can write to it and owns the node's files in it, as on a volume of Kubernetes.
 base::Status check_owner(const std::string& data_dir);
 
 // Sets the modes of the node's files in `data_dir`. An earlier version or the umask may have given them others.
@@ -23,7 +24,7 @@ base::Status check_owner(const std::string& data_dir);
 //   data_dir        0700, with readers 0710      db/     0700, with readers 2750 (new files there belong to the group)
 //   everything else 0600 and 0700                db/*    0600, with readers 0640; `.sums` stays 0600
 //
-// A directory that also has other files keeps its own mode. kPermission names the file and what to do.
+// A directory that also has other files, or is root's, keeps its own mode. kPermission names the file and what to do.
 base::Status set_access(const std::string& data_dir, std::optional<gid_t> readers);
 
 }  // namespace server
