@@ -163,7 +163,8 @@ base::Result<node::Config> load_config(const Parsed& parsed) {
   auto config = server::find_config(parsed.has("config") ? std::optional(parsed.get("config")) : std::nullopt,
                                     runs ? server::Secrets::kNeeded : server::Secrets::kSpared, &warnings);
   // hql_start() logs them for `serve` and `join`. When it is not reached, a misspelled variable may be the reason.
-  if (name == "check-config" || (runs && !config))
+  // `restore` may lack a secret that it could not read.
+  if (name == "check-config" || name == "restore" || (runs && !config))
     for (const std::string& warning : warnings) std::fprintf(stderr, "warning: %s\n", warning.c_str());
   if (config) exec::use_extensions(config->node_id, config->extensions);
   return config;

@@ -114,6 +114,7 @@ Status take_id_from_host(Config& config, const Environment& environment) {
     const auto [end, ec] = std::from_chars(host.data() + dash + 1, last, number);
     if (ec == std::errc() && end == last && end != host.data() + dash + 1 && number < 65535) {
       config.node_id = base::NodeId(number + 1);
+      config.overridden.insert("node_id");
       return {};
     }
   }
@@ -153,9 +154,9 @@ std::string variable_of(const Raw& raw) {
 }
 
 Status find_secrets(const Table& table, const SecretSource& secrets, Config& config) {
-  for (const char* const name : {"secret_raft", "secret_api"}) {
-    const ConfigKey& key = *find_key(name);
-    if (!key.get(config).empty()) continue;
+  for (const ConfigKey& key : config_keys()) {
+    const std::string name = key.name;
+    if (!key.holds_secret() || !key.get(config).empty()) continue;
     std::optional<FoundSecret> found;
     if (secrets) {
       HQL_ASSIGN(other, secrets(config, name));
@@ -164,6 +165,7 @@ Status find_secrets(const Table& table, const SecretSource& secrets, Config& con
     if (found) {
       HQL_TRY(key.set({found->origin, name}, Raw(found->text), config));
       config.secret_origins[name] = found->origin;
+      config.overridden.erase(name);  // by an empty variable
       continue;
     }
     // The name of the variable is not quoted: it could be a secret after all.
@@ -200,6 +202,7 @@ Result<Config> parse_config(const std::string& content, const std::string& sourc
     const std::string variable = is_secret(name) ? variable_of(raw) : "";
     const Raw value = variable.empty() ? raw : Raw(environment(variable).value_or(""));
     HQL_TRY(find_key(name)->set({source, name}, value, config));
+    if (!variable.empty()) config.secret_origins[name] = "environment";
   }
   for (const ConfigKey& key : config_keys()) {
     const std::string variable = "HQL_" + upper(key.name);
@@ -208,8 +211,8 @@ Result<Config> parse_config(const std::string& content, const std::string& sourc
     HQL_TRY(key.set({"environment", variable}, Raw(*value), config));
     config.overridden.insert(key.name);
   }
-  take_aws_variables(table, environment, config);
   HQL_TRY(find_secrets(table, secrets, config));
+  take_aws_variables(table, environment, config);
   if (config.node_id_from == "k8s") HQL_TRY(take_id_from_host(config, environment));
   HQL_TRY(check_whole(config));
   return config;

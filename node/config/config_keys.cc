@@ -27,6 +27,7 @@ using config_value::set_size;
 using config_value::set_text;
 
 constexpr std::int64_t kRateMax = 100'000'000;
+constexpr bool kConfidential = true;
 
 // Of "interval_<ms>", within its range; 0: it is something else.
 base::Micros interval_of(const std::string& value) {
@@ -167,7 +168,7 @@ const ConfigKey kKeys[] = {
        return {};
      },
      [](const Config& c) { return hidden(c.secret_api); }},
-    {"secrets_file", "path", "A TOML file with secret_raft and secret_api, readable only by the node's user.",
+    {"secrets_file", "path", "A TOML file with the keys that hold secrets, readable only by the node's user.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.secrets_file); },
      [](const Config& c) { return c.secrets_file; }},
     {"api_users_file", "path",
@@ -367,10 +368,10 @@ const ConfigKey kKeys[] = {
      [](const Config& c) { return c.backup_restore; }},
     {"enc_keys", "list", "Encryption keys for backups: [\"name/32 bytes in base64\", ...]. Empty: no encryption.",
      [](const Context& at, const Raw& raw, Config& c) { return set_items(at, raw, c.enc_keys); },
-     [](const Config& c) { return std::string(c.enc_keys.empty() ? "" : "***"); }},
+     [](const Config& c) { return std::string(c.enc_keys.empty() ? "" : "***"); }, kConfidential},
     {"enc_key_active", "string", "Name of the key for new backups. Empty: the first.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.enc_key_active); },
-     [](const Config& c) { return c.enc_key_active; }},
+     [](const Config& c) { return c.enc_key_active; }, kConfidential},
     {"s3_url", "string", "S3 endpoint for backups, \"https://host\" or \"http://host:port\", without a path.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_url); },
      [](const Config& c) { return c.s3_url; }},
@@ -386,7 +387,7 @@ const ConfigKey kKeys[] = {
      set_flag<&Config::s3_path_style>, flag_of<&Config::s3_path_style>},
     {"s3_key", "string", "S3 access key. Empty: credentials come from the AWS_* variables or ~/.aws/credentials.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_key); },
-     [](const Config& c) { return c.s3_key; }},
+     [](const Config& c) { return c.s3_key; }, kConfidential},
     {"s3_secret", "secret", "Secret of s3_key.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_secret); },
      [](const Config& c) { return hidden(c.s3_secret); }},
@@ -400,7 +401,7 @@ const ConfigKey kKeys[] = {
        if (url.empty() || url.starts_with("http://") || url.starts_with("https://")) return {};
        return at.error("expected an address that begins with http:// or https://");
      },
-     [](const Config& c) { return without_secrets(c.webhook_url); }},
+     [](const Config& c) { return without_secrets(c.webhook_url); }, kConfidential},
     {"webhook_db", "string", "The database whose changes are posted. Empty: filename_db.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.webhook_db); },
      [](const Config& c) { return c.webhook_db; }},

@@ -3,6 +3,7 @@
 
 #include <span>
 #include <string>
+#include <string_view>
 
 #include "node/config/config.h"
 #include "node/config/config_value.h"
@@ -15,6 +16,10 @@ struct ConfigKey {
   const char* description;
   base::Status (*set)(const ConfigPlace&, const ConfigValue&, Config&);
   std::string (*get)(const Config&);
+  bool confidential = false;  // although its type is not "secret"
+
+  // It may be kept apart from the configuration: in `secrets_file`, or as a credential.
+  [[nodiscard]] bool holds_secret() const { return confidential || std::string_view(type) == "secret"; }
 };
 
 // In the order in which they are shown.

@@ -98,8 +98,19 @@ base::Error not_a_file(const std::string& path, const std::string& why) {
       "the configuration that was given is neither a file nor JSON text, which begins with \"{\"; " + what);
 }
 
-base::Result<std::optional<node::FoundSecret>> spared_secret(const node::Config&, const std::string&) {
-  return std::optional(node::FoundSecret{"not needed by this program", "(not needed)"});
+// `path`: of the configuration file, or empty. `warnings` must outlive the result.
+node::SecretSource secret_source(const std::string& path, Secrets wanted, std::vector<std::string>& warnings) {
+  using Found = base::Result<std::optional<node::FoundSecret>>;
+  return [path, wanted, &warnings](const node::Config& known, const std::string& key) -> Found {
+    if (wanted == Secrets::kSpared && (key == "secret_raft" || key == "secret_api"))
+      return std::optional(node::FoundSecret{"not needed by this program", "(not needed)"});
+    node::Config placed = known;
+    if (known.overridden.count("secrets_file") == 0) placed.secrets_file = beside(path, known.secrets_file);
+    Found found = find_secret(placed, key);
+    if (found || wanted == Secrets::kNeeded) return found;
+    if (warnings.empty() || warnings.back() != found.error().message) warnings.push_back(found.error().message);
+    return std::optional<node::FoundSecret>();
+  };
 }
 
 base::Result<node::Config> parse_file(const std::string& path, const node::Variables& variables, Secrets wanted,
@@ -109,14 +120,7 @@ base::Result<node::Config> parse_file(const std::string& path, const node::Varia
                             "the configuration \"\" is no file; give the path of a TOML file or JSON text");
   const auto text = read_text(path);
   if (!text) return not_a_file(path, text.error().message);
-  const auto secrets = [&path, wanted](const node::Config& known, const std::string& key) {
-    if (wanted == Secrets::kSpared) return spared_secret(known, key);
-    if (known.overridden.count("secrets_file") != 0) return find_secret(known, key);
-    node::Config placed = known;
-    placed.secrets_file = beside(path, known.secrets_file);
-    return find_secret(placed, key);
-  };
-  HQL_ASSIGN(config, parse_text(*text, path, variables, secrets, warnings));
+  HQL_ASSIGN(config, parse_text(*text, path, variables, secret_source(path, wanted, warnings), warnings));
   if (config.overridden.count("api_users_file") == 0) config.api_users_file = beside(path, config.api_users_file);
   if (config.overridden.count("backup_dir") == 0) config.backup_dir = beside(path, config.backup_dir);
   if (config.overridden.count("data_dir") == 0) {
@@ -133,7 +137,7 @@ base::Result<node::Config> parse_file(const std::string& path, const node::Varia
 base::Result<node::Config> read_config(const std::optional<std::string>& given, Secrets secrets,
                                        std::vector<std::string>& found) {
   HQL_ASSIGN(variables, read_variables(secrets));
-  const node::SecretSource source = secrets == Secrets::kSpared ? spared_secret : find_secret;
+  const node::SecretSource source = secret_source("", secrets, found);
   if (given) {
     const auto first = given->find_first_not_of(" \t\r\n");
     if (first != std::string::npos && (*given)[first] == '{')

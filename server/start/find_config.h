@@ -18,8 +18,8 @@ namespace server {
 // kConfig names the file and the key.
 // A relative data_dir in a file is relative to the file's folder (data_dir_place.h has the exceptions);
 // in JSON text and in the environment, to the current directory.
-// kSpared: for who only wants to know which node is meant, and may not see its secrets (a shell beside a service of systemd). Those that are not
-// found are then replaced by a text without meaning.
+// kSpared: for who only wants to know which node is meant, and may not see its secrets (a shell beside a service of systemd). A missing
+// secret_raft or secret_api is then replaced by a text without meaning. Another secret that cannot be read stays empty, with a warning.
 // `warnings` gets what a start and check-config report: variables without effect, a data_dir that depends on the current directory.
 enum class Secrets : std::uint8_t { kNeeded, kSpared };
 base::Result<node::Config> find_config(const std::optional<std::string>& given, Secrets secrets = Secrets::kNeeded,

@@ -5,9 +5,11 @@
 #include <unistd.h>
 
 #include <cstdlib>
-#include <utility>
+#include <variant>
 
 #include "base/os/posix_env.h"
+#include "node/config/config_keys.h"
+#include "node/config/config_text.h"
 
 namespace server {
 namespace {
@@ -18,11 +20,13 @@ base::Error wrong(const std::string& path, const std::string& what) {
   return base::make_error(base::Code::kConfig, path + ": " + what);
 }
 
-// A file of another user that we may read has been given to our group on purpose, as systemd and Kubernetes do it.
+// A file of another user that we may read has been given to our group on purpose, as systemd and Kubernetes do it. Such a file is
+// root's, and root's commands read it too.
 base::Status check_mode(const std::string& path) {
   struct stat info {};
   if (::stat(path.c_str(), &info) != 0) return wrong(path, "this file with secrets cannot be found");
-  const mode_t others = info.st_uid == ::geteuid() ? S_IRWXG | S_IRWXO : S_IWGRP | S_IRWXO;
+  const bool own = info.st_uid == ::geteuid() && (info.st_uid != 0 || info.st_gid != 0);
+  const mode_t others = own ? S_IRWXG | S_IRWXO : S_IWGRP | S_IRWXO;
   if ((info.st_mode & others) == 0) return {};
   return wrong(path, "it holds secrets, and other users of this machine can read or change it: chmod 600 " + path);
 }
@@ -37,17 +41,32 @@ base::Result<std::string> text_of(const std::string& path) {
   return std::string(base::text_of(*bytes));
 }
 
-// TOML with the two secrets. It is read as a configuration, so that its mistakes are told as there.
+base::Status only_secrets(const std::string& path, const std::string& name) {
+  std::string all;
+  for (const node::ConfigKey& key : node::config_keys()) {
+    if (!key.holds_secret()) continue;
+    if (name == key.name) return {};
+    all += (all.empty() ? "" : ", ") + std::string(key.name);
+  }
+  return wrong(path, name + ": secrets_file has only " + all + "; other keys belong into the configuration");
+}
+
+// As a variable of the environment would have it. Empty: the file does not have the key.
 base::Result<std::string> in_secrets_file(const std::string& path, const std::string& key) {
   HQL_ASSIGN(text, text_of(path));
-  const auto none = [](const std::string&) -> std::optional<std::string> { return std::nullopt; };
-  HQL_ASSIGN(config, node::parse_config(text, path, none));
-  for (const node::ConfigRow& row : node::describe(config))
-    if (row.origin != "default" && row.key != "secret_raft" && row.key != "secret_api")
-      return wrong(
-          path,
-          row.key + ": secrets_file has only secret_raft and secret_api; this key belongs into the configuration");
-  return key == "secret_raft" ? config.secret_raft : config.secret_api;
+  HQL_ASSIGN(table,
+             node::read_config_text(text, path, [&path](const std::string& name) { return only_secrets(path, name); }));
+  for (const auto& [name, raw] : table) {
+    if (name != key) continue;
+    std::string value;
+    if (const auto* const list = std::get_if<node::ConfigList>(&raw)) {
+      for (const std::string& item : list->items) value += (value.empty() ? "" : "\n") + item;
+    } else {
+      HQL_TRY(node::config_value::set_text({path, name}, raw, value));
+    }
+    return value;
+  }
+  return std::string();
 }
 
 }  // namespace

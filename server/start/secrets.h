@@ -9,7 +9,7 @@
 
 namespace server {
 
-// For node::parse_config(). `key`: "secret_raft" or "secret_api". First `secrets_file`, then the file of that name in $CREDENTIALS_DIRECTORY.
+// For node::parse_config(). `key`: one that holds a secret. First `secrets_file`, then the file of that name in $CREDENTIALS_DIRECTORY.
 // kConfig: the file cannot be read, others can read it too, or it holds something else. Errors never quote what is in it.
 base::Result<std::optional<node::FoundSecret>> find_secret(const node::Config& config, const std::string& key);
 
