@@ -198,11 +198,15 @@ int run_serve(const Parsed& parsed) {
   announce(status, ready_fd);
 
   const bool anew = wait_for_the_end(db, signals, *config, parsed.has("while-used"));
-  tell_system("STOPPING=1");
+  // After STOPPING=1 systemd waits for the end of the process, and kills it if that does not come.
+  tell_system(anew ? "STATUS=restarting" : "STOPPING=1");
   query(db, anew ? "SELECT hql_stop(1000)" : "SELECT hql_stop()", "", failed);
-  if (anew) begin_anew();
+  if (anew) {
+    begin_anew();
+    ::_exit(kFailed);  // the supervisor restarts it
+  }
   // A statement does not end; its message is printed. The node has stopped all the same, and the system ends the rest.
-  if (failed == exit_code(base::Code::kTimeout)) ::_exit(anew ? kFailed : kOk);
+  if (failed == exit_code(base::Code::kTimeout)) ::_exit(kOk);
   return failed;
 }
 
