@@ -12,12 +12,9 @@
 #include "base/text/json.h"
 #include "cli/command.h"
 #include "cli/host.h"
-#include "exec/extensions.h"
 #include "node/config/config_variables.h"
-#include "server/backup/settings.h"
-#include "server/backup/store/store.h"
 #include "server/http/auth/passwords.h"
-#include "server/start/certificates.h"
+#include "server/start/rehearsal.h"
 
 namespace cli {
 namespace {
@@ -106,17 +103,12 @@ int run_generate_config(const Parsed& parsed) {
 int run_check_config(const Parsed& parsed) {
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
-  if (const auto files = server::Certificates::load(*config); !files) return report(files.error());
   use_sqlite();
-  if (const auto loaded = exec::check_extensions(); !loaded) return report(loaded.error());
-  const auto settings = backup::read_settings(*config);
-  if (!settings) return report(settings.error());
-  std::vector<std::string> doubts = settings->doubts;
-  if (!config->s3_url.empty()) {  // no error: the node may get more from its environment
-    const auto server = backup::open_s3(base::posix_env(), backup::s3_place(*config));
-    if (!server) doubts.push_back(server.error().message + "; a node does not start like this");
-  }
-  for (const std::string& doubt : doubts) std::fprintf(stderr, "warning: %s\n", doubt.c_str());
+  const server::Findings found = server::rehearse_start(*config);
+  for (const std::string& warning : found.warnings) std::fprintf(stderr, "warning: %s\n", warning.c_str());
+  int failed = kOk;
+  for (const base::Error& error : found.errors) failed = report(error);
+  if (failed != kOk) return failed;
   if (parsed.has("json")) {
     std::puts(base::dump_json_indented(keys_as_json(*config), 2).c_str());
     return kOk;

@@ -15,18 +15,12 @@
 #include "server/service/answers.h"
 #include "server/service/backup/backups.h"
 #include "server/service/remote_service.h"
+#include "server/start/inputs.h"
 
 namespace server {
 namespace {
 
 constexpr char kKey[] = "listen_addr_api";
-
-// "" when the configuration wants no listener.
-std::string wanted_address(const node::Config& config) {
-  if (config.listen_addr_api == "none") return "";
-  if (!config.listen_addr_api.empty()) return config.listen_addr_api;
-  return config.self() != nullptr ? config.self()->api_addr : "";
-}
 
 bool is_loopback(const net::Address& address) {
   if (address.host == "localhost") return true;
@@ -51,7 +45,7 @@ void add_unknown_database_routes(http::Routes& routes) {
 
 ApiServer::ApiServer(node::Node& node, const node::Config& config, std::shared_ptr<net::TlsContext> tls)
     : watch_(node), feeds_(std::make_unique<changes::Feeds>(node)) {
-  const std::string wanted = wanted_address(config);
+  const std::string wanted = api_listen_address(config);
   if (!wanted.empty()) listen(node, config, wanted, std::move(tls));
   if (!address_.trouble.empty()) {
     base::log_warn("http: " + address_.trouble);

@@ -36,6 +36,7 @@
 #include "server/start/certificates.h"
 #include "server/start/data_dir_access.h"
 #include "server/start/data_dir_lock.h"
+#include "server/start/inputs.h"
 #include "server/start/start_room.h"
 #include "vfs/image/images.h"
 #include "vfs/shim.h"
@@ -161,7 +162,7 @@ Status RealNode::listen(const node::Config& config) {
   net::TransportOptions options;
   options.self = node_->self();
   options.boot_nonce = node_->boot_nonce();
-  options.listen = !config.listen_addr_raft.empty() ? config.listen_addr_raft : config.self()->raft_addr;
+  options.listen = raft_listen_address(config);
   options.secret_raft = config.secret_raft;
   options.tls = certificates_->raft();
   options.tls_optional = config.tls_raft_optional;
@@ -245,11 +246,10 @@ exec::ExecutorParams RealNode::executor_params() {
 
 Status RealNode::run(node::Config config) {
   base::warn_of_faults();
-  HQL_ASSIGN(certificates, Certificates::load(config));
-  certificates_ = std::move(certificates);
   id_ = config.node_id;
-  exec::use_extensions(id_, config.extensions);
-  HQL_TRY(exec::check_extensions());
+  HQL_ASSIGN(inputs, read_inputs(config));
+  for (const std::string& fault : inputs.faults) base::log_warn(fault);
+  certificates_ = std::move(inputs.certificates);
   config.data_dir = data_dir();
   HQL_ASSIGN(loop, net::LoopLane::start("hql-loop", failure_of("hql-loop")));
   loop_ = std::move(loop);
@@ -261,15 +261,14 @@ Status RealNode::run(node::Config config) {
   // two switches between threads for every commit (docs/benchmarks.md).
   base::Lane* const log = config.listens() ? static_cast<base::Lane*>(log_.get()) : loop_.get();
   const node::Parts parts{&base::posix_env(), loop_.get(), log, apply_.get(), maintenance_.get()};
-  HQL_ASSIGN(readers, readers_of(config.data_group));
   use_start_room(data_dir());
   ::unlink((data_dir() + "/node.json").c_str());  // left by an owner that was killed
   // R16: processes that were attached to the former owner may still write.
   HQL_TRY(wait_for_writers(data_dir(), base::posix_env().now() + kWritersMax));
   HQL_ASSIGN(opened, node::Node::open(parts, config));
   node_ = std::move(opened);
-  if (const auto set = set_access(data_dir(), readers); !set) {
-    if (readers) return set.error();
+  if (const auto set = set_access(data_dir(), inputs.readers); !set) {
+    if (inputs.readers) return set.error();
     // The file system has no modes. Who can read it was decided when it was mounted.
     base::log_warn(set.error().message);
   }
@@ -284,7 +283,7 @@ Status RealNode::run(node::Config config) {
   params.maintenance = maintenance_.get();
   params.dir = data_dir() + "/db";
   params.wal_file_max = config.wal_file_max;
-  params.group_reads = readers.has_value();
+  params.group_reads = inputs.readers.has_value();
   images_ = vfs::Images::make(params);
   executors_ = exec::make_executors(executor_params());
   scratch_ = std::make_unique<exec::Scratch>(*node_, *loop_, failure_of("hql-scratch"));

@@ -41,6 +41,13 @@ base::Error with_advice(const std::string& dir, const base::Error& error) {
       dir + ": " + error.message + "; start the version that wrote it, or an empty data_dir. Nothing was changed");
 }
 
+Status same_node(const Config& config, base::NodeId found) {
+  if (!found || found == config.node_id) return {};
+  return base::make_error(Code::kConfig, config.data_dir + " belongs to node " + std::to_string(found.value) +
+                                             ", node_id is " + std::to_string(config.node_id.value) +
+                                             "; each node needs its own data_dir");
+}
+
 Result<bool> has_files(base::Env& env, const std::string& dir) {
   HQL_ASSIGN(there, env.exists(dir));
   if (!there) return false;
@@ -216,6 +223,12 @@ Status end_life(base::Env& env, const std::string& dir, const std::string& reaso
   return base::write_file_atomic(env, dir, kEndOfLife, base::view_of(std::string_view(reason).substr(0, kIdFileMax)));
 }
 
+Status check_identity(base::Env& env, const Config& config) {
+  const auto id = read_id(env, config.data_dir, base::kFormatKnown);
+  if (!id) return with_advice(config.data_dir, id.error());
+  return same_node(config, *id ? (*id)->node : base::NodeId{});
+}
+
 Result<DataDir> open_data_dir(base::Env& env, const Config& config, base::Format known) {
   const std::string& dir = config.data_dir;
   HQL_TRY(env.make_dir(dir));
@@ -235,10 +248,7 @@ Result<DataDir> open_data_dir(base::Env& env, const Config& config, base::Format
   HQL_ASSIGN(shared_there, has_files(env, dir + "/shared"));
 
   const base::NodeId found = id ? id->node : meta ? meta->node : base::NodeId{};
-  if (found && found != config.node_id)
-    return base::make_error(Code::kConfig, dir + " belongs to node " + std::to_string(found.value) + ", node_id is " +
-                                               std::to_string(config.node_id.value) +
-                                               "; each node needs its own data_dir");
+  HQL_TRY(same_node(config, found));
 
   std::vector<std::string> notes;
   // Nothing, or what a crash during the very first start left: no id file, and a log (if any) that holds nothing.

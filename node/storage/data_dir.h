@@ -32,6 +32,8 @@ struct DataDir {
 // so there it is an error instead. kConfig (the directory is of another node id), kCorrupt, kIo, kFull, kPermission.
 // kNewerFormat: the directory is of a format newer than `known`.
 base::Result<DataDir> open_data_dir(base::Env& env, const Config& config, base::Format known = base::kFormatKnown);
+// Its errors for the id file alone. Only reads.
+base::Status check_identity(base::Env& env, const Config& config);
 
 // What helps a node without others whose log is damaged or gone, as the end of a message: its databases are plain SQLite files. Not
 // `hiqlite rebuild`, which makes a database again from the log.

@@ -86,8 +86,23 @@ base::Result<std::unique_ptr<Certificates>> Certificates::load(const node::Confi
                       config.tls_ca,   config.tls_key_password, check};
   all->api_.files = {"tls_api_cert",          config.tls_api_cert,           "tls_api_key", config.tls_api_key, "",
                      config.tls_key_password, net::CertificateCheck::kNobody};
+  if (!config.embedded() && check != net::CertificateCheck::kNobody)
+    all->raft_.host = host_of(config.self()->raft_addr);
+  all->api_.host = "";  // clients may use any name
   if (config.raft_tls()) HQL_TRY(all->open(all->raft_, config));
   if (config.api_tls()) HQL_TRY(all->open(all->api_, config));
+  return all;
+}
+
+std::string Certificates::fault_of(const Kind& kind) {
+  if (kind.files.cert.empty() || !kind.host) return "";
+  const base::Status fit = kind.context->check_own(*kind.host);
+  return fit ? "" : kind.files.cert_key + " \"" + kind.files.cert + "\": " + fit.error().message;
+}
+
+std::vector<std::string> Certificates::faults() const {
+  std::vector<std::string> all = {fault_of(raft_), fault_of(api_)};
+  std::erase(all, "");
   return all;
 }
 
@@ -123,7 +138,12 @@ void Certificates::look(Kind& kind) {
     kind.trouble.clear();
     const std::string news = content->chain.name + " was reloaded, and is used for new connections";
     base::log_info("tls: " + news);
-    return tell_(news);
+    tell_(news);
+    if (const std::string fault = fault_of(kind); !fault.empty()) {
+      base::log_warn("tls: " + fault);
+      tell_(fault);
+    }
+    return;
   }
   if (std::exchange(kind.trouble, changed.error().message) == changed.error().message) return;
   const std::string trouble = changed.error().message + "; the former certificate stays in use";

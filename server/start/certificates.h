@@ -1,10 +1,11 @@
 // Certificates: what a node shows over TLS, to other nodes and to clients, as its configuration says: files, or certificates that it makes itself.
 // Files are read again when they change, so a renewal needs no restart. What is wrong then is told as an event, and the former certificate stays.
-// Caller: server/owned_node.cc, cli/config_commands.cc. After watch() everything happens on the maintenance lane.
+// Callers: server/start/inputs.cc, server/owned_node.cc. After watch() everything happens on the maintenance lane.
 #pragma once
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -27,6 +28,9 @@ class Certificates {
   [[nodiscard]] const std::shared_ptr<net::TlsContext>& raft() const { return raft_.context; }
   [[nodiscard]] const std::shared_ptr<net::TlsContext>& api() const { return api_.context; }
 
+  // Why clients or other nodes will refuse the files that were read: their usage, host or CA. Not after watch().
+  [[nodiscard]] std::vector<std::string> faults() const;
+
   // Looks at the files from now on. `tell` gets what happened, for people. `lane` must end before this object does.
   void watch(base::Lane& lane, std::function<void(const std::string&)> tell);
 
@@ -48,6 +52,7 @@ class Certificates {
   };
   struct Kind {
     Files files;
+    std::optional<std::string> host;  // that others dial; none: nobody looks at the certificate
     std::shared_ptr<net::TlsContext> context;
     net::Digest seen{};   // of the files when they were last looked at
     net::Digest used{};   // of those that `context` has
@@ -58,6 +63,7 @@ class Certificates {
   static base::Result<Content> read(const Files& files);
   static base::Result<net::TlsSettings> settings(const Files& files, const Content& content);
   base::Status open(Kind& kind, const node::Config& config);
+  static std::string fault_of(const Kind& kind);
   void look_later();
   void look(Kind& kind);
 

@@ -38,7 +38,35 @@ constexpr std::size_t kAtOnce = 256;  // commands on their way
 std::string done_name(std::int64_t attempt) { return "hiqlite:restored:" + std::to_string(attempt); }
 std::string empty_name(base::NodeId node) { return "hiqlite:restore-empty:" + std::to_string(node.value); }
 
+backup::RestoreWish wish_of(const backup::RestoreSetting& setting) {
+  backup::RestoreWish wish;
+  wish.id = setting.id;
+  wish.moment = setting.moment;
+  wish.cluster = setting.cluster;
+  return wish;
+}
+
 }  // namespace
+
+Result<bool> find_restore_source(const backup::RestoreSetting& setting, backup::Store& store,
+                                 const backup::Keys& keys) {
+  if (!setting.file.empty()) {
+    if (::access(setting.file.c_str(), R_OK) == 0) return true;
+    return base::make_error(Code::kNotFound,
+                            "\"" + setting.file + "\" cannot be read here; one voter at least needs the file");
+  }
+  backup::Catalog catalog(store, keys);
+  bool found = false;
+  const Status listed = catalog.with_inventory([&](const backup::Inventory& inventory) -> Status {
+    found = !setting.or_empty || inventory.has_backups();
+    if (!found) return {};
+    HQL_ASSIGN(plan, backup::plan_restore(catalog, inventory, wish_of(setting)));
+    if (!plan.backup.manifest.key.empty()) HQL_TRY(keys.find(plan.backup.manifest.key));
+    return {};
+  });
+  if (!listed) return listed.error();
+  return found;
+}
 
 void ClusterRestore::begin() {
   began_empty_ = !is_done() && (attempts() > 0 || node_.databases({}, 1).empty());
@@ -55,14 +83,6 @@ bool ClusterRestore::is_done() const { return counter(done_name(attempts())) > 0
 
 backup::Target& ClusterRestore::target() const {
   return setting_.local ? *site_.targets.front() : *site_.targets.back();
-}
-
-backup::RestoreWish ClusterRestore::wish() const {
-  backup::RestoreWish wish;
-  wish.id = setting_.id;
-  wish.moment = setting_.moment;
-  wish.cluster = setting_.cluster;
-  return wish;
 }
 
 void ClusterRestore::tell(const std::string& text) {
@@ -115,22 +135,9 @@ Status ClusterRestore::step(const node::NodeStatus& status) {
 }
 
 Result<bool> ClusterRestore::probe() {
-  if (!setting_.file.empty()) {
-    if (::access(setting_.file.c_str(), R_OK) == 0) return true;
-    return base::make_error(Code::kNotFound,
-                            "\"" + setting_.file + "\" cannot be read here; one voter at least needs the file");
-  }
-  backup::Catalog catalog(target().store(), site_.keys);
-  bool found = false;
-  const Status listed = catalog.with_inventory([&](const backup::Inventory& inventory) -> Status {
-    found = !setting_.or_empty || inventory.has_backups() || attempts() > 0;
-    if (!found) return {};
-    HQL_ASSIGN(plan, backup::plan_restore(catalog, inventory, wish()));
-    if (!plan.backup.manifest.key.empty()) HQL_TRY(site_.keys.find(plan.backup.manifest.key));
-    return {};
-  });
-  if (!listed) return listed.error();
-  return found;
+  backup::RestoreSetting setting = setting_;
+  setting.or_empty = setting.or_empty && attempts() == 0;
+  return find_restore_source(setting, target().store(), site_.keys);
 }
 
 Status ClusterRestore::take_lead(const node::NodeStatus& status) {
@@ -260,7 +267,7 @@ Status ClusterRestore::write_databases() {
     tell("the cluster begins with this file as " + config.filename_db);
     return {};
   }
-  HQL_ASSIGN(restored, site_.restore(base::posix_env(), target(), work.path(), wish()));
+  HQL_ASSIGN(restored, site_.restore(base::posix_env(), target(), work.path(), wish_of(setting_)));
   for (const auto& [name, path] : restored.files) {
     HQL_TRY(is_newest());
     site_.restoring.say("writing " + name);

@@ -21,6 +21,10 @@ namespace server {
 // How often a node without `backup_restore` looks whether another one restores.
 inline constexpr base::Micros kDoorLook = 200 * base::kMillisecond;
 
+// Whether there is something to restore, and its key is known. False only for `latest_or_empty`.
+base::Result<bool> find_restore_source(const backup::RestoreSetting& setting, backup::Store& store,
+                                       const backup::Keys& keys);
+
 class ClusterRestore {
  public:
   ClusterRestore(BackupSite& site, backup::RestoreSetting setting)
@@ -36,7 +40,6 @@ class ClusterRestore {
   [[nodiscard]] std::int64_t attempts() const;  // that were begun
   [[nodiscard]] bool is_done() const;
   [[nodiscard]] backup::Target& target() const;
-  [[nodiscard]] backup::RestoreWish wish() const;
   base::Status step(const node::NodeStatus& status);
   // Whether there is something to restore. False only for `latest_or_empty`.
   base::Result<bool> probe();

@@ -156,6 +156,43 @@ def directories_of_others(workspace):
         assert file.read() == "precious"
 
 
+def directory_of_root(workspace):
+    """Root's directory serves a user who may write to it, as a volume of Kubernetes does. Then the node is that user's."""
+    server = single(workspace, 'listen_addr_api = "none"\n')
+    server.program = program_for_all(workspace)
+    os.chmod(server.config, 0o644)
+    user = pwd.getpwnam(OTHER)
+    os.mkdir(server.data_dir)
+    os.chown(server.data_dir, 0, user.pw_gid)
+
+    def refused(said):
+        for command in ("serve", "check-config"):
+            done = as_other(server.program, command, "-c", server.config)
+            assert done.returncode == PERMISSION and said in done.stderr, done
+    os.chmod(server.data_dir, 0o2755)
+    refused("data_dir")
+    os.chmod(server.data_dir, 0o1777)
+    os.mkdir(os.path.join(server.data_dir, "other"))
+    refused("every user may write")
+    os.chmod(server.data_dir, 0o2775)
+    os.rename(os.path.join(server.data_dir, "other"), os.path.join(server.data_dir, "db"))
+    refused('"db", which belongs to user root')
+    os.rmdir(os.path.join(server.data_dir, "db"))
+    server.start(before=("setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--clear-groups"))
+    host = Python(workspace.path)
+    try:
+        host.ask("SELECT hql_remote(?)", "unix:" + server.data_dir)
+        host.open("own", "file:hiqlite.db?vfs=hiqlite")
+        host.ask("CREATE TABLE by_root(v)", on="own")
+    finally:
+        host.kill()
+    server.stop()
+    assert "run check-config as that user" in server.run("check-config").stderr
+    done = server.run("serve", check=False)
+    assert done.returncode == PERMISSION and "belongs to user nobody" in done.stderr, done
+    assert {os.lstat(os.path.join(server.data_dir, name)).st_uid for name in os.listdir(server.data_dir)} == {user.pw_uid}
+
+
 def root_leaves_no_file(workspace):
     """Root runs every command on the node of another user, and attaches to it, while it runs and after its stop."""
     server = single(workspace, 'listen_addr_api = "none"\n')
@@ -270,5 +307,5 @@ if __name__ == "__main__":
         skip("another user can only be played by root", "root")
     if shutil.which("setpriv") is None:
         skip("setpriv (package util-linux) is not installed", "setpriv")
-    main(files_are_private, group_reads, directories_of_others, root_leaves_no_file, node_is_impersonated,
+    main(files_are_private, group_reads, directories_of_others, directory_of_root, root_leaves_no_file, node_is_impersonated,
          long_script_for_an_unknown_database)

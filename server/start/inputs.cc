@@ -1,0 +1,74 @@
+// See inputs.h.
+#include "server/start/inputs.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+#include "exec/extensions.h"
+#include "net/http_client.h"
+#include "pages/tx.h"
+#include "server/start/data_dir_access.h"
+
+namespace server {
+namespace {
+
+base::Status check_url(const std::string& key, const std::string& url) {
+  const base::Status usable = url.empty() ? base::ok() : net::check_url(url);
+  return usable ? usable : base::make_error(base::Code::kConfig, key + ": " + usable.error().message);
+}
+
+base::Status check_webhook_db(const node::Config& config) {
+  if (config.webhook_db.empty()) return {};
+  const base::Status valid = pages::valid_database_name(config.webhook_db);
+  return valid ? valid : base::make_error(base::Code::kConfig, "webhook_db: " + valid.error().message);
+}
+
+}  // namespace
+
+base::Result<Inputs> read_inputs(const node::Config& config) {
+  HQL_ASSIGN(certificates, Certificates::load(config));
+  exec::use_extensions(config.node_id, config.extensions);
+  HQL_TRY(exec::check_extensions());
+  HQL_ASSIGN(readers, readers_of(config.data_group));
+  HQL_ASSIGN(backups, backup::read_settings(config));
+  std::vector<std::string> faults = certificates->faults();
+  const base::Status folder = config.backup_dir.empty() ? base::ok() : check_writable("backup_dir", config.backup_dir);
+  for (const base::Status& each : {folder, check_url("s3_url", config.s3_url),
+                                   check_url("webhook_url", config.webhook_url), check_webhook_db(config)})
+    if (!each) faults.push_back(each.error().message);
+  return Inputs{std::move(certificates), readers, std::move(backups), std::move(faults)};
+}
+
+base::Status check_writable(const std::string& key, const std::string& folder) {
+  std::error_code error;
+  std::filesystem::path there = std::filesystem::absolute(folder, error);
+  while (!std::filesystem::exists(there, error) && there.has_relative_path()) there = there.parent_path();
+  const std::string start = key + " \"" + folder + "\": ";
+  if (!std::filesystem::is_directory(there, error))
+    return base::make_error(base::Code::kConfig, start + there.string() + " is not a directory; name another path");
+  if (::faccessat(AT_FDCWD, there.c_str(), W_OK | X_OK, AT_EACCESS) == 0) return {};
+  const int number = errno;
+  return base::make_error(base::Code::kPermission,
+                          start + "cannot write to " + there.string() + ": " + std::strerror(number) +
+                              "; create the folder for the node's user" +
+                              (number == EROFS ? ", on a writable volume (systemd: add it to ReadWritePaths=)" : ""));
+}
+
+std::string raft_listen_address(const node::Config& config) {
+  if (!config.listens()) return "";
+  return !config.listen_addr_raft.empty() ? config.listen_addr_raft : config.self()->raft_addr;
+}
+
+std::string api_listen_address(const node::Config& config) {
+  if (config.listen_addr_api == "none") return "";
+  if (!config.listen_addr_api.empty()) return config.listen_addr_api;
+  return config.self() != nullptr ? config.self()->api_addr : "";
+}
+
+}  // namespace server

@@ -1,0 +1,37 @@
+// What a node reads before it opens its data directory. A start and `hiqlite check-config` (rehearsal.h) both go through read_inputs(),
+// so a new input belongs there. Any thread, blocking.
+#pragma once
+
+#include <sys/types.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "node/config/config.h"
+#include "server/backup/settings.h"
+#include "server/start/certificates.h"
+
+namespace server {
+
+struct Inputs {
+  std::unique_ptr<Certificates> certificates;
+  std::optional<gid_t> readers;  // `data_group`
+  backup::Settings backups;
+  // For people: settings that will not work. The node starts all the same, because its databases matter more.
+  std::vector<std::string> faults;
+};
+
+// Writes nothing. It makes `extensions` those of the node in this process. kConfig: the node must not start.
+base::Result<Inputs> read_inputs(const node::Config& config);
+
+// Whether this process can create files in the folder, or the folder itself. kConfig: it is no folder. kPermission. Errors name `key`.
+base::Status check_writable(const std::string& key, const std::string& folder);
+
+// "host:port". Empty: the node does not listen.
+std::string raft_listen_address(const node::Config& config);
+std::string api_listen_address(const node::Config& config);
+
+}  // namespace server

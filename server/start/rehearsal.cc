@@ -1,0 +1,116 @@
+// See rehearsal.h.
+#include "server/start/rehearsal.h"
+
+#include <unistd.h>
+
+#include <memory>
+#include <utility>
+
+#include "base/os/file_owner.h"
+#include "base/os/posix_env.h"
+#include "net/listener.h"
+#include "node/storage/data_dir.h"
+#include "server/backup/store/store.h"
+#include "server/http/auth/users_file.h"
+#include "server/service/backup/cluster_restore.h"
+#include "server/start/data_dir_access.h"
+#include "server/start/inputs.h"
+
+namespace server {
+namespace {
+
+using base::Code;
+using base::Status;
+
+bool exists(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
+
+// Root checks the configuration of a service, whose directory is rightly another user's.
+Status check_data_dir(const node::Config& config, Findings& found) {
+  const auto owner = base::owner_of(config.data_dir);
+  if (owner && owner->user != 0 && owner->user != ::geteuid()) {
+    found.warnings.push_back("data_dir \"" + config.data_dir + "\" belongs to user id " + std::to_string(owner->user) +
+                             "; run check-config as that user to check what the node may read and write");
+    if (::geteuid() != 0) return {};
+  } else {
+    HQL_TRY(check_writable("data_dir", config.data_dir));
+    if (!owner) return {};
+    HQL_TRY(check_owner(config.data_dir));
+  }
+  return node::check_identity(base::posix_env(), config);
+}
+
+void check_users(const node::Config& config, Findings& found) {
+  std::vector<std::string> told;
+  const http::UsersFile users(config.api_users_file, [&told](const std::string& what) { told.push_back(what); });
+  if (!users.trouble().empty()) return found.errors.push_back(base::make_error(Code::kConfig, users.trouble()));
+  found.warnings.insert(found.warnings.end(), told.begin(), told.end());
+}
+
+// An address of another machine is only a warning: the files of a cluster are often checked in one place.
+void check_listener(const std::string& address, const std::string& key, net::Reach reach, Findings& found) {
+  const Status usable = address.empty() ? base::ok() : net::check_listener(address, key, reach);
+  if (usable) return;
+  if (usable.error().code == Code::kAddress) return found.warnings.push_back(usable.error().message);
+  found.errors.push_back(usable.error());
+}
+
+// Null without S3. A failure is only a warning: the node may get more from its environment.
+std::unique_ptr<backup::Store> open_server(const node::Config& config, Findings& found) {
+  if (config.s3_url.empty()) return nullptr;
+  backup::S3Place place = backup::s3_place(config);
+  place.patience = backup::Patience::kShort;
+  auto server = backup::open_s3(base::posix_env(), std::move(place));
+  if (server) return std::move(*server);
+  found.warnings.push_back(server.error().message + "; a node does not start like this");
+  return nullptr;
+}
+
+Status find_in_folder(const node::Config& config, const backup::Settings& settings) {
+  const std::string folder = backup::backup_folder(config);
+  // A listing would create the folder.
+  if (settings.restore->file.empty() && !exists(folder))
+    return settings.restore->or_empty ? base::ok() : base::make_error(Code::kNotFound, "there is no folder " + folder);
+  HQL_TRY(find_restore_source(*settings.restore, *backup::open_folder(base::posix_env(), folder), settings.keys));
+  return {};
+}
+
+void check_restore(const node::Config& config, const backup::Settings& settings, backup::Store* server,
+                   Findings& found) {
+  if (!settings.restore) return;
+  const bool on_server = !config.s3_url.empty() && !settings.restore->local && settings.restore->file.empty();
+  if (on_server && server == nullptr) return;
+  Status there;
+  if (!on_server) {
+    there = find_in_folder(config, settings);
+  } else if (const auto source = find_restore_source(*settings.restore, *server, settings.keys); !source) {
+    there = source.error();
+  }
+  if (there) return;
+  const std::string text = "backup_restore = \"" + config.backup_restore + "\": " + there.error().message;
+  // One node's file or folder is enough for a cluster. A node that has run before may have data, and then ignores the key.
+  const bool needed = (on_server || config.embedded()) && !exists(config.data_dir + "/id");
+  if (needed) return found.errors.push_back(base::make_error(Code::kConfig, text));
+  found.warnings.push_back(text);
+}
+
+}  // namespace
+
+Findings rehearse_start(const node::Config& config) {
+  Findings found;
+  if (const Status usable = check_data_dir(config, found); !usable) found.errors.push_back(usable.error());
+  check_users(config, found);
+  const net::Reach peers = config.secret_raft.empty() ? net::Reach::kLoopbackOnly : net::Reach::kAnywhere;
+  check_listener(raft_listen_address(config), "listen_addr_raft", peers, found);
+  check_listener(api_listen_address(config), "listen_addr_api", net::Reach::kAnywhere, found);
+  const auto inputs = read_inputs(config);
+  if (!inputs) {
+    found.errors.push_back(inputs.error());
+    return found;
+  }
+  for (const std::string& fault : inputs->faults) found.errors.push_back(base::make_error(Code::kConfig, fault));
+  found.warnings.insert(found.warnings.end(), inputs->backups.doubts.begin(), inputs->backups.doubts.end());
+  check_restore(config, inputs->backups, open_server(config, found).get(), found);
+  return found;
+}
+
+}  // namespace server
