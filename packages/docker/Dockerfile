@@ -2,11 +2,15 @@
 #   docker build -f packages/docker/Dockerfile -t hiqlite .
 FROM debian:12-slim
 COPY build/packages/*.deb /tmp/
-RUN apt-get update \
+# The user has a fixed number, which the Helm chart and existing volumes rely on.
+RUN groupadd --system --gid 999 hiqlite \
+ && useradd --system --uid 999 --gid 999 --home-dir /var/lib/hiqlite --shell /usr/sbin/nologin hiqlite \
+ && apt-get update \
  && apt-get install -y --no-install-recommends /tmp/*_"$(dpkg --print-architecture)".deb sqlite3 libcurl4 ca-certificates \
  && rm -rf /var/lib/apt/lists/* /tmp/*.deb \
  && install -d -o hiqlite -g hiqlite -m 0700 /data
-USER hiqlite
+# By number: Kubernetes cannot check runAsNonRoot for a name.
+USER 999:999
 ENV HQL_DATA_DIR=/data
 VOLUME /data
 EXPOSE 8100 8200

@@ -7,8 +7,8 @@ x-node: &node
     HQL_NODES: "1 node1:8100 node1:8200,2 node2:8100 node2:8200,3 node3:8100 node3:8200"
     HQL_SECRET_RAFT: "${HQL_SECRET_RAFT:?16 random characters or more}"
     HQL_SECRET_API: "${HQL_SECRET_API:?16 random characters or more}"
-    HQL_LISTEN_ADDR_RAFT: "0.0.0.0:8100"
-    HQL_LISTEN_ADDR_API: "0.0.0.0:8200"
+    HQL_LISTEN_ADDR_RAFT: "[::]:8100"
+    HQL_LISTEN_ADDR_API: "[::]:8200"
 
 services:
   node1:

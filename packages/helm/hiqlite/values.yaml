@@ -12,6 +12,12 @@ secretApi: ""
 # More keys of the configuration, as HQL_<KEY>.
 config: {}
 #  HQL_BACKUP_CRON: "0 30 2 * * *"
+#  HQL_TLS_AUTO_CERTIFICATES: true
+# Secrets as files: each is mounted at /etc/hiqlite/<folder>. For certificates, a CA and the users file; name the files in `config`.
+secretMounts: {}
+#  tls: db-tls
+# HTTP or HTTPS. Empty: HTTPS if `config` turns TLS on. Set it if existingSecret or a configuration file does.
+probeScheme: ""
 storage:
   size: 10Gi
   className: ""

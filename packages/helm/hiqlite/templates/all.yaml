@@ -1,9 +1,22 @@
 {{- $name := .Release.Name }}
-{{- $secret := .Values.existingSecret | default (printf "%s-secrets" $name) }}
+{{- $secret := include "hiqlite.text" (list "existingSecret" .Values.existingSecret) | default (printf "%s-secrets" $name) }}
+{{- $replicas := include "hiqlite.text" (list "replicas" .Values.replicas) }}
+{{- if not (regexMatch "^(0|[1-9][0-9]*)$" $replicas) }}
+{{- fail (printf "replicas: %q is not a whole number from 0 on" $replicas) }}
+{{- end }}
 {{- $nodes := list }}
-{{- range $i := until (int .Values.replicas) }}
+{{- range $i := until (atoi $replicas) }}
 {{- $host := printf "%s-%d.%s" $name $i $name }}
 {{- $nodes = append $nodes (printf "%d %s:8100 %s:8200" (add $i 1) $host $host) }}
+{{- end }}
+{{- $env := dict "HQL_NODE_ID_FROM" "k8s" "HQL_NODES" (join "," $nodes) "HQL_LISTEN_ADDR_RAFT" "[::]:8100" "HQL_LISTEN_ADDR_API" "[::]:8200" }}
+{{- range $key, $value := .Values.config }}
+{{- $_ := set $env $key (include "hiqlite.text" (list (printf "config.%s" $key) $value)) }}
+{{- end }}
+{{- $tls := or (get $env "HQL_TLS_API_CERT") (eq (get $env "HQL_TLS_AUTO_CERTIFICATES") "true") (eq (get $env "HQL_TLS_AUTO_CERTS") "true") }}
+{{- $scheme := .Values.probeScheme | default (ternary "HTTPS" "HTTP" (not (empty $tls))) | toString | upper }}
+{{- if not (has $scheme (list "HTTP" "HTTPS")) }}
+{{- fail (printf "probeScheme: %q is neither HTTP nor HTTPS" $scheme) }}
 {{- end }}
 {{- if not .Values.existingSecret }}
 apiVersion: v1
@@ -12,8 +25,8 @@ metadata:
   name: {{ $secret }}
   labels: {app: {{ $name }}}
 stringData:
-  HQL_SECRET_RAFT: {{ required "secretRaft: 16 random characters or more, or name an existingSecret" .Values.secretRaft | quote }}
-  HQL_SECRET_API: {{ required "secretApi: 16 random characters or more, or name an existingSecret" .Values.secretApi | quote }}
+  HQL_SECRET_RAFT: {{ include "hiqlite.text" (list "secretRaft" .Values.secretRaft) | required "secretRaft: 16 random characters or more, or name an existingSecret" | quote }}
+  HQL_SECRET_API: {{ include "hiqlite.text" (list "secretApi" .Values.secretApi) | required "secretApi: 16 random characters or more, or name an existingSecret" | quote }}
 ---
 {{- end }}
 # The nodes find each other by name before they are ready: that is how they become ready.
@@ -58,7 +71,7 @@ metadata:
   labels: {app: {{ $name }}}
 spec:
   serviceName: {{ $name }}
-  replicas: {{ .Values.replicas }}
+  replicas: {{ $replicas }}
   podManagementPolicy: Parallel
   minReadySeconds: 10  # an upgrade gives each node time to catch up before it goes on to the next
   selector:
@@ -69,7 +82,13 @@ spec:
     spec:
       terminationGracePeriodSeconds: 60
       enableServiceLinks: false  # a service named hql would add HQL_PORT and others, and the node would warn of them
-      securityContext: {runAsNonRoot: true, runAsUser: 999, fsGroup: 999, seccompProfile: {type: RuntimeDefault}}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 999
+        runAsGroup: 999
+        fsGroup: 999
+        fsGroupChangePolicy: OnRootMismatch  # else the kubelet visits every file at every start
+        seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -80,29 +99,28 @@ spec:
                   matchLabels: {app: {{ $name }}}
       containers:
         - name: hiqlite
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: "{{ .Values.image.repository }}:{{ include "hiqlite.text" (list "image.tag" .Values.image.tag) | default .Chart.AppVersion }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           env:
-            - {name: HQL_NODE_ID_FROM, value: k8s}
-            - {name: HQL_NODES, value: {{ join "," $nodes | quote }}}
-            - {name: HQL_LISTEN_ADDR_RAFT, value: "0.0.0.0:8100"}
-            - {name: HQL_LISTEN_ADDR_API, value: "0.0.0.0:8200"}
-            {{- range $key, $value := .Values.config }}
+            {{- range $key, $value := $env }}
             - {name: {{ $key }}, value: {{ $value | quote }}}
             {{- end }}
           envFrom:
-            - secretRef: {name: {{ $secret }}}
+            - secretRef: {name: {{ $secret | quote }}}
           ports:
             - {name: raft, containerPort: 8100}
             - {name: api, containerPort: 8200}
           startupProbe:
-            httpGet: {path: /ping, port: api}
+            httpGet: {path: /ping, port: api, scheme: {{ $scheme }}}
+            timeoutSeconds: 5
             failureThreshold: 120
             periodSeconds: 5
           livenessProbe:
-            httpGet: {path: /ping, port: api}
+            httpGet: {path: /ping, port: api, scheme: {{ $scheme }}}
+            timeoutSeconds: 5
           readinessProbe:
-            httpGet: {path: /ready, port: api}
+            httpGet: {path: /ready, port: api, scheme: {{ $scheme }}}
+            timeoutSeconds: 5
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
             allowPrivilegeEscalation: false
@@ -111,16 +129,25 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tmp, mountPath: /tmp}
+            {{- range $folder, $_ := .Values.secretMounts }}
+            - {name: secret-{{ $folder }}, mountPath: /etc/hiqlite/{{ $folder }}, readOnly: true}
+            {{- end }}
       volumes:
         - name: tmp
           emptyDir: {}
+        {{- range $folder, $source := .Values.secretMounts }}
+        - name: secret-{{ $folder }}
+          secret:
+            secretName: {{ include "hiqlite.text" (list (printf "secretMounts.%s" $folder) $source) | quote }}
+            defaultMode: 288  # 0440: the node refuses secrets that every user can read
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}
-        storageClassName: {{ . }}
+        storageClassName: {{ include "hiqlite.text" (list "storage.className" .) | quote }}
         {{- end }}
         resources:
-          requests: {storage: {{ .Values.storage.size }}}
+          requests: {storage: {{ include "hiqlite.text" (list "storage.size" .Values.storage.size) | quote }}}
