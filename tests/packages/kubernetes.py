@@ -1,7 +1,10 @@
 """The Helm chart against the API server of Kubernetes: it takes every object, and has no warning for them, in a namespace for restricted pods too.
+And the real StatefulSet controller replaces pods in the order that release.py assumes.
 
-Wants helm, kubectl, kube-apiserver and etcd in the PATH, and is skipped without. To have them:
+Wants helm, kubectl, kube-apiserver, kube-controller-manager and etcd in the PATH, and is skipped without. To have them:
 micromamba create -p k8s -c conda-forge kubernetes-server kubernetes-client kubernetes-helm etcd"""
+import datetime
+import json
 import os
 import re
 import shutil
@@ -14,7 +17,8 @@ from harness.hosts import skip  # noqa: E402
 
 CHART = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "packages", "helm", "hiqlite")
 SECRETS = ["--set", "secretRaft=0123456789abcdef", "--set", "secretApi=0123456789abcdef"]
-MORE = ["--set", "replicas=5", "--set", "existingSecret=mine", "--set", "storage.className=fast", "--set", "config.HQL_BACKUP_CRON=0 30 2 * * *"]
+MORE = ["--set", "replicas=5", "--set", "existingSecret=mine", "--set", "storage.className=fast", "--set", "config.HQL_BACKUP_CRON=0 30 2 * * *",
+        "--set", "secretMounts.tls=mine-tls", "--set", "config.HQL_TLS_AUTO_CERTIFICATES=true"]
 
 
 def run(*words, text=None, check=True):
@@ -63,7 +67,68 @@ def chart(workspace):
     assert done.returncode != 0 and "secretRaft" in done.stderr, done.stderr
 
 
-missing = [name for name in ("helm", "kubectl", "kube-apiserver", "etcd") if shutil.which(name) is None]
+def order_of_rollout(workspace):
+    """This test plays the kubelet: it says when a pod is ready, and when it has ended."""
+    kubectl = api_server(workspace)
+    config = os.path.join(workspace.path, "kubeconfig")
+    with open(config, "w", encoding="ascii") as file:
+        json.dump({"apiVersion": "v1", "kind": "Config", "current-context": "c",
+                   "clusters": [{"name": "c", "cluster": {"server": kubectl[2], "insecure-skip-tls-verify": True}}],
+                   "users": [{"name": "c", "user": {"token": kubectl[4]}}],
+                   "contexts": [{"name": "c", "context": {"cluster": "c", "user": "c"}}]}, file)
+    with open(os.path.join(workspace.path, "log"), "ab") as log:
+        words = ["kube-controller-manager", "--kubeconfig", config, "--controllers", "statefulset", "--leader-elect=false", "--secure-port", "0"]
+        Server.started.append(subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log))
+
+    def pods():
+        return {int(pod["metadata"]["name"][3:]): pod for pod in json.loads(run(*kubectl, "get", "pods", "-o", "json").stdout)["items"]}
+
+    def expect(there, ending):
+        """Also after the controller has had another turn, which a new annotation gives it."""
+        def holds():
+            found = pods()
+            return set(found) == there and {ordinal for ordinal, pod in found.items() if "deletionTimestamp" in pod["metadata"]} == ending
+        wait_until(holds, f"pods {there}, of which {ending} end")
+        run(*kubectl, "annotate", "--overwrite", "statefulset", "db", f"turn={os.urandom(4).hex()}")
+        assert holds(), (there, ending)
+
+    def ready(*ordinals):
+        since = (datetime.datetime.now(datetime.UTC) - datetime.timedelta(minutes=1)).strftime("%Y-%m-%dT%H:%M:%SZ")  # for minReadySeconds
+        for ordinal in ordinals:
+            run(*kubectl, "create", "-f", "-", text=json.dumps({"apiVersion": "v1", "kind": "Binding", "metadata": {"name": f"db-{ordinal}"},
+                                                                "target": {"kind": "Node", "name": "machine"}}))
+            status = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": since}]}
+            run(*kubectl, "patch", "pod", f"db-{ordinal}", "--subresource", "status", "-p", json.dumps({"status": status}))
+
+    def ended(*ordinals):
+        run(*kubectl, "delete", "pod", "--force", "--grace-period", "0", "--wait=false", *(f"db-{ordinal}" for ordinal in ordinals))
+
+    def scale(replicas):
+        run(*kubectl, "apply", "-f", "-", text=run("helm", "template", "db", CHART, *SECRETS, "--set", f"replicas={replicas}").stdout)
+
+    def replace(there, *ordinals):
+        for ordinal in ordinals:
+            expect(there, {ordinal})
+            ended(ordinal)
+            expect(there, set())
+            ready(ordinal)
+
+    three, five = set(range(3)), set(range(5))
+    scale(3)
+    expect(three, set())
+    ready(0, 1, 2)
+    scale(5)
+    for new in (4, 3):
+        expect(five, set())
+        ready(new)
+    replace(five, 2, 1, 0)
+    scale(3)
+    expect(five, {2, 3, 4})  # a majority is away at once
+    ended(3, 4)
+    replace(three, 2, 1, 0)
+
+
+missing = [name for name in ("helm", "kubectl", "kube-apiserver", "kube-controller-manager", "etcd") if shutil.which(name) is None]
 if missing:
     skip(f"{', '.join(missing)} not installed", "kubernetes")
-main(chart)
+main(chart, order_of_rollout)

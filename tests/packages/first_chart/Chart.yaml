@@ -1,0 +1,6 @@
+apiVersion: v2
+name: hiqlite
+description: Replicated SQLite
+type: application
+version: 0.1.0
+appVersion: 0.1.0

@@ -1,0 +1,19 @@
+# How many nodes. 3 survive the loss of one, 5 the loss of two.
+replicas: 3
+image:
+  repository: hiqlite
+  tag: ""  # default: the version of the chart
+  pullPolicy: IfNotPresent
+# A secret with the keys HQL_SECRET_RAFT and HQL_SECRET_API (16 random characters or more each), and whatever else belongs into the environment, such
+# as HQL_S3_KEY and HQL_S3_SECRET. Empty: one is made from the values below.
+existingSecret: ""
+secretRaft: ""
+secretApi: ""
+# More keys of the configuration, as HQL_<KEY>.
+config: {}
+#  HQL_BACKUP_CRON: "0 30 2 * * *"
+storage:
+  size: 10Gi
+  className: ""
+resources:
+  requests: {cpu: 100m, memory: 128Mi}

@@ -1,0 +1,146 @@
+"""The Helm chart, as helm renders it and as a kubelet runs it: user, volumes, probes, TLS, IPv6 and values. Scaling is in test_scaling.py."""
+import json
+import os
+import re
+from pathlib import Path
+
+from kubelet import image
+from release import CHART, SECRETS, Release, Writes, helm, of_kind, render
+from sandbox import CHECKOUT, USER, isolate, run
+
+# isort: split
+import yaml
+from harness import BIN, main
+from harness.authority import openssl
+
+FIRST_CHART = Path(__file__).resolve().parent / "first_chart"  # as it was before it could start on a volume of root
+
+
+def container(values, *words):
+    return of_kind(render(SECRETS + values, *words), "StatefulSet")[0]["spec"]["template"]["spec"]["containers"][0]
+
+
+def variables(values, *words):
+    return {each["name"]: each["value"] for each in container(values, *words)["env"]}
+
+
+def values_as_written(_):
+    run(helm(), "lint", "--strict", CHART, "--set", "existingSecret=mine")
+    written = {"HQL_LOG_KEEP": "1073741824", "HQL_COMMIT_TIMEOUT_MS": "1000000", "HQL_KV_WEIGHT": "0", "HQL_KV_FILE": "false",
+               "HQL_CACHE_SIZE_MAX": "64MiB", "HQL_S3_PREFIX": "9007199254740991"}
+    from_file = variables("config:\n" + "".join(f"  {name}: {value}\n" for name, value in written.items()))
+    assert from_file == variables("", "--set", ",".join(f"config.{name}={value}" for name, value in written.items()))
+    assert from_file.items() >= written.items(), from_file
+    assert variables("config: {HQL_WEBHOOK_TABLES: [a, 20261227]}")["HQL_WEBHOOK_TABLES"] == "a,20261227"
+    assert [each["value"] for each in container("config: {HQL_NODES: x}")["env"] if each["name"] == "HQL_NODES"] == ["x"]
+    assert container("image: {tag: 20261227}")["image"] == "hiqlite:20261227"
+    objects = render("secretRaft: 1234567890123456\nsecretApi: '123456789012345678901234'\nstorage: {size: 10737418240, className: 1000000}")
+    assert of_kind(objects, "Secret")[0]["stringData"] == {"HQL_SECRET_RAFT": "1234567890123456", "HQL_SECRET_API": "123456789012345678901234"}
+    claim = of_kind(objects, "StatefulSet")[0]["spec"]["volumeClaimTemplates"][0]["spec"]
+    assert (claim["resources"]["requests"]["storage"], claim["storageClassName"]) == ("10737418240", "1000000")
+    for values, said in (("image: {tag: 1.10}", "image.tag: .* put it in quotes"), ("config: {HQL_S3_KEY: 12345678901234567890}", "put it in quotes"),
+                         ("replicas: three", "replicas"), ("probeScheme: tls", "probeScheme")):
+        done = run(helm(), "template", "db", CHART, "-f", "-", text=SECRETS + values, check=False)
+        assert done.returncode != 0 and re.search(said, done.stderr), (values, done.stderr)
+
+
+def schemes_of_probes(_):
+    for values, scheme in (("", "HTTP"), ("config: {HQL_TLS_AUTO_CERTIFICATES: false}", "HTTP"), ("config: {HQL_TLS_RAFT_CERT: a}", "HTTP"),
+                           ("config: {HQL_TLS_AUTO_CERTIFICATES: 'true'}", "HTTPS"), ("config: {HQL_TLS_AUTO_CERTS: true}", "HTTPS"),
+                           ("config: {HQL_TLS_API_CERT: a}", "HTTPS"), ("probeScheme: https", "HTTPS")):
+        assert [probe["httpGet"]["scheme"] for name, probe in container(values).items() if name.endswith("Probe")] == [scheme] * 3, values
+
+
+def fresh_volumes(workspace):
+    """A new ext4 whose root stays root's. The second start finds every file writable for the group."""
+    with Release(workspace) as release, Writes(release.apply("config: {HQL_LOG_KEEP: 1073741824}").roll_out()) as writes:
+        pod, volume = release.pods[0], release.machine.claim("data-db-0")
+        assert (volume.stat().st_uid, volume.stat().st_mode & 0o7777, (volume / "lost+found").is_dir()) == (0, 0o2775, True)
+        assert pod.exec("id", "-u").stdout == f"{USER}\n"
+        pod.exec("hiqlite", "status", "--wait", "redundant")
+        pod.exec(*json.loads(image()["HEALTHCHECK"].removeprefix("CMD ")))
+        pod.exec("hiqlite", "shell", "hiqlite.db", "CREATE TABLE by_shell AS SELECT 7")
+        pod.exec("hiqlite", "backup")
+        checked = pod.exec("hiqlite", "check-config")
+        assert re.search(r"^log_keep +environment +1073741824$", checked.stdout, re.M) and not checked.stderr, checked
+        del release.spec["template"]["spec"]["securityContext"]["fsGroupChangePolicy"]
+        release.spec["template"]["spec"] = release.spec["template"]["spec"] | {"restarted": True}
+        release.roll_out()
+        writes.check()
+        assert release.rows(release.pods[2], "SELECT * FROM by_shell") == [[7]]
+        assert (volume / "db/hiqlite.db").stat().st_mode & 0o777 == 0o600
+        release.pods[0].exec("hiqlite", "backup")
+        # Root does not take the node over: it would leave files that the pod cannot open.
+        release.lose(0)
+        refused = run(BIN, "serve", "-c", json.dumps({"data_dir": str(volume)}), check=False)
+        assert refused.returncode == 8 and "belongs to user" in refused.stderr, refused
+        release.down.clear()
+        release.roll_out()
+
+
+def host_path_without_ipv6(workspace):
+    """Such a volume is open to all and ignores fsGroup. Some file systems bring a hidden folder."""
+    with Release(workspace, storage="folder", network="ipv4-kernel") as release:
+        (release.machine.claim("data-db-0") / ".snapshot").mkdir(0o700)
+        with Writes(release.apply("replicas: 1").roll_out()):
+            assert release.ask(release.pods[0], "/status")["api_addr"] == "0.0.0.0:8200"
+            release.pods[0].exec("hiqlite", "backup")
+            release.restart(0)
+
+
+def volume_of_the_first_chart(workspace):
+    """That chart started only where somebody had given the volume to its user."""
+    with Release(workspace) as release:
+        for ordinal in range(3):
+            os.chown(release.machine.claim(f"data-db-{ordinal}"), USER, USER)
+        with Writes(release.apply("", FIRST_CHART).roll_out()):
+            before = [release.ask(release.pods[ordinal], "/status")["incarnation"] for ordinal in range(3)]
+            release.apply("").roll_out()
+            assert [ordinal for what, ordinal in release.history if what == "delete"] == [2, 1, 0]
+            assert [release.ask(release.pods[ordinal], "/status")["incarnation"] for ordinal in range(3)] == before
+
+
+def tls_over_ipv6(workspace):
+    with Release(workspace, network="ipv6") as release, Writes(release.apply("config: {HQL_TLS_AUTO_CERTIFICATES: true}").roll_out()):
+        status = release.ask(release.pods[0], "/status")
+        assert ":" in release.pods[0].ip and status["api_tls"] and status["raft_tls"], status
+
+
+def files_from_secrets(workspace):
+    """Mutual TLS, users and secrets, in the files that the kubelet makes of a Secret."""
+    folder = Path(workspace.path)
+    key = ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2"]
+    openssl(*key, "-subj", "/CN=ca", "-keyout", folder / "ca.key", "-out", folder / "ca.crt")
+    openssl(*key, "-subj", "/CN=db", "-keyout", folder / "tls.key", "-out", folder / "tls.crt", "-CA", folder / "ca.crt", "-CAkey", folder / "ca.key",
+            "-addext", "subjectAltName=DNS:db-0.db,DNS:db-1.db,DNS:db-2.db", "-addext", "basicConstraints=CA:FALSE")
+    page = (CHECKOUT / "docs/operations/kubernetes.md").read_text()
+    values = yaml.safe_load(re.search(r"```yaml\n(secretMounts:.*?)```", page, re.S)[1])
+    values["secretMounts"]["more"] = "db-more"
+    values["config"] |= {f"HQL_{name}": f"/etc/hiqlite/{file}" for name, file in (
+        ("TLS_RAFT_CERT", "tls/tls.crt"), ("TLS_RAFT_KEY", "tls/tls.key"), ("TLS_CA", "tls/ca.crt"), ("API_USERS_FILE", "more/users.json"),
+        ("SECRETS_FILE", "more/secrets.toml"))}
+    with Release(workspace) as release:
+        release.machine.secrets["db-tls"] = {name: (folder / name).read_text() for name in ("ca.crt", "tls.crt", "tls.key")}
+        release.machine.secrets["db-more"] = {"users.json": '[{"username": "app", "password": "word", "perms": ["status"]}]',
+                                              "secrets.toml": 'webhook_secret = "from a file"'}
+        with Writes(release.apply(yaml.safe_dump(values)).roll_out()):
+            pod = release.pods[0]
+            pod.exec("curl", "-sf", "--cacert", "/etc/hiqlite/tls/ca.crt", "-u", "app:word", "https://db-1.db:8200/status")
+            checked = pod.exec("hiqlite", "check-config")
+            assert re.search(r"^webhook_secret +/etc/hiqlite/more/secrets.toml", checked.stdout, re.M) and not checked.stderr, checked
+
+
+def image_and_compose(_):
+    """They agree with the chart, whose settings the other scenes run."""
+    pod = of_kind(render(SECRETS), "StatefulSet")[0]["spec"]["template"]["spec"]
+    assert image()["USER"] == "{runAsUser}:{runAsGroup}".format(**pod["securityContext"])
+    listens = {name: value for name, value in variables("").items() if name.startswith("HQL_LISTEN")}
+    services = yaml.safe_load((CHECKOUT / "packages/docker/compose.yaml").read_text())["services"]
+    assert len(listens) == 2 and [service["environment"].items() >= listens.items() for service in services.values()] == [True] * 3
+
+
+if __name__ == "__main__":
+    helm()
+    isolate()
+    main(values_as_written, schemes_of_probes, image_and_compose, fresh_volumes, host_path_without_ipv6, volume_of_the_first_chart, tls_over_ipv6,
+         files_from_secrets)
