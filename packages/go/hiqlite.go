@@ -7,6 +7,7 @@ import (
 	"database/sql"
 	"net/url"
 	"os"
+	"strings"
 	"sync"
 
 	sqlite3 "github.com/mattn/go-sqlite3"
@@ -31,6 +32,20 @@ func extension() string {
 func Start(config string) (int, error) {
 	mutex.Lock()
 	defer mutex.Unlock()
+	return start(config)
+}
+
+func startOnce() error {
+	mutex.Lock()
+	defer mutex.Unlock()
+	if node != 0 {
+		return nil
+	}
+	_, err := start("")
+	return err
+}
+
+func start(config string) (int, error) {
 	once.Do(func() {
 		sql.Register("sqlite3_hiqlite_boot", &sqlite3.SQLiteDriver{Extensions: []string{extension()}})
 	})
@@ -42,8 +57,10 @@ func Start(config string) (int, error) {
 		opened.SetMaxOpenConns(1)
 		boot = opened
 	}
-	row := boot.QueryRow("SELECT hql_start()")
-	if config != "" {
+	var row *sql.Row
+	if config == "" {
+		row = boot.QueryRow("SELECT hql_start()")
+	} else {
 		row = boot.QueryRow("SELECT hql_start(?)", config)
 	}
 	err := row.Scan(&node)
@@ -52,10 +69,33 @@ func Start(config string) (int, error) {
 
 // Open opens a replicated database. It calls Start("") if nobody has started the node.
 func Open(name string) (*sql.DB, error) {
-	if node == 0 {
-		if _, err := Start(""); err != nil {
-			return nil, err
-		}
+	return OpenWith(name, Options{})
+}
+
+// Options are the settings of every connection of a pool.
+type Options struct {
+	// Consistency is the read consistency: "local" (the default), "bounded:500" or "linearizable".
+	Consistency string
+	// At is a time, such as "2026-12-01T10:00:00Z": the database as it was then.
+	At string
+}
+
+// OpenWith is Open with options.
+func OpenWith(name string, options Options) (*sql.DB, error) {
+	if err := startOnce(); err != nil {
+		return nil, err
 	}
-	return sql.Open("sqlite3", "file:"+url.PathEscape(name)+"?vfs=hiqlite&_busy_timeout=10000")
+	uri := "file:" + url.PathEscape(name) + "?vfs=hiqlite&_busy_timeout=10000"
+	if options.Consistency != "" {
+		uri += "&consistency=" + escape(options.Consistency)
+	}
+	if options.At != "" {
+		uri += "&at=" + escape(options.At)
+	}
+	return sql.Open("sqlite3", uri)
+}
+
+// SQLite does not read "+" as a space.
+func escape(value string) string {
+	return strings.ReplaceAll(url.QueryEscape(value), "+", "%20")
 }

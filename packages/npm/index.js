@@ -1,9 +1,16 @@
 // SQLite, replicated: every process is a node. The driver stays the one that you have.
 'use strict';
 const path = require('node:path');
+const { HiqliteError, codes, find, outcome } = require('./errors.js');
+const { acquire } = require('./lock.js');
 
 /** Path of the SQLite extension. */
 const extension = path.join(__dirname, 'lib', 'libhiqlite.so');
+
+/** The class of the connection that start() got. */
+let Driver;
+
+const value = (db, sql, ...values) => Object.values(db.prepare(sql).get(...values))[0];
 
 /**
  * Makes this process a node. `boot` is any open connection of your driver that may load extensions. `config` is the path of a TOML file or an
@@ -12,7 +19,8 @@ const extension = path.join(__dirname, 'lib', 'libhiqlite.so');
  */
 function start(boot, config, plain = []) {
   boot.loadExtension(extension);
-  const all = (sql, ...values) => Object.values(boot.prepare(sql).get(...values))[0];
+  Driver = boot.constructor;
+  const all = (sql, ...values) => value(boot, sql, ...values);
   const text = config !== undefined && typeof config !== 'string' ? JSON.stringify(config) : config;
   const node = text === undefined ? all('SELECT hql_start()') : all('SELECT hql_start(?)', text);
   if (plain.length > 0) all(`SELECT hql_default_vfs(1${', ?'.repeat(plain.length)})`, ...plain);
@@ -21,8 +29,53 @@ function start(boot, config, plain = []) {
 
 /** The name under which drivers that know URIs open the replicated database `name`. */
 function uri(name, options = {}) {
-  const extra = Object.entries(options).map(([key, value]) => `&${key}=${encodeURIComponent(value)}`);
+  const extra = Object.entries(options).map(([key, given]) => (given === undefined ? '' : `&${key}=${encodeURIComponent(given)}`));
   return `file:${encodeURIComponent(name)}?vfs=hiqlite${extra.join('')}`;
 }
 
-module.exports = { extension, start, uri };
+function lastError() {
+  if (Driver === undefined) return undefined;
+  const db = new Driver(':memory:');
+  try {
+    return value(db, 'SELECT hql_last_error()');
+  } finally {
+    db.close();
+  }
+}
+
+function errorOf(error) {
+  return find(error, lastError);
+}
+
+async function lock(key, options) {
+  if (Driver === undefined) throw new HiqliteError('HQL_NOT_STARTED', 'hiqlite: HQL_NOT_STARTED: call start() on this thread before lock()');
+  const db = new Driver(':memory:');
+  const ask = (sql, ...values) => {
+    try {
+      return value(db, sql, ...values);
+    } catch (error) {
+      throw errorOf(error) ?? error;
+    }
+  };
+  return acquire({ value: ask, close: () => db.close() }, key, options);
+}
+
+async function withLock(key, work, options) {
+  const held = await lock(key, options);
+  let result;
+  try {
+    result = await work(held);
+  } catch (error) {
+    // The error of the work says what was applied, so it takes precedence.
+    try {
+      held.release();
+    } catch (lost) {
+      process.emitWarning(lost);
+    }
+    throw error;
+  }
+  held.release();
+  return result;
+}
+
+module.exports = { HiqliteError, codes, errorOf, extension, lock, outcome, start, uri, withLock };

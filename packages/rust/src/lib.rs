@@ -1,14 +1,37 @@
 //! SQLite, replicated: every process is a node. The names are those of the crate `hiqlite`, the connections those of `rusqlite`.
 //!
 //! The extension `libhiqlite.so` is built with this crate; see [`extension`].
+mod deserialize;
+mod error;
 pub mod extension;
-pub use rusqlite;
-use rusqlite::{Connection, LoadExtensionGuard, Params, Result, Row};
+mod lock;
+mod migrate;
+mod params;
+mod query;
+mod row;
+mod write;
 
-/// A node of a cluster, in this process.
+pub use error::{Code, ErrorExt, Outcome};
+pub use lock::{Lock, LockOptions};
+pub use params::{Param, Params};
+pub use query::FromRow;
+pub use row::Row;
+pub use rusqlite;
+
+use error::explained;
+use rusqlite::{Connection, LoadExtensionGuard, Result};
+
+/// A node of a cluster, in this process, and a connection to one database. Calls block. Give each thread its own: [`try_clone`](Self::try_clone).
 pub struct Client {
     boot: Connection,
     db: Connection,
+    uri: String,
+}
+
+/// Unescaped, a name with `?` or `#` would open a plain file.
+fn uri_of(database: &str) -> String {
+    let escape = |byte: u8| if byte.is_ascii_alphanumeric() { char::from(byte).to_string() } else { format!("%{byte:02X}") };
+    format!("file:{}?vfs=hiqlite", database.bytes().map(escape).collect::<String>())
 }
 
 impl Client {
@@ -25,8 +48,26 @@ impl Client {
             Some(text) => boot.query_row("SELECT hql_start(?1)", [text], |_| Ok(()))?,
             None => boot.query_row("SELECT hql_start()", [], |_| Ok(()))?,
         }
-        let db = Connection::open(format!("file:{database}?vfs=hiqlite"))?;
-        Ok(Self { boot, db })
+        Self::open(boot, uri_of(database))
+    }
+
+    /// Another client of the same node and database, with its own connections.
+    pub fn try_clone(&self) -> Result<Self> {
+        Self::open(Connection::open_in_memory()?, self.uri.clone())
+    }
+
+    fn open(boot: Connection, uri: String) -> Result<Self> {
+        Ok(Self { boot, db: Connection::open(&uri).map_err(explained)?, uri })
+    }
+
+    /// Waits until the node has a leader and has caught up. After 30 s it fails with the cause.
+    pub fn wait_until_healthy_db(&self) -> Result<()> {
+        self.boot.query_row("SELECT hql_wait_healthy()", [], |_| Ok(()))
+    }
+
+    /// Stops the node cleanly, for all clients. The end of the process does it as well.
+    pub fn shutdown(&self) -> Result<()> {
+        self.boot.query_row("SELECT hql_stop()", [], |_| Ok(()))
     }
 
     /// The replicated database itself, for transactions and everything else that rusqlite offers.
@@ -35,13 +76,13 @@ impl Client {
     }
 
     /// Runs one statement; returns how many rows changed.
-    pub fn execute(&self, sql: &str, params: impl Params) -> Result<usize> {
-        self.db.execute(sql, params)
+    pub fn execute(&self, sql: &str, params: impl rusqlite::Params) -> Result<usize> {
+        self.db.execute(sql, params).map_err(explained)
     }
 
     /// Makes something of each row.
-    pub fn query_map<T>(&self, sql: &str, params: impl Params, each: impl FnMut(&Row<'_>) -> Result<T>) -> Result<Vec<T>> {
-        self.db.prepare(sql)?.query_map(params, each)?.collect()
+    pub fn query_map<T>(&self, sql: &str, params: impl rusqlite::Params, each: impl FnMut(&rusqlite::Row<'_>) -> Result<T>) -> Result<Vec<T>> {
+        self.db.prepare(sql).and_then(|mut statement| statement.query_map(params, each)?.collect()).map_err(explained)
     }
 
     /// Stores a value in a cache; `ttl_ms` 0: it stays.
@@ -54,9 +95,9 @@ impl Client {
         self.boot.query_row("SELECT hql_cache_get(?1, ?2)", (cache, key), |row| row.get(0))
     }
 
-    /// Waits for a lock of the cluster; returns its fencing token.
+    /// Waits for a lock of the cluster; returns its fencing token. [`Code::Timeout`] after `commit_timeout_ms`. See [`lock_guard`](Self::lock_guard).
     pub fn lock(&self, key: &str) -> Result<i64> {
-        self.boot.query_row("SELECT hql_lock(?1)", [key], |row| row.get(0))
+        self.boot.query_row("SELECT hql_lock(?1)", [key], |row| row.get::<_, Option<i64>>(0))?.ok_or_else(|| lock::timed_out(key))
     }
 
     /// Whether it was held with this token.

@@ -5,31 +5,40 @@
 The process becomes a node with the first connect(), or with start(config): the path of a TOML file, or a dict of its keys. All else is SQL:
 `SELECT hql_status()`, `SELECT hql_cache_put('c', 'k', 'v')`, ...
 """
+from __future__ import annotations
+
 import contextlib
 import ctypes
 import json
 import os
 import sqlite3
 import threading
+from collections.abc import Iterator, Mapping
+from typing import Any
 from urllib.parse import quote
+
+from . import errors
+from ._connection import Connection, Cursor
+from ._lock import Lock, hold
+from .errors import Error, error_of, outcome
 
 # A process has one OpenSSL. A Python that brings its own (conda) must load it before the extension takes the system's, which may be too old for it.
 with contextlib.suppress(ImportError):
     import _ssl  # noqa: F401
 
-__all__ = ["connect", "extension", "start", "start_once", "stop"]
+__all__ = ["Connection", "Cursor", "Error", "Lock", "connect", "error_of", "errors", "extension", "lock", "outcome", "start", "start_once", "stop"]
 
-_lock = threading.Lock()
-_boot = None  # the connection that has loaded the extension
-_node = None
+_mutex = threading.Lock()
+_boot: sqlite3.Connection | None = None  # the connection that has loaded the extension
+_node: int | None = None
 
 
-def extension():
+def extension() -> str:
     """The path of the SQLite extension, for other drivers."""
     return os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib", "libhiqlite.so")
 
 
-def _load_by_symbols():
+def _load_by_symbols() -> sqlite3.Connection:
     """For a Python whose sqlite3 cannot load extensions: SQLite itself is told to run the extension's entry for every new connection."""
     import _sqlite3
     entry = ctypes.CDLL(extension()).sqlite3_hiqlite_init
@@ -37,15 +46,15 @@ def _load_by_symbols():
     for place in (getattr(_sqlite3, "__file__", None), None):
         register = getattr(ctypes.CDLL(place), "sqlite3_auto_extension", None)
         if register is not None and register(ctypes.cast(entry, ctypes.c_void_p)) == 0:
-            return sqlite3.connect(":memory:", check_same_thread=False)
+            return sqlite3.connect(":memory:", check_same_thread=False, factory=Connection)
     raise ImportError("this Python can neither load SQLite extensions nor reach its SQLite; pip install pysqlite3-binary, and load "
                       "hiqlite.extension()")
 
 
-def _load():
+def _load() -> sqlite3.Connection:
     global _boot
     if _boot is None:
-        boot = sqlite3.connect(":memory:", check_same_thread=False)
+        boot: sqlite3.Connection = sqlite3.connect(":memory:", check_same_thread=False, factory=Connection)
         if hasattr(boot, "enable_load_extension"):
             boot.enable_load_extension(True)
             boot.load_extension(extension())
@@ -57,35 +66,49 @@ def _load():
     return _boot
 
 
-def start(config=None):
+def start(config: str | os.PathLike[str] | Mapping[str, Any] | None = None) -> int:
     """Makes this process a node, and returns its number. Without `config`: $HQL_CONFIG, ./hiqlite.toml, else one embedded node."""
     global _node
-    with _lock:
-        text = json.dumps(config) if isinstance(config, dict) else config
-        given = () if text is None else (text,)
-        _node = _load().execute(f"SELECT hql_start({'?' * len(given)})", given).fetchone()[0]
-        return _node
+    with _mutex:
+        text = json.dumps(dict(config), default=os.fspath) if isinstance(config, Mapping) else config
+        given = () if text is None else (os.fspath(text),)
+        node: int = _load().execute(f"SELECT hql_start({'?' * len(given)})", given).fetchone()[0]
+        _node = node
+        return node
 
 
-def start_once():
+def start_once() -> None:
     """start(), if nobody has called it."""
     if _node is None:
         start()
 
 
-def connect(database, *, consistency=None, at=None, **options):
-    """Opens a replicated database. `consistency`: how fresh reads are, "local", "bounded:500" or "linearizable". `at`: a time, such as
+def connect(database: str, *, consistency: str | None = None, at: str | None = None, **options: Any) -> sqlite3.Connection:
+    """Opens a replicated database. `consistency`: the read consistency, "local", "bounded:500" or "linearizable". `at`: a time, such as
     "2026-12-01T10:00:00Z": the database as it was then. `options`: those of sqlite3.connect()."""
     start_once()
     parameters = [("consistency", consistency), ("at", at)]
     extra = "".join(f"&{name}={quote(value, safe=':')}" for name, value in parameters if value is not None)
-    return sqlite3.connect(f"file:{quote(database)}?vfs=hiqlite{extra}", uri=True, **options)
+    options.setdefault("factory", Connection)
+    connection: sqlite3.Connection = sqlite3.connect(f"file:{quote(database)}?vfs=hiqlite{extra}", uri=True, **options)
+    return connection
 
 
-def stop():
+@contextlib.contextmanager
+def lock(key: str, *, ttl: float | None = None, timeout: float | None = None) -> Iterator[Lock]:
+    """Holds a lock of the cluster for a `with` block. It ends by itself after `ttl` seconds. It is not reentrant.
+
+    Raises errors.Timeout if others hold it for all of `timeout` seconds (None: no limit), and errors.LockLost at the end of the block if it was
+    not held until then. An exception of the block takes precedence.
+    """
+    start_once()
+    yield from hold(key, ttl, timeout)
+
+
+def stop() -> None:
     """Ends the node cleanly. The end of the process does it as well."""
     global _node
-    with _lock:
+    with _mutex:
         if _node is not None:
-            _boot.execute("SELECT hql_stop()").fetchone()
+            _load().execute("SELECT hql_stop()").fetchone()
             _node = None

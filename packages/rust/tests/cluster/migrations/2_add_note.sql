@@ -1,0 +1,2 @@
+-- A "quoted" text survives the JSON: \ é
+ALTER TABLE item ADD COLUMN note TEXT;
