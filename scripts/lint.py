@@ -1,10 +1,11 @@
 #!/usr/bin/python3 -B
-"""Runs the linters of the languages other than C++: ruff, mypy, ESLint, ShellCheck, gofmt and go vet. Exit 0: no findings.
+"""Runs the linters of the languages other than C++: ruff, mypy, ESLint, ShellCheck, gofmt, go vet, rustfmt, Clippy and RuboCop.
+Exit 0: no findings.
 
     scripts/lint.py [FILE ...]      default: every file of the checkout
 
-Files that are older than these checks are named in scripts/lint_exempt.txt and stay out. mypy leaves out the tests. ShellCheck and Go come with
-scripts/setup; the others are installed into build/lint at the first run.
+Files that are older than these checks are named in scripts/lint_exempt.txt and stay out. mypy leaves out the tests. ShellCheck, Go, Rust and
+RuboCop come with scripts/setup; the others are installed into build/lint at the first run. tests/packages/languages.py runs tsc.
 """
 import os
 import re
@@ -16,10 +17,11 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 TOOLS = ROOT / "build" / "lint"
 EXEMPT = "scripts/lint_exempt.txt"
-PIP_PACKAGES = ["ruff==0.17.8", "mypy==2.5.0"]
+PIP_PACKAGES = ["ruff==0.17.8", "mypy==2.5.0", "django-stubs==6.1.4", "sqlalchemy==2.1.10"]  # the last two: types for packages/python
 NPM_PACKAGES = ["eslint@9.39.5", "@eslint/js@9.39.5", "globals@17.15.1"]
-SKIPPED_FOLDERS = {".git", "build", "node_modules", "hiqlite-data", "__pycache__"}
-SUFFIXES = {".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript", ".cjs": "javascript", ".go": "go"}
+SKIPPED_FOLDERS = {".git", "build", "node_modules", "target", "hiqlite-data", "__pycache__"}
+SUFFIXES = {".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript", ".cjs": "javascript", ".go": "go", ".rs": "rust",
+            ".rb": "ruby"}
 
 
 def all_files() -> Iterator[Path]:
@@ -85,15 +87,25 @@ def go_vet_passes(files: list[Path]) -> bool:
     """It checks whole packages, and needs their dependencies. So it leaves out a folder without a go.sum."""
     files = [file for file in files if file.with_name("go.sum").exists()]
     folders = sorted({file.parent for file in files})
-    codes = [subprocess.run(["go", "vet"], cwd=folder, env=dict(os.environ, CGO_ENABLED="0"), check=False).returncode for folder in folders]
+    # With this tag, mattn/go-sqlite3 does not compile its own SQLite.
+    codes = [subprocess.run(["go", "vet", "-tags", "libsqlite3"], cwd=folder, check=False).returncode for folder in folders]
     return tell("go vet", files, not any(codes))
+
+
+def clippy_passes(files: list[Path]) -> bool:
+    """It checks whole crates, with the system's SQLite. The variable keeps the crate from building the extension."""
+    crates = {file: folder for file in files for folder in reversed(file.parents) if (folder / "Cargo.toml").exists()}
+    environment = dict(os.environ, CARGO_TARGET_DIR=os.environ.get("CARGO_TARGET_DIR", f"{TOOLS}/cargo"), HIQLITE_EXTENSION="libhiqlite")
+    words = ["cargo", "clippy", "--quiet", "--no-default-features", "--lib", "--bins", "--test=*", "--", "--deny=warnings"]
+    codes = [subprocess.run(words, cwd=folder, env=environment, check=False).returncode for folder in sorted(set(crates.values()))]
+    return tell("Clippy", list(crates), not any(codes))
 
 
 def main(names: list[str]) -> int:
     exempt = exempt_files()
     files = [Path(name).resolve() for name in names] or list(all_files())
-    python, shell, javascript, go = ([file for file in files if file not in exempt and language_of(file) == language]
-                                     for language in ("python", "shell", "javascript", "go"))
+    python, shell, javascript, go, rust, ruby = ([file for file in files if file not in exempt and language_of(file) == language]
+                                                 for language in ("python", "shell", "javascript", "go", "rust", "ruby"))
     install_tools()
     results = [
         passes("ruff", [f"{TOOLS}/bin/ruff", "check", "--quiet", "--no-cache", "--config", "ruff.toml"], python),
@@ -103,6 +115,9 @@ def main(names: list[str]) -> int:
         passes("ShellCheck", ["shellcheck", "--external-sources"], shell),
         gofmt_passes(go),
         go_vet_passes(go),
+        passes("rustfmt", ["rustfmt", "--check", "--edition=2021", "--config=max_width=150,use_small_heuristics=Max"], rust),
+        clippy_passes(rust),
+        passes("RuboCop", ["rubocop", "--lint", "--cache=false", "--format=quiet", "--disable-pending-cops"], ruby),
     ]
     return 0 if all(results) else 1
 
