@@ -7,10 +7,12 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <filesystem>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <span>
 #include <string_view>
+#include <system_error>
 
 #include "base/os/posix_env.h"
 #include "base/text/hex.h"
@@ -90,7 +92,10 @@ Result<Migration> read_migration(const std::string& folder, const std::string& n
   migration.id = *id;
   const std::size_t begin = name.find('_') + 1;
   migration.name = name.substr(begin, name.size() - begin - kSuffix.size());
-  HQL_ASSIGN(bytes, base::read_file(base::posix_env(), migration.file, kScriptMax));
+  // Env opens no links. Hiqlite follows them, and the files of a mounted ConfigMap are links.
+  std::error_code missing;
+  const std::string real = std::filesystem::canonical(migration.file, missing).string();
+  HQL_ASSIGN(bytes, base::read_file(base::posix_env(), missing ? migration.file : real, kScriptMax));
   migration.saved = base::text_of(bytes);
   if (auto script = base::script_of(migration.saved)) {
     migration.sql = std::move(script->text);
