@@ -6,6 +6,7 @@
 #include <csignal>
 #include <cstdio>
 #include <filesystem>
+#include <system_error>
 
 #include "base/os/posix_env.h"
 #include "base/text/utc_time.h"
@@ -15,7 +16,9 @@
 #include "cli/node_files.h"
 #include "cli/progress_line.h"
 #include "exec/damage.h"
+#include "server/backup/restore/hiqlite_source.h"
 #include "server/backup/restore/restorer.h"
+#include "server/backup/settings.h"
 #include "server/backup/work_folder.h"
 
 namespace cli {
@@ -106,18 +109,23 @@ base::Status refuse_journals(const std::string& out) {
   return {};
 }
 
+// Makes the work file `path` the output.
+Status put_in_place(const Parsed& parsed, const std::string& path, const std::string& database) {
+  const std::string out = parsed.get("output");
+  if (parsed.has("integrity-check")) {
+    use_sqlite();
+    HQL_TRY(exec::check_file(path, database));
+  }
+  HQL_TRY(base::posix_env().rename(path, out));
+  const std::string parent = std::filesystem::path(out).parent_path();
+  return base::posix_env().sync_dir(parent.empty() ? "." : parent);
+}
+
 Status write_file(const Parsed& parsed, backup::Catalog& catalog, const std::string& folder,
                   const backup::RestoreWish& wish) {
   const std::string out = parsed.get("output");
   HQL_ASSIGN(restored, restore_into(folder, catalog, wish));
-  const std::string& path = restored.files.front().second;
-  if (parsed.has("integrity-check")) {
-    use_sqlite();
-    HQL_TRY(exec::check_file(path, wish.database));
-  }
-  HQL_TRY(base::posix_env().rename(path, out));
-  const std::string parent = std::filesystem::path(out).parent_path();
-  HQL_TRY(base::posix_env().sync_dir(parent.empty() ? "." : parent));
+  HQL_TRY(put_in_place(parsed, restored.files.front().second, wish.database));
   warn(restored.damage, "; this restore did without it, and is complete");
   warn(restored.notes);
   std::printf("%s: %s as it was at %s, index %llu\n", out.c_str(), wish.database.c_str(),
@@ -126,26 +134,62 @@ Status write_file(const Parsed& parsed, backup::Catalog& catalog, const std::str
   return {};
 }
 
+bool is_file(const std::string& from) {
+  std::error_code missing;
+  return from != "local" && from != "s3" && std::filesystem::is_regular_file(from, missing);
+}
+
+Result<backup::HiqliteSource> hiqlite_source(const node::Config& config, const std::string& from,
+                                             const std::string& id) {
+  if (is_file(from) && !id.empty())
+    return base::make_error(Code::kArgument, "--from \"" + from + "\" is one backup; leave --id out");
+  if (is_file(from)) return backup::HiqliteSource::file(from, interrupted);
+  if (is_server(config, from)) return backup::HiqliteSource::object(config, id, interrupted);
+  const std::string folder = from.empty() || from == "local" ? backup::backup_folder(config) : from;
+  return backup::HiqliteSource::file(folder + "/" + id, interrupted);
+}
+
+Status restore_of_hiqlite(const Parsed& parsed, const node::Config& config, const backup::Keys& keys,
+                          const std::string& folder, const backup::RestoreWish& wish) {
+  HQL_TRY(backup::names_only_a_backup(wish));
+  HQL_ASSIGN(source, hiqlite_source(config, parsed.get("from"), wish.id));
+  const std::string name = wish.id.empty() ? parsed.get("from") : wish.id;
+  if (parsed.has("dry-run")) {
+    HQL_TRY(source.probe(keys));
+    std::printf("backup    %s, of Hiqlite\nnothing was written (--dry-run)\n", name.c_str());
+    return {};
+  }
+  HQL_ASSIGN(path, source.fetch(base::posix_env(), keys, folder));
+  HQL_TRY(put_in_place(parsed, path, name));
+  std::printf("%s: the database of %s, a backup of Hiqlite\n", parsed.get("output").c_str(), name.c_str());
+  return {};
+}
+
+Status restore_of_ours(const Parsed& parsed, const node::Config& config, const backup::Keys& keys,
+                       const std::string& folder, const backup::RestoreWish& wish) {
+  HQL_ASSIGN(store, store_of(config, parsed.get("from"), &interrupted));
+  backup::Catalog catalog(*store, keys);
+  HQL_TRY(parsed.has("dry-run") ? explain(catalog, folder, wish) : write_file(parsed, catalog, folder, wish));
+  if (!config.embedded() && !is_server(config, parsed.get("from")) && wish.id.empty() && !wish.moment.index)
+    warn({"unless all nodes share the " + store->name() +
+          ", another node may have a later state; look at the last leader too"});
+  return {};
+}
+
 Status restore(const Parsed& parsed, const node::Config& config, const std::string& out) {
   base::Env& env = base::posix_env();
   if (!parsed.has("dry-run")) HQL_TRY(refuse_journals(out));
   HQL_ASSIGN(wish, wish_of(parsed, config));
-  HQL_ASSIGN(store, store_of(config, parsed.get("from"), &interrupted));
   HQL_ASSIGN(keys, backup::Keys::parse(config.enc_keys, config.enc_key_active));
-  backup::Catalog catalog(*store, keys);
   end_on_signals();
   const backup::WorkFolder work(out + ".restoring-" + base::hex16(env.random()));
   if (const Status made = env.make_dir(work.path()); !made)
     return base::make_error(made.error().code, "-o \"" + out + "\": its folder is missing, full or not writable (" +
                                                    made.error().message + ")");
-  const Status done =
-      parsed.has("dry-run") ? explain(catalog, work.path(), wish) : write_file(parsed, catalog, work.path(), wish);
+  const bool is_of_hiqlite = backup::is_hiqlite_backup_name(wish.id) || is_file(parsed.get("from"));
+  Status done = (is_of_hiqlite ? restore_of_hiqlite : restore_of_ours)(parsed, config, keys, work.path(), wish);
   if (!done && interrupted) return base::make_error(Code::kStopped, "the restore was interrupted; nothing was written");
-  if (!done) return done.error();
-  if (!config.embedded() && !is_server(config, parsed.get("from")) && wish.id.empty() && !wish.moment.index)
-    warn({"unless all nodes share the " + store->name() +
-          ", another node may have a later state; look at the last leader too"});
-  return {};
+  return done;
 }
 
 }  // namespace

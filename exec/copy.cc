@@ -6,6 +6,7 @@
 #include <functional>
 
 #include "exec/connection.h"
+#include "exec/hiqlite_files/directory.h"
 #include "pages/tx.h"
 #include "vfs/shim.h"
 
@@ -87,7 +88,7 @@ Result<std::int64_t> import_file(const std::string& path, const std::string& nam
   if (::access(path.c_str(), R_OK) != 0)
     return base::make_error(Code::kNotFound,
                             "hql_import(): \"" + path + "\" cannot be read; give the path of a SQLite file");
-  HQL_ASSIGN(from, open(path, SQLITE_OPEN_READONLY, "unix"));
+  HQL_ASSIGN(from, open_for_import(path, SQLITE_OPEN_READONLY, path));
   HQL_ASSIGN(page_size, pragma(from.get(), "PRAGMA page_size", path));
   HQL_ASSIGN(page_count, pragma(from.get(), "PRAGMA page_count", path));
   const std::string uri = uri_of(name, node) + "&hql_import=1&page_size=" + std::to_string(page_size);

@@ -36,6 +36,7 @@
 #include "server/start/certificates.h"
 #include "server/start/data_dir_access.h"
 #include "server/start/data_dir_lock.h"
+#include "server/start/hiqlite_data.h"
 #include "server/start/inputs.h"
 #include "server/start/start_room.h"
 #include "vfs/image/images.h"
@@ -392,11 +393,21 @@ Status fill_standard_descriptors() {
   return {};
 }
 
+Status may_start_beside_hiqlite(const node::Config& config) {
+  HQL_ASSIGN(warnings, check_hiqlite_data(config));
+  for (const std::string& warning : warnings) base::log_warn(warning);
+  return {};
+}
+
 }  // namespace
 
 base::Result<std::unique_ptr<OwnedNode>> OwnedNode::start(node::Config config) {
   HQL_TRY(fill_standard_descriptors());
+  // A refusal creates no file. But where a node may run already, the caller must hear that first, so that it can attach.
+  const bool was_used = ::access((config.data_dir + "/lock").c_str(), F_OK) == 0;
+  if (!was_used) HQL_TRY(may_start_beside_hiqlite(config));
   HQL_ASSIGN(lock, DataDirLock::take(config.data_dir, config.node_id));
+  if (was_used) HQL_TRY(may_start_beside_hiqlite(config));
   auto made = std::make_unique<RealNode>(std::move(lock));
   if (const auto running = made->run(std::move(config)); !running) {
     static_cast<void>(made->stop(base::posix_env().now() + base::kSecond));  // no statement has run yet

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "exec/hiqlite_files/encrypted_header.h"
 #include "exec/sandbox/sql_outline.h"
 
 namespace exec::transfer {
@@ -29,6 +30,8 @@ base::Result<bool> is_sqlite_file(std::string_view head) {
       {"b0VIM", "is a swap file of Vim; take the file that was edited"}};
   for (const auto& [mark, what] : kOthers)
     if (head.starts_with(mark)) return base::make_error(base::Code::kArgument, std::string("the file ") + what);
+  if (encrypted_header_of(head))
+    return base::make_error(base::Code::kArgument, std::string("the file ") + kIsEncryptedBackup);
   return head.starts_with(std::string_view("SQLite format 3\0", 16));
 }
 

@@ -6,12 +6,13 @@
 #include "base/text/json_writer.h"
 #include "exec/connection.h"
 #include "exec/damage.h"
+#include "exec/hiqlite_files/directory.h"
 #include "vfs/boundary.h"
 
 namespace exec::transfer {
 
 base::Result<std::unique_ptr<SqliteFile>> SqliteFile::open(const std::string& path, const Supervisor& supervisor) {
-  HQL_ASSIGN(db, open_connection(path, SQLITE_OPEN_READWRITE, "unix", "the SQLite file cannot be read"));
+  HQL_ASSIGN(db, open_for_import(path, SQLITE_OPEN_READWRITE, "the SQLite file cannot be read"));
   return of(std::move(db), supervisor);
 }
 

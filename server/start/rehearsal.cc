@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include <atomic>
 #include <memory>
 #include <utility>
 
@@ -14,6 +15,7 @@
 #include "server/http/auth/users_file.h"
 #include "server/service/backup/cluster_restore.h"
 #include "server/start/data_dir_access.h"
+#include "server/start/hiqlite_data.h"
 #include "server/start/inputs.h"
 
 namespace server {
@@ -76,11 +78,14 @@ Status find_in_folder(const node::Config& config, const backup::Settings& settin
 
 void check_restore(const node::Config& config, const backup::Settings& settings, backup::Store* server,
                    Findings& found) {
-  if (!settings.restore) return;
+  if (!settings.restore || takes_over_hiqlite(config)) return;
   const bool on_server = !config.s3_url.empty() && !settings.restore->local && settings.restore->file.empty();
   if (on_server && server == nullptr) return;
   Status there;
-  if (!on_server) {
+  const std::atomic<bool> never{false};
+  if (const auto old = find_hiqlite_backup(config, *settings.restore, settings.keys, never); !old || *old) {
+    if (!old) there = old.error();
+  } else if (!on_server) {
     there = find_in_folder(config, settings);
   } else if (const auto source = find_restore_source(*settings.restore, *server, settings.keys); !source) {
     there = source.error();
@@ -98,6 +103,10 @@ void check_restore(const node::Config& config, const backup::Settings& settings,
 Findings rehearse_start(const node::Config& config) {
   Findings found;
   if (const Status usable = check_data_dir(config, found); !usable) found.errors.push_back(usable.error());
+  if (const auto beside = check_hiqlite_data(config))
+    found.warnings.insert(found.warnings.end(), beside->begin(), beside->end());
+  else
+    found.errors.push_back(beside.error());
   check_users(config, found);
   const net::Reach peers = config.secret_raft.empty() ? net::Reach::kLoopbackOnly : net::Reach::kAnywhere;
   check_listener(raft_listen_address(config), "listen_addr_raft", peers, found);

@@ -11,6 +11,7 @@ from manual import ROOT, Page, Ports, Terminal
 
 # isort: split
 from harness import main, read_plain, wait_until
+from harness.hiqlite_files import make_directory
 from harness.hosts import libsql_modules
 
 QUICKSTART = Page("docs/quickstart.md")
@@ -102,11 +103,13 @@ def change_data_capture(workspace):
 def from_hiqlite(workspace):
     with Terminal(workspace.path, Ports()) as terminal:
         terminal.sh("""export PATH=$PWD/build/release/bin:$PATH HQL_CONFIG=cluster/node1.toml
-                       sqlite3 backup_node_1.sqlite "CREATE TABLE t AS SELECT 'kept'"
                        hiqlite generate-config --nodes 3 --port 8100 --out cluster""")
+        for node in (1, 2, 3):
+            make_directory(f"{terminal.folder}/cluster/data{node}", 1, voters=3)
         terminal.run(*GUIDES["from-hiqlite"].take())
+        terminal.sh("export HQL_BACKUP_RESTORE=local:hiqlite")
         terminal.sh("for n in 2 3; do hiqlite serve -c cluster/node$n.toml & done; hiqlite status --wait redundant --timeout 60000")
-        wait_until(lambda: terminal.sh("hiqlite exec 'SELECT * FROM t' || true") == "kept\n", "the restore")
+        wait_until(lambda: terminal.sh("hiqlite exec 'SELECT * FROM t' || true") == "1\n", "the restore")
 
 
 def from_rqlite(workspace):

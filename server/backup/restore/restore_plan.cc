@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "base/text/utc_time.h"
+#include "server/backup/restore/hiqlite_source.h"
 #include "server/backup/store/succession.h"
 
 namespace backup {
@@ -98,7 +99,8 @@ class Planner {
     if (!inventory_.unreadable.empty())
       return base::make_error(Code::kCorrupt, inventory_.unreadable.back().why +
                                                   "; there is no other backup; try another place with --from");
-    if (wish_.cluster == 0) return base::make_error(Code::kNotFound, place_ + " has no backup");
+    if (wish_.cluster == 0)
+      return base::make_error(Code::kNotFound, place_ + " has no backup" + hint_at_hiqlite_backups(catalog_.store()));
     return base::make_error(Code::kNotFound, place_ + " has no backup of cluster " + base::hex16(wish_.cluster) +
                                                  "; hiqlite backup --list shows what there is");
   }

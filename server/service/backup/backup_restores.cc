@@ -4,8 +4,10 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <nlohmann/json.hpp>
 #include <string_view>
+#include <system_error>
 
 #include "base/checksum.h"
 #include "base/file_names.h"
@@ -14,6 +16,7 @@
 #include "base/text/utc_time.h"
 #include "exec/copy.h"
 #include "server/backup/cluster_data.h"
+#include "server/backup/restore/hiqlite_source.h"
 #include "vfs/shim/names.h"
 
 namespace server {
@@ -87,6 +90,32 @@ Result<backup::Restored> restore_stored(BackupSite& site, backup::Target& target
   return site.restore(site.env, target, folder, wish);
 }
 
+Result<std::int64_t> import_as(BackupSite& site, const std::string& path, const std::string& name) {
+  site.restoring.say("writing " + name);
+  auto pages = exec::import_file(path, name, site.node.config().node_id);
+  site.restoring.say("");
+  return pages;
+}
+
+Result<backup::HiqliteSource> hiqlite_backup_in(BackupSite& site, backup::Target& target, const std::string& id) {
+  const node::Config& config = site.node.config();
+  if (target.store().is_server()) return backup::HiqliteSource::object(config, id, site.stopping);
+  return backup::HiqliteSource::file(backup::backup_folder(config) + "/" + id, site.stopping);
+}
+
+Result<std::string> restore_of_hiqlite(BackupSite& site, backup::Target& target, const std::string& folder,
+                                       const Wish& wish) {
+  HQL_TRY(backup::names_only_a_backup(wish.restore));
+  HQL_ASSIGN(source, hiqlite_backup_in(site, target, wish.restore.id));
+  HQL_ASSIGN(path, source.fetch(site.env, site.keys, folder));
+  std::error_code unknown;
+  const std::uint64_t size = std::filesystem::file_size(path, unknown);
+  if (!unknown) HQL_TRY(site.env.want(3 * size));
+  HQL_ASSIGN(pages, import_as(site, path, wish.as));
+  site.node.note("backup", "restored " + wish.restore.id + " as " + wish.as);
+  return base::dump_json({{"db", wish.as}, {"pages", pages}});
+}
+
 }  // namespace
 
 Status wait_until_stored(BackupSite& site, backup::Target& target, backup::RestoreWish& wish) {
@@ -116,19 +145,17 @@ Result<std::string> restore_as_database(BackupSite& site, const std::string& opt
   HQL_ASSIGN(wish, parse_wish(options, site.node.config().filename_db));
   HQL_ASSIGN(target, site.target_named(wish.from));
   const backup::WorkFolder work(site.room("restore-work"));
+  if (backup::is_hiqlite_backup_name(wish.restore.id)) return restore_of_hiqlite(site, *target, work.path(), wish);
   HQL_ASSIGN(restored, restore_stored(site, *target, work.path(), wish.restore));
   const node::CatalogueRow& row = restored.catalogue.rows.front();
   HQL_TRY(site.env.want(3 * std::uint64_t{row.size} * row.page_size));  // in the log, in the -wal and in the database
-  site.restoring.say("writing " + wish.as);
-  const auto pages = exec::import_file(restored.files.front().second, wish.as, site.node.config().node_id);
-  site.restoring.say("");
-  if (!pages) return pages.error();
+  HQL_ASSIGN(pages, import_as(site, restored.files.front().second, wish.as));
   site.node.note("backup",
                  "restored " + wish.restore.database + " of " + base::time_text(restored.time) + " as " + wish.as);
   return base::dump_json({{"db", wish.as},
                           {"time", base::time_text(restored.time)},
                           {"index", restored.catalogue.at.index.value},
-                          {"pages", *pages}});
+                          {"pages", pages}});
 }
 
 Result<std::string> restore_past(BackupSite& site, const std::string& name, const std::string& at) {

@@ -68,9 +68,27 @@ Result<bool> find_restore_source(const backup::RestoreSetting& setting, backup::
   return found;
 }
 
+Result<std::optional<backup::HiqliteSource>> find_hiqlite_backup(const node::Config& config,
+                                                                 const backup::RestoreSetting& setting,
+                                                                 const backup::Keys& keys,
+                                                                 const std::atomic<bool>& stopping) {
+  std::optional<backup::HiqliteSource> source;
+  if (!setting.file.empty() && backup::is_encrypted_hiqlite_backup(setting.file)) {
+    source = backup::HiqliteSource::file(setting.file, stopping);
+  } else if (backup::is_hiqlite_backup_name(setting.id) && setting.local) {
+    source = backup::HiqliteSource::file(backup::backup_folder(config) + "/" + setting.id, stopping);
+  } else if (backup::is_hiqlite_backup_name(setting.id)) {
+    HQL_ASSIGN(object, backup::HiqliteSource::object(config, setting.id, stopping));
+    source = std::move(object);
+  }
+  if (source) HQL_TRY(source->probe(keys));
+  return source;
+}
+
 void ClusterRestore::begin() {
   began_empty_ = !is_done() && (attempts() > 0 || node_.databases({}, 1).empty());
   if (!is_done()) node_.close_door();
+  if (takes_over_hiqlite(node_.config())) takeover_.emplace(node_);
 }
 
 std::int64_t ClusterRestore::counter(const std::string& name) const {
@@ -97,6 +115,8 @@ Result<bool> ClusterRestore::go_on() {
     tell(began_empty_ ? "this node gets its data from the cluster; the log of the node that led at the start says what "
                         "was restored"
                       : kSkipped);
+    if (const Status noted = note_hiqlite_data(node_.config()); !noted)
+      base::log_warn("backup: later writes of Hiqlite will not be noticed: " + noted.error().message);
     node_.open_door();
     return true;
   }
@@ -125,7 +145,10 @@ Status ClusterRestore::step(const node::NodeStatus& status) {
     site_.restoring.say("node " + std::to_string(status.leader_id.value) + " restores the cluster");
     return {};
   }
-  if (!found_) {
+  if (takeover_) {
+    HQL_ASSIGN(complete, has_complete_directory(status));
+    if (!complete) return {};
+  } else if (!found_) {
     HQL_ASSIGN(found, probe());
     if (!found) return start_empty(status);
     found_ = true;
@@ -135,9 +158,24 @@ Status ClusterRestore::step(const node::NodeStatus& status) {
 }
 
 Result<bool> ClusterRestore::probe() {
+  HQL_ASSIGN(source, find_hiqlite_backup(node_.config(), setting_, site_.keys, site_.stopping));
+  source_ = std::move(source);
+  if (source_) return true;
   backup::RestoreSetting setting = setting_;
   setting.or_empty = setting.or_empty && attempts() == 0;
   return find_restore_source(setting, target().store(), site_.keys);
+}
+
+Result<bool> ClusterRestore::has_complete_directory(const node::NodeStatus& status) {
+  site_.restoring.say("comparing the data directories of Hiqlite");
+  HQL_ASSIGN(turn, takeover_->turn(status, [this](const std::string& name, std::int64_t value) -> Status {
+    HQL_TRY(apply(cache::CounterSet{name, value}));
+    return {};
+  }));
+  if (turn != HiqliteTakeover::Turn::kStartEmpty) return turn == HiqliteTakeover::Turn::kRestore;
+  tell("Hiqlite had only caches, which do not move, so the cluster starts empty");
+  HQL_TRY(finish());
+  return false;
 }
 
 Status ClusterRestore::take_lead(const node::NodeStatus& status) {
@@ -165,7 +203,8 @@ Status ClusterRestore::start_empty(const node::NodeStatus& status) {
                         ", which needs the same backup_restore, has looked into its folder");
     return {};
   }
-  tell(target().store().name() + " has no backup, so the cluster starts empty");
+  tell(target().store().name() + " has no backup, so the cluster starts empty" +
+       backup::hint_at_hiqlite_backups(target().store()));
   return finish();
 }
 
@@ -216,7 +255,10 @@ Status ClusterRestore::finish() {
   HQL_TRY(add(done_name(0), 1));
   if (attempt_ != 0) HQL_TRY(apply(cache::CounterRemove{kRestoreAttempts}));
   std::vector<std::string> spent = {kRestoreTerm};
-  for (const node::MemberStatus& member : node_.status().members) spent.push_back(empty_name(member.id));
+  for (const node::MemberStatus& member : node_.status().members) {
+    spent.push_back(empty_name(member.id));
+    for (const std::string& name : HiqliteTakeover::counters_of(member.id)) spent.push_back(name);
+  }
   for (const std::string& name : spent)
     if (counter(name) != 0) HQL_TRY(apply(cache::CounterRemove{name}));
   return {};
@@ -261,12 +303,14 @@ Result<std::int64_t> ClusterRestore::add(const std::string& counter, std::int64_
 Status ClusterRestore::write_databases() {
   const node::Config& config = node_.config();
   const backup::WorkFolder work(config.data_dir + "/begin-work");
-  if (!setting_.file.empty()) {
-    site_.restoring.say("writing " + config.filename_db);
-    HQL_TRY(exec::import_file(setting_.file, config.filename_db, config.node_id));
-    tell("the cluster begins with this file as " + config.filename_db);
-    return {};
+  if (takeover_) return write_file(takeover_->file(), takeover_->file() + ", without the caches and locks of Hiqlite,");
+  if (source_) {
+    site_.restoring.say("reading the backup of Hiqlite");
+    HQL_ASSIGN(path, source_->fetch(base::posix_env(), site_.keys, work.path()));
+    HQL_TRY(is_newest());
+    return write_file(path, "this backup of Hiqlite");
   }
+  if (!setting_.file.empty()) return write_file(setting_.file, "this file");
   HQL_ASSIGN(restored, site_.restore(base::posix_env(), target(), work.path(), wish_of(setting_)));
   for (const auto& [name, path] : restored.files) {
     HQL_TRY(is_newest());
@@ -279,6 +323,14 @@ Status ClusterRestore::write_databases() {
   HQL_TRY(write_shared(*restored.shared));
   tell("the cluster begins with " + std::to_string(restored.files.size()) + " databases of cluster " +
        base::hex16(restored.cluster) + ", as they were at " + base::time_text(restored.time));
+  return {};
+}
+
+Status ClusterRestore::write_file(const std::string& path, const std::string& origin) {
+  const node::Config& config = node_.config();
+  site_.restoring.say("writing " + config.filename_db);
+  HQL_TRY(exec::import_file(path, config.filename_db, config.node_id));
+  tell("the cluster begins with " + origin + " as " + config.filename_db);
   return {};
 }
 

@@ -7,14 +7,19 @@
 //
 // The doors open when the newest attempt was completed. So a leader that was replaced, and does not know it yet, opens nothing.
 // A leader begins only if it can read the backup. When it does not begin, a follower that can read it asks for the leadership.
+// With the data directories of Hiqlite, a node has the backup if its directory is complete (hiqlite_takeover.h).
 // One thread, blocking.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
+#include <optional>
 #include <string>
 
+#include "server/backup/restore/hiqlite_source.h"
 #include "server/backup/settings.h"
 #include "server/service/backup/backup_site.h"
+#include "server/service/backup/hiqlite_takeover.h"
 
 namespace server {
 
@@ -24,6 +29,12 @@ inline constexpr base::Micros kDoorLook = 200 * base::kMillisecond;
 // Whether there is something to restore, and its key is known. False only for `latest_or_empty`.
 base::Result<bool> find_restore_source(const backup::RestoreSetting& setting, backup::Store& store,
                                        const backup::Keys& keys);
+
+// The backup of Hiqlite that `setting` names, after a try of its key. Nothing: it names none, or a plain file.
+base::Result<std::optional<backup::HiqliteSource>> find_hiqlite_backup(const node::Config& config,
+                                                                       const backup::RestoreSetting& setting,
+                                                                       const backup::Keys& keys,
+                                                                       const std::atomic<bool>& stopping);
 
 class ClusterRestore {
  public:
@@ -43,6 +54,8 @@ class ClusterRestore {
   base::Status step(const node::NodeStatus& status);
   // Whether there is something to restore. False only for `latest_or_empty`.
   base::Result<bool> probe();
+  // Whether this node is one that can restore from its directory of Hiqlite.
+  base::Result<bool> has_complete_directory(const node::NodeStatus& status);
   base::Status take_lead(const node::NodeStatus& status);
   base::Status start_empty(const node::NodeStatus& status);
   base::Status attempt(const node::NodeStatus& status);
@@ -56,18 +69,21 @@ class ClusterRestore {
   base::Status drop(const std::string& database);
   base::Result<cache::Applied> apply(cache::Command command);
   base::Status write_databases();
+  base::Status write_file(const std::string& path, const std::string& origin);
   base::Status write_shared(const cache::State& shared);
 
   BackupSite& site_;
   node::Node& node_;
   const backup::RestoreSetting setting_;
-  std::int64_t attempt_ = 0;  // of this node; it goes on with it after an error
-  bool found_ = false;        // probe() has found the backup
-  bool told_ = false;         // the log says what became of the setting
-  bool began_empty_ = false;  // this node had no data when it started
-  bool may_drop_ = false;     // no database is a client's
-  base::Term term_;           // the last one seen
-  base::Micros act_at_ = 0;   // Env::now(); nothing is tried before
+  std::optional<HiqliteTakeover> takeover_;
+  std::optional<backup::HiqliteSource> source_;  // found by probe(): a backup of Hiqlite that is not imported as it is
+  std::int64_t attempt_ = 0;                     // of this node; it goes on with it after an error
+  bool found_ = false;                           // probe() has found the backup
+  bool told_ = false;                            // the log says what became of the setting
+  bool began_empty_ = false;                     // this node had no data when it started
+  bool may_drop_ = false;                        // no database is a client's
+  base::Term term_;                              // the last one seen
+  base::Micros act_at_ = 0;                      // Env::now(); nothing is tried before
 };
 
 }  // namespace server

@@ -45,7 +45,8 @@ def retention(server, put, has):
     foreign = ["full/1.dump", "full/2019-12-31/other-system.dump", "full/zz/manifest.json", "full/2019/manifest.json", "full/2019/shared.zst",
                f"full/{OLD}.keep/shared.zst", "full/20200101T000000000Z-01/shared.zst", "full/20200101T000000Z-1/shared.zst",
                f"full/{OLD}/notes.txt", f"full/{OLD}/shared.zst.bak", f"full/{OLD}/databases/hiqlite.db", f"full/{OLD}/databases/x/a.zst",
-               f"full/{CRASHED}/x/manifest.json", f"full/{first}/notes.txt", f"{log}/1-1.zst", f"{log}/{piece}.bak", f"{log}/kept/{piece}"]
+               f"full/{CRASHED}/x/manifest.json", f"full/{first}/notes.txt", f"{log}/1-1.zst", f"{log}/{piece}.bak", f"{log}/kept/{piece}",
+               "backup_node_1_1704153600.sqlite"]
     for key in ours + foreign:
         put(key, "x")
     put(f"full/{OLD}/manifest.json", json.dumps({**manifest, "id": OLD, "made_us": 1}))
