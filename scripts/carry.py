@@ -62,7 +62,8 @@ def copy_libraries(folder, system, triplet):
     """Returns the parts that they are from."""
     parts = set()
     waiting = [folder / "lib/libhiqlite-core.so", folder / "bin/hiqlite"]
-    patchelf("--remove-rpath", folder / "lib/libhiqlite.so")
+    if patchelf("--print-rpath", stub := folder / "lib/libhiqlite.so").strip():  # conda-forge's compiler puts its own folder there
+        patchelf("--set-rpath", "$ORIGIN", stub)
     while waiting:
         file = waiting.pop()
         note = find_note(file)

@@ -14,7 +14,7 @@ class BareSystem:
         self.root = base + "-copy"
         self.home = self.root + "/user"
         self.user = "root"
-        self.environment = ["PATH=/usr/local/bin:/usr/sbin:/usr/bin", "HOME=/user", "DEBIAN_FRONTEND=noninteractive"]
+        self.environment = ["PATH=/usr/local/bin:/usr/sbin:/usr/bin:/bin", "HOME=/user", "DEBIAN_FRONTEND=noninteractive"]
         subprocess.run(["cp", "-a", base, self.root], check=True)
         os.mkdir(self.home)
         os.chmod(self.home, 0o1777)

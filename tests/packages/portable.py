@@ -10,12 +10,12 @@ import stat
 import sys
 
 from bare_system import BareSystem
-from installing import ROOT, Missing, built, check_symbols, minimal_debian, need, node22, program_of, run, run_scenes, write
+from installing import ROOT, Missing, attempt, built, check_symbols, minimal_debian, need, node22, program_of, run, run_scenes, write
 
 TARBALL = "-glibc2.28-x86_64.tar.gz"
 WHEEL = "-manylinux_2_28_x86_64.whl"
 
-# Three nodes with TLS elect a leader, lose it, and go on. A backup restores.
+# Three nodes with TLS lose one, and go on. A backup restores.
 CLUSTER = """
 export HQL_TLS_AUTO_CERTIFICATES=true
 hiqlite generate-config --nodes 3 --port 8100 --out cluster >&2
@@ -23,7 +23,7 @@ for n in 1 2 3; do hiqlite serve -c cluster/node$n.toml >&2 & eval node$n=$!; do
 export HQL_CONFIG=cluster/node2.toml
 hiqlite status --wait redundant >&2
 hiqlite exec 'CREATE TABLE t AS SELECT 7' >&2
-kill -9 $node1
+kill -9 $node1; wait $node1 || true
 hiqlite exec 'INSERT INTO t VALUES (8)' >&2
 hiqlite backup >&2
 hiqlite restore -o before.db >&2
@@ -77,7 +77,7 @@ def conda_system(folder, glibc):
         raise Missing("a chroot needs root")
     root = folder + "/root"
     run([need("micromamba"), "create", "--yes", "--quiet", "--no-rc", "--prefix", root + "/opt/conda", "--relocate-prefix", "/opt/conda",
-         "--override-channels", "--channel", "conda-forge", f"sysroot_linux-64={glibc}", "python=3.11", "sqlite", "bash", "coreutils"], folder)
+         "--override-channels", "--channel", "conda-forge", f"sysroot_linux-64={glibc}", "python=3.11", "sqlite>=3.45", "bash", "coreutils"], folder)
     run(["cp", "-aT", "opt/conda/x86_64-conda-linux-gnu/sysroot", "."], root)
     for name in ("dev", "proc", "tmp"):
         os.makedirs(f"{root}/{name}", exist_ok=True)
@@ -132,6 +132,15 @@ def debian11(folder):
         assert tag and int(tag[1]) <= 28, verdict
 
 
+def check_monotonic_waits(folder):
+    """The kernel shows by which clock each thread waits (packages/portable/pthread.h)."""
+    futex, by_wall_clock = "202", 256
+    script = "bin/hiqlite serve >&2 & bin/hiqlite status --wait healthy >&2; cat /proc/$!/task/*/syscall; kill $!; wait $!"
+    calls = [line.split() for line in run(["unshare", "--net", "sh", "-c", "ip link set lo up; " + script], folder).splitlines()]
+    timed = [int(call[2], 16) for call in calls if call[0] == futex and int(call[4], 16)]
+    assert timed and not any(operation & by_wall_clock for operation in timed), calls
+
+
 def this_system(folder):
     """Here the files use the system's OpenSSL. Some tests of the cluster run with them, because their libraries are newer than Debian's."""
     run(["tar", "-xf", built(TARBALL), "--strip-components=1"], folder)
@@ -140,6 +149,10 @@ def this_system(folder):
     for file in [folder + "/bin/hiqlite", *glob.glob(folder + "/lib/*")]:
         with open(file, "rb") as content:
             assert ROOT.encode() not in content.read(), f"{file} has a path of this machine"
+    check_monotonic_waits(folder)
+    # scripts/carry.py has changed the core. Another copy must still find its token (ext/loader/single_copy.cc).
+    both = attempt(["sqlite3", ":memory:", ".load lib/libhiqlite", f".load {ROOT}/build/release/lib/libhiqlite"], folder)
+    assert "another copy" in both.stderr, both
     for test in ("members/test_three_nodes", "sql/test_write_anywhere"):
         run(["/usr/bin/python3", "-B", f"tests/cluster/{test}.py"], ROOT, HQL_BUILD=folder)
 
