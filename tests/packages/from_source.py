@@ -15,12 +15,13 @@ from bare_system import BareSystem
 from installing import ROOT, attempt, built, check_command, minimal_debian, need, node22, npm_words, program_of, run, run_scenes, twice, write
 
 NOBODY = 65534
+CLONE = "libhiqlite-under-test"
 CARGO_TARGET = os.path.join(ROOT, "build", "release", "rust-from-source")  # kept for the crates of the registry, which take minutes
 
 
 def repository(folder):
     """The checkout as it is now, committed in a repository of its own. Returns its folder."""
-    place = os.path.join(folder, "repository")
+    place = os.path.join(folder, CLONE)
     shutil.copytree(ROOT, place, ignore=shutil.ignore_patterns(".git", "build", "target", "node_modules", "hiqlite-data"), symlinks=True)
     for words in (["init", "-q"], ["add", "-A"], ["-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "-qm", "test"]):
         run(["git", *words], place, GIT_CONFIG_GLOBAL=os.devnull)
@@ -142,7 +143,9 @@ def rust_page(folder, *dependency):
 
 
 def forget_build():
-    for place in glob.glob(CARGO_TARGET + "/debug/build/libhiqlite-*"):
+    """Removes what cargo has built, and its own clones."""
+    home = os.environ.get("CARGO_HOME", os.path.expanduser("~/.cargo"))
+    for place in glob.glob(CARGO_TARGET + "/debug/build/libhiqlite-*") + glob.glob(f"{home}/git/*/{CLONE}-*"):
         shutil.rmtree(place)
 
 
@@ -157,9 +160,11 @@ def cargo(folder):
 
     run(cargo_words("build"), page)
     program = shutil.copy(CARGO_TARGET + "/debug/page", folder + "/program")
+    run(cargo_words("install", "--debug", "--git", "file://" + source, "libhiqlite", "--root", "installed"), folder)
     shutil.rmtree(source)
     forget_build()
     os.mkdir(cache := folder + "/cache")
+    check_command(folder + "/installed/bin/hiqlite", XDG_CACHE_HOME=folder)
     twice([program], folder, XDG_CACHE_HOME=cache)
     [core] = glob.glob(cache + "/libhiqlite-*/*/lib/libhiqlite-core.so")
     os.truncate(core, 100)
@@ -183,12 +188,12 @@ def bare(folder):
     """On a minimal Debian the error says what to install, and that is enough: no Ninja, lld, ccache or GoogleTest."""
     with BareSystem(minimal_debian(folder, "bookworm", "cmake")) as system:
         repository(system.home)
-        said = system.run("cd repository; ! cmake -B build 2>&1")
+        said = system.run(f"cd {CLONE}; ! cmake -B build 2>&1")
         system.install(re.search(r"sudo apt-get install (.*)", said)[1])
         assert system.run("for tool in ninja ld.lld ccache; do command -v $tool || true; done") == ""
-        system.run("chown -R nobody repository")
+        system.run(f"chown -R nobody {CLONE}")
         system.user = "nobody"
-        system.run("cd repository; cmake -B build; cmake --build build -j 2; cmake --install build --prefix ~/.local; cd; rm -r repository")
+        system.run(f"cd {CLONE}; cmake -B build; cmake --build build -j 2; cmake --install build --prefix ~/.local; cd; rm -r {CLONE}")
         served = "hiqlite serve >&2 & hiqlite status --wait healthy >&2; hiqlite exec 'SELECT 7'; kill $!; wait $!"
         assert system.run("PATH=~/.local/bin:$PATH; " + served).split()[-1] == "7"
 
