@@ -3,6 +3,7 @@
 // Any SQL thread. No mutex is held while a node starts, stops or answers.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -87,6 +88,9 @@ struct CallDefaults {
   bool foreign_keys = false;  // the key; for migrations, which run in the caller's process
 };
 CallDefaults defaults_of(sqlite3* db);
+// `defaults = "hiqlite"`: the program's own connections to replicated databases begin with foreign keys enforced. The last start decides.
+// Without a lock, because a node that is starting opens connections too.
+inline std::atomic<bool> g_foreign_keys_everywhere{false};
 // The database of that node whose file is the connection's main database, opened without the VFS. Empty: there is none.
 std::string opened_plainly(sqlite3* db);
 

@@ -104,6 +104,7 @@ Result<CallDefaults> follow_config_behind(const std::string& data_dir, base::Nod
   // Root may attach too. It loads no code that the node's user names, only that of its own configuration.
   const bool same_user = base::is_own(data_dir);
   CallDefaults defaults;
+  bool like_hiqlite = false;
   for (const auto& row : base::read_json_or_discard(base::text_of(reply))) {
     if (!row.is_object()) continue;
     const std::string key = row.value("key", "");
@@ -111,8 +112,10 @@ Result<CallDefaults> follow_config_behind(const std::string& data_dir, base::Nod
     if (key == "filename_db") defaults.database = value;
     if (key == "commit_timeout_ms") std::from_chars(value.data(), value.data() + value.size(), defaults.timeout_ms);
     if (key == "foreign_keys") defaults.foreign_keys = value == "true";
+    if (key == "defaults") like_hiqlite = value == "hiqlite";
     if (key == "extensions" && same_user) exec::use_extensions(id, paths_in(value));
   }
+  g_foreign_keys_everywhere = like_hiqlite && defaults.foreign_keys;
   return defaults;
 }
 
@@ -219,6 +222,7 @@ Result<base::NodeId> start_node(const std::optional<std::string>& given) {
   if (!running) return running.error();
   Owned started = std::move(*running);
   const base::NodeId id = started->id();
+  g_foreign_keys_everywhere = config.like_hiqlite() && config.foreign_keys;
   const base::MutexLock lock(all.mutex);
   all.nodes.push_back(std::move(started));
   all.homes.push_back(std::move(*all.started));

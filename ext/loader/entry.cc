@@ -47,6 +47,8 @@ int open_connection(sqlite3* db, char** message, const sqlite3_api_routines* api
     if (auto opened = vfs::check_opened(db); !opened) return fail(message, api, opened.error());
     if (auto registered = register_functions(db); !registered) return fail(message, api, registered.error());
     if (const std::string file = vfs::unreplicated_file(db); !file.empty()) tell_unreplicated(file);
+    if (g_foreign_keys_everywhere && vfs::connection_info(db).managed)
+      sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, 1, nullptr);
     return SQLITE_OK;
   } catch (const std::exception& exception) {
     return fail(message, api, base::make_error(base::Code::kInternal, exception.what()));

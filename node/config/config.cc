@@ -11,6 +11,7 @@
 #include "node/config/config_keys.h"
 #include "node/config/config_text.h"
 #include "node/config/config_value.h"
+#include "node/config/hiqlite_keys.h"
 
 namespace node {
 namespace {
@@ -123,11 +124,21 @@ Status take_id_from_host(Config& config, const Environment& environment) {
                                              "or set node_id instead");
 }
 
+// A listen address without a port has that of the node's entry in `nodes`, else the usual one.
+void complete_listen_addresses(Config& config) {
+  const NodeAddress usual{{}, ":8100", ":8200"};
+  const NodeAddress& own = config.self() != nullptr ? *config.self() : usual;
+  const auto complete = [](std::string& address, const std::string& listed) {
+    if (config_value::is_host_alone(address)) address += listed.substr(listed.rfind(':'));
+  };
+  complete(config.listen_addr_raft, own.raft_addr);
+  complete(config.listen_addr_api, own.api_addr);
+}
+
 // The variables of AWS's own tools give what the configuration leaves open. An empty one counts as not set.
-void take_aws_variables(const Table& table, const Environment& environment, Config& config) {
+void take_aws_variables(const Environment& environment, Config& config) {
   const auto take = [&](const char* key, std::string& value, std::initializer_list<const char*> variables) {
-    const auto same_key = [key](const auto& row) { return row.first == key; };
-    if (config.overridden.count(key) != 0 || std::any_of(table.begin(), table.end(), same_key)) return;
+    if (config.given(key)) return;
     for (const char* const variable : variables) {
       const std::string given = environment(variable).value_or("");
       if (given.empty()) continue;
@@ -153,7 +164,15 @@ std::string variable_of(const Raw& raw) {
   return name.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") == std::string::npos ? name : "";
 }
 
-Status find_secrets(const Table& table, const SecretSource& secrets, Config& config) {
+// Hiqlite's way to say that the value is in secrets_file.
+bool is_kept_apart(const ConfigKey& key, const Raw& raw) {
+  const auto* const given = std::get_if<std::string>(&raw);
+  return key.holds_secret() && given != nullptr && *given == "$SECRETS";
+}
+
+// `wanted`: keys that must be found.
+Status find_secrets(const Table& table, const std::set<std::string>& wanted, const SecretSource& secrets,
+                    Config& config) {
   for (const ConfigKey& key : config_keys()) {
     const std::string name = key.name;
     if (!key.holds_secret() || !key.get(config).empty()) continue;
@@ -168,9 +187,12 @@ Status find_secrets(const Table& table, const SecretSource& secrets, Config& con
       config.overridden.erase(name);  // by an empty variable
       continue;
     }
+    if (wanted.contains(name))
+      return Context{config.source, name}.error(
+          "it is \"$SECRETS\", and no secrets_file or credential has it; add it there");
     // The name of the variable is not quoted: it could be a secret after all.
     for (const auto& [given, raw] : table)
-      if (given == name && !variable_of(raw).empty())
+      if (given == name && is_secret(name) && !variable_of(raw).empty())
         return Context{config.source, name}.error("it names a variable of the environment, and that is not set");
   }
   return {};
@@ -190,30 +212,45 @@ const NodeAddress* Config::self() const {
   return nullptr;
 }
 
+bool Config::lists(base::NodeId id) const {
+  return std::any_of(nodes.begin(), nodes.end(), [id](const NodeAddress& node) { return node.id == id; });
+}
+
 Result<Config> parse_config(const std::string& content, const std::string& source, const Environment& environment,
                             const SecretSource& secrets) {
   const auto known = [&](const std::string& key) {
-    return find_key(key) != nullptr ? base::ok() : Status(unknown_key(source, key));
+    return find_key(key) != nullptr || why_unused(key) != nullptr ? base::ok() : Status(unknown_key(source, key));
   };
   HQL_ASSIGN(table, read_config_text(content, source, known));
   Config config;
   config.source = source;
+  std::set<std::string> kept_apart;
+  const auto set = [&](const ConfigKey& key, const Context& at, const Raw& raw) {
+    if (!is_kept_apart(key, raw)) return key.set(at, raw, config);
+    kept_apart.insert(key.name);
+    return key.set(at, Raw(std::string()), config);
+  };
   for (const auto& [name, raw] : table) {
+    if (find_key(name) == nullptr) continue;  // config_warnings() reports it
+    config.written.insert(name);
     const std::string variable = is_secret(name) ? variable_of(raw) : "";
-    const Raw value = variable.empty() ? raw : Raw(environment(variable).value_or(""));
-    HQL_TRY(find_key(name)->set({source, name}, value, config));
+    const Raw value =
+        variable.empty() ? raw : Raw(environment(variable).value_or(variable == "SECRETS" ? "$SECRETS" : ""));
+    HQL_TRY(set(*find_key(name), {source, name}, value));
     if (!variable.empty()) config.secret_origins[name] = "environment";
   }
   for (const ConfigKey& key : config_keys()) {
     const std::string variable = "HQL_" + upper(key.name);
     const auto value = environment(variable);
     if (!value) continue;
-    HQL_TRY(key.set({"environment", variable}, Raw(*value), config));
+    HQL_TRY(set(key, {"environment", variable}, Raw(*value)));
     config.overridden.insert(key.name);
   }
-  HQL_TRY(find_secrets(table, secrets, config));
-  take_aws_variables(table, environment, config);
-  if (config.node_id_from == "k8s") HQL_TRY(take_id_from_host(config, environment));
+  HQL_TRY(find_secrets(table, kept_apart, secrets, config));
+  take_aws_variables(environment, config);
+  if (config.in_stateful_set()) HQL_TRY(take_id_from_host(config, environment));
+  if (config.like_hiqlite()) take_hiqlite_defaults(config);
+  complete_listen_addresses(config);
   HQL_TRY(check_whole(config));
   return config;
 }
@@ -229,8 +266,8 @@ std::vector<ConfigRow> describe(const Config& config) {
     rows.push_back({key.name, value,
                     overridden                                 ? "environment"
                     : elsewhere != config.secret_origins.end() ? elsewhere->second
-                    : value == default_value                   ? "default"
-                                                               : config.source,
+                    : config.written.contains(key.name)        ? config.source
+                                                               : "default",
                     key.description, key.type, default_value});
   }
   return rows;

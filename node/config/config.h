@@ -22,6 +22,8 @@ struct NodeAddress {
 };
 
 struct Config {
+  std::string
+      defaults;  // "hiqlite": its defaults and meanings (node/config/hiqlite_keys.h); "libhiqlite" or empty: ours
   base::NodeId node_id{1};
   std::vector<NodeAddress> nodes;  // empty: the embedded single node, no TCP port
   std::vector<std::string> join;   // host:port of members of a cluster that is there: this node asks them for a place
@@ -45,6 +47,7 @@ struct Config {
   std::string listen_addr_raft;                           // default: the own address in `nodes`
   std::string listen_addr_api;                            // the same for clients; "none": nobody listens
   std::uint64_t http_body_max = std::uint64_t{64} << 20;  // bytes of one request
+  int health_check_delay_secs = 0;                        // for so long after the start /health says yes
   bool api_load_replaces = false;                         // /db/load acts as with ?replace
   bool foreign_keys = false;                              // enforced in the SQL that the node runs for others
   std::vector<std::string> extensions;                    // of SQLite, for every connection that the node opens
@@ -103,17 +106,23 @@ struct Config {
   std::string log_level = "warn";    // error | warn | info | debug
   std::string log_format = "text";   // text | json
   std::string source;                // file name for messages, or "(defaults)"
+  std::set<std::string> written;     // keys that `source` gave
   std::set<std::string> overridden;  // keys that HQL_<KEY> of the environment gave
   // Secrets that are neither in `source` nor in HQL_<KEY>: the key, and where it is ("/run/credentials/x/secret_api").
   std::map<std::string, std::string> secret_origins;
 
+  // The key was set, in whatever place.
+  [[nodiscard]] bool given(const std::string& key) const { return written.contains(key) || overridden.contains(key); }
   // 0: a write counts when it is on the disk. Else it counts when the operating system has it, and is synced so long after.
   [[nodiscard]] base::Micros sync_interval() const;
   // What an acknowledged write can rely on, for people.
   [[nodiscard]] std::string acknowledged_means() const;
   [[nodiscard]] bool raft_tls() const { return tls_auto_certificates || !tls_raft_cert.empty(); }
   [[nodiscard]] bool api_tls() const { return tls_auto_certificates || !tls_api_cert.empty(); }
+  [[nodiscard]] bool like_hiqlite() const { return defaults == "hiqlite"; }
+  [[nodiscard]] bool in_stateful_set() const { return node_id_from == "k8s"; }
   [[nodiscard]] const NodeAddress* self() const;
+  [[nodiscard]] bool lists(base::NodeId id) const;  // in `nodes`
   // majority-less embedded node: no peers
   [[nodiscard]] bool embedded() const { return nodes.size() <= 1 && join.empty(); }
   // A node that is in `nodes`, alone or not, listens on its Raft address.

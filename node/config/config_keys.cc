@@ -33,6 +33,7 @@ constexpr bool kConfidential = true;
 base::Micros interval_of(const std::string& value) {
   constexpr std::string_view kPrefix = "interval_";
   constexpr int kMillisecondsMax = 60000;
+  if (value == "immediate_async") return base::kMillisecond;
   if (value.compare(0, kPrefix.size(), kPrefix) != 0) return 0;
   const char* const end = value.data() + value.size();
   int milliseconds = 0;
@@ -94,6 +95,16 @@ Status set_s3_prefix(const Context& at, const Raw& raw, Config& config) {
   return {};
 }
 
+// Hiqlite's segments may be smaller than ours.
+Status set_wal_size(const Context& at, const Raw& raw, Config& config) {
+  constexpr std::int64_t kSizeMin = 64 << 10;
+  auto size = byte_count(at, raw, kSizeMin, 1 << 30);
+  if (!size && byte_count(at, raw, 8 << 10, kSizeMin)) size = kSizeMin;
+  if (!size) return size.error();
+  config.wal_size = static_cast<std::uint64_t>(*size) / 4096 * 4096;
+  return {};
+}
+
 const ConfigKey kKeys[] = {
     {"node_id", "integer", "This node's id in `nodes`, 1..65535.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
@@ -126,13 +137,24 @@ const ConfigKey kKeys[] = {
      [](const Config& c) { return join_texts(c.join); }},
     {"learner_only", "boolean", "This node is a learner (read replica): it has all data and never votes.",
      set_flag<&Config::learner_only>, flag_of<&Config::learner_only>},
-    {"node_id_from", "string", "\"k8s\": node_id is the number at the end of $HOSTNAME plus 1, as in a StatefulSet.",
+    {"node_id_from", "string",
+     "\"k8s\": node_id is the number at the end of $HOSTNAME plus 1, as in a StatefulSet, and the members follow "
+     "`nodes`.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(value, one_of(at, raw, {"", "k8s"}));
        c.node_id_from = value;
        return {};
      },
      [](const Config& c) { return c.node_id_from; }},
+    {"defaults", "string",
+     "\"hiqlite\": keys have the defaults and meanings of Hiqlite. \"libhiqlite\": ours, without the warnings about "
+     "the difference.",
+     [](const Context& at, const Raw& raw, Config& c) -> Status {
+       HQL_ASSIGN(value, one_of(at, raw, {"hiqlite", "libhiqlite", ""}));
+       c.defaults = value;
+       return {};
+     },
+     [](const Config& c) { return c.defaults; }},
     {"data_dir", "path", "This node's own data directory; a relative one is beside this file.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_TRY(set_text(at, raw, c.data_dir));
@@ -177,7 +199,7 @@ const ConfigKey kKeys[] = {
      [](const Config& c) { return c.api_users_file; }},
     {"log_sync", "string",
      "When the Raft log is synced (fsync). \"immediate\": before a write is acknowledged. \"interval_<ms>\", 1..60000: "
-     "that much later.",
+     "that much later. \"immediate_async\": the same as \"interval_1\".",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_TRY(set_text(at, raw, c.log_sync));
        if (c.log_sync == "immediate" || interval_of(c.log_sync) > 0) return {};
@@ -188,12 +210,7 @@ const ConfigKey kKeys[] = {
      [](const Config& c) { return c.log_sync; }},
     {"wal_size", "size",
      "Maximum size of a Raft log segment, 64KiB..1GiB. Segments start at 4MiB, and stay small on a small volume.",
-     [](const Context& at, const Raw& raw, Config& c) -> Status {
-       HQL_ASSIGN(size, byte_count(at, raw, 64 << 10, 1 << 30));
-       c.wal_size = static_cast<std::uint64_t>(size) / 4096 * 4096;
-       return {};
-     },
-     [](const Config& c) { return std::to_string(c.wal_size); }},
+     set_wal_size, [](const Config& c) { return std::to_string(c.wal_size); }},
     {"log_keep", "size",
      "Raft log retention for lagging nodes, backups and CDC, 1MiB..1TiB; at most a third of the volume's space. A node "
      "that lags more gets a snapshot.",
@@ -219,11 +236,12 @@ const ConfigKey kKeys[] = {
      },
      [](const Config& c) { return std::to_string(c.wal_file_max); }},
     {"listen_addr_raft", "string",
-     "host:port to listen on for other nodes. Empty: this node's Raft address in `nodes`.",
+     "host:port to listen on for other nodes, or a host alone. Empty: this node's Raft address in `nodes`.",
      [](const Context& at, const Raw& raw, Config& c) { return set_address(at, raw, c.listen_addr_raft); },
      [](const Config& c) { return c.listen_addr_raft; }},
     {"listen_addr_api", "string",
-     "host:port to listen on for HTTP. Empty: this node's API address in `nodes`. \"none\": no HTTP server.",
+     "host:port to listen on for HTTP, or a host alone. Empty: this node's API address in `nodes`. \"none\": no HTTP "
+     "server.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_TRY(set_text(at, raw, c.listen_addr_api));
        return c.listen_addr_api == "none" ? Status() : set_address(at, raw, c.listen_addr_api);
@@ -236,6 +254,10 @@ const ConfigKey kKeys[] = {
        return {};
      },
      [](const Config& c) { return std::to_string(c.http_body_max); }},
+    {"health_check_delay_secs", "integer",
+     "For so many seconds after the start, /health answers 200 without a leader too, 0..86400.",
+     [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 0, 86400, c.health_check_delay_secs); },
+     [](const Config& c) { return std::to_string(c.health_check_delay_secs); }},
     {"api_load_replaces", "boolean",
      "A SQLite file sent to /db/load replaces a database that has tables, as in rqlite, without `?replace`.",
      set_flag<&Config::api_load_replaces>, flag_of<&Config::api_load_replaces>},

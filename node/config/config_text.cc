@@ -86,10 +86,14 @@ Result<Table> read_toml(const std::string& content, const std::string& source, c
                                                std::string(parsed.error().description()));
   }
   Table table;
+  const toml::table* const section = parsed.table()["hiqlite"].as_table();
   const auto add = [&](const toml::table& from) -> Status {
     for (const auto& [key, value] : from) {
       const std::string name(key.str());
-      if (&from == &parsed.table() && name == "hiqlite" && value.is_table()) continue;
+      if (&from == &parsed.table() && section != nullptr && (value.is_table() || value.is_array_of_tables())) {
+        if (name != "hiqlite") table.emplace_back("[" + name + "]", ConfigValue());
+        continue;
+      }
       HQL_TRY(known(name));
       HQL_ASSIGN(raw, raw_of({source, name}, value));
       table.emplace_back(name, raw);
@@ -97,7 +101,7 @@ Result<Table> read_toml(const std::string& content, const std::string& source, c
     return {};
   };
   HQL_TRY(add(parsed.table()));
-  if (const auto* section = parsed.table()["hiqlite"].as_table()) HQL_TRY(add(*section));
+  if (section != nullptr) HQL_TRY(add(*section));
   return table;
 }
 

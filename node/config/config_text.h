@@ -29,7 +29,7 @@ struct ConfigPlace {
 using ConfigText = std::vector<std::pair<std::string, ConfigValue>>;
 
 // `text` is TOML, or JSON when it begins with '{'. `known` refuses a key before its value is looked at. kConfig: syntax, with its place; a
-// value of a type that no key has.
+// value of a type that no key has. Tables beside [hiqlite] are the application's: each gives one row, "[name]".
 base::Result<ConfigText> read_config_text(const std::string& text, const std::string& source,
                                           const std::function<base::Status(const std::string& key)>& known);
 

@@ -10,6 +10,8 @@
 #include <utility>
 #include <variant>
 
+#include "base/file_names.h"
+
 namespace node::config_value {
 
 using base::Result;
@@ -64,6 +66,10 @@ std::optional<std::uint16_t> port_of(const std::string& address) {
 Status host_and_port(const Context& at, const std::string& address) {
   if (port_of(address)) return {};
   return at.error("\"" + address + "\": expected \"host:port\", for example \"127.0.0.1:8100\" or \"[::1]:8100\"");
+}
+
+bool is_host_alone(const std::string& address) {
+  return address != "none" && !base::is_digits(address) && port_of(address + ":0");
 }
 
 Result<std::string> secret(const Context& at, const Raw& raw) {
@@ -190,7 +196,7 @@ Status set_bool(const Context& at, const Raw& raw, bool& out) {
 }
 Status set_address(const Context& at, const Raw& raw, std::string& out) {
   HQL_TRY(set_text(at, raw, out));
-  return out.empty() ? Status() : host_and_port(at, out);
+  return out.empty() || is_host_alone(out) ? Status() : host_and_port(at, out);
 }
 
 }  // namespace node::config_value

@@ -29,6 +29,8 @@ base::Result<std::vector<NodeAddress>> node_list(const ConfigPlace& at, const Co
 // The port of "host:port" or "[IPv6]:port"; none: the text is something else.
 std::optional<std::uint16_t> port_of(const std::string& address);
 base::Status host_and_port(const ConfigPlace& at, const std::string& address);
+// "0.0.0.0" or "[::]", as Hiqlite writes a listen address.
+bool is_host_alone(const std::string& address);
 
 // Levenshtein distance, for "did you mean".
 std::size_t edit_distance(const std::string& a, const std::string& b);

@@ -10,9 +10,9 @@
 #include <utility>
 #include <variant>
 
-#include "base/file_names.h"
 #include "node/config/config_text.h"
 #include "node/config/config_value.h"
+#include "node/config/hiqlite_keys.h"
 
 namespace node {
 namespace {
@@ -35,18 +35,6 @@ constexpr Alias kAliases[] = {{"ENC_KEYS", "enc_keys", "one key on each line"},
 // Variables that the product reads and that set no key.
 constexpr const char* kOtherVariables[] = {"HQL_BIN", "HQL_CONFIG", "HQL_ENC_KEYS_FROM", "HQL_FAULT",
                                            "HQL_NO_DEEPBIND"};
-
-// Variables of hiqlite for which the nearest key by spelling is not the nearest by meaning.
-struct Hint {
-  const char* name;
-  const char* key;
-  const char* remark;
-};
-constexpr Hint kHints[] = {
-    {"HQL_PASSWORD_DASHBOARD", "secret_api", ": the dashboard asks for it, or for a user of api_users_file"},
-    {"HQL_SYNC_IMMEDIATE", "log_sync", ""},
-    {"HQL_LOGS_UNTIL_SNAPSHOT", "log_keep", ""},
-    {"HQL_LOG_STATEMENTS", "log_level", ""}};
 
 constexpr std::string_view kVariablePrefix = "HQL_";
 constexpr char kSpaces[] = " \t\r\n";
@@ -86,26 +74,10 @@ base::Status apply_alias(const Alias& alias, Variables& variables) {
   const std::string own = variable_name(alias.key);
   const ConfigPlace at{"environment", std::string(alias.name) + " (" + alias.key + ")"};
   const Variables alone = {{own, value}};
-  if (!parse_config("", at.source, lookup_in(alone))) return at.error(std::string("expected ") + alias.expected);
+  if (value != "$SECRETS" && !parse_config("", at.source, lookup_in(alone)))
+    return at.error(std::string("expected ") + alias.expected);
   if (variables.emplace(own, value).second || value_of(variables, own) == value) return {};
   return at.error(own + " sets the same key to another value; remove one of the two");
-}
-
-// "0.0.0.0" or "[::]", as hiqlite writes a listen address.
-bool is_host_alone(const std::string& value) {
-  if (value.empty() || value == "none" || base::is_digits(value)) return false;
-  return value.find(':') == std::string::npos || value.ends_with(']');
-}
-
-// Until the node's own entry in `nodes` is known, a listen address without a port gets port 0. Returns the host; empty: it had a port.
-std::string take_host(const std::string& name, Variables& variables) {
-  const auto found = variables.find(name);
-  if (found == variables.end() || !is_host_alone(found->second)) return "";
-  return std::exchange(found->second, found->second + ":0");
-}
-
-std::string with_port_of(const std::string& host, const std::string& address) {
-  return host + address.substr(address.rfind(':'));
 }
 
 std::string nearest_key(const std::string& variable, const std::vector<ConfigRow>& rows) {
@@ -122,16 +94,45 @@ std::string nearest_key(const std::string& variable, const std::vector<ConfigRow
   return best;
 }
 
+// "HQL_DATA_DIR" gives "data_dir".
+std::string key_name(const std::string& variable) {
+  std::string key = variable.substr(kVariablePrefix.size());
+  for (char& c : key) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return key;
+}
+
 std::string unused_warning(const std::string& variable, const std::vector<ConfigRow>& rows) {
-  std::string key = nearest_key(variable, rows);
-  std::string remark;
-  for (const Hint& hint : kHints) {
-    if (variable != hint.name) continue;
-    key = hint.key;
-    remark = hint.remark;
-  }
-  return "environment: " + variable + " is not used; the nearest key is " + key + " (" + variable_name(key) + ")" +
-         remark;
+  const std::string start = "environment: " + variable + " is not used";
+  if (const char* const why = why_unused(key_name(variable))) return start + ": " + why;
+  const std::string key = nearest_key(variable, rows);
+  return start + "; the nearest key is " + key + " (" + variable_name(key) + ")";
+}
+
+// A key or variable that only a configuration for Hiqlite has. Empty: there is none.
+std::string sign_of_hiqlite(const ConfigText& table, const Variables& variables) {
+  for (const auto& [name, value] : table)
+    if (why_unused(name) != nullptr) return name;
+  for (const auto& [name, value] : variables)
+    if (name.starts_with(kVariablePrefix) && why_unused(key_name(name)) != nullptr) return name;
+  return "";
+}
+
+// Keys that are accepted, and do not do what they say.
+void warn_of_values(const Config& config, const ConfigText& table, const Variables& variables,
+                    std::vector<std::string>& warnings) {
+  const auto warn = [&](const std::string& key, const std::string& text) {
+    warnings.push_back(
+        (config.overridden.contains(key) ? "environment: " + variable_name(key) : config.source + ": " + key) + text);
+  };
+  if (config.tls_api_danger_tls_no_verify)
+    warn("tls_api_danger_tls_no_verify", " is not used: nodes do not connect to each other's API");
+  if (!config.listens() && !config.listen_addr_raft.empty()) warn("listen_addr_raft", " is not used: `nodes` is empty");
+  std::optional<ConfigValue> wal_size;
+  for (const auto& [name, value] : table)
+    if (name == "wal_size") wal_size = value;
+  if (config.overridden.contains("wal_size")) wal_size = variables.at("HQL_WAL_SIZE");
+  if (wal_size && config_value::byte_count({}, *wal_size, 0, static_cast<std::int64_t>(config.wal_size) - 1))
+    warn("wal_size", " is raised to the minimum, " + std::to_string(config.wal_size));
 }
 
 // Whether the configuration takes a secret from this variable: secret_api = "$NAME".
@@ -202,17 +203,36 @@ base::Result<Config> parse_config_with(const std::string& text, const std::strin
                                        const SecretSource& secrets) {
   Variables own = variables;
   for (const Alias& alias : kAliases) HQL_TRY(apply_alias(alias, own));
-  const std::string raft_host = take_host("HQL_LISTEN_ADDR_RAFT", own);
-  const std::string api_host = take_host("HQL_LISTEN_ADDR_API", own);
-  HQL_ASSIGN(config, parse_config(text, source, lookup_in(own), secrets));
-  if (raft_host.empty() && api_host.empty()) return config;
-  const NodeAddress* const self = config.self();
-  if (self == nullptr)
-    return ConfigPlace{"environment", api_host.empty() ? "HQL_LISTEN_ADDR_RAFT" : "HQL_LISTEN_ADDR_API"}.error(
-        "expected \"host:port\"; a host alone takes its port from `nodes`, which is empty");
-  if (!raft_host.empty()) config.listen_addr_raft = with_port_of(raft_host, self->raft_addr);
-  if (!api_host.empty()) config.listen_addr_api = with_port_of(api_host, self->api_addr);
-  return config;
+  return parse_config(text, source, lookup_in(own), secrets);
+}
+
+std::vector<std::string> config_warnings(const Config& config, const std::string& text, const Variables& variables) {
+  const auto read = read_config_text(text, config.source, [](const std::string&) { return base::ok(); });
+  const ConfigText table = read ? *read : ConfigText();
+  std::vector<std::string> warnings;
+  for (const auto& [name, value] : table) {
+    if (const char* const why = why_unused(name))
+      warnings.push_back(config.source + ": " + name + " is not used: " + why);
+    if (name.starts_with('[') && config.defaults.empty())
+      warnings.push_back(config.source + ": " + name + " is not used: only the top level and [hiqlite] are read");
+  }
+  warn_of_values(config, table, variables, warnings);
+  const std::string sign = config.defaults.empty() ? sign_of_hiqlite(table, variables) : "";
+  std::string effects;
+  for (const std::string& effect : differences_from_hiqlite(config)) effects += (effects.empty() ? "" : "; ") + effect;
+  if (!sign.empty() && !effects.empty())
+    warnings.push_back(sign + " is a setting of Hiqlite, but this node has its own defaults: " + effects +
+                       ". Set defaults = \"hiqlite\" (HQL_DEFAULTS) for Hiqlite's, or \"libhiqlite\" to keep these");
+  return warnings;
+}
+
+std::string dotenv_warning(const std::string& text, const std::string& path, const Variables& variables) {
+  const auto found = parse_key_file(text, {});
+  if (!found) return "";  // another program's
+  for (const auto& [name, value] : *found)
+    if ((name.starts_with(kVariablePrefix) || name == "ENC_KEYS") && !variables.contains(name))
+      return path + " is not read, so its " + name + " is not used; export its variables: set -a; . ./" + path;
+  return "";
 }
 
 std::vector<std::string> variable_warnings(const std::string& text, const std::string& source,

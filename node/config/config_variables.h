@@ -16,7 +16,7 @@ using Variables = std::map<std::string, std::string>;  // by name
 // "data_dir" gives "HQL_DATA_DIR".
 std::string variable_name(const std::string& key);
 
-// parse_config() with `variables` as its environment. It also obeys hiqlite's names, and hiqlite's listen addresses, which have no port.
+// parse_config() with `variables` as its environment. It also obeys hiqlite's names.
 // kConfig also when two names of one key have different values.
 base::Result<Config> parse_config_with(const std::string& text, const std::string& source, const Variables& variables,
                                        const SecretSource& secrets = {});
@@ -24,6 +24,12 @@ base::Result<Config> parse_config_with(const std::string& text, const std::strin
 // One warning for each HQL_* variable that has no effect, and for each of hiqlite's names that overrides a key of the configuration `text`.
 std::vector<std::string> variable_warnings(const std::string& text, const std::string& source,
                                            const Variables& variables);
+
+// One warning for each key of the accepted `config` that has no effect, and one if it was written for Hiqlite and gets other defaults here.
+std::vector<std::string> config_warnings(const Config& config, const std::string& text, const Variables& variables);
+
+// Hiqlite reads variables from files in the current directory, and we do not. `text` is that of such a file. Empty: it sets nothing that is missing.
+std::string dotenv_warning(const std::string& text, const std::string& path, const Variables& variables);
 
 // The path in HQL_ENC_KEYS_FROM=file:PATH. Empty for "env" and when it is not set. kConfig: any other value.
 base::Result<std::string> key_file_path(const Variables& variables);

@@ -41,13 +41,24 @@ base::Result<RestoreSetting> restore_setting(const node::Config& config) {
   return setting;
 }
 
-base::Status read_cron(const std::string& key, const std::string& text, std::optional<Cron>& out,
-                       std::vector<std::string>& doubts) {
+std::string next_run(const Cron& cron) {
+  const auto next = cron.next(base::posix_env().wall_clock());
+  return next ? base::time_text(*next) : "never";
+}
+
+base::Status read_cron(const node::Config& config, const std::string& key, const std::string& text,
+                       std::optional<Cron>& out, std::vector<std::string>& doubts) {
   if (text.empty()) return {};
-  const auto cron = Cron::parse(text);
+  const auto cron = Cron::parse(text, config.like_hiqlite() ? Cron::Dialect::kHiqlite : Cron::Dialect::kCrontab);
   if (!cron) return base::make_error(cron.error().code, key + ": " + cron.error().message);
+  const std::string start = key + ": \"" + text + "\" ";
   if (!cron->next(base::posix_env().wall_clock()))
-    doubts.push_back(key + ": \"" + text + "\" names no time in the next five years; check its day and month");
+    doubts.push_back(start + "names no future time; check its day, month and year");
+  if (const auto theirs = Cron::parse(text, Cron::Dialect::kHiqlite);
+      config.defaults.empty() && theirs && *theirs != *cron)
+    doubts.push_back(start + "is read as in a crontab, and runs next at " + next_run(*cron) +
+                     ". Hiqlite counts Sunday as 1 and needs both day and weekday to fit: " + next_run(*theirs) +
+                     ". Set defaults = \"hiqlite\" (HQL_DEFAULTS) for that, or \"libhiqlite\" to keep this");
   out = *cron;
   return {};
 }
@@ -58,8 +69,8 @@ base::Result<Settings> read_settings(const node::Config& config) {
   Settings settings;
   HQL_ASSIGN(keys, Keys::parse(config.enc_keys, config.enc_key_active));
   settings.keys = keys;
-  HQL_TRY(read_cron("backup_cron", config.backup_cron, settings.backups, settings.doubts));
-  HQL_TRY(read_cron("backup_verify_cron", config.backup_verify_cron, settings.verifications, settings.doubts));
+  HQL_TRY(read_cron(config, "backup_cron", config.backup_cron, settings.backups, settings.doubts));
+  HQL_TRY(read_cron(config, "backup_verify_cron", config.backup_verify_cron, settings.verifications, settings.doubts));
   if (!config.backup_restore.empty()) {
     HQL_ASSIGN(restore, restore_setting(config));
     settings.restore = restore;

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/file_names.h"
+#include "node/config/hiqlite_keys.h"
 
 namespace server {
 namespace {
@@ -76,14 +77,15 @@ base::Error two_nodes(const std::string& file, const std::string& written, const
 }  // namespace
 
 base::Result<DataDirPlace> place_data_dir(const std::string& file, const std::string& text,
-                                          const std::string& written) {
+                                          const node::Config& config) {
+  const std::string& written = config.data_dir;
   const auto slash = file.rfind('/');
   if (written.front() == '/') return DataDirPlace{written, ""};
   const std::string folder = slash == std::string::npos ? "" : file.substr(0, slash + 1);
   const std::string beside = folder.empty() ? written : folder + written.substr(written.starts_with("./") ? 2 : 0);
   if (text.find(kSaysBeside) != std::string::npos) return only_beside(file, written, beside);
   const std::string name = generated_name(file, written);
-  const bool says_current = text.find(kSaysCurrentDirectory) != std::string::npos;
+  const bool says_current = config.like_hiqlite() || text.find(kSaysCurrentDirectory) != std::string::npos;
   if (name.empty() && !says_current && has_namesake_here(file)) return only_beside(file, written, beside);
 
   // The first one is where a new node goes.
@@ -102,6 +104,21 @@ base::Result<DataDirPlace> place_data_dir(const std::string& file, const std::st
   return DataDirPlace{chosen, file + ": data_dir: \"" + written + "\" is taken from the current directory, as " +
                                   full_path(chosen).string() +
                                   "; write that path, so that a start from elsewhere finds the same data"};
+}
+
+base::Result<std::string> check_other_default(const node::Config& config) {
+  if (config.given("data_dir") || holds_node(config.data_dir)) return std::string();
+  const Path other = config.like_hiqlite() ? node::Config().data_dir : node::kHiqliteDataDir;
+  for (const Path& place : {Path(config.source).parent_path() / other, other}) {
+    if (!holds_node(place)) continue;
+    const std::string text =
+        config.source + ": data_dir is not set, and means " + full_path(config.data_dir).string() +
+        ", which holds no node. " + full_path(place).string() +
+        " holds one, and is the default with another value of `defaults`; set data_dir to the one that you mean";
+    if (config.like_hiqlite()) return base::make_error(base::Code::kConfig, text);
+    return text;
+  }
+  return std::string();
 }
 
 }  // namespace server

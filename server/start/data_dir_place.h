@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/result.h"
+#include "node/config/config.h"
 
 namespace server {
 
@@ -13,8 +14,12 @@ struct DataDirPlace {
   std::string warning;  // empty, unless the current directory has decided
 };
 
-// `file` is the path of the configuration, `text` its content and `written` its data_dir.
+// `file` is the path of the configuration, `text` its content, and `config` what it says.
 // kConfig, naming both directories: two of them hold a node, or the only node is not where the file says it is.
-base::Result<DataDirPlace> place_data_dir(const std::string& file, const std::string& text, const std::string& written);
+base::Result<DataDirPlace> place_data_dir(const std::string& file, const std::string& text, const node::Config& config);
+
+// The default data_dir depends on the key `defaults`, and a change of that key must not start an empty node.
+// The warning if the default of "hiqlite" holds the node and is not used; kConfig if ours does.
+base::Result<std::string> check_other_default(const node::Config& config);
 
 }  // namespace server

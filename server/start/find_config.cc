@@ -62,8 +62,17 @@ base::Result<node::Config> parse_text(const std::string& text, const std::string
                                       const node::Variables& variables, const node::SecretSource& secrets,
                                       std::vector<std::string>& warnings) {
   warnings = node::variable_warnings(text, source, variables);
+  for (const char* const name : {".env", "hiqlite.env"}) {
+    struct stat info {};
+    if (::stat(name, &info) != 0 || !S_ISREG(info.st_mode)) continue;  // a password manager may make it a pipe
+    const auto dotenv = read_text(name);
+    if (auto warning = node::dotenv_warning(dotenv ? *dotenv : "", name, variables); !warning.empty())
+      warnings.push_back(std::move(warning));
+  }
   auto config = node::parse_config_with(text, source, variables, secrets);
-  if (config && !config->s3_bucket.empty() && config->s3_url.empty())
+  if (!config) return config;
+  for (std::string& warning : node::config_warnings(*config, text, variables)) warnings.push_back(std::move(warning));
+  if (!config->s3_bucket.empty() && config->s3_url.empty())
     warnings.push_back(source + ": s3_bucket is not used, and backups stay on this machine; set s3_url, such as " +
                        "\"https://s3." + config->s3_region + ".amazonaws.com\"");
   return config;
@@ -105,11 +114,12 @@ node::SecretSource secret_source(const std::string& path, Secrets wanted, std::v
     if (wanted == Secrets::kSpared && (key == "secret_raft" || key == "secret_api"))
       return std::optional(node::FoundSecret{"not needed by this program", "(not needed)"});
     node::Config placed = known;
-    if (known.overridden.count("secrets_file") == 0) placed.secrets_file = beside(path, known.secrets_file);
+    if (!known.overridden.contains("secrets_file") && !known.like_hiqlite())
+      placed.secrets_file = beside(path, known.secrets_file);
     Found found = find_secret(placed, key);
     if (found || wanted == Secrets::kNeeded) return found;
     if (warnings.empty() || warnings.back() != found.error().message) warnings.push_back(found.error().message);
-    return std::optional<node::FoundSecret>();
+    return std::optional(node::FoundSecret{"", "(not readable)"});
   };
 }
 
@@ -124,11 +134,11 @@ base::Result<node::Config> parse_file(const std::string& path, const node::Varia
   if (config.overridden.count("api_users_file") == 0) config.api_users_file = beside(path, config.api_users_file);
   if (config.overridden.count("backup_dir") == 0) config.backup_dir = beside(path, config.backup_dir);
   if (config.overridden.count("data_dir") == 0) {
-    HQL_ASSIGN(place, place_data_dir(path, *text, config.data_dir));
+    HQL_ASSIGN(place, place_data_dir(path, *text, config));
     config.data_dir = place.path;
     if (!place.warning.empty()) warnings.push_back(place.warning);
   }
-  place_certificates_beside(path, config);
+  if (!config.like_hiqlite()) place_certificates_beside(path, config);
   if (config.overridden.count("extensions") == 0)
     for (std::string& extension : config.extensions) extension = beside(path, extension);
   return config;
@@ -157,6 +167,8 @@ base::Result<node::Config> find_config(const std::optional<std::string>& given, 
   std::vector<std::string> unwanted;
   HQL_ASSIGN(config, read_config(given, secrets, warnings != nullptr ? *warnings : unwanted));
   make_absolute(config.extensions);
+  HQL_ASSIGN(doubt, check_other_default(config));
+  if (!doubt.empty() && warnings != nullptr) warnings->push_back(doubt);
   return config;
 }
 

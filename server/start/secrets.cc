@@ -45,7 +45,7 @@ base::Status only_secrets(const std::string& path, const std::string& name) {
   std::string all;
   for (const node::ConfigKey& key : node::config_keys()) {
     if (!key.holds_secret()) continue;
-    if (name == key.name) return {};
+    if (name == key.name || name == "password_dashboard") return {};  // Hiqlite's; the configuration warns of it
     all += (all.empty() ? "" : ", ") + std::string(key.name);
   }
   return wrong(path, name + ": secrets_file has only " + all + "; other keys belong into the configuration");

@@ -77,7 +77,7 @@ def conflicts(workspace):
     refused("HQL_TLS_AUTO_CERTS", "HQL_TLS_AUTO_CERTIFICATES", HQL_TLS_AUTO_CERTS="true", HQL_TLS_AUTO_CERTIFICATES="false")
     refused("HQL_TLS_AUTO_CERTS", "true or false", HQL_TLS_AUTO_CERTS=SECRET)
     refused("key number 1", ENC_KEYS=SECRET + "/x")
-    refused("HQL_LISTEN_ADDR_API", "host:port", HQL_LISTEN_ADDR_API="127.0.0.1")
+    refused("HQL_LISTEN_ADDR_API", "host:port", HQL_LISTEN_ADDR_API="8200")
     keys = workspace.path + "/keys"
     refused("HQL_ENC_KEYS_FROM", "file:PATH", HQL_ENC_KEYS_FROM=SECRET)
     refused("HQL_ENC_KEYS_FROM", keys, HQL_ENC_KEYS_FROM="file:" + keys)

@@ -45,6 +45,8 @@ std::string write(const node::Config& config, const char* equals, const char* se
       {"join", list(config.join)},
       {"learner_only", config.learner_only ? "true" : "false"},
       {"node_id_from", node::toml_string(config.node_id_from)},
+      {"defaults", node::toml_string(config.defaults)},
+      {"health_check_delay_secs", std::to_string(config.health_check_delay_secs)},
       {"data_dir", node::toml_string(config.data_dir)},
       {"data_group", node::toml_string(config.data_group)},
       {"filename_db", node::toml_string(config.filename_db)},

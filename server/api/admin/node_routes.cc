@@ -58,8 +58,16 @@ void health(const Request& request, Answer& answer, const node::NodeStatus& stat
   send_json(request, answer, good ? 200 : 503, json);
 }
 
+// Hiqlite's StatefulSet starts a pod only when the one before it is ready (OrderedReady), and Hiqlite's first pod says so without a leader.
+bool waits_for_later_pods(const node::Config& config, const node::NodeStatus& status) {
+  if (!config.like_hiqlite() || !config.in_stateful_set() || status.leader_id || status.lag) return false;
+  if (status.state != "waiting_for_nodes" && status.state != "starting" && status.state != "no_quorum") return false;
+  return !status.missing.empty() && status.missing.front() > status.node_id;
+}
+
 void ready(const NodeView& view, const Request& request, const SharedAnswer& answer) {
   const node::NodeStatus status = view.node.status();
+  if (waits_for_later_pods(view.node.config(), status)) return health(request, *answer, status, true);
   const BackupHealth backups = view.backups();
   if (status.state != "healthy" || !backups.restoring)
     return health(request, *answer, status, status.state == "healthy");
@@ -307,14 +315,14 @@ void database_names(const NodeView& view, const Request& request, const SharedAn
 }  // namespace
 
 void add_node_routes(Routes& routes, const NodeView& view) {
-  using Work = void (*)(const NodeView&, const Request&, const SharedAnswer&);
-  const auto open = [&](const char* path, Work work) {
+  using Work = std::function<void(const NodeView&, const Request&, const SharedAnswer&)>;
+  const auto open = [&](const char* path, const Work& work) {
     const Handler handler = [view, work](const Request& request, const SharedAnswer& answer) {
       work(view, request, answer);
     };
     routes.add("GET", path, handler, Access::kPublic);
   };
-  const auto add = [&](const char* method, const char* path, Permission permission, Work work) {
+  const auto add = [&](const char* method, const char* path, Permission permission, const Work& work) {
     const Handler handler = [view, permission, work](const Request& request, const SharedAnswer& answer) {
       if (const auto refusal = admit(request, permission)) return send_refusal(*answer, *refusal);
       work(view, request, answer);
@@ -323,9 +331,10 @@ void add_node_routes(Routes& routes, const NodeView& view) {
   };
   open("/ping",
        [](const NodeView&, const Request&, const SharedAnswer& answer) { answer->send(200, kText, "pong\n"); });
-  open("/health", [](const NodeView& of, const Request& request, const SharedAnswer& answer) {
+  const base::Micros checked_from = view.node.now() + view.node.config().health_check_delay_secs * base::kSecond;
+  open("/health", [checked_from](const NodeView& of, const Request& request, const SharedAnswer& answer) {
     const node::NodeStatus status = of.node.status();
-    health(request, *answer, status, knows_leader(status));
+    health(request, *answer, status, knows_leader(status) || of.node.now() < checked_from);
   });
   open("/ready", ready);
   open("/readyz", readyz);

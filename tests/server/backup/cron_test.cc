@@ -9,8 +9,8 @@
 namespace backup {
 namespace {
 
-std::string after(const std::string& cron, const std::string& time) {
-  const auto parsed = Cron::parse(cron);
+std::string after(const std::string& cron, const std::string& time, Cron::Dialect dialect = Cron::Dialect::kCrontab) {
+  const auto parsed = Cron::parse(cron, dialect);
   if (!parsed) return parsed.error().message;
   const auto next = parsed->next(*base::parse_time(time));
   return next ? base::time_text(*next) : "never";
@@ -27,6 +27,24 @@ TEST(Cron, Next) {
   EXPECT_EQ(after("0 0 3 1 * mon", "2026-12-29T00:00:00Z"), "2027-01-01T03:00:00.000Z") << "the first or a Monday";
   EXPECT_EQ(after("0 0 0 29 feb *", "2026-12-22T00:00:00Z"), "2028-02-29T00:00:00.000Z");
   EXPECT_EQ(after("0 0 0 31 2 *", "2026-12-22T00:00:00Z"), "never");
+}
+
+// The times are those of the crate `cron` 0.17, which Hiqlite uses. 22 December 2026 is a Tuesday.
+TEST(Cron, AsInHiqlite) {
+  for (const auto& [cron, next] : {std::pair{"0 0 3 * * 1 *", "2026-12-27T03"},
+                                   {"0 0 3 * * 7", "2026-12-26T03"},
+                                   {"0 0 3 * * 5-6", "2026-12-24T03"},
+                                   {"0 0 3 13 * Friday *", "2027-08-13T03"},
+                                   {"0 0 3 * * Thurs", "2026-12-24T03"},
+                                   {"0 0 3 1 January * 2040/7", "2040-01-01T03"},
+                                   {"@weekly", "2026-12-27T00"},
+                                   {"@monthly", "2027-01-01T00"},
+                                   {"@daily", "2026-12-23T00"}})
+    EXPECT_EQ(after(cron, "2026-12-22T16:00:00Z", Cron::Dialect::kHiqlite), next + std::string(":00:00.000Z")) << cron;
+  EXPECT_EQ(after("0 0 3 * * * 2025", "2026-12-22", Cron::Dialect::kHiqlite), "never");
+  EXPECT_NE(after("0 0 3 * * 0", "2026-12-22", Cron::Dialect::kHiqlite).find("expected 1 to 7"), std::string::npos);
+  EXPECT_EQ(after("0 3 * * 1", "2026-12-22", Cron::Dialect::kHiqlite), "2026-12-28T03:00:00.000Z")
+      << "five fields are a crontab";
 }
 
 TEST(Cron, Refusals) {
