@@ -5,12 +5,13 @@ hql_library(node
     status_board.cc
     apply/apply_queue.cc apply/databases.cc apply/door.cc apply/ledger.cc apply/reads.cc
     cluster/bootstrap.cc cluster/formation.cc cluster/formats.cc cluster/hello.cc cluster/leader_requests.cc cluster/leadership.cc cluster/lives.cc
-    cluster/member_order.cc cluster/members.cc cluster/membership.cc cluster/peers.cc cluster/takeover.cc
+    cluster/member_order.cc cluster/members.cc cluster/membership.cc cluster/peers.cc cluster/scaling.cc cluster/takeover.cc
     config/config.cc config/config_file.cc config/config_keys.cc config/config_text.cc config/config_value.cc config/config_variables.cc
     config/hiqlite_keys.cc
     forward/command_batch.cc forward/execution.cc forward/first_page.cc forward/forward.cc forward/statements.cc
     snapshot/catchup.cc snapshot/copy.cc snapshot/copy_fetch.cc snapshot/copy_server.cc snapshot/page_spool.cc
     storage/ahead.cc storage/data_dir.cc storage/disk_room.cc storage/format1.cc storage/held_data.cc storage/identity.cc storage/log_budget.cc
+    storage/listed.cc
     storage/meta.cc storage/meta_store.cc storage/migration.cc storage/recovery.cc storage/scrub.cc storage/shared_file.cc storage/upkeep.cc
     write/chain_turns.cc write/lease.cc write/lease_desk.cc write/lease_exchange.cc write/lease_frames.cc write/origins.cc write/proposal.cc
     write/read_lease.cc write/stuck_writers.cc

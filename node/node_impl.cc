@@ -225,6 +225,7 @@ void NodeImpl::check_members() {
   members.tell_superseded();
   members.connect();
   rooms_->takeover.compare_logs();
+  rooms_->scaling.tick();
   if (rooms_->driver.core().is_leader()) return members.let_in();
   for (const MemberOrder& order : members.applicants())
     rooms_->leader_requests.member(order, now() + kApplicantTime, [this, id = order.id](const Status& entered) {

@@ -122,6 +122,7 @@ class NodeImpl final : public Node, public Hub {
   void progressed() override;
   void lease_missing() override { rooms_->lease_exchange.ask(); }
   void lease_due(base::DatabaseId db) override { rooms_->lease_exchange.review(db); }
+  bool lags() const override { return rooms_->health.lags(); }
   base::Error unavailable() const override;
 
   static base::Status begin_copied_log(const Meta& meta, wal::Opened& opened);

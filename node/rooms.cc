@@ -23,6 +23,7 @@ Rooms::Rooms(Site& site, Hub& hub, DataDir& dir, Meta known, const Outside& outs
       lease_exchange(site, driver, peers, databases, statements),
       chain_turns(site, databases, lease_exchange),
       leader_requests(site, hub, driver, peers, members, databases),
+      scaling(site, driver, peers, leader_requests),
       locks(site, databases, reads, statements),
       inboxes(site, databases),
       key_values(site, peers, members),

@@ -10,6 +10,7 @@
 #include "node/cluster/leadership.h"
 #include "node/cluster/members.h"
 #include "node/cluster/peers.h"
+#include "node/cluster/scaling.h"
 #include "node/cluster/takeover.h"
 #include "node/driver.h"
 #include "node/forward/statements.h"
@@ -62,6 +63,7 @@ struct Rooms {
   LeaseExchange lease_exchange;
   ChainTurns chain_turns;
   LeaderRequests leader_requests;
+  Scaling scaling;
   LockKeeper locks;
   Inboxes inboxes;
   KeyValues key_values;

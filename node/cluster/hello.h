@@ -29,7 +29,7 @@ struct Hello {
   std::uint64_t nodes_hash = 0;
   bool damaged = false;   // R12: `term` and `last` are what damage has left
   bool unsynced = false;  // log_sync = "interval_<ms>": what it acknowledges may not be on its disk yet
-  bool joins = false;     // it asks for a place in the cluster itself (config `join`)
+  bool joins = false;     // it asks for a place in the cluster itself (config `join`, or a pod)
   bool learner_only = false;
   std::string raft_addr;  // where it can be reached; empty: it does not say
   std::string api_addr;

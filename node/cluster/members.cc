@@ -108,9 +108,7 @@ bool Members::may_enter(const Peer& peer) {
   if (std::any_of(now.voters.begin(), now.voters.end(), same_id)) return true;
   if (std::any_of(now.learners.begin(), now.learners.end(), same_id)) return true;
   if (invited_.count(id) != 0 || peer.hello.joins) return true;
-  const std::vector<NodeAddress>& nodes = site_.config.nodes;
-  const bool listed = std::any_of(nodes.begin(), nodes.end(), [id](const NodeAddress& node) { return node.id == id; });
-  if (listed && !was_removed(id)) return true;
+  if (site_.config.lists(id) && !was_removed(id)) return true;
   if (waiting_.insert(peer.member).second)
     site_.events.add("member", site_.node_name(id, peer.hello.raft_addr) +
                                    " is connected and no member: SELECT hql_member_add(" + std::to_string(id.value) +
@@ -236,13 +234,16 @@ void Members::end_superseded(const raft::Configuration& configuration) {
   const std::string own = "node " + std::to_string(site_.self.id.value);
   const std::vector<NodeId>& removed = configuration.removed;
   const bool was_sent_away = std::find(removed.begin(), removed.end(), site_.self.id) != removed.end();
-  hub_.end(
-      Phase::kStopped,
-      base::make_error(
-          Code::kSuperseded,
-          was_sent_away ? own + " was removed from the cluster, and its files are as they were; to bring "
-                                "it back, start it with an empty data_dir and call hql_member_add()"
-                        : "another incarnation of " + own + " has taken its place; start it with an empty data_dir"));
+  // A pod that starts after its removal is wanted again: `replicas` was raised, and its volume was retained.
+  const bool is_pod = site_.config.in_stateful_set();
+  if (was_sent_away && is_pod && hub_.lags())
+    return end_this_life(Phase::kStopped, Code::kSuperseded, own + " was removed from the cluster before this start");
+  const std::string way_back = is_pod ? "restart it" : "start it with an empty data_dir and call hql_member_add()";
+  const std::string why =
+      was_sent_away
+          ? own + " was removed from the cluster, and its files are as they were; to bring it back, " + way_back
+          : "another incarnation of " + own + " has taken its place; start it with an empty data_dir";
+  hub_.end(Phase::kStopped, base::make_error(Code::kSuperseded, why));
 }
 
 // The leader has committed something else where this node has committed an entry: those that had acknowledged it have forgotten it in a power

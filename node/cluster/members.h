@@ -42,7 +42,7 @@ class Members {
   // The leader carries out what the operator wants. ok: it is so, or has begun, or cannot begin yet: ask again until the log shows it. kMisuse,
   // kNotFound: it cannot be, and why.
   base::Status carry_out(const MemberOrder& order);
-  // Connected nodes that ask for a place themselves (config `join`), for the leader; each once in a while.
+  // Connected nodes that ask for a place themselves (Hello::joins), for the leader; each once in a while.
   std::vector<MemberOrder> applicants();
 
   // Whoever has no place any more learns it from a committed, simple configuration (R10).

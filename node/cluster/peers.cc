@@ -26,7 +26,7 @@ Hello Peers::hello() const {
   }
   hello.nodes_hash = nodes_hash(site_.config);
   hello.unsynced = site_.config.sync_interval() > 0;
-  hello.joins = !site_.config.join.empty();
+  hello.joins = !site_.config.join.empty() || site_.config.in_stateful_set();  // the old pods list it only later
   hello.learner_only = site_.config.learner_only;
   hello.kv_weight = static_cast<std::uint8_t>(site_.config.kv_weight);
   if (const NodeAddress* const own = site_.config.self()) {

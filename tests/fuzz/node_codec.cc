@@ -1,10 +1,11 @@
 // Fuzz target: what nodes say to each other around Raft (node/cluster/hello.h) and what a node keeps about itself (node/storage/meta.h): decoders
 // and their encoders. Where one thing has one encoding, the very bytes come back.
 //
-// input: choice u8 % 7: 0 meta, 1 hello, 2 frame, 3 forward, 4 forward reply, 5 control, 6 control reply | bytes
+// input: choice u8 % 8: 0 meta, 1 hello, 2 frame, 3 forward, 4 forward reply, 5 control, 6 control reply, 7 listed | bytes
 #include <tuple>
 
 #include "node/cluster/hello.h"
+#include "node/storage/listed.h"
 #include "node/storage/meta.h"
 #include "pages/tx.h"
 #include "tests/fuzz/codec.h"
@@ -65,7 +66,7 @@ void check_reply(ByteView bytes) {
 
 void fuzz::run(base::ByteView input) {
   Input in(input);
-  const std::uint8_t choice = in.u8() % 7;
+  const std::uint8_t choice = in.u8() % 8;
   const ByteView bytes = in.rest();
   switch (choice) {
     case 0:
@@ -89,6 +90,10 @@ void fuzz::run(base::ByteView input) {
       const auto control =
           check_exact(bytes, node::decode_control, [](const node::Control& it) { return node::encode(it); });
       return FUZZ_REQUIRE(control || control.error().code == base::Code::kProtocol);
+    }
+    case 7: {
+      const auto listed = check_exact(bytes, node::decode_listed, node::encode_listed);
+      return FUZZ_REQUIRE(listed || listed.error().code == base::Code::kCorrupt);
     }
     default: {
       const auto reply = check_stable(
@@ -134,5 +139,6 @@ std::vector<fuzz::Seed> fuzz::seeds() {
           {"valid-forward-command", chosen(3, node::encode(command))},
           {"valid-forward-reply", chosen(4, node::encode(reply))},
           {"valid-control", chosen(5, node::encode(control))},
+          {"valid-listed", chosen(7, node::encode_listed({base::Incarnation(0x99)}))},
           {"valid-control-reply", chosen(6, node::encode(refusal))}};
 }

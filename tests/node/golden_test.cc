@@ -6,6 +6,7 @@
 #include "node/cluster/bootstrap.h"
 #include "node/cluster/hello.h"
 #include "node/storage/identity.h"
+#include "node/storage/listed.h"
 #include "node/storage/meta.h"
 #include "tests/sim/seams/sim_env.h"
 
@@ -47,6 +48,13 @@ base::Bytes longer(base::ByteView bytes) {
   base::Bytes out = base::copy_of(bytes);
   out.push_back(std::byte{0});
   return out;
+}
+
+TEST(Golden, Listed_IsVersion1) {
+  const Listed listed = {base::Incarnation{0x1122334455667788}, base::Incarnation{9}};
+  const base::Bytes bytes = check_golden("listed_v1", encode_listed(listed));
+  EXPECT_EQ(*decode_listed(bytes), listed);
+  EXPECT_FALSE(decode_listed(longer(bytes)));
 }
 
 TEST(Golden, Identity_IsVersion1) {

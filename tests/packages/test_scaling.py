@@ -62,7 +62,7 @@ def down_to_one(workspace, replicas):
         release.apply("replicas: 1")
         release.wait(release.is_updated, "the last pod")
         pod = release.pods[0]
-        release.wait(lambda: "replicas" in (release.ask(pod, "/status") or {}).get("state_reason", ""), "a status that names the cause")
+        release.wait(lambda: "replicas" in (release.ask(pod, "/status") or {}).get("last_error", ""), "a status that names the cause")
         assert not pod.ready and release.ask(pod, "/db/execute?timeout=1s", "INSERT INTO written VALUES (-1)") is None
         scale(release, replicas)
 
