@@ -86,8 +86,10 @@ Status check_volume(const std::string& data_dir, mode_t mode) {
     if (of_node(name) && info.st_uid != ::geteuid())
       return of_another_user(data_dir, "has \"" + name + "\", which belongs to", info.st_uid);
     const bool of_file_system = name == "lost+found" || (info.st_uid == 0 && name.starts_with('.'));  // .snapshot
+    // Such as those of Hiqlite. The sticky bit marks a directory for many users, such as /tmp.
+    const bool of_this_user = info.st_uid == ::geteuid() && (mode & S_ISVTX) == 0;
     in_use = in_use || of_node(name);
-    shared = shared || (!of_node(name) && !of_file_system);
+    shared = shared || (!of_node(name) && !of_file_system && !of_this_user);
   }
   if (error) return base::make_error(Code::kPermission, "data_dir: cannot list " + data_dir + ": " + error.message());
   if ((mode & S_IWOTH) != 0 && shared && !in_use) return open_to_all(data_dir);

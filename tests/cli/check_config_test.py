@@ -188,9 +188,10 @@ def secrets_kept_apart(workspace):
 
 
 def origins(workspace):
-    server = node(workspace, node_id_from="k8s", secret_api="$MINE")
+    server = node(workspace, log_level="warn", kv_file=False, node_id_from="k8s", secret_api="$MINE")
     found = {row["key"]: row["origin"] for row in json.loads(check(server, HOSTNAME="db-0", MINE=SECRET).stdout)}
-    assert [found[key] for key in ("node_id", "secret_api", "log_format")] == ["environment", "environment", "default"]
+    assert [found[key] for key in ("log_level", "kv_file", "node_id", "secret_api", "log_format")] == [
+        server.config, server.config, "environment", "environment", "default"]
 
 
 def stopping_is_told(workspace):

@@ -79,9 +79,11 @@ def fresh_volumes(workspace):
 
 
 def host_path_without_ipv6(workspace):
-    """Such a volume is open to all and ignores fsGroup. Some file systems bring a hidden folder."""
+    """Such a volume is open to all and ignores fsGroup. Some file systems bring a hidden folder, and the pod's user may have put files there."""
     with Release(workspace, storage="folder", network="ipv4-kernel") as release:
         (release.machine.claim("data-db-0") / ".snapshot").mkdir(0o700)
+        (release.machine.claim("data-db-0") / "seed.db").touch()
+        os.chown(release.machine.claim("data-db-0") / "seed.db", USER, USER)
         with Writes(release.apply("replicas: 1").roll_out()):
             assert release.ask(release.pods[0], "/status")["api_addr"] == "0.0.0.0:8200"
             release.pods[0].exec("hiqlite", "backup")
