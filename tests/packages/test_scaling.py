@@ -62,11 +62,8 @@ def down_to_one(workspace, replicas):
         release.apply("replicas: 1")
         release.wait(release.is_updated, "the last pod")
         pod = release.pods[0]
-<<<<<<< Updated upstream
         release.wait(lambda: "replicas" in (release.ask(pod, "/status") or {}).get("last_error", ""), "a status that names the cause")
-=======
         release.wait(lambda: "set `replicas` back" in pod.log.read_text(), "a log line that names the remedy")
->>>>>>> Stashed changes
         assert not pod.ready and release.ask(pod, "/db/execute?timeout=1s", "INSERT INTO written VALUES (-1)") is None
         scale(release, replicas)
 
