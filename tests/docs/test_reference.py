@@ -30,7 +30,8 @@ def types_and_defaults_are_true(workspace):
     with open(path, "w", encoding="utf-8") as file:
         file.writelines(f"{key} = {value}\n" for key, _, _, value in rows if value)
     typed, said = check_config(path)
-    assert (said, [key for key in defaults if typed[key] != defaults[key]]) == ("", ["data_dir"]), "only that one is beside the file"
+    changed = [key for key in defaults if typed[key]["value"] != defaults[key]["value"]]
+    assert (said, changed) == ("", ["data_dir"]), "only that one is beside the file"
     refusals = {"boolean": "none of: true, false", "integer": "not a whole number", "size": "not a size"}
     for key, variable, kind, _ in rows:
         _, said = check_config("{}", **{variable: "text"})
