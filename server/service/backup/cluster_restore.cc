@@ -245,6 +245,7 @@ Result<bool> ClusterRestore::has_client_data() {
        ::poll(nullptr, 0, kLookMs))
     if (const node::NodeStatus status = node_.status(); status.applied_index >= index)
       return backup::has_tables(status);
+  if (site_.stopping) return backup::interrupted_by_stop();
   return base::make_error(Code::kTimeout,
                           "this node has not applied entry " + std::to_string(index.value) + " in time");
 }
