@@ -39,11 +39,13 @@ fuzz_code(node SOURCES config/config.cc config/config_file.cc config/config_keys
           DEPS cache raft wal pages base)
 fuzz_code(cache SOURCES caches.cc command.cc counters.cc locks.cc removals.cc saved.cc state.cc table.cc topics.cc DEPS base LIBS PkgConfig::ZSTD)
 fuzz_code(kv SOURCES clock.cc comparison.cc core.cc message.cc placement.cc requests.cc store.cc DEPS base)
+fuzz_code(exec/hiqlite_files SOURCES formats.cc DEPS base)
 fuzz_code(exec APART SOURCES json.cc request.cc results.cc sandbox/sql_outline.cc DEPS base)
 fuzz_code(exec/transfer APART SOURCES csv/csv_layout.cc csv/csv_records.cc csv/csv_text.cc json_objects.cc options.cc report.cc table.cc
           DEPS exec LIBS ${CSV})
 fuzz_code(server SOURCES api/hrana/body.cc api/rqlite/sql_body.cc http/auth/users.cc DEPS exec base_text)
-fuzz_code(server/backup SOURCES cron.cc s3/s3_credential_source.cc s3/s3_range.cc s3/s3_xml.cc DEPS base)
+fuzz_code(server/backup SOURCES cron.cc s3/s3_credential_source.cc s3/s3_range.cc s3/s3_xml.cc file_copy.cc keys.cc restore/hiqlite_backup.cc
+          DEPS base LIBS PkgConfig::SODIUM)
 fuzz_code(tests/wal SOURCES disk_env.cc DEPS base)
 add_library(fuzz_disk ALIAS fuzz_tests_wal)
 fuzz_code(tests/sim SOURCES seams/sim_disk.cc seams/sim_env.cc seams/sim_file.cc DEPS base)
@@ -104,6 +106,7 @@ fuzz_target(http_users SOURCES http_users.cc DEPS server RUNS 10000 CANARY_RUNS 
 fuzz_target(config SOURCES config.cc DEPS node RUNS 3000 CANARY_RUNS 50000 LENGTH 2048)
 fuzz_target(s3_answers SOURCES s3_answers.cc DEPS server_backup RUNS 10000 CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(cron SOURCES cron.cc DEPS server_backup RUNS 2000 CANARY_RUNS 50000 LENGTH 64)
+fuzz_target(hiqlite_files SOURCES hiqlite_files.cc DEPS exec_hiqlite_files server_backup RUNS 5000 CANARY_RUNS 50000 LENGTH 2560)
 fuzz_target(vfs_names SOURCES vfs_names.cc DEPS vfs LIBS PkgConfig::SQLITE RUNS 10000 CANARY_RUNS 50000 LENGTH 256)
 fuzz_target(net_wire SOURCES net_wire.cc DEPS net RUNS 30000 CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(net_stream SOURCES net_stream.cc DEPS net FLAGS -fno-access-control RUNS 1000 CANARY_RUNS 12500 LENGTH 1024)
