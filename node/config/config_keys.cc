@@ -385,7 +385,8 @@ const ConfigKey kKeys[] = {
      [](const Config& c) { return c.backup_verify_cron; }},
     {"backup_restore", "string",
      "What a new cluster restores: latest, latest_or_empty, cluster:<id>, s3:<id>, local:<id>, "
-     "time:<2026-12-01T10:00:00Z> or file:<path>. Ignored by a cluster with data.",
+     "time:<2026-12-01T10:00:00Z>, file:<path>, or local:hiqlite for a data directory of Hiqlite. Ignored by a cluster "
+     "with data.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.backup_restore); },
      [](const Config& c) { return c.backup_restore; }},
     {"enc_keys", "list", "Encryption keys for backups: [\"name/32 bytes in base64\", ...]. Empty: no encryption.",

@@ -35,8 +35,8 @@ base::Result<RestoreSetting> restore_setting(const node::Config& config) {
     if (value != "latest") setting.id = value;
   } else {
     return wrong(
-        "expected latest, latest_or_empty, cluster:<id>, s3:<id>, local:<id>, time:<2026-12-01T10:00:00Z> or "
-        "file:<path>");
+        "expected latest, latest_or_empty, cluster:<id>, s3:<id>, local:<id>, time:<2026-12-01T10:00:00Z>, "
+        "file:<path> or local:hiqlite");
   }
   return setting;
 }

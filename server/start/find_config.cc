@@ -111,15 +111,19 @@ base::Error not_a_file(const std::string& path, const std::string& why) {
 node::SecretSource secret_source(const std::string& path, Secrets wanted, std::vector<std::string>& warnings) {
   using Found = base::Result<std::optional<node::FoundSecret>>;
   return [path, wanted, &warnings](const node::Config& known, const std::string& key) -> Found {
-    if (wanted == Secrets::kSpared && (key == "secret_raft" || key == "secret_api"))
+    const bool essential = key == "secret_raft" || key == "secret_api";
+    if (wanted == Secrets::kSpared && essential)
       return std::optional(node::FoundSecret{"not needed by this program", "(not needed)"});
     node::Config placed = known;
     if (!known.overridden.contains("secrets_file") && !known.like_hiqlite())
       placed.secrets_file = beside(path, known.secrets_file);
     Found found = find_secret(placed, key);
-    if (found || wanted == Secrets::kNeeded) return found;
+    if (found || essential) return found;
     if (warnings.empty() || warnings.back() != found.error().message) warnings.push_back(found.error().message);
-    return std::optional(node::FoundSecret{"", "(not readable)"});
+    if (wanted == Secrets::kSpared) return std::optional(node::FoundSecret{"", "(not readable)"});
+    // A configuration that has both essential secrets starts without its secrets_file, as in every release.
+    placed.secrets_file.clear();
+    return find_secret(placed, key);
   };
 }
 
@@ -157,7 +161,11 @@ base::Result<node::Config> read_config(const std::optional<std::string>& given, 
   if (const auto path = variables.find("HQL_CONFIG"); path != variables.end())
     return parse_file(path->second, variables, secrets, found);
   if (::access("hiqlite.toml", F_OK) == 0) return parse_file("hiqlite.toml", variables, secrets, found);
-  return parse_text("", "(defaults)", variables, source, found);
+  auto config = parse_text("", "(defaults)", variables, source, found);
+  const std::string of_hiqlite = (variables.contains("HOME") ? variables.at("HOME") : "") + "/.hiqlite/hiqlite.toml";
+  if (::access(of_hiqlite.c_str(), F_OK) == 0)
+    found.push_back(of_hiqlite + " is Hiqlite's default file, and is not read here; name it with -c or HQL_CONFIG");
+  return config;
 }
 
 }  // namespace

@@ -61,6 +61,8 @@ def every_key(workspace):
     write(workspace.path + "/.env", 'OTHER=1\nHQL_NODES="\n1 localhost:8100 localhost:8200\n"\n')
     assert ".env is not read, so its HQL_NODES" in run("check-config", "-c", "{}", cwd=workspace.path).stderr
     assert not run("check-config", "-c", "{}", cwd=workspace.path, HQL_NODES="").stderr
+    home = os.path.dirname(os.path.dirname(write(workspace.path + "/home/.hiqlite/hiqlite.toml", toml({}))))
+    assert "/.hiqlite/hiqlite.toml is Hiqlite's default file" in run("check-config", cwd=home, HOME=home).stderr
 
 
 def defaults(workspace):
@@ -97,6 +99,12 @@ def secrets_file(workspace):
     for key in (*SECRETS, "s3_key"):
         write(here + "/secrets.toml", toml({name: given for name, given in apart.items() if name != key}))
         assert f'{key}: it is "$SECRETS", and no secrets_file' in run("check-config", "-c", "etc/hiqlite.toml", cwd=here, code=3).stderr
+
+
+def unusable_secrets_file(workspace):
+    config = write(workspace.path + "/hiqlite.toml", toml({"secrets_file": "none.toml", "secret_raft": SECRET, "secret_api": SECRET}))
+    assert run("check-config", "-c", config).stderr.count("none.toml: this file with secrets cannot be found") == 1
+    assert 's3_secret: it is "$SECRETS"' in run("check-config", "-c", config, code=3, HQL_S3_SECRET="$SECRETS").stderr
 
 
 def schedules(workspace):
@@ -159,4 +167,4 @@ def ordered_start(workspace):
 
 
 if __name__ == "__main__":
-    main(every_key, defaults, secrets_file, schedules, foreign_keys, ordered_start)
+    main(every_key, defaults, secrets_file, unusable_secrets_file, schedules, foreign_keys, ordered_start)
