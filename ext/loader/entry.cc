@@ -62,7 +62,9 @@ base::Status ensure_functions(sqlite3* db) {
   sqlite3_stmt* statement = nullptr;
   const int rc = sqlite3_prepare_v2(db, "SELECT hql_version()", -1, &statement, nullptr);
   sqlite3_finalize(statement);
-  return rc == SQLITE_OK ? base::ok() : register_functions(db);
+  if (rc == SQLITE_OK) return {};
+  sqlite3_exec(db, "", nullptr, nullptr, nullptr);  // clears the error, which would fail an open that is in progress
+  return register_functions(db);
 }
 
 // The last two cannot be undone, so they come last.
@@ -102,10 +104,11 @@ int load(sqlite3* db, char** message, const sqlite3_api_routines* api) noexcept 
     if (g_loaded) {
       if (auto same = check_same_host(api); !same) return fail(message, api, same.error());
       if (auto registered = ensure_functions(db); !registered) return fail(message, api, registered.error());
-    } else {
-      if (auto loaded = load_first(db, api); !loaded) return fail(message, api, loaded.error());
-      g_loaded = true;
+      // The host may have made the entry an automatic extension. After any other result SQLite skips the later ones, ours too.
+      return SQLITE_OK;
     }
+    if (auto loaded = load_first(db, api); !loaded) return fail(message, api, loaded.error());
+    g_loaded = true;
     return SQLITE_OK_LOAD_PERMANENTLY;
   } catch (const std::exception& exception) {
     return fail(message, api, base::make_error(base::Code::kInternal, exception.what()));

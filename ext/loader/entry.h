@@ -10,7 +10,7 @@ namespace ext {
 //   VFS, the exit and fork handlers and the automatic extension.
 // - Every call gives `db` the SQL functions.
 //
-// Returns SQLITE_OK_LOAD_PERMANENTLY. On failure SQLITE_ERROR, with a
+// Returns SQLITE_OK_LOAD_PERMANENTLY the first time, then SQLITE_OK. On failure SQLITE_ERROR, with a
 // text in *message (from sqlite3_malloc), and nothing is registered.
 // Any thread, any number of times.
 int load(sqlite3* db, char** message, const sqlite3_api_routines* api) noexcept;

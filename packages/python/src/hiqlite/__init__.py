@@ -39,14 +39,17 @@ def extension() -> str:
 
 
 def _load_by_symbols() -> sqlite3.Connection:
-    """For a Python whose sqlite3 cannot load extensions: SQLite itself is told to run the extension's entry for every new connection."""
+    """For a Python whose sqlite3 cannot load extensions: SQLite itself is told to run the extension's entry for the next connection."""
     import _sqlite3
     entry = ctypes.CDLL(extension()).sqlite3_hiqlite_init
     # SQLite is a library that the module uses, or a part of the interpreter.
     for place in (getattr(_sqlite3, "__file__", None), None):
-        register = getattr(ctypes.CDLL(place), "sqlite3_auto_extension", None)
-        if register is not None and register(ctypes.cast(entry, ctypes.c_void_p)) == 0:
-            return sqlite3.connect(":memory:", check_same_thread=False, factory=Connection)
+        library = ctypes.CDLL(place)
+        if hasattr(library, "sqlite3_auto_extension") and library.sqlite3_auto_extension(entry) == 0:
+            try:
+                return sqlite3.connect(":memory:", check_same_thread=False, factory=Connection)
+            finally:
+                library.sqlite3_cancel_auto_extension(entry)  # the extension has registered its own by now
     raise ImportError("this Python can neither load SQLite extensions nor reach its SQLite; pip install pysqlite3-binary, and load "
                       "hiqlite.extension()")
 
