@@ -9,6 +9,7 @@
 #include <system_error>
 
 #include "base/os/posix_env.h"
+#include "node/config/hiqlite_keys.h"
 
 namespace server {
 namespace {
@@ -23,7 +24,6 @@ using Warnings = std::vector<std::string>;
 constexpr char kNote[] = "hiqlite-position";
 constexpr std::size_t kNoteSizeMax = 8192;
 constexpr std::string_view kFile = "file:";
-constexpr char kItsDefault[] = "data";
 
 Path full_path(const Path& path) {
   std::error_code failed;
@@ -38,13 +38,15 @@ std::vector<Path> places(const node::Config& config) {
   if (own == "/data") all.emplace_back("/app/data");  // the volumes of our container image and of Hiqlite's
   if (config.overridden.count("data_dir") != 0) return all;
   const std::string folder = config.source.substr(0, config.source.rfind('/') + 1);
+  if (config.like_hiqlite())
+    all.push_back(full_path(Path(folder) / config.data_dir));  // it may have run in that folder
   if (!config.data_dir.starts_with(folder)) return all;
   const Path written = Path(config.data_dir.substr(folder.size())).lexically_normal();
   if (written != Path(node::Config().data_dir).lexically_normal()) {
     all.push_back(full_path(written));
   } else {
-    all.push_back(full_path(kItsDefault));
-    all.push_back(own.parent_path() / kItsDefault);
+    all.push_back(full_path(node::kHiqliteDataDir));
+    all.push_back(own.parent_path() / node::kHiqliteDataDir);
   }
   return all;
 }

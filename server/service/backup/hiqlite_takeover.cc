@@ -86,7 +86,12 @@ Result<HiqliteTakeover::Turn> HiqliteTakeover::turn(const node::NodeStatus& stat
                       behind.message));
   }
   if (!most.has_database) return Turn::kStartEmpty;
-  return own->has_database && own->position.applied == newest.written ? Turn::kRestore : Turn::kWait;
+  const auto is_complete = [&newest](const std::optional<Report>& report) {
+    return report && report->has_database && report->position.applied == newest.written;
+  };
+  // A node that restores takes the lead, and every node reports again in the new term. So a leader that can restore keeps it.
+  const bool leader_can = status.leader_id != status.node_id && is_complete(report_of(status.leader_id));
+  return is_complete(own) && !leader_can ? Turn::kRestore : Turn::kWait;
 }
 
 }  // namespace server
