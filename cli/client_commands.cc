@@ -36,22 +36,36 @@ class Deadline {
   base::Micros at_;
 };
 
-// Waits until the node is healthy. `serve` may have been started a
-// moment ago, so this also waits for a node that is not there yet.
-Result<Bytes> wait_healthy(const node::Config& config, const Deadline& deadline) {
-  for (;;) {
-    const long left_ms = deadline.left_ms();
-    const rpc::Call call{.op = rpc::Op::kWaitHealthy, .timeout_ms = static_cast<std::uint32_t>(left_ms)};
-    auto reply = ask(config, call, left_ms);
-    if (reply || reply.error().code != base::Code::kNotStarted || left_ms == 0) return reply;
-    ::poll(nullptr, 0, kAskAgainMs);
-  }
-}
-
 std::string shown(const Json& value) { return value.is_string() ? value.get<std::string>() : base::dump_json(value); }
 
 rpc::AskNode asker(const node::Config& config, long timeout_ms) {
   return [&config, timeout_ms](const rpc::Call& call) { return ask(config, call, timeout_ms); };
+}
+
+// What a pending `backup_restore` does now, for people. Empty: there is none.
+std::string pending_restore(const Json& backup) {
+  if (!backup.is_object() || !backup.value("restoring", false)) return "";
+  const Json running = backup.value("running", Json());
+  return "clients wait for backup_restore" + (running.is_null() ? "" : ": " + shown(running));
+}
+
+// Waits until the node is healthy and lets clients in; returns its status. `serve` may have
+// been started a moment ago, so this also waits for a node that is not there yet.
+Result<Json> wait_healthy(const node::Config& config, const Deadline& deadline) {
+  for (;; ::poll(nullptr, 0, kAskAgainMs)) {
+    const long left_ms = deadline.left_ms();
+    const rpc::Call call{.op = rpc::Op::kWaitHealthy, .timeout_ms = static_cast<std::uint32_t>(left_ms)};
+    if (const auto reply = ask(config, call, left_ms); !reply) {
+      if (reply.error().code != base::Code::kNotStarted || left_ms == 0) return reply.error();
+      continue;
+    }
+    HQL_ASSIGN(status, rpc::brief_status(asker(config, deadline.left_ms())));
+    const Json backup = status.value("backup", Json());
+    const std::string restore = pending_restore(backup);
+    if (restore.empty()) return status;
+    const std::string error = backup.value("error", "");
+    if (left_ms == 0) return base::make_error(base::Code::kTimeout, restore + (error.empty() ? "" : "; " + error));
+  }
 }
 
 // Says, for people, why the next node should not be restarted or wiped yet.
@@ -68,8 +82,7 @@ std::string not_redundant(const Json& status) {
 // has caught up. Then the next one may be restarted or replaced.
 base::Status wait_redundant(const node::Config& config, const Deadline& deadline) {
   for (;;) {
-    if (const auto healthy = wait_healthy(config, deadline); !healthy) return healthy.error();
-    HQL_ASSIGN(status, rpc::brief_status(asker(config, deadline.left_ms())));
+    HQL_ASSIGN(status, wait_healthy(config, deadline));
     if (status.value("redundant", false)) return base::ok();
     if (deadline.left_ms() == 0)
       return base::make_error(base::Code::kTimeout, "the cluster is not redundant yet: " + not_redundant(status));
@@ -96,6 +109,7 @@ void print_rows(const Json& rows, const std::vector<const char*>& columns) {
 // Nothing, when the node has no backups.
 void print_backup(const Json& backup) {
   if (!backup.is_object()) return;
+  if (const std::string restore = pending_restore(backup); !restore.empty()) std::printf("%s\n", restore.c_str());
   if (const Json time = backup.value("restorable_time", Json()); !time.is_null())
     std::printf("backups: restorable up to %s\n", shown(time).c_str());
   if (const std::string error = backup.value("error", ""); !error.empty())

@@ -105,8 +105,12 @@ class Migrating {
                               title_ + " was applied with another text (as \"" + base::column_text(find.get(), 0) +
                                   "\"); give it back its text, and put the change into a new migration");
     // Releases that did not decode files took the bytes as they were, up to the first zero.
-    if (!migration_.readable)
-      params_.warn(title_ + " was applied earlier, perhaps in part: " + migration_.readable.error().message);
+    if (!migration_.readable) {
+      const std::string& why =
+          migration_.readable.error().message;  // its advice, to convert the file, would change the hash
+      params_.warn(title_ + " was applied earlier, perhaps in part: " + why.substr(0, why.find("; ")) +
+                   "; leave the file as it is");
+    }
     return true;
   }
 

@@ -56,6 +56,7 @@ std::string Backups::status() const {
   Json json = {{"running", text_or_null(running)}, {"last", text_or_null(last_)}, {"error", error}};
   for (const char* const key : {"restorable_time", "restorable_index", "restorable_lag_ms"})
     json[key] = targets.back()[key];
+  json["restoring"] = restoring_.load();
   json["verified_time"] = text_or_null(verified_at_ != 0 ? base::time_text(verified_at_) : "");
   json["log_index"] = shipped ? Json(shipped.value) : Json(nullptr);
   json["log_lag_ms"] = shipped ? Json((base::posix_env().now() - shipped_at) / base::kMillisecond) : Json(nullptr);

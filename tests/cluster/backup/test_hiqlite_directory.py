@@ -9,7 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_steps import state
-from harness import BIN, EXTENSION, PATIENCE, Cluster, Server, Workspace, host_environment, main, sqlite_shell, wait_until
+from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, Workspace, host_environment, main, sqlite_shell, wait_until
 from harness.hiqlite_files import BACKUP, BLANK, WRITE, fingerprint, make_directory, write_log
 from harness.http_client import api, ask
 from s3_node import node
@@ -64,6 +64,8 @@ def found_where_hiqlite_has_it(workspace: Workspace) -> None:
     for text in ("", 'data_dir = "data"', f'data_dir = "{old}/inside"'):
         config.write_text(text)
         assert ADVICE in command("check-config", "-c", str(config), cwd=workspace.path).stderr, text
+    Path(workspace.path, "node.toml").write_text('defaults = "hiqlite"')
+    assert f"HQL_DATA_DIR={old}" in command("check-config", "-c", f"{workspace.path}/node.toml", cwd=str(config.parent)).stderr
     config.write_text(f'data_dir = "{workspace.path}/elsewhere"')
     assert command("check-config", "-c", str(config), cwd=workspace.path).returncode == 0
     program = f".load {EXTENSION}\n.open file:hiqlite.db?vfs=hiqlite\nSELECT sum(v) FROM t;"
@@ -157,7 +159,7 @@ def its_migrations_go_on(workspace: Workspace) -> None:
     make_directory(server.data_dir, 1, sql=sql)
     rows(server.start(**TAKE))
     (folder / "4_new.sql").write_text("INSERT INTO t VALUES ('migrated')")
-    server.run("migrate", str(folder))
+    assert "; leave the file as it is" in server.run("migrate", str(folder)).stderr
     assert rows(server) == "1,migrated"
     (folder / "2_.sql").write_text("SELECT 2")
     assert "was applied with another text" in server.run("migrate", str(folder), check=False).stderr
@@ -166,6 +168,9 @@ def its_migrations_go_on(workspace: Workspace) -> None:
 def waits_with(server: Server, text: str) -> None:
     wait_until(lambda: text in state(server)["error"], text)
     assert ask(api(server), "/ready")[0] == 503
+    waited = server.run("status", "--wait", "healthy", "--timeout", "200", check=False)
+    assert waited.returncode != 0, waited.stdout
+    assert "clients wait for backup_restore" in server.run("status").stdout
 
 
 def newest_of_three_is_taken(workspace: Workspace) -> None:
@@ -194,6 +199,17 @@ def newest_of_three_is_taken(workspace: Workspace) -> None:
     assert [rows(server) for server in cluster.start(**TAKE).servers] == ["1,2,3,new"] * 3
 
 
+def equal_directories_keep_their_leader(workspace: Workspace) -> None:
+    """Each node could restore. A transfer of leadership voids the reports, so nodes that all ask for one would never finish."""
+    cluster = Cluster(workspace, 3, STEADY)
+    for server in cluster.servers:
+        make_directory(server.data_dir, 2, voters=3)
+    cluster.start(**TAKE).wait_healthy()
+    for server in cluster.servers:
+        assert server.execute("SELECT group_concat(v) FROM t").stdout == "1,2\n"
+        assert "transferring leadership" not in server.tail(1000)
+
+
 def one_directory_of_three_proves_nothing(workspace: Workspace) -> None:
     """Nor does a report from before Hiqlite ran again."""
     cluster = Cluster(workspace, 3)
@@ -213,4 +229,5 @@ def one_directory_of_three_proves_nothing(workspace: Workspace) -> None:
 
 if __name__ == "__main__":
     main(no_entry_point_starts_empty, found_where_hiqlite_has_it, taken_over_once, incomplete_is_refused, other_name_and_no_wal, only_caches,
-         imports_leave_it_untouched, its_migrations_go_on, newest_of_three_is_taken, one_directory_of_three_proves_nothing)
+         imports_leave_it_untouched, its_migrations_go_on, newest_of_three_is_taken, equal_directories_keep_their_leader,
+         one_directory_of_three_proves_nothing)
