@@ -38,8 +38,11 @@ def values_as_written(_):
     assert of_kind(objects, "Secret")[0]["stringData"] == {"HQL_SECRET_RAFT": "1234567890123456", "HQL_SECRET_API": "123456789012345678901234"}
     claim = of_kind(objects, "StatefulSet")[0]["spec"]["volumeClaimTemplates"][0]["spec"]
     assert (claim["resources"]["requests"]["storage"], claim["storageClassName"]) == ("10737418240", "1000000")
+    placed = {"imagePullSecrets": [{"name": "mine"}], "nodeSelector": {"disk": "ssd"}, "tolerations": [{"operator": "Exists"}]}
+    assert of_kind(render(SECRETS + yaml.safe_dump(placed)), "StatefulSet")[0]["spec"]["template"]["spec"].items() >= placed.items()
     for values, said in (("image: {tag: 1.10}", "image.tag: .* put it in quotes"), ("config: {HQL_S3_KEY: 12345678901234567890}", "put it in quotes"),
-                         ("replicas: three", "replicas"), ("probeScheme: tls", "probeScheme")):
+                         ("replicas: three", "replicas"), ("probeScheme: tls", "probeScheme"), ("replicaCount: 5", "replicaCount: the chart has no"),
+                         ("storage: {class: a}", "storage.class"), ("storage: {size: 20}", "20Gi"), ("config: {log_level: info}", "HQL_LOG_LEVEL")):
         done = run(helm(), "template", "db", CHART, "-f", "-", text=SECRETS + values, check=False)
         assert done.returncode != 0 and re.search(said, done.stderr), (values, done.stderr)
 

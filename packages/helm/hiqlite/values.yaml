@@ -23,3 +23,7 @@ storage:
   className: ""
 resources:
   requests: {cpu: 100m, memory: 128Mi}
+# As in a pod.
+imagePullSecrets: []
+nodeSelector: {}
+tolerations: []

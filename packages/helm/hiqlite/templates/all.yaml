@@ -1,4 +1,12 @@
 {{- $name := .Release.Name }}
+{{- $known := list "replicas" "image" "imagePullSecrets" "existingSecret" "secretRaft" "secretApi" "config" "secretMounts" "probeScheme" "storage" "resources" "nodeSelector" "tolerations" }}
+{{- include "hiqlite.known" (list "" (omit .Values "global" "enabled") $known) }}
+{{- include "hiqlite.known" (list "image." .Values.image (list "repository" "tag" "pullPolicy")) }}
+{{- include "hiqlite.known" (list "storage." .Values.storage (list "size" "className")) }}
+{{- $size := include "hiqlite.text" (list "storage.size" .Values.storage.size) }}
+{{- if regexMatch "^[0-9]{1,6}$" $size }}
+{{- fail (printf "storage.size: %s is a number of bytes; add a unit, as in %sGi" $size $size) }}
+{{- end }}
 {{- $secret := include "hiqlite.text" (list "existingSecret" .Values.existingSecret) | default (printf "%s-secrets" $name) }}
 {{- $replicas := include "hiqlite.text" (list "replicas" .Values.replicas) }}
 {{- if not (regexMatch "^(0|[1-9][0-9]*)$" $replicas) }}
@@ -11,6 +19,9 @@
 {{- end }}
 {{- $env := dict "HQL_NODE_ID_FROM" "k8s" "HQL_NODES" (join "," $nodes) "HQL_LISTEN_ADDR_RAFT" "[::]:8100" "HQL_LISTEN_ADDR_API" "[::]:8200" }}
 {{- range $key, $value := .Values.config }}
+{{- if and (eq $key (lower $key)) (not (hasSuffix "_proxy" $key)) }}
+{{- fail (printf "config.%s: expected the name of a variable, such as HQL_%s" $key (upper $key)) }}
+{{- end }}
 {{- $_ := set $env $key (include "hiqlite.text" (list (printf "config.%s" $key) $value)) }}
 {{- end }}
 {{- $tls := or (get $env "HQL_TLS_API_CERT") (eq (get $env "HQL_TLS_AUTO_CERTIFICATES") "true") (eq (get $env "HQL_TLS_AUTO_CERTS") "true") }}
@@ -89,6 +100,11 @@ spec:
         fsGroup: 999
         fsGroupChangePolicy: OnRootMismatch  # else the kubelet visits every file at every start
         seccompProfile: {type: RuntimeDefault}
+      {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" }}
+      {{- with get $.Values $key }}
+      {{ $key }}: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- end }}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -150,4 +166,4 @@ spec:
         storageClassName: {{ include "hiqlite.text" (list "storage.className" .) | quote }}
         {{- end }}
         resources:
-          requests: {storage: {{ include "hiqlite.text" (list "storage.size" .Values.storage.size) | quote }}}
+          requests: {storage: {{ $size | quote }}}
