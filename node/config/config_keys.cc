@@ -236,11 +236,12 @@ const ConfigKey kKeys[] = {
      },
      [](const Config& c) { return std::to_string(c.wal_file_max); }},
     {"listen_addr_raft", "string",
-     "host:port to listen on for other nodes, or a host alone. Empty: this node's Raft address in `nodes`.",
+     "host:port to listen on for other nodes, or an IP address alone. Empty: this node's Raft address in `nodes`.",
      [](const Context& at, const Raw& raw, Config& c) { return set_address(at, raw, c.listen_addr_raft); },
      [](const Config& c) { return c.listen_addr_raft; }},
     {"listen_addr_api", "string",
-     "host:port to listen on for HTTP, or a host alone. Empty: this node's API address in `nodes`. \"none\": no HTTP "
+     "host:port to listen on for HTTP, or an IP address alone. Empty: this node's API address in `nodes`. \"none\": no "
+     "HTTP "
      "server.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_TRY(set_text(at, raw, c.listen_addr_api));

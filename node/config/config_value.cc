@@ -47,7 +47,7 @@ Result<std::string> one_of(const Context& at, const Raw& raw, const std::vector<
   HQL_ASSIGN(value, text(at, raw));
   if (std::find(words.begin(), words.end(), value) != words.end()) return value;
   std::string all;
-  for (const auto& word : words) all += (all.empty() ? "" : ", ") + word;
+  for (const auto& word : words) all += (all.empty() || word.empty() ? "" : ", ") + word;
   return at.error("\"" + value + "\" is none of: " + all);
 }
 
@@ -196,7 +196,10 @@ Status set_bool(const Context& at, const Raw& raw, bool& out) {
 }
 Status set_address(const Context& at, const Raw& raw, std::string& out) {
   HQL_TRY(set_text(at, raw, out));
-  return out.empty() || is_host_alone(out) ? Status() : host_and_port(at, out);
+  // A word alone, such as "off", is more likely a mistake than a host name. Variables have always taken one.
+  const bool numeric = out.starts_with('[') || out.find_first_not_of("0123456789.") == std::string::npos;
+  const bool host = is_host_alone(out) && (numeric || out == "localhost" || at.source == "environment");
+  return out.empty() || host ? Status() : host_and_port(at, out);
 }
 
 }  // namespace node::config_value

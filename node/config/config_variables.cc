@@ -127,6 +127,12 @@ void warn_of_values(const Config& config, const ConfigText& table, const Variabl
   if (config.tls_api_danger_tls_no_verify)
     warn("tls_api_danger_tls_no_verify", " is not used: nodes do not connect to each other's API");
   if (!config.listens() && !config.listen_addr_raft.empty()) warn("listen_addr_raft", " is not used: `nodes` is empty");
+  if (config.data_dir.starts_with("~/"))
+    warn("data_dir", " names a folder called \"~\"; write the path of the home directory");
+  const NodeAddress* const own = config.self();
+  if (own != nullptr && own->raft_addr == own->api_addr && !own->raft_addr.ends_with(":0") &&
+      config.listen_addr_api.empty())
+    warn("nodes", " gives this node one address for Raft and HTTP, so it serves no HTTP; give each its own port");
   std::optional<ConfigValue> wal_size;
   for (const auto& [name, value] : table)
     if (name == "wal_size") wal_size = value;

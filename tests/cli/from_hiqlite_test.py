@@ -3,6 +3,7 @@ import datetime
 import json
 import os
 import re
+import subprocess
 import sys
 import urllib.error
 import urllib.request
@@ -24,6 +25,13 @@ UNUSED = {"log_statements": True, "prepared_statement_cache_capacity": 10, "read
 ONLY_VARIABLES = ("HQL_BACKUP_SKIP_VALIDATION", "HQL_CHECK_WAL_INTEGRITY", "HQL_DANGER_RAFT_STATE_RESET", "HQL_SPLIT_BRAIN_INTERVAL")
 FAMILY = "CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE c(p REFERENCES p ON DELETE CASCADE);"
 CASCADE = "INSERT INTO p VALUES (1); INSERT INTO c VALUES (1); DELETE FROM p;"
+# A host that cannot load extensions makes the entry an automatic one.
+AUTOMATIC = """
+import ctypes, sqlite3, sys
+ctypes.CDLL("libsqlite3.so.0").sqlite3_auto_extension(ctypes.CDLL(sys.argv[1]).sqlite3_hiqlite_init)
+sqlite3.connect(":memory:").execute("SELECT hql_start(?)", sys.argv[2:]).fetchall()
+print(sqlite3.connect("file:hiqlite.db?vfs=hiqlite", uri=True).execute("PRAGMA foreign_keys").fetchone())
+"""
 
 
 def toml(keys):
@@ -53,11 +61,13 @@ def every_key(workspace):
     for chosen in ("hiqlite", "libhiqlite"):
         done = run("check-config", "-c", config, HQL_DEFAULTS=chosen)
         assert unused(done) == sorted(UNUSED) and "HQL_DEFAULTS" not in done.stderr, done.stderr
-    assert "hiqlite, libhiqlite" in run("check-config", "-c", config, code=3, HQL_DEFAULTS="rqlite").stderr
+    assert "hiqlite, libhiqlite\n" in run("check-config", "-c", config, code=3, HQL_DEFAULTS="rqlite").stderr
 
     done = run("check-config", "-c", write(config, toml({"wal_size": 8192, "listen_addr_api": "127.0.0.1", "listen_addr_raft": "127.0.0.1"})))
     assert (value(done, "wal_size"), value(done, "listen_addr_api")) == ("65536", "127.0.0.1:8200")
     assert "wal_size is raised" in done.stderr and unused(done) == ["listen_addr_raft"], done.stderr
+    done = run("check-config", "-c", write(config, toml({"data_dir": "~/data", "nodes": ["1 127.0.0.1:8100 127.0.0.1:8100"]})))
+    assert 'a folder called "~"' in done.stderr and "one address for Raft and HTTP" in done.stderr, done.stderr
     write(workspace.path + "/.env", 'OTHER=1\nHQL_NODES="\n1 localhost:8100 localhost:8200\n"\n')
     assert ".env is not read, so its HQL_NODES" in run("check-config", "-c", "{}", cwd=workspace.path).stderr
     assert not run("check-config", "-c", "{}", cwd=workspace.path, HQL_NODES="").stderr
@@ -130,6 +140,9 @@ def foreign_keys(workspace):
     assert sqlite_shell(own).stdout.split() == ["1", "0", "0"]
     server.stop()
     assert sqlite_shell(own).stdout.split() == ["1", "0", "0"]
+    automatic = subprocess.run(["/usr/bin/python3", "-c", AUTOMATIC, EXTENSION + ".so", config], capture_output=True, text=True,
+                               timeout=PATIENCE, env=host_environment(), check=False)
+    assert automatic.stdout == "(1,)\n", automatic
     assert sqlite_shell(own, env=host_environment(HQL_DEFAULTS="libhiqlite", HQL_FOREIGN_KEYS="true")).stdout.split() == ["1", "1", "0"]
 
 

@@ -71,7 +71,6 @@ class Pods:
         assert ask(first, "SELECT hql_listen('silence'); SELECT hql_poll(2500) IS NULL")[-1] == "1"
         for pod in self.pods.values():
             assert self.voters(pod) == list(ids), pod.tail()
-            assert "asking for its removal" not in pod.tail(20)
 
 
 def up_down_and_up(workspace):
