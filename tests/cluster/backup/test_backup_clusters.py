@@ -61,7 +61,8 @@ def only_a_follower_has_the_file(workspace):
     plain.execute("SELECT 1")
     leader.stop()
     leader.start(cwd="/", **setting)
-    cluster.wait_healthy().leader().run("exec", f"SELECT hql_transfer_leader({leader.node_id})")
+    wait_until(lambda: leader.status()["state"] == "healthy", "the node with the setting")  # `status --wait` would wait for the restore
+    cluster.leader().run("exec", f"SELECT hql_transfer_leader({leader.node_id})")
     wait_until(lambda: "old.sqlite" in state(leader)["error"], "the error")
     holder.stop()
     holder.start(cwd=os.path.dirname(plain_file(workspace)), **setting)
