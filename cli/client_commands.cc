@@ -61,10 +61,10 @@ Result<Json> wait_healthy(const node::Config& config, const Deadline& deadline) 
     }
     HQL_ASSIGN(status, rpc::brief_status(asker(config, deadline.left_ms())));
     const Json backup = status.value("backup", Json());
-    const std::string restore = pending_restore(backup);
-    if (restore.empty()) return status;
-    const std::string error = backup.value("error", "");
-    if (left_ms == 0) return base::make_error(base::Code::kTimeout, restore + (error.empty() ? "" : "; " + error));
+    std::string why = pending_restore(backup);
+    if (why.empty()) return status;
+    if (const std::string error = backup.value("error", ""); !error.empty()) why.append("; ").append(error);
+    if (left_ms == 0) return base::make_error(base::Code::kTimeout, why);
   }
 }
 

@@ -235,10 +235,11 @@ std::vector<std::string> config_warnings(const Config& config, const std::string
 std::string dotenv_warning(const std::string& text, const std::string& path, const Variables& variables) {
   const auto found = parse_key_file(text, {});
   if (!found) return "";  // another program's
-  for (const auto& [name, value] : *found)
-    if ((name.starts_with(kVariablePrefix) || name == "ENC_KEYS") && !variables.contains(name))
-      return path + " is not read, so its " + name + " is not used; export its variables: set -a; . ./" + path;
-  return "";
+  const auto missing = std::find_if(found->begin(), found->end(), [&variables](const auto& each) {
+    return (each.first.starts_with(kVariablePrefix) || each.first == "ENC_KEYS") && !variables.contains(each.first);
+  });
+  if (missing == found->end()) return "";
+  return path + " is not read, so its " + missing->first + " is not used; export its variables: set -a; . ./" + path;
 }
 
 std::vector<std::string> variable_warnings(const std::string& text, const std::string& source,
