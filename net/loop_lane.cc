@@ -1,6 +1,7 @@
 // One turn of the loop, as net/loop_lane.h describes it, on the lane's own thread or on one that helps.
 #include "net/loop_lane.h"
 
+#include <poll.h>
 #include <sched.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
@@ -44,6 +45,18 @@ class AsTheLane {
   const base::AllSignalsBlocked blocked_;
   const void* const before_;
 };
+
+// epoll_wait() counts in milliseconds, and a group commit waits for less than one. So ppoll() does the short waits.
+void wait_for_event(int poll_fd, base::Micros time) {
+  if (time < 2 * base::kMillisecond) {
+    pollfd watched{poll_fd, POLLIN, 0};
+    const timespec timeout{0, time * 1000};
+    static_cast<void>(::ppoll(&watched, 1, &timeout, nullptr));
+    return;
+  }
+  epoll_event event{};
+  static_cast<void>(::epoll_wait(poll_fd, &event, 1, static_cast<int>(time / base::kMillisecond)));
+}
 
 }  // namespace
 
@@ -168,7 +181,7 @@ void* LoopLane::thread_main(void* self) noexcept {
 void LoopLane::run() {
   const int poll_fd = uv_backend_fd(&handles_->loop);
   while (true) {
-    int wait = 0;
+    base::Micros wait = 0;
     {
       thread_wants_turn_.store(true, std::memory_order_relaxed);
       const base::MutexLock lock(turn_);
@@ -189,13 +202,12 @@ void LoopLane::run() {
         finish_loop();
         return;
       }
-      wait = wait_ms();
+      wait = wait_time();
     }
     if (wait == 0) continue;
     // Wait for an event but do not take it: epoll is level-triggered, so
     // uv_run() will see it again. The next turn finds out what there is to do.
-    epoll_event event{};
-    static_cast<void>(::epoll_wait(poll_fd, &event, 1, wait));
+    wait_for_event(poll_fd, wait);
   }
 }
 
@@ -275,8 +287,8 @@ bool LoopLane::loop_wants_turn() const {
   return uv_backend_timeout(&loop) == 0;
 }
 
-// How many milliseconds the lane's thread may wait: 0, or until the next timed task, or until an event.
-int LoopLane::wait_ms() {
+// How long the lane's thread may wait: 0, or until the next timed task, or until an event.
+base::Micros LoopLane::wait_time() {
   waits_until_ = 0;
   if (!batch_.empty() || !end_of_turn_.empty() || loop_wants_turn()) return 0;
   const base::Micros time = now();
@@ -286,7 +298,7 @@ int LoopLane::wait_ms() {
   if (!queue_.empty() || stopping_) return 0;
   attended_ = false;
   waits_until_ = until;
-  return static_cast<int>((until - time + base::kMillisecond - 1) / base::kMillisecond);
+  return until - time;
 }
 
 // Leaves only the timer on the loop, unreferenced. It ends the run when a name look-up hangs.

@@ -122,7 +122,7 @@ class LoopLane final : public base::Lane {
   void run_timed();
   void run_end_of_turn();
   [[nodiscard]] bool loop_wants_turn() const;
-  [[nodiscard]] int wait_ms();
+  [[nodiscard]] base::Micros wait_time();
   void help() RELEASE(turn_);
   void wake();
   void begin_close();

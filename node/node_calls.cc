@@ -26,8 +26,8 @@ void NodeImpl::acquire_lease(DatabaseId db, std::function<void(Result<vfs::Grant
 
 bool NodeImpl::leased_elsewhere(DatabaseId db) { return rooms_->databases.leases().is_elsewhere(db); }
 
-void NodeImpl::release_lease(DatabaseId db, base::LeaseId lease, base::LogId committed) {
-  rooms_->databases.leases().release(db, lease, committed != base::LogId{});
+void NodeImpl::release_lease(DatabaseId db, base::LeaseId lease, bool wrote) {
+  rooms_->databases.leases().release(db, lease, wrote);
 }
 
 // Encodes on the caller's thread; only the proposal itself is the loop's.
@@ -36,7 +36,7 @@ void NodeImpl::submit(vfs::Submission submission, std::function<void(Outcome)> d
   auto proposal = make_proposal(submission);
   if (!proposal) return done(not_applied(proposal.error()));
   proposal->done = std::move(done);
-  site_.post_and_help([this, proposal = std::move(*proposal)]() mutable {
+  site_.post_and_help([this, proposal = std::move(*proposal), count = submission.transactions]() mutable {
     if (proposal.of_executor && !rooms_->statements.may_propose(proposal.db))
       return proposal.done(not_applied(
           base::make_error(Code::kLeaseLost, "its batch was taken in an earlier term; it was not applied")));
@@ -45,7 +45,7 @@ void NodeImpl::submit(vfs::Submission submission, std::function<void(Outcome)> d
     paced(
         database_rate_, paced_one->deadline,
         [this, paced_one] { rooms_->lease_exchange.propose(std::move(*paced_one)); },
-        [paced_one](const base::Error& why) { paced_one->done(not_applied(why)); });
+        [paced_one](const base::Error& why) { paced_one->done(not_applied(why)); }, count);
   });
 }
 
@@ -63,11 +63,11 @@ void NodeImpl::abort_chain(const pages::TxAbort& chain) {
 }
 
 void NodeImpl::paced(RateLimit& rate, Micros deadline, base::Task begin,
-                     const std::function<void(const base::Error&)>& refuse) {
-  const Micros wait = rate.take(now());
+                     const std::function<void(const base::Error&)>& refuse, std::uint32_t count) {
+  const Micros wait = rate.take(now(), count);
   if (wait == 0) return begin();
   if (now() + wait < deadline) return site_.post_after(wait, std::move(begin));
-  rate.give_back();
+  rate.give_back(count);
   const char* const key = &rate == &cache_rate_ ? "rate_limit_cache_rps" : "rate_limit_db_rps";
   refuse(base::make_error(Code::kBusy, std::string("more writes wait than ") + key +
                                            " of this node lets through in time; not applied; try again later"));

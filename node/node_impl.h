@@ -86,7 +86,7 @@ class NodeImpl final : public Node, public Hub {
   base::Status can_publish() override { return rooms_->disk_room.status(); }
   void acquire_lease(base::DatabaseId db, std::function<void(base::Result<vfs::Grant>)> done) override;
   bool leased_elsewhere(base::DatabaseId db) override;
-  void release_lease(base::DatabaseId db, base::LeaseId lease, base::LogId committed) override;
+  void release_lease(base::DatabaseId db, base::LeaseId lease, bool wrote) override;
   void submit(vfs::Submission submission, std::function<void(vfs::Outcome)> done) override;
   base::Origin new_origin(base::DatabaseId) override { return site_.next_origin(); }
   void submit_part(pages::TxPart part, base::Micros deadline, std::function<void(base::Status)> done) override;
@@ -106,6 +106,9 @@ class NodeImpl final : public Node, public Hub {
   bool log_synced() override { return !site_.life.broken() && data_dir_.opened.log->synced(); }
   base::Micros now() override { return site_.now(); }
   base::Micros commit_timeout() override { return site_.config.commit_timeout_ms * base::kMillisecond; }
+  vfs::PipelineMode pipeline() override {
+    return vfs::parse_pipeline_mode(site_.config.pipeline).value_or(vfs::PipelineMode::kSafe);
+  }
 
   // base::TransportHandler
   base::Bytes make_hello() override { return encode(rooms_->peers.hello()); }
@@ -139,7 +142,7 @@ class NodeImpl final : public Node, public Hub {
   void break_off(const std::string& lane, const std::string& what);
   // Runs `begin` when the rate allows it, or `refuse` when that is not before `deadline`.
   void paced(RateLimit& rate, base::Micros deadline, base::Task begin,
-             const std::function<void(const base::Error&)>& refuse);
+             const std::function<void(const base::Error&)>& refuse, std::uint32_t count = 1);
 
   DataDir data_dir_;
   Site site_;

@@ -15,6 +15,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "pages/tx.h"
+#include "vfs/pipeline_mode.h"
 
 namespace vfs {
 
@@ -47,6 +48,10 @@ struct Submission {
   pages::Tx
       tx;  // header.lease_term, header.lease from the Grant; header.origin is filled by the gate, except for a chain
   base::Micros deadline = 0;  // Env::now() scale
+  // How many transactions of applications it has. 0: it is a batch of the executor, and tx.requests names its requests.
+  std::uint32_t transactions = 1;
+  // Called on the loop lane when it is in the leader's log or on its way there. From then on the lease may be released.
+  std::function<void()> sent = {};
 };
 
 // Tells without a message whether a database on this node has every acknowledged transaction (node/write/read_lease.h).
@@ -83,8 +88,11 @@ class Gate {
   virtual void acquire_lease(base::DatabaseId db, std::function<void(base::Result<Grant>)> done) = 0;
   // A transaction of another node has the lease: acquire_lease() would answer kBusy at once. Any thread.
   virtual bool leased_elsewhere(base::DatabaseId /*db*/) { return false; }
-  // WRITER was released. `committed`: the last transaction that this holder committed; {} = none.
-  virtual void release_lease(base::DatabaseId db, base::LeaseId lease, base::LogId committed) = 0;
+  // Another transaction wants to run under this lease, before the ones that have used it are decided. It may have been released since.
+  // True: it is in use again, until release_lease(). False: it has ended, or the turn of this node is over. Any thread; calls nothing back.
+  virtual bool resume_lease(base::DatabaseId /*db*/, base::LeaseId /*lease*/) { return false; }
+  // Nobody uses the lease any more. `wrote`: a transaction was proposed under it. That one may still be undecided.
+  virtual void release_lease(base::DatabaseId db, base::LeaseId lease, bool wrote) = 0;
   // Proposes the transaction. The caller holds WRITER. Only the log decides the outcome (R7).
   virtual void submit(Submission submission, std::function<void(Outcome)> done) = 0;
   // A transaction that is too large for one entry is a chain (R15): first parts, then submit() with the final entry. All
@@ -139,6 +147,8 @@ class Gate {
   virtual base::Micros now() = 0;
   // How long a commit may wait: commit_timeout_ms.
   virtual base::Micros commit_timeout() = 0;
+  // The key `pipeline`.
+  virtual PipelineMode pipeline() { return PipelineMode::kSafe; }
 };
 
 }  // namespace vfs

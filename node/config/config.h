@@ -67,6 +67,7 @@ struct Config {
   int commit_timeout_ms = 10000;
   int statement_timeout_ms = 30000;
   int transaction_timeout_ms = 60000;  // 0: no limit
+  std::string pipeline = "safe";
   // Caches: what the leader's configuration says counts.
   std::uint64_t cache_size_max = std::uint64_t{256} << 20;  // bytes of all caches
   std::uint64_t cache_size_each_max = 0;                    // of one cache; 0: only the limit of all

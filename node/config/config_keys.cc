@@ -5,6 +5,7 @@
 #include <charconv>
 
 #include "pages/tx.h"
+#include "vfs/pipeline_mode.h"
 
 namespace node {
 namespace {
@@ -321,6 +322,15 @@ const ConfigKey kKeys[] = {
        return number(at, raw, 0, 0) ? Status() : set_int(at, raw, 10, 3600000, c.transaction_timeout_ms);
      },
      [](const Config& c) { return std::to_string(c.transaction_timeout_ms); }},
+    {"pipeline", "string",
+     "How transactions share round trips. \"safe\": none sees uncommitted data. \"full\": a writer sees the writers "
+     "before it, so rows and errors count only once its COMMIT succeeds. \"off\": one transaction at a time.",
+     [](const Context& at, const Raw& raw, Config& c) -> Status {
+       HQL_TRY(set_text(at, raw, c.pipeline));
+       if (vfs::parse_pipeline_mode(c.pipeline)) return {};
+       return at.error("\"" + c.pipeline + "\" is none of \"safe\", \"full\" and \"off\"");
+     },
+     [](const Config& c) { return c.pipeline; }},
     {"cache_size_max", "size", "Memory limit of all caches together, 1MiB..1TiB. The leader's value applies.",
      [](const Context& at, const Raw& raw, Config& c) { return set_size(at, raw, 1 << 20, c.cache_size_max); },
      [](const Config& c) { return std::to_string(c.cache_size_max); }},

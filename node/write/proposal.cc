@@ -13,7 +13,7 @@ base::Result<Proposal> make_proposal(const vfs::Submission& submission) {
   proposal.term = header.lease_term;
   proposal.lease = header.lease;
   proposal.parts_before = header.part_count;
-  proposal.of_executor = !submission.tx.requests.empty();
+  proposal.of_executor = submission.transactions == 0;
   proposal.deadline = submission.deadline;
   proposal.payload = base::share(pages::encode(submission.tx));
   if (proposal.payload->size() > base::kEntryPayloadMax)

@@ -14,14 +14,14 @@ class RateLimit {
       : interval_(per_second == 0 ? 0 : std::max<base::Micros>(1, base::kSecond / per_second)),
         ahead_(interval_ * (burst == 0 ? per_second : burst)) {}
 
-  // Takes a place: how long its holder has to wait.
-  base::Micros take(base::Micros now) {
+  // Takes places: how long their holder has to wait.
+  base::Micros take(base::Micros now, std::uint32_t count = 1) {
     if (interval_ == 0) return 0;
-    next_ = std::max(next_, now - ahead_) + interval_;
+    next_ = std::max(next_, now - ahead_) + interval_ * count;
     return std::max<base::Micros>(0, next_ - now);
   }
-  // The holder of the last place does not use it.
-  void give_back() { next_ -= interval_; }
+  // The holder of the last places does not use them.
+  void give_back(std::uint32_t count = 1) { next_ -= interval_ * count; }
 
  private:
   base::Micros interval_;

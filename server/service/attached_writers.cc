@@ -302,7 +302,7 @@ void AttachedWriters::lock(const WriterPtr& writer, Micros deadline, const Answe
 }
 
 void AttachedWriters::renew(const WriterPtr& writer, const rpc::Call&, Answered done) {
-  if (writer->grant.lease) node_.release_lease(writer->database.params().id, writer->grant.lease, {});
+  if (writer->grant.lease) node_.release_lease(writer->database.params().id, writer->grant.lease, false);
   writer->grant = {};
   node_.acquire_lease(writer->database.params().id,
                       [this, writer, done = std::move(done)](const Result<vfs::Grant>& grant) {
@@ -450,7 +450,7 @@ void AttachedWriters::fence_off(const WriterPtr& writer, const std::shared_ptr<D
       doubt->asking = false;
       if (stopped_ || !grant) return;
       doubt->last_at_grant = grant->apply_through;
-      node_.release_lease(db, grant->lease, {});
+      node_.release_lease(db, grant->lease, false);
     });
   });
 }
@@ -485,7 +485,8 @@ void AttachedWriters::release(Writer& writer) {
   if (writer.chain) node_.abort_chain(*std::exchange(writer.chain, std::nullopt));
   writer.database.detach(writer);  // releases WRITER too
   writer.locked = false;
-  if (writer.grant.lease) node_.release_lease(writer.database.params().id, writer.grant.lease, writer.committed);
+  if (writer.grant.lease)
+    node_.release_lease(writer.database.params().id, writer.grant.lease, writer.committed != base::LogId{});
   writer.grant = {};
   if (std::exchange(writer.in_turn, false)) writer.place->queue->released(writer.place.get());
 }

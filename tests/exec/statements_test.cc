@@ -17,7 +17,7 @@ using base::Code;
 class ClockGate final : public vfs::Gate {
  public:
   void acquire_lease(base::DatabaseId, std::function<void(base::Result<vfs::Grant>)>) override { std::abort(); }
-  void release_lease(base::DatabaseId, base::LeaseId, base::LogId) override { std::abort(); }
+  void release_lease(base::DatabaseId, base::LeaseId, bool) override { std::abort(); }
   void submit(vfs::Submission, std::function<void(vfs::Outcome)>) override { std::abort(); }
   base::Origin new_origin(base::DatabaseId) override { std::abort(); }
   void submit_part(pages::TxPart, base::Micros, std::function<void(base::Status)>) override { std::abort(); }

@@ -81,6 +81,7 @@ std::string write(const node::Config& config, const char* equals, const char* se
       {"commit_timeout_ms", std::to_string(config.commit_timeout_ms)},
       {"statement_timeout_ms", std::to_string(config.statement_timeout_ms)},
       {"transaction_timeout_ms", std::to_string(config.transaction_timeout_ms)},
+      {"pipeline", node::toml_string(config.pipeline)},
       {"cache_size_max", std::to_string(config.cache_size_max)},
       {"cache_size_each_max", std::to_string(config.cache_size_each_max)},
       {"cache_full", node::toml_string(config.cache_full)},

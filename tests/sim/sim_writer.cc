@@ -32,7 +32,7 @@ void SimImage::transact(LocalWork work, std::function<void(LocalResult)> done) {
   gate_->acquire_lease(id_, [this, transaction](Result<vfs::Grant> grant) {
     parts_.sql->post([this, transaction, grant] {
       if (transaction->over) {
-        if (grant) gate_->release_lease(id_, grant->lease, {});
+        if (grant) gate_->release_lease(id_, grant->lease, false);
         return;
       }
       if (!grant) return end(transaction, not_applied(grant.error()));
@@ -84,8 +84,7 @@ void SimImage::unlock() {
 void SimImage::end(const TransactionPtr& transaction, Outcome outcome) {
   transaction->over = true;
   const bool committed = outcome.kind == OutcomeKind::kCommitted;
-  if (transaction->grant.lease)
-    gate_->release_lease(id_, transaction->grant.lease, committed ? outcome.id : base::LogId{});
+  if (transaction->grant.lease) gate_->release_lease(id_, transaction->grant.lease, committed);
   transaction->result.outcome = std::move(outcome);
   transaction->done(transaction->result);
 }
@@ -111,11 +110,11 @@ void SimImage::kill(const TransactionPtr& transaction) {
 // --- the commit ----------------------------------------------------------------------------------------------------------------
 
 void SimImage::commit_under_new_lease(const TransactionPtr& transaction) {
-  gate_->release_lease(id_, transaction->grant.lease, {});
+  gate_->release_lease(id_, transaction->grant.lease, false);
   transaction->grant = {};
   gate_->acquire_lease(id_, [this, transaction](Result<vfs::Grant> grant) {
     parts_.sql->post([this, transaction, grant] {
-      if (grant && transaction->over) return gate_->release_lease(id_, grant->lease, {});
+      if (grant && transaction->over) return gate_->release_lease(id_, grant->lease, false);
       if (transaction->over) return;
       if (grant) transaction->grant = *grant;
       if (grant && grant->apply_through == applied_ && parts_.env->now() < transaction->work.deadline)
@@ -171,6 +170,7 @@ void SimImage::commit(const TransactionPtr& transaction) {
   tx.header.patch_count = static_cast<std::uint32_t>(tx.patches.size());
   tx.header.request_count = static_cast<std::uint32_t>(work.requests.size());
   tx.requests = work.requests;
+  commit->submission.transactions = work.requests.empty() ? 1 : 0;
   tx.header.joined = work.joined;
   commit->changed = std::move(*changed);
   transaction->result.changed = true;

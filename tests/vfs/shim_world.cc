@@ -132,7 +132,7 @@ void TestGate::acquire_lease(base::DatabaseId db, std::function<void(base::Resul
   done(grant);
 }
 
-void TestGate::release_lease(base::DatabaseId, base::LeaseId, base::LogId) {
+void TestGate::release_lease(base::DatabaseId, base::LeaseId, bool) {
   base::MutexLock lock(mutex_);
   ++releases_;
 }

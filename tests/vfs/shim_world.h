@@ -59,7 +59,7 @@ class TestGate final : public vfs::Gate {
   using Lease = std::function<std::optional<base::Result<vfs::Grant>>()>;
 
   void acquire_lease(base::DatabaseId db, std::function<void(base::Result<vfs::Grant>)> done) override;
-  void release_lease(base::DatabaseId db, base::LeaseId lease, base::LogId committed) override;
+  void release_lease(base::DatabaseId db, base::LeaseId lease, bool wrote) override;
   void submit(vfs::Submission submission, std::function<void(vfs::Outcome)> done) override;
   base::Origin new_origin(base::DatabaseId) override { return {base::Incarnation(8), 1, ++chains_}; }
   void submit_part(pages::TxPart part, base::Micros deadline, std::function<void(base::Status)> done) override;

@@ -54,7 +54,7 @@ class Attached final : public AttachedNode, private Gate {
     AttachedDatabase* const database = find(db);
     done(database != nullptr ? database->lease() : no_write());
   }
-  void release_lease(base::DatabaseId, base::LeaseId, base::LogId) override {}  // with WRITER
+  void release_lease(base::DatabaseId, base::LeaseId, bool) override {}  // with WRITER
   void submit(Submission submission, std::function<void(Outcome)> done) override {
     AttachedDatabase* const database = find(submission.tx.header.db);
     done(database != nullptr ? database->commit(submission) : Outcome{OutcomeKind::kNotApplied, {}, no_write()});

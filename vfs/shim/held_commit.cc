@@ -187,6 +187,7 @@ Outcome propose(ShimConnection& connection, pages::Tx tx, base::Micros deadline)
   Gate& gate = connection.node->gate();
   auto slot = std::make_shared<base::Future<Outcome>>();
   Submission submission;
+  submission.transactions = tx.requests.empty() ? 1 : 0;
   submission.tx = std::move(tx);
   submission.deadline = deadline;
   gate.submit(std::move(submission), [slot](Outcome outcome) { slot->set(std::move(outcome)); });

@@ -71,6 +71,10 @@ base::Result<OpenRequest> parse_parameters(OpenRequest request, const Lookup& lo
     if (!parsed) return bad_value("consistency", *level, "local, bounded:<ms> such as bounded:500, or linearizable");
     request.level = *parsed;
   }
+  if (const auto mode = lookup("pipeline")) {
+    request.pipeline = parse_pipeline_mode(*mode);
+    if (!request.pipeline) return bad_value("pipeline", *mode, "safe, full or off");
+  }
   return request;
 }
 

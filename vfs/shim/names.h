@@ -1,6 +1,6 @@
 // From the name that a program opens to a database of a node (ARCHITECTURE 4);
 // and page 1 of a new database. Pure functions, except those that read URIs.
-//   file:app.db?vfs=hiqlite[&node=2][&page_size=4096][&auto_vacuum=full][&timeout_ms=3000][&consistency=linearizable]
+//   file:app.db?vfs=hiqlite[&node=2][&page_size=4096][&auto_vacuum=full][&timeout_ms=3000][&consistency=linearizable][&pipeline=full]
 // Drivers that open without SQLITE_OPEN_URI pass this text as a
 // file name. If our VFS is the default one, it means the same.
 #pragma once
@@ -13,6 +13,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "pages/tx.h"
+#include "vfs/pipeline_mode.h"
 #include "vfs/shim/read_level.h"
 
 namespace vfs {
@@ -33,7 +34,8 @@ struct OpenRequest {
   AutoVacuum auto_vacuum = AutoVacuum::kNone;
   std::optional<base::Micros> timeout;
   ReadLevel level;
-  std::string at;  // a time: the database as it was then, to be read only; empty: as it is
+  std::optional<PipelineMode> pipeline;  // empty: as the node is configured
+  std::string at;                        // a time: the database as it was then, to be read only; empty: as it is
   // hql_import: a plain file of that name is allowed, because it is the file to copy.
   bool importing = false;
   // The first parameter that a replicated database cannot have ("cache=shared"), or empty.

@@ -121,7 +121,7 @@ int refuse_lease(ShimConnection& connection, const base::Error& error) {
 }
 
 void give_back(ShimConnection& connection, const Grant& grant) {
-  connection.node->gate().release_lease(connection.database_id, grant.lease, {});
+  connection.node->gate().release_lease(connection.database_id, grant.lease, false);
 }
 
 // Releases WRITER when no lease was granted. Also clears a doom that
@@ -135,7 +135,7 @@ std::shared_ptr<base::Future<base::Result<Grant>>> ask_for_lease(const ShimConne
   Gate& gate = connection.node->gate();
   const base::DatabaseId id = connection.database_id;
   auto slot = std::make_shared<base::Future<base::Result<Grant>>>([&gate, id](base::Result<Grant> late) {
-    if (late) gate.release_lease(id, late->lease, {});
+    if (late) gate.release_lease(id, late->lease, false);
   });
   gate.acquire_lease(id, [slot](base::Result<Grant> granted) { slot->set(std::move(granted)); });
   return slot;
@@ -393,7 +393,7 @@ void unlock_writer(ShimConnection& connection) {
     connection.database->unlock_writer(connection);
     if (hold == WriterHold::kLeased)
       connection.node->gate().release_lease(connection.database_id, connection.grant.lease,
-                                            connection.committed_in_hold);
+                                            connection.committed_in_hold != base::LogId{});
   }
   connection.clear_doom();
   connection.queue->released(&connection);
