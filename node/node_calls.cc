@@ -26,6 +26,8 @@ void NodeImpl::acquire_lease(DatabaseId db, std::function<void(Result<vfs::Grant
 
 bool NodeImpl::leased_elsewhere(DatabaseId db) { return rooms_->databases.leases().is_elsewhere(db); }
 
+bool NodeImpl::resume_lease(DatabaseId db, base::LeaseId lease) { return rooms_->databases.leases().resume(db, lease); }
+
 void NodeImpl::release_lease(DatabaseId db, base::LeaseId lease, bool wrote) {
   rooms_->databases.leases().release(db, lease, wrote);
 }
@@ -36,12 +38,13 @@ void NodeImpl::submit(vfs::Submission submission, std::function<void(Outcome)> d
   auto proposal = make_proposal(submission);
   if (!proposal) return done(not_applied(proposal.error()));
   proposal->done = std::move(done);
+  proposal->sent = std::move(submission.sent);
   site_.post_and_help([this, proposal = std::move(*proposal), count = submission.transactions]() mutable {
     if (proposal.of_executor && !rooms_->statements.may_propose(proposal.db))
       return proposal.done(not_applied(
           base::make_error(Code::kLeaseLost, "its batch was taken in an earlier term; it was not applied")));
-    if (proposal.of_executor) return rooms_->databases.propose(proposal);    // its requests were paced
-    const auto paced_one = std::make_shared<Proposal>(std::move(proposal));  // begun or refused
+    if (proposal.of_executor) return rooms_->lease_exchange.propose(std::move(proposal));  // its requests were paced
+    const auto paced_one = std::make_shared<Proposal>(std::move(proposal));                // begun or refused
     paced(
         database_rate_, paced_one->deadline,
         [this, paced_one] { rooms_->lease_exchange.propose(std::move(*paced_one)); },

@@ -24,14 +24,6 @@ constexpr std::size_t kCatalogueRowMax = kCatalogueRow + 64;
 // A database that applies nothing for so long is stalled: it is parked, its disk is full, or a transaction is very large.
 constexpr base::Micros kStalledAfter = base::kSecond;
 
-vfs::Outcome not_applied(Error error) { return {vfs::OutcomeKind::kNotApplied, {}, std::move(error)}; }
-vfs::Outcome absent() {
-  return {
-      vfs::OutcomeKind::kAbsent,
-      {},
-      base::make_error(Code::kLeaseLost, "the write lease ended before the commit; the transaction was not applied")};
-}
-
 std::vector<DatabaseId> ids_of(const Ledger& ledger) {
   std::vector<DatabaseId> ids;
   ids.reserve(ledger.databases().size());
@@ -45,7 +37,9 @@ Leases::Hooks lease_hooks(Site& site, Hub& hub) {
   hooks.now = [&site] { return site.now(); };
   hooks.missing = [&site, &hub](DatabaseId) { site.post_and_help([&hub] { hub.lease_missing(); }); };
   hooks.review_at = [&site, &hub](DatabaseId db, base::Micros at) {
-    site.parts.loop->post_at(at, [&hub, db] { hub.lease_due(db); });
+    const auto review = [&hub, db] { hub.lease_due(db); };
+    if (at <= site.now()) return site.post(review);
+    site.parts.loop->post_at(at, review);
   };
   return hooks;
 }
@@ -131,9 +125,6 @@ Decision Databases::decide(const base::Entry& entry) {
       site_.events.add_from_log(decision.id.index, "void",
                                 "entry " + std::to_string(decision.id.index.value) + ": " + decision.reason);
       creating_.erase(decision.name);
-      if (const Ledger::Database* database = ledger_.find(decision.db);
-          database != nullptr && decision.decides_transaction)
-        leases_.decided(decision.db, database->last);
       break;
     case Effect::kCommands:
     case Effect::kNone:
@@ -256,7 +247,7 @@ Status Databases::may_propose() const {
 }
 
 // An abort that is refused is not missed: this node does not lead any more, and the first entry of the next term ends the chain.
-Status Databases::append(const Proposal& proposal) {
+base::Result<base::LogId> Databases::append(const Proposal& proposal) {
   const bool aborts = proposal.kind == Proposal::Kind::kAbort;
   if (!proposal.term || proposal.term != active_term_)
     return base::make_error(Code::kNotLeader, "this node does not lead that term");
@@ -264,30 +255,13 @@ Status Databases::append(const Proposal& proposal) {
   // Such an entry would stop every node that commits it.
   HQL_TRY(check_known({{}, base::EntryKind::kData, proposal.payload}));
   const bool continues = aborts || proposal.parts_before > 0;
-  const auto id =
-      driver_.propose(proposal.payload, continues ? raft::Proposal::kContinuesChain : raft::Proposal::kWhole);
-  if (!id) return id.error();
-  driver_.pump();
-  return base::ok();
+  return driver_.propose(proposal.payload, continues ? raft::Proposal::kContinuesChain : raft::Proposal::kWhole);
 }
 
 bool Databases::may_write(const Proposal& proposal) {
   return proposal.kind == Proposal::Kind::kTransaction
              ? leases_.begin_proposal(proposal.db, proposal.term, proposal.lease)
              : leases_.holds(proposal.db, proposal.term, proposal.lease);
-}
-
-void Databases::propose(const Proposal& proposal) {
-  if (proposal.kind == Proposal::Kind::kAbort) return static_cast<void>(append(proposal));
-  if (!may_write(proposal)) return proposal.done(absent());
-  // Its outcome may come inside the call.
-  const Origins::Key key = key_of(proposal);
-  const base::DatabaseId db = proposal.db;
-  await(proposal);
-  if (const Status appended = append(proposal); !appended) {
-    if (proposal.kind == Proposal::Kind::kTransaction) leases_.cancel_proposal(db);
-    refused(key, appended.error().code == Code::kNotLeader ? absent() : not_applied(appended.error()));
-  }
 }
 
 void Databases::await(const Proposal& proposal) {

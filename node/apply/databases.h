@@ -53,13 +53,11 @@ class Databases {
   [[nodiscard]] base::Term active_term() const { return active_term_; }  // {}: it does not lead
   // Whether an entry can be proposed: kFull, kStopped, kPoisoned.
   [[nodiscard]] base::Status may_propose() const;
-  // A proposal of this node, which leads.
-  void propose(const Proposal& proposal);
-  // Puts a proposal of any node into the log. kNotLeader, kFull, kStopped, kPoisoned: it is not there.
-  base::Status append(const Proposal& proposal);
+  // Puts a proposal of any node into the log; Driver::pump() is due then. kNotLeader, kFull, kStopped, kPoisoned: it is not there.
+  base::Result<base::LogId> append(const Proposal& proposal);
 
   // --- proposals of this node, whoever leads ------------------------------------------------------------------------------------
-  // Whether this node has the lease for it. A transaction keeps the lease until it is decided.
+  // Whether this node has the lease for it. After true for a transaction, Leases::end_proposal() is due.
   bool may_write(const Proposal& proposal);
   // It is on its way into the log, which decides what becomes of it.
   void await(const Proposal& proposal);

@@ -25,11 +25,24 @@ void run(const Calls& calls) {
 
 }  // namespace
 
+void Leases::begin_turn(Cell& cell) const {
+  const base::Micros now = hooks_.now();
+  const bool told_busy = std::exchange(cell.queued, false);
+  const bool passes = cell.called_back && cell.waiters.empty();
+  cell.since = now;
+  cell.keep_until = now + (told_busy ? kComeBack : passes ? 0 : kTurn);
+}
+
+bool Leases::is_turn_over(const Cell& cell) const {
+  return cell.called_back && cell.since && hooks_.now() >= cell.keep_until;
+}
+
 // Gives the lease to the next connection, or sees to it that this node gets it or gives it back.
 void Leases::serve(DatabaseId db, Cell& cell, Calls& calls) {
-  const bool free = cell.lease && !cell.used && !cell.proposed;
-  const bool turn_over = cell.called_back && hooks_.now() >= cell.keep_until;
-  if (free && !turn_over && !cell.waiters.empty()) {
+  const bool begins = cell.lease && !cell.since && !cell.proposed;
+  if (begins) begin_turn(cell);
+  const bool free = cell.since && !cell.used;
+  if (free && !cell.proposed && !cell.waiters.empty() && (begins || !is_turn_over(cell))) {
     cell.used = true;
     const vfs::Grant grant{cell.term, cell.lease, cell.last};
     calls.push_back([done = std::move(cell.waiters.front().done), grant] { done(grant); });
@@ -66,17 +79,28 @@ void Leases::acquire(DatabaseId db, base::Micros deadline, Done done) {
   run(calls);
 }
 
-void Leases::release(DatabaseId db, base::LeaseId lease, bool committed) {
+bool Leases::resume(DatabaseId db, base::LeaseId lease) {
+  const MutexLock lock(mutex_);
+  const auto it = cells_.find(db);
+  if (closed_ || it == cells_.end() || !it->second.since || it->second.lease != lease) return false;
+  Cell& cell = it->second;
+  if (is_turn_over(cell)) {
+    cell.turned_away = true;
+    return false;
+  }
+  cell.used = true;
+  return true;
+}
+
+void Leases::release(DatabaseId db, base::LeaseId lease, bool wrote) {
   Calls calls;
   {
     const MutexLock lock(mutex_);
     const auto it = cells_.find(db);
-    if (it == cells_.end() || it->second.lease != lease) return;
+    if (it == cells_.end() || !it->second.since || it->second.lease != lease) return;
     Cell& cell = it->second;
     cell.used = false;
-    const base::Micros now = hooks_.now();
-    cell.keep_until =
-        committed ? std::min(now + kPause, cell.since + kTurn) : std::min(now + kRetry, cell.since + kTurnMax);
+    cell.keep_until = wrote ? 0 : std::min(hooks_.now() + kRetry, *cell.since + kTurnMax);
     serve(db, cell, calls);
   }
   run(calls);
@@ -112,16 +136,10 @@ void Leases::remove(DatabaseId db) {
 }
 
 void Leases::decided(DatabaseId db, base::LogId last) {
-  Calls calls;
-  {
-    const MutexLock lock(mutex_);
-    const auto it = cells_.find(db);
-    if (it == cells_.end()) return;
-    // A grant may have named a later one, which this node has not seen yet.
-    if (last.index > it->second.last.index) it->second.last = last;
-    if (std::exchange(it->second.proposed, false)) serve(db, it->second, calls);
-  }
-  run(calls);
+  const MutexLock lock(mutex_);
+  const auto it = cells_.find(db);
+  // A grant may have named a later one, which this node has not seen yet.
+  if (it != cells_.end() && last.index > it->second.last.index) it->second.last = last;
 }
 
 bool Leases::holds(DatabaseId db, base::Term term, base::LeaseId lease) const {
@@ -134,11 +152,14 @@ bool Leases::begin_proposal(DatabaseId db, base::Term term, base::LeaseId lease)
   const MutexLock lock(mutex_);
   const auto it = cells_.find(db);
   if (it == cells_.end() || !lease || it->second.lease != lease || it->second.term != term) return false;
-  if (PLANTED_BUG("next_before_decided")) return true;
-  return !std::exchange(it->second.proposed, true);
+  Cell& cell = it->second;
+  if (cell.proposed) return false;
+  cell.proposed = !PLANTED_BUG("next_before_decided");
+  cell.keep_until = 0;
+  return true;
 }
 
-void Leases::cancel_proposal(DatabaseId db) {
+void Leases::end_proposal(DatabaseId db) {
   Calls calls;
   {
     const MutexLock lock(mutex_);
@@ -157,7 +178,8 @@ std::vector<DatabaseId> Leases::to_ask() {
     const auto it = cells_.find(db);
     if (it == cells_.end()) continue;
     Cell& cell = it->second;
-    if (cell.lease || (cell.waiters.empty() && !cell.queued)) continue;
+    if (cell.lease || (cell.waiters.empty() && !cell.queued && !cell.turned_away)) continue;
+    cell.turned_away = false;
     if (cell.asked_at != 0 && now - cell.asked_at < kAskAgain) continue;
     cell.asked_at = now;
     out.push_back(db);
@@ -173,14 +195,14 @@ bool Leases::granted(DatabaseId db, const vfs::Grant& grant, bool others_wait) {
     if (it == cells_.end()) return false;
     Cell& cell = it->second;
     if (grant.lease <= cell.newest) return true;  // the same frame again
+    const bool told_busy = cell.queued;
     drop_lease(cell);
+    cell.queued = told_busy;  // until its turn begins
     cell.term = grant.term;
     cell.lease = cell.newest = grant.lease;
     if (grant.apply_through.index > cell.last.index && !PLANTED_BUG("grant_of_old_state"))
       cell.last = grant.apply_through;
     cell.called_back = others_wait;
-    cell.since = hooks_.now();
-    cell.keep_until = cell.since + kTurn;  // whoever was told to come back finds it here
     serve(db, cell, calls);
   }
   run(calls);
@@ -189,7 +211,8 @@ bool Leases::granted(DatabaseId db, const vfs::Grant& grant, bool others_wait) {
 
 void Leases::drop_lease(Cell& cell) {
   cell.lease = {};
-  cell.used = cell.proposed = cell.called_back = cell.queued = false;
+  cell.since.reset();
+  cell.used = cell.called_back = cell.queued = cell.turned_away = false;
   cell.asked_at = 0;
 }
 
@@ -239,10 +262,13 @@ std::optional<base::LeaseId> Leases::review(DatabaseId db) {
     const auto it = cells_.find(db);
     if (it == cells_.end()) return std::nullopt;
     Cell& cell = it->second;
-    if (!cell.lease || cell.used || cell.proposed || !cell.called_back) return std::nullopt;
-    if (hooks_.now() >= cell.keep_until) {
+    if (!cell.lease || cell.used || !cell.called_back) return std::nullopt;
+    if (is_turn_over(cell)) {
       back = cell.lease;
+      const bool asks_again = cell.turned_away;
       drop_lease(cell);
+      cell.turned_away = asks_again;
+      if (asks_again) wanting_.insert(db);
     }
     serve(db, cell, calls);
   }

@@ -9,8 +9,10 @@
 //                                                                                                              v
 //                          call_back() by the leader, and the turn of this node is over ---> review() gives it back
 //
+// A turn ends with its proposal: the lease goes back while the log still decides. This node has at most one undecided proposal for each database.
+//
 // A lost lease does no harm: the log takes no transaction without a valid one, and none that was made on an old state (R6).
-// acquire(), release() and wanted() from any thread; the rest on the loop lane. Callbacks and hooks run outside the mutex.
+// acquire(), resume(), release() and wanted() from any thread; the rest on the loop lane. Callbacks and hooks run outside the mutex.
 #pragma once
 
 #include <deque>
@@ -37,10 +39,10 @@ class Leases {
     // review() is due at that time.
     std::function<void(base::DatabaseId, base::Micros)> review_at;
   };
-  // While other nodes wait, this one goes on writing for so long. Otherwise every transaction would cost two messages more.
-  static constexpr base::Micros kTurn = 10 * base::kMillisecond;
-  // Between two transactions of one application, during its turn.
-  static constexpr base::Micros kPause = base::kMillisecond;
+  // While other nodes wait, transactions may join the proposal of this node for so long.
+  static constexpr base::Micros kTurn = 5 * base::kMillisecond;
+  // An application that was told kBusy has so long to come back, once the lease is here.
+  static constexpr base::Micros kComeBack = 10 * base::kMillisecond;
   // Who took the lease and committed nothing has probably read an old state (SQLITE_BUSY_SNAPSHOT) and tries again. So the lease stays for
   // this time, but not again and again: a turn ends after kTurnMax.
   static constexpr base::Micros kRetry = 50 * base::kMillisecond;
@@ -53,8 +55,10 @@ class Leases {
   // If this node has the lease and it is free, `done` is called inside the call. kBusy: a transaction of another node is open; this node keeps its
   // place in the leader's queue.
   void acquire(base::DatabaseId db, base::Micros deadline, Done done);
-  // Once for every grant. A lease that has ended meanwhile is ignored. `committed`: whether something was.
-  void release(base::DatabaseId db, base::LeaseId lease, bool committed);
+  // As vfs::Gate::resume_lease(). It calls no hook but `now`.
+  bool resume(base::DatabaseId db, base::LeaseId lease);
+  // Ends the use. A lease that has ended meanwhile is ignored. `wrote`: a transaction was proposed.
+  void release(base::DatabaseId db, base::LeaseId lease, bool wrote);
   // Whether an open transaction of another node has the lease, so that acquire() is kBusy at once.
   [[nodiscard]] bool is_elsewhere(base::DatabaseId db) const;
   // Whether anybody, here or on another node, waits for the lease of this database.
@@ -63,14 +67,14 @@ class Leases {
   // --- the log -------------------------------------------------------------------------------------------------------------------
   void add(base::DatabaseId db, base::LogId last);
   void remove(base::DatabaseId db);
-  void decided(base::DatabaseId db, base::LogId last);  // effective or void: `last` is the last effective one
+  void decided(base::DatabaseId db, base::LogId last);  // an effective transaction
   // Whether this node has the lease.
   [[nodiscard]] bool holds(base::DatabaseId db, base::Term term, base::LeaseId lease) const;
-  // A transaction is proposed under the lease. The lease stays until it is decided, since a grant names only decided transactions. False: the
-  // lease is not (or no longer) that of this node.
+  // A transaction is proposed under the lease. acquire() waits until end_proposal(), also when the lease has gone and come again.
+  // False: the lease is not (or no longer) that of this node, or another proposal is undecided.
   bool begin_proposal(base::DatabaseId db, base::Term term, base::LeaseId lease);
-  // It never came into the log.
-  void cancel_proposal(base::DatabaseId db);
+  // It has its outcome.
+  void end_proposal(base::DatabaseId db);
 
   // --- the leader ------------------------------------------------------------------------------------------------------------------
   // Which leases to ask for: somebody waits, and the leader has not been asked, or has not answered for kAskAgain.
@@ -107,16 +111,19 @@ class Leases {
     base::LeaseId newest;   // of all that it had; frames that name an older one are late
     base::LogId last;       // the last effective transaction that is known here
     bool used = false;      // by a connection
-    bool proposed = false;  // and not decided
+    bool proposed = false;  // under this lease or an earlier one, and without an outcome
     bool called_back = false;
-    base::Micros since = 0;       // this node has the lease since then
-    base::Micros keep_until = 0;  // called back and free, it stays for so long
-    base::Micros asked_at = 0;    // the leader; 0: it does not know that this node wants the lease
-    bool queued = false;          // the leader has said that it takes a while
+    bool turned_away = false;           // resume() has refused a transaction, which will come to acquire()
+    std::optional<base::Micros> since;  // the turn began: a connection could use the lease
+    base::Micros keep_until = 0;        // once called back, the turn ends then
+    base::Micros asked_at = 0;          // the leader; 0: it does not know that this node wants the lease
+    bool queued = false;                // the leader has said that it takes a while
     std::deque<Waiter> waiters;
     [[nodiscard]] bool is_elsewhere() const { return queued && !lease; }
   };
   using Calls = std::vector<std::function<void()>>;
+  void begin_turn(Cell& cell) const;
+  [[nodiscard]] bool is_turn_over(const Cell& cell) const;
   void serve(base::DatabaseId db, Cell& cell, Calls& calls) REQUIRES(mutex_);
   void refuse_waiters(Cell& cell, const base::Error& why, Calls& calls) REQUIRES(mutex_);
   void drop_lease(Cell& cell) REQUIRES(mutex_);

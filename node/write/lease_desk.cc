@@ -21,7 +21,7 @@ void LeaseDesk::end_lease(DatabaseId db, Cell& cell) {
 void LeaseDesk::grant_next(DatabaseId db, Cell& cell) {
   if (!term_ || cell.queue.empty()) return;
   if (cell.holder && !PLANTED_BUG("lease_given_to_two")) return;
-  if (cell.undecided > 0 && !PLANTED_BUG("given_on_undecided")) return;
+  if (cell.undecided && !PLANTED_BUG("given_on_undecided")) return;
   cell.holder = cell.queue.front().member;
   cell.queue.pop_front();
   cell.lease = base::LeaseId{++last_lease_};
@@ -119,20 +119,21 @@ LeaseDesk::Take LeaseDesk::take(DatabaseId db, Member member, base::LeaseId leas
   if ((!term_ || cell.holder != member || cell.lease != lease) && !PLANTED_BUG("lease_ignored")) return Take::kEnded;
   cell.taken[origin.incarnation] = origin;
   cell.chain.reset();
-  ++cell.undecided;
   return Take::kNew;
 }
 
-void LeaseDesk::taken_is_decided(DatabaseId db) {
-  const auto it = cells_.find(db);
-  if (it == cells_.end() || it->second.undecided == 0) return;
-  --it->second.undecided;
-  grant_next(db, it->second);
+void LeaseDesk::appended(DatabaseId db, base::LogId id) {
+  if (const auto it = cells_.find(db); it != cells_.end()) it->second.undecided = id;
 }
 
-void LeaseDesk::decided(DatabaseId db, base::LogId last, bool taken) {
-  if (const auto it = cells_.find(db); it != cells_.end()) it->second.last = last;
-  if (taken) taken_is_decided(db);
+// The holder may learn a decision before this node does, and go on. So the log may have a later transaction.
+void LeaseDesk::decided(DatabaseId db, base::Index index, base::LogId last) {
+  const auto it = cells_.find(db);
+  if (it == cells_.end()) return;
+  Cell& cell = it->second;
+  cell.last = last;
+  if (cell.undecided && cell.undecided->index <= index) cell.undecided.reset();
+  grant_next(db, cell);
 }
 
 void LeaseDesk::tick(base::Micros now) {

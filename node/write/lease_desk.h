@@ -49,7 +49,7 @@ class LeaseDesk {
   void silent(base::Member member);
 
   enum class Take : std::uint8_t {
-    kNew,     // to be proposed; the lease is not given on until it is decided
+    kNew,     // to be proposed; appended() follows, unless the log refuses it
     kRepeat,  // it was taken before: the log decides
     kEnded,   // the lease is not valid any more, and it was never taken
   };
@@ -59,10 +59,10 @@ class LeaseDesk {
   [[nodiscard]] bool holds(base::DatabaseId db, base::Member member, base::LeaseId lease) const;
   // A transaction of another node.
   Take take(base::DatabaseId db, base::Member member, base::LeaseId lease, const base::Origin& origin);
-  // It did not come into the log after all.
-  void cancel(base::DatabaseId db) { taken_is_decided(db); }
-  // A transaction, effective or void; `last` is the last effective one. `taken`: it came by take().
-  void decided(base::DatabaseId db, base::LogId last, bool taken);
+  // A transaction of any node, also of this one, is in the log.
+  void appended(base::DatabaseId db, base::LogId id);
+  // The transaction at `index`, effective or void; `last` is the last effective one.
+  void decided(base::DatabaseId db, base::Index index, base::LogId last);
   void tick(base::Micros now);
 
  private:
@@ -76,14 +76,13 @@ class LeaseDesk {
     base::Member holder;
     base::LeaseId lease;
     base::Micros called_back_at = 0;
-    int undecided = 0;  // taken and not decided here. The holder may know the decision first, and go on.
-    std::optional<base::Origin> chain;  // its parts are in the log, and its final entry is not
+    std::optional<base::LogId> undecided;  // the last transaction in the log, until it is decided here
+    std::optional<base::Origin> chain;     // its parts are in the log, and its final entry is not
     std::deque<Asker> queue;
     std::map<base::Incarnation, base::Origin> taken;  // the latest of each node, in this term
   };
   void end_lease(base::DatabaseId db, Cell& cell);
   void grant_next(base::DatabaseId db, Cell& cell);
-  void taken_is_decided(base::DatabaseId db);
 
   const Hooks hooks_;
   base::Term term_;         // 0: not active

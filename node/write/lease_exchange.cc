@@ -1,7 +1,9 @@
 // Leases and transactions between the nodes.
 #include "node/write/lease_exchange.h"
 
+#include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "base/planted_bug.h"
 
@@ -41,7 +43,7 @@ LeaseDesk::Hooks LeaseExchange::desk_hooks() {
     tell(to, {Kind::kCallBack, driver_.core().term(), db, lease, {}, false});
   };
   hooks.abort = [this](DatabaseId db, const base::Origin& origin, base::LeaseId lease) {
-    static_cast<void>(databases_.append(make_proposal(pages::TxAbort{db, origin, driver_.core().term(), lease})));
+    static_cast<void>(append(make_proposal(pages::TxAbort{db, origin, driver_.core().term(), lease})));
   };
   hooks.queued = [this](Member to, DatabaseId db) {
     tell(to, {Kind::kQueued, driver_.core().term(), db, {}, {}, false});
@@ -53,6 +55,18 @@ LeaseDesk::Hooks LeaseExchange::desk_hooks() {
 void LeaseExchange::tell(Member member, const LeaseWord& word) {
   if (member == site_.self) return take_word(site_.self, word);
   peers_.send(member.id, base::Channel::kControl, FrameKind::kLease, encode(word));
+}
+
+void LeaseExchange::tell_leader(const LeaseWord& word) {
+  if (!leader_) return;
+  if (leads()) return take_word(site_.self, word);
+  const bool follows =
+      std::any_of(sent_.begin(), sent_.end(), [&](const auto& each) { return each.second.proposal.db == word.db; });
+  if (follows && !PLANTED_BUG("give_back_overtakes")) {
+    behind_.push_back(word);
+    return send();
+  }
+  peers_.send(leader_->leader, base::Channel::kControl, FrameKind::kLease, encode(word));
 }
 
 void LeaseExchange::on_word(const Peer& from, const Frame& frame) {
@@ -83,9 +97,9 @@ void LeaseExchange::take_word(Member from, const LeaseWord& word) {
       if (from_leader) leases.queued(word.db);
       return;
     case Kind::kCallBack:
-      if (!leases.call_back(word.db, word.lease))
-        tell(from, {Kind::kGiveBack, word.term, word.db, word.lease, {}, false});
-      return;
+      if (leases.call_back(word.db, word.lease)) return;
+      if (from_leader) return tell_leader({Kind::kGiveBack, word.term, word.db, word.lease, {}, false});
+      return tell(from, {Kind::kGiveBack, word.term, word.db, word.lease, {}, false});
   }
 }
 
@@ -93,73 +107,82 @@ void LeaseExchange::take_word(Member from, const LeaseWord& word) {
 
 void LeaseExchange::ask() {
   if (!leader_) return;
-  for (const DatabaseId db : databases_.leases().to_ask()) {
-    const LeaseWord word{Kind::kAsk, leader_->term, db, {}, {}, false};
-    if (leader_->leader == site_.self.id) {
-      take_word(site_.self, word);
-    } else {
-      peers_.send(leader_->leader, base::Channel::kControl, FrameKind::kLease, encode(word));
-    }
-  }
+  const base::Term term = leader_->term;
+  for (const DatabaseId db : databases_.leases().to_ask()) tell_leader({Kind::kAsk, term, db, {}, {}, false});
 }
 
 void LeaseExchange::review(DatabaseId db) {
   const auto lease = databases_.leases().review(db);
   if (!lease || !leader_) return;
-  const LeaseWord word{Kind::kGiveBack, leader_->term, db, *lease, {}, false};
-  if (leader_->leader == site_.self.id) {
-    take_word(site_.self, word);
-  } else {
-    peers_.send(leader_->leader, base::Channel::kControl, FrameKind::kLease, encode(word));
-  }
+  tell_leader({Kind::kGiveBack, leader_->term, db, *lease, {}, false});
   ask();
 }
 
 void LeaseExchange::propose(Proposal proposal) {
   if (driver_.core().transfers()) leader_changed();
-  if (leader_ && leader_->leader == site_.self.id) return databases_.propose(proposal);
-  if (proposal.kind == Proposal::Kind::kAbort && PLANTED_BUG("chain_left_open")) return;
   if (proposal.kind == Proposal::Kind::kAbort) {  // if it gets lost, the leader ends the chain with the lease
-    if (leader_) peers_.send(leader_->leader, base::Channel::kData, FrameKind::kProposal, encode(proposal));
+    if (leads()) return static_cast<void>(append(proposal));
+    if (leader_ && !PLANTED_BUG("chain_left_open"))
+      peers_.send(leader_->leader, base::Channel::kData, FrameKind::kProposal, encode(proposal));
     return;
   }
   if (!databases_.may_write(proposal)) return proposal.done({vfs::OutcomeKind::kAbsent, {}, lease_ended()});
   const Origins::Key key = Databases::key_of(proposal);
   proposal.done = [this, key, db = proposal.db, lease = proposal.lease,
                    done = std::move(proposal.done)](vfs::Outcome outcome) {
-    sent_.erase(key);
     if (outcome.kind == vfs::OutcomeKind::kUnknown) give_up(db, lease);
+    sent_.erase(key);
+    if (key.part == Origins::kWhole) databases_.leases().end_proposal(db);
     done(std::move(outcome));
   };
   databases_.await(proposal);
+  if (leads()) return append_own(proposal);
   sent_[key] = {std::move(proposal)};
   send();
 }
 
-// Nobody sends the transaction again. If the leader never got it, nothing will decide it, and the lease would stay with it for ever. If the
-// leader has it, he waits for the decision before he gives the lease to anybody.
-void LeaseExchange::give_up(DatabaseId db, base::LeaseId lease) {
-  if (leader_ && leader_->leader != site_.self.id)
-    peers_.send(leader_->leader, base::Channel::kControl, FrameKind::kLease,
-                encode(LeaseWord{Kind::kGiveBack, leader_->term, db, lease, {}, false}));
-  databases_.leases().lose(db, lease);
+void LeaseExchange::append_own(const Proposal& proposal) {
+  const base::Status appended = append(proposal);
+  if (appended) return;
+  const Origins::Key key = Databases::key_of(proposal);
+  if (appended.error().code == Code::kNotLeader)
+    return databases_.refused(key, {vfs::OutcomeKind::kAbsent, {}, lease_ended()});
+  databases_.refused(key, {vfs::OutcomeKind::kNotApplied, {}, appended.error()});
 }
 
-// In order: the parts of a transaction before its final entry.
+// Nobody sends the transaction again, and it may still commit. So the next one needs a new lease, which begins after its decision.
+void LeaseExchange::give_up(DatabaseId db, base::LeaseId lease) {
+  databases_.leases().lose(db, lease);
+  if (leader_ && !site_.life.over()) tell_leader({Kind::kGiveBack, leader_->term, db, lease, {}, false});
+}
+
+// In order: the parts of a transaction before its final entry, and the words behind all of them.
 void LeaseExchange::send() {
-  if (!leader_ || leader_->leader == site_.self.id) return;
+  if (!leader_ || leads()) return;
+  std::vector<std::function<void()>> reports;
+  bool full = false;
   for (auto& [key, sent] : sent_) {
     if (sent.gone || sent.proposal.term != leader_->term) continue;  // of another term: the log decides
     sent.gone = peers_.send(leader_->leader, base::Channel::kData, FrameKind::kProposal, encode(sent.proposal));
     sent.at = site_.now();
-    if (sent.gone) continue;
-    if (!std::exchange(sending_, true))
-      site_.post_after(kQueueFull, [this] {
-        sending_ = false;
-        send();
-      });
-    return;
+    full = !sent.gone;
+    if (full) break;
+    if (sent.proposal.sent) reports.push_back(std::exchange(sent.proposal.sent, nullptr));
   }
+  while (!full && !behind_.empty()) {
+    full = !peers_.send(leader_->leader, base::Channel::kData, FrameKind::kLease, encode(behind_.front()));
+    if (!full) behind_.pop_front();
+  }
+  if (full) send_later();
+  for (const auto& report : reports) report();
+}
+
+void LeaseExchange::send_later() {
+  if (std::exchange(sending_, true)) return;
+  site_.post_after(kQueueFull, [this] {
+    sending_ = false;
+    send();
+  });
 }
 
 void LeaseExchange::on_refusal(const Peer& from, const Frame& frame) {
@@ -169,16 +192,22 @@ void LeaseExchange::on_refusal(const Peer& from, const Frame& frame) {
   const auto it = sent_.find(key);
   if (it == sent_.end() || it->second.proposal.origin != refusal->origin || it->second.proposal.term != refusal->term)
     return;
-  if (refusal->lease_ended) {
-    databases_.leases().lose(refusal->db, refusal->lease);
-  } else if (key.part == Origins::kWhole) {
-    databases_.leases().cancel_proposal(refusal->db);
-  }
+  if (refusal->lease_ended) databases_.leases().lose(refusal->db, refusal->lease);
   const auto kind = refusal->lease_ended ? vfs::OutcomeKind::kAbsent : vfs::OutcomeKind::kNotApplied;
   databases_.refused(key, {kind, {}, refusal->error});
 }
 
 // --- the leader ------------------------------------------------------------------------------------------------------------------
+
+base::Status LeaseExchange::append(const Proposal& proposal) {
+  HQL_ASSIGN(id, databases_.append(proposal));
+  const bool own = proposal.origin.incarnation == site_.self.incarnation;
+  if (proposal.kind == Proposal::Kind::kTransaction && !(own && PLANTED_BUG("own_entry_not_counted")))
+    desk_.appended(proposal.db, id);
+  if (proposal.sent) proposal.sent();
+  driver_.pump();
+  return base::ok();
+}
 
 void LeaseExchange::on_proposal(const Peer& from, const Frame& frame) {
   const auto proposal = decode_proposal(frame.body);
@@ -195,9 +224,8 @@ void LeaseExchange::on_proposal(const Peer& from, const Frame& frame) {
   } else if (!desk_.take_part(proposal->db, member, proposal->lease, proposal->origin, aborts)) {
     return refuse(member, *proposal, true, lease_ended());
   }
-  const base::Status appended = databases_.append(*proposal);
+  const base::Status appended = append(*proposal);
   if (appended || aborts) return;
-  if (whole) desk_.cancel(proposal->db);
   refuse(member, *proposal, appended.error().code == Code::kNotLeader, appended.error());
 }
 
@@ -216,25 +244,25 @@ void LeaseExchange::leader_changed() {
   const bool same = target.has_value() == leader_.has_value() &&
                     (!target || (target->term == leader_->term && target->leader == leader_->leader));
   if (same) return;
-  const bool leads = target && target->leader == site_.self.id;
   if (desk_.active() || !driver_.core().is_leader()) desk_.deactivate();
   leader_ = target;
   inactive_since_.clear();
+  behind_.clear();
   databases_.leases().lose_all();
   if (target && PLANTED_BUG("absent_too_early")) databases_.reached_term(target->term);
-  if (leads) {
+  if (leads()) {
     serves_after_ = driver_.core().status().last.index;
     serve();
   }
-  ask();
   for (auto& [key, sent] : sent_) sent.gone = false;  // whoever has it already takes it once
   send();
+  ask();
 }
 
 // After a hand-over that failed the log has transactions of this very term that are not decided yet. Whoever got a lease before that would
 // write on an old state.
 void LeaseExchange::serve() {
-  if (!leader_ || leader_->leader != site_.self.id) return;
+  if (!leads()) return;
   if (databases_.ledger().at().index < serves_after_ && !PLANTED_BUG("serves_on_old_state")) return;
   for (const auto& [db, database] : databases_.ledger().databases()) desk_.add(db, database.last);
   desk_.activate(leader_->term);
@@ -246,8 +274,7 @@ void LeaseExchange::decided(const Decision& decision) {
   if (decision.effect == Effect::kDrop) return desk_.remove(decision.db);
   if (!decision.decides_transaction) return;
   const Ledger::Database* const database = databases_.ledger().find(decision.db);
-  const bool taken = decision.origin.incarnation != site_.self.incarnation;
-  if (database != nullptr) desk_.decided(decision.db, database->last, taken);
+  if (database != nullptr) desk_.decided(decision.db, decision.id.index, database->last);
 }
 
 // The connection of a node that stands still ends much later than writers want to wait.

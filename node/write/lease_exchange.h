@@ -7,9 +7,13 @@
 //   propose()         -- the transaction --------->  into the log; its outcome comes with the log (R7)
 //   Leases::review    -- give back -------------->  LeaseDesk   (after "call back", because another node waits)
 //
+// A word about a database follows the undecided proposal for that database on the data channel. Otherwise it could overtake the proposal, and end
+// the lease under which that was made.
+//
 // The leader's own connections take the same way, without frames.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <optional>
 
@@ -57,7 +61,12 @@ class LeaseExchange {
   void look_for_silent_holders();
   void tell(base::Member member, const LeaseWord& word);
   void take_word(base::Member from, const LeaseWord& word);
+  void tell_leader(const LeaseWord& word);
+  [[nodiscard]] bool leads() const { return leader_ && leader_->leader == site_.self.id; }
+  void append_own(const Proposal& proposal);
+  base::Status append(const Proposal& proposal);
   void send();
+  void send_later();
   // The outcome of a transaction that was sent stays unknown here.
   void give_up(base::DatabaseId db, base::LeaseId lease);
   void refuse(base::Member to, const Proposal& proposal, bool lease_ended, const base::Error& why);
@@ -72,7 +81,8 @@ class LeaseExchange {
   base::Index serves_after_;  // while this node leads: the first lease waits for the decision of this entry
   std::map<base::NodeId, base::Micros> inactive_since_;  // while this node leads: the members that Raft misses
   std::map<Origins::Key, Sent> sent_;
-  bool sending_ = false;  // again, when the connection takes more
+  std::deque<LeaseWord> behind_;  // for the leader, when all of sent_ has left
+  bool sending_ = false;          // again, when the connection takes more
 };
 
 }  // namespace node

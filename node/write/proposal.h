@@ -27,9 +27,10 @@ struct Proposal {
   base::SharedBytes payload;
   base::Micros deadline = 0;
   std::function<void(vfs::Outcome)> done = {};
+  std::function<void()> sent = {};  // as in vfs::Submission
 };
 
-// They encode the entry; `done` is left empty. kTooLarge: an entry cannot hold it.
+// They encode the entry; the callbacks are left empty. kTooLarge: an entry cannot hold it.
 base::Result<Proposal> make_proposal(const vfs::Submission& submission);
 Proposal make_proposal(const pages::TxPart& part, base::Micros deadline);
 Proposal make_proposal(const pages::TxAbort& chain);

@@ -79,13 +79,15 @@ TEST_F(LeaseDeskTest, Transaction_IsTakenOnceAndOnlyFromTheHolder) {
 TEST_F(LeaseDeskTest, NextTransactionBeforeTheLastIsDecidedHere_IsTaken) {
   desk_.ask(kDb, kA, 0);
   EXPECT_EQ(desk_.take(kDb, kA, last_.lease, origin(kA, 1)), LeaseDesk::Take::kNew);
+  desk_.appended(kDb, at(8));
   EXPECT_EQ(desk_.take(kDb, kA, last_.lease, origin(kA, 2)), LeaseDesk::Take::kNew);
+  desk_.appended(kDb, at(9));
   desk_.ask(kDb, kB, 0);
   desk_.give_back(kDb, kA, last_.lease);
   said();
-  desk_.decided(kDb, at(8), true);
+  desk_.decided(kDb, at(8).index, at(8));
   EXPECT_TRUE(said().empty()) << "a grant names only decided transactions";
-  desk_.decided(kDb, at(9), true);
+  desk_.decided(kDb, at(9).index, at(9));
   EXPECT_EQ(said(), Said{"grant 2"});
   EXPECT_EQ(last_.apply_through, at(9));
 }

@@ -76,30 +76,83 @@ TEST_F(LeasesTest, UndecidedProposal_HoldsBackTheNextConnection) {
   leases_.release(kDb, first->lease(), false);
   EXPECT_FALSE(second->answer.has_value());
   leases_.decided(kDb, at(9));
+  EXPECT_FALSE(second->answer.has_value()) << "that may be the transaction of another node";
+  leases_.end_proposal(kDb);
   ASSERT_TRUE(second->granted());
   EXPECT_EQ(second->answer->value().apply_through, at(9));
 }
 
-TEST_F(LeasesTest, CalledBack_StaysForATurnAndNoLonger) {
+TEST_F(LeasesTest, CalledBack_GoesBackBehindItsProposal) {
   leases_.granted(kDb, grant(1, 7), false);
   const auto first = ask();
   EXPECT_TRUE(leases_.call_back(kDb, first->lease()));
+  EXPECT_TRUE(leases_.begin_proposal(kDb, kTerm, first->lease()));
   EXPECT_FALSE(leases_.review(kDb).has_value()) << "in use";
-  now_ += kMillisecond;
-  leases_.release(kDb, first->lease(), true);
-  const auto next = ask();
-  EXPECT_TRUE(next->granted()) << "the turn goes on";
-  now_ += Leases::kTurn;
-  leases_.release(kDb, next->lease(), true);
   const auto late = ask();
-  EXPECT_FALSE(late->answer.has_value());
+  leases_.release(kDb, first->lease(), true);
   ASSERT_TRUE(review_at_.has_value());
   EXPECT_LE(*review_at_, now_);
   EXPECT_EQ(leases_.review(kDb), std::optional(base::LeaseId{1}));
   EXPECT_EQ(leases_.to_ask(), std::vector<base::DatabaseId>{kDb}) << "somebody here still waits";
+  leases_.granted(kDb, grant(2, 9), true);
+  now_ += base::kSecond;
+  EXPECT_FALSE(late->answer.has_value()) << "the proposal has no outcome yet";
+  EXPECT_FALSE(leases_.review(kDb).has_value()) << "the turn has not begun";
+  leases_.end_proposal(kDb);
+  ASSERT_TRUE(late->granted());
+  EXPECT_TRUE(leases_.resume(kDb, late->lease())) << "the turn counts from now";
 }
 
-TEST_F(LeasesTest, CalledBackAndIdle_IsGivenBackAfterAPause) {
+TEST_F(LeasesTest, Resume_NotCalledBack_MarksItUsedUntilOneRelease) {
+  leases_.granted(kDb, grant(1, 7), false);
+  const base::LeaseId lease = ask()->lease();
+  leases_.begin_proposal(kDb, kTerm, lease);
+  leases_.release(kDb, lease, true);
+  now_ += base::kSecond;
+  EXPECT_FALSE(leases_.resume(kDb, base::LeaseId{99}));
+  EXPECT_TRUE(leases_.resume(kDb, lease));
+  EXPECT_TRUE(leases_.resume(kDb, lease));
+  EXPECT_FALSE(leases_.begin_proposal(kDb, kTerm, lease)) << "one at a time";
+  leases_.end_proposal(kDb);
+  const auto next = ask();
+  EXPECT_FALSE(next->answer.has_value());
+  leases_.release(kDb, lease, true);
+  EXPECT_TRUE(next->granted());
+  leases_.lose_all();
+  EXPECT_FALSE(leases_.resume(kDb, lease));
+}
+
+TEST_F(LeasesTest, Resume_CalledBack_EndsWithTheProposalAndAsksAgain) {
+  const auto first = ask();
+  leases_.granted(kDb, grant(1, 7), true);
+  EXPECT_TRUE(leases_.resume(kDb, first->lease()));
+  leases_.begin_proposal(kDb, kTerm, first->lease());
+  EXPECT_FALSE(leases_.resume(kDb, first->lease()));
+  leases_.release(kDb, first->lease(), true);
+  EXPECT_EQ(leases_.review(kDb), std::optional(base::LeaseId{1}));
+  EXPECT_EQ(leases_.to_ask(), std::vector<base::DatabaseId>{kDb});
+}
+
+TEST_F(LeasesTest, Resume_CalledBack_EndsAfterATurnButNotForARetry) {
+  const auto first = ask();
+  leases_.granted(kDb, grant(1, 7), true);
+  now_ += Leases::kTurn;
+  EXPECT_FALSE(leases_.resume(kDb, first->lease()));
+  leases_.release(kDb, first->lease(), false);
+  now_ += Leases::kRetry - 1;
+  EXPECT_TRUE(leases_.resume(kDb, first->lease()));
+  now_ += Leases::kTurnMax;
+  leases_.release(kDb, first->lease(), false);
+  EXPECT_FALSE(leases_.resume(kDb, first->lease()));
+}
+
+TEST_F(LeasesTest, GrantedAndNobodyWaits_PassesAtOnceAndDoesNotAskAgain) {
+  leases_.granted(kDb, grant(1, 7), true);
+  EXPECT_EQ(leases_.review(kDb), std::optional(base::LeaseId{1}));
+  EXPECT_TRUE(leases_.to_ask().empty());
+}
+
+TEST_F(LeasesTest, CalledBackAndIdle_IsGivenBack) {
   leases_.granted(kDb, grant(1, 7), false);
   leases_.release(kDb, ask()->lease(), true);
   now_ += base::kSecond;
@@ -110,8 +163,9 @@ TEST_F(LeasesTest, CalledBackAndIdle_IsGivenBackAfterAPause) {
 
 // It has read an old state (SQLITE_BUSY_SNAPSHOT) and comes again at once.
 TEST_F(LeasesTest, NothingCommitted_TheLeaseStaysForTheRetry) {
+  const auto first = ask();
   leases_.granted(kDb, grant(1, 7), true);
-  leases_.release(kDb, ask()->lease(), false);
+  leases_.release(kDb, first->lease(), false);
   now_ += Leases::kRetry / 2;
   EXPECT_FALSE(leases_.review(kDb).has_value());
   EXPECT_TRUE(ask()->granted());
@@ -124,6 +178,8 @@ TEST_F(LeasesTest, OpenTransactionElsewhere_IsBusyAtOnceUntilTheGrantComes) {
   EXPECT_EQ(first->refusal(), base::Code::kBusy);
   EXPECT_EQ(ask()->refusal(), base::Code::kBusy);
   leases_.granted(kDb, grant(1, 8), true);
+  now_ += Leases::kComeBack - kMillisecond;
+  EXPECT_FALSE(leases_.review(kDb).has_value());
   EXPECT_TRUE(ask()->granted()) << "it was kept for whoever comes back";
 }
 
@@ -163,8 +219,8 @@ TEST_F(LeasesTest, Deadline_SaysWhetherThereWasALeader) {
 }
 
 TEST_F(LeasesTest, ForsakenByAStuckApplication_IsGivenBack) {
-  leases_.granted(kDb, grant(1, 7), true);
   ask();
+  leases_.granted(kDb, grant(1, 7), true);
   now_ += base::kSecond;
   EXPECT_FALSE(leases_.review(kDb).has_value());
   leases_.forsake(kDb);

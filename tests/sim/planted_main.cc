@@ -34,6 +34,8 @@ const PlantedBug kBugs[] = {
     {"lease_outlives_term", "a node keeps its lease when the leader changes", 30, {}},
     {"lease_given_to_two", "the leader gives a lease while another node has it", 30, {}},
     {"given_on_undecided", "a lease passes to the next node before the last transaction is decided", 30, {}},
+    {"own_entry_not_counted", "the leader passes its lease on as if its own transaction were decided", 30, {}},
+    {"give_back_overtakes", "a lease goes back ahead of the transaction that was made under it", 30, {}},
     {"next_before_decided",
      "a lease passes to the next connection before the last transaction is decided",
      200,

@@ -110,7 +110,7 @@ void SimImage::kill(const TransactionPtr& transaction) {
 // --- the commit ----------------------------------------------------------------------------------------------------------------
 
 void SimImage::commit_under_new_lease(const TransactionPtr& transaction) {
-  gate_->release_lease(id_, transaction->grant.lease, false);
+  if (transaction->grant.lease) gate_->release_lease(id_, transaction->grant.lease, false);
   transaction->grant = {};
   gate_->acquire_lease(id_, [this, transaction](Result<vfs::Grant> grant) {
     parts_.sql->post([this, transaction, grant] {
@@ -239,6 +239,11 @@ void SimImage::end_chain(Transaction& transaction) {
 void SimImage::send_final(const CommitPtr& commit) {
   writer_->committing = true;
   writer_->computed = true;
+  // As group commit does: the lease is free as soon as the proposal is on its way.
+  if (random_.chance(1, 2))
+    commit->submission.sent = [this, transaction = commit->transaction] {
+      gate_->release_lease(id_, std::exchange(transaction->grant.lease, {}), true);
+    };
   gate_->submit(std::move(commit->submission), [this, commit](const Outcome& outcome) {
     parts_.sql->post([this, commit, outcome] { decided(commit, outcome); });
   });
