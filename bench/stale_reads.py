@@ -6,6 +6,7 @@ usage: bench/stale_reads.py [BUILD_DIR] [--delays MS,MS] [--writes N]      BUILD
 """
 import argparse
 import contextlib
+import ctypes
 import json
 import multiprocessing
 import os
@@ -18,11 +19,12 @@ from collections.abc import Callable
 from multiprocessing.connection import Connection
 from typing import Any
 
-from relay import relay, sharpen_timers
+from loopback import DOOR, HOST, free_ports, start_relay
 
 REPO = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 POLL_S = 0.00005  # a reader that spins would take a processor from the nodes
 PATIENCE_S = 60
+PR_SET_TIMERSLACK = 29
 
 
 class Application:
@@ -77,7 +79,7 @@ class Application:
 
 
 def serve(pipe: Connection, extension: str, config: str) -> None:
-    sharpen_timers()
+    ctypes.CDLL(None).prctl(PR_SET_TIMERSLACK, ctypes.c_ulong(1), 0, 0, 0)  # else Linux may end a sleep 50 microseconds late
     application = Application(extension, config)
     while True:
         method, *arguments = pipe.recv()
@@ -102,22 +104,9 @@ def spawn(stack: contextlib.ExitStack, target: Callable[..., None], *arguments: 
     stack.callback(process.kill)
 
 
-def listener() -> socket.socket:
-    return socket.create_server(("127.0.0.1", 0))
-
-
-def port_of(server: socket.socket) -> int:
-    return int(server.getsockname()[1])
-
-
-def free_ports(count: int) -> list[int]:
-    with contextlib.ExitStack() as stack:
-        return [port_of(stack.enter_context(listener())) for _ in range(count)]
-
-
-def one_hop(door: int, behind: socket.socket) -> float:
+def one_hop(port: int) -> float:
     """The median time of one byte through the relay."""
-    with socket.create_connection(("127.0.0.1", door)) as sender, behind.accept()[0] as receiver:
+    with socket.create_server((HOST, port)) as behind, socket.create_connection((DOOR, port)) as sender, behind.accept()[0] as receiver:
         sender.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         times = []
         for _ in range(100):
@@ -131,15 +120,14 @@ def one_hop(door: int, behind: socket.socket) -> float:
 def start(stack: contextlib.ExitStack, build: str, delay_s: float) -> tuple[list[Connection], float]:
     """The applications of nodes 1 (the leader), 2 and 3, and the time of one hop."""
     folder = stack.enter_context(tempfile.TemporaryDirectory(dir=os.environ.get("TMPDIR", "/var/tmp")))  # a disk
-    *doors, probe_door, probe = (stack.enter_context(listener()) for _ in range(5))
-    ports = free_ports(6)
-    spawn(stack, relay, {**dict(zip(doors, ports[:3], strict=True)), probe_door: port_of(probe)}, delay_s)
-    hop = one_hop(port_of(probe_door), probe)
-    nodes = [f"{at + 1} 127.0.0.1:{port_of(door)} 127.0.0.1:{ports[3 + at]}" for at, door in enumerate(doors)]
+    probe, *ports = free_ports(7)
+    start_relay(stack, delay_s, [probe, *ports[:3]])
+    hop = one_hop(probe)
+    nodes = [f"{at + 1} {DOOR}:{ports[at]} {HOST}:{ports[3 + at]}" for at in range(3)]
     secret, pipes = os.urandom(32).hex(), []
     for at in range(3):
         config = {"node_id": at + 1, "nodes": nodes, "data_dir": f"{folder}/{at + 1}", "secret_raft": secret,
-                  "listen_addr_raft": f"127.0.0.1:{ports[at]}"}
+                  "listen_addr_raft": f"{HOST}:{ports[at]}"}
         ours, theirs = multiprocessing.Pipe()
         spawn(stack, serve, theirs, f"{build}/lib/libhiqlite", json.dumps(config))
         theirs.close()

@@ -1,0 +1,145 @@
+#!/usr/bin/python3 -B
+"""Commits per second of three nodes with a delay between them, beside PostgreSQL with two synchronous quorum standbys behind the same relay.
+
+Prints a Markdown table for each round trip, and its progress on standard error. The systems take turns in each round. After each row, every node
+must have one row for each acknowledged commit; else the exit code is 1. PostgreSQL and Django are installed if they are missing.
+"""
+import argparse
+import contextlib
+import dataclasses
+import json
+import os
+import shutil
+import signal
+import sys
+import tempfile
+from pathlib import Path
+
+from latency_load import Measure, Result, System
+from latency_ours import Ours
+from latency_peers import Hiqlite, Rqlite, comparable
+from latency_plot import chart
+from latency_postgres import Postgres
+from latency_rows import ON_REQUEST, ROWS, Row
+from latency_table import OURS, PREVIOUS, Line, errors, latencies, table
+from loopback import REPO, Failed
+
+ALL_ROWS = ROWS | ON_REQUEST
+
+
+@dataclasses.dataclass
+class Contender:
+    system: System
+    mode: str
+    measure: Measure
+    rounds: list[Result] = dataclasses.field(default_factory=list)
+
+
+def build_folder(text: str) -> Path:
+    if not Path(text, "bin/hiqlite").exists() or not Path(text, "lib/libhiqlite.so").exists():
+        raise argparse.ArgumentTypeError(f"{text} lacks bin/hiqlite or lib/libhiqlite.so; build the target `extension`")
+    return Path(text).resolve()
+
+
+def executable(text: str) -> Path:
+    if not (found := shutil.which(text)):
+        raise argparse.ArgumentTypeError(f"{text} is no program")
+    return Path(found).absolute()
+
+
+def parse_options() -> argparse.Namespace:
+    rows = "".join(f"\n  {name:17}{row.title}{' (only when named)' if name in ON_REQUEST else ''}" for name, row in ALL_ROWS.items())
+    parser = argparse.ArgumentParser(description=__doc__, epilog="rows:" + rows, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("build", nargs="?", type=build_folder, default=os.environ.get("HQL_BUILD", str(REPO / "build/release")),
+                        help="default: $HQL_BUILD, else build/release")
+    parser.add_argument("--rtt-ms", nargs="+", type=float, default=[0, 0.4, 2], metavar="MS", help="round trips between nodes; default: 0 0.4 2")
+    parser.add_argument("--rows", nargs="+", choices=ALL_ROWS, default=list(ROWS), metavar="ROW")
+    parser.add_argument("--rounds", type=int, default=3, help="default: 3")
+    parser.add_argument("--seconds", type=int, default=2, help="of each measurement; default: 2")
+    parser.add_argument("--pipeline", choices=("safe", "full", "off"), help="sets this key on the nodes; no row then has a mode of its own")
+    parser.add_argument("--previous", type=build_folder, metavar="BUILD", help="adds another build, with its default settings")
+    parser.add_argument("--no-peers", action="store_true", help="leaves out PostgreSQL")
+    parser.add_argument("--rqlite", type=executable, metavar="RQLITED", help="adds rqlite")
+    parser.add_argument("--hiqlite", type=executable, metavar="PROGRAM", help="adds the Rust crate; latency_peers.py describes the program")
+    parser.add_argument("--json", type=Path, metavar="FILE", help="writes the result of every round")
+    parser.add_argument("--chart", type=Path, metavar="FILE", help="draws the longest round trip as SVG")
+    options = parser.parse_args()
+    if min(options.rounds, options.seconds) < 1 or min(options.rtt_ms) < 0:
+        parser.error("--rounds and --seconds must be at least 1, and --rtt-ms at least 0")
+    if options.no_peers and (options.chart or options.rqlite or options.hiqlite):
+        parser.error("--no-peers excludes --chart, --rqlite and --hiqlite")
+    return options
+
+
+def start_systems(stack: contextlib.ExitStack, folder: Path, rtt_ms: float, options: argparse.Namespace) -> list[System]:
+    delay_s, rows = rtt_ms / 2000, [ALL_ROWS[name] for name in options.rows]
+    systems: list[System] = [Ours(stack, folder / OURS, delay_s, OURS, options.build, {"pipeline": options.pipeline} if options.pipeline else {})]
+    if not options.no_peers and any(row.postgres for row in rows):
+        systems.append(Postgres(stack, folder / "postgres", delay_s))
+    if options.previous:
+        systems.append(Ours(stack, folder / PREVIOUS, delay_s, PREVIOUS, options.previous, {}))
+    if options.rqlite and any(map(comparable, rows)):
+        systems.append(Rqlite(stack, folder / "rqlite", delay_s, options.rqlite))
+    if options.hiqlite and any(map(comparable, rows)):
+        systems.append(Hiqlite(stack, folder / "hiqlite", delay_s, options.hiqlite))
+    return systems
+
+
+def check_counts(system: System, row: Row, before: list[int], results: list[Result]) -> None:
+    inserts = row.inserts or not isinstance(system, Ours)  # PostgreSQL inserts where we put into a cache
+    least, unknown = (sum(each.commits for each in results), sum(each.unknown for each in results)) if inserts else (0, 0)
+    added = [now - then for now, then in zip(system.counts(row), before, strict=True)]
+    if len(set(added)) != 1 or not least <= added[0] <= least + unknown:
+        raise Failed(f"{row.title}: {system.name} acknowledged {least} commits and left {unknown} unknown, but its nodes have {added} new rows")
+
+
+def measure_row(systems: list[System], name: str, options: argparse.Namespace) -> list[Line]:
+    row = ALL_ROWS[name]
+    modes = ("",) if options.pipeline else row.modes
+    with contextlib.ExitStack() as stack:
+        contenders = [Contender(system, mode, measure) for system in systems for mode in (modes if system.name == OURS else ("",))
+                      if (measure := system.prepare(stack, row, mode))]
+        before = {system: system.counts(row) for system in {each.system for each in contenders}}
+        for number in range(1, options.rounds + 1):
+            for each in contenders:
+                result = each.measure(options.seconds)
+                each.rounds.append(result)
+                print(f"  {name:15} round {number}  {each.system.name + ' ' + each.mode:15} {result.rate:9,.0f}/s  "
+                      f"p50, p99: {latencies([result])} ms  {errors([result]).total()} errors", file=sys.stderr)
+        for system, counts in before.items():
+            check_counts(system, row, counts, [result for each in contenders if each.system is system for result in each.rounds])
+    return [Line(name, shown := mode or options.pipeline or "", row.title + (f", `pipeline={shown}`" if shown else ""),
+                 {each.system.name: each.rounds for each in contenders if each.mode == mode or each.system.name != OURS}) for mode in modes]
+
+
+def measure_delay(rtt_ms: float, options: argparse.Namespace) -> list[Line]:
+    """After a failure the files stay."""
+    folder = Path(tempfile.mkdtemp(prefix="hql-latency-", dir=os.environ.get("TMPDIR", "/var/tmp")))  # a disk, where /tmp may be memory
+    folder.chmod(0o711)  # PostgreSQL may run as another user
+    print(f"round trip {rtt_ms:g} ms; files in {folder}", file=sys.stderr)
+    with contextlib.ExitStack() as stack:
+        systems = start_systems(stack, folder, rtt_ms, options)
+        lines = [line for name in options.rows for line in measure_row(systems, name, options)]
+    shutil.rmtree(folder)
+    return lines
+
+
+def main() -> None:
+    options, tables, results = parse_options(), [], []
+    for rtt_ms in options.rtt_ms:
+        lines = measure_delay(rtt_ms, options)
+        tables.append(table(rtt_ms, lines))
+        print(tables[-1], flush=True)
+        results += [{"rtt_ms": rtt_ms, "seconds": options.seconds, **dataclasses.asdict(line)} for line in lines]
+        if options.json:
+            options.json.write_text(json.dumps(results, indent=1) + "\n")
+    if options.chart:
+        options.chart.write_text(chart("\n".join(tables)))
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers end too
+    try:
+        main()
+    except Failed as failure:
+        sys.exit(f"latency.py: {failure}")

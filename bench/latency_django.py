@@ -1,0 +1,47 @@
+"""The Django row of latency.py: the project in latency_site/ under three gunicorn servers, with one client for each worker."""
+import contextlib
+import functools
+import json
+import sys
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from latency_load import Measure, generate
+from latency_rows import Row
+from loopback import HOST, REPO, TOOLS, Failed, environment, free_ports, program, run, start_server, wait_until
+
+PACKAGES = ["django~=5.2", "gunicorn>=23", "psycopg[binary]~=3.2"]
+
+
+@functools.cache
+def python() -> Path:
+    """Debian's Python can load extensions."""
+    folder = TOOLS / "django"
+    stamp = folder / "installed"
+    if not stamp.exists() or stamp.read_text() != repr(PACKAGES):
+        print(f"installing {' '.join(PACKAGES)} into {folder}", file=sys.stderr)
+        run("/usr/bin/python3", "-m", "venv", folder)
+        run(folder / "bin/python", "-m", "pip", "install", "--quiet", *PACKAGES)
+        stamp.write_text(repr(PACKAGES))
+    return folder / "bin/python"
+
+
+def site_environment(folder: Path, site: Mapping[str, object]) -> dict[str, str]:
+    return environment(LATENCY_SITE=json.dumps(site), DJANGO_SETTINGS_MODULE="latency_site.settings", PYTHONPATH=str(REPO / "bench"),
+                       PYTHONDONTWRITEBYTECODE="1", HOME=str(folder))
+
+
+def serve(stack: contextlib.ExitStack, folder: Path, row: Row, sites: Sequence[Mapping[str, object]]) -> Measure:
+    """`sites` has LATENCY_SITE (latency_site/settings.py) for each node."""
+    run(python(), "-m", "latency_site.create", env=site_environment(folder, sites[0]))
+    ports, workers = free_ports(len(sites)), row.clients // len(sites)
+    log = folder / f"gunicorn-{ports[0]}.log"
+    servers = [start_server(stack, log, python(), "-m", "gunicorn", "--workers", workers, "--bind", f"{HOST}:{port}", "latency_site.wsgi",
+                            env=site_environment(folder, site), cwd=folder) for port, site in zip(ports, sites, strict=True)]
+
+    def ready() -> bool:
+        if any(server.poll() is not None for server in servers):
+            raise Failed(f"gunicorn has ended: {log.read_text()[-2000:]}")
+        return log.read_text().count("worker is ready") >= row.clients
+    wait_until(ready, "the workers of gunicorn")
+    return lambda seconds: generate((program("load_http"), workers, seconds, port, "/buy", "?1") for port in ports)

@@ -1,0 +1,132 @@
+"""rqlite and Hiqlite (the Rust crate) in latency.py: three nodes with default settings behind the relay. They take part in the INSERT rows."""
+import base64
+import contextlib
+import functools
+import json
+import os
+import subprocess
+import urllib.request
+from pathlib import Path
+from typing import Any
+
+from latency_load import Measure, Result, generate, result_of
+from latency_ours import toml
+from latency_rows import INSERT, SCHEMA, Row
+from loopback import DOOR, HOST, PATIENCE_S, Failed, free_ports, program, start, start_relay, start_server, wait_until
+
+
+def comparable(row: Row) -> bool:
+    """Neither has interactive transactions, or processes that share a node."""
+    return row.postgres == (INSERT,) and row.inserts and not row.django and not row.process_each
+
+
+class Rqlite:
+    """Its clients use HTTP. A follower forwards a write over the Raft port, so that is delayed too."""
+
+    name = "rqlite"
+
+    def __init__(self, stack: contextlib.ExitStack, folder: Path, delay_s: float, rqlited: Path) -> None:
+        raft, self.http = free_ports(3), dict(enumerate(free_ports(3), 1))
+        self.opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        folder.mkdir()
+        start_relay(stack, delay_s, raft)
+        for node, port in enumerate(raft, 1):
+            start_server(stack, folder / f"{node}.log", rqlited, "-node-id", node, "-http-addr", f"{HOST}:{self.http[node]}",
+                         "-raft-addr", f"{HOST}:{port}", "-raft-adv-addr", f"{DOOR}:{port}",
+                         "-bootstrap-expect", 3, "-join", ",".join(f"{DOOR}:{each}" for each in raft), folder / f"data{node}")
+        wait_until(self.ready, f"rqlite to be ready; its logs are in {folder}")
+        self.ask(1, "/db/execute", *SCHEMA)
+
+    def ready(self) -> bool:
+        try:
+            for port in self.http.values():
+                self.opener.open(f"http://{HOST}:{port}/readyz", timeout=PATIENCE_S).close()
+        except OSError:
+            return False
+        return True
+
+    def ask(self, node: int, path: str, *statements: str) -> Any:
+        body = json.dumps(statements).encode() if statements else None
+        request = urllib.request.Request(f"http://{HOST}:{self.http[node]}{path}", body, {"Content-Type": "application/json"})
+        with self.opener.open(request, timeout=PATIENCE_S) as response:
+            answer = json.load(response)
+        if any("error" in each for each in (answer, *answer.get("results", ()))):
+            raise Failed(f"rqlite answered {path} with {answer}")
+        return answer
+
+    def leader(self) -> int:
+        return next(int(node["id"]) for node in self.ask(1, "/nodes?ver=2")["nodes"] if node["leader"])
+
+    def prepare(self, stack: contextlib.ExitStack, row: Row, mode: str) -> Measure | None:
+        return functools.partial(self.measure, row) if comparable(row) else None
+
+    def measure(self, row: Row, seconds: int) -> Result:
+        return generate((program("load_http"), clients, seconds, self.http[node], "/db/execute", json.dumps([INSERT]))
+                        for node, clients in row.shares(self.leader()))
+
+    def counts(self, row: Row) -> list[int]:
+        def local() -> list[int]:
+            return [self.ask(node, "/db/query?level=none", "SELECT count(*) FROM t")["results"][0]["values"][0][0] for node in self.http]
+        wait_until(lambda: len(set(local())) == 1, "the nodes of rqlite to have the same rows")
+        return local()
+
+
+class Hiqlite:
+    """Hiqlite is a library, so it needs a host program. `PROGRAM hiqlite.toml` starts a node, and obeys lines on its standard input:
+
+        leader                      waits until the cluster is healthy; prints the id of the leader
+        execute SQL                 runs the statement; prints the number of changed rows
+        count                       prints the number of rows of the table t on this node
+        load CLIENTS SECONDS SQL    runs the statement as load.h says, with a random key as $1; prints the result, and then an empty line
+    """
+
+    name = "Hiqlite"
+
+    def __init__(self, stack: contextlib.ExitStack, folder: Path, delay_s: float, host: Path) -> None:
+        raft, api = free_ports(3), free_ports(3)
+        start_relay(stack, delay_s, raft + api)  # a follower forwards a write over the API port
+        shared: dict[str, object] = {
+            "nodes": [f"{at + 1} {DOOR}:{raft[at]} {DOOR}:{api[at]}" for at in range(3)], "listen_addr_raft": HOST, "listen_addr_api": HOST,
+            "secret_raft": os.urandom(16).hex(), "secret_api": os.urandom(16).hex(),
+            "enc_keys": ["key1/" + base64.b64encode(os.urandom(32)).decode()], "enc_key_active": "key1",
+        }
+        self.hosts: dict[int, subprocess.Popen[str]] = {}
+        for node in (1, 2, 3):
+            home = folder / str(node)
+            home.mkdir(mode=0o700, parents=True)
+            (home / "hiqlite.toml").write_text("[hiqlite]\n" + toml({"node_id": node, **shared}))
+            with (home / "log").open("w") as log:
+                self.hosts[node] = start(stack, host, "hiqlite.toml", cwd=home, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
+            stack.callback(self.hosts[node].kill)  # a clean stop takes 10 s
+        for node in self.hosts:
+            self.ask(node, "leader")
+        for statement in SCHEMA:
+            self.ask(1, f"execute {statement}")
+
+    def send(self, node: int, line: str) -> None:
+        print(line, file=self.hosts[node].stdin, flush=True)
+
+    def line(self, node: int) -> str:
+        output = self.hosts[node].stdout
+        if not output or not (line := output.readline()):
+            raise Failed(f"node {node} of Hiqlite ended with {self.hosts[node].wait()}")
+        return line.strip()
+
+    def ask(self, node: int, line: str) -> int:
+        self.send(node, line)
+        return int(self.line(node))
+
+    def prepare(self, stack: contextlib.ExitStack, row: Row, mode: str) -> Measure | None:
+        return functools.partial(self.measure, row) if comparable(row) else None
+
+    def measure(self, row: Row, seconds: int) -> Result:
+        shares = row.shares(self.ask(1, "leader"))
+        for node, clients in shares:
+            self.send(node, f"load {clients} {seconds} {INSERT.replace('?1', '$1')}")
+        return result_of(iter(functools.partial(self.line, node), "") for node, _ in shares)
+
+    def counts(self, row: Row) -> list[int]:
+        def local() -> list[int]:
+            return [self.ask(node, "count") for node in self.hosts]
+        wait_until(lambda: len(set(local())) == 1, "the nodes of Hiqlite to have the same rows")
+        return local()

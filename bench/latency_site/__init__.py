@@ -1,0 +1,1 @@
+"""The Django project of bench/latency.py. It knows nothing of replication outside of its settings."""

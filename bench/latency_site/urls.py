@@ -1,0 +1,22 @@
+"""The one view. It reads two rows, saves two models with foreign keys, and commits."""
+from django.db import Error, transaction
+from django.http import HttpRequest, HttpResponse
+from django.urls import path
+
+from latency_site.models import Customer, Item, Product, Purchase
+
+
+def buy(request: HttpRequest) -> HttpResponse:
+    key = int(request.body)
+    try:
+        with transaction.atomic():
+            customer, product = Customer.objects.get(pk=key), Product.objects.get(pk=key)
+            purchase = Purchase(customer=customer, address=f"the address of {customer.name}")
+            purchase.save()
+            Item(purchase=purchase, product=product, price=product.price).save()
+    except Error as error:  # for load_http.cc, which counts the messages
+        return HttpResponse(str(error), status=409 if "database is locked" in str(error) else 500)
+    return HttpResponse("done")
+
+
+urlpatterns = [path("buy", buy)]
