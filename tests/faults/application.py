@@ -1,6 +1,6 @@
-"""An application process. It runs its node, or attaches to the process that does, and has one client of each workload.
+"""An application process. It runs its node, or attaches to the process that does, and has clients of each workload, or of those named.
 
-    application.py EXTENSION CONFIG NODE NAME SEED CLOCK_START
+    application.py EXTENSION CONFIG NODE NAME SEED CLOCK_START [WORKLOAD ...]
 
 It prints a line when hql_start() has returned. Then it obeys lines on standard input:
 
@@ -19,20 +19,22 @@ import time
 from history import Clock, Recorder
 from visibility import Joined, Observer
 from workloads import Caches, Locks, Rows
+from writers import Writers
 
-WORKLOADS = (Rows, Caches, Locks, Joined, Observer)
+WORKLOADS = (Rows, Caches, Locks, Joined, Observer, Writers)
 POLL_S = 0.02
 
 
 class Application:
-    def __init__(self, extension, config, node, name, seed, clock_start):
+    def __init__(self, extension, config, node, name, seed, clock_start, *only):
         self.extension, self.node, self.name, self.seed = extension, int(node), name, seed
         self.clock = Clock(int(clock_start))
         self.recorder = Recorder(os.path.dirname(config), name, self.clock)
         self.stopping = threading.Event()
         self.first = self.connect(":memory:")
         self.first.execute("SELECT hql_start(?)", (config,))
-        self.clients = [workload(self) for workload in WORKLOADS]
+        self.clients = [workload(self, thread) for workload in WORKLOADS if not only or workload.__name__ in only
+                        for thread in range(workload.THREADS)]
 
     def connect(self, uri, **options):
         db = sqlite3.connect(uri, uri=True, isolation_level=None, **options)

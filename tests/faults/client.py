@@ -30,13 +30,14 @@ class Client(threading.Thread):
     """A subclass is a workload. Its step() returns true when it has done its work, and raises the error of a statement."""
 
     PAUSE_S = 0.15  # the mean time between two steps
+    THREADS = 1  # in each application
 
-    def __init__(self, app):
-        super().__init__(daemon=True, name=f"{app.name}.{type(self).__name__.lower()}")
+    def __init__(self, app, thread):
+        super().__init__(daemon=True, name=f"{app.name}.{type(self).__name__.lower()}{thread or ''}")
         self.app, self.recorder, self.clock = app, app.recorder, app.clock
         self.rng = random.Random(f"{app.seed} {self.name}")
         self.db = self.plain = self.statement = None
-        self.words, self.abandoned = itertools.count(), set()
+        self.words, self.abandoned = itertools.count(thread, self.THREADS), set()
         self.worked_at, self.last_error = -1, ""  # when the last successful step began
         self.rest_s = 0
         self.hurry_since, self.woken = -1, threading.Event()
@@ -126,12 +127,14 @@ class Client(threading.Thread):
 
     @contextlib.contextmanager
     def operation(self, model, key, f, arg="", **more):
-        """Records the block as one operation. The block sets `out`; its error decides the outcome."""
+        """Records the block as one operation. The block sets `out`; its error decides the outcome, unless it sets that to FAILED."""
         op = Op(model, key, f, str(arg), client=self.name, node=self.app.node, **more)
         number = self.recorder.begin(op)
         outcome = OK
         try:
             yield op
+            if op.outcome == FAILED:
+                outcome = FAILED
         except sqlite3.Error as error:
             code = error.sqlite_errorcode
             if code == FENCED and model == "lock":

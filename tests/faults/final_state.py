@@ -4,7 +4,10 @@ import os
 
 from harness import PATIENCE, Server, read_plain, wait_until
 
-ROWS = "SELECT json_object('list', (SELECT json_group_object(key, words) FROM lists), 'total', (SELECT n FROM total))"
+ROWS = """SELECT json_object(
+    'list', (SELECT json_group_object(key, words) FROM lists),
+    'insert', (SELECT json_group_object(key, n) FROM (SELECT key, count(*) AS n FROM inserts GROUP BY key)),
+    'total', (SELECT n FROM total))"""
 SHARED = """SELECT json_object(
     'cache', (SELECT json_group_object(key, hql_cache_get('c', key)) FROM hql_cache_keys('c')),
     'counter', (SELECT json_group_object(name, value) FROM hql_counters),

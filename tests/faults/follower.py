@@ -34,7 +34,7 @@ class Follower(threading.Thread):
 
     def follow(self, node, patience):
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.api_port, timeout=patience)) as connection:
-            connection.request("GET", f"/changes?tables=lists,total&from={self.position}")
+            connection.request("GET", f"/changes?tables=lists,inserts,total&from={self.position}")
             answer = connection.getresponse()
             self.last_answer = f"node {node.id}: {answer.status}"
             if answer.status == 200:
@@ -68,7 +68,7 @@ class Follower(threading.Thread):
                     return
 
 
-def mistakes(commits, lists, total):
+def mistakes(commits, state):
     """Replays the commits. Rows only grow, so a commit that is missing, repeated or misplaced breaks the chain of a row."""
     rows, last = {("total", None): {"n": 0}}, 0
     for index, changes in commits:
@@ -80,6 +80,7 @@ def mistakes(commits, lists, total):
             if rows.get(row) != before:
                 yield f"commit {index} changes {before}, but the commits before it left {rows.get(row)}"
             rows[row] = after
-    expected = {("lists", key): {"key": key, "words": words} for key, words in lists.items()} | {("total", None): {"n": total}}
+    expected = {("lists", key): {"key": key, "words": words} for key, words in state["list"].items()}
+    expected |= {("inserts", key): {"key": key} for key in state["insert"]} | {("total", None): {"n": state["total"]}}
     if different := [row for row in expected | rows if expected.get(row) != rows.get(row)]:
         yield f"{len(different)} rows differ from the database after the last commit {last}, such as {different[0]}"

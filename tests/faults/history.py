@@ -99,7 +99,7 @@ def by_key(ops, final_values, now, faults):
     A failed operation is left out, so any trace of it makes the history illegal.
     """
     histories = collections.defaultdict(list)
-    for op in ops:
+    for op in (op for op in ops if op.model != "sighting"):  # sightings.py checks these
         histories[op.model, op.key] += [op] if op.outcome == OK or (op.outcome == UNKNOWN and op.f not in ("read", "check")) else []
     for model, values in (final_values or {}).items():
         for key in values:
@@ -108,7 +108,7 @@ def by_key(ops, final_values, now, faults):
         if model == "lock":
             kept[:] = with_expiries(kept, faults)
         elif final_values:
-            final = str(final_values[model].get(key, 0 if model in ("counter", "topic") else ""))
+            final = str(final_values[model].get(key, 0 if model in ("counter", "topic", "insert") else ""))
             kept.append(Op(model, key, "read", out=final, client="final state", call=now, end=now + 1, outcome=OK))
         if model == "list":
             # An open append that nobody has seen can always be ordered last. Without it the search is much shorter.

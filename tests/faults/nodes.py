@@ -98,12 +98,12 @@ class Node:
 
 
 class Nodes:
-    def __init__(self, workspace, count, seed, clock, report):
+    def __init__(self, workspace, count, pipeline, seed, clock, report):
         if ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
             raise OSError("prctl(PR_SET_CHILD_SUBREAPER) failed")
         self.folder, self.seed, self.clock, self.report = workspace.path, seed, clock, report
         self.backup_dir = os.path.join(self.folder, "backup")
-        self.cluster = Cluster(workspace, count, f'backup_continuous = true\nbackup_dir = "{self.backup_dir}"\n')
+        self.cluster = Cluster(workspace, count, f'pipeline = "{pipeline}"\nbackup_continuous = true\nbackup_dir = "{self.backup_dir}"\n')
         self.links = Links(self.cluster, DELAY_S)
         self.all = [Node(self, server) for server in self.cluster.servers]
         self.loaded = False

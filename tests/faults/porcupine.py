@@ -27,3 +27,17 @@ class Porcupine:
             file.seek(0)
             done = subprocess.run([self.program, self.folder if explain else ""], stdin=file, stdout=subprocess.PIPE, text=True, check=True)
         return [(verdict["result"], verdict["detail"]) for verdict in map(json.loads, done.stdout.splitlines())]
+
+    def check(self, by_key, report):
+        """Returns the legal histories."""
+        histories = [(model, key, ops) for (model, key), ops in by_key.items()]
+        legal = []
+        for each, (result, detail) in zip(histories, self.judge("by-key.jsonl", histories, explain=True), strict=True):
+            model, key, ops = each
+            if result == "Ok":
+                legal.append(each)
+                report.counts["linearizable operations"] += len(ops)
+            else:
+                what = f"{model} under a lock" if key.startswith("locked-") else model
+                report.violation(f"not linearizable: {what}" if result == "Illegal" else "the checker timed out", f"{model} {key}: {detail}")
+        return legal

@@ -70,6 +70,15 @@ def double_increment(ops):
     return False
 
 
+def lost_insert(ops):
+    ops[-1].out = "0"
+    return bool(acknowledged(ops, "add"))
+
+
+def double_insert(ops):
+    return double_increment(ops)
+
+
 def two_lock_holders(ops):
     unlocks = {op.arg: op for op in acknowledged(ops, "unlock") if op.out == "1"}
     for first, second in itertools.permutations(acknowledged(ops, "lock"), 2):
@@ -90,6 +99,7 @@ def stale_fence_accepted(ops):
 ANOMALIES = {
     lost_write: "list", double_apply: "list", failed_write_applied: "list", stale_read: "list", stale_cache_read: "cache",
     lost_increment: "counter", double_increment: "counter", two_lock_holders: "lock", stale_fence_accepted: "lock",
+    lost_insert: "insert", double_insert: "insert",
 }
 
 

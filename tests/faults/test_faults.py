@@ -1,9 +1,9 @@
 """The fault test: real processes with default settings, all workloads at once, under faults (docs/internals/testing.md, "The fault test").
 
-    HQL_BUILD=build/release [HQL_SEED=N] [HQL_FAULTS_SECONDS=S] /usr/bin/python3 tests/faults/test_faults.py [three_nodes] [five_nodes]
+    HQL_BUILD=build/release [HQL_SEED=N] [HQL_FAULTS_SECONDS=S] [HQL_PIPELINE=MODE] /usr/bin/python3 tests/faults/test_faults.py [SCENE]
 
 Without HQL_FAULTS_SECONDS the two scenes share one round of all kinds of faults. With it, each scene has all kinds, and then random ones
-until half of that time is over.
+until half of that time is over. Without HQL_PIPELINE three nodes run with `safe`, and five with `full`.
 """
 import contextlib
 import os
@@ -17,6 +17,7 @@ import spoil
 from application import WORKLOADS
 from follower import Follower, mistakes
 from report import Report
+from sightings import false_sightings
 from workloads import SCHEMA
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
@@ -30,6 +31,7 @@ SECONDS = float(os.environ.get("HQL_FAULTS_SECONDS", 0)) / 2
 OF_BOTH = ("kill_owner", "partition_leader")
 OF_FIVE = ("kill_node", "cut_one_link", "stall_node", "pause_attached", "pause_leader", "wipe", "demote", "transfer_leader")
 OF_THREE = tuple(kind for kind in KINDS if kind not in OF_BOTH + OF_FIVE)
+GROUPED = "entry with several plain transactions"
 OPERATIONS_MIN = 3  # of each kind. The waits for every client after each fault make many more, however slow the machine is.
 
 
@@ -43,6 +45,12 @@ def part(name, report):
         report.violation(f"{name} failed", str(error) or repr(error))
 
 
+def by_writers(change):
+    """Each transaction of the workload Writers changes one row."""
+    table, _, after = change
+    return table == "inserts" or (after or {}).get("key", "").startswith("beat-")
+
+
 def check_changes(follower, nodes, state):
     last = next(each["applied_index"] for each in nodes.all[0].status()["databases"] if each["name"] == "hiqlite.db")
     try:
@@ -51,26 +59,12 @@ def check_changes(follower, nodes, state):
         nodes.report.violation("/changes did not catch up", f"it is at {follower.position} of {last}; last answer: {follower.last_answer}")
         return
     commits = [commit for commit in follower.commits if commit[1]]
-    for mistake in mistakes(list(follower.commits), state["list"], state["total"]):
+    nodes.report.counts[GROUPED] = sum(sum(map(by_writers, changes)) > 1 for _, changes in commits)
+    for mistake in mistakes(list(follower.commits), state):
         nodes.report.violation("/changes is wrong", mistake)
     for anomaly, spoiled in spoil.spoiled_changes(commits).items():
-        if not any(mistakes(spoiled, state["list"], state["total"])):
+        if not any(mistakes(spoiled, state)):
             nodes.report.violation("a spoiled history was accepted", f"/changes with a {anomaly}")
-
-
-def check_history(porcupine, by_key, report):
-    """Returns the legal histories."""
-    histories = [(model, key, ops) for (model, key), ops in by_key.items()]
-    legal = []
-    for each, (result, detail) in zip(histories, porcupine.judge("by-key.jsonl", histories, explain=True), strict=True):
-        model, key, ops = each
-        if result == "Ok":
-            legal.append(each)
-            report.counts["linearizable operations"] += len(ops)
-        else:
-            what = f"{model} under a lock" if key.startswith("locked-") else model
-            report.violation(f"not linearizable: {what}" if result == "Illegal" else "the checker timed out", f"{model} {key}: {detail}")
-    return legal
 
 
 def check_canaries(porcupine, legal, report):
@@ -101,12 +95,12 @@ def start(nodes, rng):
     return follower
 
 
-def run(workspace, count, kinds):
-    seed = new_seed()
-    print(f"{count} nodes, HQL_SEED={seed}, files in {workspace.path}", flush=True)
+def run(workspace, count, pipeline, kinds):
+    seed, pipeline = new_seed(), os.environ.get("HQL_PIPELINE", pipeline)
+    print(f"{count} nodes, HQL_SEED={seed} HQL_PIPELINE={pipeline}, files in {workspace.path}", flush=True)
     porcupine, report, clock, rng = Porcupine(workspace.path), Report(workspace.path), history.Clock(), random.Random(f"{seed} {count}")
     state = None
-    with Nodes(workspace, count, seed, clock, report) as nodes:
+    with Nodes(workspace, count, pipeline, seed, clock, report) as nodes:
         follower = start(nodes, rng)
         nemesis = Nemesis(nodes, follower, rng)
         with part("the run", report):
@@ -127,9 +121,11 @@ def run(workspace, count, kinds):
         follower.stopping.set()
     ops = history.load(workspace.path, report)
     final = state and {model: {key: value for key, value in state[model].items() if key != "total"} for model in state if model != "total"}
-    legal = check_history(porcupine, history.by_key(ops, final, clock.now(), nemesis.faults), report)
+    legal = porcupine.check(history.by_key(ops, final, clock.now(), nemesis.faults), report)
     if not state:
         report.conclude(seed)
+    for text in false_sightings(ops, state["list"], pipeline):
+        report.violation("saw what never committed", text)
     check_canaries(porcupine, legal, report)
     report.require({name: OPERATIONS_MIN for workload in WORKLOADS for name in workload.COUNTED})
     report.require(dict.fromkeys([*kinds, *(EFFECTS[kind] for kind in kinds if kind in EFFECTS)], 1))
@@ -139,11 +135,11 @@ def run(workspace, count, kinds):
 
 
 def three_nodes(workspace):
-    run(workspace, 3, KINDS if SECONDS else OF_BOTH + OF_THREE)
+    run(workspace, 3, "safe", KINDS if SECONDS else OF_BOTH + OF_THREE)
 
 
 def five_nodes(workspace):
-    run(workspace, 5, KINDS if SECONDS else OF_BOTH + OF_FIVE)
+    run(workspace, 5, "full", KINDS if SECONDS else OF_BOTH + OF_FIVE)
 
 
 if __name__ == "__main__":

@@ -47,8 +47,8 @@ class Observer(OnTicks):
     ROUNDS_MAX, ROUND_PAUSE_S, POLL_MS = 20, 0.0003, 100
     COUNTED = ("message", "commit seen while reading")
 
-    def __init__(self, app):
-        super().__init__(app)
+    def __init__(self, app, thread):
+        super().__init__(app, thread)
         self.highest, self.highest_place = 0, None
         self.listening, self.heard = False, None  # the number of the last message; None before the first one
 

@@ -6,6 +6,7 @@ from client import FENCED, URI, Client
 
 SCHEMA = (
     "CREATE TABLE lists(key TEXT PRIMARY KEY, words TEXT NOT NULL)",
+    "CREATE TABLE inserts(key TEXT NOT NULL)",
     "CREATE TABLE total(n INTEGER NOT NULL)",
     "INSERT INTO total VALUES (0)",
     "CREATE TABLE padding AS SELECT '' AS text",

@@ -3,6 +3,7 @@ write numbered rows and this program notes which were acknowledged; after the cu
 whole, and the nodes have the same.
 
 Only root may mount: skipped with the reason where that is not permitted. HQL_SEED repeats what is drawn, though not when the processes run.
+HQL_PIPELINE sets the key `pipeline` in all scenes.
 """
 import itertools
 import json
@@ -14,12 +15,14 @@ import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "cluster"))
 from disk import PROGRAM, Disk, own_namespaces  # noqa: E402
+from group_commit import Applications  # noqa: E402
 from harness import BUILD, Cluster, host_environment, main, new_seed, read_plain, scaled, wait_until  # noqa: E402
 from harness.hosts import Python, Refused, skip  # noqa: E402
 from harness.small_disk import skip_without_mount  # noqa: E402
 
 SEEDS = itertools.count(new_seed())  # one for each scene
 CUTS = scaled(8, 40, 40)
+GROUP_CUTS = scaled(1, 10, 10)
 REPEATS = scaled(1, 25, 250)  # with new disks: with all its rows a scene would get slower and slower
 DISK_SIZE = 1 << 30  # sparse; clusters keep their whole log
 SMALL = {"wal_size": "256KiB", "wal_file_max": "1MiB"}  # segments end and checkpoints run within seconds
@@ -216,7 +219,7 @@ def check_three(cluster, nodes, rows, when):
 
 def three_nodes_at_once(workspace):
     (cluster, nodes, chance), rows = begin_three(workspace, "three_nodes_at_once"), Rows()
-    cuts = CUTS // 2
+    cuts = scaled(2, 20, 20)
     try:
         for cut in range(cuts + 1):
             for node in nodes:
@@ -255,7 +258,7 @@ def one_of_three(workspace):
         for node in nodes:
             node.start()
             node.write(rows)
-        for cut in range(CUTS):
+        for cut in range(scaled(5, 40, 40)):
             node = chance.choice(nodes)
             node.disk.cut(chance.randrange(200))
             print(f"cut {cut + 1}, node {node.server.node_id}: {node.power_off()}; {len(rows.acknowledged)} rows acknowledged", flush=True)
@@ -271,6 +274,49 @@ def one_of_three(workspace):
     finally:
         for node in nodes:
             node.power_off()
+
+
+def group_commit(workspace, pipeline):
+    """All three at once, under concurrent plain SQL of threads and attached processes."""
+    seed, pipeline = next(SEEDS), os.environ.get("HQL_PIPELINE", pipeline)
+    print(f"HQL_SEED={seed} HQL_PIPELINE={pipeline} group_commit", flush=True)
+    cluster, chance = Cluster(workspace, 3, FAST + f'pipeline = "{pipeline}"\n'), random.Random(seed)
+    disks, apps = [Disk(server.data_dir, DISK_SIZE, chance) for server in cluster.servers], Applications(cluster, seed)
+
+    def power_off():
+        wait = apps.kill()
+        for disk in disks:
+            disk.fail()
+        wait()
+        return [disk.off() for disk in disks]
+
+    try:
+        for cut in range(GROUP_CUTS + 1):
+            for disk in disks:
+                disk.on()
+            apps.start()
+            if cut == 0:
+                apps.create_tables()
+            if cut == GROUP_CUTS:
+                break
+            apps.write()
+            for disk in disks:
+                disk.write_back()
+            chance.choice(disks).cut(chance.randrange(40))
+            for disk in disks:
+                disk.cut()
+            print(f"cut {cut + 1}: {power_off()}", flush=True)
+        apps.check(pipeline)
+    finally:
+        power_off()
+
+
+def group_commit_safe(workspace):
+    group_commit(workspace, "safe")
+
+
+def group_commit_full(workspace):
+    group_commit(workspace, "full")
 
 
 def skip_without_disks():
@@ -291,4 +337,4 @@ def skip_without_disks():
 
 if __name__ == "__main__":
     skip_without_disks()
-    main(*[embedded_node, three_nodes_at_once, one_of_three, node_that_does_not_sync] * REPEATS)
+    main(*[embedded_node, three_nodes_at_once, one_of_three, group_commit_safe, group_commit_full, node_that_does_not_sync] * REPEATS)

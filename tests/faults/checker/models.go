@@ -70,7 +70,7 @@ func stepCache(value string, op operation) (bool, string) {
 	panic("a cache entry has no operation " + op.F)
 }
 
-// A counter, or the message numbers of a topic. An add returns the new value.
+// A counter, the message numbers of a topic, or how often a row was inserted. An add returns the new value.
 func stepCounter(value int64, op operation) (bool, int64) {
 	switch op.F {
 	case "read":
@@ -132,5 +132,6 @@ var models = map[string]porcupine.Model{
 	"cache":   modelOf(stepCache),
 	"counter": modelOf(stepCounter),
 	"topic":   modelOf(stepCounter),
+	"insert":  modelOf(stepCounter),
 	"lock":    modelOf(stepLock),
 }
