@@ -30,11 +30,14 @@ class Rqlite:
         self.opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         folder.mkdir()
         start_relay(stack, delay_s, raft)
-        for node, port in enumerate(raft, 1):
-            start_server(stack, folder / f"{node}.log", rqlited, "-node-id", node, "-http-addr", f"{HOST}:{self.http[node]}",
-                         "-raft-addr", f"{HOST}:{port}", "-raft-adv-addr", f"{DOOR}:{port}",
-                         "-bootstrap-expect", 3, "-join", ",".join(f"{DOOR}:{each}" for each in raft), folder / f"data{node}")
-        wait_until(self.ready, f"rqlite to be ready; its logs are in {folder}")
+        log = folder / "log"
+        servers = [start_server(stack, log, rqlited, "-node-id", node, "-http-addr", f"{HOST}:{self.http[node]}",
+                                "-raft-addr", f"{HOST}:{port}", "-raft-adv-addr", f"{DOOR}:{port}",
+                                "-bootstrap-expect", 3, "-join", ",".join(f"{DOOR}:{each}" for each in raft), folder / f"data{node}")
+                   for node, port in enumerate(raft, 1)]
+        wait_until(lambda: self.ready() or any(server.poll() is not None for server in servers), f"rqlite to be ready; see {log}")
+        if any(server.poll() is not None for server in servers):
+            raise Failed(f"a node of rqlite has ended: {log.read_text()[-1000:]}")
         self.ask(1, "/db/execute", *SCHEMA)
 
     def ready(self) -> bool:
