@@ -2,7 +2,7 @@
 //
 // Callers that write in a loop come back right after their answer. If the next entry left without them, they would split
 // into two groups, and every call would take two round trips. So the entry waits for them, but only while they keep
-// coming, and only for a fraction of a round trip. A lone caller never waits. Value type.
+// coming, and no longer than a round of their own would take. A lone caller never waits. Value type.
 #pragma once
 
 #include <algorithm>
@@ -21,6 +21,7 @@ class Gathering {
   void answered(std::size_t callers, Micros round, Micros now) {
     expected_ = callers;
     pause_ = std::min(round / 4, kPauseMax);
+    time_max_ = std::min(round, kTimeMax);
     active_at_ = now;
   }
   // A caller is on its way.
@@ -35,12 +36,15 @@ class Gathering {
   }
   // When to propose an entry that could have left at `since`. `more`: callers are known to be on their way.
   [[nodiscard]] Micros due(Micros since, bool more = false) const {
-    return expected_ == 0 && !more ? since : std::min(active_at_ + pause_, since + kTimeMax);
+    if (expected_ == 0 && !more) return since;
+    // A steady stream of new callers looks like callers that come back. Without the limit, each wait would be longer than the last.
+    return std::min(active_at_ + pause_, since + (more ? kTimeMax : time_max_));
   }
 
  private:
   std::size_t expected_ = 0;
   Micros pause_ = 0;
+  Micros time_max_ = 0;
   Micros active_at_ = 0;
 };
 

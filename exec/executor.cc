@@ -125,10 +125,6 @@ class SqlExecutor final : public node::Executor {
     });
   }
 
-  void pause(std::function<void()> done) override {
-    lane_->post([this, done = std::move(done)]() mutable { params_.loop->post_and_help(std::move(done)); });
-  }
-
   void retire() override {
     if (lane_) lane_->post([this] { close(); });
   }
@@ -197,12 +193,9 @@ base::Status SqlExecutor::open() {
     if (jobs_ == nullptr) return records;
     for (const Job& job : *jobs_) {
       if (job.settled || !job.answer) continue;
-      Answer small = *job.answer;
-      base::Bytes result = encode(small);
-      if (result.size() > pages::kRequestResultMax) {
-        small.json.clear();
-        result = encode(small);
-      }
+      base::Bytes result = encode(*job.answer);
+      if (result.size() > pages::kRequestResultMax)
+        result = encode(Answer{job.answer->rows_changed, job.answer->last_rowid, {}});
       records.push_back({job.request.origin, std::move(result)});
     }
     return records;
@@ -374,10 +367,10 @@ BatchResult SqlExecutor::refused(std::vector<Job>& jobs, vfs::OutcomeKind kind, 
 
 BatchResult SqlExecutor::run_batch(std::vector<ExecuteRequest> batch) {
   std::vector<Job> jobs;
+  jobs.reserve(batch.size());
   for (auto& request : batch) {
-    Job job;
-    job.decoded = decode_request(request.body);
-    job.request = std::move(request);
+    auto decoded = decode_request(request.body);
+    Job job{.request = std::move(request), .decoded = std::move(decoded)};
     if (!job.decoded) {
       job.answer = job.decoded.error();
       job.settled = true;

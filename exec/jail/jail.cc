@@ -58,9 +58,6 @@ class Jail final : public node::Executor {
     lane_->post([this, shared, done = std::move(done)]() mutable { run_batch(std::move(*shared), std::move(done)); });
   }
   bool needs_own_batch(const ExecuteRequest& request) const override { return here_->needs_own_batch(request); }
-  void pause(std::function<void()> done) override {
-    lane_->post([this, done = std::move(done)]() mutable { params_.loop->post_and_help(std::move(done)); });
-  }
   void interrupt() override {
     end(false);
     here_->interrupt();

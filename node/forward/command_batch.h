@@ -1,10 +1,12 @@
-// CommandBatch: the commands of the shared state (cache/) that this node, as the leader, has taken and not yet proposed. What comes in one turn
-// of the loop, or while nothing can be proposed, becomes one log entry. Loop lane.
+// CommandBatch: the commands of the shared state (cache/) that this node, as the leader, has taken and not yet proposed. All that wait become
+// one log entry. It leaves when the entry before is decided and the callers just answered are back (base/gathering.h). In a slow network it
+// does not wait for that decision: commands do not depend on the outcome of earlier ones. Loop lane.
 #pragma once
 
 #include <deque>
 #include <functional>
 
+#include "base/gathering.h"
 #include "cache/command.h"
 #include "node/apply/databases.h"
 #include "node/driver.h"
@@ -15,13 +17,19 @@ namespace node {
 class CommandBatch {
  public:
   using Refuse = std::function<void(const base::Error&)>;
+  // Each entry costs every node a message and a sync. So entries overlap only when a round takes longer than this, and keep a distance.
+  static constexpr base::Micros kSlowRound = 5 * base::kMillisecond;
+  static constexpr base::Micros kDistance = base::kMillisecond;
+  // A leader without a quorum would add entries of unknown outcome for as long as it leads.
+  static constexpr std::size_t kInFlightMax = 32;
+
   CommandBatch(Site& site, Driver& driver, Databases& databases)
       : site_(site), driver_(driver), databases_(databases) {}
 
   // `refuse` is called when the command is surely not applied: it is malformed, or found no place in the log until `deadline`.
   void take(const base::Origin& origin, base::ByteView command, base::Micros deadline, Refuse refuse);
-  // Commands were decided, and their callers answered.
-  void decided();
+  // Every decision, after its callers were answered.
+  void decided(const Decision& decision);
   // Proposes what could not be before, an empty batch when something in the state is due, and the limits of this node's configuration.
   void tick();
   // This node leads no more: what was not proposed is absent, and its origins learn that from the log.
@@ -34,8 +42,15 @@ class CommandBatch {
     base::Micros deadline = 0;
     Refuse refuse;
   };
-  // The entry before is not decided yet.
-  [[nodiscard]] bool under_way() const { return databases_.ledger().at().index < proposed_at_; }
+  struct InFlight {
+    base::Index index;
+    base::Micros proposed_at = 0;
+  };
+  [[nodiscard]] bool awaits_decision() const { return in_flight_.size() >= (round_ > kSlowRound ? kInFlightMax : 1); }
+  // When the next entry may leave otherwise.
+  [[nodiscard]] base::Micros due() const;
+  // Has propose() called then; at the earliest after the other tasks of this turn of the loop.
+  void schedule();
   void propose();
   void propose_limits();
   void propose_due();
@@ -45,8 +60,13 @@ class CommandBatch {
   Driver& driver_;
   Databases& databases_;
   std::deque<Waiting> waiting_;
-  bool posted_ = false;      // propose() will run in this turn of the loop
-  base::Index proposed_at_;  // the last entry of commands
+  std::deque<InFlight> in_flight_;  // the oldest first
+  base::Gathering gathering_;       // of this node's callers; the others need a round trip to come back
+  base::Micros decided_at_ = 0;     // of the last entry of commands
+  base::Micros round_ = 0;          // from its proposal until then
+  base::Micros overlap_at_ = 0;     // no entry leaves earlier while another is in flight
+  bool posted_ = false;             // propose() will run in this turn of the loop
+  base::Micros timer_at_ = 0;       // propose() will run then; 0: no timer runs
   base::Term limits_set_in_;
   base::Index due_proposed_at_;  // the last entry that was proposed only to let time pass
 };

@@ -110,11 +110,10 @@ void Execution::answer(const Origin& origin, ForwardReply reply) {
   reply.origin = origin;
   reply.term = term_;
   it->second.answered = true;
-  it->second.answer = std::move(reply);
-  const Reply send = it->second.reply;
-  const ForwardReply copy = it->second.answer;
+  it->second.answer = reply;
+  const Reply send = std::move(it->second.reply);  // a repeat brings its own
   keep(origin, it->second);
-  send(copy);
+  send(reply);
 }
 
 void Execution::keep(const Origin& origin, Taken& taken) {
@@ -240,6 +239,7 @@ void Execution::enqueue(const std::string& database, Queued queued) {
     return;
   }
   line.queued_bytes += queued.request.body.size();
+  if (queued.request.origin.incarnation == hooks_.self) line.gathering.arrived(hooks_.now());
   line.queue.push_back(std::move(queued));
   pump(found->id);
 }
@@ -258,8 +258,13 @@ void Execution::progressed() {
   }
   settle_unchanged();
   std::vector<DatabaseId> ids;
-  for (const auto& [db, line] : lines_)
+  for (auto& [db, line] : lines_) {
+    if (line.unapplied && hooks_.applied(db, line.unapplied)) {  // only now have the callers got their answers
+      line.unapplied = {};
+      line.gathering.approaches(hooks_.now());
+    }
     if (!line.running && !line.queue.empty()) ids.push_back(db);
+  }
   for (const DatabaseId db : ids) pump(db);
 }
 
@@ -349,8 +354,31 @@ void Execution::pump(DatabaseId db) {
     retire_idle(kExecutorIdle, factory_.keep_max());  // not this one: something is queued
     line.executor = factory_.make(database->name, db);
   }
+  if (gathers(db, line)) return;
   std::vector<Queued> batch = next_batch(line);
   if (!batch.empty()) run(*database, std::move(batch));
+}
+
+void Execution::expect_callers(DatabaseId db, Line& line, const std::vector<Queued>& batch, base::Index committed) {
+  const auto is_local = [this](const Queued& queued) { return queued.request.origin.incarnation == hooks_.self; };
+  const auto callers = static_cast<std::size_t>(std::count_if(batch.begin(), batch.end(), is_local));
+  line.ended_at = hooks_.now();
+  line.gathering.answered(callers, line.ended_at - line.since, line.ended_at);
+  if (callers != 0 && !hooks_.applied(db, committed)) line.unapplied = committed;
+}
+
+bool Execution::gathers(DatabaseId db, Line& line) {
+  const base::Micros wait = line.gathering.due(line.ended_at) - hooks_.now();
+  if (wait <= 0) return false;
+  const bool full = line.queue.size() >= kBatchCountMax || line.queued_bytes >= kBatchBytesMax ||
+                    line.executor->needs_own_batch(line.queue.front().request);
+  if (full) return false;
+  if (std::exchange(line.timer_runs, true)) return true;
+  hooks_.after(wait, [this, db] {
+    if (const auto it = lines_.find(db); it != lines_.end()) it->second.timer_runs = false;
+    pump(db);
+  });
+  return true;
 }
 
 std::vector<Execution::Queued> Execution::next_batch(Line& line) {
@@ -456,6 +484,8 @@ void Execution::settle(DatabaseId db, base::Term term, std::vector<Queued> batch
   line.running = false;
   line.batch.clear();
   line.blocked.reset();
+  line.gathering = {};
+  line.unapplied = {};
   const bool given_up = std::exchange(line.given_up, false);
   if (!term_ || term != term_) {
     // The term it was taken in is over: its origins learn from the log what became of it. The executor proposes nothing again.
@@ -481,6 +511,7 @@ void Execution::settle(DatabaseId db, base::Term term, std::vector<Queued> batch
   if (kind == OutcomeKind::kCommitted && complete) {
     for (ExecuteResult& each : result.results)
       answer_result(std::move(each), result.outcome.id, result.outcome.id.index);
+    expect_callers(db, line, batch, result.outcome.id.index);
   } else if (kind == OutcomeKind::kNotApplied && !result.changed && complete && result.outcome.error.message.empty()) {
     unchanged(db, std::move(batch), std::move(result));
   } else if (kind == OutcomeKind::kNotApplied) {
@@ -488,7 +519,7 @@ void Execution::settle(DatabaseId db, base::Term term, std::vector<Queued> batch
     return;
   }
   // Unknown: never answered and never run again in this term; its origins wait for the log.
-  pump_after_pause(db);
+  pump(db);
 }
 
 void Execution::not_applied(DatabaseId db, std::vector<Queued> batch, const BatchResult& result) {
@@ -509,23 +540,7 @@ void Execution::not_applied(DatabaseId db, std::vector<Queued> batch, const Batc
     return;
   }
   for (const Queued& queued : batch) refuse(queued.request.origin, why);
-  pump_after_pause(db);
-}
-
-void Execution::pump_after_pause(DatabaseId db) {
-  Line& line = lines_[db];
-  if (line.queue.empty()) return;
-  line.running = true;  // nothing runs, and nothing else begins
-  line.last->pause([this, db] {
-    const auto it = lines_.find(db);
-    CHECK(it != lines_.end());
-    it->second.running = false;
-    if (hooks_.ledger().find(db) == nullptr)
-      erase(it);  // dropped() has emptied it
-    else
-      pump(db);
-    check_idle();
-  });
+  pump(db);
 }
 
 void Execution::run_again(DatabaseId db, std::vector<Queued> batch, base::Micros delay) {

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "base/gathering.h"
 #include "base/lane.h"
 #include "node/apply/ledger.h"
 #include "node/cluster/hello.h"
@@ -33,8 +34,10 @@ class Execution {
     base::Micros since = 0;
   };
   struct Hooks {
+    base::Incarnation self;
     std::function<base::Micros()> now;
     std::function<const Ledger&()> ledger;
+    std::function<bool(base::DatabaseId, base::Index)> applied;           // as Forwards::Hooks::applied
     std::function<bool(base::DatabaseId)> ready;                          // its image is open here
     std::function<std::optional<base::Error>(base::DatabaseId)> stopped;  // why it will not be, for people
     // Proposes the database, unless it has done so in this term; progressed() follows. Refused, it is asked again at the next tick.
@@ -103,6 +106,10 @@ class Execution {
     base::Term running_term;
     std::size_t batch_max = 0;  // 0: kBatchCountMax; 1 after a batch that was too large
     base::Micros used_at = 0;
+    base::Gathering gathering;  // of this node's callers; the others need a round trip to come back
+    base::Micros ended_at = 0;  // of the last batch
+    base::Index unapplied;      // its entry, while this node's callers wait for it to be applied
+    bool timer_runs = false;
   };
   struct UnchangedBatch {  // answered when the read index is known to be in its snapshot
     base::DatabaseId db;
@@ -114,10 +121,12 @@ class Execution {
   };
   void enqueue(const std::string& database, Queued queued);
   void pump(base::DatabaseId db);
+  void expect_callers(base::DatabaseId db, Line& line, const std::vector<Queued>& batch, base::Index committed);
+  // Whether the next batch waits for the callers of the last one. Then a timer calls pump().
+  bool gathers(base::DatabaseId db, Line& line);
   std::vector<Queued> next_batch(Line& line);
   void run(const Ledger::Database& database, std::vector<Queued> batch);
   void watch(base::DatabaseId db, Line& line);
-  void pump_after_pause(base::DatabaseId db);
   void ask_create(const std::string& name);
   void create_again();
   bool expire(std::deque<Queued>& queue, const base::Error& why);  // whether there was any

@@ -48,9 +48,6 @@ class Executor {
   virtual void run(std::vector<ExecuteRequest> batch, std::function<void(BatchResult)> done) = 0;
   // Whether the request must be the only one of its batch. Loop lane; cheap.
   [[nodiscard]] virtual bool needs_own_batch(const ExecuteRequest& /*request*/) const { return false; }
-  // Between two batches, when requests wait already: passes through the executor's lane once, and calls `done` on the loop lane. No timer:
-  // but callers who were just answered get to come back meanwhile, and the next batch has them too.
-  virtual void pause(std::function<void()> done) = 0;
   // No batch will come any more: closes what it has open, soon. It is destroyed later. Must not block.
   virtual void retire() {}
   // Rolls back a batch that has proposed nothing (a later term was seen, R7). A runaway statement is the executor's own to end.

@@ -26,15 +26,17 @@ Statements::Statements(Site& site, Hub& hub, Driver& driver, Peers& peers, Datab
       forwards_(site.self.incarnation, site.boot, forward_hooks()),
       execution_(executors, execution_hooks()) {}
 
+bool Statements::applied(const std::string& database, base::Index index) const {
+  // A stopped database stays readable, so its writers wait for the repair. Commands have no database.
+  const bool there = database.empty() ? databases_.applying().applied() >= index : databases_.shows(database, index);
+  return there && databases_.applied_or_stalled(index);
+}
+
 Forwards::Hooks Statements::forward_hooks() {
   Forwards::Hooks hooks;
   hooks.target = [this] { return target(); };
   hooks.send = [this](NodeId leader, Forward forward) { return send(leader, std::move(forward)); };
-  hooks.applied = [this](const std::string& database, base::Index index) {
-    // A stopped database stays readable, so its writers wait for the repair. Commands have no database.
-    const bool there = database.empty() ? databases_.applying().applied() >= index : databases_.shows(database, index);
-    return there && databases_.applied_or_stalled(index);
-  };
+  hooks.applied = [this](const std::string& database, base::Index index) { return applied(database, index); };
   hooks.now = [this] { return site_.now(); };
   hooks.no_leader = [this] { return hub_.unavailable(); };
   return hooks;
@@ -42,8 +44,13 @@ Forwards::Hooks Statements::forward_hooks() {
 
 Execution::Hooks Statements::execution_hooks() {
   Execution::Hooks hooks;
+  hooks.self = site_.self.incarnation;
   hooks.now = [this] { return site_.now(); };
   hooks.ledger = [this]() -> const Ledger& { return databases_.ledger(); };
+  hooks.applied = [this](base::DatabaseId db, base::Index index) {
+    const Ledger::Database* const database = databases_.ledger().find(db);
+    return database == nullptr || applied(database->name, index);
+  };
   hooks.ready = [this](base::DatabaseId db) {
     const ApplyQueue& applying = databases_.applying();
     return applying.image(db) != nullptr && !applying.stopped(db);
@@ -140,7 +147,7 @@ void Statements::decided(const Decision& decision) {
   if (decision.effect == Effect::kCommands && execution_.active())
     for (const CommandAnswer& answer : decision.answers) execution_.applied(answer.origin);
   forwards_.decided(decision);
-  if (decision.effect == Effect::kCommands) commands_.decided();
+  commands_.decided(decision);
 }
 
 void Statements::deactivate() {

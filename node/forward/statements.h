@@ -59,6 +59,7 @@ class Statements {
  private:
   [[nodiscard]] Execution::Hooks execution_hooks();
   [[nodiscard]] Forwards::Hooks forward_hooks();
+  [[nodiscard]] bool applied(const std::string& database, base::Index index) const;
   bool send(base::NodeId leader, Forward forward);
   void take(Forward forward, Execution::Reply reply);
 

@@ -23,6 +23,7 @@ using base::Index;
 using base::kSecond;
 
 const base::Incarnation kOrigin{77};
+const base::Incarnation kLeader{5};
 const base::Term kTerm{1};
 constexpr std::byte kAlone{1};  // the first byte of a request that needs a batch of its own
 
@@ -40,7 +41,6 @@ class ScriptedExecutor : public Executor {
     runs_.push_back({std::move(batch), std::move(done), jail_});
   }
   bool needs_own_batch(const ExecuteRequest& request) const override { return request.body.front() == kAlone; }
-  void pause(std::function<void()> done) override { done(); }
   void interrupt() override {}
   std::optional<Overdue> overdue(base::Micros) override { return overdue_; }
 
@@ -64,6 +64,8 @@ class ExecutionTest : public ::testing::Test, public ExecutorFactory {
   }
   Execution::Hooks hooks() {
     Execution::Hooks out;
+    out.self = kLeader;
+    out.applied = [this](DatabaseId, Index) { return applied_; };
     out.now = [this] { return now_; };
     out.ledger = [this]() -> const Ledger& { return ledger_; };
     out.ready = [this](DatabaseId) { return ready_; };
@@ -91,7 +93,7 @@ class ExecutionTest : public ::testing::Test, public ExecutorFactory {
             std::uint32_t timeout_ms = 10'000, std::byte first = {}, std::uint8_t deaths = 0) {
     Forward forward;
     forward.term = kTerm;
-    forward.origin = {kOrigin, 1, sequence};
+    forward.origin = {from_, 1, sequence};
     forward.lowest_pending = lowest_pending;
     forward.timeout_ms = timeout_ms;
     forward.database = database;
@@ -134,6 +136,8 @@ class ExecutionTest : public ::testing::Test, public ExecutorFactory {
 
   base::Micros now_ = kSecond;
   Ledger ledger_;
+  base::Incarnation from_ = kOrigin;  // the node of the next request
+  bool applied_ = true;
   bool ready_ = true;
   bool another_can_lead_ = false;
   std::optional<base::Error> stopped_;
@@ -468,6 +472,114 @@ TEST_F(ExecutionTest, LargeAnswers_AreKeptWithinABudgetAndNeverRunAgain) {
   open.done(result(open, vfs::OutcomeKind::kCommitted, ledger_.at(), 8));
   take(3 + 2 * kCount, "app.db", 3 + 2 * kCount);
   EXPECT_EQ(execution_.kept_bytes(), 0u);
+}
+
+// A batch of three callers has just been committed, and a fourth caller waits.
+class GatheringExecutionTest : public ExecutionTest {
+ protected:
+  static constexpr base::Micros kRound = 2 * base::kMillisecond;
+  static constexpr base::Micros kPause = kRound / 4;
+  void commit_three(base::Incarnation from, std::byte fourth = {}) {
+    db_ = create("app.db");
+    from_ = from;
+    for (const std::uint64_t sequence : {1, 2, 3, 4}) take(sequence);
+    end_committed(8);
+    take(5, "app.db", 1, 10'000, fourth);
+    ASSERT_EQ(sizes(), Sizes{3});
+    now_ += kRound;
+    end_committed(8);
+  }
+  void pass(base::Micros time) {
+    now_ += time;
+    run_tasks();
+  }
+  using Sizes = std::vector<std::size_t>;
+  Sizes sizes() const {
+    Sizes all;
+    for (const ScriptedExecutor::Run& run : runs_) all.push_back(run.batch.size());
+    return all;
+  }
+  DatabaseId db_;
+};
+
+TEST_F(GatheringExecutionTest, CallersComeBack_ShareTheNextBatchWithoutATimer) {
+  commit_three(kLeader);
+  take(6);
+  take(7);
+  execution_.progressed();
+  EXPECT_EQ(sizes(), Sizes{});
+  take(8);
+  EXPECT_EQ(sizes(), Sizes{4});
+  pass(kPause);
+  EXPECT_EQ(sizes(), Sizes{4}) << "a late timer starts nothing";
+}
+
+TEST_F(GatheringExecutionTest, CallerStaysAway_TheBatchLeavesAfterAPause) {
+  commit_three(kLeader);
+  pass(kPause - 1);
+  take(6);
+  pass(kPause - 1);
+  EXPECT_EQ(sizes(), Sizes{});
+  pass(1);
+  EXPECT_EQ(sizes(), Sizes{2});
+}
+
+TEST_F(GatheringExecutionTest, CallersOfAnotherNode_AreNotAwaited) {
+  commit_three(kOrigin);
+  EXPECT_EQ(sizes(), Sizes{1});
+}
+
+TEST_F(GatheringExecutionTest, CallersOfAnotherNode_DoNotCountAsComingBack) {
+  commit_three(kLeader);
+  from_ = kOrigin;
+  for (const std::uint64_t sequence : {6, 7, 8}) take(sequence);
+  EXPECT_EQ(sizes(), Sizes{});
+}
+
+TEST_F(GatheringExecutionTest, RequestWithItsOwnBatch_WaitsForNobody) {
+  commit_three(kLeader, kAlone);
+  EXPECT_EQ(sizes(), Sizes{1});
+}
+
+TEST_F(GatheringExecutionTest, AppliedLater_ThePauseBeginsThen) {
+  applied_ = false;
+  commit_three(kLeader);
+  pass(kPause - 1);
+  applied_ = true;
+  execution_.progressed();
+  pass(kPause - 1);
+  EXPECT_EQ(sizes(), Sizes{});
+  pass(1);
+  EXPECT_EQ(sizes(), Sizes{1});
+}
+
+TEST_F(GatheringExecutionTest, StopWhileItWaits_RefusesAndIsIdle) {
+  commit_three(kLeader);
+  bool idle = false;
+  execution_.wind_down(base::make_error(Code::kStopped, "stopping"), [&] { idle = true; });
+  EXPECT_TRUE(idle);
+  EXPECT_EQ(answers_.at(5).error.code, Code::kStopped);
+  pass(kPause);
+  EXPECT_EQ(sizes(), Sizes{});
+}
+
+TEST_F(GatheringExecutionTest, DropWhileItWaits_RefusesAndTheTimerFindsNothing) {
+  commit_three(kLeader);
+  execution_.dropped(db_);
+  EXPECT_EQ(answers_.at(5).error.code, Code::kDropped);
+  pass(kPause);
+  EXPECT_EQ(sizes(), Sizes{});
+}
+
+TEST_F(GatheringExecutionTest, LoneCaller_NeverWaits) {
+  create("app.db");
+  from_ = kLeader;
+  for (const std::uint64_t sequence : {1, 2, 3}) {
+    take(sequence);
+    now_ += kRound;
+    end_committed(8);
+  }
+  EXPECT_TRUE(tasks_.empty());
 }
 
 }  // namespace

@@ -33,9 +33,6 @@ class SimExecutor final : public node::Executor {
   bool needs_own_batch(const node::ExecuteRequest& request) const override {
     return request.body.size() > kPlainRequestSize;
   }
-  void pause(std::function<void()> done) override {
-    parts_.sql_.post([this, done = std::move(done)]() mutable { parts_.loop_.post(std::move(done)); });
-  }
   void interrupt() override {
     if (SimImage* image = parts_.images_.find(name_)) image->interrupt_executor();
   }
