@@ -129,7 +129,10 @@ Driver::Hooks NodeImpl::driver_hooks() {
     rooms_->reads.on_result(result);
     rooms_->read_lease.on_result(result);
   };
-  hooks.appended = [this](const std::vector<base::Entry>& entries) { rooms_->read_lease.appended(entries); };
+  hooks.appended = [this](const std::vector<base::Entry>& entries) {
+    rooms_->read_lease.appended(entries);
+    note_requesters(entries);
+  };
   hooks.status_changed = [this] { role_changed(); };
   hooks.copy_needed = [this] { rooms_->catchup.needed(); };
   hooks.failed = [this](const Error& why) { log_failed(why); };

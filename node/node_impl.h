@@ -138,6 +138,7 @@ class NodeImpl final : public Node, public Hub {
   void check_members();
   void on_committed(const base::Entry& entry);
   void on_raft(const Peer& from, const Frame& frame);
+  void note_requesters(const std::vector<base::Entry>& entries);
   void try_lead();
   void settle();
   void break_off(const std::string& lane, const std::string& what);
@@ -155,6 +156,7 @@ class NodeImpl final : public Node, public Hub {
   RateLimit database_rate_;
   RateLimit cache_rate_;
   base::Micros members_checked_at_ = 0;
+  base::Micros requesters_until_ = 0;  // until then new entries may carry requests of other nodes
 };
 
 }  // namespace node

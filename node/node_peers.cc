@@ -97,6 +97,7 @@ void NodeImpl::on_frame(base::NodeId from, base::Channel, base::ByteView bytes) 
     case FrameKind::kRaft:
       return on_raft(peer, *frame);
     case FrameKind::kForward:
+      requesters_until_ = now() + base::kSecond;  // a request that takes longer does not miss a round trip
       return rooms_->statements.on_forward(peer, *frame);
     case FrameKind::kForwardReply:
       return rooms_->statements.on_forward_reply(peer, *frame);
@@ -124,6 +125,14 @@ void NodeImpl::on_frame(base::NodeId from, base::Channel, base::ByteView bytes) 
     case FrameKind::kAnnouncement:
       return;
   }
+}
+
+// Called inside Driver::pump().
+void NodeImpl::note_requesters(const std::vector<base::Entry>& entries) {
+  if (now() >= requesters_until_ || !rooms_->driver.core().is_leader()) return;
+  for (const base::Entry& entry : entries)
+    for (const base::Incarnation requester : requesters_of(entry))
+      rooms_->peers.waits_for(rooms_->peers.find(requester), entry.id.index);
 }
 
 void NodeImpl::on_raft(const Peer& from, const Frame& frame) {

@@ -34,7 +34,8 @@ Options checked(Options options) {
 // True for a message that only the leader of its term sends; false for those of candidates and for answers.
 bool is_from_leader(const Body& body) {
   return std::holds_alternative<AppendRequest>(body) || std::holds_alternative<Heartbeat>(body) ||
-         std::holds_alternative<SnapshotNeeded>(body) || std::holds_alternative<TimeoutNow>(body);
+         std::holds_alternative<SnapshotNeeded>(body) || std::holds_alternative<TimeoutNow>(body) ||
+         std::holds_alternative<ConditionalCommit>(body);
 }
 
 bool same_vote(const HardState& left, const HardState& right) {
@@ -237,7 +238,9 @@ void Core::State::persisted(std::uint64_t done) {
   // A candidate's own vote counts only when it is on the disk,
   // like any other vote. The same holds for a leader's own log.
   if (role == Role::kCandidate && same_vote(hard_durable, hard)) take_vote(options.self, true);
-  if (is_leader()) maybe_commit();
+  if (!is_leader()) return commit_conditionally();
+  maybe_commit();
+  send_notices();
 }
 
 void Core::State::set_floor(LogId floor, Configuration configuration_at_floor) {
@@ -267,6 +270,7 @@ base::Result<LogId> Core::propose(base::EntryKind kind, base::SharedBytes payloa
 }
 void Core::read_index(std::uint64_t context) { state_->read_index(context); }
 void Core::read_lease(std::uint64_t context) { state_->read_lease(context); }
+void Core::waits_for(Member member, Index index) { state_->waits_for(member, index); }
 base::Result<LogId> Core::change_configuration(Configuration wanted) {
   return state_->change_configuration(std::move(wanted));
 }
@@ -307,6 +311,7 @@ void Core::peer_down(Member member) {
   peer->down = true;
   if (peer->state == ProgressState::kReplicate) peer->become_probe(peer->match.next());
   peer->read_token = 0;
+  peer->awaited = {};
   if (state_->transfer_to == member) {
     state_->transfer_to = {};
     state_->out.status_changed = true;
@@ -329,6 +334,7 @@ Status Core::status() const { return state_->status(); }
 bool Core::is_leader() const { return state_->is_leader(); }
 bool Core::caught_up() const { return state_->caught_up; }
 Index Core::commit() const { return state_->commit; }
+Index Core::maybe_committed() const { return state_->maybe_committed(); }
 bool Core::transfers() const { return static_cast<bool>(state_->transfer_to); }
 Term Core::term() const { return state_->hard.term; }
 Member Core::leader() const { return state_->leader; }

@@ -198,6 +198,9 @@ class Core {
   // grant, each entry that this leader commits within kReadLeaseTime of this call is either at or below the index of
   // the answer, or in this node's log before it commits. The leader refuses a learner and a member that is far behind.
   void read_lease(std::uint64_t context);
+  // Leader: somebody on that member waits for the commit of this entry. The member gets a ConditionalCommit if that saves it a
+  // round trip (conditional_commit.cc), so it must know that message. Forgotten when the connection is lost.
+  void waits_for(Member member, Index index);
   // Leader only. Begins a joint change to these voters and learners. The core leaves the joint state by itself.
   // Errors: kNotLeader; kMisuse (a change is in progress, no entry of this
   // term is committed yet, or an unknown learner is to become a voter).
@@ -255,6 +258,8 @@ class Core {
   // Until then a snapshot may replace the entries that tell the outcome of a request, so the node sends none.
   [[nodiscard]] bool caught_up() const;
   [[nodiscard]] Index commit() const;
+  // The commit index, or more: a follower may have committed so much by a conditional commit that this node sent.
+  [[nodiscard]] Index maybe_committed() const;
   // Leader: leadership is on its way to another node, so nothing can be proposed.
   [[nodiscard]] bool transfers() const;
   [[nodiscard]] Term term() const;

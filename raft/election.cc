@@ -63,6 +63,7 @@ void Core::State::become_follower(Term new_term, Member new_leader) {
     hard.term = new_term;
     hard.voted_for = {};
     leader_match = {};
+    conditional = {};
     caught_up = false;
     leader_gone = false;
     early_campaigns = 0;
@@ -165,6 +166,7 @@ void Core::State::become_leader() {
   failed_campaigns = 0;
   heartbeat_elapsed = 0;
   heartbeat_commit = commit;
+  noticed = {};
   clock = log.last_time();
   own_term_committed = false;
   transfer_to = {};

@@ -16,6 +16,7 @@
 //   9 TimeoutNow      nothing
 //  10 SnapshotNeeded  floor LogId
 //  11 SnapshotReply   flags u8 (1 = ok) | installed LogId
+//  12 ConditionalCommit  index u64; only for a node that has announced that it knows this type
 // Entry:
 //   0      8       16     24     25       28       32
 //   | term | index | time | kind | zero   | length | payload...
@@ -107,6 +108,7 @@ struct Encoder {
     out.u8(flags(body.ok));
     put(out, body.installed);
   }
+  void operator()(const ConditionalCommit& body) { out.u64(body.index.value); }
 };
 
 class Decoder {
@@ -212,6 +214,9 @@ class Decoder {
         message.body = reply;
         return true;
       }
+      case 12:
+        message.body = ConditionalCommit{Index(number())};
+        return true;
       default:
         return false;
     }

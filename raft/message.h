@@ -70,9 +70,12 @@ struct SnapshotReply {  // follower -> leader: installed (and durable) up to her
   LogId installed;
   bool ok = false;
 };
+struct ConditionalCommit {  // leader -> follower: what you hold durably of my log up to here is committed
+  Index index;
+};
 
 using Body = std::variant<VoteRequest, VoteReply, AppendRequest, AppendReply, Heartbeat, HeartbeatReply, ReadRequest,
-                          ReadReply, TimeoutNow, SnapshotNeeded, SnapshotReply>;
+                          ReadReply, TimeoutNow, SnapshotNeeded, SnapshotReply, ConditionalCommit>;
 
 struct Message {
   Member from;

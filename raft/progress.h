@@ -43,7 +43,8 @@ struct Progress {
   std::deque<Inflight> inflight;
   std::size_t inflight_bytes = 0;
   base::Index snapshot_floor;     // kSnapshot: what it must reach
-  base::Index commit_sent;        // the highest commit index that was sent
+  base::Index commit_sent;        // the highest commit index that was sent, also as a conditional one
+  base::Index awaited;            // somebody on the member waits for the commit of this entry (conditional_commit.cc)
   base::Index heartbeat_match;    // match when the last heartbeat reply came
   std::uint64_t round = 0;        // the highest round echoed
   std::uint64_t heard = 0;        // tick of the last message in this term

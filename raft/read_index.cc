@@ -3,7 +3,10 @@
 // A round is a heartbeat with a new number. When a majority has echoed
 // the number, the leader was still the leader when the round began.
 // Reads that arrive while a round is running share the next
-// one. A follower forwards its reads to the leader. Loop lane.
+// one. A follower forwards its reads to the leader.
+//
+// A follower may have acknowledged more than the leader has committed (conditional_commit.cc). So the index covers every
+// conditional commit that was sent, and the answer waits until that index is committed here. Loop lane.
 #include <algorithm>
 #include <iterator>
 
@@ -39,13 +42,13 @@ void Core::State::start_read_round() {
   broadcast_heartbeat();
 }
 
-// The round that begins now serves all waiting reads. They get the present commit index.
+// The round that begins now serves all waiting reads.
 void Core::State::begin_round() {
   round_starts.emplace_back(++round, now);
   if (!own_term_committed) return;
   for (auto read = led_reads.rbegin(); read != led_reads.rend() && read->round == 0; ++read) {
     read->round = round;
-    read->index = commit;
+    read->index = PLANTED_BUG("read_ignores_notice") ? commit : maybe_committed();
   }
 }
 
@@ -59,9 +62,15 @@ void Core::State::round_echoed() {
     quorum_tick = round_starts.front().second;
     round_starts.pop_front();
   }
+  round_confirmed = reached;
+  answer_reads();
+}
+
+void Core::State::answer_reads() {
   bool answered = false;
-  while (!led_reads.empty() && led_reads.front().round != 0 && led_reads.front().round <= reached) {
+  while (!led_reads.empty()) {
     const LedRead read = led_reads.front();
+    if (read.round == 0 || read.round > round_confirmed || read.index > commit) break;
     led_reads.pop_front();
     answer_read(read.from, read.context, true, read.index);
     answered = true;

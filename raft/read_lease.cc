@@ -1,7 +1,8 @@
 // Read leases: a follower learns from its own log whether it may have missed a commit.
 //
-// While a voter holds a read lease, the leader commits an entry only after that voter has acknowledged it. So a
-// follower that has applied its whole log has applied every commit, and needs no message to know that. A lease only
+// While a voter holds a read lease, the leader commits an entry only after that voter has acknowledged it. No other
+// follower commits it conditionally before that. So a follower that has applied its whole log has applied every
+// commit, and needs no message to know that. A lease only
 // delays commits, never makes one earlier. So Raft's safety does not depend on it, nor on any clock.
 //
 // The request is a ReadRequest whose context has the upper 16 bits set. The answer names the leader's last entry. An
@@ -46,11 +47,11 @@ void Core::State::grant_read_lease(Member member, const ReadRequest& request) {
   send(member, ReadReply{request.context, true, log.last().index});
 }
 
-// The last entry that every holder of a read lease has.
-Index Core::State::held_by_lease_holders() const {
+// The last entry that every holder of a read lease has, but that member.
+Index Core::State::held_by_lease_holders(Member but) const {
   Index held = log.last().index;
   for (const auto& [member, peer] : peers)
-    if (peer.lease_until != 0 && !peer.departing) held = std::min(held, peer.match);
+    if (peer.lease_until != 0 && !peer.departing && member != but) held = std::min(held, peer.match);
   return held;
 }
 

@@ -75,6 +75,7 @@ Progress* Core::State::progress_of(Member member) {
 
 void Core::State::pump() {
   pump_due = false;
+  send_notices();
   for (auto& [member, peer] : peers) {
     pump_peer(member, peer);
     // Readers there see a commit one message after it, unless an append has just carried the news.
@@ -254,6 +255,7 @@ void Core::State::maybe_commit() {
   if (!std::exchange(own_term_committed, true)) out.status_changed = true;
   pump_due = true;
   configuration_progressed();
+  if (is_leader()) answer_reads();
   if (is_leader()) start_read_round();
 }
 

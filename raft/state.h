@@ -2,6 +2,7 @@
 // - core.cc: inputs, terms, the commit index
 // - election.cc: roles
 // - replication.cc: the progress of followers
+// - conditional_commit.cc: commits that a follower finds out by itself
 // - membership.cc: the configuration
 // - read_index.cc: reads
 // - read_lease.cc: read leases
@@ -96,11 +97,19 @@ struct Core::State {
   void set_caught_up(bool value);
   Progress* progress_of(Member member);
 
+  // --- conditional_commit.cc -----------------------------------------------------------------------------------------
+  void waits_for(Member member, Index index);
+  bool is_majority_with(Member member) const;
+  void send_notices();
+  void handle(const Message& message, const ConditionalCommit& notice);
+  void commit_conditionally();
+  Index maybe_committed() const { return std::max(commit, noticed); }
+
   // --- read_lease.cc -------------------------------------------------------------------------------------------------
   static bool asks_for_lease(const ReadRequest& request);
   void read_lease(std::uint64_t context);
   void grant_read_lease(Member member, const ReadRequest& request);
-  Index held_by_lease_holders() const;
+  Index held_by_lease_holders(Member but = {}) const;
   void end_read_lease(Progress& peer);
   void expire_read_leases();
 
@@ -123,6 +132,7 @@ struct Core::State {
   void add_read(Member from, std::uint64_t context);
   void start_read_round();
   void round_echoed();
+  void answer_reads();
   void begin_round();
   void answer_read(Member from, std::uint64_t context, bool ok, Index index);
   void fail_led_reads();
@@ -183,6 +193,7 @@ struct Core::State {
 
   // Follower.
   Index leader_match;       // our log equals the leader's of this term up to here
+  Index conditional;        // the highest conditional commit of this term
   Index snapshot_pending;   // a snapshot was asked for; 0 = none
   bool installing = false;  // a snapshot is being installed: no appends are taken
   bool caught_up = false;   // Core::caught_up()
@@ -198,6 +209,7 @@ struct Core::State {
   std::size_t uncommitted_bytes = 0;
   bool own_term_committed = false;
   Index heartbeat_commit;  // at the last broadcast
+  Index noticed;           // the highest conditional commit that it has sent
   int heartbeat_elapsed = 0;
   std::uint64_t round = 0;
   std::deque<std::pair<std::uint64_t, std::uint64_t>> round_starts;  // round, tick
@@ -213,6 +225,7 @@ struct Core::State {
   SnapshotOffer snapshot_offer;
 
   // Reads.
+  std::uint64_t round_confirmed = 0;  // the last round that a majority has echoed
   struct LedRead {
     Member from;  // self, or who forwarded it
     std::uint64_t context;

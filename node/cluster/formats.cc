@@ -19,7 +19,7 @@ constexpr base::Micros kAnnounceTime = 2 * base::kSecond;
 void Formats::on_announcement(const Peer& from, const Frame& frame) {
   const auto format = decode_announcement(frame);
   if (!format) return peers_.reject(from.member.id, format.error().message);
-  peers_.understands(from.member.id, *format);
+  peers_.understands(from.member.id, *format, announced_level(frame));
 }
 
 bool Formats::adopt() {

@@ -150,9 +150,10 @@ std::optional<std::string_view> decode_vitals(base::ByteView bytes) {
   return base::text_of(bytes.subspan(2));
 }
 
-base::SharedBytes make_announcement(base::Format known) {
+base::SharedBytes make_announcement(base::Format known, Level level) {
   Writer body;
   body.u8(known);
+  if (level != Level::kBase) body.u8(static_cast<std::uint8_t>(level));
   return make_frame(FrameKind::kAnnouncement, 0, body.view());
 }
 
@@ -162,6 +163,10 @@ Result<base::Format> decode_announcement(const Frame& frame) {
   const base::Format known = in.u8();
   if (!in.ok() || frame.cluster != 0 || known < base::kFormatBase) return malformed("announcement");
   return known;
+}
+
+Level announced_level(const Frame& frame) {
+  return frame.body.size() > 1 && frame.body[1] != std::byte{0} ? Level::kOneRoundTrip : Level::kBase;
 }
 
 base::Bytes encode(const Forward& forward) {

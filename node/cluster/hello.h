@@ -81,10 +81,17 @@ base::SharedBytes make_vitals(std::string_view word);
 // Nothing: it is another frame.
 std::optional<std::string_view> decode_vitals(base::ByteView bytes);
 
-// The newest format that the sender understands. A node that has never heard of announcements ignores this frame.
-base::SharedBytes make_announcement(base::Format known);
+// Which optional messages a node takes. Unlike a format, it holds for one connection, and nothing stored depends on it.
+enum class Level : std::uint8_t {
+  kBase = 0,
+  kOneRoundTrip = 1,  // raft::ConditionalCommit, LeaseWord::Kind::kEarlyGrant
+};
+// The newest format that the sender understands, and its level. A node that has never heard of announcements ignores this frame.
+base::SharedBytes make_announcement(base::Format known, Level level = Level::kBase);
 // kProtocol.
 base::Result<base::Format> decode_announcement(const Frame& frame);
+// Of a valid announcement. A later release may say a higher one, which includes ours.
+Level announced_level(const Frame& frame);
 
 // An origin asks the leader to execute; R7. The leader may forget what it took of this origin below `lowest_pending`.
 struct Forward {

@@ -100,9 +100,26 @@ base::Format Peers::format_of(Member member) const {
   return reachable(member) ? peers_.at(member.id).format : 0;
 }
 
+Level Peers::level_of(Member member) const {
+  const auto peer = peers_.find(member.id);
+  return peer != peers_.end() && peer->second.member == member ? peer->second.level : Level::kBase;
+}
+
+void Peers::understands(NodeId id, base::Format format, Level level) {
+  Peer& peer = peers_.at(id);
+  peer.format = format;
+  peer.level = level;
+}
+
+void Peers::waits_for(Member member, base::Index index) {
+  if (level_of(member) >= Level::kOneRoundTrip) driver_.core().waits_for(member, index);
+}
+
 void Peers::announce() {
   for (auto& [id, peer] : peers_)
-    if (!peer.told) peer.told = transport_->send(id, base::Channel::kControl, make_announcement(site_.parts.format));
+    if (!peer.told)
+      peer.told =
+          transport_->send(id, base::Channel::kControl, make_announcement(site_.parts.format, Level::kOneRoundTrip));
 }
 
 void Peers::reject(NodeId id, const std::string& why) {

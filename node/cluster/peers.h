@@ -22,6 +22,7 @@ struct Peer {
   base::Format format = base::kFormatBase;  // the newest that it understands
   base::Micros since = 0;                   // when it connected
   bool told = false;                        // this node has sent it its announcement
+  Level level = Level::kBase;
 };
 
 class Peers {
@@ -40,8 +41,10 @@ class Peers {
   // Of a node that disconnects: what the core knows of the committed entries on its disk (R10).
   void remember_held(base::Member member);
   void has_term(base::Member member, base::Term term) { lives_.has_term(member, term); }
-  // A connected node has announced the newest format that it understands.
-  void understands(base::NodeId id, base::Format format) { peers_.at(id).format = format; }
+  // A connected node has announced the newest format that it understands, and its level.
+  void understands(base::NodeId id, base::Format format, Level level);
+  // While this node leads: somebody on that member waits for the commit of this entry. Driver::pump() is due.
+  void waits_for(base::Member member, base::Index index);
 
   [[nodiscard]] const std::map<base::NodeId, Peer>& all() const { return peers_; }
   [[nodiscard]] bool connected(base::NodeId id) const { return peers_.count(id) != 0; }
@@ -51,6 +54,8 @@ class Peers {
   [[nodiscard]] bool reachable(base::Member member) const;
   // The newest format that this member understands; 0: it is not reachable.
   [[nodiscard]] base::Format format_of(base::Member member) const;
+  // kBase also when it is not connected, and for this node.
+  [[nodiscard]] Level level_of(base::Member member) const;
   [[nodiscard]] base::Format cluster_format() const { return meta_.format(); }
   // Which voters are reachable. All 0 without a core.
   [[nodiscard]] Quorum quorum() const;

@@ -16,7 +16,35 @@ constexpr base::Micros kRepeatAfter = 2 * base::kSecond;   // an unanswered requ
 constexpr base::Micros kRowsWait = 2 * base::kSecond;      // the full answer of a request that the log already shows
 constexpr base::Micros kMinimumTime = base::kMillisecond;  // the leader is told in these
 
+// Whether the result in an entry is all of the answer (formats.md, "Requests"). A leader leaves out the whole text of an answer
+// that is too long, and never a part of it. The answer to the kind "execute" has no text.
+bool is_whole(base::ByteView request, base::ByteView result) {
+  constexpr std::uint8_t kVersion = 1;
+  constexpr std::uint8_t kExecute = 1;
+  base::Reader asked(request);
+  base::Reader answer(result);
+  if (asked.u8() != kVersion || answer.u8() != kVersion) return false;
+  answer.u64();  // rows changed
+  answer.u64();  // last rowid
+  const bool has_text = !answer.blob().empty();
+  return answer.at_end() && (has_text || asked.u8() == kExecute);
+}
+
 }  // namespace
+
+std::set<base::Incarnation> requesters_of(const base::Entry& entry) {
+  std::set<base::Incarnation> requesters;
+  const base::ByteView payload = base::view_of(entry.payload);
+  if (entry.kind != base::EntryKind::kData || payload.empty()) return requesters;
+  if (payload.front() == cache::kBatchEntry) {
+    if (const auto batch = cache::decode_batch(payload))
+      for (const cache::Request& request : *batch) requesters.insert(request.origin.incarnation);
+  } else if (const auto type = pages::entry_type(payload); type && *type == pages::EntryType::kTx) {
+    if (const auto records = pages::decode_requests(payload))
+      for (const pages::RequestRecord& record : *records) requesters.insert(record.origin.incarnation);
+  }
+  return requesters;
+}
 
 void Forwards::begin(std::uint64_t sequence, std::string database, base::Bytes body, base::Micros deadline, Done done) {
   Pending pending;
@@ -151,11 +179,12 @@ void Forwards::decided(const Decision& decision) {
     if (record.origin.incarnation != incarnation_ || record.origin.boot != boot_) continue;
     const auto it = pending_.find(record.origin.sequence);
     if (it == pending_.end() || it->second.logged) continue;
-    it->second.logged = ExecuteReply{record.result, decision.id, true, {}};
+    const bool whole = decision.failed.count == 0 && is_whole(it->second.body, record.result);
+    it->second.logged = ExecuteReply{record.result, decision.id, !whole, {}};
     it->second.logged_at = hooks_.now();
     // When its leader is gone, nobody will send the rows.
     const auto target = hooks_.target();
-    if (!target || target->term != it->second.term) use_logged(it->second);
+    if (whole || !target || target->term != it->second.term) use_logged(it->second);
     settle(it);
   }
 }

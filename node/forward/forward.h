@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "base/ids.h"
@@ -14,6 +15,9 @@
 #include "node/node.h"
 
 namespace node {
+
+// The nodes whose requests or commands an entry carries.
+std::set<base::Incarnation> requesters_of(const base::Entry& entry);
 
 class Forwards {
  public:

@@ -21,13 +21,15 @@ void LeaseDesk::end_lease(DatabaseId db, Cell& cell) {
 void LeaseDesk::grant_next(DatabaseId db, Cell& cell) {
   if (!term_ || cell.queue.empty()) return;
   if (cell.holder && !PLANTED_BUG("lease_given_to_two")) return;
-  if (cell.undecided && !PLANTED_BUG("given_on_undecided")) return;
+  const bool early = cell.undecided && !PLANTED_BUG("given_on_undecided");
+  if (early && !hooks_.takes_early(cell.queue.front().member)) return;
   cell.holder = cell.queue.front().member;
   cell.queue.pop_front();
   cell.lease = base::LeaseId{++last_lease_};
   const bool others_wait = !cell.queue.empty();
   cell.called_back_at = 0;
   for (const Asker& asker : cell.queue) cell.called_back_at = std::max(cell.called_back_at, asker.since);
+  if (early) return hooks_.grant_early(cell.holder, db, {term_, cell.lease, *cell.undecided}, others_wait);
   hooks_.grant(cell.holder, db, {term_, cell.lease, cell.last}, others_wait);
 }
 

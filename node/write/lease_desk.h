@@ -25,6 +25,10 @@ class LeaseDesk {
     std::function<void(base::DatabaseId, const base::Origin&, base::LeaseId)> abort;
     // Its turn will not come soon: an open transaction has the lease.
     std::function<void(base::Member, base::DatabaseId)> queued;
+    // Whether that node takes a grant while the last transaction is undecided.
+    std::function<bool(base::Member)> takes_early;
+    // As `grant`, but Grant::apply_through is that transaction, which may turn out void.
+    std::function<void(base::Member, base::DatabaseId, const vfs::Grant&, bool others_wait)> grant_early;
   };
   // An open transaction that keeps a node waiting for longer than this is worth an answer, so that its application can decide.
   static constexpr base::Micros kQueuedAfter = 100 * base::kMillisecond;

@@ -48,6 +48,12 @@ LeaseDesk::Hooks LeaseExchange::desk_hooks() {
   hooks.queued = [this](Member to, DatabaseId db) {
     tell(to, {Kind::kQueued, driver_.core().term(), db, {}, {}, false});
   };
+  hooks.takes_early = [this](Member member) { return peers_.level_of(member) >= Level::kOneRoundTrip; };
+  hooks.grant_early = [this](Member to, DatabaseId db, const vfs::Grant& grant, bool others_wait) {
+    tell(to, {Kind::kEarlyGrant, grant.term, db, grant.lease, grant.apply_through, others_wait});
+    peers_.waits_for(to, grant.apply_through.index);
+    driver_.pump();
+  };
   return hooks;
 }
 
@@ -76,7 +82,6 @@ void LeaseExchange::on_word(const Peer& from, const Frame& frame) {
 }
 
 void LeaseExchange::take_word(Member from, const LeaseWord& word) {
-  Leases& leases = databases_.leases();
   const bool from_leader = leader_ && leader_->leader == from.id;
   switch (word.kind) {
     case Kind::kAsk:
@@ -90,17 +95,49 @@ void LeaseExchange::take_word(Member from, const LeaseWord& word) {
     case Kind::kGiveBack:
       return desk_.give_back(word.db, from, word.lease);
     case Kind::kGrant:
-      if (!from_leader || !leases.granted(word.db, {word.term, word.lease, word.last}, word.others_wait))
-        tell(from, {Kind::kGiveBack, word.term, word.db, word.lease, {}, false});
-      return;
+    case Kind::kEarlyGrant:
+      if (!from_leader) return tell(from, {Kind::kGiveBack, word.term, word.db, word.lease, {}, false});
+      return word.kind == Kind::kGrant ? take_grant(word) : keep_early_grant(word);
     case Kind::kQueued:
-      if (from_leader) leases.queued(word.db);
+      if (from_leader) databases_.leases().queued(word.db);
       return;
     case Kind::kCallBack:
-      if (leases.call_back(word.db, word.lease)) return;
+      if (call_back(word.db, word.lease)) return;
       if (from_leader) return tell_leader({Kind::kGiveBack, word.term, word.db, word.lease, {}, false});
       return tell(from, {Kind::kGiveBack, word.term, word.db, word.lease, {}, false});
   }
+}
+
+void LeaseExchange::take_grant(const LeaseWord& word) {
+  if (!databases_.leases().granted(word.db, {word.term, word.lease, word.last}, word.others_wait))
+    tell_leader({Kind::kGiveBack, word.term, word.db, word.lease, {}, false});
+}
+
+void LeaseExchange::keep_early_grant(const LeaseWord& word) {
+  LeaseWord& kept = early_[word.db];
+  if (word.lease > kept.lease) kept = word;
+  use_early_grants();
+}
+
+// The transaction that a grant names may be void. So the turn begins on the last effective one.
+void LeaseExchange::use_early_grants() {
+  const Ledger& ledger = databases_.ledger();
+  std::vector<LeaseWord> due;
+  for (const auto& [db, word] : early_)
+    if (word.last.index <= ledger.at().index || PLANTED_BUG("early_grant_used_at_once")) due.push_back(word);
+  for (LeaseWord& word : due) {
+    early_.erase(word.db);
+    const Ledger::Database* const database = ledger.find(word.db);
+    if (database != nullptr && !PLANTED_BUG("early_grant_trusted")) word.last = database->last;
+    take_grant(word);
+  }
+}
+
+bool LeaseExchange::call_back(DatabaseId db, base::LeaseId lease) {
+  const auto early = early_.find(db);
+  if (early == early_.end() || early->second.lease != lease) return databases_.leases().call_back(db, lease);
+  early->second.others_wait = true;
+  return true;
 }
 
 // --- this node's connections ---------------------------------------------------------------------------------------------------
@@ -204,6 +241,8 @@ base::Status LeaseExchange::append(const Proposal& proposal) {
   const bool own = proposal.origin.incarnation == site_.self.incarnation;
   if (proposal.kind == Proposal::Kind::kTransaction && !(own && PLANTED_BUG("own_entry_not_counted")))
     desk_.appended(proposal.db, id);
+  if (!own && proposal.kind != Proposal::Kind::kAbort)
+    peers_.waits_for(peers_.find(proposal.origin.incarnation), id.index);
   if (proposal.sent) proposal.sent();
   driver_.pump();
   return base::ok();
@@ -247,6 +286,7 @@ void LeaseExchange::leader_changed() {
   if (desk_.active() || !driver_.core().is_leader()) desk_.deactivate();
   leader_ = target;
   inactive_since_.clear();
+  early_.clear();
   behind_.clear();
   databases_.leases().lose_all();
   if (target && PLANTED_BUG("absent_too_early")) databases_.reached_term(target->term);
@@ -269,6 +309,7 @@ void LeaseExchange::serve() {
 }
 
 void LeaseExchange::decided(const Decision& decision) {
+  use_early_grants();
   if (!desk_.active()) return serve();
   if (decision.effect == Effect::kCreate) return desk_.add(decision.db, decision.id);
   if (decision.effect == Effect::kDrop) return desk_.remove(decision.db);
@@ -297,6 +338,7 @@ void LeaseExchange::tick() {
     look_for_silent_holders();
     desk_.tick(site_.now());
   }
+  use_early_grants();  // a snapshot decides entries too
   ask();
   for (auto& [key, sent] : sent_)
     if (key.part == Origins::kWhole && site_.now() - sent.at >= kRepeatAfter) sent.gone = false;

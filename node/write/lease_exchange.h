@@ -7,6 +7,8 @@
 //   propose()         -- the transaction --------->  into the log; its outcome comes with the log (R7)
 //   Leases::review    -- give back -------------->  LeaseDesk   (after "call back", because another node waits)
 //
+// An early grant names a transaction that is undecided. It waits here until this node's ledger has decided that one.
+//
 // A word about a database follows the undecided proposal for that database on the data channel. Otherwise it could overtake the proposal, and end
 // the lease under which that was made.
 //
@@ -61,6 +63,11 @@ class LeaseExchange {
   void look_for_silent_holders();
   void tell(base::Member member, const LeaseWord& word);
   void take_word(base::Member from, const LeaseWord& word);
+  void take_grant(const LeaseWord& word);
+  void keep_early_grant(const LeaseWord& word);
+  void use_early_grants();
+  // False: this node does not have that lease.
+  bool call_back(base::DatabaseId db, base::LeaseId lease);
   void tell_leader(const LeaseWord& word);
   [[nodiscard]] bool leads() const { return leader_ && leader_->leader == site_.self.id; }
   void append_own(const Proposal& proposal);
@@ -80,6 +87,7 @@ class LeaseExchange {
   std::optional<Forwards::Target> leader_;  // whose leases are valid here
   base::Index serves_after_;  // while this node leads: the first lease waits for the decision of this entry
   std::map<base::NodeId, base::Micros> inactive_since_;  // while this node leads: the members that Raft misses
+  std::map<base::DatabaseId, LeaseWord> early_;          // grants of leader_
   std::map<Origins::Key, Sent> sent_;
   std::deque<LeaseWord> behind_;  // for the leader, when all of sent_ has left
   bool sending_ = false;          // again, when the connection takes more

@@ -18,6 +18,8 @@ struct LeaseWord {
     kQueued = 3,    // by the leader: an open transaction has it
     kCallBack = 4,  // by the leader: another node wants it
     kGiveBack = 5,  // to the leader
+    // By the leader, to a node of Level::kOneRoundTrip: `lease` is yours once you have decided the transaction `last`.
+    kEarlyGrant = 6,
   };
   Kind kind = Kind::kAsk;
   base::Term term;

@@ -5,6 +5,7 @@
 #include <limits>
 #include <utility>
 
+#include "base/planted_bug.h"
 #include "pages/tx.h"
 
 namespace node {
@@ -37,11 +38,13 @@ bool ReadLease::is_published(const Transaction& transaction) const {
   return database == nullptr || databases_.applying().has_applied(database->name, transaction.index);
 }
 
-// The leader knows that nobody has acknowledged what it has not committed.
+// The leader knows how much can have been acknowledged.
 Index ReadLease::last_pending(DatabaseId db) const {
-  const auto last = std::find_if(pending_.rbegin(), pending_.rend(), [&](const Transaction& each) {
-    return each.db == db && (!leads() || each.index <= driver_.core().commit());
-  });
+  Index limit{std::numeric_limits<std::uint64_t>::max()};
+  if (leads())
+    limit = PLANTED_BUG("leader_ignores_notice") ? driver_.core().commit() : driver_.core().maybe_committed();
+  const auto last = std::find_if(pending_.rbegin(), pending_.rend(),
+                                 [&](const Transaction& each) { return each.db == db && each.index <= limit; });
   return last == pending_.rend() ? Index{} : last->index;
 }
 

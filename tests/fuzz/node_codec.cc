@@ -7,6 +7,7 @@
 #include "node/cluster/hello.h"
 #include "node/storage/listed.h"
 #include "node/storage/meta.h"
+#include "node/write/lease_frames.h"
 #include "pages/tx.h"
 #include "tests/fuzz/codec.h"
 
@@ -44,7 +45,14 @@ void check_frame(ByteView bytes) {
   fuzz::accepted();
   const auto again = node::make_frame(frame->kind, frame->cluster, frame->body);
   FUZZ_REQUIRE(std::equal(again->begin(), again->end(), bytes.begin(), bytes.end()));
+  if (frame->kind == node::FrameKind::kLease) {
+    const auto word = fuzz::check_exact(frame->body, node::decode_lease_word,
+                                        [](const node::LeaseWord& it) { return node::encode(it); });
+    FUZZ_REQUIRE(word || word.error().code == base::Code::kProtocol);
+  }
   if (frame->kind != node::FrameKind::kAnnouncement) return;
+  FUZZ_REQUIRE(frame->body.size() > 1 || node::announced_level(*frame) == node::Level::kBase);
+  FUZZ_REQUIRE(node::announced_level(*frame) <= node::Level::kOneRoundTrip);
   const auto format = node::decode_announcement(*frame);
   FUZZ_REQUIRE(format ? *format >= base::kFormatBase : format.error().code == base::Code::kProtocol);
 }
@@ -131,10 +139,14 @@ std::vector<fuzz::Seed> fuzz::seeds() {
   reply.error = base::make_error(base::Code::kTimeout, "too late");
   const node::Control control{node::ControlKind::kDrop, 5, base::Bytes(8, std::byte{7})};
   const node::ControlReply refusal{5, base::make_error(base::Code::kExists, "it is there")};
+  const node::LeaseWord grant{
+      node::LeaseWord::Kind::kEarlyGrant, base::Term(3), base::DatabaseId(2), base::LeaseId(5), id, true};
   return {{"valid-meta", chosen(0, node::encode(meta))},
           {"valid-meta-empty", chosen(0, node::encode(empty))},
           {"valid-hello", chosen(1, node::encode(hello))},
           {"valid-frame", chosen(2, *frame)},
+          {"valid-early-grant", chosen(2, *node::make_frame(node::FrameKind::kLease, 77, node::encode(grant)))},
+          {"valid-announcement", chosen(2, *node::make_announcement(2, node::Level::kOneRoundTrip))},
           {"valid-forward", chosen(3, node::encode(forward))},
           {"valid-forward-command", chosen(3, node::encode(command))},
           {"valid-forward-reply", chosen(4, node::encode(reply))},

@@ -84,7 +84,8 @@ std::vector<fuzz::Seed> fuzz::seeds() {
       {"read-reply", raft::ReadReply{4, true, base::Index(3)}},
       {"timeout-now", raft::TimeoutNow{}},
       {"snapshot-needed", raft::SnapshotNeeded{id}},
-      {"snapshot-reply", raft::SnapshotReply{id, true}}};
+      {"snapshot-reply", raft::SnapshotReply{id, true}},
+      {"conditional-commit", raft::ConditionalCommit{base::Index(9)}}};
   std::vector<Seed> all;
   for (const auto& [name, body] : bodies)
     all.push_back(

@@ -64,6 +64,45 @@ TEST_F(ForwardsTest, SentInAnEarlierTerm_GoesAgainOnlyWhenTheLogShowsItAbsent) {
   EXPECT_EQ(sent_[1].origin.sequence, sent_[0].origin.sequence);
 }
 
+// Request and answer: formats.md, "Requests". Kind 1 has no rows.
+TEST_F(ForwardsTest, WholeResultInTheEntry_IsTheAnswer_OneWithoutItsRowsIsNot) {
+  const struct {
+    std::uint8_t kind;
+    const char* json;
+    bool whole;
+  } cases[] = {{1, "", true}, {2, "[]", true}, {2, "", false}, {5, "", false}};
+  std::uint64_t sequence = 0;
+  for (const auto& each : cases) {
+    SCOPED_TRACE(++sequence);
+    outcome_.reset();
+    base::Writer answer;
+    answer.u8(1);
+    answer.u64(1);
+    answer.u64(7);
+    answer.text(each.json);
+    forwards_.begin(sequence, "app.db", {std::byte{1}, std::byte{each.kind}}, 10 * base::kSecond,
+                    [this](base::Result<ExecuteReply> result) { outcome_ = std::move(result); });
+    pages::Tx tx;
+    tx.header.db = base::DatabaseId{2};
+    tx.header.page_size = 4096;
+    tx.header.size_after = 1;
+    tx.header.request_count = 1;
+    tx.requests = {{{kMe, 1, sequence}, answer.take()}};
+    Decision decision;
+    decision.id = {base::Term{1}, base::Index{9}};
+    decision.effect = Effect::kPublish;
+    decision.header = tx.header;
+    decision.payload = base::share(pages::encode(tx));
+    EXPECT_EQ(requesters_of({decision.id, base::EntryKind::kData, decision.payload}), std::set{kMe});
+    forwards_.decided(decision);
+    ASSERT_EQ(outcome_.has_value(), each.whole);
+    if (!each.whole) continue;
+    EXPECT_EQ(outcome_->value().body, tx.requests[0].result);
+    EXPECT_EQ(outcome_->value().committed, decision.id);
+    EXPECT_FALSE(outcome_->value().rows_lost);
+  }
+}
+
 // The next leader takes care with a request that the last one may have died of (ARCHITECTURE 5.4).
 TEST_F(ForwardsTest, LeaderGoneWithoutAWord_IsCounted_OneThatGaveItBackIsNot) {
   begin();

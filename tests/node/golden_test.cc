@@ -143,6 +143,16 @@ TEST(Golden, Announcement_IsVersion1) {
                 });
 }
 
+TEST(Golden, AnnouncementWithALevel_HasTheSameFormat) {
+  const base::Bytes bytes = check_golden("announcement_level_v1", *make_announcement(2, Level::kOneRoundTrip));
+  const auto frame = parse_frame(bytes);
+  ASSERT_TRUE(frame);
+  EXPECT_EQ(decode_announcement(*frame).value(), 2);
+  EXPECT_EQ(announced_level(*frame), Level::kOneRoundTrip);
+  const base::SharedBytes without = make_announcement(2);
+  EXPECT_EQ(announced_level(parse_frame(*without).value()), Level::kBase);
+}
+
 TEST(Golden, Forward_IsVersion1) {
   const Forward forward{base::Term{2}, kOrigin, 299, 10'000, "app.db", base::copy_of(base::view_of("request")), 1};
   const base::Bytes bytes = check_golden("forward_v1", encode(forward));

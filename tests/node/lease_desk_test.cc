@@ -40,7 +40,12 @@ class LeaseDeskTest : public testing::Test {
        [this](base::DatabaseId, const base::Origin& chain, base::LeaseId) {
          said_.push_back("abort " + std::to_string(chain.sequence));
        },
-       [this](base::Member to, base::DatabaseId) { said_.push_back("queued " + std::to_string(to.id.value)); }}};
+       [this](base::Member to, base::DatabaseId) { said_.push_back("queued " + std::to_string(to.id.value)); },
+       [](base::Member member) { return member == kC; },
+       [this](base::Member to, base::DatabaseId, const vfs::Grant& grant, bool others_wait) {
+         said_.push_back("early grant " + std::to_string(to.id.value) + (others_wait ? ", others wait" : ""));
+         last_ = grant;
+       }}};
 };
 
 TEST_F(LeaseDeskTest, Held_IsCalledBackOnceAndGoesOnInOrder) {
@@ -90,6 +95,22 @@ TEST_F(LeaseDeskTest, NextTransactionBeforeTheLastIsDecidedHere_IsTaken) {
   desk_.decided(kDb, at(9).index, at(9));
   EXPECT_EQ(said(), Said{"grant 2"});
   EXPECT_EQ(last_.apply_through, at(9));
+}
+
+TEST_F(LeaseDeskTest, GivenBackWhileUndecided_IsGrantedEarlyToWhoTakesThat) {
+  desk_.ask(kDb, kA, 0);
+  desk_.ask(kDb, kC, 0);
+  desk_.ask(kDb, kB, 0);
+  desk_.appended(kDb, at(8));
+  said();
+  desk_.give_back(kDb, kA, last_.lease);
+  EXPECT_EQ(said(), Said{"early grant 3, others wait"});
+  EXPECT_EQ(last_.apply_through, at(8));
+  desk_.give_back(kDb, kC, last_.lease);
+  EXPECT_TRUE(said().empty()) << "node 2 is of an earlier release";
+  desk_.decided(kDb, at(8).index, at(7));  // void
+  EXPECT_EQ(said(), Said{"grant 2"});
+  EXPECT_EQ(last_.apply_through, at(7));
 }
 
 TEST_F(LeaseDeskTest, HolderDisconnected_TheNextOneGetsIt) {

@@ -2,3 +2,6 @@ hql_test(raft COMPUTES
   SOURCES cluster.cc codec_test.cc random_test.cc rejection_test.cc transcript.cc
   DEPS raft base)
 target_compile_definitions(test_raft PRIVATE HQL_GOLDEN_DIR="tests/raft/golden")
+
+hql_python_test(raft_model SCRIPT model/check_model.py LABELS simulator)
+hql_python_test(raft_model_soak SCRIPT model/check_model.py ARGS --soak LABELS soak TIMEOUT 3600)

@@ -230,6 +230,9 @@ struct Describer {
   std::string operator()(const raft::SnapshotReply& body) const {
     return body.ok ? "snapshot installed " + describe(body.installed) : "snapshot failed";
   }
+  std::string operator()(const raft::ConditionalCommit& body) const {
+    return "conditional commit=" + std::to_string(body.index.value);
+  }
 };
 }  // namespace
 

@@ -45,7 +45,8 @@ std::vector<raft::Message> samples() {
       raft::ReadReply{4, true, Index(3)},
       raft::TimeoutNow{},
       raft::SnapshotNeeded{id},
-      raft::SnapshotReply{id, true}};
+      raft::SnapshotReply{id, true},
+      raft::ConditionalCommit{Index(9)}};
   std::vector<raft::Message> messages;
   for (raft::Body& body : bodies) messages.push_back({kOne, kTwo, Term(4), std::move(body)});
   return messages;
@@ -64,8 +65,9 @@ TEST(MessageCodec, EveryType_SurvivesTheRoundTrip) {
 // One file per type, and per shape where a type has two.
 TEST(MessageCodec, Golden_BytesOfVersionOne) {
   const char* const names[] = {
-      "vote_request",    "vote_request_transfer", "vote_reply", "append_request", "append_reply",    "heartbeat",
-      "heartbeat_reply", "read_request",          "read_reply", "timeout_now",    "snapshot_needed", "snapshot_reply"};
+      "vote_request",    "vote_request_transfer", "vote_reply",        "append_request", "append_reply",
+      "heartbeat",       "heartbeat_reply",       "read_request",      "read_reply",     "timeout_now",
+      "snapshot_needed", "snapshot_reply",        "conditional_commit"};
   const std::vector<raft::Message> messages = samples();
   ASSERT_EQ(messages.size(), std::size(names));
   std::set<std::size_t> types;
@@ -216,7 +218,8 @@ TEST(Core, HostileMessages_DoNotStopIt) {
           raft::ReadReply{number(), random.chance(1, 2), Index(number())},
           raft::TimeoutNow{},
           raft::SnapshotNeeded{id()},
-          raft::SnapshotReply{id(), random.chance(1, 2)}};
+          raft::SnapshotReply{id(), random.chance(1, 2)},
+          raft::ConditionalCommit{Index(number())}};
       raft::Message message{members[random.below(4)], members[random.below(2) * random.below(4)], Term(random.below(7)),
                             bodies[random.below(std::size(bodies))]};
       if (random.chance(1, 4)) message.term = node.core->term();

@@ -69,6 +69,7 @@ class Schedule {
   std::uint64_t reads() const { return reads_answered_; }
   std::uint64_t changes() const { return changes_; }
   std::uint64_t installs() const { return installs_; }
+  std::uint64_t conditional_commits() const { return conditional_commits_; }
   std::uint64_t elections() const { return leaders_.size(); }
 
  private:
@@ -174,8 +175,10 @@ class Schedule {
   void propose(Node& leader) {
     const std::string text = "v" + std::to_string(++values_) + std::string(random_.below(20), '.');
     const auto nature = random_.chance(1, 5) ? raft::Proposal::kContinuesChain : raft::Proposal::kWhole;
-    (void)leader.core->propose(base::EntryKind::kData, base::share(base::copy_of(base::view_of(text))), nature)
-        .has_value();
+    const auto id =
+        leader.core->propose(base::EntryKind::kData, base::share(base::copy_of(base::view_of(text))), nature);
+    for (const auto& [who, node] : cluster_.nodes)
+      if (id && random_.chance(1, 2)) leader.core->waits_for(who, id->index);
   }
 
   void begin_read(Node& node) {
@@ -291,6 +294,8 @@ class Schedule {
       if (!node.core || !error_.empty()) continue;
       check_jobs(node);
       check_status(node);
+    }
+    for (auto& [who, node] : cluster_.nodes) {
       for (const raft::ReadResult& read : node.reads) check_read(node, read);
       node.reads.clear();
     }
@@ -304,6 +309,8 @@ class Schedule {
     if (read.ok && read.index < found->second.floor)
       fail(name(node.member) + " read at " + std::to_string(read.index.value) + " although " +
            std::to_string(found->second.floor.value) + " was committed before");
+    if (read.ok && read.index.value > committed_.size())
+      fail(name(node.member) + " read at " + std::to_string(read.index.value) + ", which is not committed");
     reads_.erase(found);
   }
 
@@ -344,8 +351,8 @@ class Schedule {
     if (position > committed_.size()) return fail("a hole in what is committed at " + describe(id));
     committed_.push_back(id);
     // Whoever learns it first, a majority of its configuration must have it on disk (both majorities of a joint one).
-    if (!node.core->is_leader()) return;
     const raft::Configuration configuration = node.core->status().configuration;
+    if (!node.core->is_leader()) ++conditional_commits_;
     std::size_t have = 0;
     for (const auto& voter : configuration.voters) have += holds(voter.member, id) ? 1 : 0;
     std::size_t have_outgoing = 0;
@@ -546,6 +553,7 @@ class Schedule {
   std::uint64_t reads_answered_ = 0;
   std::uint64_t changes_ = 0;
   std::uint64_t installs_ = 0;
+  std::uint64_t conditional_commits_ = 0;  // a follower was the first to know
   std::vector<LogId> committed_;
   std::map<Term, Member> leaders_;
   std::map<std::pair<Term, Member>, Member> votes_;
@@ -566,6 +574,7 @@ TEST(RandomSchedules, FaultsThenHealed_InvariantsHoldAndProgressIsMade) {
   std::uint64_t changes = 0;
   std::uint64_t installs = 0;
   std::uint64_t elections = 0;
+  std::uint64_t conditional_commits = 0;
   for (std::uint64_t seed = first; seed <= last; ++seed) {
     Schedule schedule(seed);
     const std::string error = schedule.run();
@@ -575,6 +584,7 @@ TEST(RandomSchedules, FaultsThenHealed_InvariantsHoldAndProgressIsMade) {
     changes += schedule.changes();
     installs += schedule.installs();
     elections += schedule.elections();
+    conditional_commits += schedule.conditional_commits();
   }
   std::printf("%llu schedules: %llu committed, %llu reads, %llu changes, %llu snapshots, %llu leaders\n",
               static_cast<unsigned long long>(last - first + 1), static_cast<unsigned long long>(committed),
@@ -586,6 +596,7 @@ TEST(RandomSchedules, FaultsThenHealed_InvariantsHoldAndProgressIsMade) {
   EXPECT_GT(reads, last / 2);
   EXPECT_GT(changes, last / 10);
   EXPECT_GT(installs, last / 50);
+  EXPECT_GT(conditional_commits, last);
 }
 
 }  // namespace

@@ -1,6 +1,9 @@
 // Checks of the simulator (invariants.h).
 #include "tests/sim/invariants.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "base/checksum.h"
 #include "node/cluster/hello.h"
 
@@ -146,6 +149,9 @@ void Invariants::check(const raft::Message& message, const raft::AppendRequest& 
       same_content(
           message.from.id, entry.id,
           {before.term, base::xxh3(base::view_of(entry.payload), static_cast<std::uint64_t>(entry.kind)), entry.time});
+    if (entry.kind == base::EntryKind::kConfig)
+      if (auto members = raft::decode_configuration(base::view_of(entry.payload)))
+        configurations_[entry.id] = std::move(*members);
     before = entry.id;
   }
   note_commit(message, request.commit);
@@ -157,6 +163,35 @@ void Invariants::check(const raft::Message& message, const raft::Heartbeat& beat
 }
 
 void Invariants::check(const raft::Message& message, const raft::TimeoutNow&) { leads(message); }
+
+// The follower commits what it holds of this. So the two disks must be a majority.
+void Invariants::check(const raft::Message& message, const raft::ConditionalCommit& notice) {
+  leads(message);
+  check_held(message, notice.index, Claim::kLength);
+  noticed_[message.term] = std::max(noticed_[message.term], notice.index);
+  const LogWatch* const log = log_of(message);
+  if (log == nullptr) return;
+  for (auto at = configurations_.rbegin(); at != configurations_.rend(); ++at) {
+    const auto& [id, members] = *at;
+    if (id.index <= log->counted().floor().index) return;  // not known
+    if (id.index > notice.index || log->counted().term_at(id.index) != id.term) continue;
+    if (members.joint() || members.voters.size() > 3 || !members.is_voter(message.from) ||
+        !members.is_voter(message.to))
+      breach("conditional commit: " + text(message) + ": they are no majority of configuration " + text(id));
+    return;
+  }
+}
+
+void Invariants::check(const raft::Message& message, const raft::ReadRequest& request) {
+  reads_[{message.from, request.context}] = noticed_[message.term];
+}
+
+void Invariants::check(const raft::Message& message, const raft::ReadReply& reply) {
+  const auto asked = reads_.extract({message.to, reply.context});
+  if (asked && reply.ok && reply.index < asked.mapped() && history_holds_)
+    breach("read index: " + text(message) + " says " + std::to_string(reply.index.value) +
+           " after a conditional commit of " + std::to_string(asked.mapped().value));
+}
 
 void Invariants::check_held(const raft::Message& message, Index index, Claim claim) {
   const char* const what = claim == Claim::kMatch ? "match" : "durable";

@@ -60,6 +60,9 @@ class Invariants {
   void check(const raft::Message& message, const raft::HeartbeatReply& reply);
   void check(const raft::Message& message, const raft::SnapshotReply& reply);
   void check(const raft::Message& message, const raft::TimeoutNow& order);
+  void check(const raft::Message& message, const raft::ConditionalCommit& notice);
+  void check(const raft::Message& message, const raft::ReadRequest& request);
+  void check(const raft::Message& message, const raft::ReadReply& reply);
   template <class Other>
   void check(const raft::Message&, const Other&) {}
 
@@ -84,6 +87,10 @@ class Invariants {
   std::map<std::pair<base::Term, base::Index>, base::Term>
       leader_logs_;  // as far as the leader of each term has sent it
   std::map<base::Index, Committed> committed_;
+  std::map<base::LogId, raft::Configuration> configurations_;  // that leaders have sent
+  std::map<base::Term, base::Index> noticed_;                  // the highest conditional commit of each term
+  std::map<std::pair<base::Member, std::uint64_t>, base::Index>
+      reads_;  // by context: what was noticed when it was asked
   std::string breach_;
   bool history_holds_ = true;
   std::uint64_t vote_count_ = 0;

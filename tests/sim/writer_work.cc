@@ -2,6 +2,9 @@
 #include "tests/sim/writer_work.h"
 
 #include <algorithm>
+#include <memory>
+#include <optional>
+#include <vector>
 
 namespace sim {
 namespace {
@@ -78,7 +81,8 @@ Manner WriterWork::manner() {
 
 std::string WriterWork::check() {
   using Step = std::string (WriterWork::*)();
-  for (const Step step : {&WriterWork::check_chains, &WriterWork::check_turns, &WriterWork::check_stopped_writer}) {
+  for (const Step step : {&WriterWork::check_chains, &WriterWork::check_turns, &WriterWork::check_current,
+                          &WriterWork::check_stopped_writer}) {
     if (const std::string wrong = (this->*step)(); !wrong.empty()) return wrong;
     if (!cluster_.invariants().breach().empty()) return "";
   }
@@ -164,6 +168,47 @@ std::string WriterWork::check_turns() {
   cluster_.disk(leader).set_latency({});
   if (!wrong_.empty()) return wrong_;
   return done ? "" : "liveness: somebody's turn to write does not come on the healed cluster";
+}
+
+std::string WriterWork::check_current() {
+  const NodeId leader = cluster_.leader();
+  if (!leader) return "";
+  std::vector<NodeId> followers;
+  for (const raft::MemberInfo& voter : cluster_.node(leader)->raft_status().configuration.voters)
+    if (voter.member.id != leader && cluster_.up(voter.member.id)) followers.push_back(voter.member.id);
+  if (followers.size() < 2) return "";
+  // The other follower is slow, so the writer is the first to know of its commit.
+  const NodeId slow = followers[1];
+  cluster_.disk(slow).set_latency([](DiskOp op, std::size_t) { return op == DiskOp::kSync ? 30 * kMillisecond : 0; });
+  std::string wrong = check_current_on(leader, followers[0]);
+  if (wrong.empty()) wrong = check_current_on(slow, followers[0]);
+  cluster_.disk(slow).set_latency({});
+  return wrong;
+}
+
+std::string WriterWork::check_current_on(NodeId reader, NodeId writer) {
+  if (cluster_.image(reader) == nullptr || cluster_.image(writer) == nullptr) return "";
+  const base::DatabaseId db = cluster_.image(reader)->id();
+  cluster_.node(reader)->when_current(db, [] {});  // a follower asks for its read lease
+  cluster_.run_for(kSecond / 2);
+  const auto missed = std::make_shared<std::optional<bool>>();  // shared with the callbacks
+  Cluster::Besides besides;
+  besides.manner.careful = true;
+  besides.done = [this, reader, writer, db, missed](OpState state, const base::Error&) {
+    if (state != OpState::kAcked || !cluster_.up(reader)) return void(*missed = false);
+    const base::Index written = cluster_.image(writer)->status().applied.index;
+    const auto begin = [this, reader, written, missed] {
+      SimImage* const image = cluster_.image(reader);
+      *missed = image != nullptr && image->sound() && image->status().applied.index < written;
+    };
+    if (cluster_.node(reader)->is_current(db)) return begin();
+    cluster_.node(reader)->when_current(db, begin);
+  };
+  cluster_.local_write(writer, 10 * kSecond, 1, besides);
+  if (!cluster_.run_until([&] { return missed->has_value(); }, 20 * kSecond))
+    return "liveness: a transaction on node " + std::to_string(reader.value) + " does not begin";
+  if (!**missed || disturbed()) return "";
+  return "a transaction on node " + std::to_string(reader.value) + " began without an acknowledged write";
 }
 
 std::string WriterWork::check_stopped_writer() {

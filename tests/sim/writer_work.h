@@ -41,6 +41,9 @@ class WriterWork {
   std::string check_chains();
   // Everybody writes at the same time, and nobody has worked for nothing.
   std::string check_turns();
+  // What one follower has acknowledged is there for a transaction that begins next: on the leader, and on a holder of a read lease.
+  std::string check_current();
+  std::string check_current_on(base::NodeId reader, base::NodeId writer);
   // A process stands still in its transaction: the other nodes write all the same.
   std::string check_stopped_writer();
 
