@@ -1,10 +1,12 @@
 // Writes and reads on three whole nodes: forwarded, local, large, many at once, refused.
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "node/forward/execution.h"
 #include "tests/node/whole_nodes.h"
@@ -67,6 +69,53 @@ TEST(ThreeNodes, LocalWritesOnEveryNode_AreOnEveryNode) {
   EXPECT_EQ(cluster.count(OpState::kAcked), 1 + 3 * kRounds) << cluster.dump();
   check(cluster);
 }
+
+// Every frame takes the same simulated time, and nothing else takes any to speak of. So the clock counts hops.
+class Hops : public testing::Test {
+ protected:
+  static constexpr base::Micros kHop = 10 * base::kMillisecond;
+  static constexpr int kWrites = 20;
+
+  void SetUp() override {
+    make_healthy(cluster_);
+    cluster_.write(kOne, 5 * kSecond);
+    settle(cluster_);
+    ASSERT_TRUE(cluster_.run_until([&] { return cluster_.level(); }, 5 * kSecond));
+    sim::NetworkOptions network = cluster_.network().options();
+    network.delay_min = network.delay_max = kHop;
+    network.slow_ppm = 0;
+    cluster_.network().set_options(network);
+    for (const NodeId id : cluster_.ids()) {
+      cluster_.disk(id).set_latency([](sim::DiskOp, std::size_t) { return 0; });
+      if (id != cluster_.leader()) followers_.push_back(id);
+    }
+  }
+  void TearDown() override { check(cluster_); }
+
+  // Each of these nodes writes one transaction after the other. The hops until each has made one more, on average.
+  std::int64_t hops_per_round(const std::vector<NodeId>& writers) {
+    const std::size_t before = cluster_.count(OpState::kAcked);
+    const base::Micros began = cluster_.scheduler().now();
+    const std::function<void(NodeId, int)> write = [&](NodeId id, int left) {
+      if (left == 0) return;
+      Cluster::Besides besides;
+      besides.manner = {.passes_on = true, .open = 0};
+      besides.done = [&write, id, left](OpState, const base::Error&) { write(id, left - 1); };
+      cluster_.local_write(id, 5 * kSecond, 1, besides);
+    };
+    for (const NodeId id : writers) write(id, kWrites);
+    settle(cluster_);
+    EXPECT_EQ(cluster_.count(OpState::kAcked) - before, kWrites * writers.size());
+    return (cluster_.scheduler().now() - began) / (kWrites * kHop);
+  }
+
+  Cluster cluster_{{.seed = 3}};
+  std::vector<NodeId> followers_;
+};
+
+TEST_F(Hops, LoneWriterOnAFollower_TakesOneRoundTrip) { EXPECT_EQ(hops_per_round({followers_[0]}), 2); }
+
+TEST_F(Hops, WritersOnThreeNodes_TakeOneRoundTripEach) { EXPECT_EQ(hops_per_round(cluster_.ids()), 6); }
 
 // An open transaction keeps the lease; when its node is gone, the others write.
 TEST(ThreeNodes, HolderOfTheLeaseKilled_OthersWriteWithoutAnOperator) {

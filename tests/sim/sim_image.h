@@ -48,6 +48,7 @@ struct Manner {
   // Another process than the node's (server/service/attached_writers.h). Only such a one ends or stands still by itself.
   bool attached = false;
   bool careful = false;      // if its transaction is a chain, it is a good one, and not slow
+  bool passes_on = false;    // it releases the lease as soon as its proposal is sent; otherwise it does so by chance
   base::Micros open = -1;    // the transaction stays open for so long before it commits; below 0: a random short time
   base::Micros lingers = 0;  // it stands still for so long between the outcome and what SQLite does then
   base::Micros killed_after = 0;  // so long after it has asked for WRITER; 0: never

@@ -240,7 +240,7 @@ void SimImage::send_final(const CommitPtr& commit) {
   writer_->committing = true;
   writer_->computed = true;
   // As group commit does: the lease is free as soon as the proposal is on its way.
-  if (random_.chance(1, 2))
+  if (random_.chance(1, 2) || commit->transaction->work.manner.passes_on)
     commit->submission.sent = [this, transaction = commit->transaction] {
       gate_->release_lease(id_, std::exchange(transaction->grant.lease, {}), true);
     };

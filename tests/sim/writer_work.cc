@@ -6,6 +6,8 @@
 #include <optional>
 #include <vector>
 
+#include "cache/joined.h"
+
 namespace sim {
 namespace {
 
@@ -138,6 +140,14 @@ void WriterWork::run(const Errand& errand) {
   cluster_.local_write(errand.node, 10 * kSecond, 1, besides);
 }
 
+void WriterWork::write_void(NodeId id, const char* database) {
+  Cluster::Besides besides;
+  besides.database = database;
+  besides.manner = {.careful = true, .passes_on = true};
+  besides.joined = [](std::uint64_t) { return cache::encode(cache::Joined{{{"never held", 1}}, {}}); };
+  cluster_.local_write(id, 10 * kSecond, 1, besides);
+}
+
 bool WriterWork::disturbed() const {
   return std::any_of(seen_events_.begin(), seen_events_.end(), [this](const auto& seen) {
     const auto events = cluster_.node(seen.first)->events(seen.second);
@@ -162,8 +172,10 @@ std::string WriterWork::check_turns() {
   cluster_.disk(leader).set_latency([](DiskOp op, std::size_t) { return op == DiskOp::kSync ? 15 * kMillisecond : 0; });
   for (const NodeId id : cluster_.ids())
     for (const char* const database : kDatabases)
-      if (cluster_.image(id, database) != nullptr)
+      if (cluster_.image(id, database) != nullptr) {
+        write_void(id, database);
         for (int i = 0; i < 2; ++i, ++errands_) run({id, database, kTransactions});
+      }
   const bool done = all_done(60 * kSecond);
   cluster_.disk(leader).set_latency({});
   if (!wrong_.empty()) return wrong_;

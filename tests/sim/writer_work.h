@@ -32,6 +32,8 @@ class WriterWork {
   void write(base::NodeId id);
   Manner manner();
   void run(const Errand& errand);
+  // A transaction whose fence does not hold: the next turn must begin without it.
+  void write_void(base::NodeId id, const char* database);
   // Since check_turns() began the leader has changed, or a connection was lost: leases have ended by that.
   [[nodiscard]] bool disturbed() const;
   // Whether all errands come to their end.
