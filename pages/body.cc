@@ -43,6 +43,15 @@ bool valid_page_size(std::uint32_t page_size) {
   return page_size >= kPageSizeMin && page_size <= kPageSizeMax && (page_size & (page_size - 1)) == 0;
 }
 
+void encode_body_patch(base::Writer& out, const Patch& patch, PageNo& previous) {
+  CHECK(patch.page > previous);
+  out.varint(patch.page - previous);
+  previous = patch.page;
+  out.u8(static_cast<std::uint8_t>(patch.kind));
+  out.varint(patch.body.size());
+  out.raw(patch.body);
+}
+
 base::Bytes encode_body(const std::vector<RequestRecord>& requests, const std::vector<Patch>& patches) {
   base::Writer out;
   std::size_t estimate = 16;
@@ -59,15 +68,7 @@ base::Bytes encode_body(const std::vector<RequestRecord>& requests, const std::v
   }
   out.varint(patches.size());
   PageNo previous = 0;
-  for (const std::size_t at : order_by_page(patches)) {
-    const Patch& patch = patches[at];
-    CHECK(patch.page > previous);
-    out.varint(patch.page - previous);
-    previous = patch.page;
-    out.u8(static_cast<std::uint8_t>(patch.kind));
-    out.varint(patch.body.size());
-    out.raw(patch.body);
-  }
+  for (const std::size_t at : order_by_page(patches)) encode_body_patch(out, patches[at], previous);
   CHECK(out.size() <= kBodyMax);
   return out.take();
 }

@@ -19,6 +19,8 @@ inline constexpr std::uint32_t kPageSizeMax = 65536;
 bool valid_page_size(std::uint32_t page_size);
 
 base::Bytes encode_body(const std::vector<RequestRecord>& requests, const std::vector<Patch>& patches);
+// One of its patches. `previous`: the page of the one before, at first 0.
+void encode_body_patch(base::Writer& out, const Patch& patch, PageNo& previous);
 
 // A body as it is stored in an entry.
 struct StoredBody {

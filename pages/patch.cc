@@ -1,5 +1,6 @@
 // Patches: the runs of bytes that turn one page image into another (pages/tx.h draws the format).
 // Made when a commit is held; applied by the apply lane and by recovery. Any thread.
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstring>
@@ -59,6 +60,19 @@ std::size_t put_varint(std::byte* out, std::size_t value) {
   for (; value >= 0x80; value >>= 7) out[size++] = static_cast<std::byte>(value | 0x80);
   out[size++] = static_cast<std::byte>(value);
   return size;
+}
+
+using Range = std::pair<std::size_t, std::size_t>;  // begin and end
+
+// Of a patch that apply_patch() has accepted.
+void add_ranges(const Patch& patch, std::vector<Range>& ranges) {
+  base::Reader in(patch.body);
+  for (std::size_t at = 0; !in.at_end();) {
+    at += static_cast<std::size_t>(in.varint());
+    const std::size_t size = in.raw(static_cast<std::size_t>(in.varint())).size();
+    ranges.emplace_back(at, at + size);
+    at += size;
+  }
 }
 
 alignas(64) constexpr std::array<std::byte, kPageSizeMax> kZeroPage{};
@@ -133,6 +147,28 @@ base::Status apply_patch(const Patch& patch, base::MutableByteView image) {
     at += static_cast<std::size_t>(size);
   }
   return base::ok();
+}
+
+base::Result<Patch> merge_patches(const Patch& older, const Patch& newer, std::uint32_t page_size) {
+  base::Bytes image(page_size);
+  HQL_TRY(apply_patch(older, image));
+  HQL_TRY(apply_patch(newer, image));
+  if (older.kind != PatchKind::kRuns || newer.kind != PatchKind::kRuns) return make_patch(newer.page, {}, image);
+  std::vector<Range> ranges;
+  add_ranges(older, ranges);
+  add_ranges(newer, ranges);
+  std::sort(ranges.begin(), ranges.end());
+  base::Writer out;
+  std::size_t previous_end = 0;
+  for (auto range = ranges.begin(); range != ranges.end();) {
+    auto [begin, end] = *range;
+    for (++range; range != ranges.end() && range->first <= end; ++range) end = std::max(end, range->second);
+    out.varint(begin - previous_end);
+    out.varint(end - begin);
+    out.raw(base::ByteView(image).subspan(begin, end - begin));
+    previous_end = end;
+  }
+  return Patch{newer.page, PatchKind::kRuns, out.take()};
 }
 
 }  // namespace pages

@@ -143,5 +143,7 @@ Patch make_patch(PageNo page, base::ByteView before, base::ByteView after);
 // Applies the patch to `image`, which has page_size bytes. For kRuns it must
 // hold the old page. kCorrupt: a run leaves the page, or the body is malformed.
 base::Status apply_patch(const Patch& patch, base::MutableByteView image);
+// One patch that does what `older` and then `newer` do to a page. kCorrupt as above.
+base::Result<Patch> merge_patches(const Patch& older, const Patch& newer, std::uint32_t page_size);
 
 }  // namespace pages

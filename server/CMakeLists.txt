@@ -2,7 +2,8 @@
 hql_library(server
   SOURCES
     api_server.cc lease_page.cc mark.cc new_owner.cc owned_node.cc
-    service/answers.cc service/ask.cc service/attached_writers.cc service/kv_put.cc service/remote_service.cc service/service.cc
+    service/answers.cc service/ask.cc service/attached_wal_writers.cc service/attached_writers.cc service/find_commit.cc
+    service/kv_put.cc service/remote_service.cc service/service.cc
     service/shared_service.cc service/status_json.cc
     service/backup/backup_restores.cc service/backup/backup_schedule.cc service/backup/backup_site.cc service/backup/backup_verify.cc
     service/backup/backups.cc service/backup/backups_calls.cc service/backup/backups_clock.cc service/backup/backups_full.cc

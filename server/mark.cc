@@ -30,10 +30,11 @@ base::Result<int> open_mark(const std::string& path, int flags = O_CREAT) {
 }
 
 // False: somebody else's lock is in the way.
-base::Result<bool> lock(int fd, short type, const std::string& path, off_t length = kWholeFile) {
+base::Result<bool> lock(int fd, short type, const std::string& path, off_t length = kWholeFile, off_t start = 0) {
   struct flock whole {};
   whole.l_type = type;
   whole.l_whence = SEEK_SET;
+  whole.l_start = start;
   whole.l_len = length;
   if (::fcntl(fd, F_OFD_SETLK, &whole) == 0) return true;
   if (errno == EAGAIN || errno == EACCES) return false;
@@ -47,20 +48,19 @@ Mark::~Mark() {
   base::close_tracked(fd_);
 }
 
-base::Status Mark::set() {
+base::Status Mark::set() { return set_from(0); }
+base::Status Mark::set_beside_owner() { return set_from(kFirstByte); }
+
+base::Status Mark::set_from(off_t first_byte) {
   if (fd_ < 0) {
     HQL_ASSIGN(fd, open_mark(path_));
     fd_ = fd;
     base::give_to_owner_of(data_dir_, fd_);
   }
-  HQL_ASSIGN(locked, lock(fd_, F_RDLCK, path_));
+  HQL_ASSIGN(locked, lock(fd_, F_RDLCK, path_, kWholeFile, first_byte));
   if (!locked) return base::make_error(base::Code::kBusy, "the node of " + path_ + " is just starting; try again");
   set_ = true;
   return {};
-}
-
-void Mark::admit_owner() {
-  if (set_) static_cast<void>(lock(fd_, F_UNLCK, path_, kFirstByte));
 }
 
 void Mark::clear() {

@@ -1,15 +1,15 @@
 // Marks of attached processes in the data directory of a node that another process owns: shared locks on files that have no content. The system
 // releases them when the process ends, whatever ends it.
-//   <data_dir>/writers   (R16) held while a connection writes. A new owner of the node takes that lock alone for a moment before it recovers the
-//                        databases, so it never does so under a transaction that began with the former owner.
-//   <data_dir>/writers.<database>   (R16) held by a connection whose commit the former owner did not answer. It gives up the first byte of `writers`,
-//                        which is all that a new owner takes. That owner leaves the database untouched for it
-// (server/service/attached_writers.h). An owner
-//                        of an earlier release takes the whole file, and so still waits.
+//   <data_dir>/writers   (R16) held while a connection has the turn. A library that writes the -wal itself also holds the first byte. A new owner of
+//                        the node takes that byte alone for a moment before it recovers the databases, so it never does so under such a transaction.
+//   <data_dir>/writers.<database>   (R16) held by such a library when the former owner did not answer its commit. It gives up the first byte of
+//                        `writers`, and the new owner leaves the database untouched for it (server/service/attached_writers.h).
 //   <data_dir>/users     held as long as a process is attached. An owner that was started for others ends when nobody has it.
 //   <data_dir>/server    held by a `hiqlite serve` that was started for itself, from before it asks for the node. No owner for others starts then.
 // Only `writers` can have content: the page of server/lease_page.h.
 #pragma once
+
+#include <sys/types.h>
 
 #include <string>
 #include <vector>
@@ -28,11 +28,13 @@ class Mark {
 
   // One thread at a time. kBusy: a new owner is just starting. kIo, kPermission.
   base::Status set();
-  // For kWriters, with the mark of in_doubt() set: a new owner may start. set() takes that back.
-  void admit_owner();
+  // For kWriters, by a connection with a private WAL: it only shows people which process writes. A new owner may start.
+  base::Status set_beside_owner();
   void clear();
 
  private:
+  base::Status set_from(off_t first_byte);
+
   const std::string data_dir_;
   const std::string path_;
   int fd_ = -1;

@@ -3,12 +3,15 @@
 hql_library(vfs
   SOURCES
     shim.cc sqlite_api.cc
-    image/checkpoint.cc image/database_digest.cc image/database_impl.cc image/database_view.cc image/database_writer.cc image/held_file.cc
+    image/checkpoint.cc image/database_digest.cc image/database_impl.cc image/database_turns.cc image/database_view.cc
+    image/database_writer.cc image/held_file.cc
     image/images.cc image/internal_vfs.cc image/keeper.cc image/lock_file.cc image/open_files.cc image/page_view.cc image/publish.cc image/recovery.cc
     image/rest.cc image/rot.cc image/sync_point.cc image/wal_index.cc image/wal_room.cc image/wal_writer.cc image/writeback.cc
-    process/attached_database.cc process/attached_node.cc process/child_file.cc process/fork.cc process/mapped_index.cc
+    pipeline/group.cc pipeline/pipeline.cc
+    process/attached_database.cc process/attached_node.cc process/child_file.cc process/fork.cc
     shim/blind_insert.cc
     shim/capture.cc shim/chain_writer.cc shim/connection_table.cc shim/default_names.cc shim/held_commit.cc shim/interrupt.cc shim/last_error.cc
-    shim/names.cc shim/open_check.cc shim/open_file.cc shim/read_level.cc shim/read_level_name.cc shim/read_turn.cc shim/rechecksum.cc
+    shim/names.cc shim/open_check.cc shim/open_file.cc shim/read_level.cc shim/read_level_name.cc shim/read_turn.cc
     shim/refusals.cc shim/shim_connection.cc shim/shim_file.cc shim/wal_file.cc shim/writer_lock.cc shim/writer_queue.cc
+    snapshot/blind_statements.cc snapshot/guard.cc snapshot/private_wal.cc snapshot/read_pin.cc snapshot/snapshot.cc snapshot/write_guess.cc
   DEPS pages base)

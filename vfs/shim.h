@@ -77,7 +77,7 @@ struct ConnectionInfo {
   std::string name;
   bool holds_writer = false;
   base::LogId last_commit;  // of this connection
-  // The transaction on which its open transaction is computed (Database::committed_state().last while it holds WRITER).
+  // The last published transaction when its write transaction began. The executor's is computed on exactly that one.
   base::LogId last_seen;
 };
 ConnectionInfo connection_info(void* db);

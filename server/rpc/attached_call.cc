@@ -17,7 +17,7 @@ base::Error malformed() { return base::make_error(base::Code::kProtocol, "malfor
 
 }  // namespace
 
-base::Bytes encode(const vfs::WriteBegun& begun) {
+base::Bytes encode(const WriteBegun& begun) {
   Writer out;
   out.u64(begun.grant.term.value);
   out.u64(begun.grant.lease.value);
@@ -28,9 +28,9 @@ base::Bytes encode(const vfs::WriteBegun& begun) {
   return out.take();
 }
 
-Result<vfs::WriteBegun> decode_write_begun(base::ByteView bytes) {
+Result<WriteBegun> decode_write_begun(base::ByteView bytes) {
   Reader in(bytes);
-  vfs::WriteBegun begun;
+  WriteBegun begun;
   begun.grant.term = base::Term{in.u64()};
   begun.grant.lease = base::LeaseId{in.u64()};
   begun.grant.apply_through = node::read_log_id(in);

@@ -6,12 +6,45 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
+#include "vfs/image/database.h"
 #include "vfs/process/attached.h"
 
 namespace rpc {
 
-base::Bytes encode(const vfs::WriteBegun& begun);
-base::Result<vfs::WriteBegun> decode_write_begun(base::ByteView bytes);
+// Without its times, which are arguments of the call.
+base::Bytes encode(const vfs::TurnWish& wish);
+base::Result<vfs::TurnWish> decode_turn_wish(base::ByteView bytes);
+
+struct Turn {
+  base::Origin ticket;  // names the transaction in its log entry
+  vfs::Tip tip;
+};
+base::Bytes encode(const Turn& turn);
+base::Result<Turn> decode_turn(base::ByteView bytes);
+
+// Without its deadline.
+base::Bytes encode(const vfs::Change& change);
+base::Result<vfs::Change> decode_change(base::ByteView bytes);
+
+base::Bytes encode(const vfs::Commit& commit);
+base::Result<vfs::Commit> decode_commit(base::ByteView bytes);
+
+struct LostCommit {
+  base::DatabaseId db;
+  base::Origin ticket;
+  base::LogId after;    // the last transaction that was published at its turn
+  base::LogId through;  // the last one that was published under a later lease
+};
+base::Bytes encode(const LostCommit& lost);
+base::Result<LostCommit> decode_lost_commit(base::ByteView bytes);
+
+// For kBeginWrite, which a library or an owner without pipelines uses.
+struct WriteBegun {
+  vfs::Grant grant;
+  vfs::CommittedState state;
+};
+base::Bytes encode(const WriteBegun& begun);
+base::Result<WriteBegun> decode_write_begun(base::ByteView bytes);
 
 struct AttachedCommit {
   pages::Tx tx;

@@ -10,58 +10,63 @@ enum Argument : unsigned { kText = 1, kNumber = 2, kTimeout = 4, kRequest = 8, k
 
 // By operation, from 1. On the wire the arguments have the order of `Argument`.
 constexpr unsigned kArguments[] = {
-    0,                                             // kStatus
-    kText | kTimeout | kRequest,                   // kExecute
-    kTimeout,                                      // kWaitHealthy
-    kNumber | kTimeout,                            // kTransfer
-    kText | kTimeout,                              // kDrop
-    kTimeout,                                      // kBarrier
-    kNumber | kTimeout,                            // kWaitIndex
-    0,                                             // kSnapshot
-    kNumber,                                       // kCompact
-    kNumber,                                       // kBootstrap
-    0,                                             // kRaft
-    0,                                             // kConfig
-    kNumber,                                       // kEvents
-    kTimeout | kRequest,                           // kMember
-    kTimeout | kRequest,                           // kApply
-    kText | kKey,                                  // kCacheGet
-    kText | kKey,                                  // kCacheTtl
-    kText,                                         // kCounterGet
-    kText | kNumber | kTimeout | kWait,            // kLock
-    kText | kNumber | kTimeout,                    // kLockCheck
-    kText,                                         // kListen
-    kText,                                         // kUnlisten
-    kWait,                                         // kPoll
-    0,                                             // kStopWaiting
-    0,                                             // kCaches
-    kText | kNumber,                               // kEntries
-    0,                                             // kLocks
-    0,                                             // kTopics
-    kText,                                         // kDatabase
-    kTimeout | kRequest,                           // kCreateDatabase
-    kText,                                         // kCheckpoint
-    kText | kNumber | kWait,                       // kBeginWrite
-    kWait,                                         // kRenewLease
-    kNumber,                                       // kNewWal
-    kTimeout | kRequest,                           // kCommit
-    kTimeout | kRequest,                           // kPart
-    kRequest,                                      // kAbortChain
-    0,                                             // kNewOrigin
-    0,                                             // kEndWrite
-    kText | kNumber | kWait,                       // kExpectWrite
-    kText,                                         // kBackup
-    kText,                                         // kBackups
-    kText,                                         // kRestore
-    kText,                                         // kVerifyBackup
-    kText,                                         // kDeleteBackup
-    kNumber,                                       // kDatabases
-    kText | kNumber | kTimeout | kRequest | kKey,  // kQuery
-    kRequest | kKey,                               // kKvPut
-    kRequest | kKey,                               // kKvGet
-    kText | kKey,                                  // kKvScan
-    kText | kTimeout | kRequest,                   // kResumeCommit
-    kText,                                         // kBackupRanges
+    0,                                              // kStatus
+    kText | kTimeout | kRequest,                    // kExecute
+    kTimeout,                                       // kWaitHealthy
+    kNumber | kTimeout,                             // kTransfer
+    kText | kTimeout,                               // kDrop
+    kTimeout,                                       // kBarrier
+    kNumber | kTimeout,                             // kWaitIndex
+    0,                                              // kSnapshot
+    kNumber,                                        // kCompact
+    kNumber,                                        // kBootstrap
+    0,                                              // kRaft
+    0,                                              // kConfig
+    kNumber,                                        // kEvents
+    kTimeout | kRequest,                            // kMember
+    kTimeout | kRequest,                            // kApply
+    kText | kKey,                                   // kCacheGet
+    kText | kKey,                                   // kCacheTtl
+    kText,                                          // kCounterGet
+    kText | kNumber | kTimeout | kWait,             // kLock
+    kText | kNumber | kTimeout,                     // kLockCheck
+    kText,                                          // kListen
+    kText,                                          // kUnlisten
+    kWait,                                          // kPoll
+    0,                                              // kStopWaiting
+    0,                                              // kCaches
+    kText | kNumber,                                // kEntries
+    0,                                              // kLocks
+    0,                                              // kTopics
+    kText,                                          // kDatabase
+    kTimeout | kRequest,                            // kCreateDatabase
+    kText,                                          // kCheckpoint
+    kText | kNumber | kWait,                        // kBeginWrite
+    kWait,                                          // kRenewLease
+    kNumber,                                        // kNewWal
+    kTimeout | kRequest,                            // kCommit
+    kTimeout | kRequest,                            // kPart
+    kRequest,                                       // kAbortChain
+    0,                                              // kNewOrigin
+    0,                                              // kEndWrite
+    kText | kNumber | kWait,                        // kExpectWrite
+    kText,                                          // kBackup
+    kText,                                          // kBackups
+    kText,                                          // kRestore
+    kText,                                          // kVerifyBackup
+    kText,                                          // kDeleteBackup
+    kNumber,                                        // kDatabases
+    kText | kNumber | kTimeout | kRequest | kKey,   // kQuery
+    kRequest | kKey,                                // kKvPut
+    kRequest | kKey,                                // kKvGet
+    kText | kKey,                                   // kKvScan
+    kText | kTimeout | kRequest,                    // kResumeCommit
+    kText,                                          // kBackupRanges
+    kText | kNumber | kTimeout | kRequest | kWait,  // kTakeTurn
+    kText,                                          // kTip
+    kText | kNumber | kTimeout,                     // kAwaitGroup
+    kTimeout | kRequest,                            // kJoinGroup
+    kRequest,                                       // kFindCommit
 };
 static_assert(std::size(kArguments) == static_cast<std::size_t>(kLastOp));
 

@@ -74,8 +74,14 @@ enum class Op : std::uint8_t {
   // For an attached process whose kCommit the former owner did not answer.
   kResumeCommit = 51,  // text: database, timeout, request: as for kCommit -> outcome
   kBackupRanges = 52,  // text: target or "" -> JSON array (server/service/backup/backups.h)
+  // For attached processes with private WALs. kEndWrite, kNewOrigin, kPart and kAbortChain serve them too.
+  kTakeTurn = 53,    // text: database, number: its id, timeout, request: the wish, wait -> ticket and tip
+  kTip = 54,         // text: database -> ticket (none) and tip
+  kAwaitGroup = 55,  // text: database, number: group, timeout -> number: 1 when it is committed
+  kJoinGroup = 56,   // timeout, request: the change -> what became of it
+  kFindCommit = 57,  // request: the commit that a former owner did not answer -> outcome
 };
-inline constexpr Op kLastOp = Op::kBackupRanges;
+inline constexpr Op kLastOp = Op::kFindCommit;
 
 // Only the arguments that the operation has are sent.
 struct Call {

@@ -2,14 +2,14 @@
 #include "server/service/attached_writers.h"
 
 #include <algorithm>
-#include <atomic>
 #include <optional>
 #include <utility>
 
 #include "base/fault.h"
 #include "server/lease_page.h"
-#include "server/mark.h"
 #include "server/rpc/attached_call.h"
+#include "server/service/attached_writer.h"
+#include "server/service/find_commit.h"
 
 namespace server {
 namespace {
@@ -19,75 +19,7 @@ using base::Code;
 using base::Micros;
 using base::Result;
 
-// Somebody else has WRITER or the lease: look again after this time.
-constexpr Micros kLookAgain = base::kMillisecond;
-// So often is checked whether the process of a commit in doubt still waits.
-constexpr Micros kLookAtHeld = 20 * base::kMillisecond;
-
-base::Error no_write() {
-  return base::make_error(Code::kLeaseLost,
-                          "the owner of the node knows of no open write transaction on this connection; it was not "
-                          "applied, run it again");
-}
-
-base::Error busy(const vfs::Database& database) {
-  return base::make_error(Code::kBusy, "another transaction writes to " + database.params().name);
-}
-
 }  // namespace
-
-// The name of a line in the queue of its database is the address of its place. A writer keeps it until its end.
-struct AttachedWriters::Place {
-  std::shared_ptr<vfs::WriterQueue> queue;
-};
-
-// A commit that was sent to the former owner. Shared by the steps of the search and the answer about the lease.
-struct AttachedWriters::Doubt {
-  pages::TxHeader proposed;
-  Micros deadline = 0;
-  bool asking = false;  // for the lease
-  // The last transaction of the database when the leader granted a later lease. It takes no proposal of an earlier lease from then on.
-  std::optional<base::LogId> last_at_grant;
-};
-
-class AttachedWriters::Writer final : public vfs::Connection {
- public:
-  Writer(std::uint64_t of_line, vfs::Database& of, std::shared_ptr<Place> at)
-      : line(of_line), database(of), place(std::move(at)) {}
-  void doom(const base::Error& reason) override {
-    const base::MutexLock lock(mutex_);
-    if (!doomed_) doomed_ = reason;
-  }
-  bool is_executor() const override { return false; }
-  bool is_committing() const override { return committing.load(); }
-  bool others_wait() override { return place->queue->is_waited_for(); }
-  const char* kind() const override { return "attached process"; }
-  std::optional<base::Error> doomed() {
-    const base::MutexLock lock(mutex_);
-    return doomed_;
-  }
-
-  std::uint64_t line;  // 0: it is held for a commit in doubt
-  vfs::Database& database;
-  const std::shared_ptr<Place> place;
-  vfs::Grant grant;
-  base::LogId committed;
-  std::optional<pages::TxAbort> chain;  // what ends the parts that it has sent (R15)
-  std::atomic<bool> heard{false};       // the node has answered about the lease
-  unsigned rounds = 0;                  // of take_turn()
-  bool in_turn = false;                 // the others of the queue wait until it ends
-  bool locked = false;                  // it has WRITER
-  bool gone = false;                    // the line was closed
-  std::atomic<bool> committing{false};
-  std::uint64_t digest_after = 0;  // of the commit that is under way
-  pages::PageNo size_after = 0;
-  std::vector<std::pair<pages::PageNo, std::uint64_t>> changed;
-  Answered answer;
-
- private:
-  base::Mutex mutex_;
-  std::optional<base::Error> doomed_ GUARDED_BY(mutex_);
-};
 
 void AttachedWriters::serve(std::uint64_t line, rpc::Call call, Answered done) {
   const auto found = writers_.find(line);
@@ -122,6 +54,20 @@ void AttachedWriters::serve(std::uint64_t line, rpc::Call call, Answered done) {
       return when_open(line, std::move(call), done, &AttachedWriters::expect);
     case rpc::Op::kResumeCommit:
       return resume(line, call, std::move(done));
+    case rpc::Op::kTakeTurn:
+      if (HQL_FAULT_POINT("attached.take_turn"))  // as an owner without a pipeline answers
+        return done(base::make_error(Code::kProtocol, "an unknown operation"));
+      return when_open(line, std::move(call), done, &AttachedWriters::begin);
+    case rpc::Op::kTip:
+    case rpc::Op::kAwaitGroup:
+      return look(call, done);
+    case rpc::Op::kJoinGroup:
+      return join(writer, call, done);
+    case rpc::Op::kFindCommit: {
+      const auto lost = rpc::decode_lost_commit(call.request);
+      if (!lost) return done(lost.error());
+      return find_commit(node_, *lost, [done](const vfs::Outcome& outcome) { done(rpc::encode(outcome)); });
+    }
     case rpc::Op::kEndWrite:
       leave_queue(line);
       end(line);
@@ -136,6 +82,7 @@ void AttachedWriters::serve(std::uint64_t line, rpc::Call call, Answered done) {
     return done(Bytes());
   }
   if (const auto doomed = writer->doomed()) return done(*doomed);
+  if (writer->wish && call.op != rpc::Op::kNewOrigin && call.op != rpc::Op::kPart) return done(no_write());
   switch (call.op) {
     case rpc::Op::kRenewLease:
       return renew(writer, call, std::move(done));
@@ -180,10 +127,8 @@ void AttachedWriters::when_open(std::uint64_t line, rpc::Call call, const Answer
 
 void AttachedWriters::begin(std::uint64_t line, const rpc::Call& call, const Answered& done) {
   end(line);  // what is left of a transaction whose end was lost
-  // Who wants to write hears at once that it is busy, and then comes with kExpectWrite: that waits, because nothing was read yet. SQLite's busy
-  // handler counts what it was going to wait, so that answer may not come earlier.
-  const bool only_reads = call.op == rpc::Op::kExpectWrite;
-  const Micros busy_at = only_reads ? deadline_in(node_, call.wait_ms) : node_.now();
+  // SQLite's busy handler counts what it was going to wait, so "busy" may not come earlier. kBeginWrite has read already, and hears it at once.
+  const Micros busy_at = call.op == rpc::Op::kBeginWrite ? node_.now() : deadline_in(node_, call.wait_ms);
   const auto later = [this, busy_at, &done](const base::Error& why) {
     loop_.post_at(busy_at, [done, why] { done(why); });
   };
@@ -195,10 +140,17 @@ void AttachedWriters::begin(std::uint64_t line, const rpc::Call& call, const Ans
   std::shared_ptr<Place>& place = places_[line];
   if (place == nullptr || place->queue != database->queue()) place = std::make_shared<Place>(Place{database->queue()});
   const auto writer = std::make_shared<Writer>(line, *database, place);
+  Micros deadline = std::min(deadline_in(node_, call.wait_ms), node_.now() + node_.commit_timeout());
+  if (call.op == rpc::Op::kTakeTurn) {
+    const auto wish = rpc::decode_turn_wish(call.request);
+    if (!wish) return done(wish.error());
+    writer->wish = *wish;
+    writer->wish->deadline = deadline = deadline_in(node_, call.timeout_ms);
+  }
   if (const auto attached = database->attach_open(*writer); !attached)
     return attached.error().code == Code::kBusy ? later(attached.error()) : done(attached.error());
   writers_[line] = writer;
-  take_turn(writer, busy_at, std::min(deadline_in(node_, call.wait_ms), node_.now() + node_.commit_timeout()), done);
+  take_turn(writer, busy_at, deadline, done);
 }
 
 void AttachedWriters::take_turn(const WriterPtr& writer, Micros busy_at, Micros deadline, const Answered& done) {
@@ -211,7 +163,90 @@ void AttachedWriters::take_turn(const WriterPtr& writer, Micros busy_at, Micros 
   const Micros wait = writer->place->queue->may_ask_in_line(writer->place.get(), std::move(turn));
   if (wait != 0) return wait_for_others(writer, std::min(busy_at, node_.now() + wait), busy_at, again, done);
   writer->in_turn = true;
-  take_lease(writer, busy_at, deadline, done);
+  if (!writer->wish) return take_lease(writer, busy_at, deadline, done);
+  writer->database.ask_turn(*writer, *writer->wish, [this, writer, busy_at, done](Result<vfs::Tip> tip) {
+    on_loop([this, writer, busy_at, done, tip = std::move(tip)]() mutable {
+      got_turn(writer, std::move(tip), busy_at, done);
+    });
+  });
+}
+
+void AttachedWriters::on_loop(base::Task task) {
+  if (loop_.is_current()) return task();
+  loop_.post_and_help(std::move(task));
+}
+
+void AttachedWriters::got_turn(const WriterPtr& writer, Result<vfs::Tip> tip, Micros busy_at, const Answered& done) {
+  if (stopped_ || writer->gone) return;
+  if (!tip) return refuse_turn(writer, tip.error(), busy_at, writer->wish->deadline, done);
+  vfs::WriterQueue& queue = *writer->place->queue;
+  writer->ticket = node_.new_origin(writer->database.params().id);
+  done(rpc::encode(rpc::Turn{writer->ticket, std::move(*tip)}));
+  if (writer->gone) return;
+  if (writer->wish->only_looks) {
+    queue.reserve_for(writer->place.get(), {});
+    return end(writer->line);
+  }
+  writer->locked = true;
+  queue.took(writer->place.get(), {});
+}
+
+void AttachedWriters::refuse_turn(const WriterPtr& writer, const base::Error& why, Micros busy_at, Micros deadline,
+                                  const Answered& done) {
+  if (why.code != Code::kBusy) {
+    end(writer->line);
+    return done(why);
+  }
+  writer->place->queue->got_nothing(writer->place.get());
+  writer->in_turn = false;
+  const auto again = [this, writer, busy_at, deadline, done] { take_turn(writer, busy_at, deadline, done); };
+  wait_for_others(writer, std::min(busy_at, node_.now() + kLookAgain), busy_at, again, done);
+}
+
+// These need no turn: a cursor may outlive it.
+void AttachedWriters::look(const rpc::Call& call, const Answered& done) {
+  vfs::Database* const database = images_.find(call.text);
+  if (database == nullptr) return done(base::make_error(Code::kDropped, "database " + call.text + " was dropped"));
+  if (call.op == rpc::Op::kTip) {
+    auto tip = database->current_tip();
+    return tip ? done(rpc::encode(rpc::Turn{{}, std::move(*tip)})) : done(tip.error());
+  }
+  const auto answer = [once = std::make_shared<Answered>(done)](bool committed) {
+    if (*once) std::exchange(*once, nullptr)(rpc::encode_number(committed ? 1 : 0));
+  };
+  // Every group has an outcome by its own deadline.
+  if (call.timeout_ms * base::kMillisecond < node_.commit_timeout())
+    loop_.post_at(deadline_in(node_, call.timeout_ms), [answer] { answer(false); });
+  database->watch_group(call.number,
+                        [this, answer](bool committed) { on_loop([answer, committed] { answer(committed); }); });
+}
+
+void AttachedWriters::join(const WriterPtr& writer, const rpc::Call& call, const Answered& done) {
+  if (writer == nullptr || !writer->wish || !writer->locked || writer->committing) return done(no_write());
+  auto change = rpc::decode_change(call.request);
+  if (const auto doomed = writer->doomed(); doomed || !change) {
+    end(writer->line);
+    return done(doomed ? *doomed : change.error());
+  }
+  vfs::WriterQueue& queue = *writer->place->queue;
+  change->deadline = deadline_in(node_, call.timeout_ms);
+  change->others_wait = change->others_wait || queue.has_sleepers();
+  change->tx.requests.push_back({writer->ticket, {}});
+  writer->committing = true;
+  const bool alone = change->alone;
+  static_cast<void>(HQL_FAULT_POINT("attached.commit"));
+  writer->database.join_group(*writer, std::move(*change), [this, writer, done](vfs::Commit commit) {
+    on_loop([this, writer, done, commit = std::move(commit)] {
+      if (stopped_) return;
+      static_cast<void>(HQL_FAULT_POINT("attached.outcome"));
+      writer->committing = false;
+      if (commit.outcome.kind == vfs::OutcomeKind::kCommitted) writer->chain.reset();
+      if (writer->gone) return release(*writer);
+      done(rpc::encode(commit));
+      if (!writer->gone) end(writer->line);
+    });
+  });
+  if (!alone && std::exchange(writer->in_turn, false)) queue.released(writer->place.get());
 }
 
 void AttachedWriters::wait_for_others(const WriterPtr& writer, Micros at, Micros busy_at, std::function<void()> again,
@@ -219,50 +254,6 @@ void AttachedWriters::wait_for_others(const WriterPtr& writer, Micros at, Micros
   if (node_.now() < busy_at) return loop_.post_at(at, std::move(again));
   end(writer->line);
   done(busy(writer->database));
-}
-
-void AttachedWriters::take_lease(const WriterPtr& writer, Micros busy_at, Micros deadline, const Answered& done) {
-  writer->heard = false;
-  node_.acquire_lease(
-      writer->database.params().id, [this, writer, busy_at, deadline, done](const Result<vfs::Grant>& grant) {
-        writer->heard = true;
-        loop_.post([this, writer, busy_at, deadline, done, grant] {
-          if (stopped_) return;
-          if (grant) writer->grant = *grant;
-          if (writer->gone) return release(*writer);
-          if (grant) return lock(writer, deadline, done);
-          if (grant.error().code == Code::kBusy) {
-            writer->place->queue->got_nothing(writer->place.get());
-            writer->in_turn = false;
-            const auto again = [this, writer, busy_at, deadline, done] { take_turn(writer, busy_at, deadline, done); };
-            return wait_for_others(writer, std::min(busy_at, node_.now() + kLookAgain), busy_at, again, done);
-          }
-          end(writer->line);
-          done(grant.error());
-        });
-      });
-  if (writer->heard) return;
-  // Without a leader the lease can take longer than the caller waits.
-  loop_.post_at(deadline, [this, waits = std::weak_ptr(writer), done] {
-    const WriterPtr late = waits.lock();
-    if (stopped_ || late == nullptr || late->gone || late->locked || late->grant.lease) return;
-    end(late->line);
-    done(base::make_error(Code::kNoQuorum, "database " + late->database.params().name +
-                                               ": no answer about the write lease in time; nothing was written"));
-  });
-}
-
-// Takes WRITER and gives it back: then the files here have all that was committed before, and the node keeps the lease for a moment
-// (Leases::kRetry). From then on WRITER is reserved for the line (WriterQueue).
-void AttachedWriters::expect(std::uint64_t line, const rpc::Call& call, const Answered& done) {
-  begin(line, call, [this, line, done](const Result<Bytes>& begun) {
-    if (const auto found = writers_.find(line); begun && found != writers_.end()) {
-      const std::shared_ptr<Place> place = found->second->place;
-      place->queue->reserve_for(place.get(), {});
-      end(line);  // may give the lease to the next one at once, who then finds the reservation
-    }
-    done(rpc::encode_number(begun ? 1 : 0));  // who was too late keeps its place: it will come again
-  });
 }
 
 void AttachedWriters::catch_up(base::DatabaseId db, Answered done) {
@@ -280,197 +271,6 @@ void AttachedWriters::leave_queue(std::uint64_t line) {
   if (const auto found = places_.find(line); found != places_.end()) found->second->queue->forget(found->second.get());
 }
 
-// A transaction that is open in this process may have WRITER, and the applier needs it for every foreign one.
-void AttachedWriters::lock(const WriterPtr& writer, Micros deadline, const Answered& done) {
-  if (stopped_) return;
-  if (writer->gone) return release(*writer);
-  const auto locked = writer->database.lock_writer_after(*writer, writer->grant.apply_through, node_.now());
-  if (locked) {
-    writer->locked = true;
-    writer->place->queue->took(writer->place.get(), {});
-    return done(rpc::encode(vfs::WriteBegun{writer->grant, writer->database.committed_state()}));
-  }
-  base::Error why = locked.error();
-  if (why.code == Code::kTimeout) {
-    const base::Status useful = node_.can_publish();
-    if (useful && node_.now() < deadline)
-      return loop_.post_at(node_.now() + kLookAgain, [this, writer, deadline, done] { lock(writer, deadline, done); });
-    why = useful ? busy(writer->database) : useful.error();
-  }
-  end(writer->line);
-  done(why);
-}
-
-void AttachedWriters::renew(const WriterPtr& writer, const rpc::Call&, Answered done) {
-  if (writer->grant.lease) node_.release_lease(writer->database.params().id, writer->grant.lease, false);
-  writer->grant = {};
-  node_.acquire_lease(writer->database.params().id,
-                      [this, writer, done = std::move(done)](const Result<vfs::Grant>& grant) {
-                        loop_.post([this, writer, done, grant] {
-                          if (stopped_) return;
-                          if (!grant) return done(grant.error());
-                          writer->grant = *grant;
-                          if (writer->gone) return release(*writer);
-                          done(rpc::encode(vfs::WriteBegun{*grant, writer->database.committed_state()}));
-                        });
-                      });
-}
-
-void AttachedWriters::commit(const WriterPtr& writer, const rpc::Call& call, Answered done) {
-  auto commit = rpc::decode_attached_commit(call.request);
-  if (!commit) return done(commit.error());
-  vfs::Database& database = writer->database;
-  writer->committing = true;
-  writer->answer = std::move(done);
-  for (const vfs::ChangedPage& page : commit->changed) {
-    // R11: a patch that was made on other bytes would give other pages on the other nodes.
-    if (page.before != 0 && page.before != database.page_hash(page.page)) return refuse_damaged(writer, page.page);
-    writer->changed.emplace_back(page.page, page.after);
-  }
-  vfs::Submission submission;
-  submission.tx = std::move(commit->tx);
-  submission.deadline = deadline_in(node_, call.timeout_ms);
-  pages::TxHeader& header = submission.tx.header;
-  header.db = database.params().id;
-  header.page_size = database.params().page_size;
-  const vfs::CommittedState state = database.committed_state();
-  writer->size_after = header.size_after;
-  writer->digest_after = database.digest_with(writer->changed, header.size_after);
-  header.parent = state.last;
-  header.digest_before = state.digest;
-  header.digest_after = writer->digest_after;
-  header.lease_term = writer->grant.term;
-  header.lease = writer->grant.lease;
-  static_cast<void>(HQL_FAULT_POINT("attached.commit"));
-  node_.submit(std::move(submission), [this, writer](const vfs::Outcome& outcome) {
-    if (loop_.is_current()) return decided(writer, outcome);
-    loop_.post([this, writer, outcome] { decided(writer, outcome); });
-  });
-}
-
-// The node reads the page itself. If it is damaged, the database gets repaired as after a write of this process.
-void AttachedWriters::refuse_damaged(const WriterPtr& writer, pages::PageNo page) {
-  apply_.post([this, writer, page] {
-    const vfs::DatabaseParams& params = writer->database.params();
-    Bytes image(params.page_size);
-    const base::Status read = writer->database.committed_page(page, image);
-    base::Error why = base::make_error(
-        Code::kDiverged, "page " + std::to_string(page) + " of " + params.name + " does not match its hash");
-    if (!read) why = read.error();
-    why.message += "; nothing was written";
-    loop_.post([this, writer, why] { decided(writer, {vfs::OutcomeKind::kNotApplied, {}, why}); });
-  });
-}
-
-base::Status AttachedWriters::hold_for_commits_in_doubt(const std::string& data_dir) {
-  HQL_ASSIGN(names, databases_in_doubt(data_dir));
-  for (const std::string& name : names) {
-    vfs::Database* const database = images_.find(name);
-    if (database == nullptr) continue;  // the node does not use the files that the process has open
-    const auto writer = std::make_shared<Writer>(0, *database, std::make_shared<Place>(Place{database->queue()}));
-    held_[name] = writer;
-    base::Status held = database->attach(*writer);
-    if (held) held = database->try_lock_writer(*writer);
-    if (!held)
-      return base::make_error(Code::kOwned, "another process still commits to " + name + " (" + held.error().message +
-                                                "); start again when its commit has failed");
-    writer->locked = writer->in_turn = true;
-    writer->place->queue->took(writer->place.get(), {});
-  }
-  if (!held_.empty()) loop_.post([this, data_dir] { watch_held(data_dir); });
-  return {};
-}
-
-void AttachedWriters::watch_held(const std::string& data_dir) {
-  if (stopped_) return;
-  std::erase_if(held_, [&](const auto& held) {
-    if (is_marked(data_dir, in_doubt(held.first))) return false;
-    release(*held.second);
-    return true;
-  });
-  if (!held_.empty()) loop_.post_at(node_.now() + kLookAtHeld, [this, data_dir] { watch_held(data_dir); });
-}
-
-// The line takes over WRITER, and the transaction goes on as if this owner had proposed it.
-void AttachedWriters::resume(std::uint64_t line, const rpc::Call& call, Answered done) {
-  auto commit = rpc::decode_attached_commit(call.request);
-  if (!commit) return done(commit.error());
-  const auto held = held_.extract(call.text);
-  if (held.empty())
-    return done(base::make_error(Code::kUnknownOutcome, "the next owner of the node did not keep the transaction"));
-  const WriterPtr writer = held.mapped();
-  ended(line);
-  writer->line = line;
-  writers_[line] = writer;
-  places_[line] = writer->place;
-  const pages::TxHeader& header = commit->tx.header;
-  const vfs::CommittedState state = writer->database.committed_state();
-  if (header.db != writer->database.params().id || header.parent != state.last || header.digest_before != state.digest)
-    return done(base::make_error(Code::kUnknownOutcome, "the next owner recovered the database to another log entry"));
-  for (const vfs::ChangedPage& page : commit->changed) writer->changed.emplace_back(page.page, page.after);
-  writer->size_after = header.size_after;
-  writer->digest_after = writer->database.digest_with(writer->changed, header.size_after);
-  writer->committing = true;
-  writer->answer = std::move(done);
-  look_for_outcome(writer, std::make_shared<Doubt>(Doubt{header, deadline_in(node_, call.timeout_ms)}));
-}
-
-// R7. Only one transaction on a parent takes effect (R6), and that one waits for WRITER, which this writer has.
-void AttachedWriters::look_for_outcome(const WriterPtr& writer, const std::shared_ptr<Doubt>& doubt) {
-  if (stopped_) return;
-  const pages::TxHeader& proposed = doubt->proposed;
-  const auto lost = [&](const std::string& how) {
-    return base::make_error(Code::kLeaseLost, "database " + writer->database.params().name +
-                                                  ": the owner of the node ended during the commit" + how +
-                                                  "; it was not applied, run the transaction again");
-  };
-  if (const auto next = writer->database.next_transaction()) {
-    const bool own = next->header.lease_term == proposed.lease_term && next->header.lease == proposed.lease &&
-                     next->header.digest_after == writer->digest_after;
-    if (own) return decided(writer, {vfs::OutcomeKind::kCommitted, next->id, {}});
-    return decided(writer, {vfs::OutcomeKind::kNotApplied, {}, lost(", and another transaction came first")});
-  }
-  if (doubt->last_at_grant == proposed.parent) return decided(writer, {vfs::OutcomeKind::kAbsent, {}, lost("")});
-  if (writer->gone || node_.now() >= doubt->deadline)
-    return decided(writer, {vfs::OutcomeKind::kUnknown,
-                            {},
-                            base::make_error(Code::kUnknownOutcome,
-                                             "the owner of the node ended during the commit, and the log did not "
-                                             "decide in time; the transaction may still be committed")});
-  if (!doubt->asking && !doubt->last_at_grant) fence_off(writer, doubt);
-  loop_.post_at(node_.now() + kLookAgain, [this, writer, doubt] { look_for_outcome(writer, doubt); });
-}
-
-// The former owner's proposal may still be on its way to the leader. A new lease ends that.
-void AttachedWriters::fence_off(const WriterPtr& writer, const std::shared_ptr<Doubt>& doubt) {
-  doubt->asking = true;
-  const base::DatabaseId db = writer->database.params().id;
-  node_.acquire_lease(db, [this, db, doubt](const Result<vfs::Grant>& grant) {
-    loop_.post([this, db, doubt, grant] {
-      doubt->asking = false;
-      if (stopped_ || !grant) return;
-      doubt->last_at_grant = grant->apply_through;
-      node_.release_lease(db, grant->lease, false);
-    });
-  });
-}
-
-void AttachedWriters::decided(const WriterPtr& writer, const vfs::Outcome& outcome) {
-  if (stopped_) return;
-  static_cast<void>(HQL_FAULT_POINT("attached.outcome"));
-  writer->committing = false;
-  if (outcome.kind == vfs::OutcomeKind::kCommitted) {
-    writer->database.commit_allowed(*writer, outcome.id, writer->digest_after, writer->size_after,
-                                    std::move(writer->changed));
-    writer->committed = outcome.id;
-    writer->chain.reset();
-  }
-  writer->changed.clear();
-  const Answered answer = std::exchange(writer->answer, nullptr);
-  if (writer->gone) return release(*writer);  // the applier publishes what was committed
-  answer(rpc::encode(outcome));
-}
-
 void AttachedWriters::end(std::uint64_t line) {
   const auto found = writers_.find(line);
   if (found == writers_.end()) return;
@@ -483,7 +283,7 @@ void AttachedWriters::end(std::uint64_t line) {
 void AttachedWriters::release(Writer& writer) {
   // Its process was killed in the middle of a large transaction. An open chain would keep the log from being shortened.
   if (writer.chain) node_.abort_chain(*std::exchange(writer.chain, std::nullopt));
-  writer.database.detach(writer);  // releases WRITER too
+  writer.database.detach(writer);  // ends its turn too
   writer.locked = false;
   if (writer.grant.lease)
     node_.release_lease(writer.database.params().id, writer.grant.lease, writer.committed != base::LogId{});

@@ -1,5 +1,5 @@
 // AttachedWriters: the write transactions of attached processes, on the side of the node's owner (vfs/process/attached.h). For each line of the
-// local socket there is at most one. It holds WRITER as a connection of this process would. Loop lane: nothing here waits.
+// local socket there is at most one. It takes turns as a connection of this process would. Loop lane: nothing here waits.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +25,7 @@ class AttachedWriters {
   // Before the node starts, on the starting thread. Takes WRITER of each database whose writer waits for the outcome of a commit that it sent to the
   // former owner (R16). Its frames stay in the -wal until it sends kResumeCommit, gives up or ends. kOwned: a database cannot be held.
   base::Status hold_for_commits_in_doubt(const std::string& data_dir);
-  // The operations kDatabase to kExpectWrite, and kResumeCommit, of server/rpc/call.h.
+  // The operations kDatabase to kExpectWrite, kResumeCommit, and kTakeTurn to kFindCommit of server/rpc/call.h.
   void serve(std::uint64_t line, rpc::Call call, Answered done);
   // The line was closed. Its process has ended, or the connection was closed: nobody writes frames or the wal-index any more, because the system
   // closes the descriptors of a process after its memory. A commit that is under way is waited for.
@@ -44,12 +44,23 @@ class AttachedWriters {
   using Begin = void (AttachedWriters::*)(std::uint64_t line, const rpc::Call& call, const Answered& done);
   void when_open(std::uint64_t line, rpc::Call call, const Answered& done, Begin what);
   void begin(std::uint64_t line, const rpc::Call& call, const Answered& done);
-  void expect(std::uint64_t line, const rpc::Call& call, const Answered& done);
   void catch_up(base::DatabaseId db, Answered done);
   void take_turn(const WriterPtr& writer, Micros busy_at, Micros deadline, const Answered& done);
   // `again` at that time, or "busy" when it is too late.
   void wait_for_others(const WriterPtr& writer, Micros at, Micros busy_at, std::function<void()> again,
                        const Answered& done);
+  void got_turn(const WriterPtr& writer, base::Result<vfs::Tip> tip, Micros busy_at, const Answered& done);
+  void refuse_turn(const WriterPtr& writer, const base::Error& why, Micros busy_at, Micros deadline,
+                   const Answered& done);
+  void look(const rpc::Call& call, const Answered& done);
+  void join(const WriterPtr& writer, const rpc::Call& call, const Answered& done);
+  void on_loop(base::Task task);  // any thread
+  void end(std::uint64_t line);
+  void leave_queue(std::uint64_t line);
+  void release(Writer& writer);
+
+  // attached_wal_writers.cc
+  void expect(std::uint64_t line, const rpc::Call& call, const Answered& done);
   void take_lease(const WriterPtr& writer, Micros busy_at, Micros deadline, const Answered& done);
   void lock(const WriterPtr& writer, base::Micros deadline, const Answered& done);
   void renew(const WriterPtr& writer, const rpc::Call& call, Answered done);
@@ -60,10 +71,6 @@ class AttachedWriters {
   void look_for_outcome(const WriterPtr& writer, const std::shared_ptr<Doubt>& doubt);
   void fence_off(const WriterPtr& writer, const std::shared_ptr<Doubt>& doubt);
   void decided(const WriterPtr& writer, const vfs::Outcome& outcome);
-  void end(std::uint64_t line);
-  void leave_queue(std::uint64_t line);
-  void release(Writer& writer);
-  base::Status find_database(const rpc::Call& call, const Answered& done);
 
   node::Node& node_;
   vfs::Images& images_;

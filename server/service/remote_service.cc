@@ -63,6 +63,16 @@ std::string needs_files(rpc::Op op) {
       return "expect write";
     case rpc::Op::kResumeCommit:
       return "resume commit";
+    case rpc::Op::kTakeTurn:
+      return "take turn";
+    case rpc::Op::kTip:
+      return "tip";
+    case rpc::Op::kAwaitGroup:
+      return "await group";
+    case rpc::Op::kJoinGroup:
+      return "join group";
+    case rpc::Op::kFindCommit:
+      return "find commit";
     default:
       return "";
   }

@@ -208,6 +208,11 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
     case rpc::Op::kEndWrite:
     case rpc::Op::kExpectWrite:
     case rpc::Op::kResumeCommit:
+    case rpc::Op::kTakeTurn:
+    case rpc::Op::kTip:
+    case rpc::Op::kAwaitGroup:
+    case rpc::Op::kJoinGroup:
+    case rpc::Op::kFindCommit:
       return service.writers.serve(asker, std::move(*call), std::move(done));
     case rpc::Op::kQuery:
       return done(base::make_error(base::Code::kRefused, "a process of this host reads the files of the node itself"));

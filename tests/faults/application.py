@@ -31,6 +31,8 @@ class Application:
         self.clock = Clock(int(clock_start))
         self.recorder = Recorder(os.path.dirname(config), name, self.clock)
         self.stopping = threading.Event()
+        with open(config, encoding="utf-8") as file:
+            self.sees_pending = 'pipeline = "full"' in file.read()
         self.first = self.connect(":memory:")
         self.first.execute("SELECT hql_start(?)", (config,))
         self.clients = [workload(self, thread) for workload in WORKLOADS if not only or workload.__name__ in only

@@ -23,6 +23,7 @@ NOT_APPLIED = {
     sqlite3.SQLITE_BUSY: "SQLITE_BUSY", sqlite3.SQLITE_BUSY_RECOVERY: "SQLITE_BUSY_RECOVERY", sqlite3.SQLITE_BUSY_SNAPSHOT: "SQLITE_BUSY_SNAPSHOT",
     18181: "HQL_NO_QUORUM", 18437: "HQL_WAITING_FOR_NODES", 18693: "HQL_TIMEOUT", 18949: "HQL_BUSY", 19205: "HQL_LEASE_LOST",
 }
+AFTER_A_FAILED_BASE = {19722: "HQL_LOST_WRITE", sqlite3.SQLITE_INTERRUPT: "SQLITE_INTERRUPT"}  # only with pipeline = "full"
 DOCUMENTED = NOT_APPLIED | {UNKNOWN_OUTCOME: "HQL_UNKNOWN_OUTCOME", COMMITTED: "HQL_COMMITTED"}
 
 
@@ -92,6 +93,8 @@ class Client(threading.Thread):
             self.last_error = f"{self.statement}: {error} (code {code})"
             if code in DOCUMENTED:
                 self.recorder.count(DOCUMENTED[code])
+            elif code in AFTER_A_FAILED_BASE and self.app.sees_pending:
+                self.recorder.count(AFTER_A_FAILED_BASE[code])
             else:
                 last = self.plain.execute("SELECT hql_last_error()").fetchone()[0]
                 self.violation(f"undocumented error {code}", f"{self.last_error}; hql_last_error(): {last}")
@@ -139,7 +142,7 @@ class Client(threading.Thread):
             code = error.sqlite_errorcode
             if code == FENCED and model == "lock":
                 op.out = "0"
-            elif code in NOT_APPLIED or code == FENCED:
+            elif code in NOT_APPLIED or code in AFTER_A_FAILED_BASE or code == FENCED:
                 outcome = FAILED
             elif code != COMMITTED or f == "read":
                 outcome = UNKNOWN

@@ -129,6 +129,8 @@ def run(workspace, count, pipeline, kinds):
     check_canaries(porcupine, legal, report)
     report.require({name: OPERATIONS_MIN for workload in WORKLOADS for name in workload.COUNTED})
     report.require(dict.fromkeys([*kinds, *(EFFECTS[kind] for kind in kinds if kind in EFFECTS)], 1))
+    if pipeline != "off":
+        report.require({GROUPED: 1})
     if sum(report.counts[f"/changes from node {node.id}"] > 0 for node in nodes.all) < 2:
         report.violation("too little happened", "the client of /changes got commits from fewer than two nodes")
     report.conclude(seed)

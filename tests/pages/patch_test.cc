@@ -1,7 +1,8 @@
-// make_patch and apply_patch against random pages: exact, idempotent (R14), short.
+// make_patch, merge_patches and apply_patch against random pages: exact, idempotent (R14), short.
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <set>
 
 #include "pages/tx.h"
 #include "tests/pages/samples.h"
@@ -57,6 +58,77 @@ TEST(Patch, RedoOverFuzzyBase_GivesTheLastImage) {
     }
     for (const pages::Patch& patch : patches) ASSERT_TRUE(pages::apply_patch(patch, base));
     ASSERT_EQ(base, images.back());
+  }
+}
+
+bool is_decoded(const pages::Patch& patch, std::uint32_t page_size) {
+  pages::Tx tx = sample_tx();
+  tx.header.page_size = page_size;
+  tx.header.patch_count = 1;
+  tx.patches = {patch};
+  const auto decoded = pages::decode_tx(pages::encode(tx));
+  return decoded && same(decoded->patches, tx.patches);
+}
+
+// As a group does it: each patch is merged into the result so far.
+TEST(Patch, Merged_DoesWhatAllDoInTurn) {
+  std::mt19937_64 random(6);
+  std::set<PatchKind> kinds;
+  for (int round = 0; round < 600; ++round) {
+    SCOPED_TRACE("round " + std::to_string(round));
+    const std::uint32_t size = round % 50 == 0 ? 65536 : 512U << (round % 4);
+    const base::Bytes first = random_page(random, size);
+    base::Bytes image = first;
+    std::vector<base::Bytes> images;
+    pages::Patch merged{3, PatchKind::kRuns, {}};
+    for (int step = 0; step < 5; ++step) {
+      const auto way = random() % 12;  // 0: a new page; 1: all bytes change; 2: back to the first image
+      const base::Bytes from = way == 0   ? base::Bytes(size)
+                               : way == 1 ? random_page(random, size)
+                               : way == 2 ? first
+                                          : image;
+      const base::Bytes after = edited(random, from, static_cast<int>(random() % 8), 1 + random() % (size / 4));
+      const pages::Patch next = pages::make_patch(3, way == 0 ? base::ByteView() : base::ByteView(image), after);
+      const auto both = pages::merge_patches(merged, next, size);
+      ASSERT_TRUE(both);
+      ASSERT_EQ(both->page, 3U);
+      merged = *both;
+      ASSERT_TRUE(is_decoded(merged, size));
+      kinds.insert(merged.kind);
+      image = after;
+      images.push_back(after);
+      // Redo may find any of the images (R14).
+      for (base::Bytes result : {first, images[random() % images.size()]}) {
+        ASSERT_TRUE(pages::apply_patch(merged, result));
+        ASSERT_EQ(result, image) << "step " << step;
+      }
+    }
+  }
+  EXPECT_EQ(kinds.size(), 3U);
+}
+
+TEST(Patch, MergedRunsThatCoverThePage_AreStillAPatch) {
+  const base::Bytes first(512);
+  base::Bytes half = first;
+  std::fill_n(half.begin(), 256, std::byte{1});
+  const base::Bytes last(512, std::byte{1});
+  const auto merged = pages::merge_patches(pages::make_patch(1, first, half), pages::make_patch(1, half, last), 512);
+  ASSERT_TRUE(merged);
+  EXPECT_TRUE(is_decoded(*merged, 512));
+  base::Bytes image = first;
+  ASSERT_TRUE(pages::apply_patch(*merged, image));
+  EXPECT_EQ(image, last);
+}
+
+TEST(Patch, MergeOfAMalformedOne_IsRefused) {
+  const base::Bytes zeros(1024);
+  base::Bytes after = zeros;
+  after[1000] = std::byte{1};
+  const pages::Patch beyond = pages::make_patch(1, zeros, after);
+  const pages::Patch empty{1, PatchKind::kRuns, {}};
+  for (const auto& merged : {pages::merge_patches(beyond, empty, 512), pages::merge_patches(empty, beyond, 512)}) {
+    ASSERT_FALSE(merged);
+    EXPECT_EQ(merged.error().code, base::Code::kCorrupt);
   }
 }
 

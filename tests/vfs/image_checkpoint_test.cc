@@ -58,7 +58,7 @@ struct Checkpoint : ::testing::Test {
   // SQLite's copy of the header is no longer the live one, though nothing was committed.
   void bump_header() {
     FakeConnection connection;
-    ASSERT_OK(node->try_lock_writer(connection));
+    ASSERT_OK(lock_at_once(*node, connection));
     node->doom_local_writer(base::make_error(base::Code::kLeaseLost, "the lease ended"));
     node->unlock_writer(connection);
   }
@@ -145,7 +145,7 @@ TEST_F(Checkpoint, MoreBackfilledThanThereIs_StopsTheDatabase) {
   EXPECT_EQ(refused.error().code, base::Code::kDiverged);
   EXPECT_EQ(node->status().state, pages::ImageState::kDiverged);
   FakeConnection connection;
-  EXPECT_EQ(node->try_lock_writer(connection).error().code, base::Code::kDiverged);
+  EXPECT_EQ(lock_at_once(*node, connection).error().code, base::Code::kDiverged);
 }
 
 // The owner was killed between the two steps of a restart, and a plain reader has kept the wal-index alive.

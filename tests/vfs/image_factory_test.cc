@@ -67,7 +67,7 @@ TEST(Images, DropAndCreateOfOneName_UnderAnOpenConnection) {
   EXPECT_NE(images->find("app.db"), old);
   EXPECT_EQ(images->find("app.db")->params().id, base::DatabaseId(3));
   first->reset();  // the pointer stays valid: the shim may hold it
-  EXPECT_EQ(old->try_lock_writer(connection).error().code, base::Code::kDropped);
+  EXPECT_EQ(lock_at_once(*old, connection).error().code, base::Code::kDropped);
   EXPECT_EQ(reader.value("SELECT count(*) FROM t"), "1");
   Plain fresh(dir.path() + "/app.db", SQLITE_OPEN_READONLY);
   EXPECT_EQ(fresh.value("SELECT count(*) FROM sqlite_master"), "0");
@@ -109,7 +109,7 @@ TEST(Images, DroppedDatabases_KeepNoDescriptor) {
     vfs::Database* const database = images->find("app.db");
     FakeConnection connection;
     ASSERT_OK(database->attach(connection));
-    if (round % 3 == 0) ASSERT_OK(database->try_lock_writer(connection));
+    if (round % 3 == 0) ASSERT_OK(lock_at_once(*database, connection));
     ASSERT_OK(wait_for([&](auto done) { (*image)->drop(done); }));
     if (round % 2 == 0) image->reset();
     EXPECT_GT(descriptors().deleted, deleted_before) << "the connection that has it open still needs them";

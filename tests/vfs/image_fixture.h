@@ -133,7 +133,7 @@ struct FreshDatabase : ::testing::Test {
   Node node;
 };
 
-// A local connection as the shim would be.
+// A connection as its database sees it.
 class FakeConnection final : public vfs::Connection {
  public:
   void doom(const base::Error& reason) override {
@@ -150,5 +150,10 @@ class FakeConnection final : public vfs::Connection {
   bool doomed = false;
   base::Error why;
 };
+
+// WRITER for a library that writes the -wal itself. kTimeout: it is not free.
+inline base::Status lock_at_once(vfs::Database& database, vfs::Connection& connection) {
+  return database.lock_writer_after(connection, {}, 0);
+}
 
 }  // namespace image_test

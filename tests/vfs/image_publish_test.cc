@@ -148,7 +148,7 @@ TEST_F(Publish, WrongDigest_IsRefusedAndNothingIsVisible) {
   Plain reader(node.path(), SQLITE_OPEN_READONLY);
   EXPECT_EQ(reader.serialize(), before);
   FakeConnection connection;
-  EXPECT_EQ(node->try_lock_writer(connection).error().code, base::Code::kDiverged);
+  EXPECT_EQ(lock_at_once(*node, connection).error().code, base::Code::kDiverged);
 }
 
 TEST_F(Publish, RottenOldPage_IsDetected) {

@@ -107,7 +107,7 @@ TEST_F(Rest, ConnectionOfTheNode_KeepsItOpenAndOpensIt) {
   EXPECT_EQ(node->attach_open(connection).error().code, base::Code::kBusy);
   ASSERT_OK(node->attach(connection));
   EXPECT_FALSE(node->resting());
-  ASSERT_OK(node->try_lock_writer(connection));
+  ASSERT_OK(lock_at_once(*node, connection));
   EXPECT_EQ(node->committed_state().last, source.last());
   node->detach(connection);
 }

@@ -161,5 +161,18 @@ TEST(WalIndex, DamagedHeader_IsAnErrorNotACrash) {
   EXPECT_TRUE(look.index->header());
 }
 
+TEST(WalChecksum, BothByteOrders_AreTheFileFormats) {
+  // Worked by hand from the definition: s1 += x + s2, s2 += y + s1.
+  const std::byte bytes[8] = {std::byte{1}, {}, {}, {}, std::byte{2}, {}, {}, {}};
+  std::uint32_t little[2] = {10, 20};
+  vfs::wal_checksum(bytes, false, little);
+  EXPECT_EQ(little[0], 31U);
+  EXPECT_EQ(little[1], 53U);
+  std::uint32_t big[2] = {10, 20};
+  vfs::wal_checksum(bytes, true, big);
+  EXPECT_EQ(big[0], 0x01000000U + 30U);
+  EXPECT_EQ(big[1], 0x03000000U + 50U);
+}
+
 }  // namespace
 }  // namespace image_test

@@ -1,5 +1,5 @@
-// WRITER between local connections, the applier and checkpoints (R4): own commits, parked and doomed ones, commits that SQLite dropped
-// after they were allowed. A connection of the shim is played by the test: a WalAppender writes what SQLite would.
+// WRITER between the applier, checkpoints and attached processes whose library writes the -wal itself (R4): own commits, parked and doomed
+// ones, commits that SQLite dropped after they were allowed. The test plays such a process: a WalAppender writes what SQLite would.
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <unistd.h>
@@ -75,22 +75,22 @@ struct Writer : ::testing::Test {
   std::unique_ptr<vfs::WalIndex> index;
 };
 
-TEST_F(Writer, SecondConnection_IsBusyAtOnce) {
+TEST_F(Writer, SecondConnection_DoesNotGetIt) {
   FakeConnection second;
-  ASSERT_OK(node->try_lock_writer(connection));
-  ASSERT_OK(node->try_lock_writer(connection));
-  EXPECT_EQ(node->try_lock_writer(second).error().code, base::Code::kBusy);
+  ASSERT_OK(lock_at_once(*node, connection));
+  ASSERT_OK(lock_at_once(*node, connection));
+  EXPECT_EQ(lock_at_once(*node, second).error().code, base::Code::kTimeout);
   EXPECT_EQ(node->status().writer, "local connection");
   EXPECT_EQ(node->lock_writer_after(second, {}, base::posix_env().now() + 1000).error().code, base::Code::kTimeout);
   node->unlock_writer(second);  // not the holder: nothing
-  EXPECT_EQ(node->try_lock_writer(second).error().code, base::Code::kBusy);
+  EXPECT_EQ(lock_at_once(*node, second).error().code, base::Code::kTimeout);
   node->unlock_writer(connection);
-  ASSERT_OK(node->try_lock_writer(second));
+  ASSERT_OK(lock_at_once(*node, second));
   node->unlock_writer(second);
 }
 
 TEST_F(Writer, CommittedState_IsThatOfTheLastTransaction) {
-  ASSERT_OK(node->try_lock_writer(connection));
+  ASSERT_OK(lock_at_once(*node, connection));
   const vfs::CommittedState state = node->committed_state();
   EXPECT_EQ(state.last, source.last());
   EXPECT_EQ(state.digest, source.digest());
@@ -107,7 +107,7 @@ TEST_F(Writer, CommittedState_IsThatOfTheLastTransaction) {
 
 TEST_F(Writer, OwnCommit_IsBookedAtTheUnlock) {
   const pages::PublishJob job = source.transact("INSERT INTO t VALUES(4)");
-  ASSERT_OK(node->try_lock_writer(connection));
+  ASSERT_OK(lock_at_once(*node, connection));
   const auto changed = changes(job);
   EXPECT_EQ(node->digest_with(changed, job.header.size_after), job.header.digest_after);
   auto published = publish_async(job);  // the log is faster than the waiting thread
@@ -133,7 +133,7 @@ TEST_F(Writer, KilledWhilePublishing_TheNodeFinishes) {
     char old[2 * kCopy];
     ASSERT_EQ(::pread(shm_fd, old, sizeof old, 0), static_cast<ssize_t>(sizeof old));
     const pages::PublishJob job = source.transact("INSERT INTO t VALUES(4)");
-    ASSERT_OK(node->try_lock_writer(connection));
+    ASSERT_OK(lock_at_once(*node, connection));
     const auto changed = changes(job);
     node->digest_with(changed, job.header.size_after);
     node->commit_allowed(connection, job.id, job.header.digest_after, job.header.size_after, changed);
@@ -151,22 +151,22 @@ TEST_F(Writer, KilledWhilePublishing_TheNodeFinishes) {
 
 TEST_F(Writer, OwnCommitThatSqliteDropped_IsPublishedByTheApplier) {
   const pages::PublishJob job = source.transact("INSERT INTO t VALUES(4)");
-  ASSERT_OK(node->try_lock_writer(connection));
+  ASSERT_OK(lock_at_once(*node, connection));
   const auto changed = changes(job);
   (void)node->digest_with(changed, job.header.size_after);
   node->commit_allowed(connection, job.id, job.header.digest_after, job.header.size_after, changed);
   node->unlock_writer(connection);  // rolled back by SQLite
-  EXPECT_EQ(node->try_lock_writer(connection).error().code, base::Code::kBusy);
+  EXPECT_EQ(lock_at_once(*node, connection).error().code, base::Code::kTimeout);
   EXPECT_NE(node->status().applied, job.id);
   ASSERT_OK(node.publish(job));
   EXPECT_EQ(seen(), joined(source.image()));
-  ASSERT_OK(node->try_lock_writer(connection));
+  ASSERT_OK(lock_at_once(*node, connection));
   EXPECT_EQ(node->committed_state().last, job.id);
   node->unlock_writer(connection);
 }
 
 TEST_F(Writer, ForeignEntryUnderALocalWriter_DoomsItAndParks) {
-  ASSERT_OK(node->try_lock_writer(connection));
+  ASSERT_OK(lock_at_once(*node, connection));
   const base::Bytes before = joined(source.image());
   const pages::PublishJob job = source.transact("INSERT INTO t VALUES(4)");
   auto published = publish_async(job);
@@ -184,7 +184,7 @@ TEST_F(Writer, ForeignEntryUnderALocalWriter_DoomsItAndParks) {
 
 // Frames that the doomed transaction spilled, and their hash entries, are overwritten without a trace.
 TEST_F(Writer, SpilledFramesOfADoomedWriter_LeaveNoTrace) {
-  ASSERT_OK(node->try_lock_writer(connection));
+  ASSERT_OK(lock_at_once(*node, connection));
   const auto header = index->header();
   ASSERT_TRUE(header);
   const base::Bytes junk(4096, std::byte{0xcc});
@@ -205,7 +205,7 @@ TEST_F(Writer, SpilledFramesOfADoomedWriter_LeaveNoTrace) {
 }
 
 TEST_F(Writer, DoomedWithoutASuccessor_ReadersSeeAChangedHeader) {
-  ASSERT_OK(node->try_lock_writer(connection));
+  ASSERT_OK(lock_at_once(*node, connection));
   const std::uint32_t change = index->header()->change;
   node->doom_local_writer(base::make_error(base::Code::kLeaseLost, "the lease ended"));
   EXPECT_TRUE(connection.doomed);
@@ -218,7 +218,7 @@ TEST_F(Writer, OverdueTransaction_IsDoomedWhenSomebodyWaits) {
   const base::Error reason = base::make_error(base::Code::kLeaseLost, "too long");
   const auto later = [] { return base::posix_env().now() + base::kSecond; };
   EXPECT_FALSE(node->doom_overdue_writer({later(), true}, reason));  // nobody writes
-  ASSERT_OK(node->try_lock_writer(connection));
+  ASSERT_OK(lock_at_once(*node, connection));
   EXPECT_FALSE(node->doom_overdue_writer({later(), false}, reason));  // nobody waits
   connection.waited_for = true;
   EXPECT_FALSE(node->doom_overdue_writer({later() - 60 * base::kSecond, false}, reason));  // it has time left
@@ -239,7 +239,7 @@ TEST_F(Writer, OverdueTransaction_IsDoomedWhenSomebodyWaits) {
   EXPECT_EQ(node->status().doomed_since, 0);
   // Who waits for the lease counts as well.
   connection.waited_for = false;
-  ASSERT_OK(node->try_lock_writer(connection));
+  ASSERT_OK(lock_at_once(*node, connection));
   EXPECT_TRUE(node->doom_overdue_writer({later(), true}, reason));
   node->unlock_writer(connection);
 }
@@ -247,7 +247,7 @@ TEST_F(Writer, OverdueTransaction_IsDoomedWhenSomebodyWaits) {
 // An attached process that was stopped (SIGSTOP) right after the log had decided.
 TEST_F(Writer, StandsStillAfterItsCommit_OthersNeedNotWaitAndItStaysCommitted) {
   const pages::PublishJob job = source.transact("INSERT INTO t VALUES(4)");
-  ASSERT_OK(node->try_lock_writer(connection));
+  ASSERT_OK(lock_at_once(*node, connection));
   const auto changed = changes(job);
   (void)node->digest_with(changed, job.header.size_after);
   node->commit_allowed(connection, job.id, job.header.digest_after, job.header.size_after, changed);
@@ -267,7 +267,7 @@ TEST_F(Writer, StandsStillAfterItsCommit_OthersNeedNotWaitAndItStaysCommitted) {
 // From its digest on, the log decides about a transaction.
 TEST_F(Writer, CommitThatHasBegun_IsNotDoomed) {
   const pages::PublishJob job = source.transact("INSERT INTO t VALUES(4)");
-  ASSERT_OK(node->try_lock_writer(connection));
+  ASSERT_OK(lock_at_once(*node, connection));
   const auto changed = changes(job);
   (void)node->digest_with(changed, job.header.size_after);
   const base::Error reason = base::make_error(base::Code::kLeaseLost, "too long");
@@ -295,7 +295,7 @@ TEST_F(Writer, LockAfter_WaitsForTheGrantsIndex) {
 }
 
 TEST_F(Writer, CheckpointUnderALocalWriter_BackfillsWhatItCan) {
-  ASSERT_OK(node->try_lock_writer(connection));
+  ASSERT_OK(lock_at_once(*node, connection));
   ASSERT_OK(node.checkpoint());
   EXPECT_EQ(index->backfilled(), index->header()->max_frame);
   node->unlock_writer(connection);
@@ -304,7 +304,7 @@ TEST_F(Writer, CheckpointUnderALocalWriter_BackfillsWhatItCan) {
 
 TEST_F(Writer, Drop_DoomsFailsAndRemoves) {
   ASSERT_OK(node->attach(connection));
-  ASSERT_OK(node->try_lock_writer(connection));
+  ASSERT_OK(lock_at_once(*node, connection));
   std::promise<base::Status> dropped;
   node->drop([&](base::Status status) { dropped.set_value(std::move(status)); });
   ASSERT_OK(dropped.get_future().get());
@@ -312,7 +312,7 @@ TEST_F(Writer, Drop_DoomsFailsAndRemoves) {
   EXPECT_EQ(connection.why.code, base::Code::kDropped);
   FakeConnection second;
   EXPECT_EQ(node->attach(second).error().code, base::Code::kDropped);
-  EXPECT_EQ(node->try_lock_writer(second).error().code, base::Code::kDropped);
+  EXPECT_EQ(lock_at_once(*node, second).error().code, base::Code::kDropped);
   EXPECT_EQ(node.publish(source.transact("INSERT INTO t VALUES(4)")).error().code, base::Code::kDropped);
   for (const char* suffix : {"", "-wal", "-shm", ".sums"})
     EXPECT_FALSE(std::filesystem::exists(node.path() + suffix)) << suffix;
@@ -337,7 +337,7 @@ TEST_F(Writer, CloseUnderStalledWork_LeavesItConnectionAndLocks) {
 }
 
 TEST_F(Writer, StopUnderAParkedJob_FailsIt) {
-  ASSERT_OK(node->try_lock_writer(connection));
+  ASSERT_OK(lock_at_once(*node, connection));
   auto published = publish_async(source.transact("INSERT INTO t VALUES(4)"));
   EXPECT_TRUE(waits(published));
   node->close();

@@ -45,7 +45,7 @@ TEST(ShimContention, EightWriters_EachGetsItsTurnAndNothingIsLost) {
   EXPECT_EQ(setup.rows("SELECT count(*), count(DISTINCT writer || ',' || n) FROM t"),
             std::to_string(kWriters * each) + "|" + std::to_string(kWriters * each));
   std::printf("8 writers: %d commits in %lld us\n", kWriters * each, static_cast<long long>(took));
-  EXPECT_EQ(world.gate().grants(), world.gate().releases());
+  EXPECT_TRUE(world.gate().leases_are_released());
   world.expect_replay_equals_file("app.db");
 }
 
@@ -94,7 +94,7 @@ TEST(ShimContention, StaleSnapshot_IsBusySnapshotAsInSqlite) {
   EXPECT_EQ(a.exec("INSERT INTO t VALUES (2)"), SQLITE_BUSY_SNAPSHOT);
   ASSERT_EQ(a.exec("ROLLBACK"), SQLITE_OK);
   EXPECT_EQ(a.exec("INSERT INTO t VALUES (2)"), SQLITE_OK);
-  EXPECT_EQ(world.gate().grants(), world.gate().releases());
+  EXPECT_TRUE(world.gate().leases_are_released());
 }
 
 // What frameworks send whose transactions begin deferred. A stale snapshot cannot be waited for, so it has to be kept from becoming stale.
@@ -128,7 +128,7 @@ TEST(ShimContention, ReadThenWriteBesideOtherWriters_MostSucceed) {
   std::printf("%d transactions that read first: %d committed, %d busy\n", kWriters * each, updated.load(), busy.load());
   EXPECT_GT(updated.load(), kWriters * each / 2);
   EXPECT_EQ(setup.rows("SELECT sum(n) FROM counter"), std::to_string(updated.load()));
-  EXPECT_EQ(world.gate().grants(), world.gate().releases());
+  EXPECT_TRUE(world.gate().leases_are_released());
   world.expect_replay_equals_file("app.db");
 }
 
@@ -150,7 +150,7 @@ TEST(ShimContention, ExpectedWriterThatGoesOnReading_HoldsNobodyUp) {
   EXPECT_EQ(reader.rows("SELECT x FROM t"), "1\n2");
   EXPECT_EQ(reader.exec("COMMIT"), SQLITE_OK);
   EXPECT_EQ(reader.rows("SELECT x FROM t"), "1\n2\n4");
-  EXPECT_EQ(world.gate().grants(), world.gate().releases());
+  EXPECT_TRUE(world.gate().leases_are_released());
 }
 
 bool may_ask_in_line(vfs::WriterQueue& queue, const int& who) {
@@ -251,7 +251,7 @@ TEST(ShimContention, OverdueTransaction_SaysSoAndTheWaiterGoesOn) {
     EXPECT_EQ(waiter_code, SQLITE_OK);
   }
   EXPECT_EQ(open.rows("SELECT x FROM t"), "2\n2");
-  EXPECT_EQ(world.gate().grants(), world.gate().releases());
+  EXPECT_TRUE(world.gate().leases_are_released());
   // Who has given up waiting does not count.
   ASSERT_EQ(open.exec("BEGIN IMMEDIATE; INSERT INTO t VALUES (3)"), SQLITE_OK);
   std::thread left([&] {
@@ -298,7 +298,7 @@ TEST(ShimContention, OverdueInTheMiddleOfItsCommit_DoomedOrCommitted) {
     if (rc == SQLITE_OK) expected += (expected.empty() ? "" : "\n") + number;
   }
   EXPECT_EQ(db.rows("SELECT DISTINCT round FROM t ORDER BY round"), expected);
-  EXPECT_EQ(world.gate().grants(), world.gate().releases());
+  EXPECT_TRUE(world.gate().leases_are_released());
   world.expect_replay_equals_file("app.db");
 }
 
@@ -371,7 +371,7 @@ TEST(ShimLease, NotLeader_IsReadonlyAndTheReadTransactionLives) {
   EXPECT_EQ(db.exec("INSERT INTO t VALUES (2)"), SQLITE_OK);
 }
 
-// WRITER is taken before the lease is asked for: what dooms it there is nothing to the next transaction.
+// A doom that comes while the lease is asked for is nothing to the next transaction.
 TEST(ShimLease, DoomedWhileTheLeaseIsRefused_NextWriteIsGood) {
   World world;
   Db db("app.db");
@@ -387,7 +387,7 @@ TEST(ShimLease, DoomedWhileTheLeaseIsRefused_NextWriteIsGood) {
   world.gate().lease({});
   EXPECT_EQ(db.exec("INSERT INTO t VALUES (2)"), SQLITE_OK) << base::to_string(vfs::last_error());
 
-  // Not answered at once: WRITER is given back meanwhile. The doom changed the header, so SQLite asks twice.
+  // Not answered at once.
   std::atomic<int> asked{0};
   world.gate().lease([&]() -> std::optional<base::Result<vfs::Grant>> {
     if (asked.fetch_add(1) == 0) doom();

@@ -3,13 +3,13 @@
 // methods of the VFS, as they would come.
 #include <gtest/gtest.h>
 
+#include <array>
 #include <cstddef>
-#include <cstring>
 #include <filesystem>
 #include <fstream>
 
 #include "tests/vfs/shim_world.h"
-#include "vfs/shim/rechecksum.h"
+#include "vfs/wal_frame.h"
 
 namespace shim_test {
 namespace {
@@ -138,37 +138,28 @@ struct HandmadeCommit {
   }
   ~HandmadeCommit() { EXPECT_EQ(db.exec("ROLLBACK"), SQLITE_OK); }
   int commit() {
-    const sqlite3_int64 place = next_frame_offset();
-    vfs::FrameHeader header{};
+    const sqlite3_int64 place = vfs::kWalHeaderSize;  // the private WAL begins anew
+    std::array<std::byte, vfs::kFrameHeaderSize> header{};
     base::store_be32(header.data(), 1);
     base::store_be32(&header[4], static_cast<std::uint32_t>(std::stoul(db.rows("PRAGMA page_count"))));
-    EXPECT_EQ(wal->pMethods->xRead(wal, &header[8], 8, 16), SQLITE_OK);  // the salts
     EXPECT_EQ(wal->pMethods->xWrite(wal, header.data(), static_cast<int>(header.size()), place), SQLITE_OK) << "held";
     return wal->pMethods->xWrite(wal, page, sizeof page, place + vfs::kFrameHeaderSize);
-  }
-  // Behind the last frame that the wal-index counts (WalIndexHdr.mxFrame); the file may be longer.
-  [[nodiscard]] sqlite3_int64 next_frame_offset() const {
-    std::uint32_t last = 0;
-    std::memcpy(&last, bytes_of(std::string(sqlite3_db_filename(db.get(), "main")) + "-shm").data() + 16, sizeof last);
-    return static_cast<sqlite3_int64>(vfs::frame_offset(last + 1, kPageSize));
   }
   Db& db;
   sqlite3_file* wal = nullptr;
   unsigned char page[kPageSize] = {};
 };
 
-// The node goes between the commit frame and what journal_size_limit makes of the WAL.
-TEST(ShimMethods, WalCutAfterTheNodeWent_IsLeftToTheNextStart) {
+// As journal_size_limit asks for it.
+TEST(ShimMethods, TruncationOfTheWal_LeavesTheRealOne) {
   World world;
   Db db("app.db");
   ASSERT_EQ(db.exec("CREATE TABLE t(x); INSERT INTO t VALUES (1)"), SQLITE_OK);
-  world.settle();
-  HandmadeCommit made(db);
-  made.page[63] ^= 1;  // user_version
-  const sqlite3_int64 end = made.next_frame_offset() + vfs::kFrameHeaderSize + kPageSize;
-  ASSERT_EQ(made.commit(), SQLITE_OK);
-  world.unbind();
-  EXPECT_EQ(made.wal->pMethods->xTruncate(made.wal, end), SQLITE_BUSY);
+  const std::string before = bytes_of(world.path("app.db-wal"));
+  sqlite3_file* const wal = file_of(db, SQLITE_FCNTL_JOURNAL_POINTER);
+  EXPECT_EQ(wal->pMethods->xTruncate(wal, 0), SQLITE_OK);
+  EXPECT_TRUE(bytes_of(world.path("app.db-wal")) == before);
+  EXPECT_EQ(Db("app.db").rows("SELECT x FROM t"), "1");
 }
 
 struct FirstPage : ::testing::Test {

@@ -1,13 +1,9 @@
 // What the application sees of each outcome of a held commit, that nothing of a failed one is ever visible, and that the next one works.
 #include <gtest/gtest.h>
-#include <unistd.h>
 
-#include <cerrno>
-#include <cstring>
 #include <filesystem>
 
 #include "base/fault.h"
-#include "tests/vfs/image_fixture.h"
 #include "tests/vfs/shim_world.h"
 
 namespace shim_test {
@@ -80,7 +76,7 @@ TEST_F(ShimOutcome, ExplicitCommit_GetsTheCodeAndIsRolledBack) {
     expect_only_first_row();
     ASSERT_EQ(reader_.exec("INSERT INTO t VALUES (3); DELETE FROM t WHERE x = 3"), SQLITE_OK);
   }
-  EXPECT_EQ(world_.gate().grants(), world_.gate().releases());
+  EXPECT_TRUE(world_.gate().leases_are_released());
   world_.expect_replay_equals_file("app.db");
 }
 
@@ -203,7 +199,7 @@ TEST_F(ShimOutcome, BlobClosed_FailedCommitIsToldOnce) {
   EXPECT_EQ(reader_.rows("SELECT hex(x) FROM b"), "6B65707400000000");
 }
 
-// A snapshot dooms the local writer, and may contain its transaction. Here another node's entry plays that part.
+// A snapshot is installed while the entry is in flight, and may contain it. Here another node's entry plays that part.
 TEST_F(ShimOutcome, DoomedWhileItsOutcomeIsUnknown_StaysUnknown) {
   vfs::ExecutorMark mark;
   std::unique_ptr<Db> executor;
@@ -213,9 +209,7 @@ TEST_F(ShimOutcome, DoomedWhileItsOutcomeIsUnknown_StaysUnknown) {
   }
   world_.gate().decide([this](const pages::Tx&) {
     world_.gate().foreign_commit("app.db", "INSERT INTO t VALUES (2)");
-    const base::Micros deadline = base::posix_env().now() + 5 * base::kSecond;
-    while (world_.database("app.db").status().doomed_since == 0 && base::posix_env().now() < deadline) sched_yield();
-    EXPECT_NE(world_.database("app.db").status().doomed_since, 0);
+    world_.settle();
     return vfs::Outcome{OutcomeKind::kUnknown, {}, base::make_error(Code::kUnknownOutcome, "because of the test")};
   });
   for (Db* const db : {&db_, executor.get()}) {
@@ -295,19 +289,18 @@ TEST_F(ShimOutcome, DoomedTransaction_FailsRollsBackAndRevertsNothing) {
                          "SELECT hex(randomblob(100)) FROM c"),
                 SQLITE_OK);
     }
-    // Another node has the lease now, and commits: the publication parks until the rollback.
+    // Another node has the lease now, and commits. The open transaction does not hold that up, and does not see it.
+    const std::string own = db_.rows("SELECT count(*) FROM t WHERE x = 100");
     const auto published = world_.gate().foreign_commit("app.db", "INSERT INTO t VALUES (100)");
-    vfs::Database& database = world_.database("app.db");
-    const base::Micros deadline = base::posix_env().now() + 5 * base::kSecond;
-    while (database.status().apply_blocked_by.empty() && base::posix_env().now() < deadline) sched_yield();
-    ASSERT_EQ(database.status().apply_blocked_by, "local connection");
-    EXPECT_FALSE(published->has_value());
+    world_.settle();
+    const std::string expected = spilled ? "1\n100\n7\n100" : "1\n100";
+    EXPECT_EQ(reader_.rows("SELECT x FROM t"), expected);
+    EXPECT_EQ(db_.rows("SELECT count(*) FROM t WHERE x = 100"), own);
 
     EXPECT_EQ(db_.exec("COMMIT"), code(SQLITE_BUSY, Code::kLeaseLost));
     EXPECT_EQ(sqlite3_get_autocommit(db_.get()), 1);
     world_.settle();
     ASSERT_TRUE(published->has_value() && (*published)->has_value());
-    const std::string expected = spilled ? "1\n100\n7\n100" : "1\n100";
     EXPECT_EQ(db_.rows("SELECT x FROM t"), expected);
     ASSERT_EQ(db_.exec("INSERT INTO t VALUES (7)"), SQLITE_OK) << base::to_string(vfs::last_error());
     EXPECT_EQ(db_.rows("SELECT x FROM t"), expected + "\n7");
@@ -352,51 +345,19 @@ TEST_F(ShimOutcome, DoomedStatement_EndsAtItsNextSpill) {
   EXPECT_EQ(db_.rows("PRAGMA integrity_check"), "ok");
 }
 
-// --- SQLite fails after the commit was allowed --------------------------------------------------------------------------
-
-thread_local int fail_writes = 0;  // errno
-
-ssize_t pwrite_or_fail(int fd, const void* data, size_t size, off_t offset) {
-  if (fail_writes != 0) {
-    errno = fail_writes;
-    return -1;
-  }
-  return ::pwrite(fd, data, size, offset);
-}
-
-// SQLite's writes pass pwrite_or_fail while it lives.
-class FailingWrites {
- public:
-  FailingWrites() { set(reinterpret_cast<sqlite3_syscall_ptr>(pwrite_or_fail)); }
-  ~FailingWrites() {
-    fail_writes = 0;
-    set(nullptr);
-  }
-  FailingWrites(const FailingWrites&) = delete;
-  FailingWrites& operator=(const FailingWrites&) = delete;
-
- private:
-  static void set(sqlite3_syscall_ptr call) {
-    sqlite3_vfs* const unix_vfs = sqlite3_vfs_find("unix");
-    for (const char* const name : {"pwrite", "pwrite64"})
-      if (unix_vfs->xGetSystemCall(unix_vfs, name) != nullptr) unix_vfs->xSetSystemCall(unix_vfs, name, call);
-  }
-};
+// --- the disk fails ---------------------------------------------------------------------------------------------------
 
 TEST_F(ShimOutcome, FailedFrameWriteAfterTheCommit_IsCommittedAndPublishedByTheNode) {
+  world_.gate().allow_failed_publications();
   std::string expected = "1";
-  for (const int error : {EIO, ENOSPC}) {
-    SCOPED_TRACE(std::strerror(error));
-    int rc = SQLITE_OK;
-    {
-      const FailingWrites failing;
-      world_.gate().before_decision = [error] { fail_writes = error; };
-      rc = db_.exec("INSERT INTO t VALUES (2)");
-    }
-    world_.gate().before_decision = nullptr;
-    expected += "\n2";
-    EXPECT_EQ(rc, code(SQLITE_IOERR, Code::kCommitted));
+  for (const char* const fault : {"image.wal_write:eio", "image.wal_write:enospc", "image.publish:eio"}) {
+    SCOPED_TRACE(fault);
+    ASSERT_TRUE(base::arm_faults(fault));
+    EXPECT_EQ(db_.exec("INSERT INTO t VALUES (2)"), code(SQLITE_IOERR, Code::kCommitted));
     EXPECT_EQ(vfs::last_error().code, Code::kCommitted);
+    EXPECT_EQ(db_.rows("SELECT x FROM t"), expected);
+    base::disarm_faults();
+    expected += "\n2";
     world_.settle();
     EXPECT_EQ(plain_.rows("SELECT x FROM t"), expected);
     EXPECT_EQ(db_.rows("SELECT x FROM t"), expected);
@@ -406,25 +367,23 @@ TEST_F(ShimOutcome, FailedFrameWriteAfterTheCommit_IsCommittedAndPublishedByTheN
   world_.expect_replay_equals_file("app.db");
 }
 
-// SQLite's own code of an ordinary frame's write: nobody else has it.
+// The failure of an ordinary frame's write: nobody else has it.
 TEST_F(ShimOutcome, ReturningResetEarly_FrameThatCannotBeWritten_IsToldOnce) {
-  ASSERT_EQ(db_.exec("CREATE TABLE big(x)"), SQLITE_OK);
+  ASSERT_EQ(db_.exec("CREATE TABLE big(x); PRAGMA cache_size=5000"), SQLITE_OK);
   sqlite3_stmt* insert = nullptr;
   ASSERT_EQ(
-      sqlite3_prepare_v2(db_.get(), "INSERT INTO big VALUES (randomblob(20000)) RETURNING 1", -1, &insert, nullptr),
+      sqlite3_prepare_v2(db_.get(), "INSERT INTO big VALUES (zeroblob(9000000)) RETURNING 1", -1, &insert, nullptr),
       SQLITE_OK);
   ASSERT_EQ(sqlite3_step(insert), SQLITE_ROW);
-  {
-    const FailingWrites failing;
-    fail_writes = ENOSPC;
-    (void)sqlite3_finalize(insert);  // a driver drops this code
-  }
+  ASSERT_TRUE(base::arm_faults("shim.spill:enospc"));
+  (void)sqlite3_finalize(insert);  // a driver drops this code
+  base::disarm_faults();
   EXPECT_EQ(db_.exec("SELECT * FROM big"), code(SQLITE_IOERR, Code::kLostWrite));
   EXPECT_EQ(db_.rows("SELECT count(*) FROM big"), "0");
   EXPECT_EQ(db_.exec("INSERT INTO big VALUES (1)"), SQLITE_OK);
 }
 
-// One frame: the commit frame is the first write for which the disk has no room. It is known before anything is proposed.
+// The room in the -wal is taken before anything is proposed.
 TEST_F(ShimOutcome, FullDiskUnderAOnePageTransaction_IsRefusedAndNotCommitted) {
   const std::size_t entries = world_.gate().committed("app.db").size();
   ASSERT_TRUE(base::arm_faults("image.wal_room:enospc"));

@@ -12,41 +12,37 @@
 namespace shim_test {
 namespace {
 
-base::Bytes page_of(unsigned value) { return base::Bytes(512, static_cast<std::byte>(value)); }
+using Frames = std::vector<std::pair<pages::PageNo, std::uint32_t>>;
 
-std::vector<std::pair<pages::PageNo, std::uint32_t>> frames_of(const vfs::Capture& capture, pages::PageNo held,
-                                                               pages::PageNo size) {
-  std::vector<std::pair<pages::PageNo, std::uint32_t>> all;
-  for (const auto& page : capture.last_frames(held, size)) all.emplace_back(page.number, page.frame);
+// When `frame` commits with `page`, and leaves `size` pages.
+Frames frames_of(vfs::Capture capture, std::uint32_t frame, pages::PageNo page, pages::PageNo size) {
+  EXPECT_TRUE(capture.hold(frame, page, size));
+  Frames all;
+  for (const auto& each : capture.last_frames()) all.emplace_back(each.number, each.frame);
   return all;
 }
-
-using Frames = std::vector<std::pair<pages::PageNo, std::uint32_t>>;
 
 TEST(Capture, LastImageOfAPage_Wins) {
   vfs::Capture capture;
   capture.reset();
   for (const auto& [frame, page] : {std::pair{11U, 3U}, {12U, 4U}, {13U, 3U}}) {
     ASSERT_TRUE(capture.add_header(frame, page));
-    ASSERT_TRUE(capture.add_page(frame, page_of(frame)));
+    ASSERT_TRUE(capture.add_page(frame));
   }
-  ASSERT_TRUE(capture.hold(14, {}));
-  EXPECT_EQ(frames_of(capture, 5, 10), (Frames{{3, 13}, {4, 12}, {5, 14}}));
-  EXPECT_EQ(frames_of(capture, 4, 10), (Frames{{3, 13}, {4, 14}})) << "the commit frame repeats a spilled page";
-  EXPECT_EQ(frames_of(capture, 1, 3), (Frames{{1, 14}, {3, 13}})) << "page 4 is beyond the end";
-  EXPECT_EQ(capture.first_frame(), 11U);
+  EXPECT_EQ(frames_of(capture, 14, 5, 10), (Frames{{3, 13}, {4, 12}, {5, 14}}));
+  EXPECT_EQ(frames_of(capture, 14, 4, 10), (Frames{{3, 13}, {4, 14}})) << "the commit frame repeats a spilled page";
+  EXPECT_EQ(frames_of(capture, 14, 1, 3), (Frames{{1, 14}, {3, 13}})) << "page 4 is beyond the end";
 }
 
-TEST(Capture, OverwrittenPage_HasItsNewImage) {
+TEST(Capture, OverwrittenPage_KeepsItsFrame) {
   vfs::Capture capture;
   capture.reset();
   ASSERT_TRUE(capture.add_header(1, 2));
-  ASSERT_TRUE(capture.add_page(1, page_of(1)));
-  ASSERT_TRUE(capture.add_page(1, page_of(9)));
-  base::Bytes scratch;
-  const auto image = capture.image(1, nullptr, scratch, 512);
-  ASSERT_TRUE(image);
-  EXPECT_EQ((*image)[0], std::byte{9});
+  ASSERT_TRUE(capture.add_page(1));
+  ASSERT_TRUE(capture.add_header(2, 3));
+  ASSERT_TRUE(capture.add_page(2));
+  ASSERT_TRUE(capture.add_page(1));
+  EXPECT_EQ(frames_of(capture, 3, 1, 3), (Frames{{1, 3}, {2, 1}, {3, 2}}));
 }
 
 TEST(Capture, RollbackTo_CutsTheUndoneFrames) {
@@ -54,15 +50,13 @@ TEST(Capture, RollbackTo_CutsTheUndoneFrames) {
   capture.reset();
   for (std::uint32_t frame = 5; frame < 10; ++frame) {
     ASSERT_TRUE(capture.add_header(frame, frame));
-    ASSERT_TRUE(capture.add_page(frame, page_of(frame)));
+    ASSERT_TRUE(capture.add_page(frame));
   }
   ASSERT_TRUE(capture.add_header(7, 20));
-  ASSERT_TRUE(capture.add_page(7, page_of(20)));
-  ASSERT_TRUE(capture.hold(8, {}));
-  EXPECT_EQ(frames_of(capture, 6, 30), (Frames{{5, 5}, {6, 8}, {20, 7}}));
+  ASSERT_TRUE(capture.add_page(7));
+  EXPECT_EQ(frames_of(capture, 8, 6, 30), (Frames{{5, 5}, {6, 8}, {20, 7}}));
   // The commit frame itself stands where undone frames stood.
-  ASSERT_TRUE(capture.hold(6, {}));
-  EXPECT_EQ(frames_of(capture, 1, 30), (Frames{{1, 6}, {5, 5}}));
+  EXPECT_EQ(frames_of(capture, 6, 1, 30), (Frames{{1, 6}, {5, 5}}));
 }
 
 // SQLite 3.55: the page of each frame comes before its header.
@@ -71,32 +65,27 @@ TEST(Capture, PagesFirst_SameFrames) {
   capture.reset();
   EXPECT_TRUE(capture.empty());
   for (std::uint32_t frame = 5; frame < 10; ++frame) {
-    ASSERT_TRUE(capture.add_page(frame, page_of(frame)));
+    ASSERT_TRUE(capture.add_page(frame));
     ASSERT_TRUE(capture.add_header(frame, frame));
   }
   EXPECT_TRUE(capture.pages_first());
-  ASSERT_TRUE(capture.add_page(8, page_of(80)));  // spilled again
+  ASSERT_TRUE(capture.add_page(8));  // spilled again
   // ROLLBACK TO: the page of the next frame looks like an overwritten one until its header comes.
-  ASSERT_TRUE(capture.add_page(7, page_of(20)));
+  ASSERT_TRUE(capture.add_page(7));
   ASSERT_TRUE(capture.add_header(7, 20));
-  base::Bytes scratch;
-  const auto image = capture.image(7, nullptr, scratch, 512);
-  ASSERT_TRUE(image);
-  EXPECT_EQ((*image)[0], std::byte{20});
-  ASSERT_TRUE(capture.add_page(8, page_of(30)));
-  ASSERT_TRUE(capture.hold(8, {}));
-  EXPECT_EQ(frames_of(capture, 6, 30), (Frames{{5, 5}, {6, 8}, {20, 7}}));
+  ASSERT_TRUE(capture.add_page(8));
+  EXPECT_EQ(frames_of(capture, 8, 6, 30), (Frames{{5, 5}, {6, 8}, {20, 7}}));
 }
 
 TEST(Capture, PagesFirst_HeaderOfAnotherFrame_IsAnError) {
   vfs::Capture capture;
   capture.reset();
-  ASSERT_TRUE(capture.add_page(3, page_of(1)));
+  ASSERT_TRUE(capture.add_page(3));
   EXPECT_FALSE(capture.add_header(4, 1));
-  EXPECT_FALSE(capture.hold(4, {}));
+  EXPECT_FALSE(capture.hold(4, 1, 1));
   ASSERT_TRUE(capture.add_header(3, 1));
   EXPECT_FALSE(capture.add_header(3, 1)) << "the page of a header that was there before";
-  EXPECT_FALSE(capture.add_page(5, page_of(1)));
+  EXPECT_FALSE(capture.add_page(5));
 }
 
 TEST(Capture, GapsAndPagesWithoutHeader_AreErrors) {
@@ -105,22 +94,7 @@ TEST(Capture, GapsAndPagesWithoutHeader_AreErrors) {
   ASSERT_TRUE(capture.add_header(3, 1));
   EXPECT_FALSE(capture.add_header(5, 1));
   EXPECT_FALSE(capture.add_header(2, 1));
-  EXPECT_FALSE(capture.add_page(4, page_of(1)));
-}
-
-TEST(Capture, OnlyTheReEncodedCommit_AnswersForItsChecksum) {
-  vfs::Capture capture;
-  capture.reset();
-  ASSERT_TRUE(capture.hold(9, {}));
-  capture.committed(true);
-  EXPECT_FALSE(capture.add_page(9, page_of(1))) << "nothing follows a commit frame";
-  EXPECT_FALSE(capture.answers_checksum_of(8));
-  EXPECT_TRUE(capture.answers_checksum_of(9));
-  EXPECT_TRUE(capture.answers_checksum_of(40));
-  capture.reset();
-  ASSERT_TRUE(capture.hold(9, {}));
-  capture.committed(false);
-  EXPECT_FALSE(capture.answers_checksum_of(40));
+  EXPECT_FALSE(capture.add_page(4));
 }
 
 TEST(WriterQueue, Release_ReservesForTheFirstWaiter) {

@@ -56,16 +56,17 @@ TEST(ShimRefusal, PageSizePragma_ChangesNothingAsInPlainSqlite) {
   world.expect_replay_equals_file("app.db");
 }
 
-// SQLite's own checkpoint, which finds nothing to do, must not meet a restart of the WAL: it runs with WRITER, whatever its kind.
-TEST(ShimRefusal, CheckpointPragmaBesideAWriter_IsBusy) {
+TEST(ShimRefusal, CheckpointPragmaBesideAWriter_CopiesWhatIsCommitted) {
   World world;
   Db db("app.db");
   Db other("app.db");
   ASSERT_EQ(db.exec("CREATE TABLE t(x); INSERT INTO t VALUES (1)"), SQLITE_OK);
   world.settle();
   ASSERT_EQ(other.exec("BEGIN IMMEDIATE; INSERT INTO t VALUES (2)"), SQLITE_OK);
-  EXPECT_EQ(db.rows("PRAGMA wal_checkpoint"), "1|-1|-1");
-  EXPECT_NE(vfs::last_error().message.find("is being written to"), std::string::npos) << vfs::last_error().message;
+  EXPECT_EQ(db.rows("PRAGMA wal_checkpoint"), "0|3|3");
+  testing_base::TempDir copies;
+  std::filesystem::copy_file(world.path("app.db"), copies / "app.db");
+  EXPECT_EQ(Db(copies / "app.db").rows("SELECT x FROM t"), "1");
   ASSERT_EQ(other.exec("COMMIT"), SQLITE_OK);
   EXPECT_EQ(db.rows("PRAGMA wal_checkpoint").substr(0, 2), "0|");
   EXPECT_EQ(other.exec("INSERT INTO t VALUES (3)"), SQLITE_OK);

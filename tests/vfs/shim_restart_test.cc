@@ -1,5 +1,5 @@
-// Re-checksummed transactions: SQLite 3.40.1 leaves frames without checksums after SAVEPOINT, spill, re-spill, ROLLBACK TO, COMMIT, and after a
-// crash loses that commit and all later ones (docs/internals/sqlite.md, "Savepoints, spills and re-checksums"). Crash: a copy of database and WAL,
+// Savepoints with spills: SQLite 3.40.1 leaves frames without checksums after SAVEPOINT, spill, re-spill, ROLLBACK TO, COMMIT, and after a
+// crash loses that commit and all later ones. That must stay in the private WAL. Crash: a copy of database and WAL,
 // opened by plain SQLite.
 #include <gtest/gtest.h>
 
@@ -7,7 +7,6 @@
 #include <random>
 
 #include "tests/vfs/shim_world.h"
-#include "vfs/shim/rechecksum.h"
 
 namespace shim_test {
 namespace {
@@ -114,17 +113,6 @@ TEST(ShimRestart, RandomSavepoints_EveryCommitSurvivesACrash) {
   }
   EXPECT_EQ(db.rows("PRAGMA integrity_check"), "ok");
   world.expect_replay_equals_file("app.db");
-}
-
-TEST(WalChecksum, BothByteOrders_AreTheFileFormats) {
-  // Worked by hand from the definition: s1 += x + s2, s2 += y + s1.
-  const std::byte bytes[8] = {std::byte{1}, {}, {}, {}, std::byte{2}, {}, {}, {}};
-  const auto little = vfs::wal_checksum({10, 20}, bytes, false);
-  EXPECT_EQ(little.first, 31U);
-  EXPECT_EQ(little.second, 53U);
-  const auto big = vfs::wal_checksum({10, 20}, bytes, true);
-  EXPECT_EQ(big.first, 0x01000000U + 30U);
-  EXPECT_EQ(big.second, 0x03000000U + 50U);
 }
 
 // The lease ends while the outcome is on its way: SQLite's rewriting of the checksums, after the commit, is not refused for that.

@@ -9,6 +9,8 @@
 #include <filesystem>
 #include <fstream>
 #include <future>
+#include <tuple>
+#include <utility>
 
 #include "pages/sums.h"
 #include "vfs/shim/names.h"
@@ -18,6 +20,9 @@ namespace {
 
 constexpr base::Micros kDeadline =
     30 * base::kSecond;  // a guard against a hang, far beyond what a loaded machine needs
+
+// Less than the time after which the pipeline begins nothing more on an entry in flight.
+constexpr base::Micros kHeldTimeMax = 200 * base::kMillisecond;
 
 // As ext/ does for every connection of the process.
 extern "C" int check_entry(sqlite3* db, char** message, const sqlite3_api_routines*) {
@@ -52,6 +57,19 @@ void apply(PageArray& pages, const std::vector<pages::Patch>& patches, std::uint
 }
 
 }  // namespace
+
+void apply(PageArray& pages, const pages::Tx& tx) {
+  apply(pages, tx.patches, tx.header.page_size, tx.header.size_after);
+}
+
+bool eventually(const std::function<bool()>& condition) {
+  const base::Micros deadline = base::posix_env().now() + kDeadline;
+  while (!condition()) {
+    if (base::posix_env().now() >= deadline) return false;
+    ::usleep(200);  // tidy: allow(sleep) the poll interval of the one place that waits for a condition
+  }
+  return true;
+}
 
 int code(int primary, base::Code ours) { return primary | (base::code_info(ours).number << 8); }
 
@@ -106,8 +124,11 @@ TestGate::Database* TestGate::by_name(const std::string& name) {
 }
 
 vfs::Grant TestGate::make_grant(base::DatabaseId db) {
-  ++grants_;
-  return {base::Term(1), base::LeaseId(++leases_), by_id(db)->last};
+  Database* const database = by_id(db);
+  if (database == nullptr) return {};
+  EXPECT_FALSE(std::exchange(database->lease_in_use, true)) << "the lease is asked for while it is in use";
+  database->lease = base::LeaseId(++leases_);
+  return {base::Term(1), database->lease, database->last};
 }
 
 void TestGate::acquire_lease(base::DatabaseId db, std::function<void(base::Result<vfs::Grant>)> done) {
@@ -132,9 +153,33 @@ void TestGate::acquire_lease(base::DatabaseId db, std::function<void(base::Resul
   done(grant);
 }
 
-void TestGate::release_lease(base::DatabaseId, base::LeaseId, bool) {
+bool TestGate::resume_lease(base::DatabaseId db, base::LeaseId lease) {
+  base::MutexLock lock(mutex_);
+  Database* const database = by_id(db);
+  if (database == nullptr || database->lease != lease) return false;
+  database->lease_in_use = true;
+  return true;
+}
+
+void TestGate::release_lease(base::DatabaseId db, base::LeaseId, bool) {
   base::MutexLock lock(mutex_);
   ++releases_;
+  if (Database* const database = by_id(db)) {
+    EXPECT_TRUE(std::exchange(database->lease_in_use, false)) << "the lease is released twice";
+  }
+}
+
+void TestGate::call_lease_back() {
+  base::MutexLock lock(mutex_);
+  for (auto& [id, database] : databases_) database->lease = {};
+}
+
+bool TestGate::leases_are_released() {
+  return eventually([this] {
+    base::MutexLock lock(mutex_);
+    return std::none_of(databases_.begin(), databases_.end(),
+                        [](const auto& each) { return each.second->lease_in_use; });
+  });
 }
 
 bool TestGate::await_waiting() {
@@ -155,7 +200,7 @@ void TestGate::grant_waiting() {
   for (auto& [grant, done] : ready) loop_->post([grant = grant, done = std::move(done)] { done(grant); });
 }
 
-base::LogId TestGate::append(pages::Tx tx, std::function<void(base::Status)> done) {
+void TestGate::append(pages::Tx tx, std::function<void(vfs::Outcome)> tell, std::function<void(base::Status)> done) {
   Database* const database = by_id(tx.header.db);
   const base::LogId id{base::Term(1), base::Index(++index_)};
   tx.header.origin = {base::Incarnation(7), 1, ++sequence_};
@@ -166,8 +211,14 @@ base::LogId TestGate::append(pages::Tx tx, std::function<void(base::Status)> don
   job.payload = base::share(pages::encode(tx));
   database->committed.push_back(std::move(tx));
   database->queue.emplace_back(std::move(job), std::move(done));
-  loop_->post([this, db = database->id] { publish_next(db); });
-  return id;
+  loop_->post([this, db = database->id, id, tell = std::move(tell)] {
+    if (tell) tell({vfs::OutcomeKind::kCommitted, id, {}});
+    {
+      base::MutexLock lock(mutex_);
+      if (by_id(db) != nullptr) ++by_id(db)->announced;
+    }
+    publish_next(db);
+  });
 }
 
 void TestGate::publish_next(base::DatabaseId id) {
@@ -177,21 +228,27 @@ void TestGate::publish_next(base::DatabaseId id) {
   {
     base::MutexLock lock(mutex_);
     Database* const database = by_id(id);
-    if (database == nullptr || database->publishing || database->queue.empty()) return;
+    if (database == nullptr || database->publishing || database->announced == 0) return;
     database->publishing = true;
-    job = std::move(database->queue.front().first);
-    done = std::move(database->queue.front().second);
-    database->queue.pop_front();
+    std::tie(job, done) = database->queue.front();
     image = database->image.get();
   }
-  image->publish(std::move(job), [this, id, done = std::move(done)](base::Status status) {
-    if (!status && status.error().code != base::Code::kStopped) ADD_FAILURE() << base::to_string(status.error());
-    if (done) done(status);
+  image->publish(std::move(job), [this, id, done = std::move(done)](const base::Status& status) {
+    const bool failed = !status && status.error().code != base::Code::kStopped;
+    const bool again = failed && publications_may_fail_;
+    if (failed && !again) ADD_FAILURE() << base::to_string(status.error());
+    if (done && !again) done(status);
     {
       base::MutexLock lock(mutex_);
-      by_id(id)->publishing = false;
+      Database* const database = by_id(id);
+      database->publishing = false;
+      if (!again) {
+        database->queue.pop_front();
+        --database->announced;
+      }
     }
-    publish_next(id);
+    if (!again) return publish_next(id);
+    loop_->post_at(base::posix_env().now() + base::kMillisecond, [this, id] { publish_next(id); });
   });
 }
 
@@ -234,27 +291,63 @@ void TestGate::submit(vfs::Submission submission, std::function<void(vfs::Outcom
     patches = std::move(all);
     submission.tx.header.part_count = 0;
   }
+  ++proposals_;
+  loop_->post(std::move(submission.sent));
+  Proposal proposal{std::move(submission.tx), std::move(done)};
+  {
+    base::MutexLock lock(mutex_);
+    EXPECT_FALSE(held_ && held_->tx.header.db == proposal.tx.header.db) << "two entries of a database are in flight";
+    if (std::exchange(hold_next_, false)) {
+      held_ = std::move(proposal);
+      return;
+    }
+  }
+  decide_now(std::move(proposal), {}, false);
+}
+
+void TestGate::decide_now(Proposal proposal, std::optional<vfs::Outcome> outcome, bool and_commit) {
   Decide decide;
   {
     base::MutexLock lock(mutex_);
     decide = decide_;
   }
   if (before_decision) before_decision();
-  std::optional<vfs::Outcome> refused = decide ? decide(submission.tx) : std::nullopt;
-  vfs::Outcome outcome;
-  if (refused) {
-    outcome = std::move(*refused);
-  } else {
-    base::MutexLock lock(mutex_);
-    Database* const database = by_id(submission.tx.header.db);
-    EXPECT_EQ(submission.tx.header.parent, database->last);
-    const std::uint64_t digest =
-        database->committed.empty() ? database->create.digest_after : database->committed.back().header.digest_after;
-    EXPECT_EQ(submission.tx.header.digest_before, digest);
-    outcome.kind = vfs::OutcomeKind::kCommitted;
-    outcome.id = append(std::move(submission.tx), {});
+  if (!outcome && decide) outcome = decide(proposal.tx);
+  base::MutexLock lock(mutex_);
+  const pages::TxHeader& header = proposal.tx.header;
+  Database* const database = by_id(header.db);
+  const bool is_void = database == nullptr || header.parent != database->last;  // R6
+  if (!outcome && is_void) {
+    const base::Code why = database == nullptr ? base::Code::kDropped : base::Code::kLeaseLost;
+    outcome = {vfs::OutcomeKind::kNotApplied, {}, base::make_error(why, "the entry is void")};
   }
-  loop_->post([done = std::move(done), outcome = std::move(outcome)] { done(outcome); });
+  if (outcome) loop_->post([done = std::exchange(proposal.done, nullptr), outcome] { done(*outcome); });
+  if (is_void || (outcome && !and_commit)) return;
+  EXPECT_EQ(header.digest_before, database->committed.empty() ? database->create.digest_after
+                                                              : database->committed.back().header.digest_after);
+  append(std::move(proposal.tx), std::move(proposal.done), {});
+}
+
+void TestGate::hold_next() {
+  base::MutexLock lock(mutex_);
+  hold_next_ = true;
+  if (!held_) clock_stops_at_ = base::posix_env().now() + kHeldTimeMax;
+}
+
+bool TestGate::holds() {
+  base::MutexLock lock(mutex_);
+  return held_.has_value();
+}
+
+void TestGate::decide_held(std::optional<vfs::Outcome> outcome, bool and_commit) {
+  std::optional<Proposal> proposal;
+  {
+    base::MutexLock lock(mutex_);
+    proposal = std::exchange(held_, std::nullopt);
+    clock_stops_at_ = hold_next_ ? base::posix_env().now() + kHeldTimeMax : INT64_MAX;
+  }
+  ASSERT_TRUE(proposal) << "no proposal is held";
+  decide_now(std::move(*proposal), std::move(outcome), and_commit);
 }
 
 void TestGate::create_database(pages::CreateDatabase create, base::Micros,
@@ -304,10 +397,6 @@ std::vector<pages::Tx> TestGate::committed(const std::string& name) {
   base::MutexLock lock(mutex_);
   return by_name(name)->committed;
 }
-int TestGate::grants() {
-  base::MutexLock lock(mutex_);
-  return grants_;
-}
 int TestGate::releases() {
   base::MutexLock lock(mutex_);
   return releases_;
@@ -329,6 +418,7 @@ PageArray TestGate::replay(const std::string& name) {
 }
 
 std::shared_ptr<std::optional<base::Status>> TestGate::foreign_commit(const std::string& name, const std::string& sql) {
+  const std::size_t entries = committed(name).size();
   const PageArray before = replay(name);
   const std::uint32_t page_size = static_cast<std::uint32_t>(before.front().size());
   testing_base::TempDir dir;
@@ -354,6 +444,11 @@ std::shared_ptr<std::optional<base::Status>> TestGate::foreign_commit(const std:
   auto result = std::make_shared<std::optional<base::Status>>();
   base::MutexLock lock(mutex_);
   Database* const database = by_name(name);
+  if (database->committed.size() != entries) {
+    *result = base::make_error(base::Code::kLeaseLost, "an entry of this node came first");
+    return result;
+  }
+  database->lease = {};
   pages::TxHeader& header = tx.header;
   header.db = database->id;
   header.parent = database->last;
@@ -363,7 +458,7 @@ std::shared_ptr<std::optional<base::Status>> TestGate::foreign_commit(const std:
   header.page_size = page_size;
   header.size_after = size_after;
   header.patch_count = static_cast<std::uint32_t>(tx.patches.size());
-  append(std::move(tx), [result](base::Status status) { *result = std::move(status); });
+  append(std::move(tx), {}, [result](base::Status status) { *result = std::move(status); });
   return result;
 }
 
@@ -420,17 +515,12 @@ vfs::Database& World::database(const std::string& name) {
 }
 
 void World::settle() {
-  const base::Micros deadline = base::posix_env().now() + kDeadline;
-  while (base::posix_env().now() < deadline) {
-    bool idle = true;
-    {
-      base::MutexLock lock(gate_.mutex_);
-      for (auto& [id, database] : gate_.databases_) idle = idle && database->queue.empty() && !database->publishing;
-    }
-    if (idle) return;
-    ::usleep(500);  // tidy: allow(sleep) the poll interval of the one place that waits for the lanes to be idle
-  }
-  FAIL() << "transactions are not published";
+  const bool idle = eventually([this] {
+    base::MutexLock lock(gate_.mutex_);
+    return std::all_of(gate_.databases_.begin(), gate_.databases_.end(),
+                       [](const auto& each) { return each.second->queue.empty(); });
+  });
+  ASSERT_TRUE(idle) << "transactions are not published";
 }
 
 void World::drop(const std::string& name) {

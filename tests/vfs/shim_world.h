@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <atomic>
 #include <deque>
 #include <functional>
@@ -52,6 +53,10 @@ class Db {
 // The pages of a database as its entries make them.
 using PageArray = std::vector<base::Bytes>;
 base::Bytes joined(const PageArray& pages);
+void apply(PageArray& pages, const pages::Tx& tx);
+
+// Polls. False: it was not true within a time that only a hang takes.
+[[nodiscard]] bool eventually(const std::function<bool()>& condition);
 
 class TestGate final : public vfs::Gate {
  public:
@@ -59,6 +64,7 @@ class TestGate final : public vfs::Gate {
   using Lease = std::function<std::optional<base::Result<vfs::Grant>>()>;
 
   void acquire_lease(base::DatabaseId db, std::function<void(base::Result<vfs::Grant>)> done) override;
+  bool resume_lease(base::DatabaseId db, base::LeaseId lease) override;
   void release_lease(base::DatabaseId db, base::LeaseId lease, bool wrote) override;
   void submit(vfs::Submission submission, std::function<void(vfs::Outcome)> done) override;
   base::Origin new_origin(base::DatabaseId) override { return {base::Incarnation(8), 1, ++chains_}; }
@@ -74,7 +80,7 @@ class TestGate final : public vfs::Gate {
   }
   void release_log() override { --log_holds_; }
   bool log_synced() override { return log_synced_; }
-  base::Micros now() override { return base::posix_env().now(); }
+  base::Micros now() override { return std::min<base::Micros>(base::posix_env().now(), clock_stops_at_); }
   base::Index applied() override { return base::Index{applied_}; }
   base::Micros commit_timeout() override { return commit_timeout_; }
 
@@ -83,6 +89,17 @@ class TestGate final : public vfs::Gate {
   // Every transaction fails with this outcome until decide({}) or commit_all().
   void fail_all(vfs::OutcomeKind kind, base::Code code, const std::string& message);
   void commit_all() { decide({}); }
+  // The next proposal stays undecided until decide_held(). Meanwhile the clock of the gate stops before the entry counts as stalled,
+  // so a slow machine changes nothing.
+  void hold_next();
+  [[nodiscard]] bool holds();
+  // Empty: as decide() says. `and_commit`: the log commits it although the outcome is another.
+  void decide_held(std::optional<vfs::Outcome> outcome = {}, bool and_commit = false);
+  void let_clock_run() { clock_stops_at_ = INT64_MAX; }
+  // Another node waits for the lease, so resume_lease() refuses it.
+  void call_lease_back();
+  // From now on a publication may fail. It is then tried again, as by the node.
+  void allow_failed_publications() { publications_may_fail_ = true; }
   // What acquire_lease answers; an empty answer: nothing, until grant_waiting().
   void lease(Lease lease);
   // Returns when a request without an answer waits. False: none came within the deadline.
@@ -99,8 +116,10 @@ class TestGate final : public vfs::Gate {
   // Entries that were committed, and counts.
   std::vector<pages::Tx> committed(const std::string& name);
   PageArray replay(const std::string& name);
-  int grants();
   int releases();
+  [[nodiscard]] int proposals() const { return proposals_; }
+  // Waits until no lease is in use.
+  [[nodiscard]] bool leases_are_released();
   // What becomes of a part of a chain, on the submitting thread; empty: it is committed.
   std::function<base::Status(const pages::TxPart&)> decide_part;
   // Chains that were neither committed nor aborted, and how many were aborted.
@@ -112,8 +131,7 @@ class TestGate final : public vfs::Gate {
   // Called on the submitting thread, before the decision.
   std::function<void()> before_decision;
 
-  // An entry of another node: what `sql` does to the database, published through the image; returns when it is visible or parked.
-  // `wait`: for the publication.
+  // An entry of another node: what `sql` does to the database. The result is that of its publication; World::settle() waits for it.
   std::shared_ptr<std::optional<base::Status>> foreign_commit(const std::string& name, const std::string& sql);
 
  private:
@@ -126,18 +144,31 @@ class TestGate final : public vfs::Gate {
     std::vector<pages::Tx> committed;
     base::LogId last;
     std::deque<std::pair<pages::PublishJob, std::function<void(base::Status)>>> queue;
+    std::size_t announced = 0;  // so many of the queue have had their outcome told
     bool publishing = false;
+    base::LeaseId lease;  // that resume_lease() accepts
+    bool lease_in_use = false;
+  };
+  struct Proposal {
+    pages::Tx tx;
+    std::function<void(vfs::Outcome)> done;
   };
   Database* by_id(base::DatabaseId id) REQUIRES(mutex_);
   Database* by_name(const std::string& name) REQUIRES(mutex_);
   vfs::Grant make_grant(base::DatabaseId db) REQUIRES(mutex_);
-  base::LogId append(pages::Tx tx, std::function<void(base::Status)> done) REQUIRES(mutex_);
+  void decide_now(Proposal proposal, std::optional<vfs::Outcome> outcome, bool and_commit);
+  // `tell` hears the outcome before the publication begins, and `done` the result of that.
+  void append(pages::Tx tx, std::function<void(vfs::Outcome)> tell, std::function<void(base::Status)> done)
+      REQUIRES(mutex_);
   void publish_next(base::DatabaseId id);  // loop lane
 
   base::Lane* loop_ = nullptr;
   base::Lane* apply_ = nullptr;
   vfs::Images* images_ = nullptr;
   std::atomic<base::Micros> commit_timeout_{5 * base::kSecond};
+  std::atomic<base::Micros> clock_stops_at_{INT64_MAX};
+  std::atomic<bool> publications_may_fail_{false};
+  std::atomic<int> proposals_{0};
   std::atomic<bool> log_synced_{true};
   std::atomic<std::uint64_t> applied_{0};  // what applied() says
   std::atomic<int> log_holds_{0};
@@ -148,6 +179,8 @@ class TestGate final : public vfs::Gate {
   base::Mutex mutex_;
   base::CondVar changed_;  // waiting_
   Decide decide_ GUARDED_BY(mutex_);
+  bool hold_next_ GUARDED_BY(mutex_) = false;
+  std::optional<Proposal> held_ GUARDED_BY(mutex_);
   Lease lease_ GUARDED_BY(mutex_);
   std::vector<std::pair<base::DatabaseId, std::function<void(base::Result<vfs::Grant>)>>> waiting_ GUARDED_BY(mutex_);
   std::map<std::uint64_t, std::unique_ptr<Database>> databases_ GUARDED_BY(mutex_);
@@ -156,7 +189,6 @@ class TestGate final : public vfs::Gate {
   std::uint64_t leases_ GUARDED_BY(mutex_) = 0;
   std::map<base::Origin, std::vector<pages::Patch>> parts_ GUARDED_BY(mutex_);  // of open chains
   int aborted_ GUARDED_BY(mutex_) = 0;
-  int grants_ GUARDED_BY(mutex_) = 0;
   int releases_ GUARDED_BY(mutex_) = 0;
 };
 

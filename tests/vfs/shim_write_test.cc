@@ -42,7 +42,7 @@ TEST(ShimWrite, ExplicitTransaction_IsOneEntry_RollbackIsNone) {
   ASSERT_EQ(db.exec("BEGIN IMMEDIATE; COMMIT; BEGIN; SELECT * FROM t; COMMIT"), SQLITE_OK);
   EXPECT_EQ(world.gate().committed("app.db").size(), 2U);
   EXPECT_EQ(db.rows("SELECT sum(x) FROM t"), "3");
-  EXPECT_EQ(world.gate().grants(), world.gate().releases());
+  EXPECT_TRUE(world.gate().leases_are_released());
   world.expect_replay_equals_file("app.db");
 }
 
@@ -64,7 +64,7 @@ TEST(ShimWrite, SavepointsWithSpills_EntriesGiveTheFile) {
   world.expect_replay_equals_file("app.db");
 }
 
-TEST(ShimWrite, TransactionBeyondTheImageMemory_IsReadBackFromTheWal) {
+TEST(ShimWrite, TransactionBeyondTheImageMemory_IsReadBackFromItsFile) {
   World world;
   Db db("app.db");
   ASSERT_EQ(db.exec("PRAGMA cache_size=50; CREATE TABLE t(id INTEGER PRIMARY KEY, x BLOB);"), SQLITE_OK);

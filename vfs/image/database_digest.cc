@@ -45,6 +45,7 @@ void DatabaseImpl::account(base::LogId id, pages::PageNo size_after, const Chang
   for (const auto& [page, hash] : changed)
     if (page <= size_after) sums_.set(page, hash);
   applied_ = id;
+  if (const auto header = index_->header()) header_ = *header;
   if (owed_ && owed_->index <= id.index) owed_.reset();
   sync_failed_ = sync_failed;
 }

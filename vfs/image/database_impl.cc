@@ -40,7 +40,8 @@ DatabaseImpl::DatabaseImpl(DatabaseParams params)
     : params_(std::move(params)),
       path_(params_.dir + "/" + params_.name),
       sums_(params_.page_size),
-      used_at_(params_.env->now()) {}
+      used_at_(params_.env->now()),
+      pipeline_(pipeline_parts(), static_cast<std::uint64_t>(params_.env->now())) {}
 
 DatabaseImpl::~DatabaseImpl() {
   count_as_closed();  // from here on nobody asks it to rest
@@ -48,6 +49,10 @@ DatabaseImpl::~DatabaseImpl() {
     const base::MutexLock lock(mutex_);
     stopping_ = true;
     changed_.notify_all();
+  }
+  {
+    const base::MutexLock lock(outstanding_->mutex);
+    outstanding_->closed = true;
   }
   while (!wait_for_tickets(base::posix_env().now() + kCloseMax))
     base::log_warn("database " + params_.name + ": work is still running");
@@ -62,6 +67,15 @@ void DatabaseImpl::count_as_closed() {
 }
 
 std::shared_ptr<DatabaseImpl::Ticket> DatabaseImpl::ticket() { return std::make_shared<Ticket>(outstanding_); }
+
+void DatabaseImpl::while_alive(const std::shared_ptr<Outstanding>& outstanding, const std::function<void()>& work) {
+  const Ticket counted(outstanding);
+  {
+    const base::MutexLock lock(outstanding->mutex);
+    if (outstanding->closed) return;
+  }
+  work();
+}
 
 void DatabaseImpl::post(base::Lane* lane, std::function<void()> work) {
   lane->post([ticket = ticket(), work = std::move(work)] { work(); });
@@ -122,6 +136,7 @@ pages::ImageStatus DatabaseImpl::status() {
   status.page_count = content_at_rest_ ? content_at_rest_->size : sums_.page_count();
   switch (holder_) {
     case Holder::kNone:
+      if (!pipeline_.is_idle()) status.writer = turn_holder() != nullptr ? turn_holder()->kind() : committer_kind_;
       break;
     case Holder::kConnection:
       status.writer = writer_->kind();
@@ -133,7 +148,7 @@ pages::ImageStatus DatabaseImpl::status() {
       status.writer = "checkpoint";
       break;
   }
-  if (holder_ == Holder::kConnection) status.doomed_since = doomed_since_;
+  if (any_writer() != nullptr) status.doomed_since = doomed_since_;
   if (parked_)
     status.apply_blocked_by = status.writer;
   else if (state_ != pages::ImageState::kOk)
@@ -142,7 +157,7 @@ pages::ImageStatus DatabaseImpl::status() {
 }
 
 void DatabaseImpl::drop(std::function<void(base::Status)> done) {
-  const base::MutexLock lock(mutex_);
+  base::MutexLock lock(mutex_);
   state_ = pages::ImageState::kDropped;
   state_reason_ = "dropped";
   // This applies to every connection. A reader too would otherwise go on reading a
@@ -179,6 +194,7 @@ void DatabaseImpl::drop(std::function<void(base::Status)> done) {
     let_files_go();
     report<base::Status>(std::move(done), std::move(removed));
   });
+  go_on(lock);
 }
 
 // Closes the files of a dropped database when nobody uses them, so that their space becomes free.
@@ -217,6 +233,7 @@ void DatabaseImpl::close(base::Micros deadline) {
     // If the log could not be synced, it may contain less than the files. Then leave them to recovery.
     clean = state_ == pages::ImageState::kOk && require_synced_log();
   }
+  go_on();
   const base::Micros begun = base::posix_env().now();
   deadline = std::min(deadline, begun + kCloseMax);
   if (!wait_for_tickets(deadline)) {

@@ -4,11 +4,13 @@
 //   database_digest.cc  the committed state and its hashes       sync_point.cc     base in .sums, WAL restarts
 //   database_view.cc    a state for snapshots and backups        recovery.cc       create, open, position by digest
 //   rest.cc             files that nobody uses are closed        rot.cc            pages with other bytes than were written
+//   database_turns.cc   the pipeline of writers
 //
 // WRITER (R4) is one value, `holder_`, which changes under mutex_. Its holder owns the files and the wal-index. Three
-// kinds of users take it: connections through the shim, the apply lane, and the maintenance lane (RESTART checkpoints).
+// kinds of users take it: the applier, the maintenance lane (RESTART checkpoints), and attached processes with an older library.
 // When WRITER is released, a parked transaction comes first, then maintenance, then connections. But when the applier
-// releases it, maintenance comes first, so that it never waits for ever.
+// releases it, maintenance comes first, so that it never waits for ever. Other connections need only the turn of the
+// pipeline. Maintenance gets WRITER when that is idle, because their snapshots would keep the WAL from being restarted.
 //
 // Mutexes: mutex_ guards the state, and is never held during I/O, a SQLite call or a wait. sums_mutex_ orders the
 // writers of `.sums` and is held during their syncs; they are the maintenance lane and whoever restarts the WAL, and
@@ -18,6 +20,7 @@
 #include <deque>
 #include <optional>
 #include <set>
+#include <thread>
 
 #include "base/mutex.h"
 #include "base/sqlite_handle.h"
@@ -28,6 +31,7 @@
 #include "vfs/image/wal_index.h"
 #include "vfs/image/wal_room.h"
 #include "vfs/image/wal_writer.h"
+#include "vfs/image/writeback.h"
 
 namespace vfs {
 
@@ -78,8 +82,16 @@ class DatabaseImpl final : public Database, private InternalHooks {
   void make_room() override;
   base::Status attach(Connection& connection) override;
   void detach(Connection& connection) override;
-  base::Status try_lock_writer(Connection& connection) override;
-  bool let_checkpoint_end() override;
+  void let_checkpoint_end() override;
+  base::Result<Tip> take_turn(Connection& connection, const TurnWish& wish, const GiveUp& give_up) override;
+  base::Result<Tip> tip(Connection& /*connection*/) override { return current_tip(); }
+  void end_turn(Connection& connection) override;
+  bool await_group(Connection& connection, std::uint64_t group, base::Micros deadline, const GiveUp& give_up) override;
+  Commit commit(Connection& connection, Change change, const base::Task& pass_on, const GiveUp& give_up) override;
+  void ask_turn(Connection& connection, const TurnWish& wish, Pipeline::TurnDone done) override;
+  void watch_group(std::uint64_t group, std::function<void(bool)> done) override;
+  void join_group(Connection& connection, Change change, Group::Done done) override;
+  base::Result<Tip> current_tip() override;
   base::Status lock_writer_after(Connection& connection, base::LogId through, base::Micros deadline) override;
   void unlock_writer(Connection& connection) override;
   base::Status run_checkpoint(base::Micros deadline) override;
@@ -89,15 +101,6 @@ class DatabaseImpl final : public Database, private InternalHooks {
   void commit_allowed(Connection& connection, base::LogId id, std::uint64_t digest_after, pages::PageNo size_after,
                       ChangedPages changed) override;
   base::Status wal_restarted(std::uint32_t salt1, std::uint32_t salt2) override;
-  base::Status reserve_wal(std::uint64_t end) override { return wal_room_.reserve(wal_fd_, end); }
-  void wrote_wal(Writeback& transaction, std::uint64_t offset, std::uint64_t size) override {
-    transaction.wrote(wal_writeback_fd_, offset, size);
-  }
-  void cut_wal() override;
-  bool may_truncate_wal() override {
-    wal_room_.forget();
-    return true;
-  }
   std::uint64_t page_hash(pages::PageNo page) override;
   std::optional<pages::PublishJob> next_transaction() override;
 
@@ -119,6 +122,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
     pages::PublishJob job;
     std::function<void(base::Status)> done;
     std::shared_ptr<const pages::Replacement> state = nullptr;  // instead of a transaction; shared with the lane's task
+    bool own = false;                                           // the pipeline's entry
   };
   // A transaction whose frames are being written into the WAL. Shared by the tasks that do it, one after the other.
   struct Publication;
@@ -129,8 +133,16 @@ class DatabaseImpl final : public Database, private InternalHooks {
     base::Mutex mutex;
     base::CondVar gone;
     int count GUARDED_BY(mutex) = 0;
+    bool closed GUARDED_BY(mutex) = false;  // the object is being destroyed
   };
   class Ticket;
+  // A thread that waits in commit(). It publishes the pipeline's entry itself, which saves waking the apply lane.
+  struct Committer {
+    const std::thread::id thread = std::this_thread::get_id();
+    base::CondVar woken;
+    std::optional<Commit> result;  // guarded by mutex_, as `work` is
+    PublicationPtr work;
+  };
 
   // --- InternalHooks ---
   int shm_mapped() override;
@@ -156,6 +168,8 @@ class DatabaseImpl final : public Database, private InternalHooks {
   void post(base::Lane* lane, std::function<void()> work);
   // For an answer that is awaited: as long as it exists, it counts like a posted task.
   std::shared_ptr<Ticket> ticket();
+  // Runs `work` unless the object is being destroyed, which waits for it.
+  static void while_alive(const std::shared_ptr<Outstanding>& outstanding, const std::function<void()>& work);
   // False: some still exist at the deadline.
   bool wait_for_tickets(base::Micros deadline);
   template <class Outcome>
@@ -167,6 +181,22 @@ class DatabaseImpl final : public Database, private InternalHooks {
   void count_as_closed();
   void close_wal();
   void set_state(pages::ImageState state, const std::string& why) REQUIRES(mutex_);
+
+  // database_turns.cc
+  class Listed;
+  Pipeline::Parts pipeline_parts();
+  Pipeline::Files files() REQUIRES(mutex_);
+  // Lets the pipeline do what has become possible. Call it after a change that it may be waiting for.
+  void go_on() EXCLUDES(mutex_);
+  void go_on(base::MutexLock& lock) RELEASE(mutex_);
+  base::Status promise_room(const Change& change, bool may_block);
+  void add_to_pipeline(Connection& connection, Change change, const base::Status& room, Group::Done done);
+  void refuse_damaged(pages::PageNo page, Group::Done done);
+  bool give_to_committer(const PublicationPtr& publication) REQUIRES(mutex_);
+  void publish_here(const PublicationPtr& publication);
+  Connection* turn_holder() const REQUIRES(mutex_);
+  Connection* any_writer() const REQUIRES(mutex_);
+  bool is_free() const REQUIRES(mutex_) { return holder_ == Holder::kNone && pipeline_.is_idle(); }
 
   // rest.cc
   class Move;
@@ -188,12 +218,14 @@ class DatabaseImpl final : public Database, private InternalHooks {
   base::Status finish(Publication& publication);
   base::Status apply(const pages::Replacement& state);
   void begin_publish(Parked parked) REQUIRES(mutex_);
-  void post_publish(Parked parked);
+  void post_publish(Parked parked) REQUIRES(mutex_);
   base::Result<WalIndexHeader> sound_header();
   base::Result<WalIndexHeader> writable_header();
   base::Result<WalIndexHeader> start_wal(WalIndexHeader header);
   base::Status patch_page(const pages::Patch& patch, pages::PageNo size_after, base::MutableByteView image);
-  base::Status read_committed(const WalIndexHeader& header, pages::PageNo page, base::MutableByteView out);
+  base::Status read_committed(const WalIndexHeader& header, pages::PageNo page, base::MutableByteView out,
+                              FrameNo first = 1);
+  base::Status checked_page(pages::PageNo page, base::MutableByteView out, bool as_readers);
 
   // rot.cc
   void found_rot(pages::PageNo page, std::uint64_t hash, const std::string& why) REQUIRES(mutex_);
@@ -263,8 +295,8 @@ class DatabaseImpl final : public Database, private InternalHooks {
   base::CondVar changed_;  // holder_, applied_ or state_ changed
   Holder holder_ GUARDED_BY(mutex_) = Holder::kNone;
   Connection* writer_ GUARDED_BY(mutex_) = nullptr;
-  base::Micros writer_since_ GUARDED_BY(mutex_) = 0;
-  bool doomed_ GUARDED_BY(mutex_) = false;            // the transaction of writer_ is doomed
+  base::Micros writer_since_ GUARDED_BY(mutex_) = 0;  // of any_writer(), as the next two
+  bool doomed_ GUARDED_BY(mutex_) = false;
   base::Micros doomed_since_ GUARDED_BY(mutex_) = 0;  // pages::ImageStatus::doomed_since
   int maintenance_waiting_ GUARDED_BY(mutex_) = 0;
   bool maintenance_granted_ GUARDED_BY(mutex_) = false;
@@ -280,7 +312,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
   std::vector<std::weak_ptr<WalView>> views_ GUARDED_BY(mutex_);
   pages::PageSums sums_ GUARDED_BY(mutex_);
   base::LogId applied_ GUARDED_BY(mutex_);
-  base::LogId published_ GUARDED_BY(mutex_);  // the last transaction that the applier wrote
+  base::LogId published_ GUARDED_BY(mutex_);  // the last transaction that was not the pipeline's
   base::LogId base_ GUARDED_BY(mutex_);
   pages::ImageState state_ GUARDED_BY(mutex_) = pages::ImageState::kOk;
   std::string state_reason_ GUARDED_BY(mutex_);
@@ -301,6 +333,10 @@ class DatabaseImpl final : public Database, private InternalHooks {
   std::optional<Content> content_at_rest_ GUARDED_BY(mutex_);  // instead of sums_, until the files are open again
 
   const std::shared_ptr<Outstanding> outstanding_ = std::make_shared<Outstanding>();
+  Pipeline pipeline_ GUARDED_BY(mutex_);
+  WalIndexHeader header_ GUARDED_BY(mutex_);            // of the state that applied_ names
+  const char* committer_kind_ GUARDED_BY(mutex_) = "";  // for status: who joined the pipeline last
+  std::vector<Committer*> committers_ GUARDED_BY(mutex_);
 };
 
 }  // namespace vfs

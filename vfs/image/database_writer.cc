@@ -1,12 +1,8 @@
 // Who holds WRITER of a database, and whose turn is next (vfs/image/database_impl.h). SQL threads, the loop lane and the maintenance lane.
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "base/check.h"
-#include "base/log.h"
 #include "base/os/posix_env.h"
 #include "vfs/image/database_impl.h"
 #include "vfs/image/open_files.h"
@@ -17,8 +13,6 @@ namespace {
 // The applier and checkpoints hold WRITER for milliseconds. Waiting
 // for them saves the application a BUSY although nobody else writes.
 constexpr base::Micros kShortHoldMax = base::kSecond;
-// And at most so long until the applier publishes what SQLite could not: when the disk is full, that can take for ever.
-constexpr base::Micros kOwedMax = 100 * base::kMillisecond;
 
 }  // namespace
 
@@ -37,11 +31,10 @@ void DatabaseImpl::hand_over() {
   used_at_ = params_.env->now();
   const bool from_applier = holder_ == Holder::kApplier;
   holder_ = Holder::kNone;
-  writer_ = nullptr;
-  doomed_ = false;
+  if (std::exchange(writer_, nullptr) != nullptr) doomed_ = false;
   internal_took_ = false;
   pending_digest_.reset();
-  if (maintenance_waiting_ > 0 && !maintenance_granted_ && (from_applier || !parked_)) {
+  if (maintenance_waiting_ > 0 && !maintenance_granted_ && pipeline_.is_idle() && (from_applier || !parked_)) {
     holder_ = Holder::kMaintenance;
     maintenance_granted_ = true;
   } else if (parked_) {
@@ -72,6 +65,7 @@ base::Status DatabaseImpl::attach_open(Connection& connection) {
 }
 
 void DatabaseImpl::detach(Connection& connection) {
+  end_turn(connection);
   unlock_writer(connection);
   {
     const base::MutexLock lock(mutex_);
@@ -81,32 +75,12 @@ void DatabaseImpl::detach(Connection& connection) {
   let_files_go();
 }
 
-base::Status DatabaseImpl::try_lock_writer(Connection& connection) {
+void DatabaseImpl::let_checkpoint_end() {
   const base::MutexLock lock(mutex_);
-  HQL_TRY(usable());
-  if (holder_ == Holder::kConnection && writer_ == &connection) return base::ok();
-  const base::Micros begin = base::posix_env().now();
-  const auto held_until = [this, begin]() REQUIRES(mutex_) {
-    if (holder_ == Holder::kApplier || holder_ == Holder::kMaintenance) return begin + kShortHoldMax;
-    return holder_ == Holder::kNone && owed_ ? begin + kOwedMax : 0;
-  };
-  while (base::posix_env().now() < held_until()) (void)changed_.wait_until(mutex_, held_until());
-  HQL_TRY(usable());
-  if (holder_ != Holder::kNone)
-    return base::make_error(base::Code::kBusy, "another transaction writes to " + params_.name);
-  if (owed_)
-    return base::make_error(base::Code::kBusy, "a committed transaction of " + params_.name + " is being published");
-  take_for(connection);
-  return base::ok();
-}
-
-bool DatabaseImpl::let_checkpoint_end() {
-  const base::MutexLock lock(mutex_);
-  if (holder_ != Holder::kMaintenance) return false;
+  if (holder_ != Holder::kMaintenance) return;
   const base::Micros deadline = base::posix_env().now() + kShortHoldMax;
   while (holder_ == Holder::kMaintenance && base::posix_env().now() < deadline)
     (void)changed_.wait_until(mutex_, deadline);
-  return true;
 }
 
 base::Status DatabaseImpl::lock_writer_after(Connection& connection, base::LogId through, base::Micros deadline) {
@@ -114,7 +88,7 @@ base::Status DatabaseImpl::lock_writer_after(Connection& connection, base::LogId
   while (true) {
     HQL_TRY(usable());
     if (holder_ == Holder::kConnection && writer_ == &connection) return base::ok();
-    if (holder_ == Holder::kNone && !owed_ && applied_.index >= through.index) {
+    if (is_free() && !owed_ && applied_.index >= through.index) {
       take_for(connection);
       return base::ok();
     }
@@ -154,26 +128,14 @@ void DatabaseImpl::unlock_writer(Connection& connection) {
     parked_.reset();
   }
   hand_over();
-  lock.unlock();
+  go_on(lock);
   // Do not wake the loop's thread for this: it would only delay the next transaction.
   if (published_done) loop->post_and_help([done = std::move(published_done)] { done(base::ok()); });
 }
 
-// Nobody reads behind the last committed frame. If it fails, the next checkpoint makes the file short.
-void DatabaseImpl::cut_wal() {
-  const auto header = index_->header();
-  if (!header) return;
-  const std::uint64_t end = frame_offset(header->max_frame + 1, params_.page_size);
-  struct stat info {};
-  if (::fstat(wal_fd_, &info) != 0 || static_cast<std::uint64_t>(info.st_size) <= end) return;
-  wal_room_.forget();
-  if (::ftruncate(wal_fd_, static_cast<off_t>(end)) != 0)
-    base::log_warn("database " + params_.name + ": its -wal cannot be made shorter");
-}
-
 bool DatabaseImpl::lock_for_maintenance(base::Micros deadline) {
-  const base::MutexLock lock(mutex_);
-  if (holder_ == Holder::kNone) {
+  base::MutexLock lock(mutex_);
+  if (is_free()) {
     holder_ = Holder::kMaintenance;
     return true;
   }
@@ -182,13 +144,15 @@ bool DatabaseImpl::lock_for_maintenance(base::Micros deadline) {
   --maintenance_waiting_;
   const bool granted = maintenance_granted_;
   maintenance_granted_ = false;
+  go_on(lock);
   return granted;
 }
 
 void DatabaseImpl::unlock_for_maintenance() {
-  const base::MutexLock lock(mutex_);
+  base::MutexLock lock(mutex_);
   CHECK(holder_ == Holder::kMaintenance);
   hand_over();
+  go_on(lock);
 }
 
 bool DatabaseImpl::internal_lock_writer() {
@@ -213,9 +177,10 @@ void DatabaseImpl::doom_local_writer(const base::Error& reason) {
 
 bool DatabaseImpl::doom_overdue_writer(const pages::Overdue& overdue, const base::Error& reason) {
   const base::MutexLock lock(mutex_);
-  if (holder_ != Holder::kConnection || doomed_since_ != 0) return false;
-  if (writer_->is_executor() || writer_->is_committing() || writer_since_ >= overdue.began_before) return false;
-  if (!overdue.lease_is_wanted && !writer_->others_wait()) return false;
+  Connection* const writer = any_writer();
+  if (writer == nullptr || doomed_since_ != 0) return false;
+  if (writer->is_executor() || writer->is_committing() || writer_since_ >= overdue.began_before) return false;
+  if (!overdue.lease_is_wanted && !writer->others_wait()) return false;
   // Only an attached process can stand still after the log has decided. What it has committed stays committed.
   if (allowed_)
     doomed_since_ = params_.env->now();
@@ -226,12 +191,12 @@ bool DatabaseImpl::doom_overdue_writer(const pages::Overdue& overdue, const base
 
 // Once its digest is computed, a transaction goes to the gate.
 // Then it commits or rolls back by itself and needs no doom.
-bool DatabaseImpl::can_be_doomed() const { return holder_ == Holder::kConnection && !pending_digest_ && !allowed_; }
+bool DatabaseImpl::can_be_doomed() const { return any_writer() != nullptr && !pending_digest_ && !allowed_; }
 
 void DatabaseImpl::doom_writer(const base::Error& reason) {
   if (doomed_since_ == 0) doomed_since_ = params_.env->now();
   doomed_ = true;
-  writer_->doom(reason);
+  any_writer()->doom(reason);
 }
 
 }  // namespace vfs

@@ -1,5 +1,6 @@
 // The applier makes effective transactions visible in the SQLite files (ARCHITECTURE 7). publish(), on the loop lane,
-// decides whether it can begin. The work runs on the apply lane, which then holds WRITER.
+// decides whether it can begin. The work runs on the apply lane, or on a thread that waits for this very
+// entry. It holds WRITER meanwhile.
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -32,7 +33,7 @@ void keep_last_of_each(ChangedPages& changed) {
 }  // namespace
 
 void DatabaseImpl::publish(pages::PublishJob job, std::function<void(base::Status)> done) {
-  const base::MutexLock lock(mutex_);
+  base::MutexLock lock(mutex_);
   if (const base::Status status = usable(); !status) {
     report<base::Status>(std::move(done), status);
     return;
@@ -42,11 +43,13 @@ void DatabaseImpl::publish(pages::PublishJob job, std::function<void(base::Statu
     return;
   }
   used_ = true;
-  begin_publish({std::move(job), std::move(done)});
+  const bool own = pipeline_.is_own(job.header);
+  begin_publish({std::move(job), std::move(done), nullptr, own});
+  go_on(lock);
 }
 
 void DatabaseImpl::replace(pages::Replacement state, std::function<void(base::Status)> done) {
-  const base::MutexLock lock(mutex_);
+  base::MutexLock lock(mutex_);
   if (const base::Status status = usable(); !status && status.error().code != base::Code::kDiverged) {
     report<base::Status>(std::move(done), status);
     return;
@@ -54,6 +57,7 @@ void DatabaseImpl::replace(pages::Replacement state, std::function<void(base::St
   pages::PublishJob job;
   job.id = state.at;
   begin_publish({std::move(job), std::move(done), std::make_shared<const pages::Replacement>(std::move(state))});
+  go_on(lock);
 }
 
 // Nobody sees the frames before finish(). If the object is destroyed earlier, they
@@ -74,10 +78,13 @@ struct DatabaseImpl::Publication {
 
 void DatabaseImpl::begin_publish(Parked parked) {
   CHECK(!parked_);
+  if (!parked.own && (!pipeline_.is_idle() || (holder_ == Holder::kConnection && !is_own(parked.job.header)))) {
+    const base::Error why =
+        base::make_error(base::Code::kLeaseLost, "another node's transaction came first in " + params_.name);
+    pipeline_.overtaken(why);
+    if (any_writer() != nullptr && !doomed_) doom_writer(why);
+  }
   if (holder_ != Holder::kNone) {
-    if (holder_ == Holder::kConnection && !is_own(parked.job.header) && !doomed_) {
-      doom_writer(base::make_error(base::Code::kLeaseLost, "another node's transaction came first in " + params_.name));
-    }
     parked_.emplace(std::move(parked));
     return;
   }
@@ -87,7 +94,23 @@ void DatabaseImpl::begin_publish(Parked parked) {
 
 void DatabaseImpl::post_publish(Parked parked) {
   auto publication = std::make_shared<Publication>(std::move(parked));
+  const bool small_and_own = publication->parked.own && publication->parked.job.header.part_count == 0;
+  if (small_and_own && give_to_committer(publication)) return;
   post(params_.apply, [this, publication = std::move(publication)] { run_publish(publication); });
+}
+
+// On a thread of the host, which an exception must not leave with WRITER taken.
+void DatabaseImpl::publish_here(const PublicationPtr& publication) {
+  const auto counted = ticket();
+  base::Status status;
+  try {
+    status = begin(*publication);
+    if (status && publication->appender) status = finish(*publication);
+  } catch (const std::bad_alloc&) {
+    return post(params_.apply,
+                [this, publication] { run_publish(std::make_shared<Publication>(publication->parked)); });
+  }
+  end_publish(publication->parked, std::move(status));
 }
 
 void DatabaseImpl::run_publish(const PublicationPtr& publication) {
@@ -139,14 +162,13 @@ void DatabaseImpl::end_publish(const Parked& parked, base::Status status) {
     status = named(bytes_wrong ? diverged(error.message) : error);
   }
   base::Lane* const loop = params_.loop;
-  bool dropped = false;
-  {
-    const base::MutexLock lock(mutex_);
-    dropped = state_ == pages::ImageState::kDropped;
-    if (!status && status.error().code == base::Code::kDiverged && !parked.state)
-      set_state(pages::ImageState::kDiverged, status.error().message);
-    hand_over();
-  }
+  base::MutexLock lock(mutex_);
+  const bool dropped = state_ == pages::ImageState::kDropped;
+  if (!status && status.error().code == base::Code::kDiverged && !parked.state)
+    set_state(pages::ImageState::kDiverged, status.error().message);
+  if (!status && parked.own) pipeline_.not_published(status.error());
+  hand_over();
+  go_on(lock);
   if (dropped) let_files_go();
   loop->post_and_help([done = parked.done, status = std::move(status)] { done(status); });
 }
@@ -181,7 +203,8 @@ base::Status DatabaseImpl::append(Publication& publication, const std::vector<pa
     HQL_TRY(patch_page(patch, publication.parked.job.header.size_after, image));
     publication.changed.emplace_back(patch.page, pages::page_hash(patch.page, image));
     HQL_TRY(publication.appender->add(patch.page, image));
-    wrote_wal(publication.writeback, frame_offset(publication.appender->last_frame(), params_.page_size), image.size());
+    publication.writeback.wrote(wal_writeback_fd_, frame_offset(publication.appender->last_frame(), params_.page_size),
+                                image.size());
   }
   return base::ok();
 }
@@ -215,7 +238,7 @@ base::Status DatabaseImpl::finish(Publication& publication) {
   }
   const base::MutexLock lock(mutex_);
   account(job.id, header.size_after, changed);
-  published_ = job.id;
+  if (!publication.parked.own) published_ = job.id;
   return base::ok();
 }
 
@@ -234,7 +257,7 @@ base::Status DatabaseImpl::apply(const pages::Replacement& state) {
     HQL_TRY(state.read(page, image));
     changed.emplace_back(page, pages::page_hash(page, image));
     HQL_TRY(appender.add(page, image));
-    wrote_wal(writeback, frame_offset(appender.last_frame(), params_.page_size), image.size());
+    writeback.wrote(wal_writeback_fd_, frame_offset(appender.last_frame(), params_.page_size), image.size());
   }
   pages::PageNo size_before = 0;
   {
@@ -271,6 +294,11 @@ base::Status DatabaseImpl::patch_page(const pages::Patch& patch, pages::PageNo s
 }
 
 base::Status DatabaseImpl::committed_page(pages::PageNo page, base::MutableByteView out) {
+  return checked_page(page, out, false);
+}
+
+// `as_readers`: from where a reader takes it. That is the database file once its frame is backfilled.
+base::Status DatabaseImpl::checked_page(pages::PageNo page, base::MutableByteView out, bool as_readers) {
   CHECK(out.size() == params_.page_size);
   std::uint64_t expected = 0;
   {
@@ -281,7 +309,7 @@ base::Status DatabaseImpl::committed_page(pages::PageNo page, base::MutableByteV
     expected = sums_.at(page);
   }
   HQL_ASSIGN(header, sound_header());
-  base::Status read = read_committed(header, page, out);
+  base::Status read = read_committed(header, page, out, as_readers ? index_->backfilled() + 1 : 1);
   if (page == pages::lock_byte_page(params_.page_size) || (!read && read.error().code != base::Code::kIo)) return read;
   const std::uint64_t hash = read ? pages::page_hash(page, out) : ~expected;  // unreadable: as bad as wrong
   if (hash == expected) return base::ok();
@@ -292,9 +320,10 @@ base::Status DatabaseImpl::committed_page(pages::PageNo page, base::MutableByteV
   return error;
 }
 
-base::Status DatabaseImpl::read_committed(const WalIndexHeader& header, pages::PageNo page, base::MutableByteView out) {
+base::Status DatabaseImpl::read_committed(const WalIndexHeader& header, pages::PageNo page, base::MutableByteView out,
+                                          FrameNo first) {
   HQL_ASSIGN(frame, index_->find(page, header.max_frame));
-  if (frame != 0)
+  if (frame >= first)
     return read_exact(wal_fd_, frame_offset(frame, params_.page_size) + kFrameHeaderSize, out, "read a frame");
   return read_exact(keeper_.database_fd(), std::uint64_t{page - 1} * params_.page_size, out, "read a page");
 }

@@ -56,8 +56,8 @@ bool DatabaseImpl::is_open() {
 }
 
 bool DatabaseImpl::is_unused() const {
-  return files_ == Files::kOpen && state_ == pages::ImageState::kOk && !stopping_ && attached_.empty() &&
-         holder_ == Holder::kNone && !parked_ && !owed_ && maintenance_waiting_ == 0 &&
+  return files_ == Files::kOpen && state_ == pages::ImageState::kOk && !stopping_ && attached_.empty() && is_free() &&
+         !parked_ && !owed_ && maintenance_waiting_ == 0 &&
          std::all_of(views_.begin(), views_.end(), [](const auto& view) { return view.expired(); });
 }
 

@@ -19,7 +19,6 @@ namespace {
 
 static_assert(std::endian::native == std::endian::little, "page and frame numbers in the wal-index are in host order");
 
-constexpr std::size_t kRegionSize = 32768;
 constexpr std::size_t kHeaderBytes = 136;  // WALINDEX_HDR_SIZE
 constexpr std::size_t kCkptInfo = 96;
 constexpr std::size_t kBackfillAttempted = kCkptInfo + 32;
@@ -30,7 +29,6 @@ constexpr std::uint32_t kFramesPerRegion = 4096;
 constexpr std::uint32_t kFramesFirst = kFramesPerRegion - kHeaderBytes / 4;  // 4062
 constexpr std::uint32_t kMarkUnused = 0xffffffff;
 constexpr std::uint32_t kIndexVersion = 3007000;
-constexpr int kReaders = 5;
 
 std::uint32_t load32(const std::byte* at) {
   return __atomic_load_n(reinterpret_cast<const std::uint32_t*>(at), __ATOMIC_RELAXED);
@@ -45,9 +43,6 @@ void store16(std::byte* at, std::uint16_t value) {
   __atomic_store_n(reinterpret_cast<std::uint16_t*>(at), value, __ATOMIC_RELAXED);
 }
 
-std::size_t region_of(FrameNo frame) {
-  return frame <= kFramesFirst ? 0 : (frame - kFramesFirst - 1) / kFramesPerRegion + 1;
-}
 // The number of the frame before the first one of the region.
 FrameNo zero_of(std::size_t region) {
   return region == 0 ? 0 : kFramesFirst + static_cast<FrameNo>(region - 1) * kFramesPerRegion;
@@ -82,6 +77,10 @@ base::Error io_error(const std::string& what) {
 }
 
 }  // namespace
+
+std::size_t WalIndex::region_of(FrameNo frame) {
+  return frame <= kFramesFirst ? 0 : (frame - kFramesFirst - 1) / kFramesPerRegion + 1;
+}
 
 bool WalIndexHeader::operator==(const WalIndexHeader& other) const {
   return std::memcmp(this, &other, sizeof *this) == 0;
@@ -134,14 +133,18 @@ base::Result<std::unique_ptr<WalIndex>> WalIndex::over(Regions regions) {
 }
 
 WalIndex::~WalIndex() {
-  if (inherits_files()) return;  // not mapped in the child: these addresses may belong to something else
+  if (others_ || inherits_files()) return;  // not mapped in the child: these addresses may belong to something else
   for (std::byte* region : regions_)
     if (region != nullptr) ::munmap(region, kRegionSize);
 }
 
 base::Result<std::byte*> WalIndex::region(std::size_t number) {
-  if (others_) return others_(number);
   if (number < regions_.size() && regions_[number] != nullptr) return regions_[number];
+  if (others_) {
+    HQL_ASSIGN(memory, others_(number));
+    if (number >= regions_.size()) regions_.resize(number + 1, nullptr);
+    return regions_[number] = memory;
+  }
   struct stat info {};
   if (::fstat(fd_, &info) != 0) return io_error("stat");
   const auto end = static_cast<off_t>((number + 1) * kRegionSize);
@@ -185,7 +188,21 @@ base::Result<WalIndexHeader> WalIndex::header() const {
   return header;
 }
 
+bool WalIndex::shows(const WalIndexHeader& header) const {
+  WalIndexHeader live;
+  load_header(first_, live);
+  return live == header;
+}
+
 FrameNo WalIndex::backfilled() const { return load32(first_ + kCkptInfo); }
+void WalIndex::set_backfilled(FrameNo frames) { store32(first_ + kCkptInfo, frames); }
+
+FrameNo WalIndex::read_mark(int reader) const {
+  return load32(first_ + kReadMarks + static_cast<std::size_t>(reader) * 4);
+}
+void WalIndex::set_read_mark(int reader, FrameNo frame) {
+  store32(first_ + kReadMarks + static_cast<std::size_t>(reader) * 4, frame);
+}
 
 base::Result<bool> WalIndex::all_backfilled() const {
   // Read in this order. A restart publishes its header before it sets the count
@@ -196,9 +213,9 @@ base::Result<bool> WalIndex::all_backfilled() const {
   return done >= live.max_frame;
 }
 
-base::Result<FrameNo> WalIndex::find(pages::PageNo page, FrameNo max_frame) {
+base::Result<FrameNo> WalIndex::find(pages::PageNo page, FrameNo max_frame, FrameNo min_frame) {
   if (max_frame == 0) return FrameNo{0};
-  for (std::size_t number = region_of(max_frame) + 1; number-- > 0;) {
+  for (std::size_t number = region_of(max_frame) + 1; number-- > region_of(min_frame);) {
     HQL_ASSIGN(memory, region(number));
     const FrameNo zero = zero_of(number);
     FrameNo found = 0;
@@ -285,9 +302,7 @@ void WalIndex::finish_publish() {
 void WalIndex::reset_marks() {
   store32(first_ + kCkptInfo, 0);
   store32(first_ + kBackfillAttempted, 0);
-  store32(first_ + kReadMarks + 4, 0);
-  for (int mark = 2; mark < kReaders; ++mark)
-    store32(first_ + kReadMarks + static_cast<std::size_t>(mark) * 4, kMarkUnused);
+  for (int reader = 1; reader < kReaders; ++reader) set_read_mark(reader, reader == 1 ? 0 : kMarkUnused);
 }
 
 }  // namespace vfs

@@ -7,8 +7,8 @@
 // aPgno[i] is the page of frame zero + i + 1 (zero: the number of the frame before
 // the region). aHash is a hash table of i + 1 with open addressing on page * 383.
 // All numbers in the byte order of the machine.
-// The holder of WRITER uses it, one thread at a time. The
-// maintenance lane also calls backfilled() and all_backfilled().
+// One thread at a time uses an object: the holder of WRITER that of the node, a connection its own.
+// The maintenance lane also calls backfilled() and all_backfilled().
 #pragma once
 
 #include <cstdint>
@@ -49,12 +49,16 @@ void wal_checksum(base::ByteView bytes, bool big_endian, std::uint32_t sum[2]);
 
 class WalIndex {
  public:
+  static constexpr std::size_t kRegionSize = 32768;
+  static constexpr int kReaders = 5;
+  static std::size_t region_of(FrameNo frame);
+
   // Maps the first region of the `-shm` that `fd` refers to. The
   // descriptor must stay open. kIo; kCorrupt when there is no region yet.
   static base::Result<std::unique_ptr<WalIndex>> map(int fd);
   // Makes the `-shm` that of an empty WAL, as SQLite's recovery does. Nobody else may use it meanwhile. kIo, kFull.
   static base::Status begin(int fd);
-  // Over regions that SQLite has mapped. Only header() and find() may be used.
+  // Over regions that somebody else has mapped, or allocated. They must stay where they are.
   using Regions = std::function<base::Result<std::byte*>(std::size_t number)>;
   static base::Result<std::unique_ptr<WalIndex>> over(Regions regions);
   ~WalIndex();
@@ -64,13 +68,19 @@ class WalIndex {
   // The committed state. kCorrupt: the two copies differ or the
   // checksum is wrong. That cannot happen while WRITER is held.
   [[nodiscard]] base::Result<WalIndexHeader> header() const;
+  // Whether the first copy has these bytes. Readers check that after they have their lock.
+  [[nodiscard]] bool shows(const WalIndexHeader& header) const;
   [[nodiscard]] FrameNo backfilled() const;
+  void set_backfilled(FrameNo frames);
+  // Marks 1 to kReaders - 1. Who sets one holds its lock exclusively.
+  [[nodiscard]] FrameNo read_mark(int reader) const;
+  void set_read_mark(int reader, FrameNo frame);
   // Whether every committed frame is in the database. The answer is right even
   // while somebody publishes or restarts the WAL. kCorrupt as for header().
   [[nodiscard]] base::Result<bool> all_backfilled() const;
   // SQLite's walFindFrame: the last frame at or below `max_frame` with
-  // this page. 0 when there is none. kIo when a region cannot be mapped.
-  base::Result<FrameNo> find(pages::PageNo page, FrameNo max_frame);
+  // this page. 0 when there is none. Frames before `min_frame` may be overlooked. kIo when a region cannot be mapped.
+  base::Result<FrameNo> find(pages::PageNo page, FrameNo max_frame, FrameNo min_frame = 1);
   // The page of a frame at or below max_frame.
   base::Result<pages::PageNo> page_of(FrameNo frame);
 

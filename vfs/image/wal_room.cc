@@ -1,6 +1,7 @@
 // See wal_room.h.
 #include "vfs/image/wal_room.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -43,6 +44,30 @@ base::Status WalRoom::reserve(int wal_fd, std::uint64_t end) {
   const int cut = ::ftruncate(wal_fd, static_cast<off_t>(size_));
   HQL_TRY(grow_to(end));
   if (cut == 0) size_ = end;
+  return base::ok();
+}
+
+base::Status WalRoom::promise(int wal_fd, int shm_fd, std::uint32_t last, std::uint32_t page_size, bool may_block) {
+  if (const auto fault = HQL_FAULT_POINT("image.wal_room")) return fault->error("grow the WAL");
+  if (last <= promised_) return base::ok();
+  if (!may_block) return base::make_error(base::Code::kBusy, "the WAL has to grow");
+  const auto end_of = [page_size](std::uint32_t frame) { return frame_offset(frame + 1, page_size); };
+  const auto allocate = [&](std::uint32_t frame) {
+    const auto index = static_cast<off_t>((WalIndex::region_of(frame) + 1) * WalIndex::kRegionSize);
+    return ::fallocate(wal_fd, 0, 0, end_of(frame)) == 0 && ::fallocate(shm_fd, FALLOC_FL_KEEP_SIZE, 0, index) == 0;
+  };
+  const std::uint64_t more = std::clamp(static_cast<std::uint64_t>(end_of(last)) / 2, kGrowthMin, kGrowthMax);
+  // A call that fails for want of space keeps what it has found, and others need that more. So look first.
+  for (const std::uint32_t frame : {last + static_cast<std::uint32_t>(more / page_size), last}) {
+    base::Status room = expect(wal_fd, static_cast<std::uint64_t>(end_of(frame)));
+    if (room && !allocate(frame) && errno != EOPNOTSUPP) {
+      const bool full = errno == ENOSPC || errno == EDQUOT;
+      room = base::make_error(full ? base::Code::kFull : base::Code::kIo,
+                              std::string("grow the WAL: ") + std::strerror(errno));
+    }
+    if (room) promised_ = frame;
+    if (room || frame == last) return room;
+  }
   return base::ok();
 }
 

@@ -1,13 +1,13 @@
 // Attached processes: a process that has no node writes to the databases of the node that another process of the machine owns (ARCHITECTURE 9).
 //
-// SQLite does here what it does everywhere: it writes frames into the `-wal` and publishes them in the wal-index. What the shim otherwise asks of
-// its own node, it asks of the owner, over one line for each connection:
+// Its connections read the real files and have private WALs, as all others. What the shim otherwise asks of the pipeline of its own
+// node, it asks of the owner, over one line for each connection:
 //
-//   begin_write()   WRITER and the lease, and the state on which to compute
-//   commit()        the patches, and the hashes of the changed pages; the owner proposes them and says what became of it
-//   end_write()     WRITER is free again; the owner looks whether SQLite has published the transaction
+//   take_turn()   the turn and the lease, and the tip with its pending patches
+//   commit()      the patches, and the hashes of the changed pages; the owner answers when it has published them
+//   end_turn()    without a commit
 //
-// The owner keeps WRITER for the line. When the process ends, the system closes the line, and the owner finishes or forgets the transaction.
+// When the process ends, the system closes the line, and the owner ends its turn.
 // Owner and OwnerLine are implemented by ext/. SQL threads.
 #pragma once
 
@@ -25,32 +25,15 @@
 
 namespace vfs {
 
-struct WriteBegun {
-  Grant grant;
-  CommittedState state;
-};
-
-struct ChangedPage {
-  pages::PageNo page = 0;
-  std::uint64_t before = 0;  // hash of the committed image on which the patch was made; 0: there was none (R11)
-  std::uint64_t after = 0;
-};
-
 class OwnerLine {
  public:
   virtual ~OwnerLine() = default;
-  // kBusy at once: another transaction is open. kNoQuorum and the like: as for Gate::acquire_lease().
-  virtual base::Result<WriteBegun> begin_write(base::DatabaseId db, base::Micros patience) = 0;
-  // The lease of the open transaction has ended. The new one is for the same WRITER.
-  virtual base::Result<Grant> renew_lease(base::Micros patience) = 0;
-  // `submission.tx.header.digest_after` is left to the owner, who has the hashes.
-  virtual Outcome commit(const Submission& submission, const std::vector<ChangedPage>& changed) = 0;
-  // `committed`: commit() has said so, and SQLite has published it or given up.
-  virtual void end_write(bool committed) = 0;
-  virtual base::Status new_wal(std::uint32_t salt1, std::uint32_t salt2) = 0;
-  // ShimDatabase::expect_write() and only_read().
-  virtual bool expect_write(base::DatabaseId db, base::Micros patience) = 0;
-  virtual void only_read() = 0;
+  // As in ShimDatabase.
+  virtual base::Result<Tip> take_turn(base::DatabaseId db, const TurnWish& wish) = 0;
+  virtual base::Result<Tip> tip() = 0;
+  virtual void end_turn() = 0;
+  virtual bool await_group(std::uint64_t group, base::Micros deadline) = 0;
+  virtual Commit commit(const Change& change, const base::Task& pass_on) = 0;
   // The parts of a large transaction (Gate).
   virtual base::Result<base::Origin> new_origin() = 0;
   virtual base::Status submit_part(const pages::TxPart& part, base::Micros deadline) = 0;

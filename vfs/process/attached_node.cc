@@ -50,14 +50,11 @@ class Attached final : public AttachedNode, private Gate {
   }
 
   // --- Gate ---
-  void acquire_lease(base::DatabaseId db, std::function<void(base::Result<Grant>)> done) override {
-    AttachedDatabase* const database = find(db);
-    done(database != nullptr ? database->lease() : no_write());
-  }
-  void release_lease(base::DatabaseId, base::LeaseId, bool) override {}  // with WRITER
-  void submit(Submission submission, std::function<void(Outcome)> done) override {
-    AttachedDatabase* const database = find(submission.tx.header.db);
-    done(database != nullptr ? database->commit(submission) : Outcome{OutcomeKind::kNotApplied, {}, no_write()});
+  // Only the pipeline of the owner uses leases and proposes.
+  void acquire_lease(base::DatabaseId, std::function<void(base::Result<Grant>)> done) override { done(no_write()); }
+  void release_lease(base::DatabaseId, base::LeaseId, bool) override {}
+  void submit(Submission, std::function<void(Outcome)> done) override {
+    done({OutcomeKind::kNotApplied, {}, no_write()});
   }
   // Without an answer the owner refuses the parts.
   base::Origin new_origin(base::DatabaseId db) override {

@@ -12,7 +12,6 @@ constexpr std::size_t kFramesKeptMax = 4096;  // a longer list does not stay in 
 }  // namespace
 
 void Capture::forget_frames() {
-  images_.clear();
   pages_.clear();
   if (pages_.capacity() > kFramesKeptMax) pages_.shrink_to_fit();
 }
@@ -24,7 +23,6 @@ void Capture::reset() {
   last_page_ = 0;
   held_frame_ = 0;
   committed_frame_ = 0;
-  re_encoded_ = false;
 }
 
 base::Status Capture::check_header(std::uint32_t frame) const {
@@ -40,7 +38,6 @@ base::Status Capture::add_header(std::uint32_t frame, pages::PageNo page) {
   HQL_TRY(check_header(frame));
   if (pages_.empty()) first_ = frame;
   const std::size_t kept = frame - first_ + (pages_first_ ? 1 : 0);
-  if (images_.size() > kept) images_.resize(kept);
   pages_.resize(kept);
   if (!pages_first_) pages_.push_back(0);
   pages_.back() = page;
@@ -48,7 +45,7 @@ base::Status Capture::add_header(std::uint32_t frame, pages::PageNo page) {
   return base::ok();
 }
 
-base::Status Capture::add_page(std::uint32_t frame, base::ByteView image) {
+base::Status Capture::add_page(std::uint32_t frame) {
   if (empty()) {
     first_ = frame;
     pages_first_ = true;
@@ -59,57 +56,39 @@ base::Status Capture::add_page(std::uint32_t frame, base::ByteView image) {
   const std::size_t at = frame - first_;
   if (at == pages_.size()) pages_.push_back(0);
   last_page_ = frame;
-  if ((at + 1) * image.size() > kImageBytesMax) return base::ok();
-  if (images_.size() <= at) images_.resize(at + 1);
-  images_[at].assign(image.begin(), image.end());
   return base::ok();
 }
 
-base::Status Capture::hold(std::uint32_t frame, const FrameHeader& header) {
+base::Status Capture::hold(std::uint32_t frame, pages::PageNo page, pages::PageNo size_after) {
   HQL_TRY(check_header(frame));
   if (pages_.empty()) first_ = frame;
   held_frame_ = frame;
-  held_header_ = header;
+  held_page_ = page;
+  size_after_ = size_after;
   return base::ok();
 }
 
-std::vector<Capture::Page> Capture::last_frames(pages::PageNo held_page, pages::PageNo size_after) const {
+std::vector<Capture::Page> Capture::last_frames() const {
   std::vector<Page> all;
   all.reserve(pages_.size() + 1);
   for (std::size_t at = 0; at < pages_.size(); ++at) {
     const auto frame = static_cast<std::uint32_t>(first_ + at);
     if (frame < held_frame_) all.push_back({pages_[at], frame});
   }
-  all.push_back({held_page, held_frame_});
+  all.push_back({held_page_, held_frame_});
   std::sort(all.begin(), all.end(), [](const Page& a, const Page& b) {
     if (a.number != b.number) return a.number < b.number;
     return a.frame > b.frame;
   });
   all.erase(std::unique(all.begin(), all.end(), [](const Page& a, const Page& b) { return a.number == b.number; }),
             all.end());
-  all.erase(std::remove_if(all.begin(), all.end(), [size_after](const Page& page) { return page.number > size_after; }),
+  all.erase(std::remove_if(all.begin(), all.end(), [this](const Page& page) { return page.number > size_after_; }),
             all.end());
   return all;
 }
 
-base::Result<base::ByteView> Capture::image(std::uint32_t frame, sqlite3_file* wal, base::Bytes& scratch,
-                                            std::uint32_t page_size) const {
-  CHECK(frame >= first_);
-  const std::size_t at = frame - first_;
-  CHECK(at < pages_.size());
-  if (at < images_.size() && !images_[at].empty()) return base::ByteView(images_[at]);
-  scratch.resize(page_size);
-  const int rc = wal->pMethods->xRead(wal, scratch.data(), static_cast<int>(page_size),
-                                      frame_offset(frame, page_size) + kFrameHeaderSize);
-  if (rc != SQLITE_OK)
-    return base::make_error(base::Code::kIo, "WAL: read of frame " + std::to_string(frame) +
-                                                 " failed with SQLite code " + std::to_string(rc));
-  return base::ByteView(scratch);
-}
-
-void Capture::committed(bool re_encoded) {
+void Capture::committed() {
   committed_frame_ = held_frame_;
-  re_encoded_ = re_encoded;
   held_frame_ = 0;
   pages_first_ = false;
   forget_frames();

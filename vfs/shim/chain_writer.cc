@@ -1,6 +1,8 @@
 // See chain_writer.h.
 #include "vfs/shim/chain_writer.h"
 
+#include <sys/statvfs.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -14,11 +16,21 @@ constexpr std::size_t kPatchOverhead = 16;  // about what a patch takes besides 
 // too much work at once for the appliers, which write whole pages.
 constexpr std::size_t kPageShare = 16;
 
+// Parts stay in the log until it is compacted. So a transaction whose pages have no room is refused before its first part.
+base::Status fits_on_disk(const ShimConnection& connection) {
+  const std::uint64_t bytes = std::uint64_t{connection.page_size} * connection.capture.frame_count();
+  struct statvfs disk {};
+  if (::statvfs(connection.path.c_str(), &disk) != 0 || bytes <= std::uint64_t{disk.f_bavail} * disk.f_frsize)
+    return base::ok();
+  return base::make_error(base::Code::kFull, "the disk of " + connection.path + " is too full for a transaction of " +
+                                                 std::to_string(bytes) + " bytes; nothing was written");
+}
+
 }  // namespace
 
 ChainWriter::~ChainWriter() {
   if (parts_ == 0) return;
-  const Grant& grant = connection_.grant;
+  const Grant& grant = connection_.turn.grant;
   connection_.node->gate().abort_chain({connection_.database_id, origin_, grant.term, grant.lease});
 }
 
@@ -43,8 +55,17 @@ base::Status ChainWriter::send_part() {
   while (under_way_.size() >= kPartsUnderWay) HQL_TRY(wait_for_oldest());
   HQL_TRY(may_go_on());
   Gate& gate = connection_.node->gate();
-  if (parts_ == 0) origin_ = gate.new_origin(connection_.database_id);
-  const Grant& grant = connection_.grant;
+  if (parts_ == 0) {
+    HQL_TRY(fits_on_disk(connection_));
+    // No entry may come between the parts and their parent (R15). One that was proposed again has another lease.
+    if (!connection_.view.layers.empty()) {
+      const auto tip = await_base(connection_) ? connection_.database->tip(connection_) : base_failure(connection_);
+      if (!tip) return tip.error();
+      connection_.turn.grant = tip->grant;
+    }
+    origin_ = gate.new_origin(connection_.database_id);
+  }
+  const Grant& grant = connection_.turn.grant;
   pages::TxPart part{connection_.database_id, origin_, grant.term, grant.lease, parts_++, std::exchange(patches_, {})};
   bytes_ = 0;
   const auto answer = std::make_shared<base::Future<base::Status>>();

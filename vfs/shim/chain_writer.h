@@ -1,6 +1,6 @@
 // ChainWriter: the patches of one transaction on their way to the gate. A small transaction goes as one entry. What is more than
 // kPartBytesMax goes ahead in parts (R15), while the rest of the transaction is still being read from the WAL. So the memory for it does not
-// depend on its size. SQL thread, with WRITER and a lease; the caller is held_commit.cc.
+// depend on its size. SQL thread, with the turn; the caller is held_commit.cc.
 #pragma once
 
 #include <deque>
@@ -17,10 +17,6 @@ inline constexpr std::size_t kPartBytesMax = std::size_t{1} << 20;  // of patche
 // So many parts may be proposed and not yet committed. More would not be faster, but take
 // memory on every node, and the transactions of other databases would wait longer behind them.
 inline constexpr std::size_t kPartsUnderWay = 4;
-
-// The gate answers at the deadline at the latest. If there is no
-// answer this much later, the shim itself gives up waiting.
-inline constexpr base::Micros kOutcomeGrace = 2 * base::kSecond;
 
 class ChainWriter {
  public:

@@ -33,7 +33,6 @@ void after_fork_in_child() NO_THREAD_SAFETY_ANALYSIS {
   Table& all = table();
   if (all.bound > 0 || all.open_files.load() > 0) inherit_files();
   all.bound = 0;
-  MappedIndex::copy_for_child();
   all.mutex.unlock();
 }
 
@@ -120,7 +119,7 @@ base::Index BoundNode::snapshot_of(const sqlite3* db) {
   base::MutexLock lock(mutex_);
   base::Index oldest;
   for (const ShimConnection* const connection : connections_)
-    if (connection->db.load() == db && connection->read_locks != 0 && (!oldest || connection->snapshot < oldest))
+    if (connection->db.load() == db && connection->view.open && (!oldest || connection->snapshot < oldest))
       oldest = connection->snapshot;
   return oldest;
 }

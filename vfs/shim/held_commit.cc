@@ -1,22 +1,19 @@
-// The held commit (R3): how captured frames become an entry, get an outcome, and then the commit frame is written into
-// the WAL. SQL thread, with WRITER and a lease. No reader sees anything before the outcome, because SQLite publishes a
-// transaction in the wal-index only after the write of this frame has returned SQLITE_OK.
+// The held commit (R3): how the frames of the private WAL become a change for the pipeline, and what SQLite is told of its
+// outcome. SQL thread, with the turn. The write of the commit frame returns when the node has published the transaction.
 //
-//   frames -> last image of each page -> patch against the committed image, hash -> Tx -> Gate::submit -> outcome
-//                                                                                 \-> parts of a large transaction (chain_writer.h)
-//     committed      Database::commit_allowed, the frame is written, SQLITE_OK
-//     absent         the lease or the leader changed: a new lease, and once more from the patches on
+//   frames -> last image of each page -> patch against the snapshot, hashes -> ShimDatabase::commit -> outcome
+//                                                                          \-> parts of a large transaction (chain_writer.h)
+//     committed      SQLITE_OK
+//     absent         the lease, the leader or the owner of the node changed: the turn again, and once more from the patches on
 //     not applied    BUSY|(n<<8)
 //     unknown        IOERR|(n<<8)
 //
 // The code is never plain SQLITE_BUSY: after an explicit COMMIT, SQLite would keep
-// the transaction open, and with it WRITER (docs/internals/sqlite.md, "Result codes").
+// the transaction open, and with it the turn (docs/internals/sqlite.md, "Result codes").
 #include <algorithm>
 #include <cstring>
 #include <string>
 
-#include "base/entry.h"
-#include "base/future.h"
 #include "pages/sums.h"
 #include "vfs/boundary.h"
 #include "vfs/shim/chain_writer.h"
@@ -29,14 +26,6 @@ namespace {
 // So often a commit gets a new lease. Leaders that come and go faster are trouble that the application should see.
 constexpr int kAttemptsMax = 8;
 
-struct Prepared {
-  pages::Tx tx;
-  std::vector<std::pair<pages::PageNo, std::uint64_t>> changed;
-  bool re_encoded = false;
-  std::uint64_t digest_after = 0;
-  pages::PageNo size_after = 0;
-};
-
 int commit_code(const base::Error& error) { return base::extended_code(error.code); }
 
 int refuse(ShimConnection& connection, const base::Error& error) {
@@ -48,9 +37,8 @@ base::Error cause_of(ShimConnection& connection, int code) {
   constexpr int kFirstOfOurs = 64;  // SQLite's own extended codes have smaller numbers
   if (code >> 8 >= kFirstOfOurs) return connection.last_error();
   return base::make_error((code & 0xff) == SQLITE_FULL ? base::Code::kFull : base::Code::kIo,
-                          "database " + connection.name + ": its WAL " + connection.path +
-                              "-wal cannot be written or read (SQLite code " + std::to_string(code) +
-                              "); nothing was written");
+                          "database " + connection.name + ": its WAL cannot be written or read (SQLite code " +
+                              std::to_string(code) + "); nothing was written");
 }
 
 base::Status check_first_page(const ShimConnection& connection, base::ByteView page) {
@@ -89,81 +77,59 @@ base::Status check_growth(const ShimConnection& connection, const std::vector<Ca
   return base::ok();
 }
 
-// Makes patches and hashes of all pages of the transaction. Of a large one, most patches leave through `chain` meanwhile.
-base::Result<Prepared> make_transaction(ShimConnection& connection, sqlite3_file* wal, base::ByteView held_page,
-                                        ChainWriter& chain) {
-  ShimDatabase& database = *connection.database;
-  Capture& capture = connection.capture;
-  const std::uint32_t page_size = connection.page_size;
-  const pages::PageNo held_number = base::load_be32(&capture.held_header()[0]);
-  const pages::PageNo size_after = base::load_be32(&capture.held_header()[4]);
-  const pages::PageNo lock_byte = pages::lock_byte_page(page_size);
-  const CommittedState state = database.committed_state();
-  const auto all = capture.last_frames(held_number, size_after);
-  HQL_TRY(check_growth(connection, all, state.page_count, size_after));
+// Whether page 1 changes in more than its counters, the size and the free list. Nothing may begin on a pending schema: if it
+// failed, the next schema would get the same cookie.
+bool changes_schema(base::ByteView before, base::ByteView after) {
+  const auto differs = [&](std::size_t begin, std::size_t end) {
+    return std::memcmp(&before[begin], &after[begin], end - begin) != 0;
+  };
+  return differs(0, 24) || differs(40, 92) || differs(100, after.size());
+}
 
-  Prepared prepared;
-  base::Bytes scratch;
-  base::Bytes before(page_size);
+// Makes patches and hashes of all pages of the transaction. Of a large one, most patches leave through `chain` meanwhile.
+base::Result<Change> make_change(ShimConnection& connection, ChainWriter& chain) {
+  constexpr std::uint64_t kUnreadable = 1;  // as a hash: the node then looks at the page itself (R11)
+  const Capture& capture = connection.capture;
+  const Tip& turn = connection.turn;
+  const pages::PageNo lock_byte = pages::lock_byte_page(connection.page_size);
+  const auto all = capture.last_frames();
+  HQL_TRY(check_growth(connection, all, turn.page_count, capture.size_after()));
+
+  Change change;
+  change.alone =
+      turn.mode == PipelineMode::kOff || capture.size_after() < turn.page_count || !connection.joined.empty();
+  base::Bytes before(connection.page_size);
   for (const Capture::Page& page : all) {
     if (page.number == lock_byte || page.number == 0) continue;
-    base::ByteView image = held_page;
-    if (page.frame != capture.held_frame()) {
-      HQL_ASSIGN(kept, capture.image(page.frame, wal, scratch, page_size));
-      image = kept;
-    }
-    if (page.number == 1) HQL_TRY(check_first_page(connection, image));
     base::ByteView old;
-    if (page.number <= state.page_count) {
-      HQL_TRY(database.committed_page(page.number, before));
+    std::uint64_t old_hash = page.number <= turn.page_count ? kUnreadable : 0;
+    if (old_hash != 0 && read_base(connection, page.number, before) == SQLITE_OK) {
       old = before;
+      old_hash = pages::page_hash(page.number, old);
+    }
+    HQL_ASSIGN(image, connection.own.image(page.frame));
+    if (page.number == 1) {
+      HQL_TRY(check_first_page(connection, image));
+      change.alone = change.alone || changes_schema(before, image);
     }
     pages::Patch patch = pages::make_patch(page.number, old, image);
     if (patch.kind == pages::PatchKind::kRuns && patch.body.empty()) continue;
-    prepared.changed.emplace_back(page.number, pages::page_hash(page.number, image));
+    change.changed.push_back({page.number, old_hash, pages::page_hash(page.number, image)});
     HQL_TRY(chain.add(std::move(patch)));
   }
-  HQL_TRY(chain.finish(prepared.tx));
-  pages::TxHeader& header = prepared.tx.header;
+  HQL_TRY(chain.finish(change.tx));
+  pages::TxHeader& header = change.tx.header;
   header.db = connection.database_id;
-  header.parent = state.last;
-  header.digest_before = state.digest;
-  header.digest_after = database.digest_with(prepared.changed, size_after);
-  header.lease_term = connection.grant.term;
-  header.lease = connection.grant.lease;
-  header.page_size = page_size;
-  header.size_after = size_after;
-  if (connection.mark != nullptr && connection.mark->requests) prepared.tx.requests = connection.mark->requests();
-  header.request_count = static_cast<std::uint32_t>(prepared.tx.requests.size());
+  header.digest_before = turn.digest;
+  header.page_size = connection.page_size;
+  header.size_after = capture.size_after();
   header.joined = connection.joined;
-  return prepared;
+  if (connection.mark != nullptr && connection.mark->requests) change.tx.requests = connection.mark->requests();
+  header.request_count = static_cast<std::uint32_t>(change.tx.requests.size());
+  change.of_executor = !change.tx.requests.empty();
+  change.alone = change.alone || header.part_count > 0;
+  return change;
 }
-
-// After the commit is allowed, SQLite needs the wal-index region of the frame. So map it now, before the proposal.
-base::Status map_index_of(const ShimConnection& connection, std::uint32_t frame) {
-  constexpr std::uint32_t kEntriesPerRegion = 4096;
-  constexpr std::uint32_t kHeaderEntries = 34;  // the first region holds 4062 (walFramePage)
-  constexpr int kRegionBytes = 32768;
-  const auto region = static_cast<int>((frame + kHeaderEntries - 1) / kEntriesPerRegion);
-  volatile void* mapped = nullptr;
-  const int rc = connection.lower->pMethods->xShmMap(connection.lower, region, kRegionBytes, 1, &mapped);
-  if (rc == SQLITE_OK && mapped != nullptr) return base::ok();
-  return base::make_error(base::Code::kIo, "database " + connection.name + ": wal-index region " +
-                                               std::to_string(region) + " cannot be mapped (SQLite code " +
-                                               std::to_string(rc) + "); nothing was written");
-}
-
-// What the WAL still needs of the held frame: its header, and also its page unless the page came first.
-base::Bytes missing_part(const Capture& capture, base::ByteView page) {
-  const FrameHeader& header = capture.held_header();
-  base::Bytes missing;
-  missing.reserve(header.size() + page.size());
-  missing.insert(missing.end(), header.begin(), header.end());
-  if (!capture.pages_first()) missing.insert(missing.end(), page.begin(), page.end());
-  return missing;
-}
-
-int refuse_doomed(ShimConnection& connection) { return refuse(connection, connection.doom_reason()); }
 
 // The transaction is committed. So its COMMIT must succeed, even if no memory is left for the report.
 void report_failed_commands(ShimConnection& connection, const base::Error& error) {
@@ -178,80 +144,76 @@ struct Committing {
   ShimConnection& connection;
 };
 
-base::Status before_proposal(ShimConnection& connection) {
-  HQL_TRY(check_single_database(connection));
-  return map_index_of(connection, connection.capture.held_frame());
-}
-
-Outcome propose(ShimConnection& connection, pages::Tx tx, base::Micros deadline) {
-  Gate& gate = connection.node->gate();
-  auto slot = std::make_shared<base::Future<Outcome>>();
-  Submission submission;
-  submission.transactions = tx.requests.empty() ? 1 : 0;
-  submission.tx = std::move(tx);
-  submission.deadline = deadline;
-  gate.submit(std::move(submission), [slot](Outcome outcome) { slot->set(std::move(outcome)); });
-  auto outcome = slot->wait(
-      deadline + kOutcomeGrace, [&gate] { return gate.now(); }, [&connection] { return connection.node->stopped(); });
-  if (outcome) return std::move(*outcome);
-  Outcome unknown;
-  unknown.error = base::make_error(base::Code::kUnknownOutcome,
-                                   "database " + connection.name + ": " +
-                                       (connection.node->stopped() ? "the node was stopped" : "the deadline passed") +
-                                       " while the outcome was not known; the transaction may still be committed");
-  return unknown;
-}
-
 base::Error unknown_error(const ShimConnection& connection, const Outcome& outcome) {
   if (outcome.error.code == base::Code::kUnknownOutcome) return outcome.error;
   return base::make_error(base::Code::kUnknownOutcome, "database " + connection.name + ": " + outcome.error.message);
 }
 
-// One attempt: makes the transaction and proposes it. `prepared` gets what the commit needs afterwards.
-// The time that it takes to make the transaction is added to `deadline`: it grows with the size, and each part has a deadline of its own.
-Outcome attempt(ShimConnection& connection, sqlite3_file* wal, base::ByteView page, base::Micros& deadline,
-                Prepared& prepared) {
-  Capture& capture = connection.capture;
+Commit not_applied(const base::Error& why) { return {{OutcomeKind::kNotApplied, {}, why}}; }
+
+// One attempt. The time that it takes to make the change is added to `deadline`: it grows with the size, and each part has a
+// deadline of its own.
+Commit attempt(ShimConnection& connection, base::Micros& deadline) {
   Gate& gate = connection.node->gate();
+  if (!connection.view.state.digest) return not_applied(base_failure(connection));
   const base::Micros left = deadline - gate.now();
   ChainWriter chain(connection);
-  auto made = make_transaction(connection, wal, page, chain);
+  auto change = make_change(connection, chain);
   deadline = gate.now() + left;
-  // The last check before the proposal. A snapshot, a drop or another node's transaction can still doom it, but then the log decides.
-  if (connection.doomed()) return {OutcomeKind::kNotApplied, {}, connection.doom_reason()};
-  if (!made) {
-    const bool lost = made.error().code == base::Code::kLeaseLost;  // while its parts were on their way
-    return {lost ? OutcomeKind::kAbsent : OutcomeKind::kNotApplied, {}, made.error()};
+  if (connection.doomed()) return not_applied(connection.doom_reason());
+  if (!change) {
+    const bool lost = change.error().code == base::Code::kLeaseLost && connection.view.state.digest;  // under its parts
+    return {{lost ? OutcomeKind::kAbsent : OutcomeKind::kNotApplied, {}, change.error()}};
   }
-  made->re_encoded = prepared.re_encoded;
-  prepared = std::move(*made);
-  if (announces_rechecksum(capture.held_header())) {
-    const base::Status done =
-        rechecksum(wal, connection.page_size, capture.first_frame(), capture.held_frame(), capture.held_header(), page);
-    if (!done) return {OutcomeKind::kNotApplied, {}, done.error()};
-    prepared.re_encoded = true;
-    deadline = gate.now() + left;
-  }
-  prepared.digest_after = prepared.tx.header.digest_after;
-  prepared.size_after = prepared.tx.header.size_after;
-  Outcome outcome = propose(connection, std::move(prepared.tx), deadline);
-  if (outcome.kind == OutcomeKind::kCommitted) chain.committed();
-  return outcome;
+  change->deadline = deadline;
+  change->others_wait = connection.queue->has_sleepers();
+  // Nothing can begin behind a barrier, so the others go on waiting in the queue.
+  const base::Task pass_on = [&connection, alone = change->alone] {
+    if (!alone) connection.queue->released(&connection);
+  };
+  connection.passed_on = true;
+  Commit commit = connection.database->commit(connection, std::move(*change), pass_on,
+                                              [&connection] { return connection.node->stopped(); });
+  if (commit.outcome.kind == OutcomeKind::kCommitted) chain.committed();
+  return commit;
 }
 
-// The leader may change between the first statement of a transaction and its commit, or while the commit waits. If the transaction is surely in no
-// log and no other one came first, it gets a new lease and is proposed anew, and the application notices nothing. Not that of the executor:
-// its requests come again by themselves (R7).
-Outcome propose_until_decided(ShimConnection& connection, sqlite3_file* wal, base::ByteView page, Prepared& prepared) {
+// If the transaction is surely in no log and no other one came first, it is tried again, and the application notices nothing.
+// Not that of the executor: its requests come again by themselves (R7).
+Commit commit_until_decided(ShimConnection& connection) {
   Gate& gate = connection.node->gate();
   base::Micros deadline = gate.now() + gate.commit_timeout();
   for (int attempts = 1;; ++attempts) {
-    Outcome outcome = attempt(connection, wal, page, deadline, prepared);
-    if (outcome.kind != OutcomeKind::kAbsent || connection.is_executor()) return outcome;
-    if (attempts == kAttemptsMax || gate.now() >= deadline) return {OutcomeKind::kNotApplied, {}, outcome.error};
-    if (const base::Status renewed = renew_lease(connection, deadline); !renewed)
-      return {OutcomeKind::kNotApplied, {}, renewed.error()};
+    Commit commit = attempt(connection, deadline);
+    if (commit.outcome.kind != OutcomeKind::kAbsent || connection.is_executor()) return commit;
+    if (attempts == kAttemptsMax || gate.now() >= deadline) return not_applied(commit.outcome.error);
+    if (const base::Status renewed = renew_turn(connection, deadline); !renewed) return not_applied(renewed.error());
   }
+}
+
+base::Error committed_error(const ShimConnection& connection, const std::string& but) {
+  return base::make_error(base::Code::kCommitted, "database " + connection.name +
+                                                      ": the transaction was committed at index " +
+                                                      std::to_string(connection.last_commit.index.value) + ", but " +
+                                                      but + ". Do not repeat it");
+}
+
+int commit_and_tell(ShimConnection& connection) {
+  Capture& capture = connection.capture;
+  const Commit commit = commit_until_decided(connection);
+  const Outcome& outcome = commit.outcome;
+  if (outcome.kind == OutcomeKind::kUnknown) return refuse(connection, unknown_error(connection, outcome));
+  if (outcome.kind != OutcomeKind::kCommitted)
+    return refuse(connection, connection.doomed() ? connection.doom_reason() : outcome.error);
+  connection.last_commit = outcome.id;
+  if (!commit.published)
+    return refuse(connection,
+                  committed_error(connection, "this node cannot show it yet (" + outcome.error.message + ")"));
+  connection.committed_much = capture.frame_count() * connection.page_size > connection.database->params().wal_file_max;
+  note_commit(connection, commit, capture.held_frame());
+  capture.committed();
+  if (!outcome.error.message.empty() && !connection.is_executor()) report_failed_commands(connection, outcome.error);
+  return SQLITE_OK;
 }
 
 }  // namespace
@@ -272,72 +234,58 @@ base::Status join(void* db, base::Bytes joined) {
   return base::ok();
 }
 
-base::Status make_room(const ShimConnection& connection, std::uint32_t frame) {
-  const std::int64_t end = frame_offset(frame + 1, connection.page_size);
-  const base::Status made = connection.database->reserve_wal(static_cast<std::uint64_t>(end));
-  if (made) return base::ok();
-  return base::make_error(made.error().code, "database " + connection.name + ": its WAL " + connection.path +
-                                                 "-wal cannot grow (" + made.error().message +
-                                                 "); nothing was written");
-}
-
-int commit_held_frame(ShimConnection& connection, sqlite3_file* wal, base::ByteView page) {
-  Capture& capture = connection.capture;
-  if (connection.doomed()) return refuse_doomed(connection);
-  if (auto ready = before_proposal(connection); !ready) return refuse(connection, ready.error());
-  // The disk may be full. So make room for the commit frame before the proposal.
-  if (auto room = make_room(connection, capture.held_frame()); !room) return refuse(connection, room.error());
+int commit_held_frame(ShimConnection& connection) {
+  if (connection.doomed()) return refuse(connection, connection.doom_reason());
+  if (auto single = check_single_database(connection); !single) return refuse(connection, single.error());
+  // After the outcome nothing may fail because memory runs out. So allocate the region of the frame now.
+  connection.own.region(WalIndex::region_of(connection.capture.held_frame()));
   const Committing committing(connection);
-  const std::int64_t offset = frame_offset(capture.held_frame(), connection.page_size);
-  // After the outcome nothing may fail because memory runs out. So allocate now.
-  base::Bytes missing = missing_part(capture, page);
-  Prepared prepared;
-  const Outcome outcome = propose_until_decided(connection, wal, page, prepared);
-  connection.outcome_unknown = outcome.kind == OutcomeKind::kUnknown;
-  if (connection.outcome_unknown) return refuse(connection, unknown_error(connection, outcome));
-  if (outcome.kind != OutcomeKind::kCommitted)
-    return connection.doomed() ? refuse_doomed(connection) : refuse(connection, outcome.error);
-  std::copy(capture.held_header().begin(), capture.held_header().end(), missing.begin());  // rechecksum() changes it
-
-  connection.database->commit_allowed(connection, outcome.id, prepared.digest_after, prepared.size_after,
-                                      std::move(prepared.changed));
-  connection.committed_in_hold = outcome.id;
-  connection.last_commit = outcome.id;
-  connection.clear_doom();  // a doom that came after the outcome is too late
-  connection.committed_much = capture.frame_count() * connection.page_size > connection.database->params().wal_file_max;
-  capture.committed(prepared.re_encoded);
-  connection.wal_header_synced = false;
-  const int written = wal->pMethods->xWrite(wal, missing.data(), static_cast<int>(missing.size()), offset);
-  if (!outcome.error.message.empty() && !connection.is_executor()) report_failed_commands(connection, outcome.error);
-  return wal_code(connection, written);
+  try {
+    return commit_and_tell(connection);
+  } catch (const std::bad_alloc&) {
+    return connection.passed_on ? base::extended_code(base::Code::kUnknownOutcome) : SQLITE_IOERR_NOMEM;
+  }
 }
 
 int wal_code(ShimConnection& connection, int code) {
   if (code == SQLITE_OK || connection.writer != WriterHold::kLeased) return code;
-  // check_published() reports the text when SQLite has given up.
-  if (connection.capture.committed_frame() != 0) return base::extended_code(base::Code::kCommitted);
-  if (connection.db != nullptr && commit_in_reset(connection.db)) {
-    connection.lost_write = true;
-    connection.lost_write_cause = cause_of(connection, code);
-  }
+  connection.wal_failed = true;
+  if (connection.db == nullptr || !commit_in_reset(connection.db)) return code;
+  const base::Error cause = cause_of(connection, code);
+  if (cause.code == base::Code::kCommitted) return code;
+  connection.untold = base::make_error(cause.code == base::Code::kUnknownOutcome ? cause.code : base::Code::kLostWrite,
+                                       "database " + connection.name +
+                                           ": a statement with RETURNING was reset before it ended, or a blob handle "
+                                           "closed, and its commit then failed: " +
+                                           base::to_string(cause));
   return code;
 }
 
-void check_published(ShimConnection& connection) {
-  const std::uint32_t frame = connection.capture.committed_frame();
-  if (frame == 0 || connection.wal_index == nullptr || !connection.usable()) return;
-  // WalIndexHdr.mxFrame, in native byte order. This connection has WRITER, so nobody changes it.
-  std::uint32_t last_frame = 0;
-  const auto* const header = static_cast<const volatile std::byte*>(connection.wal_index);
-  std::byte bytes[4];
-  for (std::size_t at = 0; at < sizeof bytes; ++at) bytes[at] = header[16 + at];
-  std::memcpy(&last_frame, bytes, sizeof last_frame);
-  if (last_frame >= frame) return;
-  report(&connection,
-         base::make_error(base::Code::kCommitted,
-                          "database " + connection.name + ": the transaction was committed at index " +
-                              std::to_string(connection.committed_in_hold.index.value) +
-                              ", but SQLite could not finish it here; the node publishes it. Do not repeat it"));
+void end_transaction(ShimConnection& connection) {
+  Snapshot& snapshot = connection.view;
+  if (const std::uint32_t frame = connection.capture.committed_frame(); frame != 0) {
+    if (connection.own.last_frame() >= frame) return;
+    snapshot.state = {};
+    snapshot.own_frames = 0;
+    report(&connection, committed_error(connection, "SQLite could not finish it here"));
+    return;
+  }
+  // What a blind insert has seen changes nothing in its result.
+  if (!snapshot.saw_pending || connection.turn.mode != PipelineMode::kFull || await_base(connection)) return;
+  // Open cursors would go on in cached pages.
+  if (has_open_cursor(connection.db)) sqlite3_interrupt(connection.db);
+  if (connection.wal_failed) return;  // its statement or its commit has said so
+  // Not a BUSY code: SQLite would take the lock again, and nobody would hear of it.
+  connection.untold = base::make_error(
+      base::Code::kLostWrite, "database " + connection.name +
+                                  ": the last transaction has seen one that then failed (pipeline=full), so its "
+                                  "rows and errors do not count; run it again");
+}
+
+int confirm_commit(ShimConnection& connection) {
+  if (!connection.view.base_failed || !connection.untold) return SQLITE_OK;
+  if (!commit_in_reset(connection.db)) connection.untold.reset();
+  return refuse(connection, base_failure(connection));
 }
 
 }  // namespace vfs

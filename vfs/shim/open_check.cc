@@ -117,8 +117,7 @@ ConnectionInfo connection_info(void* db) {
   info.name = connection->name;
   info.holds_writer = connection->writer == WriterHold::kLeased;
   info.last_commit = connection->last_commit;
-  if (info.holds_writer)
-    if (const NodeUse use(*connection->node); use) info.last_seen = connection->database->committed_state().last;
+  if (info.holds_writer) info.last_seen = connection->turn.published;
   return info;
 }
 

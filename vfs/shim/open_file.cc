@@ -161,6 +161,7 @@ int open_managed(sqlite3_vfs* lower, const std::shared_ptr<BoundNode>& node, con
   auto connection = std::make_unique<ShimConnection>(node, **database, lower_file, executor_mark);
   if (request.timeout) connection->busy_timeout = *request.timeout;
   connection->level = request.level;
+  connection->mode = executor_mark != nullptr ? PipelineMode::kOff : request.pipeline;
   if (auto attached = (*database)->attach(*connection); !attached) {
     lower_file->pMethods->xClose(lower_file);
     return report(nullptr, attached.error());

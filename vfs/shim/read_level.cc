@@ -1,8 +1,4 @@
 // Reads as fresh as their connection wants (vfs/shim/read_level.h).
-//
-// SQLite reads the header of the wal-index, takes its read lock, and then checks that the header is still the same. The wait for fresh data
-// comes in between, so SQLite has to look again when something was published in that time. It then asks for the lock once more. That call
-// must not wait again, or a busy database could never be read. So we remember the header for which the wait was done.
 #include "vfs/shim/read_level.h"
 
 #include <memory>
@@ -13,17 +9,10 @@
 
 namespace vfs {
 
-Freshness freshen(ShimConnection& connection) {
-  if (connection.level.local || connection.writer != WriterHold::kNone) return Freshness::kFresh;
-  if (connection.fresh_header && *connection.fresh_header == wal_index_header(connection)) {
-    connection.fresh_header.reset();
-    return Freshness::kFresh;
-  }
-  const NodeUse use(*connection.node);
-  if (!use) return Freshness::kFresh;  // the lock itself will say that the node has stopped
+bool freshen(ShimConnection& connection) {
+  if (connection.level.local) return true;
   Gate& gate = connection.node->gate();
   const base::Micros deadline = answer_deadline(connection);
-  const WalIndexBytes before = wal_index_header(connection);
   auto slot = std::make_shared<base::Future<base::Status>>();
   gate.freshen(connection.level.age_max, deadline, [slot](base::Status status) { slot->set(std::move(status)); });
   const auto answer = slot->wait(
@@ -36,13 +25,10 @@ Freshness freshen(ShimConnection& connection) {
             "; the read wants " + to_string(connection.level) + " (consistency), a local one works");
     note_refusal(connection, why);
     report(&connection, why);
-    return Freshness::kRefused;
+    return false;
   }
   connection.refused_at = 0;
-  const WalIndexBytes after = wal_index_header(connection);
-  if (after == before) return Freshness::kFresh;
-  connection.fresh_header = after;
-  return Freshness::kLookAgain;
+  return true;
 }
 
 }  // namespace vfs

@@ -24,9 +24,8 @@ std::string to_string(const ReadLevel& level);
 
 class ShimConnection;
 
-enum class Freshness { kFresh, kLookAgain, kRefused };
-// Before SQLite takes a read lock: waits until this node has what the connection's level asks for. kLookAgain: the database has changed meanwhile, so
-// SQLite must read its header again. kRefused: no leader confirmed it in time; connection.last_error() says why. SQL threads.
-Freshness freshen(ShimConnection& connection);
+// Before a snapshot begins: waits until this node has what the connection's level asks for. False: no leader confirmed it in time;
+// connection.last_error() says why. SQL threads, inside a NodeUse.
+bool freshen(ShimConnection& connection);
 
 }  // namespace vfs

@@ -34,21 +34,24 @@ void expect(ShimConnection& connection, int readers) {
 }
 
 // Waits until WRITER and the lease are free, and reserves them. In an attached process only the first of the queue waits at the owner.
-bool reserve(ShimConnection& connection, base::Micros patience) {
+std::optional<Tip> reserve(ShimConnection& connection, base::Micros patience) {
   ReadTurn& turn = connection.read_turn;
   const base::Micros begin = base::posix_env().now();
   turn.reserved = connection.queue->wait_to_read(&connection, patience);
-  const base::Micros left = patience - (base::posix_env().now() - begin);
-  return turn.reserved && fetch_lease(connection, std::max(left, base::kMillisecond));
+  if (!turn.reserved) return std::nullopt;
+  return look_at_tip(connection, std::max(patience - (base::posix_env().now() - begin), base::kMillisecond));
 }
 
 // SQLite counts this time as slept. The queue does not wait behind a reader of the same thread, so then all of it is spent at the owner.
-void pay_sleep(ShimConnection& connection, base::Micros sleep) {
+std::optional<Tip> pay_sleep(ShimConnection& connection, base::Micros sleep) {
   const base::Micros end = base::posix_env().now() + sleep;
-  reserve(connection, sleep);
+  std::optional<Tip> tip = reserve(connection, sleep);
   const base::Micros left = end - base::posix_env().now();
   ReadTurn& turn = connection.read_turn;
-  if (!turn.reserved && left > 0) turn.reserved = fetch_lease(connection, left);
+  if (turn.reserved || left <= 0) return tip;
+  tip = look_at_tip(connection, left);
+  turn.reserved = tip.has_value();
+  return tip;
 }
 
 bool can_write(const ShimConnection& connection) {
@@ -59,8 +62,6 @@ bool can_write(const ShimConnection& connection) {
 void catch_up(ShimConnection& connection) {
   const bool linearizable = !connection.level.local && connection.level.age_max == 0;  // freshen() has waited
   if (connection.is_executor() || linearizable) return;
-  const NodeUse use(*connection.node);
-  if (!use) return;
   Gate& gate = connection.node->gate();
   if (gate.is_current(connection.database_id) || !can_write(connection)) return;
   auto slot = std::make_shared<base::Future<bool>>();
@@ -72,51 +73,39 @@ void catch_up(ShimConnection& connection) {
 
 }  // namespace
 
-WalIndexBytes wal_index_header(const ShimConnection& connection) {
-  WalIndexBytes bytes{};
-  if (connection.wal_index == nullptr) return bytes;
-  const auto* const from = static_cast<const volatile unsigned char*>(connection.wal_index);
-  for (std::size_t at = 0; at < bytes.size(); ++at) bytes[at] = from[at];
-  return bytes;
-}
-
-bool before_read(ShimConnection& connection) {
+std::optional<Tip> before_read(ShimConnection& connection) {
   ReadTurn& turn = connection.read_turn;
-  if (connection.writer != WriterHold::kNone) return true;  // the writer begins a new WAL
-  if (turn.began != 0) {                                    // SQLite looks at the WAL a second time
-    turn.looks_again = false;
-    return true;
-  }
-  // The WAL can only begin anew with a writer that began to read when everything in it was
-  // in the database. A connection that writes without a pause would always begin before the
-  // checkpoint ends, and the WAL would grow for ever. So it waits here for the checkpoint.
-  if (turn.wrote_last && connection.database->let_checkpoint_end()) return false;
   sqlite3* const db = connection.db;
-  const bool transaction = db != nullptr && sqlite3_get_autocommit(db) == 0;
-  const base::Micros sleep = owed_sleep(connection);
-  if (sleep == 0 && !transaction) return true;
-  const WalIndexBytes before = wal_index_header(connection);
-  if (sleep != 0) {
-    pay_sleep(connection, sleep);
-  } else if (turn.expected == 0 || !reserve(connection, kTurnWaitMax)) {
-    if (turn.expected > 0) expect(connection, 0);
-    catch_up(connection);
+  if (db == nullptr) return std::nullopt;
+  const bool transaction = sqlite3_get_autocommit(db) == 0;
+  std::optional<Tip> tip;
+  if (turn.wrote_last && connection.guess.is_coming(db, connection.was_busy)) {
+    tip = take_early_turn(connection);
+  } else {
+    // The WAL can only begin anew when no snapshot is older than the checkpoint. A connection that writes without a pause
+    // would always begin before the checkpoint ends, and the WAL would grow for ever. So it waits here for the checkpoint.
+    if (turn.wrote_last) connection.database->let_checkpoint_end();
+    if (const base::Micros sleep = owed_sleep(connection); sleep != 0) {
+      tip = pay_sleep(connection, sleep);
+    } else if (transaction) {
+      if (turn.expected > 0) tip = reserve(connection, kTurnWaitMax);
+      if (!tip && turn.expected > 0) expect(connection, 0);
+      if (!tip) catch_up(connection);
+    }
   }
-  if (!transaction) return true;
-  turn.looks_again = wal_index_header(connection) != before;
-  turn.began = base::posix_env().now();
-  return true;
+  if (transaction) turn.began = base::posix_env().now();
+  return tip;
 }
 
 void after_read(ShimConnection& connection) {
   read_ended(connection);
   ReadTurn& turn = connection.read_turn;
-  if (turn.looks_again || connection.writer != WriterHold::kNone) return;
+  connection.was_busy = connection.was_busy && turn.wrote;
   if (turn.began != 0 && !turn.wrote) {
     if (turn.expected > 0) expect(connection, turn.expected - 1);
     if (turn.reserved && !connection.node->inherited()) {
       connection.queue->forget(&connection);
-      if (const NodeUse use(*connection.node); use) connection.database->only_read(connection);
+      if (const NodeUse use(*connection.node); use) connection.database->end_turn(connection);
     }
   }
   turn = {.expected = turn.expected, .wrote_last = turn.wrote};

@@ -90,4 +90,10 @@ bool commit_in_reset(sqlite3* db) {
   return false;
 }
 
+bool has_open_cursor(sqlite3* db) {
+  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at))
+    if (sqlite3_stmt_busy(at) != 0 && sqlite3_stmt_readonly(at) != 0 && sqlite3_data_count(at) > 0) return true;
+  return false;
+}
+
 }  // namespace vfs

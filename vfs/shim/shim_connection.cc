@@ -14,7 +14,9 @@ ShimConnection::ShimConnection(std::shared_ptr<BoundNode> bound, ShimDatabase& o
       queue(of.queue()),
       lower(lower_file),
       mark(executor),
-      busy_timeout(node->gate().commit_timeout()) {
+      busy_timeout(node->gate().commit_timeout()),
+      pin(lower_file, page_size),
+      own(of.params().dir, page_size) {
   read_turn.expected = queue->expected.load();
 }
 
@@ -40,7 +42,6 @@ void ShimConnection::clear_doom() {
 
 void ShimConnection::cut_off() {
   if (database == nullptr) return;
-  database->unlock_writer(*this);  // idempotent
   database->detach(*this);
   database = nullptr;
 }

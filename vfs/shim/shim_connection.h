@@ -5,7 +5,6 @@
 // (SQLite's own mutex keeps others out), except doom(), which any thread may call.
 #pragma once
 
-#include <array>
 #include <atomic>
 #include <memory>
 #include <optional>
@@ -13,7 +12,6 @@
 
 #include "base/mutex.h"
 #include "base/sqlite.h"
-#include "vfs/process/mapped_index.h"
 #include "vfs/shim.h"
 #include "vfs/shim/capture.h"
 #include "vfs/shim/connection_table.h"
@@ -21,27 +19,27 @@
 #include "vfs/shim/read_level.h"
 #include "vfs/shim/shim_database.h"
 #include "vfs/shim/writer_queue.h"
+#include "vfs/snapshot/private_wal.h"
+#include "vfs/snapshot/read_pin.h"
+#include "vfs/snapshot/snapshot.h"
+#include "vfs/snapshot/write_guess.h"
 
 namespace vfs {
 
 enum class WriterHold : std::uint8_t {
   kNone,
-  kLocal,   // without a lease, and writes no frame: to recover a torn header, or for a checkpoint with nothing to do
+  kEarly,   // it has the turn, because we expect SQLite to ask for its write lock next
   kLeased,  // a write transaction
 };
 
 // What we know about the explicit transactions of one connection, and about the one that is open (read_turn.cc).
 struct ReadTurn {
-  int expected = 0;          // above 0: the next one will probably write soon after its first read
-  base::Micros began = 0;    // when the open one began to read; 0: none is open
-  bool reserved = false;     // WRITER is reserved for it
-  bool looks_again = false;  // others have written meanwhile, so SQLite will release the read lock and begin again
-  bool wrote = false;        // this transaction has asked for WRITER
-  bool wrote_last = false;   // the transaction before it did, explicit or not
+  int expected = 0;         // above 0: the next one will probably write soon after its first read
+  base::Micros began = 0;   // when the open one began to read; 0: none is open
+  bool reserved = false;    // WRITER is reserved for it
+  bool wrote = false;       // this transaction has asked for WRITER
+  bool wrote_last = false;  // the transaction before it did, explicit or not
 };
-
-// The first copy of SQLite's WalIndexHdr. Every commit changes it.
-using WalIndexBytes = std::array<unsigned char, 48>;
 
 class ShimConnection final : public Connection {
  public:
@@ -76,7 +74,7 @@ class ShimConnection final : public Connection {
   const std::uint32_t page_size;
   const std::shared_ptr<WriterQueue> queue;  // shared with the other connections of the database
   sqlite3_file* const lower;
-  sqlite3_file* wal = nullptr;  // the lower file of its WAL, while SQLite has it open
+  sqlite3_file* wal = nullptr;  // the real -wal, while SQLite has its WAL open; it is only read
   ExecutorMark* const mark;
   std::atomic<bool> committing{false};
   // From SQLITE_FCNTL_PDB. Other connections use it to find theirs (connection_table.h).
@@ -85,30 +83,29 @@ class ShimConnection final : public Connection {
   std::atomic<int> sharers{0};
   base::Micros busy_timeout = 0;  // for our busy handler
 
-  unsigned read_locks = 0;  // bit i: READ(i) held shared
-  base::Index snapshot;     // while one is held: everything up to this log index is in what the connection reads
+  ReadPin pin;
+  PrivateWal own;
+  Snapshot view;
+  base::Index snapshot;  // while the view is open: everything up to this log index is in what the connection reads
   ReadTurn read_turn;
+  WriteGuess guess;
   ReadLevel level;
-  std::optional<WalIndexBytes> fresh_header;  // freshen() has waited, and SQLite is to look at this header now
+  std::optional<PipelineMode> mode;        // from the URI
+  std::shared_ptr<BlindStatements> blind;  // once it was needed
   WriterHold writer = WriterHold::kNone;
-  Writeback writeback;             // of its open transaction
-  bool committed_much = false;     // its last commit was more than the -wal may have, and no checkpoint came since
-  bool holds_checkpoint = false;   // the virtual CKPT lock
-  bool checkpoint_writes = false;  // WRITER belongs to that lock; SQLite takes it only for some checkpoints
-  Grant grant;
-  base::LogId committed_in_hold;  // {}: nothing was committed since WRITER was taken
-  // Of the transaction that has WRITER. Then a doom does not say that it failed: the snapshot or drop that doomed it may come after it in the log.
-  bool outcome_unknown = false;
+  Tip turn;                       // what came with the turn, without the layers
+  bool passed_on = false;         // the commit has ended the turn; SQLite still has its write lock
+  bool wal_failed = false;        // for the open transaction, so SQLite rolls it back
+  int early_refusal = SQLITE_OK;  // the turn was asked for early, and this is the answer for SQLite
+  bool was_busy = false;          // its last write lock
+  bool committed_much = false;    // its last commit was more than the -wal may have, and no checkpoint came since
+  bool holds_checkpoint = false;  // the virtual CKPT lock
   base::LogId last_commit;
-  bool lost_write = false;  // the next lock call must report it
-  base::Error lost_write_cause;
-  bool wal_header_synced = false;            // and nothing was written to the WAL since
-  base::Micros refused_at = 0;               // when a lease was last refused; 0: not since the last grant
-  bool overdue = false;                      // refused for longer than a busy timeout should have lasted
-  base::Micros busy_deadline = 0;            // for the present series of calls of the busy handler
-  bool busy_at_owner = false;                // WRITER is taken, and the owner of the node knows by whom
-  volatile const void* wal_index = nullptr;  // region 0, once mapped
-  MappedIndex mapped;
+  std::optional<base::Error> untold;  // a failure that no call could report; the next lock call does
+  base::Micros refused_at = 0;        // when a lease was last refused; 0: not since the last grant
+  bool overdue = false;               // refused for longer than a busy timeout should have lasted
+  base::Micros busy_deadline = 0;     // for the present series of calls of the busy handler
+  bool busy_at_owner = false;         // WRITER is taken, and the owner of the node knows by whom
   Capture capture;
   base::Bytes joined;  // join(); of the transaction that has WRITER
 
@@ -159,13 +156,17 @@ void note_refusal(ShimConnection& connection, const base::Error& error);
 // Until when to wait for an answer of the cluster: commit_timeout_ms, or only briefly after a refusal.
 base::Micros answer_deadline(const ShimConnection& connection);
 void unlock_writer(ShimConnection& connection);
-// The lease of the connection's write transaction has ended before its commit. Takes a new one, as long as no other transaction has come first:
+// Before the snapshot of a statement that is expected to write: takes the turn. If that fails, lock_writer() will say why.
+std::optional<Tip> take_early_turn(ShimConnection& connection);
+// The guess was wrong. Idempotent.
+void drop_early_turn(ShimConnection& connection);
+// The transaction is surely in no log, and has lost its lease. Takes the turn again, as long as no other transaction has come first:
 // kLeaseLost then.
-base::Status renew_lease(ShimConnection& connection, base::Micros deadline);
-// Before a transaction reads that will probably write: waits, at most for `patience`, until this node has the lease and all that was committed
-// before it. The node then keeps the lease for a moment (Leases::kRetry), so that nobody makes old what the transaction reads. False: somebody
-// else has written all the time, or no leader has answered.
-bool fetch_lease(ShimConnection& connection, base::Micros patience);
+base::Status renew_turn(ShimConnection& connection, base::Micros deadline);
+// Before a transaction reads that will probably write: waits, at most for `patience`, until it could write. The node then keeps the lease
+// for a moment (Leases::kRetry), so that nobody makes old what the transaction reads. Nothing: somebody else has written all the time, or no
+// leader has answered.
+std::optional<Tip> look_at_tip(ShimConnection& connection, base::Micros patience);
 // The connection has given its read lock back.
 void read_ended(const ShimConnection& connection);
 // For how long a writer wanted to sleep that now begins to read again; 0: there was no sleep, or it is over.
@@ -181,27 +182,24 @@ int sleep_in_queue(int microseconds);
 void forget_waiter(const ShimConnection& connection);
 
 // --- transactions that read first and write later (read_turn.cc) ----------------------------------------------------------
-// Zeros while the wal-index is not mapped.
-WalIndexBytes wal_index_header(const ShimConnection& connection);
-// before_read() and after_read() surround SQLite's read lock. before_read() may sleep until it is this connection's
-// turn to write. False: SQLite must look at the WAL again before it takes the lock.
-bool before_read(ShimConnection& connection);
+// before_read() and after_read() surround a snapshot. before_read() may sleep until it is this connection's turn to write, and
+// then returns the state on which to begin.
+std::optional<Tip> before_read(ShimConnection& connection);
 void after_read(ShimConnection& connection);
 // The transaction asks for WRITER.
 void read_wants_to_write(ShimConnection& connection);
 
 // --- the held commit (held_commit.cc) ---------------------------------------------------------------------------------
-// Makes the WAL file long enough for `frame`. kFull, kIo: nothing was written.
-base::Status make_room(const ShimConnection& connection, std::uint32_t frame);
-// Both parts of the commit frame have arrived. Proposes the transaction and waits. If
-// it is committed, writes what the WAL still needs of the frame. Returns a SQLite code.
-int commit_held_frame(ShimConnection& connection, sqlite3_file* wal, base::ByteView page);
-// Turns the code of an operation on the WAL into the one to return. After the commit
-// was allowed, every error is HQL_COMMITTED, so that nobody runs the transaction
-// again. An earlier error, where drivers ignore the code, is noted as a lost write.
+// Both parts of the commit frame have arrived. Hands the transaction to the pipeline, and waits until it is published.
+// Returns a SQLite code.
+int commit_held_frame(ShimConnection& connection);
+// Returns the code of an operation on the WAL. Where drivers ignore an error, it is noted as a lost write.
 int wal_code(ShimConnection& connection, int code);
-// Call it after WRITER was used. If SQLite has not published a transaction that was allowed, reports kCommitted.
-void check_published(ShimConnection& connection);
+// Call it when SQLite releases its write lock. Reports a commit that SQLite could not finish. A transaction that has seen
+// pending rows and commits nothing waits for them here.
+void end_transaction(ShimConnection& connection);
+// For SQLITE_FCNTL_COMMIT_PHASETWO: fails a commit without changes whose base has failed.
+int confirm_commit(ShimConnection& connection);
 
 // --- refusals (refusals.cc) -------------------------------------------------------------------------------------------
 // An error if another database of this connection has an open write
@@ -214,5 +212,7 @@ bool checkpoint_by_statement(sqlite3* db);
 // Whether the running commit is inside sqlite3_reset() or sqlite3_finalize()
 // of a statement whose row was already read, or inside sqlite3_blob_close().
 bool commit_in_reset(sqlite3* db);
+// Whether a statement that only reads stands on a row.
+bool has_open_cursor(sqlite3* db);
 
 }  // namespace vfs

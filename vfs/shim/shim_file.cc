@@ -1,11 +1,12 @@
-// The main database file of a connection to a replicated database: a table of methods over the
-// lower unix VFS's file. SQLite reads pages and takes its read locks as usual. The two WAL locks
-// are virtual (writer_lock.cc). Only the node's checkpoints write to the file itself. SQL threads.
+// The main database file of a connection to a replicated database: a table of methods over the lower unix VFS's file.
+// SQLite's wal-index is private, and so are its locks on it. They tell when a snapshot (vfs/snapshot/snapshot.h) and a write
+// transaction (writer_lock.cc) begin and end. Only the node's checkpoints write to the file itself. SQL threads.
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <string>
+#include <utility>
 
 #include "base/os/posix_env.h"
 #include "vfs/boundary.h"
@@ -20,9 +21,6 @@ namespace {
 constexpr int kLockWrite = 0;
 constexpr int kLockCheckpoint = 1;
 constexpr int kLockReadFirst = 3;  // READ(0); 2 is RECOVER
-constexpr int kVirtualLocks = 2;   // WRITE and CKPT
-constexpr unsigned kWriteBit = 1U << kLockWrite;
-constexpr unsigned kCheckpointBit = 1U << kLockCheckpoint;
 
 ShimConnection& of(sqlite3_file* file) { return *reinterpret_cast<MainFile*>(file)->connection; }
 
@@ -42,6 +40,7 @@ int x_close(sqlite3_file* file) noexcept {
     ShimConnection* const connection = &of(file);
     if (connection->node->inherited()) return SQLITE_OK;  // all of it is the parent's, and stays as it is
     unlock_writer(*connection);
+    drop_early_turn(*connection);
     forget_waiter(*connection);
     if (const NodeUse use(*connection->node); use) {
       connection->node->remove(*connection);
@@ -57,10 +56,12 @@ int x_close(sqlite3_file* file) noexcept {
 }
 
 int x_read(sqlite3_file* file, void* out, int amount, sqlite3_int64 offset) noexcept {
-  if (of(file).node->inherited())
-    return boundary(SQLITE_IOERR_NOMEM, [file] { return report(&of(file), forked_error()); });
-  sqlite3_file* const lower = lower_of(file);
-  return lower->pMethods->xRead(lower, out, amount, offset);
+  return boundary(SQLITE_IOERR_NOMEM, [&] {
+    ShimConnection& connection = of(file);
+    if (connection.node->inherited()) return report(&connection, forked_error());
+    if (connection.view.open) return read_for_sqlite(connection, out, amount, offset);
+    return connection.lower->pMethods->xRead(connection.lower, out, amount, offset);
+  });
 }
 
 int x_write(sqlite3_file* file, const void*, int, sqlite3_int64) noexcept {
@@ -116,6 +117,9 @@ int x_file_control(sqlite3_file* file, int operation, void* argument) noexcept {
       case SQLITE_FCNTL_SIZE_HINT:   // it would make the file longer
       case SQLITE_FCNTL_CHUNK_SIZE:  // it would make later writes extend the file in steps
         return SQLITE_OK;
+      case SQLITE_FCNTL_COMMIT_PHASETWO:
+        return confirm_commit(of(file));
+      case SQLITE_FCNTL_LOCK_TIMEOUT:  // with it, SQLite would take the write lock before the read lock
       case SQLITE_FCNTL_BEGIN_ATOMIC_WRITE:
       case SQLITE_FCNTL_COMMIT_ATOMIC_WRITE:
         return SQLITE_NOTFOUND;
@@ -143,49 +147,13 @@ int x_device_characteristics(sqlite3_file* file) noexcept {
   return (flags | SQLITE_IOCAP_POWERSAFE_OVERWRITE) & ~(SQLITE_IOCAP_BATCH_ATOMIC | SQLITE_IOCAP_IMMUTABLE);
 }
 
-int x_shm_map(sqlite3_file* file, int region, int size, int extend, void volatile** out) noexcept {
+int x_shm_map(sqlite3_file* file, int region, int, int, void volatile** out) noexcept {
   return boundary(SQLITE_IOERR_NOMEM, [&] {
     ShimConnection& connection = of(file);
-    // The first region opens the -shm by name, and that may now belong to the next
-    // database of this name. A connection that has mapped it already may finish.
-    if (connection.wal_index == nullptr)
-      if (auto usable = connection.usable(); !usable) return report(&connection, usable.error());
-    sqlite3_file* const lower = below(file);
-    const int rc = lower->pMethods->xShmMap(lower, region, size, extend, out);
-    if (rc == SQLITE_OK && *out != nullptr) connection.mapped.add(*out, static_cast<std::size_t>(size));
-    if (region == 0 && rc == SQLITE_OK) connection.wal_index = *out;
-    return rc;
+    if (region == 0) connection.own.show_new_state(0);  // without a header SQLite would recover the WAL
+    *out = connection.own.region(static_cast<std::size_t>(region));
+    return SQLITE_OK;
   });
-}
-
-// The range of a lock call without the virtual locks, which are at its beginning.
-struct Range {
-  int offset = 0;
-  int count = 0;
-};
-Range real_part(int offset, int count) {
-  const int first = offset < kVirtualLocks ? kVirtualLocks : offset;
-  return {first, offset + count - first};
-}
-
-unsigned read_bits(Range range) {
-  unsigned bits = 0;
-  for (int at = range.offset; at < range.offset + range.count; ++at)
-    if (at >= kLockReadFirst) bits |= 1U << (at - kLockReadFirst);
-  return bits;
-}
-
-int shm_unlock(ShimConnection& connection, unsigned mask, Range real, int flags) {
-  if (connection.node->inherited()) return SQLITE_OK;
-  int rc = SQLITE_OK;
-  if (real.count > 0) rc = connection.lower->pMethods->xShmLock(connection.lower, real.offset, real.count, flags);
-  if ((flags & SQLITE_SHM_SHARED) != 0) {
-    connection.read_locks &= ~read_bits(real);
-    if (connection.read_locks == 0) after_read(connection);
-  }
-  if ((mask & kCheckpointBit) != 0) unlock_checkpoint(connection);
-  if ((mask & kWriteBit) != 0) unlock_writer(connection);
-  return rc;
 }
 
 // Called before a lock is taken. Reports first what must be
@@ -203,15 +171,8 @@ int before_lock(ShimConnection& connection) {
                                        " is attached by several connections with a shared cache, which would bypass "
                                        "the locks of the node; detach it from all of them and attach it "
                                        "without SQLITE_OPEN_SHAREDCACHE or cache=shared"));
-  if (!connection.lost_write) return SQLITE_OK;
-  connection.lost_write = false;
-  const bool unknown = connection.lost_write_cause.code == base::Code::kUnknownOutcome;
-  return report(&connection,
-                base::make_error(unknown ? base::Code::kUnknownOutcome : base::Code::kLostWrite,
-                                 "database " + connection.name +
-                                     ": a statement with RETURNING was reset before it ended, or a blob handle "
-                                     "closed, and its commit then failed: " +
-                                     base::to_string(connection.lost_write_cause)));
+  const std::optional<base::Error> untold = std::exchange(connection.untold, std::nullopt);
+  return untold ? report(&connection, *untold) : SQLITE_OK;
 }
 
 // The owner's connections are told of a drop. An attached one would go on reading a file without a name, so it looks at the name.
@@ -234,62 +195,69 @@ void notice_drop(ShimConnection& connection) {
     connection.doom(base::make_error(base::Code::kDropped, "database " + connection.name + " was dropped"));
 }
 
-// Called before a read lock is taken. SQLite checks afterwards that its copy of the wal-index header is still the
-// current one. So the snapshot has everything that was published before this call.
-void note_snapshot(ShimConnection& connection) {
+int begin_read(ShimConnection& connection) {
+  if (const int rc = before_lock(connection); rc != SQLITE_OK) return rc;
   const NodeUse use(*connection.node);
-  if (!use) return;
-  connection.snapshot = std::max(connection.node->gate().applied(), connection.last_commit.index);
+  if (!use) return report(&connection, connection.usable().error());
+  if (!freshen(connection)) return base::extended_code(connection.last_error().code);
   if (connection.database->is_attached()) notice_drop(connection);
+  // The first look opens the -shm by name. After a drop that may belong to the next database of this name.
+  if (auto usable = connection.usable(); !usable) return report(&connection, usable.error());
+  if (const int rc = await_header(connection); rc != SQLITE_OK) return rc;
+  std::optional<Tip> tip = before_read(connection);
+  connection.snapshot = std::max(connection.node->gate().applied(), connection.last_commit.index);
+  return open_snapshot(connection, std::move(tip));
 }
 
-int shm_lock(ShimConnection& connection, unsigned mask, Range real, int flags) {
-  if (const int rc = before_lock(connection); rc != SQLITE_OK) return rc;
-  if ((mask & kWriteBit) != 0) {
-    if (const int rc = lock_writer(connection); rc != SQLITE_OK) return rc;
+void end_read(ShimConnection& connection) {
+  drop_early_turn(connection);
+  connection.early_refusal = SQLITE_OK;
+  close_snapshot(connection);
+  after_read(connection);
+}
+
+// SQLite takes its read lock again when it finds a new header, and a writer changes it for another one (walRestartLog).
+// The snapshot stays in both cases.
+int read_lock(ShimConnection& connection, bool locks) {
+  Snapshot& snapshot = connection.view;
+  if (!locks) {
+    if (!snapshot.looks_again && connection.writer != WriterHold::kLeased) end_read(connection);
+    return SQLITE_OK;
   }
-  if ((mask & kCheckpointBit) != 0) {
-    if (const int rc = lock_checkpoint(connection); rc != SQLITE_OK) {
-      if ((mask & kWriteBit) != 0) unlock_writer(connection);
-      return rc;
-    }
-  }
-  if (real.count <= 0) return SQLITE_OK;
-  if ((flags & SQLITE_SHM_SHARED) != 0) {
-    const Freshness freshness = freshen(connection);
-    if (freshness == Freshness::kRefused) return base::extended_code(connection.last_error().code);
-    if (freshness == Freshness::kLookAgain || !before_read(connection)) return SQLITE_BUSY;
-    note_snapshot(connection);
-    if (auto usable = connection.usable(); !usable) return report(&connection, usable.error());
-  }
-  const int rc = connection.lower->pMethods->xShmLock(connection.lower, real.offset, real.count, flags);
-  if (rc == SQLITE_OK) {
-    if ((flags & SQLITE_SHM_SHARED) != 0) connection.read_locks |= read_bits(real);
-    return rc;
-  }
-  if ((mask & kCheckpointBit) != 0) unlock_checkpoint(connection);
-  if ((mask & kWriteBit) != 0) unlock_writer(connection);
+  snapshot.looks_again = false;
+  if (snapshot.open) return SQLITE_OK;
+  const int rc = boundary(SQLITE_IOERR_NOMEM, [&] { return begin_read(connection); });
+  if (rc != SQLITE_OK) end_read(connection);
   return rc;
 }
 
-int x_shm_lock(sqlite3_file* file, int offset, int count, int flags) noexcept {
+int x_shm_lock(sqlite3_file* file, int offset, int, int flags) noexcept {
   return boundary(SQLITE_IOERR_NOMEM, [&] {
-    const unsigned mask = ((1U << count) - 1U) << offset;
-    const Range real = real_part(offset, count);
-    if ((flags & SQLITE_SHM_UNLOCK) != 0) return shm_unlock(of(file), mask, real, flags);
-    return shm_lock(of(file), mask, real, flags);
+    ShimConnection& connection = of(file);
+    const bool locks = (flags & SQLITE_SHM_LOCK) != 0;
+    if (connection.node->inherited()) return locks ? report(&connection, forked_error()) : SQLITE_OK;
+    if (offset >= kLockReadFirst) return (flags & SQLITE_SHM_SHARED) != 0 ? read_lock(connection, locks) : SQLITE_OK;
+    if (offset == kLockWrite && connection.holds_checkpoint) return SQLITE_OK;
+    if (!locks) {
+      if (offset == kLockCheckpoint) unlock_checkpoint(connection);
+      if (offset == kLockWrite) unlock_writer(connection);
+      return SQLITE_OK;
+    }
+    if (const int rc = before_lock(connection); rc != SQLITE_OK) return rc;
+    return offset == kLockWrite ? lock_writer(connection) : lock_checkpoint(connection);
   });
 }
 
-void x_shm_barrier(sqlite3_file* file) noexcept {
-  sqlite3_file* const lower = lower_of(file);
-  lower->pMethods->xShmBarrier(lower);
-}
+void x_shm_barrier(sqlite3_file*) noexcept {}  // nobody else sees that memory
 
 int x_shm_unmap(sqlite3_file* file, int) noexcept {
   return boundary(SQLITE_IOERR_NOMEM, [file] {
-    if (!of(file).node->inherited()) of(file).mapped.forget();
-    of(file).wal_index = nullptr;
+    ShimConnection& connection = of(file);
+    if (!connection.node->inherited()) {
+      close_snapshot(connection);
+      connection.view = {};
+      connection.pin.unmap();
+    }
     sqlite3_file* const lower = below(file);
     return lower->pMethods->xShmUnmap(lower, 0);  // never deletes the -shm, because the node has it open
   });

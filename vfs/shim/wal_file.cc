@@ -1,16 +1,16 @@
-// The -wal file of a connection to a replicated database. Frames pass; the
-// commit frame is held (R3; docs/internals/sqlite.md, "Commit interception").
-// Offset and length tell what a write is: 32 bytes at 0 are a new WAL
-// header, 24 bytes are a frame header, a whole page is the page of a frame.
-// SQL threads. Every write needs WRITER.
+// The WAL file of a connection to a replicated database. Its frames go into the private WAL, and the write of the
+// commit frame waits for the outcome (R3; docs/internals/sqlite.md, "Commit interception"). Nothing is written to the real
+// -wal here. Offset and length tell what a write is: 32 bytes at 0 are a new WAL header, 24 bytes are a frame header, a
+// whole page is the page of a frame. SQL threads.
+#include <algorithm>
 #include <cstdint>
 #include <cstring>
 #include <string>
 
 #include "vfs/boundary.h"
 #include "vfs/shim/last_error.h"
-#include "vfs/shim/rechecksum.h"
 #include "vfs/shim/shim_connection.h"
+#include "vfs/wal_frame.h"
 
 namespace vfs {
 namespace {
@@ -24,7 +24,7 @@ base::Error unexpected(const ShimConnection& connection, int amount, sqlite3_int
 
 // R4: what a doomed transaction is told, and where. An overtaken one must get a BUSY code. But after BUSY in the middle
 // of a statement SQLite keeps an explicit transaction open, with half of that statement in its page cache. So an
-// overtaken transaction goes on with its snapshot, which nobody can change while it has WRITER. It fails at the first
+// overtaken transaction goes on with its snapshot, which nobody can change. It fails at the first
 // write after which SQLite rolls back: in autocommit mode, which a COMMIT has restored already.
 enum class Access : std::uint8_t { kRead, kWrite };
 
@@ -36,7 +36,7 @@ bool in_explicit_transaction(const ShimConnection& connection) {
 
 // SQLITE_OK: the transaction goes on. The executor reads the reason itself, and IOERR ends its batch at once.
 int doomed_code(ShimConnection& connection, Access access) {
-  if (!connection.doomed() || connection.outcome_unknown) return SQLITE_OK;
+  if (!connection.doomed() || connection.passed_on) return SQLITE_OK;
   const base::Error reason = connection.doom_reason();
   if (!is_busy(reason) || connection.is_executor())
     return report(&connection, reason, SQLITE_IOERR | (base::code_info(reason.code).number << 8));
@@ -44,85 +44,54 @@ int doomed_code(ShimConnection& connection, Access access) {
   return report(&connection, reason);
 }
 
-// The owner of the node has refused a new WAL, so this transaction can write no frame and never commits.
-// After plain BUSY SQLite keeps the page that it wanted to spill in memory, and goes on.
-int refuse_wal_header(ShimConnection& connection, const base::Error& why) {
-  if (!is_busy(why) || !in_explicit_transaction(connection)) return report(&connection, why);
-  connection.doom(why);
-  return SQLITE_BUSY;
+// Where an offset of the WAL is.
+struct Place {
+  std::uint32_t frame = 0;  // 0: in the WAL header
+  std::int64_t inside = 0;
+};
+Place place_of(const ShimConnection& connection, sqlite3_int64 offset) {
+  if (offset < kWalHeaderSize) return {};
+  const std::int64_t frame_size = std::int64_t{connection.page_size} + kFrameHeaderSize;
+  return {static_cast<std::uint32_t>((offset - kWalHeaderSize) / frame_size + 1),
+          (offset - kWalHeaderSize) % frame_size};
 }
 
-// A new WAL begins. Record its salts and sync its header before the first frame is written (ARCHITECTURE 7), whatever
-// `synchronous` says. SQLite's own sync of the header then has nothing to do.
-int write_wal_header(ShimConnection& connection, sqlite3_file* lower, const void* data, int amount) {
-  const auto* const bytes = static_cast<const std::byte*>(data);
-  if (connection.doomed() && connection.database->is_attached())
-    return refuse_wal_header(connection, connection.doom_reason());
-  if (auto recorded = connection.database->wal_restarted(base::load_be32(bytes + 16), base::load_be32(bytes + 20));
-      !recorded)
-    return refuse_wal_header(connection, recorded.error());
-  if (const int rc = lower->pMethods->xWrite(lower, data, amount, 0); rc != SQLITE_OK) return rc;
-  if (const int rc = lower->pMethods->xSync(lower, SQLITE_SYNC_NORMAL); rc != SQLITE_OK) return rc;
-  connection.wal_header_synced = true;
-  return SQLITE_OK;
+int refuse_file(ShimConnection& connection, const base::Error& error) {
+  if (error.code == base::Code::kFull) connection.node->gate().met_full_disk();
+  return report(&connection, base::make_error(error.code, "database " + connection.name +
+                                                              ": the transaction does not fit into memory, and " +
+                                                              error.message + "; nothing was written"));
 }
 
 // The commit frame is complete when both its header and its page have arrived. SQLite may write either of them last.
-int hold_commit_frame(ShimConnection& connection, sqlite3_file* lower, std::uint32_t frame, const FrameHeader& header) {
+int write_frame_header(ShimConnection& connection, std::uint32_t frame, const std::byte* header) {
   Capture& capture = connection.capture;
-  if (auto holding = capture.hold(frame, header); !holding) return report(&connection, holding.error());
-  if (!capture.pages_first()) return SQLITE_OK;
-  base::Bytes scratch;
-  const auto page = capture.image(frame, lower, scratch, connection.page_size);
-  if (!page) return report(&connection, page.error());
-  return commit_held_frame(connection, lower, *page);
+  const pages::PageNo page = base::load_be32(header);
+  const pages::PageNo size_after = base::load_be32(header + 4);
+  const base::Status added = size_after == 0 ? capture.add_header(frame, page) : capture.hold(frame, page, size_after);
+  if (!added) return report(&connection, added.error());
+  return capture.holds() && capture.pages_first() ? commit_held_frame(connection) : SQLITE_OK;
 }
 
-int write_frame_header(ShimConnection& connection, sqlite3_file* lower, std::uint32_t frame, const void* data,
-                       sqlite3_int64 offset) {
+int write_page(ShimConnection& connection, std::uint32_t frame, const std::byte* page) {
   Capture& capture = connection.capture;
-  FrameHeader header;
-  std::memcpy(header.data(), data, header.size());
-  // After the commit frame, only walRewriteChecksums() writes headers, and only of frames that exist.
-  const bool rewrites = capture.committed_frame() != 0;
-  if (rewrites && frame > capture.committed_frame())
-    return report(&connection, unexpected(connection, kFrameHeaderSize, offset));
-  if (!rewrites && base::load_be32(&header[4]) != 0) return hold_commit_frame(connection, lower, frame, header);
-  if (!rewrites)
-    if (auto added = capture.add_header(frame, base::load_be32(&header[0])); !added)
-      return report(&connection, added.error());
-  return lower->pMethods->xWrite(lower, data, static_cast<int>(header.size()), offset);
+  const bool commits = capture.holds() && frame == capture.held_frame();
+  if (!commits)
+    if (auto added = capture.add_page(frame); !added) return report(&connection, added.error());
+  if (auto written = connection.own.write(frame, {page, connection.page_size}); !written)
+    return refuse_file(connection, written.error());
+  return commits ? commit_held_frame(connection) : SQLITE_OK;
 }
 
-int write_page(ShimConnection& connection, sqlite3_file* lower, std::uint32_t frame, const void* data,
-               sqlite3_int64 offset) {
-  Capture& capture = connection.capture;
-  const base::ByteView page(static_cast<const std::byte*>(data), connection.page_size);
-  if (capture.holds() && frame == capture.held_frame()) return commit_held_frame(connection, lower, page);
-  // A page that comes before its header would extend the file by one
-  // page at each small commit. So make room in larger steps first.
-  if (capture.empty())
-    if (auto room = make_room(connection, frame); !room) return report(&connection, room.error());
-  if (auto added = capture.add_page(frame, page); !added) return report(&connection, added.error());
-  const int rc = lower->pMethods->xWrite(lower, data, static_cast<int>(page.size()), offset);
-  if (rc == SQLITE_OK)
-    connection.database->wrote_wal(connection.writeback, static_cast<std::uint64_t>(offset), page.size());
-  return rc;
-}
-
-int write_wal(ShimConnection& connection, sqlite3_file* lower, const void* data, int amount, sqlite3_int64 offset) {
+int write_wal(ShimConnection& connection, const std::byte* data, int amount, sqlite3_int64 offset) {
   if (const int rc = doomed_code(connection, Access::kWrite); rc != SQLITE_OK) return rc;
   if (connection.writer != WriterHold::kLeased) return report(&connection, unexpected(connection, amount, offset));
-  if (offset == 0 && amount == kWalHeaderSize) return write_wal_header(connection, lower, data, amount);
-
-  connection.wal_header_synced = false;
-  const std::int64_t frame_size = std::int64_t{connection.page_size} + kFrameHeaderSize;
-  const std::int64_t inside = (offset - kWalHeaderSize) % frame_size;
-  const auto frame = static_cast<std::uint32_t>((offset - kWalHeaderSize) / frame_size + 1);
-  if (offset >= kWalHeaderSize && inside == 0 && amount == kFrameHeaderSize)
-    return write_frame_header(connection, lower, frame, data, offset);
-  if (offset >= kWalHeaderSize && inside == kFrameHeaderSize && amount == static_cast<int>(connection.page_size))
-    return write_page(connection, lower, frame, data, offset);
+  if (offset == 0 && amount == kWalHeaderSize) return SQLITE_OK;
+  const Place at = place_of(connection, offset);
+  if (at.frame != 0 && at.inside == 0 && amount == kFrameHeaderSize)
+    return write_frame_header(connection, at.frame, data);
+  if (at.frame != 0 && at.inside == kFrameHeaderSize && amount == static_cast<int>(connection.page_size))
+    return write_page(connection, at.frame, data);
   return report(&connection, unexpected(connection, amount, offset));
 }
 
@@ -133,66 +102,43 @@ int x_close(sqlite3_file* file) noexcept {
   return lower->pMethods->xClose(lower);
 }
 
+// Headers and checksums are not kept, because nothing is ever recovered from this WAL. SQLite reads them only to compute others.
 int x_read(sqlite3_file* file, void* out, int amount, sqlite3_int64 offset) noexcept {
   return boundary(SQLITE_IOERR_NOMEM, [&] {
     ShimConnection& connection = of(file);
     if (connection.node->inherited()) return report(&connection, forked_error());
-    if (connection.writer == WriterHold::kLeased) {
-      if (const int rc = doomed_code(connection, Access::kRead); rc != SQLITE_OK) return wal_code(connection, rc);
-      const std::int64_t frame_size = std::int64_t{connection.page_size} + kFrameHeaderSize;
-      const std::int64_t inside = (offset - kWalHeaderSize) % frame_size;
-      if (amount == 8 && offset > kWalHeaderSize && inside == 16) {
-        const auto frame = static_cast<std::uint32_t>((offset - kWalHeaderSize) / frame_size + 1);
-        if (connection.capture.answers_checksum_of(frame)) {
-          std::memcpy(out, connection.capture.committed_checksum().data(), 8);
-          return SQLITE_OK;
-        }
-      }
+    const Place at = place_of(connection, offset);
+    if (at.inside != kFrameHeaderSize || connection.holds_checkpoint) {
+      std::memset(out, 0, static_cast<std::size_t>(amount));
+      return SQLITE_OK;
     }
-    sqlite3_file* const lower = lower_of(file);
-    return wal_code(connection, lower->pMethods->xRead(lower, out, amount, offset));
+    if (connection.writer == WriterHold::kLeased)
+      if (const int rc = doomed_code(connection, Access::kRead); rc != SQLITE_OK) return wal_code(connection, rc);
+    const auto image = connection.own.image(at.frame);
+    if (!image) return wal_code(connection, report(&connection, image.error()));
+    std::memcpy(out, image->data(), std::min<std::size_t>(amount, image->size()));
+    return SQLITE_OK;
   });
 }
 
 int x_write(sqlite3_file* file, const void* data, int amount, sqlite3_int64 offset) noexcept {
   return boundary(SQLITE_IOERR_NOMEM, [&] {
     ShimConnection& connection = of(file);
+    if (connection.capture.committed_frame() != 0) return SQLITE_OK;  // walRewriteChecksums()
     const NodeUse use(*connection.node);
-    const int rc = use ? write_wal(connection, lower_of(file), data, amount, offset)
-                       : report(&connection, connection.usable().error());
-    if (use && (rc & 0xff) == SQLITE_FULL) connection.node->gate().met_full_disk();
-    return wal_code(connection, rc);
+    return wal_code(connection, use ? write_wal(connection, static_cast<const std::byte*>(data), amount, offset)
+                                    : report(&connection, connection.usable().error()));
   });
 }
 
-// For journal_size_limit. Only the writer may do it, after its commit. SQLite ignores the answer to anybody else.
-int x_truncate(sqlite3_file* file, sqlite3_int64 size) noexcept {
-  return boundary(SQLITE_IOERR_NOMEM, [&] {
-    ShimConnection& connection = of(file);
-    const NodeUse use(*connection.node);
-    const std::uint32_t committed = connection.capture.committed_frame();
-    if (!use || connection.writer != WriterHold::kLeased || committed == 0) return SQLITE_BUSY;
-    if (size < frame_offset(committed + 1, connection.page_size)) return SQLITE_BUSY;
-    if (!connection.database->may_truncate_wal()) return SQLITE_BUSY;
-    sqlite3_file* const lower = lower_of(file);
-    return lower->pMethods->xTruncate(lower, size);
-  });
-}
+int x_truncate(sqlite3_file*, sqlite3_int64) noexcept {
+  return SQLITE_OK;
+}  // only the node makes the real -wal shorter
+int x_sync(sqlite3_file*, int) noexcept { return SQLITE_OK; }  // the sync of a commit is the Raft log's job
 
-// The sync of a commit is the Raft log's job, so nothing happens here. Every other sync is done.
-int x_sync(sqlite3_file* file, int flags) noexcept {
-  return boundary(SQLITE_IOERR_NOMEM, [&] {
-    ShimConnection& connection = of(file);
-    const bool commits = connection.writer == WriterHold::kLeased && connection.capture.committed_frame() != 0;
-    if (commits || connection.wal_header_synced) return SQLITE_OK;
-    sqlite3_file* const lower = lower_of(file);
-    return lower->pMethods->xSync(lower, flags);
-  });
-}
-
-int x_file_size(sqlite3_file* file, sqlite3_int64* size) noexcept {
-  sqlite3_file* const lower = lower_of(file);
-  return lower->pMethods->xFileSize(lower, size);
+int x_file_size(sqlite3_file*, sqlite3_int64* size) noexcept {
+  *size = 0;
+  return SQLITE_OK;
 }
 
 int x_lock(sqlite3_file*, int) noexcept { return SQLITE_OK; }  // SQLite never locks a WAL file

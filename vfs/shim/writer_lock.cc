@@ -1,12 +1,6 @@
-// The virtual WRITER and CKPT locks, waiting for them, and the busy handler.
-// WRITER comes with the write lease (ARCHITECTURE 5.2). SQL threads.
-//
-// SQLite asks for WRITE in three situations:
-// - It has a read lock: it begins a write transaction. This needs the lease and WRITER.
-// - It has no read lock: it recovers a torn header of the wal-index, or runs a checkpoint. This needs only WRITER of
-//   this node. The answer is always OK or BUSY, because a plain SELECT may have caused it.
+// SQLite's write and checkpoint locks, waiting for them, and the busy handler. The write lock is the turn of the pipeline,
+// which comes with the write lease (ARCHITECTURE 5.2). SQL threads.
 #include <algorithm>
-#include <cstring>
 #include <thread>
 #include <utility>
 
@@ -25,8 +19,10 @@ constexpr base::Micros kRefusalMemory = 10 * base::kSecond;
 constexpr base::Micros kRepeatedWait = 50 * base::kMillisecond;
 // And when SQLite should have given up already.
 constexpr base::Micros kOverdueWait = 10 * base::kMillisecond;
-// How long a checkpoint that a statement asked for waits for the write transaction of another connection.
-constexpr base::Micros kCheckpointWait = 500 * base::kMillisecond;
+// A statement that is expected to write waits so long for its turn before SQLite hears of it. That saves a snapshot in vain.
+constexpr base::Micros kFirstWait = 10 * base::kMillisecond;
+// At the owner everybody waits so long: the commit of another thread of this process may still be on its way there.
+constexpr base::Micros kOwnerWaitMin = 2 * base::kMillisecond;
 
 // How long a transaction that has read waits for WRITER while nobody commits, and its longest pause between two attempts.
 constexpr base::Micros kUpgradeWait = base::kSecond;
@@ -35,9 +31,6 @@ constexpr base::Micros kUpgradePauseMax = 8 * base::kMillisecond;
 // A writer that waits with a read lock keeps the -wal from being reused, and a node that catches up publishes much.
 // So it waits only this long when its snapshot is old anyway. After BUSY, SQLite releases the lock and asks again.
 constexpr base::Micros kStaleWaitMax = 100 * base::kMillisecond;
-
-// Bytes of frames that a transaction which was not committed may leave behind in the -wal.
-constexpr std::size_t kLeftMax = std::size_t{1} << 20;
 
 // What xSleep on this thread waits for: the queue of the last
 // WRITER that was busy. `who` only identifies the connection.
@@ -68,49 +61,17 @@ thread_local bool in_series = false;  // xSleep was the last that happened
 // SQLite's busy timeout asks for no longer sleep. An application may.
 constexpr int kSleepMax = 100'000;
 
-// A host that was built with SQLITE_ENABLE_SETLK_TIMEOUT takes WRITE before
-// the read lock. There the header tells whether SQLite writes or recovers.
-bool setlk_build() {
-  static const bool built = sqlite3_compileoption_used("ENABLE_SETLK_TIMEOUT") != 0;
-  return built;
+int busy(ShimConnection& connection, int code = SQLITE_BUSY) {
+  last_busy = {connection.queue, connection.node, connection.database_id,
+               &connection,      fork_count(),    connection.busy_at_owner};
+  return code;
 }
 
-bool header_valid(const ShimConnection& connection) {
-  if (connection.wal_index == nullptr) return false;
-  constexpr std::size_t kHeader = 48;  // WalIndexHdr; there are two copies
-  unsigned char copies[2 * kHeader];
-  const auto* const from = static_cast<volatile const unsigned char*>(connection.wal_index);
-  for (std::size_t at = 0; at < sizeof copies; ++at) copies[at] = from[at];
-  return copies[12] != 0 && std::memcmp(copies, copies + kHeader, kHeader) == 0;
-}
-
-bool begins_writing(const ShimConnection& connection) {
-  if (connection.read_locks != 0) return true;
-  return setlk_build() && !connection.holds_checkpoint && header_valid(connection);
-}
-
-int busy(ShimConnection& connection) {
-  last_busy = {connection.queue, connection.node,          connection.database_id,    &connection,
-               fork_count(),     connection.busy_at_owner, connection.read_locks != 0};
-  return SQLITE_BUSY;
-}
-
-void begin_hold(ShimConnection& connection, WriterHold hold) {
+void begin_transaction(ShimConnection& connection) {
   owed = {};
-  connection.writer = hold;
-  connection.capture.reset();
-  connection.writeback = {};
-  connection.joined = {};
-  connection.committed_in_hold = {};
-  connection.outcome_unknown = false;
-  connection.mapped.begin_write();
-  connection.queue->took(&connection);
-}
-
-int lock_local(ShimConnection& connection) {
-  if (!connection.database->try_lock_writer(connection)) return SQLITE_BUSY;
-  begin_hold(connection, WriterHold::kLocal);
-  return SQLITE_OK;
+  connection.writer = WriterHold::kLeased;
+  connection.passed_on = false;
+  connection.wal_failed = false;
 }
 
 // Turns a refusal of the gate into a SQLite code. After plain BUSY, SQLite calls the busy handler and asks again.
@@ -120,75 +81,23 @@ int refuse_lease(ShimConnection& connection, const base::Error& error) {
   return report(&connection, error);
 }
 
-void give_back(ShimConnection& connection, const Grant& grant) {
-  connection.node->gate().release_lease(connection.database_id, grant.lease, false);
-}
-
-// Releases WRITER when no lease was granted. Also clears a doom that
-// came meanwhile, so that the next transaction does not inherit it.
-void let_go(ShimConnection& connection) {
-  connection.database->unlock_writer(connection);
-  connection.clear_doom();
-}
-
-std::shared_ptr<base::Future<base::Result<Grant>>> ask_for_lease(const ShimConnection& connection) {
-  Gate& gate = connection.node->gate();
-  const base::DatabaseId id = connection.database_id;
-  auto slot = std::make_shared<base::Future<base::Result<Grant>>>([&gate, id](base::Result<Grant> late) {
-    if (late) gate.release_lease(id, late->lease, false);
+base::Result<Tip> ask_for_turn(ShimConnection& connection, TurnWish wish, bool may_be_stale) {
+  wish.mode = connection.mode;
+  const base::Micros stale_at = base::now() + kStaleWaitMax;
+  auto tip = connection.database->take_turn(connection, wish, [&] {
+    if (connection.node->stopped()) return true;
+    return may_be_stale && connection.view.open && base::now() >= stale_at &&
+           connection.pin.look() != connection.pin.header();
   });
-  gate.acquire_lease(id, [slot](base::Result<Grant> granted) { slot->set(std::move(granted)); });
-  return slot;
+  if (!tip && connection.node->stopped()) return connection.node->stopped_error();
+  return tip;
 }
 
-// Tells a waiting writer when kStaleWaitMax is over.
-class StaleWait {
- public:
-  explicit StaleWait(const ShimConnection& connection)
-      : connection_(connection), header_(wal_index_header(connection)), since_(base::posix_env().now()) {}
-  [[nodiscard]] bool is_over() const {
-    return connection_.read_locks != 0 && connection_.writer == WriterHold::kNone &&
-           base::posix_env().now() - since_ >= kStaleWaitMax && wal_index_header(connection_) != header_;
-  }
-  [[nodiscard]] base::Error error() const {
-    return base::make_error(base::Code::kBusy, "other transactions write to " + connection_.name);
-  }
-
- private:
-  const ShimConnection& connection_;
-  const WalIndexBytes header_;
-  const base::Micros since_;
-};
-
-// Who begins to write does not hold WRITER while it waits. So the applier can reach the index that the grant names.
-base::Result<Grant> wait_for_grant(ShimConnection& connection, base::Future<base::Result<Grant>>& slot,
-                                   base::Micros deadline) {
-  Gate& gate = connection.node->gate();
-  const StaleWait stale(connection);
-  auto answer = slot.wait(
-      deadline, [&gate] { return gate.now(); }, [&] { return connection.node->stopped() || stale.is_over(); });
-  if (answer) return std::move(*answer);
-  if (connection.node->stopped()) return connection.node->stopped_error();
-  if (stale.is_over()) return stale.error();
-  return base::make_error(base::Code::kNoQuorum, "database " + connection.name +
-                                                     ": no answer about the write lease within " +
-                                                     std::to_string(gate.commit_timeout() / base::kMillisecond) +
-                                                     " ms (commit_timeout_ms); nothing was written");
-}
-
-// Takes WRITER when this node has published what the grant names. Waits
-// in slices, so that a stopping node need not wait for this thread.
-base::Status lock_after_grant(ShimConnection& connection, base::LogId through, base::Micros deadline) {
-  Gate& gate = connection.node->gate();
-  const StaleWait stale(connection);
-  while (true) {
-    const base::Micros slice = std::min(deadline, gate.now() + base::kWaitSlice);
-    auto locked = connection.database->lock_writer_after(connection, through, slice);
-    if (locked || locked.error().code != base::Code::kTimeout || gate.now() >= deadline) return locked;
-    if (connection.node->stopped()) return connection.node->stopped_error();
-    HQL_TRY(gate.can_publish());
-    if (stale.is_over()) return stale.error();
-  }
+// Also clears a doom that came meanwhile, so that the next transaction does not inherit it.
+void end_turn(ShimConnection& connection) {
+  if (const NodeUse use(*connection.node); use) connection.database->end_turn(connection);
+  connection.clear_doom();
+  connection.queue->released(&connection);
 }
 
 // Sleeps until it is the turn of `wanted.who` and no transaction of another node is open, at most `timeout`. Who comes back too early finds
@@ -222,47 +131,36 @@ struct GiveTurnBack {
   }
 };
 
-// Takes WRITER and the lease. Called when it is the connection's turn.
-int lock_in_turn(ShimConnection& connection) {
-  ShimDatabase& database = *connection.database;
-  if (auto locked = database.try_lock_writer(connection); !locked) {
-    return refuse_lease(connection, locked.error());
+// Takes the turn, as kEarly. `connection.turn` gets the tip. `patience`: for the queue, and for the owner of the node.
+int take_turn(ShimConnection& connection, base::Micros patience) {
+  if (auto alive = connection.node->gate().still_alive(); !alive) return refuse_lease(connection, alive.error());
+  WriterQueue& queue = *connection.queue;
+  const base::Micros end = base::now() + patience;
+  for (base::Micros left = patience; !queue.may_ask(&connection); left = end - base::now()) {
+    if (left > 0 && !queue.held_by_this_thread(&connection) && queue.wait(&connection, left)) continue;
+    if (patience > 0 && !connection.was_busy) queue.forget(&connection);  // perhaps it has no busy handler
+    return busy(connection);
   }
-
-  const auto slot = ask_for_lease(connection);
-  auto answer = slot->poll();
-  const bool at_once = answer.has_value();
-  const base::Micros deadline = answer_deadline(connection);
-  if (!at_once) {
-    let_go(connection);
-    answer = wait_for_grant(connection, *slot, deadline);
-  }
-  base::Result<Grant>& granted = *answer;
-  if (!granted) {
-    if (at_once) let_go(connection);
-    return refuse_lease(connection, granted.error());
-  }
+  const GiveTurnBack unless_taken{connection};  // also when an exception ends this function
+  auto tip = ask_for_turn(
+      connection, {.deadline = answer_deadline(connection), .patience = std::max(end - base::now(), kOwnerWaitMin)},
+      true);
+  if (!tip) return refuse_lease(connection, tip.error());
   connection.refused_at = 0;
-  if (!at_once || database.committed_state().last.index < granted->apply_through.index) {
-    if (at_once) let_go(connection);
-    if (auto locked = lock_after_grant(connection, granted->apply_through, deadline); !locked) {
-      give_back(connection, *granted);
-      return refuse_lease(connection, locked.error());
-    }
-  }
-  connection.grant = *granted;
-  begin_hold(connection, WriterHold::kLeased);
+  connection.turn = std::move(*tip);
+  connection.writer = WriterHold::kEarly;
+  queue.took(&connection);
   return SQLITE_OK;
 }
 
+// The snapshot was taken before the turn.
 int lock_leased(ShimConnection& connection) {
-  if (auto alive = connection.node->gate().still_alive(); !alive) return refuse_lease(connection, alive.error());
-  if (connection.read_locks == 0) {  // setlk_build(): it will read afterwards
-    if (const base::Micros sleep = owed_sleep(connection); sleep != 0) fetch_lease(connection, sleep);
-  }
-  if (!connection.queue->may_ask(&connection)) return busy(connection);
-  const GiveTurnBack unless_taken{connection};  // also when an exception ends this function
-  return lock_in_turn(connection);
+  if (const int rc = take_turn(connection, 0); rc != SQLITE_OK) return rc;
+  const bool current = is_at(connection, connection.turn);
+  connection.turn.layers.clear();
+  if (current) return SQLITE_OK;
+  drop_early_turn(connection);
+  return busy(connection, SQLITE_BUSY_SNAPSHOT);
 }
 
 // SQLite calls no busy handler for a transaction that has read. But WRITER can be busy although no write transaction
@@ -270,12 +168,12 @@ int lock_leased(ShimConnection& connection) {
 // reader has a reservation. So this function waits instead. It gives up at once when a connection of this process
 // writes, as SQLite does, and when a commit has made the snapshot old.
 int lock_after_reading(ShimConnection& connection) {
-  const WalIndexBytes header = wal_index_header(connection);
+  const auto header = connection.pin.look();
   const base::Micros deadline = base::posix_env().now() + kUpgradeWait;
   for (base::Micros pause = base::kMillisecond / 8;; pause = std::min(2 * pause, kUpgradePauseMax)) {
     const int rc = lock_leased(connection);
     if (rc != SQLITE_BUSY || connection.queue->held_in_this_process()) return rc;
-    if (wal_index_header(connection) != header || base::posix_env().now() >= deadline) return rc;
+    if (connection.pin.look() != header || base::posix_env().now() >= deadline) return rc;
     connection.queue->pause(pause);
     last_busy = {};
     connection.busy_at_owner = false;
@@ -287,22 +185,19 @@ bool has_read(const ShimConnection& connection) {
          sqlite3_txn_state(connection.db, nullptr) != SQLITE_TXN_NONE;
 }
 
-int try_to_lock_writer(ShimConnection& connection) {
+// Keeps count of the time that a series of attempts has waited in vain.
+template <class Attempt>
+int attempt_lock(ShimConnection& connection, const Attempt& attempt) {
   last_busy = {};
   last_refused = false;
   connection.busy_at_owner = false;
-  const NodeUse use(*connection.node);
-  const bool writes = begins_writing(connection);
-  if (!use) {
-    if (!writes) return SQLITE_BUSY;
-    return report(&connection, connection.usable().error());
-  }
-  if (connection.checkpoint_writes) return SQLITE_OK;              // this connection has it already
-  if (connection.writer != WriterHold::kNone) return SQLITE_BUSY;  // SQLite does not ask twice
-  if (!writes) return lock_local(connection);
-  read_wants_to_write(connection);
-  if (auto single = check_single_database(connection); !single) return report(&connection, single.error());
-  return has_read(connection) ? lock_after_reading(connection) : lock_leased(connection);
+  const base::Micros begin = base::posix_env().now();
+  const base::Micros before = std::exchange(in_series, false) ? waited_in_vain : 0;
+  connection.overdue = before > kRepeatedWait;
+  const int rc = attempt();
+  connection.overdue = false;
+  if (last_refused) waited_in_vain = before + base::posix_env().now() - begin;
+  return rc;
 }
 
 }  // namespace
@@ -322,14 +217,16 @@ base::Micros answer_deadline(const ShimConnection& connection) {
   return now + (connection.overdue ? kOverdueWait : kRepeatedWait);
 }
 
-base::Status renew_lease(ShimConnection& connection, base::Micros deadline) {
-  give_back(connection, connection.grant);
-  const auto slot = ask_for_lease(connection);
-  const base::Result<Grant> granted = wait_for_grant(connection, *slot, deadline);
-  connection.grant = {};
-  if (!granted) return granted.error();
-  connection.grant = *granted;
-  if (granted->apply_through == connection.database->committed_state().last) return base::ok();
+base::Status renew_turn(ShimConnection& connection, base::Micros deadline) {
+  connection.database->end_turn(connection);
+  connection.passed_on = false;
+  // Others that have lost their commits too may be before it.
+  WriterQueue& queue = *connection.queue;
+  while (!queue.may_ask(&connection) && base::now() < deadline) queue.wait(&connection, deadline - base::now());
+  queue.took(&connection);
+  HQL_ASSIGN(tip, ask_for_turn(connection, {.deadline = deadline, .patience = deadline - base::now()}, false));
+  connection.turn.grant = tip.grant;
+  if (tip.digest == connection.turn.digest) return base::ok();
   return base::make_error(base::Code::kLeaseLost, "database " + connection.name +
                                                       ": the leader changed, and another transaction came first; "
                                                       "nothing was written, run the transaction again");
@@ -344,96 +241,91 @@ base::Micros owed_sleep(const ShimConnection& connection) {
   return sleep.who == &connection ? sleep.time : 0;
 }
 
-bool fetch_lease(ShimConnection& connection, base::Micros patience) {
-  const NodeUse use(*connection.node);
-  if (!use) return true;
-  if (connection.database->is_attached()) {
-    if (!connection.database->expect_write(connection, patience)) return false;
-    // Also before the other threads of this process.
-    connection.queue->reserve_for(&connection, std::this_thread::get_id());
-    return true;
-  }
-  const base::Micros deadline = connection.node->gate().now() + patience;
-  const auto slot = ask_for_lease(connection);
-  const base::Result<Grant> granted = wait_for_grant(connection, *slot, deadline);
-  if (!granted) return false;
-  ShimDatabase& database = *connection.database;
-  bool current = database.committed_state().last.index >= granted->apply_through.index;
-  if (!current && lock_after_grant(connection, granted->apply_through, deadline).has_value()) {
-    let_go(connection);
-    current = true;
-  }
-  give_back(connection, *granted);
-  return current;
+std::optional<Tip> look_at_tip(ShimConnection& connection, base::Micros patience) {
+  auto tip =
+      ask_for_turn(connection, {.only_looks = true, .deadline = base::now() + patience, .patience = patience}, false);
+  if (!tip) return std::nullopt;
+  // The owner has reserved the turn for this process. This is for its other threads.
+  if (connection.database->is_attached()) connection.queue->reserve_for(&connection, std::this_thread::get_id());
+  return std::move(*tip);
+}
+
+std::optional<Tip> take_early_turn(ShimConnection& connection) {
+  // That is for lock_writer() to refuse.
+  if (!check_single_database(connection)) return std::nullopt;
+  const base::Micros patience = connection.was_busy ? owed_sleep(connection) : kFirstWait;
+  connection.early_refusal = attempt_lock(connection, [&] { return take_turn(connection, patience); });
+  if (connection.early_refusal != SQLITE_OK) return std::nullopt;
+  return std::move(connection.turn);
+}
+
+void drop_early_turn(ShimConnection& connection) {
+  if (connection.writer != WriterHold::kEarly) return;
+  connection.writer = WriterHold::kNone;
+  end_turn(connection);
 }
 
 int lock_writer(ShimConnection& connection) {
-  const base::Micros begin = base::posix_env().now();
-  const base::Micros before = std::exchange(in_series, false) ? waited_in_vain : 0;
-  connection.overdue = before > kRepeatedWait;
-  const int rc = try_to_lock_writer(connection);
-  connection.overdue = false;
-  if (last_refused) waited_in_vain = before + base::posix_env().now() - begin;
+  const NodeUse use(*connection.node);
+  if (!use) return report(&connection, connection.usable().error());
+  if (!connection.view.open) return SQLITE_BUSY;
+  read_wants_to_write(connection);
+  int rc = std::exchange(connection.early_refusal, SQLITE_OK);
+  if (rc == SQLITE_OK && connection.writer == WriterHold::kNone) {
+    if (auto single = check_single_database(connection); !single) return report(&connection, single.error());
+    const bool has_read_before = has_read(connection);
+    if (!has_read_before) connection.guess.note(connection.db);
+    rc = attempt_lock(connection,
+                      [&] { return has_read_before ? lock_after_reading(connection) : lock_leased(connection); });
+  }
+  connection.was_busy = (rc & 0xff) == SQLITE_BUSY;
+  if (rc == SQLITE_OK) begin_transaction(connection);
   return rc;
 }
 
 void unlock_writer(ShimConnection& connection) {
-  if (connection.writer == WriterHold::kNone || connection.node->inherited()) return;
-  const WriterHold hold = connection.writer;
-  check_published(connection);
-  const bool left_much = connection.capture.frame_count() * connection.page_size > kLeftMax;
+  if (connection.writer != WriterHold::kLeased) return;
+  end_turn(connection);  // first: others need not wait while this one waits for its base
+  static_cast<void>(boundary(0, [&] {
+    end_transaction(connection);
+    return 0;
+  }));
   connection.writer = WriterHold::kNone;
-  connection.checkpoint_writes = false;
+  connection.passed_on = false;
+  connection.view.blindness.reset();
   connection.capture.reset();
   connection.joined = {};
-  connection.mapped.end_write();
-  if (const NodeUse use(*connection.node); use) {
-    if (left_much) connection.database->cut_wal();
-    // Release WRITER first and the lease afterwards: the next holder on this node must find WRITER free.
-    connection.database->unlock_writer(connection);
-    if (hold == WriterHold::kLeased)
-      connection.node->gate().release_lease(connection.database_id, connection.grant.lease,
-                                            connection.committed_in_hold != base::LogId{});
-  }
-  connection.clear_doom();
-  connection.queue->released(&connection);
 }
 
-// Only the node makes checkpoints (R5). When a statement asks for one, the node's checkpoint runs here. Then the
-// connection gets a lock under which SQLite finds nothing left to do. (It could not write anything either, because the
-// main file refuses.) An automatic checkpoint is refused before any I/O, except after a large transaction. There SQLite's
-// way is right: who has made the -wal long waits until it is copied. Else many of them in a row would fill the disk.
+// Only the node makes checkpoints (R5). When a statement asks for one, the node's checkpoint runs here. SQLite's own then
+// finds the real counts in its private index, and reports them. (It cannot write anything, because the main file refuses.)
+// An automatic checkpoint is refused before any I/O, except after a large transaction. There SQLite's way is right: who has
+// made the -wal long waits until it is copied. Else many of them in a row would fill the disk.
 int lock_checkpoint(ShimConnection& connection) {
   const NodeUse use(*connection.node);
-  if (!use) return SQLITE_BUSY;
-  const bool recovers = connection.writer == WriterHold::kLocal;
-  if (!recovers) {
-    if (connection.db == nullptr) return SQLITE_BUSY;
-    Gate& gate = connection.node->gate();
-    const bool committed_much = std::exchange(connection.committed_much, false);
-    if (!checkpoint_by_statement(connection.db)) {
-      if (committed_much && !connection.is_executor())
-        static_cast<void>(connection.database->run_checkpoint(gate.now() + gate.commit_timeout()));
-      return SQLITE_BUSY;
-    }
-    if (auto done = connection.database->run_checkpoint(gate.now() + gate.commit_timeout()); !done) {
-      return note(&connection, done.error(), SQLITE_BUSY);  // the row of the pragma says "busy"
-    }
-    // A checkpoint with nothing to do must not run while somebody
-    // restarts the WAL (checkpoint.cc, backfill_left()). So take WRITER.
-    if (auto locked = connection.database->lock_writer_after(connection, {}, gate.now() + kCheckpointWait); !locked) {
-      return note(&connection, locked.error(), SQLITE_BUSY);
-    }
-    begin_hold(connection, WriterHold::kLocal);
-    connection.checkpoint_writes = true;
+  if (!use || connection.db == nullptr || connection.view.open) return SQLITE_BUSY;
+  Gate& gate = connection.node->gate();
+  const bool committed_much = std::exchange(connection.committed_much, false);
+  if (!checkpoint_by_statement(connection.db)) {
+    if (committed_much && !connection.is_executor())
+      static_cast<void>(connection.database->run_checkpoint(gate.now() + gate.commit_timeout()));
+    return SQLITE_BUSY;
   }
+  if (auto done = connection.database->run_checkpoint(gate.now() + gate.commit_timeout()); !done)
+    return note(&connection, done.error(), SQLITE_BUSY);  // the row of the pragma says "busy"
+  if (const int rc = await_header(connection); rc != SQLITE_OK) return rc;
+  const auto header = connection.pin.look();
+  if (!header) return SQLITE_BUSY;
+  connection.own.show_new_state(header->page_count, header->max_frame,
+                                std::min(connection.pin.backfilled(), header->max_frame));
   connection.holds_checkpoint = true;
   return SQLITE_OK;
 }
 
 void unlock_checkpoint(ShimConnection& connection) {
   connection.holds_checkpoint = false;
-  if (connection.checkpoint_writes) unlock_writer(connection);
+  connection.own.show_new_state(0);
+  connection.view.state = {};
 }
 
 int sleep_in_queue(int microseconds) {

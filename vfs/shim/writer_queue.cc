@@ -176,6 +176,12 @@ bool WriterQueue::is_waited_for() {
   });
 }
 
+bool WriterQueue::has_sleepers() {
+  const base::MutexLock lock(mutex_);
+  return std::any_of(waiting_.begin(), waiting_.end(),
+                     [](const Entry& entry) { return entry.sleeper != nullptr || entry.tell_turn; });
+}
+
 base::Micros WriterQueue::may_ask_in_line(Waiter who, std::function<void()> turn) {
   const base::MutexLock lock(mutex_);
   if (!reserved_for_other(who)) pass_on();

@@ -61,6 +61,8 @@ class WriterQueue {
   // Whether a thread sleeps in wait() now, or another process waits. Does not
   // count those who gave up, who poll by themselves, or who only begin to read.
   bool is_waited_for();
+  // Whether anybody waits in the queue now, to write or to begin to read.
+  bool has_sleepers();
   // `who` no longer wants WRITER.
   void forget(Waiter who);
 

@@ -1,5 +1,4 @@
 """Several processes of one machine on one node (ARCHITECTURE 9): plain SQL in all of them, whoever owns the node, and when the owner dies."""
-import fcntl
 import json
 import os
 import signal
@@ -379,7 +378,7 @@ def commit_in_doubt_in_a_cluster(workspace):
 
 
 def commit_in_doubt_without_an_answer(workspace):
-    """Without an owner in time the outcome is unknown. And a process that ends in doubt does not keep the database from the next owner."""
+    """Without an owner in time the outcome is unknown. And a process that stands still in doubt does not keep the database from the next owner."""
     server = server_alone(workspace, more="commit_timeout_ms = 1500\n").start(HQL_FAULT="attached.outcome:kill")
     server.execute("CREATE TABLE t(v)", db="app.db")
     guest = attach(workspace, server, HQL_BIN="")
@@ -390,12 +389,8 @@ def commit_in_doubt_without_an_answer(workspace):
         guest = attach(workspace, server, HQL_BIN="")
         guest.send(json.dumps({"on": "app", "sql": "INSERT INTO t VALUES (2)", "parameters": []}))
         server.process.wait(timeout=PATIENCE)
-        with open(os.path.join(server.data_dir, "writers"), "r+b") as file:  # the lock that a new owner takes
-            fcntl.lockf(file, fcntl.LOCK_EX, 1)
-            guest.process.send_signal(signal.SIGSTOP)
+        guest.process.send_signal(signal.SIGSTOP)
         server.start()
-        assert server.status()["databases"][0]["writer"] == "attached process"
-        guest.kill()
         server.execute("INSERT INTO t VALUES (3)", db="app.db", timeout_ms=int(PATIENCE * 1000))
         assert read_plain(server.file("app.db"), "PRAGMA integrity_check; SELECT v FROM t") == ["ok", "1", "2", "3"]
     finally:

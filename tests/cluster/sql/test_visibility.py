@@ -183,31 +183,22 @@ def a_remote_lock_orders_reads_on_another_node(workspace):
         assert one(reader, READS[0]) == n
 
 
-def a_parked_database_blocks_no_read_and_keeps_no_lock(workspace):
-    with World(workspace, settings="transaction_timeout_ms = 200\ncommit_timeout_ms = 1500\n") as world:
-        owner, attached, _ = readers = world.readers()
-        old = world.change()
+def an_overtaken_transaction_holds_up_nobody(workspace):
+    with World(workspace, settings="transaction_timeout_ms = 200\n") as world:
+        owner, _, _ = readers = world.readers()
+        world.change()
         owner.open("app", "file:app.db?vfs=hiqlite")
         owner.ask("BEGIN IMMEDIATE", on="app")
         owner.ask("UPDATE t SET n = -1", on="app")
         world.leader.ask("""SELECT hql_execute_opts('{"timeout_ms":30000}', 'UPDATE t SET n = n + 0, rowid = rowid + 1')""")
         new = world.change()
-        index = one(world.leader, "SELECT last_index FROM hql_raft")
-        wait_until(lambda: one(owner, "SELECT hql_status() ->> 'commit_index'") >= index, "node 3 to decide the transaction")
-        assert one(owner, "SELECT state FROM hql_databases WHERE name = 'app.db'") == "parked"
-        for reader in readers:
-            assert [row(reader), one(reader, READS[0]), one(reader, READS[1])] == [old] * 3
-        assert one(owner, READS[0], on="app") == old  # the blocker itself
-        text = refusal(owner, "SELECT hql_lock('job')")
-        assert "HQL_TIMEOUT" in text and "released again" in text and "app.db" in text and "open write transaction" in text, text
-        token = one(world.leader, "SELECT hql_lock('job', 0, 30000)")
-        assert one(world.leader, "SELECT hql_unlock('job', ?)", token) == 1
-        assert one(attached, "SELECT hql_cache_put('c', 'other', 5)") == 1
-        assert one(attached, "SELECT hql_cache_get('c', 'other')") == 5
-        assert one(attached, """SELECT hql_execute_opts('{"db":"other.db"}', 'CREATE TABLE o(n)')""") == 0
-        owner.ask("ROLLBACK", on="app")
         assert one(owner, "SELECT hql_lock('job')") is not None
-        assert [row(owner), *(one(owner, read) for read in READS)] == [new] * (1 + len(READS))
+        assert one(owner, "SELECT state FROM hql_databases WHERE name = 'app.db'") == "ok"
+        for reader in readers:
+            assert [row(reader), *(one(reader, read) for read in READS)] == [new] * (1 + len(READS))
+        assert one(owner, "SELECT n FROM t", on="app") == -1  # its own snapshot
+        assert "HQL_LEASE_LOST" in refusal(owner, "COMMIT", on="app") + one(owner, "SELECT hql_last_error()", on="app")
+        assert one(owner, "SELECT n FROM t", on="app") == new
 
 
 def a_command_that_fails_at_the_commit_is_reported(workspace):
@@ -259,5 +250,5 @@ def patterns_match_as_in_sqlite(workspace):
 
 
 main(one_commit_appears_at_one_moment, rows_of_a_snapshot_come_with_their_counters, an_answer_of_the_log_orders_memory,
-     a_remote_lock_orders_reads_on_another_node, a_parked_database_blocks_no_read_and_keeps_no_lock,
+     a_remote_lock_orders_reads_on_another_node, an_overtaken_transaction_holds_up_nobody,
      a_command_that_fails_at_the_commit_is_reported, patterns_match_as_in_sqlite)

@@ -1,0 +1,398 @@
+// See pipeline.h.
+#include "vfs/pipeline/pipeline.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/planted_bug.h"
+#include "pages/sums.h"
+
+namespace vfs {
+namespace {
+
+using base::Code;
+using base::Micros;
+using State = Group::State;
+
+// Nothing begins on more than this. It bounds the memory, and what an attached process is sent with each turn.
+constexpr std::size_t kPendingBytesMax = std::size_t{256} << 10;
+constexpr std::size_t kPendingFramesMax = 2048;
+constexpr std::size_t kMembersMax = 1024;
+// An entry that is in flight for longer may have no quorum. Then newcomers get SQLITE_BUSY, and their busy timeout decides.
+constexpr Micros kFlightMax = 250 * base::kMillisecond;
+// The applier and checkpoints hold WRITER for milliseconds. Waiting for them saves a BUSY although nobody else writes.
+constexpr Micros kShortHoldMax = base::kSecond;
+constexpr Micros kLookAgain = 20 * base::kMillisecond;
+// So often a group gets a new lease. Leaders that come and go faster are trouble that the application should see.
+constexpr int kAttemptsMax = 8;
+
+}  // namespace
+
+base::Error Pipeline::error(Code code, const std::string& text) const {
+  return base::make_error(code, "database " + parts_.name + ": " + text);
+}
+
+// --- the tip ------------------------------------------------------------------------------------------------------------
+
+std::uint64_t Pipeline::tip_digest(const Files& files) const {
+  return groups_.empty() ? files.digest : groups_.back().header.digest_after;
+}
+
+pages::PageNo Pipeline::tip_size(const Files& files) const {
+  return groups_.empty() ? files.page_count : groups_.back().header.size_after;
+}
+
+std::uint64_t Pipeline::hash_at_tip(pages::PageNo page, const Files& files, const HashOf& hash_of) const {
+  for (auto group = groups_.rbegin(); group != groups_.rend(); ++group)
+    if (const Layer::Page* const pending = group->layer->find(page)) return pending->hash;
+  return page <= files.page_count ? hash_of(page) : 0;
+}
+
+base::Result<Tip> Pipeline::tip(const Files& files) const {
+  Tip tip{grant_, parts_.gate->pipeline(), files.published, files.header, {}, tip_digest(files), tip_size(files)};
+  for (const Group& group : groups_) {
+    if (group.state == State::kCommitted && group.outcome.id.index <= files.published.index) continue;
+    if (group.alone || (tip.layers.empty() && group.header.digest_before != files.digest))
+      return error(Code::kBusy, "another transaction commits");
+    tip.layers.push_back(group.layer);
+  }
+  return tip;
+}
+
+std::size_t Pipeline::pending_frames() const {
+  std::size_t frames = 0;
+  for (const Group& group : groups_) frames += group.frames;
+  return frames;
+}
+
+// --- turns --------------------------------------------------------------------------------------------------------------
+
+void Pipeline::ask(Writer who, const TurnWish& wish, TurnDone done) {
+  if (turn_ != nullptr || question_)
+    return calls_.push_back(
+        [done = std::move(done), why = error(Code::kBusy, "another transaction writes")] { done(why); });
+  question_ = Question{who, wish, std::move(done), parts_.gate->now()};
+  if (!wish.mode) question_->wish.mode = parts_.gate->pipeline();
+}
+
+void Pipeline::leave(Writer who) {
+  if (question_ && question_->who == who) question_.reset();
+  if (turn_ == who) turn_ = nullptr;
+}
+
+bool Pipeline::admits(const Files& files) const {
+  if (files.wanted || lease_is_lost_ || question_->wish.mode == PipelineMode::kOff) return false;
+  if (groups_.front().header.digest_before != files.digest || parts_.gate->now() - groups_.front().since > kFlightMax)
+    return false;
+  std::size_t bytes = 0;
+  for (const Group& group : groups_) {
+    if (group.alone || group.members.size() >= kMembersMax) return false;
+    bytes += group.bytes;
+  }
+  return bytes < kPendingBytesMax && pending_frames() < kPendingFramesMax;
+}
+
+void Pipeline::serve_question(const Files& files) {
+  if (!files.usable) return answer_question(files.usable.error());
+  bool ready = false;
+  if (groups_.empty()) {
+    if (lease_ == Lease::kInUse && lease_is_lost_) release_lease();
+    use_lease();
+    ready =
+        lease_ == Lease::kInUse && !files.held && !files.wanted && files.published.index >= grant_.apply_through.index;
+  } else if (lease_ == Lease::kInUse || lease_ == Lease::kUnused) {
+    ready = admits(files) && parts_.gate->resume_lease(parts_.db, grant_.lease);
+    if (ready) {
+      lease_ = Lease::kInUse;
+    } else if (groups_.back().state == State::kOpen) {
+      groups_.back().state = State::kClosed;  // nobody else can come before the one that waits
+    }
+  }
+  if (!ready) {
+    if (const base::Status waits = may_wait(files); !waits) return answer_question(waits.error());
+    if (lease_ != Lease::kAsked && lease_ != Lease::kReleasing)  // these two end at once
+      advance_at(std::min(question_->wish.deadline, parts_.gate->now() + kLookAgain));
+    return;
+  }
+  base::Result<Tip> answer = tip(files);
+  if (answer) {
+    answer->mode = *question_->wish.mode;
+    wrote_ = false;
+    gathering_.approaches(parts_.gate->now());
+    if (!question_->wish.only_looks) turn_ = question_->who;
+  }
+  answer_question(std::move(answer));
+}
+
+base::Status Pipeline::may_wait(const Files& files) const {
+  const Micros now = parts_.gate->now();
+  const bool late = now >= question_->wish.deadline;
+  if (!groups_.empty()) {
+    const bool stalled = late || now - groups_.front().since > kFlightMax;
+    return stalled ? error(Code::kBusy, "another transaction commits") : base::ok();
+  }
+  if (lease_ == Lease::kAwaited && late)
+    return error(Code::kNoQuorum, "no answer about the write lease within " +
+                                      std::to_string(parts_.gate->commit_timeout() / base::kMillisecond) +
+                                      " ms (commit_timeout_ms); nothing was written");
+  if (lease_ != Lease::kInUse) return base::ok();
+  if (files.published.index < grant_.apply_through.index) {
+    HQL_TRY(parts_.gate->can_publish());
+    return late ? error(Code::kTimeout, "this node has not applied what others have committed") : base::ok();
+  }
+  return late || now - question_->since > kShortHoldMax ? error(Code::kBusy, "it is being written to") : base::ok();
+}
+
+void Pipeline::answer_question(base::Result<Tip> answer) {
+  calls_.push_back(
+      [done = std::move(question_->done), answer = std::move(answer)]() mutable { done(std::move(answer)); });
+  question_.reset();
+}
+
+// --- commits ------------------------------------------------------------------------------------------------------------
+
+std::optional<pages::PageNo> Pipeline::damaged_page(const Change& change, const Files& files,
+                                                    const HashOf& hash_of) const {
+  if (change.tx.header.digest_before != tip_digest(files) || !tip(files)) return std::nullopt;
+  for (const ChangedPage& page : change.changed)
+    if (page.before != 0 && page.before != hash_at_tip(page.page, files, hash_of)) return page.page;
+  return std::nullopt;
+}
+
+void Pipeline::join(Writer who, Change change, const Files& files, const HashOf& hash_of, Group::Done done) {
+  const auto refuse = [&](const base::Error& why) {
+    calls_.push_back([done, why] { done({{OutcomeKind::kNotApplied, {}, why}}); });
+  };
+  const bool had_turn = turn_ == who;
+  leave(who);
+  pages::TxHeader& header = change.tx.header;
+  if (!files.usable) return refuse(files.usable.error());
+  if (!had_turn || ((header.digest_before != tip_digest(files) || !tip(files)) && !PLANTED_BUG("joins_failed_base")))
+    return refuse(error(Code::kLeaseLost,
+                        "a transaction before this one has failed; nothing was written, run the transaction again"));
+
+  std::uint64_t digest = tip_digest(files);
+  for (pages::PageNo page = tip_size(files); page > header.size_after; --page)
+    digest ^= hash_at_tip(page, files, hash_of);
+  for (const ChangedPage& page : change.changed)
+    if (page.page <= header.size_after) digest ^= hash_at_tip(page.page, files, hash_of) ^ page.after;
+
+  header.db = parts_.db;
+  header.page_size = parts_.page_size;
+  header.parent = files.published;
+  change.alone = change.alone || change.of_executor || header.part_count > 0 || !header.joined.empty() ||
+                 header.size_after < tip_size(files);
+  const Micros now = parts_.gate->now();
+  const bool open = !groups_.empty() && groups_.back().state == State::kOpen;
+  base::Status added;
+  if (open && !change.alone) {
+    added = groups_.back().add(std::move(change), digest, done);
+  } else {
+    if (open) groups_.back().state = State::kClosed;
+    Group group(++numbered_, change, now);
+    added = group.add(std::move(change), digest, done);
+    if (added) groups_.push_back(std::move(group));
+  }
+  if (!added) return refuse(error(Code::kProtocol, added.error().message + "; nothing was written"));
+  wrote_ = true;
+  gathering_.arrived(now);
+}
+
+void Pipeline::watch(std::uint64_t number, std::function<void(bool)> done) {
+  for (Group& group : groups_)
+    if (group.number() == number) return group.watchers.push_back(std::move(done));
+  calls_.push_back(
+      [done = std::move(done), committed = number > failed_through_ && number <= numbered_] { done(committed); });
+}
+
+void Pipeline::propose_first(const Files& files) {
+  Group& group = groups_.front();
+  if (group.state > State::kClosed) return;
+  if (!files.usable) return fail_from(0, files.usable.error());
+  const Micros now = parts_.gate->now();
+  if (lease_ != Lease::kInUse || lease_is_lost_) {
+    if (now >= group.deadline)
+      return fail_from(0, error(Code::kNoQuorum, "no leader gave the write lease in time; nothing was written"));
+    advance_at(now + kLookAgain);
+    return lease_ == Lease::kInUse ? release_lease() : use_lease();
+  }
+  if (files.published != group.header.parent || grant_.apply_through.index > group.header.parent.index)
+    return fail_from(0, error(Code::kLeaseLost,
+                              "the leader changed, and another transaction came first; "
+                              "nothing was written, run the transaction again"));
+  if (group.state == State::kOpen && group.watchers.empty()) {
+    const Micros due = gathering_.due(group.since, turn_ != nullptr || question_ || group.others_wait);
+    if (due > now) return advance_at(due);
+  }
+  // The thread that has published has its own caller to return to, and the proposal of a lone node waits for the disk.
+  if (just_published_) return advance_at(now);
+  group.state = State::kProposed;
+  if (group.attempts++ == 0) group.since = now;
+  Submission submission = group.submission(grant_);
+  submission.sent = [this, enter = parts_.enter, number = group.number()] {
+    enter([this, number] {
+      if (!groups_.empty() && groups_.front().number() == number && groups_.front().state == State::kProposed)
+        groups_.front().state = State::kSent;
+    });
+  };
+  auto done = [this, enter = parts_.enter, number = group.number()](Outcome outcome) {
+    enter([&] { decided(number, std::move(outcome)); });
+  };
+  calls_.push_back([gate = parts_.gate, submission = std::move(submission), done = std::move(done)]() mutable {
+    gate->submit(std::move(submission), std::move(done));
+  });
+}
+
+void Pipeline::decided(std::uint64_t number, Outcome outcome) {
+  if (groups_.empty() || groups_.front().number() != number) return;
+  Group& group = groups_.front();
+  group.outcome = std::move(outcome);
+  if (group.outcome.kind == OutcomeKind::kCommitted) {
+    group.state = State::kCommitted;
+    return;
+  }
+  lease_is_lost_ = true;
+  // Only the lease or the leader has changed. The parts of a chain went with the old lease, and the requests of the executor
+  // come again by themselves (R7). Any other group is proposed again, and its applications notice nothing.
+  if (group.outcome.kind == OutcomeKind::kAbsent && !group.of_executor && group.header.part_count == 0) {
+    if (group.attempts < kAttemptsMax) {
+      group.state = State::kClosed;
+      return;
+    }
+    group.outcome.kind = OutcomeKind::kNotApplied;
+  }
+  const Outcome failure = group.outcome;
+  failed_through_ = number;
+  answer(group, {failure}, 0);
+  groups_.pop_front();
+  const bool unknown = failure.kind == OutcomeKind::kUnknown;
+  if (!PLANTED_BUG("successor_outlives_failure"))
+    fail_from(
+        0, unknown ? error(Code::kNoQuorum, "no quorum confirmed the transaction before this one; nothing was written")
+                   : failure.error);
+}
+
+void Pipeline::settle_first(const Files& files) {
+  Group& group = groups_.front();
+  if (group.state != State::kCommitted) return;
+  const Micros now = parts_.gate->now();
+  if (files.published.index < group.outcome.id.index && !PLANTED_BUG("answered_before_published")) {
+    if (!files.usable) return not_published(files.usable.error());
+    if (now >= group.published_by) return not_published(error(Code::kTimeout, "the applier is behind"));
+    return advance_at(now + base::kSecond);
+  }
+  gathering_.answered(group.of_executor ? 0 : group.members.size(), now - group.since, now);
+  answer(group, {group.outcome, true, {}, files.header}, files.digest);
+  const base::LogId id = group.outcome.id;
+  groups_.pop_front();
+  if (groups_.empty()) return;
+  groups_.front().header.parent = id;
+  groups_.front().since = now;
+  just_published_ = true;
+}
+
+void Pipeline::answer(Group& group, const Commit& commit, std::uint64_t digest_of_files) {
+  const bool committed = commit.outcome.kind == OutcomeKind::kCommitted;
+  for (auto& watcher : group.watchers) calls_.push_back([done = std::move(watcher), committed] { done(committed); });
+  for (Group::Member& member : group.members) {
+    Commit own = commit;
+    if (committed) own.digest = member.digest;
+    if (member.digest != digest_of_files) own.header.reset();
+    calls_.push_back([done = std::move(member.done), own = std::move(own)]() mutable { done(std::move(own)); });
+  }
+}
+
+// None of these groups is in any log.
+void Pipeline::fail_from(std::size_t first, const base::Error& why) {
+  for (std::size_t at = first; at < groups_.size(); ++at) {
+    failed_through_ = groups_[at].number();
+    answer(groups_[at], {{OutcomeKind::kNotApplied, {}, why}}, 0);
+  }
+  groups_.erase(groups_.begin() + static_cast<std::ptrdiff_t>(std::min(first, groups_.size())), groups_.end());
+}
+
+bool Pipeline::is_own(const pages::TxHeader& header) const {
+  if (groups_.empty() || groups_.front().state < State::kProposed) return false;
+  const pages::TxHeader& own = groups_.front().header;
+  return header.parent == own.parent && header.digest_after == own.digest_after;
+}
+
+void Pipeline::overtaken(const base::Error& why) {
+  if (!groups_.empty()) fail_from(groups_.front().state < State::kProposed ? 0 : 1, why);
+}
+
+void Pipeline::not_published(const base::Error& why) {
+  if (groups_.empty() || groups_.front().state != State::kCommitted) return;
+  Outcome outcome = groups_.front().outcome;
+  outcome.error = why;
+  answer(groups_.front(), {outcome}, 0);
+  groups_.pop_front();
+  fail_from(0, base::make_error(why.code, why.message + "; nothing was written"));
+}
+
+// --- the lease ------------------------------------------------------------------------------------------------------------
+
+bool Pipeline::needs_lease() const {
+  return turn_ != nullptr || (question_ && groups_.empty()) ||
+         (!groups_.empty() && groups_.back().state < State::kSent);
+}
+
+void Pipeline::use_lease() {
+  if (lease_ != Lease::kUnused) return;
+  lease_ = Lease::kAsked;
+  calls_.push_back([this, gate = parts_.gate, db = parts_.db, enter = parts_.enter] {
+    gate->acquire_lease(db, [this, enter](const base::Result<Grant>& grant) { enter([&] { leased(grant); }); });
+    enter([this] {
+      if (lease_ == Lease::kAsked) lease_ = Lease::kAwaited;
+    });
+  });
+}
+
+void Pipeline::leased(const base::Result<Grant>& grant) {
+  lease_ = grant ? Lease::kInUse : Lease::kUnused;
+  lease_is_lost_ = !grant;
+  if (grant) {
+    grant_ = *grant;
+    wrote_ = !groups_.empty();
+  } else if (!groups_.empty()) {
+    overtaken(grant.error().code == Code::kBusy
+                  ? error(Code::kLeaseLost, "the leader changed, and another node writes; nothing was written")
+                  : grant.error());
+  } else if (question_) {
+    answer_question(grant.error());
+  }
+}
+
+// Nothing else happens to the lease before the gate has heard this: it would take the next use for the one that ends.
+void Pipeline::release_lease() {
+  lease_ = Lease::kReleasing;
+  calls_.push_back(
+      [this, gate = parts_.gate, db = parts_.db, lease = grant_.lease, wrote = wrote_, enter = parts_.enter] {
+        gate->release_lease(db, lease, wrote);
+        enter([this] { lease_ = Lease::kUnused; });
+      });
+}
+
+// --- going on -------------------------------------------------------------------------------------------------------------
+
+void Pipeline::advance_at(Micros time) {
+  if (!timers_.empty() && *timers_.begin() <= time) return;
+  timers_.insert(time);
+  calls_.push_back([this, loop = parts_.loop, enter = parts_.enter, time] {
+    loop->post_at(time, [this, enter, time] { enter([this, time] { timers_.erase(time); }); });
+  });
+}
+
+Pipeline::Calls Pipeline::advance(const Files& files) {
+  if (!groups_.empty()) settle_first(files);
+  if (question_) serve_question(files);
+  if (!groups_.empty()) {
+    propose_first(files);
+    if (groups_.empty() && question_) serve_question(files);
+  }
+  just_published_ = false;
+  if (lease_ == Lease::kInUse && !needs_lease()) release_lease();
+  return std::exchange(calls_, {});
+}
+
+}  // namespace vfs

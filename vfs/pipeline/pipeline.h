@@ -1,0 +1,129 @@
+// Pipeline: the write transactions of one database on this node, from their turn to their publication (ARCHITECTURE 5.3).
+//
+//   ask() --> the turn --> join() --> open group --> proposed --> committed --> published: its members are answered
+//                 ^           |
+//                 +-----------+   the next transaction runs on the pending pages
+//
+// One entry is in flight. The group behind it is proposed when that one is published, so a failure leaves its
+// successors surely not applied. The pipeline uses the lease for all of them.
+//
+// It neither waits nor locks. Its owner calls every method under one mutex, then advance(), and runs what that returns
+// outside the mutex.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/gathering.h"
+#include "base/lane.h"
+#include "vfs/pipeline/group.h"
+
+namespace vfs {
+
+class Pipeline {
+ public:
+  using Writer = void*;  // a connection; only used to identify it
+  using Calls = std::vector<base::Task>;
+  using TurnDone = std::function<void(base::Result<Tip>)>;
+  using HashOf = std::function<std::uint64_t(pages::PageNo)>;  // of a published page
+
+  // What the files of the database show.
+  struct Files {
+    base::LogId published;
+    std::uint64_t digest = 0;
+    pages::PageNo page_count = 0;
+    WalIndexHeader header;
+    bool held = false;    // somebody has WRITER
+    bool wanted = false;  // a checkpoint waits for the pipeline to drain
+    base::Status usable;
+  };
+  struct Parts {
+    base::DatabaseId db;
+    std::string name;
+    std::uint32_t page_size = 0;
+    Gate* gate = nullptr;
+    base::Lane* loop = nullptr;
+    // Runs a task under the owner's mutex, then advance(). Any thread. Does nothing once the pipeline is gone.
+    std::function<void(const base::Task&)> enter;
+  };
+
+  // Group numbers begin after `first_number`. It must be higher than every number of an earlier owner of the node.
+  Pipeline(Parts parts, std::uint64_t first_number)
+      : parts_(std::move(parts)), numbered_(first_number), failed_through_(first_number) {}
+
+  // --- connections ---
+  // One asks at a time; who is next is the business of WriterQueue. Errors: kBusy, kTimeout, kNoQuorum, and those of the lease.
+  void ask(Writer who, const TurnWish& wish, TurnDone done);
+  // Ends the turn of `who` without a change, or withdraws its question. Idempotent.
+  void leave(Writer who);
+  // kBusy: nothing can begin on what is pending.
+  [[nodiscard]] base::Result<Tip> tip(const Files& files) const;
+  // A page whose patch was made on other bytes than the page has (R11).
+  [[nodiscard]] std::optional<pages::PageNo> damaged_page(const Change& change, const Files& files,
+                                                          const HashOf& hash_of) const;
+  // Ends the turn of `who` with its commit. `done` is called once. kAbsent only for a chain and for the executor.
+  void join(Writer who, Change change, const Files& files, const HashOf& hash_of, Group::Done done);
+  // Calls `done` when the group is published or has failed. Until then it waits for no further member.
+  void watch(std::uint64_t group, std::function<void(bool committed)> done);
+
+  // --- the files ---
+  [[nodiscard]] Writer writer() const { return turn_; }
+  [[nodiscard]] bool is_idle() const { return turn_ == nullptr && groups_.empty(); }
+  [[nodiscard]] std::size_t pending_frames() const;
+  [[nodiscard]] bool is_own(const pages::TxHeader& header) const;
+  // Something else is about to be published. What is not proposed yet can never commit.
+  void overtaken(const base::Error& why);
+  // The entry in flight is committed, but could not be published. The node tries again later.
+  void not_published(const base::Error& why);
+
+  Calls advance(const Files& files);
+
+ private:
+  struct Question {
+    Writer who = nullptr;
+    TurnWish wish;
+    TurnDone done;
+    base::Micros since = 0;
+  };
+  enum class Lease : std::uint8_t { kUnused, kAsked, kAwaited /* not given at once */, kInUse, kReleasing };
+
+  [[nodiscard]] base::Error error(base::Code code, const std::string& text) const;
+  [[nodiscard]] std::uint64_t hash_at_tip(pages::PageNo page, const Files& files, const HashOf& hash_of) const;
+  [[nodiscard]] std::uint64_t tip_digest(const Files& files) const;
+  [[nodiscard]] pages::PageNo tip_size(const Files& files) const;
+  [[nodiscard]] bool admits(const Files& files) const;
+  [[nodiscard]] bool needs_lease() const;
+  void settle_first(const Files& files);
+  void serve_question(const Files& files);
+  void answer_question(base::Result<Tip> answer);
+  base::Status may_wait(const Files& files) const;
+  void propose_first(const Files& files);
+  void decided(std::uint64_t group, Outcome outcome);
+  void answer(Group& group, const Commit& commit, std::uint64_t digest_of_files);
+  void fail_from(std::size_t first, const base::Error& why);
+  void use_lease();
+  void leased(const base::Result<Grant>& grant);
+  void release_lease();
+  void advance_at(base::Micros time);
+
+  const Parts parts_;
+  Calls calls_;
+  std::optional<Question> question_;
+  Writer turn_ = nullptr;
+  std::deque<Group> groups_;  // the first one may be in flight
+  std::uint64_t numbered_;
+  std::uint64_t failed_through_;  // no group up to this one counts as committed
+  base::Gathering gathering_;
+  Lease lease_ = Lease::kUnused;
+  Grant grant_;
+  bool lease_is_lost_ = false;  // grant_ will not do for the next proposal
+  bool wrote_ = false;          // the last user of the lease did
+  bool just_published_ = false;
+  std::set<base::Micros> timers_;
+};
+
+}  // namespace vfs

@@ -1,0 +1,75 @@
+// What a writing connection and the pipeline of its database tell each other (ARCHITECTURE 5.3). Value types, any thread.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "base/ids.h"
+#include "pages/tx.h"
+#include "vfs/gate.h"
+#include "vfs/image/wal_index.h"
+
+namespace vfs {
+
+// What the transactions of one group have changed so far. Constant once it is shared.
+struct Layer {
+  struct Page {
+    std::shared_ptr<const pages::Patch> patch;  // shared with the later layers of the group
+    std::uint64_t hash = 0;                     // after the patch; only the pipeline knows it
+  };
+  std::uint64_t group = 0;
+  std::vector<Page> pages;  // ascending
+
+  [[nodiscard]] const Page* find(pages::PageNo page) const;
+};
+
+struct TurnWish {
+  std::optional<PipelineMode> mode;  // empty: as the node is configured
+  // The transaction begins to read and will probably write. It gets the tip but not the turn, and the lease stays for a moment.
+  bool only_looks = false;
+  base::Micros deadline = 0;  // for the lease, and for what other nodes have committed
+  base::Micros patience = 0;  // an attached process waits so long at the owner while another connection has the turn
+};
+
+// The newest state of a database: its files, with the pending layers over them.
+struct Tip {
+  Grant grant;
+  PipelineMode mode = PipelineMode::kSafe;
+  base::LogId published;                 // the last transaction in the files
+  std::optional<WalIndexHeader> header;  // of the files; the layers fit no other. Empty: the files cannot change
+  std::vector<std::shared_ptr<const Layer>> layers;  // the oldest first
+  std::uint64_t digest = 0;
+  pages::PageNo page_count = 0;
+};
+
+struct ChangedPage {
+  pages::PageNo page = 0;
+  std::uint64_t before = 0;  // hash of the image on which the patch was made; 0: there was none (R11)
+  std::uint64_t after = 0;
+};
+
+// A transaction at its commit.
+struct Change {
+  // The pipeline sets the parent, the digest after and the lease. header.digest_before is that of the snapshot.
+  pages::Tx tx;
+  std::vector<ChangedPage> changed;  // ascending; of a chain also the pages of its parts
+  bool alone = false;                // a barrier: it shares its entry with nobody, and nothing begins on it
+  bool of_executor = false;          // a barrier that is never proposed in another term (R7)
+  bool others_wait = false;          // for the turn
+  base::Micros deadline = 0;         // for the outcome
+
+  // Until when its publication may last: the parts of a chain are read from the log again.
+  [[nodiscard]] base::Micros published_by() const { return deadline + tx.header.part_count * base::kSecond / 4; }
+};
+
+// What became of it.
+struct Commit {
+  Outcome outcome;
+  bool published = false;                // false beside kCommitted: readers of this node cannot see it yet
+  std::optional<std::uint64_t> digest;   // right after this transaction, if that is known
+  std::optional<WalIndexHeader> header;  // of the files, if they have exactly that state
+};
+
+}  // namespace vfs
