@@ -36,7 +36,8 @@ void Core::State::send_notices() {
     if (peer.awaited <= peer.commit_sent || peer.state != ProgressState::kReplicate) continue;
     Index index = std::min(peer.awaited, synced);
     if (!PLANTED_BUG("notice_ignores_read_lease")) index = std::min(index, held_by_lease_holders(member));
-    if (index <= peer.commit_sent || !is_majority_with(member)) continue;
+    // An entry before the last configuration is committed already, and had other voters.
+    if (index <= peer.commit_sent || index < configuration_index() || !is_majority_with(member)) continue;
     peer.commit_sent = index;  // if the notice is lost, the next heartbeat tells the commit
     noticed = std::max(noticed, index);
     send(member, ConditionalCommit{index});

@@ -281,7 +281,7 @@ void Leases::forsake(DatabaseId db) {
   {
     const MutexLock lock(mutex_);
     const auto it = cells_.find(db);
-    if (it == cells_.end() || !it->second.used || it->second.proposed) return;
+    if (it == cells_.end() || !it->second.used) return;
     it->second.used = false;
     it->second.keep_until = 0;
     serve(db, it->second, calls);

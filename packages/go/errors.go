@@ -37,7 +37,7 @@ const (
 	CodeLeaseLost Code = 75
 	// The deadline passed while the outcome was not known.
 	CodeUnknownOutcome Code = 76
-	// A statement of this connection that was reset early was not committed.
+	// A statement was reset early and not committed, or saw a failed commit.
 	CodeLostWrite Code = 77
 	// The write is committed although an error was reported; do not repeat it.
 	CodeCommitted Code = 78

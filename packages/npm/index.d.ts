@@ -34,7 +34,7 @@ export const codes: {
   readonly HQL_LEASE_LOST: 75;
   /** The deadline passed while the outcome was not known. */
   readonly HQL_UNKNOWN_OUTCOME: 76;
-  /** A statement of this connection that was reset early was not committed. */
+  /** A statement was reset early and not committed, or saw a failed commit. */
   readonly HQL_LOST_WRITE: 77;
   /** The write is committed although an error was reported; do not repeat it. */
   readonly HQL_COMMITTED: 78;

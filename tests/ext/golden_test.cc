@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "server/rpc/call.h"
+#include "tests/ext/turn_samples.h"
 
 namespace ext {
 namespace {
@@ -47,6 +48,38 @@ TEST(Golden, ResumeCommit_IsVersion1) {
 
 TEST(Golden, BackupRanges_IsVersion1) {
   expect_golden_calls("backup_ranges_v1", rpc::Op::kBackupRanges, rpc::Op::kBackupRanges);
+}
+
+TEST(Golden, TurnCalls_AreVersion1) { expect_golden_calls("turn_calls_v1", rpc::Op::kTakeTurn, rpc::Op::kFindCommit); }
+
+template <class Value>
+void expect_golden_value(const std::string& name, const Value& value, base::Result<Value> (*decode)(base::ByteView)) {
+  base::Bytes bytes = check_golden(name, rpc::encode(value));
+  expect_damage(bytes, Damage::kNoticed, [decode](base::ByteView damaged) -> std::optional<base::Bytes> {
+    const auto found = decode(damaged);
+    if (!found) return std::nullopt;
+    return rpc::encode(*found);
+  });
+  bytes.push_back(std::byte{0});
+  EXPECT_FALSE(decode(bytes)) << name;
+}
+
+TEST(Golden, TurnWish_IsVersion1) {
+  expect_golden_value("turn_wish_v1", turn_samples::wish(), rpc::decode_turn_wish);
+  expect_golden_value("turn_wish_default_v1", vfs::TurnWish(), rpc::decode_turn_wish);
+}
+
+TEST(Golden, Turn_IsVersion1) { expect_golden_value("turn_v1", turn_samples::turn(), rpc::decode_turn); }
+
+TEST(Golden, Change_IsVersion1) { expect_golden_value("change_v1", turn_samples::change(), rpc::decode_change); }
+
+TEST(Golden, Commit_IsVersion1) {
+  expect_golden_value("commit_v1", turn_samples::committed(), rpc::decode_commit);
+  expect_golden_value("commit_refused_v1", turn_samples::refused(), rpc::decode_commit);
+}
+
+TEST(Golden, LostCommit_IsVersion1) {
+  expect_golden_value("lost_commit_v1", turn_samples::lost_commit(), rpc::decode_lost_commit);
 }
 
 TEST(Call, UnknownOperation_IsRefusedByItsNumber) {

@@ -50,7 +50,8 @@ fuzz_code(tests/wal SOURCES disk_env.cc DEPS base)
 add_library(fuzz_disk ALIAS fuzz_tests_wal)
 fuzz_code(tests/sim SOURCES seams/sim_disk.cc seams/sim_env.cc seams/sim_file.cc DEPS base)
 add_library(fuzz_sim ALIAS fuzz_tests_sim)
-fuzz_code(vfs APART SOURCES shim/names.cc shim/read_level_name.cc sqlite_api.cc DEPS pages base)
+fuzz_code(vfs APART SOURCES pipeline/group.cc shim/blind_insert.cc shim/names.cc shim/read_level_name.cc sqlite_api.cc DEPS pages base)
+fuzz_code(server/rpc SOURCES attached_call.cc call.cc turn_call.cc DEPS exec node)
 
 # Between the targets and libFuzzer, without and with the planted bugs.
 foreach(suffix "" _canary)
@@ -108,6 +109,7 @@ fuzz_target(s3_answers SOURCES s3_answers.cc DEPS server_backup RUNS 10000 CANAR
 fuzz_target(cron SOURCES cron.cc DEPS server_backup RUNS 2000 CANARY_RUNS 50000 LENGTH 64)
 fuzz_target(hiqlite_files SOURCES hiqlite_files.cc DEPS exec_hiqlite_files server_backup RUNS 5000 CANARY_RUNS 50000 LENGTH 2560)
 fuzz_target(vfs_names SOURCES vfs_names.cc DEPS vfs LIBS PkgConfig::SQLITE RUNS 10000 CANARY_RUNS 50000 LENGTH 256)
+fuzz_target(rpc_turn SOURCES rpc_turn.cc DEPS server_rpc vfs RUNS 20000 CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(net_wire SOURCES net_wire.cc DEPS net RUNS 30000 CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(net_stream SOURCES net_stream.cc DEPS net FLAGS -fno-access-control RUNS 1000 CANARY_RUNS 12500 LENGTH 1024)
 fuzz_target(node_data_dir SOURCES node_data_dir.cc DEPS node sim RUNS 200 CANARY_RUNS 5000 LENGTH 256)

@@ -1,8 +1,9 @@
 // Fuzz target: patches of pages (pages/patch.cc). A hostile patch does what a plain model does and never leaves the page (its memory is
-// exactly one page); a patch that was made gives the image it was made for, also when it is applied again.
+// exactly one page); a patch that was made gives the image it was made for, also when it is applied again; a merged patch does what its two do.
 //
 // input: size u8 (512 << size % 8) | old image u8 (0: none, 1: zeros, else a pattern) | mode u8
-//   mode even: kind u8 | patch body ...        odd: edits { offset u16 | length u8 | bytes } ...
+//   mode % 3 = 0: kind u8 | patch body ...        1: edits { offset u16 | length u8 | bytes } ...
+//              2: kind u8 | kind u8 | length u16 | the older body | the newer body ...
 #include <cstring>
 #include <optional>
 
@@ -94,6 +95,24 @@ void made(fuzz::Input& in, const Bytes& before, bool exists) {
   FUZZ_REQUIRE(model(patch, before) == after);
 }
 
+void merged(fuzz::Input& in, const Bytes& before) {
+  pages::Patch older{7, static_cast<pages::PatchKind>(1 + in.u8() % 3), {}};
+  pages::Patch newer{7, static_cast<pages::PatchKind>(1 + in.u8() % 3), {}};
+  older.body = base::copy_of(in.bytes(in.u16()));
+  newer.body = base::copy_of(in.rest());
+  for (pages::Patch* const patch : {&older, &newer})
+    if (patch->kind == pages::PatchKind::kFull && !patch->body.empty())
+      patch->body.resize(before.size(), patch->body.back());
+  const auto both = pages::merge_patches(older, newer, static_cast<std::uint32_t>(before.size()));
+  FUZZ_REQUIRE(both.has_value() == (model(older, before) && model(newer, before)));
+  if (!both) return FUZZ_REQUIRE(both.error().code == base::Code::kCorrupt);
+  fuzz::accepted();
+  FUZZ_REQUIRE(both->page == 7 && both->body.size() <= 3 * before.size());  // an entry takes no longer one
+  Bytes inverse = before;  // a byte that is written in error differs from one of the two
+  for (std::byte& each : inverse) each = ~each;
+  for (const Bytes& page : {before, inverse}) FUZZ_REQUIRE(model(*both, page) == model(newer, *model(older, page)));
+}
+
 }  // namespace
 
 void fuzz::run(base::ByteView input) {
@@ -101,10 +120,10 @@ void fuzz::run(base::ByteView input) {
   const std::size_t size = std::size_t{512} << in.u8() % 8;
   const std::uint8_t choice = in.u8();
   const Bytes before = pattern(choice, size);
-  if (in.u8() % 2 == 0)
-    hostile(in, before);
-  else
-    made(in, before, choice != 0);
+  const int mode = in.u8() % 3;
+  if (mode == 0) hostile(in, before);
+  if (mode == 1) made(in, before, choice != 0);
+  if (mode == 2) merged(in, before);
 }
 
 std::vector<fuzz::Seed> fuzz::seeds() {
@@ -117,6 +136,9 @@ std::vector<fuzz::Seed> fuzz::seeds() {
           {"valid-zeros", bytes({3, 3, 0, 1, 0, 2, 7, 7, 100, 4, 1, 2, 3, 4})},
           {"valid-empty", bytes({1, 1, 0, 0})},
           {"beyond-the-page", bytes({0, 2, 0, 0, 0xff, 3, 3, 1, 2, 3})},
+          {"valid-merged", bytes({0, 2, 2, 0, 0, 8, 0, 5, 3, 1, 2, 3, 9, 1, 4, 6, 4, 5, 6, 7, 8, 8, 1, 9})},
+          {"valid-merged-on-zeros", bytes({0, 3, 2, 1, 0, 4, 0, 5, 2, 1, 2, 6, 2, 0, 9})},
+          {"valid-merged-on-full", bytes({0, 2, 2, 2, 0, 2, 0, 1, 2, 6, 2, 0, 9})},
           {"valid-made", bytes({3, 2, 1, 10, 0, 4, 1, 2, 3, 4, 20, 0, 2, 9, 9, 0xff, 0x0f, 1, 1})},
           {"valid-made-new", bytes({0, 0, 1, 0, 0, 3, 1, 0, 1, 0xff, 1, 1, 5})}};
 }

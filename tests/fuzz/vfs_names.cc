@@ -1,13 +1,15 @@
 // Fuzz target: from the name that a program opens to a database (vfs/shim/names.h), over the system's SQLite for URI parameters. A driver that knows
 // URIs and one that passes them literally mean the same; a name that is accepted is a file name of ours; page 1 of a new database is one that
-// SQLite opens, in WAL mode, empty and sound.
+// SQLite opens, in WAL mode, empty and sound. Around a blind insert (vfs/shim/blind_insert.h), we skip the comments that SQLite skips.
 //
-// input: choice u8: 0 parameters { name \0 key \0 value \0 ... }, 1 literal text, 2 database name, 3 page 1 (size u8, auto_vacuum u8, name)
+// input: choice u8: 0 parameters { name \0 key \0 value \0 ... }, 1 literal text, 2 database name, 3 page 1 (size u8, auto_vacuum u8, name),
+//        4 the text around an insert { before \0 after }
 #include <cstring>
 
 #include "base/sqlite.h"
 #include "pages/sums.h"
 #include "tests/fuzz/fuzz.h"
+#include "vfs/shim/blind_insert.h"
 #include "vfs/shim/names.h"
 
 // The system's SQLite and not the table of routines, which a host would have filled.
@@ -153,17 +155,58 @@ void check_first_page(fuzz::Input& in) {
   FUZZ_REQUIRE(sqlite3_close(db) == 0);
 }
 
+// It stays open. A pragma would act when it is compiled.
+sqlite3* database_with_table() {
+  sqlite3* db = nullptr;
+  FUZZ_REQUIRE(sqlite3_open(":memory:", &db) == 0);
+  FUZZ_REQUIRE(sqlite3_exec(db, "CREATE TABLE t(a)", nullptr, nullptr, nullptr) == 0);
+  const auto no_pragma = [](void*, int action, const char*, const char*, const char*, const char*) {
+    return action == SQLITE_PRAGMA ? SQLITE_DENY : SQLITE_OK;
+  };
+  FUZZ_REQUIRE(sqlite3_set_authorizer(db, no_pragma, nullptr) == 0);
+  return db;
+}
+
+// How many statements SQLite finds in the text; -1 after an error.
+int statements_in(sqlite3* db, const std::string& text) {
+  int count = 0;
+  for (const char* rest = text.c_str(); *rest != '\0';) {
+    sqlite3_stmt* statement = nullptr;
+    if (sqlite3_prepare_v2(db, rest, -1, &statement, &rest) != SQLITE_OK) return -1;
+    if (statement != nullptr) ++count;
+    sqlite3_finalize(statement);
+  }
+  return count;
+}
+
+void check_comments(const std::string& text) {
+  static sqlite3* const db = database_with_table();
+  const std::string before = text.substr(0, text.find('\0'));
+  const std::string after = before.size() < text.size() ? &text[before.size() + 1] : "";
+  const std::string sql = before + "INSERT INTO t VALUES (1);" + after;
+  if (vfs::blindness_of(db, sql.c_str(), false) != vfs::Blindness::kNone) {
+    fuzz::accepted();
+    // To SQLite, "/*" as the last two bytes is a syntax error of the next statement. That does no harm.
+    return FUZZ_REQUIRE(statements_in(db, sql + " ") == 1);
+  }
+  // SQLite also skips empty statements, byte order marks and some vertical tabs. With those an insert is only slower.
+  if (text.find_first_of(";\v\xef") != std::string::npos) return;
+  FUZZ_REQUIRE(statements_in(db, before) != 0 || statements_in(db, after) != 0 ||
+               statements_in(db, before + "SELECT 1") != 1);
+}
+
 }  // namespace
 
 void fuzz::run(base::ByteView input) {
   load_api();
   Input in(input);
-  const std::uint8_t choice = in.u8() % 4;
+  const std::uint8_t choice = in.u8() % 5;
   if (choice == 3) return check_first_page(in);
   const std::string text(base::text_of(in.rest()));
   if (choice == 0) check_parameters(text);
   if (choice == 1) check_literal(text);
   if (choice == 2) check_name(text);
+  if (choice == 4) check_comments(text);
 }
 
 std::vector<fuzz::Seed> fuzz::seeds() {
@@ -180,6 +223,9 @@ std::vector<fuzz::Seed> fuzz::seeds() {
       {"valid-name", text(2, "./app.db"sv)},
       {"valid-located", text(2, "/data/db/app.db"sv)},
       {"path", text(2, "../app.db"sv)},
+      {"valid-comments", text(4, " -- a\n/* b **/\t\f\0\r/*/ c */ -- d"sv)},
+      {"valid-open-comment", text(4, "/**/\0 /* SELECT 1"sv)},
+      {"second-statement", text(4, "--\n\0/* */ SELECT 1"sv)},
       {"valid-page", text(3, "\3\1app.db"sv)},
       {"valid-page-large", text(3, "\7\2app.db"sv)},
       {"valid-page-small", text(3, "\0\0a"sv)}};

@@ -227,6 +227,16 @@ TEST_F(LeasesTest, ForsakenByAStuckApplication_IsGivenBack) {
   EXPECT_EQ(leases_.review(kDb), std::optional(base::LeaseId{1}));
 }
 
+TEST_F(LeasesTest, ForsakenBehindAnEntryInFlight_IsGivenBack) {
+  ask();
+  const vfs::Grant granted = grant(1, 7);
+  leases_.granted(kDb, granted, true);
+  ASSERT_TRUE(leases_.begin_proposal(kDb, granted.term, granted.lease));
+  leases_.forsake(kDb);
+  leases_.end_proposal(kDb);
+  EXPECT_EQ(leases_.review(kDb), std::optional(base::LeaseId{1}));
+}
+
 TEST_F(LeasesTest, DroppedDatabaseAndEndOfTheNode_AreErrors) {
   const auto first = ask();
   leases_.remove(kDb);

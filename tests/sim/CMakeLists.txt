@@ -11,8 +11,9 @@ endif()
 
 # The cluster of real nodes over the seams: DEPS simcluster; and the program `sim`.
 if(TARGET hql_node)
-  hql_library(simcluster SOURCES cluster.cc invariants.cc log_watch.cc losses.cc member_work.cc rot_work.cc shared_client.cc
-    shared_listen_client.cc shared_lock_client.cc shared_watch.cc shared_work.cc sim_executor.cc sim_image.cc sim_run.cc sim_writer.cc writer_work.cc DEPS simseams node wal base)
+  hql_library(simcluster SOURCES cluster.cc invariants.cc log_watch.cc losses.cc member_work.cc pipeline_work.cc rot_work.cc shared_client.cc
+    shared_listen_client.cc shared_lock_client.cc shared_watch.cc shared_work.cc sim_executor.cc sim_image.cc sim_run.cc sim_turns.cc sim_writer.cc
+    writer_work.cc DEPS simseams node vfs wal base)
   add_executable(sim sim_main.cc)
   target_link_libraries(sim PRIVATE hql_flags hql_simcluster)
   # The same with planted bugs: the files that have some are compiled once more, and found before those of the libraries.
@@ -22,7 +23,7 @@ if(TARGET hql_node)
   hql_together(sim_planted)
   add_test(NAME sim_planted COMMAND sim_planted)
   set_tests_properties(sim_planted PROPERTIES TIMEOUT 1800 LABELS soak PROCESSORS 2)
-  foreach(bug answer_before_sync lease_given_to_two absent_too_early fence_ignored log_is_kept)
+  foreach(bug answer_before_sync lease_given_to_two absent_too_early fence_ignored log_is_kept successor_outlives_failure)
     add_test(NAME sim_planted_${bug} COMMAND sim_planted ${bug})
     set_tests_properties(sim_planted_${bug} PROPERTIES TIMEOUT 900 LABELS simulator PROCESSORS 2)
   endforeach()
@@ -44,6 +45,9 @@ if(TARGET hql_node)
   # Members that come and go, and disks that change bytes.
   sim_seeds(sim_seeds_years 4 3 60 --log-keep 2000 --spares 2 --rot)  # seed 1 alone takes a minute
   sim_seeds(sim_seeds_rot 1 6 60 --rot)
+  # Group commit. The runs above have none, so the seeds that are named below and in planted_main.cc do not depend on it.
+  sim_seeds(sim_seeds_pipeline 1 12 200 --pipeline)
+  sim_seeds(sim_seeds_pipeline_copies 1 4 60 --pipeline --log-keep 2000 --rot)
   # A database is repaired from a leader that has applied less than this node.
   add_test(NAME sim_repair_from_a_slow_leader COMMAND sim --seed 18 --log-keep 2000 --spares 2 --rot)
   # A write goes through a node whose database has stopped.

@@ -248,6 +248,7 @@ void Cluster::boot(Host& host) {
     invariants_.published(id, db, at, digest);
   };
   image.rot = options_.rot;
+  if (options_.pipeline) image.pipeline = &pipeline_counts_;
   image.breach = [this, id](const std::string& what) {
     invariants_.breach("node " + std::to_string(id.value) + ": " + what);
   };
@@ -518,6 +519,7 @@ std::uint64_t Cluster::local_write(NodeId id, Micros timeout, std::size_t count,
   std::vector<std::uint64_t> numbers;
   for (std::size_t i = 0; i < count; ++i) numbers.push_back(new_op(id, besides.database));
   const auto answered = [this, numbers, done = besides.done](const LocalResult& result) {
+    if (result.seen != 0) ops_.at(result.seen).seen = true;
     for (const std::uint64_t number : numbers) {
       switch (result.outcome.kind) {
         case vfs::OutcomeKind::kCommitted:
@@ -581,6 +583,12 @@ void Cluster::drop_other(NodeId id, Micros timeout) {
   }
 }
 
+const char* Cluster::next_to_drop() const {
+  for (const auto& [name, other] : others_)
+    if (other.created == OpState::kAcked && !other.dropped) return name.c_str();
+  return nullptr;
+}
+
 // What was answered is so on every node, and what was not is the same on all.
 std::string Cluster::check_others() const {
   for (const auto& [name, other] : others_) {
@@ -617,6 +625,7 @@ std::string Cluster::check_content(NodeId id, const std::string& database) const
     const std::string what = "operation " + std::to_string(number) + " of node " + std::to_string(op.node.value);
     if (seen > 1) return what + " was applied " + std::to_string(seen) + " times";
     if (op.state == OpState::kAcked && seen == 0) return what + " was acknowledged and is lost";
+    if (op.seen && seen == 0) return what + " was read as committed and is not there (R23)";
     if (op.state == OpState::kRefused && seen != 0) return what + " was refused (" + op.error + ") and is there";
     if (op.state == OpState::kPending) return what + " was never answered";
     times.erase(number);

@@ -50,6 +50,7 @@ class Cluster {
     int heartbeat_ms = 50;
     int transaction_timeout_ms = 60000;
     std::uint32_t chain_one_in = 0;  // ImageParts::chain_one_in
+    bool pipeline = false;           // ImageParts::pipeline
     std::uint64_t cache_size_max = std::uint64_t{256} << 20;
     std::string cache_full = "error";
   };
@@ -134,6 +135,9 @@ class Cluster {
   // Another database is created through `id`; one that is there, if any, is dropped. Asked of the leader by control requests.
   void create_other(base::NodeId id, base::Micros timeout);
   void drop_other(base::NodeId id, base::Micros timeout);
+  // The name of the one that drop_other() would take; null: there is none.
+  [[nodiscard]] const char* next_to_drop() const;
+  [[nodiscard]] const PipelineCounts& pipeline_counts() const { return pipeline_counts_; }
   [[nodiscard]] OpState op(std::uint64_t number) const { return ops_.at(number).state; }
   [[nodiscard]] std::size_t count(OpState state) const { return counts_[static_cast<std::size_t>(state)]; }
   [[nodiscard]] bool all_answered() const;  // of operations, creations and drops
@@ -178,6 +182,7 @@ class Cluster {
     std::uint64_t boot = 0;
     std::string error;
     std::string database;
+    bool seen = false;  // LocalResult::seen of another one
   };
   struct Other {  // a database besides kDatabase, each under a name of its own
     OpState created = OpState::kPending;
@@ -212,6 +217,7 @@ class Cluster {
   std::array<std::size_t, 4> counts_{};  // of ops_, by their state
   std::size_t acked_ = 0;                // in kDatabase
   std::function<void()> each_step_;
+  PipelineCounts pipeline_counts_;
   std::uint64_t found_ahead_ = 0;
   std::uint64_t member_changes_ = 0;
   std::vector<base::Micros> orders_until_;  // when nothing of an order is left, by its number

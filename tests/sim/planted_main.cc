@@ -24,6 +24,8 @@ const sim::RunOptions kShortLogs = {.log_keep = 2000};
 const sim::RunOptions kMembers = {.spares = 2};
 const sim::RunOptions kRot = {.rot = true};
 const sim::RunOptions kAll = {.spares = 2, .rot = true, .log_keep = 2000};
+const sim::RunOptions kPipeline = {.pipeline = true};
+const sim::RunOptions kPipelineCopies = {.pipeline = true, .log_keep = 2000};
 
 const PlantedBug kBugs[] = {
     {"lease_ignored",
@@ -76,6 +78,17 @@ const PlantedBug kBugs[] = {
     {"copy_counts_unsynced", "a copied state is acknowledged before the log begins after it", 100, kShortLogs},
     {"floor_before_sync_point", "the log forgets what the databases have not synced", 100, kShortLogs},
     {"log_is_kept", "the log grows beyond its budget", 20, kShortLogs},
+    {"joins_failed_base", "a transaction joins a group although what it began on has failed", 30, kPipeline},
+    {"successor_outlives_failure", "a group is proposed although the one before it has failed", 30, kPipeline},
+    {"answered_before_published", "a commit returns before its node can read it", 30, kPipeline},
+    {"proposed_on_old_parent", "a group is proposed again although another transaction came first", 30, kPipeline},
+    {"barrier_joins_group", "a transaction with commands or fences shares its entry", 30, kPipeline},
+    {"begins_on_barrier", "a transaction begins on a pending barrier", 30, kPipeline},
+    {"overtaken_in_flight", "an entry in flight is told not applied when something else is published", 100,
+     kPipelineCopies},
+    {"unknown_is_not_applied", "a group with an unknown outcome is told not applied (R7)", 30, kPipeline},
+    {"failure_passes_guard", "who waits at a pending page reads it although its group has failed (R23)", 30, kPipeline},
+    {"failure_is_forgotten", "who comes to a pending page after its group has failed reads it (R23)", 100, kPipeline},
 };
 
 std::string_view planted;

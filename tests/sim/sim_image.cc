@@ -219,6 +219,7 @@ std::uint64_t SimImage::digest_with(const Pages& changed, PageNo size) const {
 }
 
 Status SimImage::append_wal(LogId id, const Pages& changed, PageNo size) {
+  if (dropped_) return usable();
   base::Writer out;
   write_log_id(out, id);
   write_log_id(out, applied_);
@@ -241,7 +242,9 @@ void SimImage::publish(pages::PublishJob job, std::function<void(Status)> done) 
   CHECK(!job_);
   job_ = std::move(job);
   job_done_ = std::move(done);
+  tell_pipeline_of_job();
   try_publish();
+  go_on();
 }
 
 void SimImage::try_publish() {
@@ -277,8 +280,10 @@ void SimImage::published(const Status& status) {
   job_.reset();
   job_parts_.clear();
   applying_ = false;
+  if (!status && job_is_own_) pipeline_.not_published(status.error());
   parts_.loop->post([status, done = std::move(job_done_)] { done(status); });
   wake_waiters();
+  go_on();
 }
 
 Status SimImage::apply(const pages::PublishJob& job) {
@@ -402,27 +407,30 @@ void SimImage::checkpoint(std::function<void(Status)> done) {
 }
 
 void SimImage::doom_local_writer(const base::Error& reason) {
-  if (!writer_ || writer_->computed) return;
-  if (writer_->doomed_since == 0) writer_->doomed_since = parts_.env->now();
-  writer_->doomed = reason;
+  std::optional<Writer>& writer = any_writer();
+  if (!writer || writer->computed) return;
+  if (writer->doomed_since == 0) writer->doomed_since = parts_.env->now();
+  writer->doomed = reason;
 }
 
 bool SimImage::doom_overdue_writer(const pages::Overdue& overdue, const base::Error& reason) {
-  if (!writer_ || writer_->committing || writer_->doomed_since != 0 || writer_->transaction->work.executor)
-    return false;
-  if (writer_->since >= overdue.began_before || (!overdue.lease_is_wanted && waiting_.empty())) return false;
-  writer_->doomed_since = parts_.env->now();
-  if (!writer_->allowed) writer_->doomed = reason;
+  std::optional<Writer>& writer = any_writer();
+  if (!writer || writer->committing || writer->doomed_since != 0 || writer->transaction->work.executor) return false;
+  const bool others_wait = overdue.lease_is_wanted || !waiting_.empty() || !queue_.empty();
+  if (writer->since >= overdue.began_before || !others_wait) return false;
+  writer->doomed_since = parts_.env->now();
+  if (!writer->allowed) writer->doomed = reason;
   return true;
 }
 
 void SimImage::interrupt_executor() {
-  if (writer_ && writer_->transaction->work.executor)
+  if (any_writer() && any_writer()->transaction->work.executor)
     doom_local_writer(base::make_error(Code::kInterrupted, "interrupted"));
 }
 
 void SimImage::drop(std::function<void(Status)> done) {
   dropped_ = true;
+  go_on();
   parts_.apply->post([this, done = std::move(done)]() mutable {
     wal_.reset();
     Status status = parts_.env->remove(parts_.dir + "/" + name_ + ".base");
@@ -443,14 +451,17 @@ pages::ImageStatus SimImage::status() {
   out.base = base_;
   out.digest = sums_.digest();
   out.page_count = static_cast<PageNo>(pages_.size());
-  if (writer_) out.writer = writer_->transaction->work.executor ? "executor" : "local connection";
-  if (writer_) out.doomed_since = writer_->doomed_since;
+  if (!pipeline_.is_idle()) out.writer = "local connection";
+  if (const std::optional<Writer>& writer = any_writer()) {
+    out.writer = writer->transaction->work.executor ? "executor" : "local connection";
+    out.doomed_since = writer->doomed_since;
+  }
   return out;
 }
 
-std::vector<std::uint64_t> SimImage::operations() const {
+std::vector<std::uint64_t> SimImage::operations_in(const Pages& content) const {
   std::vector<std::uint64_t> out;
-  for (const auto& [page, image] : pages_) {
+  for (const auto& [page, image] : content) {
     if (page == 1) continue;
     for (std::size_t i = 0; i < ids_per_page(); ++i)
       if (const std::uint64_t op = base::load_u64(&image[i * 8]); op != 0) out.push_back(op);

@@ -7,9 +7,11 @@
 //
 // The content is a list of operation ids (8 bytes each from page 2 on), so that a test can count how often each operation was applied.
 // transact() is a local write transaction: what a connection through the shim does (sim_writer.cc). Some of them go into the log as chains (R15),
-// part by part over time; a few of these are given up in the middle, or leave out a part. One thread; lanes as in reality.
+// part by part over time; a few of these are given up in the middle, or leave out a part. With ImageParts::pipeline most take their turns from the
+// real vfs::Pipeline (sim_turns.cc); the others take WRITER when it is idle, as older libraries do. One thread; lanes as in reality.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -22,7 +24,9 @@
 #include "base/random.h"
 #include "pages/image.h"
 #include "pages/sums.h"
+#include "tests/sim/pipeline_counts.h"
 #include "vfs/gate.h"
+#include "vfs/pipeline/pipeline.h"
 
 namespace sim {
 
@@ -41,6 +45,7 @@ struct ImageParts {
   base::Micros think_max = 3 * base::kMillisecond;  // how long a local transaction stays open
   std::uint32_t chain_one_in = 0;                   // so many transactions is a chain; 0: none
   std::uint64_t seed = 1;
+  PipelineCounts* pipeline = nullptr;  // null: no transaction goes through the pipeline
 };
 
 // How the process behaves to which a local transaction belongs.
@@ -49,6 +54,7 @@ struct Manner {
   bool attached = false;
   bool careful = false;      // if its transaction is a chain, it is a good one, and not slow
   bool passes_on = false;    // it releases the lease as soon as its proposal is sent; otherwise it does so by chance
+  bool takes_turn = false;   // it goes through the pipeline, if there is one; otherwise it does so by chance
   base::Micros open = -1;    // the transaction stays open for so long before it commits; below 0: a random short time
   base::Micros lingers = 0;  // it stands still for so long between the outcome and what SQLite does then
   base::Micros killed_after = 0;  // so long after it has asked for WRITER; 0: never
@@ -66,8 +72,9 @@ struct LocalWork {
 struct LocalResult {
   vfs::Outcome outcome;
   bool changed = false;
-  base::LogId snapshot;   // last transaction that it saw
-  std::size_t count = 0;  // operations in the database when it began
+  base::LogId snapshot;    // last transaction that it saw
+  std::size_t count = 0;   // operations in the database when it began
+  std::uint64_t seen = 0;  // a pending operation that it has read, after it was told that this is committed (R23)
 };
 
 class SimImage final : public pages::DatabaseImage {
@@ -89,6 +96,8 @@ class SimImage final : public pages::DatabaseImage {
   // Appends the operations in one transaction. `done` is called on the sql lane: also when the process is killed, with what the node knows then.
   void transact(LocalWork work, std::function<void(LocalResult)> done);
   void interrupt_executor();
+  // For so long a checkpoint waits for the pipeline to drain.
+  void want_checkpoint(base::Micros patience);
   // The application's next transactions stay open for this long before they commit. 0: as ever, a random moment.
   void set_think(base::Micros think) { think_ = think; }
   // The application's next transactions are chains of so many parts, all of which come, after such a pause each.
@@ -97,7 +106,7 @@ class SimImage final : public pages::DatabaseImage {
     chain_pause_ = pause;
   }
   // Every operation id in the database, in order.
-  [[nodiscard]] std::vector<std::uint64_t> operations() const;
+  [[nodiscard]] std::vector<std::uint64_t> operations() const { return operations_in(pages_); }
   [[nodiscard]] base::DatabaseId id() const { return id_; }
   [[nodiscard]] bool dropped() const { return dropped_; }
   // The disk changes one bit of a page.
@@ -111,6 +120,7 @@ class SimImage final : public pages::DatabaseImage {
   base::Status recover(const std::vector<pages::RedoCandidate>& candidates, const pages::Adopt& adopt);
 
  private:
+  using Pages = std::map<pages::PageNo, base::Bytes>;
   struct Transaction {
     LocalWork work;
     vfs::Grant grant;
@@ -119,6 +129,13 @@ class SimImage final : public pages::DatabaseImage {
     std::optional<pages::TxAbort> chain;  // what ends its chain, while one may be open
     bool killed = false;
     bool over = false;
+    // The rest is for one that goes through the pipeline.
+    bool takes_turn = false;
+    vfs::PipelineMode mode = vfs::PipelineMode::kSafe;  // kSafe waits at a pending page, kFull reads it
+    vfs::Tip tip;
+    Pages snapshot;
+    bool in_group = false;
+    bool has_outcome = false;
   };
   using TransactionPtr = std::shared_ptr<Transaction>;  // shared by the steps of one transaction
   struct Writer {
@@ -130,12 +147,12 @@ class SimImage final : public pages::DatabaseImage {
     std::optional<base::Error> doomed;
     base::Micros doomed_since = 0;  // others need not wait for it since then
   };
-  using Pages = std::map<pages::PageNo, base::Bytes>;
   // A transaction on its way into the log.
   struct Commit {
     TransactionPtr transaction;
     vfs::Submission submission;
     Pages changed;
+    std::vector<vfs::ChangedPage> hashes;  // of these, for the pipeline
     pages::PageNo size_after = 0;
     std::vector<pages::TxPart> parts;
     std::size_t sent = 0;        // of the parts
@@ -144,6 +161,25 @@ class SimImage final : public pages::DatabaseImage {
   };
   using CommitPtr = std::shared_ptr<Commit>;  // shared by the steps of one commit
 
+  // sim_turns.cc
+  vfs::Pipeline::Parts pipeline_parts();
+  [[nodiscard]] vfs::Pipeline::Files files() const;
+  void go_on();
+  void tell_pipeline_of_job();
+  void queue_for_turn(const TransactionPtr& transaction);
+  void pass_turn_on();
+  void ask_turn(vfs::TurnWish wish);
+  void end_turn(const TransactionPtr& transaction, vfs::Outcome outcome);
+  void begin_on(const TransactionPtr& transaction, const vfs::Tip& tip);
+  void commit_on_tip(const TransactionPtr& transaction, bool is_chain);
+  void join_group(const CommitPtr& commit);
+  void check_answer(const Transaction& transaction, const vfs::Commit& answer);
+  void answered(const TransactionPtr& transaction, const vfs::Outcome& outcome);
+
+  // Who has WRITER or the turn.
+  std::optional<Writer>& any_writer() { return writer_ ? writer_ : turn_; }
+  base::Micros time_open(const LocalWork& work);
+  void plan_chain(Commit& commit);
   void wait_for_writer(TransactionPtr transaction);
   void wake_waiters();
   void begin_write(TransactionPtr transaction);
@@ -173,6 +209,7 @@ class SimImage final : public pages::DatabaseImage {
   // kDiverged when the page has other bytes than were written: then the database has stopped.
   base::Status check_page(pages::PageNo page);
   [[nodiscard]] std::size_t ids_per_page() const { return page_size_ / 8; }
+  [[nodiscard]] std::vector<std::uint64_t> operations_in(const Pages& content) const;
   // The pages of a transaction, which leaves the database with `size` pages.
   void put(Pages changed, pages::PageNo size);
   // The digest that they would give.
@@ -204,6 +241,15 @@ class SimImage final : public pages::DatabaseImage {
   std::function<void(base::Status)> job_done_;
   std::unique_ptr<base::File> wal_;
   std::uint64_t wal_end_ = 0;
+  vfs::Pipeline pipeline_{pipeline_parts(), 0};
+  std::deque<TransactionPtr> queue_;  // for the turn
+  TransactionPtr asker_;              // it has asked for the turn, or has it
+  std::optional<Writer> turn_;
+  base::Index owed_;  // a holder of WRITER has committed this entry, and may have left it to the applier
+  int checkpoints_waiting_ = 0;
+  bool job_is_own_ = false;  // the pipeline has proposed it
+  bool was_idle_ = true;
+  base::LogId last_answered_;
 };
 
 class SimImages final : public pages::ImageFactory {

@@ -1,6 +1,6 @@
 // sim: runs seeds of the simulator and prints the first failure with the command that repeats it.
 //   sim --seed N [--seeds K] [--nodes n] [--steps m] [--log-sync immediate|interval_<ms>] [--log-keep bytes]
-//       [--spares hosts] [--rot] [--trace]
+//       [--spares hosts] [--rot] [--pipeline] [--trace]
 #include <cstdio>
 #include <cstdlib>
 #include <string>
@@ -13,8 +13,32 @@ namespace {
 int usage() {
   std::fprintf(stderr,
                "usage: sim --seed N [--seeds K] [--nodes n] [--steps m] [--log-sync immediate|interval_<ms>] "
-               "[--log-keep bytes] [--spares hosts] [--rot] [--trace]\n");
+               "[--log-keep bytes] [--spares hosts] [--rot] [--pipeline] [--trace]\n");
   return 2;
+}
+
+// False when something has never happened. `all`: there were seeds enough for what is rare.
+bool report_pipeline(const sim::PipelineCounts& counts, bool all) {
+  const struct {
+    std::uint64_t count;
+    const char* what;
+    bool rare;
+  } rows[] = {{counts.committed, "committed", false},
+              {counts.companions, "shared an entry", false},
+              {counts.successors, "began on pending pages", false},
+              {counts.waited, "waited for them", false},
+              {counts.failed_successors, "failed with them", true},
+              {counts.proposed_again, "were proposed again", true},
+              {counts.unknown, "unknown", true},
+              {counts.unpublished, "not published in time", true}};
+  bool enough = true;
+  std::printf("transactions in the pipeline");
+  for (const auto& row : rows) {
+    std::printf("%s %llu %s", &row == rows ? ":" : ",", static_cast<unsigned long long>(row.count), row.what);
+    if (row.count == 0 && (all || !row.rare)) enough = false;
+  }
+  std::printf(enough ? "\n" : "\none of these never happened: the run proves little\n");
+  return enough;
 }
 
 }  // namespace
@@ -31,6 +55,10 @@ int main(int argc, char** argv) {
     }
     if (name == "--rot") {
       options.rot = true;
+      continue;
+    }
+    if (name == "--pipeline") {
+      options.pipeline = true;
       continue;
     }
     if (i + 1 >= argc) return usage();
@@ -65,10 +93,11 @@ int main(int argc, char** argv) {
     if (!result.failure.empty()) {
       std::printf(
           "seed %llu failed: %s\nrepeat: sim --seed %llu --nodes %d --steps %d --log-sync %s --log-keep %llu --spares "
-          "%d%s --trace\n",
+          "%d%s%s --trace\n",
           static_cast<unsigned long long>(options.seed), result.failure.c_str(),
           static_cast<unsigned long long>(options.seed), options.nodes, options.steps, options.log_sync.c_str(),
-          static_cast<unsigned long long>(options.log_keep), options.spares, options.rot ? " --rot" : "");
+          static_cast<unsigned long long>(options.log_keep), options.spares, options.rot ? " --rot" : "",
+          options.pipeline ? " --pipeline" : "");
       return 1;
     }
     total.acked += result.acked;
@@ -86,6 +115,7 @@ int main(int argc, char** argv) {
     total.belated += result.belated;
     total.trace ^= result.trace;
     total.shared += result.shared;
+    total.pipeline += result.pipeline;
   }
   std::printf(
       "%llu seeds, %d nodes: %llu writes acknowledged, %llu refused, %llu unknown, %llu votes, %llu databases "
@@ -108,6 +138,7 @@ int main(int argc, char** argv) {
       static_cast<unsigned long long>(shared.fenced), static_cast<unsigned long long>(shared.too_late),
       static_cast<unsigned long long>(shared.heard), static_cast<unsigned long long>(shared.gaps),
       static_cast<unsigned long long>(shared.states), static_cast<unsigned long long>(shared.undecided));
+  if (options.pipeline && !report_pipeline(total.pipeline, seeds >= 10 && options.nodes > 1)) return 1;
   if (total.acked == 0) {
     std::printf("nothing was acknowledged: the run proves nothing\n");
     return 1;

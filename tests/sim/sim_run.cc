@@ -7,6 +7,7 @@
 #include "tests/sim/cluster.h"
 #include "tests/sim/losses.h"
 #include "tests/sim/member_work.h"
+#include "tests/sim/pipeline_work.h"
 #include "tests/sim/rot_work.h"
 #include "tests/sim/shared_work.h"
 #include "tests/sim/writer_work.h"
@@ -27,6 +28,7 @@ constexpr std::uint64_t kNetworkStream = 3;
 constexpr std::uint64_t kMemberStream = 4;
 constexpr std::uint64_t kRotStream = 5;
 constexpr std::uint64_t kWriterStream = 6;
+constexpr std::uint64_t kPipelineStream = 7;
 constexpr int kTransactionTimeoutMs = 1000;  // some writers stand still for longer
 
 // The network of a run, by its seed: a quarter of the runs have clean connections, a quarter see what TCP does to a program, half see single
@@ -64,13 +66,15 @@ class Run {
              .log_keep = options.log_keep,
              .log_sync = options.log_sync,
              .transaction_timeout_ms = kTransactionTimeoutMs,
-             .chain_one_in = kChainOneIn}),
+             .chain_one_in = kChainOneIn,
+             .pipeline = options.pipeline}),
         workload_(cluster_.scheduler().stream(kWorkloadStream)),
         faults_(cluster_.scheduler().stream(kFaultStream)),
         calm_(cluster_.network().options()),
         rough_(rough_network(calm_, cluster_.scheduler().stream(kNetworkStream))),
         shared_(cluster_),
         writers_(cluster_, cluster_.scheduler().stream(kWriterStream)),
+        bursts_(cluster_, cluster_.scheduler().stream(kPipelineStream)),
         members_(cluster_, cluster_.scheduler().stream(kMemberStream)),
         rot_(cluster_, cluster_.scheduler().stream(kRotStream),
              {[this] {
@@ -89,6 +93,7 @@ class Run {
     if (faults_.chance(2, 3)) cluster_.run_until([&] { return static_cast<bool>(cluster_.leader()); }, 30 * kSecond);
     for (int step = 0; step < options_.steps && ok(); ++step) {
       cluster_.run_for(static_cast<Micros>(faults_.below(400)) * kMillisecond);
+      if (options_.pipeline) bursts_.step();
       fault();
       if (ok() && options_.spares > 0) members_.step();
       if (ok() && options_.rot) rot_.step();
@@ -99,6 +104,7 @@ class Run {
     working_ = false;
     shared_.stop();
     writers_.stop();
+    bursts_.stop();
     if (ok() && !cluster_.run_until([&] { return cluster_.all_answered() && shared_.idle(); }, 60 * kSecond))
       fail("liveness: an operation was never answered");
     // A node that is about to copy the databases could not tell what became of a write.
@@ -140,6 +146,7 @@ class Run {
     out.belated = network.belated;
     out.trace = cluster_.scheduler().trace();
     out.shared = shared_.counts();
+    out.pipeline = cluster_.pipeline_counts();
     return out;
   }
 
@@ -322,6 +329,7 @@ class Run {
       cluster_.scheduler().resume(id);
       cluster_.disk(id).set_latency({});
       cluster_.disk(id).crash_at(0);
+      cluster_.disk(id).forget_planned_failures();
     }
   }
 
@@ -371,6 +379,7 @@ class Run {
   const NetworkOptions rough_;
   SharedWork shared_;
   WriterWork writers_;
+  PipelineWork bursts_;
   MemberWork members_;
   RotWork rot_;
   bool working_ = true;

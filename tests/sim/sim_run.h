@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 
+#include "tests/sim/pipeline_counts.h"
 #include "tests/sim/shared_record.h"
 
 namespace sim {
@@ -12,9 +13,10 @@ namespace sim {
 struct RunOptions {
   std::uint64_t seed = 1;
   int nodes = 3;
-  int spares = 0;    // hosts for members that come and go (tests/sim/member_work.h)
-  bool rot = false;  // disks change bytes (tests/sim/rot_work.h)
-  int steps = 60;    // faults in the first phase
+  int spares = 0;         // hosts for members that come and go (tests/sim/member_work.h)
+  bool rot = false;       // disks change bytes (tests/sim/rot_work.h)
+  bool pipeline = false;  // most transactions go through vfs::Pipeline (tests/sim/pipeline_work.h)
+  int steps = 60;         // faults in the first phase
   bool trace = false;
   std::string log_sync = "immediate";
   // Bytes of log that the nodes keep for each other. A small number makes them copy databases.
@@ -36,7 +38,8 @@ struct RunResult {
   std::uint64_t lost = 0;  // frames; likewise those that came twice or out of order, and copies over a later connection
   std::uint64_t strays = 0;
   std::uint64_t belated = 0;
-  SharedCounts shared;      // of the clients of caches, counters, locks and messages
+  SharedCounts shared;  // of the clients of caches, counters, locks and messages
+  PipelineCounts pipeline;
   std::uint64_t trace = 0;  // hash of the schedule: equal for equal seeds
 };
 RunResult run_seed(const RunOptions& options);

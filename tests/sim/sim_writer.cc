@@ -29,6 +29,8 @@ void SimImage::transact(LocalWork work, std::function<void(LocalResult)> done) {
   transaction->done = std::move(done);
   if (const Micros after = transaction->work.manner.killed_after; after > 0)
     parts_.sql->post_at(parts_.env->now() + after, [this, transaction] { kill(transaction); });
+  const bool surely = transaction->work.executor || transaction->work.manner.takes_turn;
+  if (parts_.pipeline != nullptr && (surely || random_.chance(3, 4))) return queue_for_turn(transaction);
   gate_->acquire_lease(id_, [this, transaction](Result<vfs::Grant> grant) {
     parts_.sql->post([this, transaction, grant] {
       if (transaction->over) {
@@ -44,7 +46,8 @@ void SimImage::transact(LocalWork work, std::function<void(LocalResult)> done) {
 
 void SimImage::wait_for_writer(TransactionPtr transaction) {
   if (const Status status = usable(); !status) return end(transaction, not_applied(status.error()));
-  if (!writer_ && !applying_ && !job_ && applied_.index >= transaction->grant.apply_through.index) {
+  const bool is_free = !writer_ && !applying_ && !job_ && pipeline_.is_idle();
+  if (is_free && applied_.index >= transaction->grant.apply_through.index) {
     begin_write(std::move(transaction));
     return;
   }
@@ -62,15 +65,17 @@ void SimImage::wake_waiters() {
   });
 }
 
+Micros SimImage::time_open(const LocalWork& work) {
+  const auto moment = static_cast<Micros>(random_.below(static_cast<std::uint64_t>(parts_.think_max) + 1));
+  if (work.manner.open >= 0) return work.manner.open;
+  return think_ > 0 && !work.executor ? think_ : moment;
+}
+
 void SimImage::begin_write(TransactionPtr transaction) {
   writer_ = Writer{.transaction = transaction, .since = parts_.env->now()};
   transaction->result.snapshot = applied_;
   transaction->result.count = operations().size();
-  const LocalWork& work = transaction->work;
-  Micros open = static_cast<Micros>(random_.below(static_cast<std::uint64_t>(parts_.think_max) + 1));
-  if (think_ > 0 && !work.executor) open = think_;
-  if (work.manner.open >= 0) open = work.manner.open;
-  parts_.sql->post_at(parts_.env->now() + open, [this, transaction] {
+  parts_.sql->post_at(parts_.env->now() + time_open(transaction->work), [this, transaction] {
     if (!transaction->over) commit(transaction);
   });
 }
@@ -79,6 +84,7 @@ void SimImage::unlock() {
   writer_.reset();
   try_publish();
   wake_waiters();
+  go_on();
 }
 
 void SimImage::end(const TransactionPtr& transaction, Outcome outcome) {
@@ -90,6 +96,7 @@ void SimImage::end(const TransactionPtr& transaction, Outcome outcome) {
 }
 
 void SimImage::end_write(const TransactionPtr& transaction, Outcome outcome) {
+  if (transaction->takes_turn) return end_turn(transaction, std::move(outcome));
   if (outcome.kind != OutcomeKind::kCommitted) end_chain(*transaction);
   unlock();
   end(transaction, std::move(outcome));
@@ -100,6 +107,9 @@ void SimImage::kill(const TransactionPtr& transaction) {
   if (transaction->over) return;
   transaction->killed = true;
   const Outcome killed = not_applied(base::make_error(Code::kInterrupted, "its process was killed"));
+  if (transaction->in_group) return;
+  if (transaction->takes_turn)
+    return end_turn(transaction, transaction->has_outcome ? transaction->result.outcome : killed);
   const bool writes = writer_ && writer_->transaction == transaction;
   if (writes && writer_->committing) return;
   if (writes) return end_write(transaction, writer_->allowed ? transaction->result.outcome : killed);
@@ -174,14 +184,20 @@ void SimImage::commit(const TransactionPtr& transaction) {
   tx.header.joined = work.joined;
   commit->changed = std::move(*changed);
   transaction->result.changed = true;
-  if (chain_ > 0 && !work.executor) {
-    cut_into_parts(*commit, chain_);
-    commit->pause_max = chain_pause_;
-  } else if (parts_.chain_one_in > 0 && random_.chance(1, parts_.chain_one_in)) {
-    cut_into_parts(*commit, static_cast<std::uint32_t>(1 + random_.below(6)));
-    if (!work.executor && !work.manner.careful) make_careless(*commit);  // others wait for the executor
-  }
+  if ((chain_ > 0 && !work.executor) || (parts_.chain_one_in > 0 && random_.chance(1, parts_.chain_one_in)))
+    plan_chain(*commit);
   send_part(commit);
+}
+
+void SimImage::plan_chain(Commit& commit) {
+  const LocalWork& work = commit.transaction->work;
+  if (chain_ > 0 && !work.executor) {
+    cut_into_parts(commit, chain_);
+    commit.pause_max = chain_pause_;
+    return;
+  }
+  cut_into_parts(commit, static_cast<std::uint32_t>(1 + random_.below(6)));
+  if (!work.executor && !work.manner.careful) make_careless(commit);  // others wait for the executor
 }
 
 // The patches go with the first part, or with the last one: a chain that lacks a part has other pages.
@@ -207,8 +223,8 @@ void SimImage::make_careless(Commit& commit) {
 
 void SimImage::send_part(const CommitPtr& commit) {
   const TransactionPtr& transaction = commit->transaction;
-  if (writer_->doomed) return end_write(transaction, not_applied(*writer_->doomed));
-  if (commit->sent == commit->parts.size()) return send_final(commit);
+  if (any_writer()->doomed) return end_write(transaction, not_applied(*any_writer()->doomed));
+  if (commit->sent == commit->parts.size()) return transaction->takes_turn ? join_group(commit) : send_final(commit);
   if (commit->gives_up != 0 && commit->sent == commit->gives_up)
     return end_write(transaction, not_applied(base::make_error(Code::kInterrupted, "given up")));
   const Micros pause = static_cast<Micros>(random_.below(static_cast<std::uint64_t>(commit->pause_max) + 1));
@@ -225,7 +241,7 @@ void SimImage::send_part(const CommitPtr& commit) {
 
 void SimImage::part_refused(const CommitPtr& commit, const base::Error& why) {
   const TransactionPtr& transaction = commit->transaction;
-  if (why.code != Code::kLeaseLost || transaction->work.executor || writer_->doomed)
+  if (why.code != Code::kLeaseLost || transaction->work.executor || transaction->takes_turn || writer_->doomed)
     return end_write(transaction, not_applied(why));
   end_chain(*transaction);
   commit_under_new_lease(transaction);
@@ -254,6 +270,7 @@ void SimImage::decided(const CommitPtr& commit, const Outcome& outcome) {
   const Manner& manner = transaction->work.manner;
   writer_->committing = !manner.attached;
   writer_->allowed = outcome.kind == OutcomeKind::kCommitted;
+  if (writer_->allowed) owed_ = outcome.id.index;
   transaction->result.outcome = outcome;
   if (transaction->killed) return end_write(transaction, outcome);  // the applier publishes it
   if (manner.lingers == 0) return finish(commit);

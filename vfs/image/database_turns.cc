@@ -1,6 +1,8 @@
 // The pipeline of a database, joined to its files and to the threads that wait for it (vfs/image/database_impl.h).
 // SQL threads and the loop lane.
 #include <algorithm>
+#include <memory>
+#include <tuple>
 #include <utility>
 
 #include "base/future.h"
@@ -70,15 +72,14 @@ void DatabaseImpl::ask_turn(Connection& connection, const TurnWish& wish, Pipeli
 
 base::Result<Tip> DatabaseImpl::take_turn(Connection& connection, const TurnWish& wish, const GiveUp& give_up) {
   const auto slot = std::make_shared<base::Future<base::Result<Tip>>>();
-  try {
-    ask_turn(connection, wish, [slot](base::Result<Tip> tip) { slot->set(std::move(tip)); });
-    if (auto tip = slot->wait(wish.deadline + kOutcomeGrace, base::now, give_up)) return std::move(*tip);
-  } catch (const std::bad_alloc&) {
-    end_turn(connection);
-    throw;
-  }
-  end_turn(connection);
-  return named(base::make_error(base::Code::kBusy, "other transactions write to it"));
+  // Withdraws the question if no answer comes, also when memory runs out.
+  const auto withdraw = [this](Connection* asker) { end_turn(*asker); };
+  std::unique_ptr<Connection, decltype(withdraw)> unanswered(&connection, withdraw);
+  ask_turn(connection, wish, [slot](base::Result<Tip> tip) { slot->set(std::move(tip)); });
+  auto tip = slot->wait(wish.deadline + kOutcomeGrace, base::now, give_up);
+  if (!tip) return named(base::make_error(base::Code::kBusy, "other transactions write to it"));
+  std::ignore = unanswered.release();
+  return std::move(*tip);
 }
 
 base::Result<Tip> DatabaseImpl::current_tip() {

@@ -373,6 +373,8 @@ base::Result<WalIndexHeader> DatabaseImpl::start_wal(WalIndexHeader header) {
   HQL_TRY(write_exact(wal_fd_, 0, bytes, "write the WAL header"));
   // Sync the header before the first frame: if it were torn, all later commits would be lost.
   HQL_TRY(sync_wal());
+  // A reader that may not write the -shm needs a read mark, and a recovery of an empty WAL leaves none.
+  index_->set_read_mark(1, 0);
   header.max_frame = 0;
   header.big_endian_checksum = 0;
   header.page_size_code = static_cast<std::uint16_t>((params_.page_size & 0xff00) | (params_.page_size >> 16));

@@ -26,6 +26,9 @@ constexpr Micros kLookAgain = 20 * base::kMillisecond;
 // So often a group gets a new lease. Leaders that come and go faster are trouble that the application should see.
 constexpr int kAttemptsMax = 8;
 
+// Nothing begins on it.
+bool bars(const Group& group) { return group.alone && !PLANTED_BUG("begins_on_barrier"); }
+
 }  // namespace
 
 base::Error Pipeline::error(Code code, const std::string& text) const {
@@ -52,7 +55,7 @@ base::Result<Tip> Pipeline::tip(const Files& files) const {
   Tip tip{grant_, parts_.gate->pipeline(), files.published, files.header, {}, tip_digest(files), tip_size(files)};
   for (const Group& group : groups_) {
     if (group.state == State::kCommitted && group.outcome.id.index <= files.published.index) continue;
-    if (group.alone || (tip.layers.empty() && group.header.digest_before != files.digest))
+    if (bars(group) || (tip.layers.empty() && group.header.digest_before != files.digest))
       return error(Code::kBusy, "another transaction commits");
     tip.layers.push_back(group.layer);
   }
@@ -86,7 +89,7 @@ bool Pipeline::admits(const Files& files) const {
     return false;
   std::size_t bytes = 0;
   for (const Group& group : groups_) {
-    if (group.alone || group.members.size() >= kMembersMax) return false;
+    if (bars(group) || group.members.size() >= kMembersMax) return false;
     bytes += group.bytes;
   }
   return bytes < kPendingBytesMax && pending_frames() < kPendingFramesMax;
@@ -180,7 +183,8 @@ void Pipeline::join(Writer who, Change change, const Files& files, const HashOf&
   header.db = parts_.db;
   header.page_size = parts_.page_size;
   header.parent = files.published;
-  change.alone = change.alone || change.of_executor || header.part_count > 0 || !header.joined.empty() ||
+  const bool has_commands = !header.joined.empty() && !PLANTED_BUG("barrier_joins_group");
+  change.alone = change.alone || change.of_executor || header.part_count > 0 || has_commands ||
                  header.size_after < tip_size(files);
   const Micros now = parts_.gate->now();
   const bool open = !groups_.empty() && groups_.back().state == State::kOpen;
@@ -201,8 +205,8 @@ void Pipeline::join(Writer who, Change change, const Files& files, const HashOf&
 void Pipeline::watch(std::uint64_t number, std::function<void(bool)> done) {
   for (Group& group : groups_)
     if (group.number() == number) return group.watchers.push_back(std::move(done));
-  calls_.push_back(
-      [done = std::move(done), committed = number > failed_through_ && number <= numbered_] { done(committed); });
+  const bool committed = (number > failed_through_ || PLANTED_BUG("failure_is_forgotten")) && number <= numbered_;
+  calls_.push_back([done = std::move(done), committed] { done(committed); });
 }
 
 void Pipeline::propose_first(const Files& files) {
@@ -216,7 +220,9 @@ void Pipeline::propose_first(const Files& files) {
     advance_at(now + kLookAgain);
     return lease_ == Lease::kInUse ? release_lease() : use_lease();
   }
-  if (files.published != group.header.parent || grant_.apply_through.index > group.header.parent.index)
+  const bool is_next =
+      files.published == group.header.parent && grant_.apply_through.index <= group.header.parent.index;
+  if (!is_next && !PLANTED_BUG("proposed_on_old_parent"))
     return fail_from(0, error(Code::kLeaseLost,
                               "the leader changed, and another transaction came first; "
                               "nothing was written, run the transaction again"));
@@ -261,6 +267,7 @@ void Pipeline::decided(std::uint64_t number, Outcome outcome) {
     }
     group.outcome.kind = OutcomeKind::kNotApplied;
   }
+  if (PLANTED_BUG("unknown_is_not_applied")) group.outcome.kind = OutcomeKind::kNotApplied;
   const Outcome failure = group.outcome;
   failed_through_ = number;
   answer(group, {failure}, 0);
@@ -293,7 +300,9 @@ void Pipeline::settle_first(const Files& files) {
 
 void Pipeline::answer(Group& group, const Commit& commit, std::uint64_t digest_of_files) {
   const bool committed = commit.outcome.kind == OutcomeKind::kCommitted;
-  for (auto& watcher : group.watchers) calls_.push_back([done = std::move(watcher), committed] { done(committed); });
+  for (auto& watcher : group.watchers)
+    calls_.push_back(
+        [done = std::move(watcher), committed] { done(committed || PLANTED_BUG("failure_passes_guard")); });
   for (Group::Member& member : group.members) {
     Commit own = commit;
     if (committed) own.digest = member.digest;
@@ -318,13 +327,15 @@ bool Pipeline::is_own(const pages::TxHeader& header) const {
 }
 
 void Pipeline::overtaken(const base::Error& why) {
-  if (!groups_.empty()) fail_from(groups_.front().state < State::kProposed ? 0 : 1, why);
+  if (groups_.empty()) return;
+  fail_from(groups_.front().state < State::kProposed || PLANTED_BUG("overtaken_in_flight") ? 0 : 1, why);
 }
 
 void Pipeline::not_published(const base::Error& why) {
   if (groups_.empty() || groups_.front().state != State::kCommitted) return;
   Outcome outcome = groups_.front().outcome;
   outcome.error = why;
+  grant_.apply_through = outcome.id;  // the next turn under this lease waits for it
   answer(groups_.front(), {outcome}, 0);
   groups_.pop_front();
   fail_from(0, base::make_error(why.code, why.message + "; nothing was written"));

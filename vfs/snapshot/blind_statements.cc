@@ -39,8 +39,9 @@ bool BlindStatements::load_schema(const ShimConnection& connection, std::uint32_
     const std::string uri =
         "file:" + connection.name + "?vfs=hiqlite&node=" + std::to_string(connection.node->binding().id.value);
     sqlite3* db = nullptr;
+    // It only reads. But on a read-only connection SQLite would load no CHECK constraints, and new versions no triggers.
     const int rc =
-        sqlite3_open_v2(uri.c_str(), &db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_PRIVATECACHE, kVfsName);
+        sqlite3_open_v2(uri.c_str(), &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI | SQLITE_OPEN_PRIVATECACHE, kVfsName);
     base::Connection opened(db);
     if (rc != SQLITE_OK) return false;
     db_ = std::move(opened);

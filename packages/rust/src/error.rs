@@ -56,7 +56,7 @@ codes! {
     LeaseLost = 75, "HQL_LEASE_LOST";
     /// The deadline passed while the outcome was not known.
     UnknownOutcome = 76, "HQL_UNKNOWN_OUTCOME";
-    /// A statement of this connection that was reset early was not committed.
+    /// A statement was reset early and not committed, or saw a failed commit.
     LostWrite = 77, "HQL_LOST_WRITE";
     /// The write is committed although an error was reported; do not repeat it.
     Committed = 78, "HQL_COMMITTED";

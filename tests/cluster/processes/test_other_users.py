@@ -102,7 +102,7 @@ def group_reads(workspace):
             assert (done.stdout, done.stderr) == (f"{number}\nok\n", ""), (number, done)
             if number == 2:
                 wait_until(lambda: server.run("exec", "--db", "other.db", "CREATE TABLE IF NOT EXISTS o(x)"), "a second database")
-                assert read_as_other(server.file("other.db"), "SELECT count(*) FROM o").stdout == "0\n"
+                assert (done := read_as_other(server.file("other.db"), "SELECT count(*) FROM o")).stdout == "0\n", done
             if number == 3:
                 server.kill()
                 server.start()

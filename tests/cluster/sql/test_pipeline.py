@@ -12,8 +12,8 @@ from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, host_environment,
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.links import Links  # noqa: E402
 
-URI = "file:app.db?vfs=hiqlite"
-SETTINGS = STEADY + 'filename_db = "app.db"\ncommit_timeout_ms = 30000\n'
+URI = "file:hiqlite.db?vfs=hiqlite"
+SETTINGS = STEADY + 'commit_timeout_ms = 30000\n'
 SCHEMA = ("CREATE TABLE t(id INTEGER PRIMARY KEY, key TEXT)", "CREATE TABLE total AS SELECT 0 AS n")
 ROWS = scaled(15, 200, 2000)  # of each thread
 
@@ -21,7 +21,7 @@ ROWS = scaled(15, 200, 2000)  # of each thread
 WRITERS = r"""
 import concurrent.futures, json, os, sqlite3, sys
 extension, config, uri, name, threads, rows, work = json.loads(sys.argv[1])
-boot = sqlite3.connect(":memory:", isolation_level=None)
+boot = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
 boot.enable_load_extension(True)
 boot.load_extension(extension)
 boot.execute("SELECT hql_start(?)", (config,)).fetchone()
@@ -103,10 +103,10 @@ def started(workspace, **faults):
 
 
 def check_rows(cluster, acknowledged):
-    cluster.wait_equal("app.db")
+    cluster.wait_equal("hiqlite.db")
     for server in cluster.servers:
-        assert read_plain(server.file("app.db"), "PRAGMA integrity_check") == ["ok"]
-        assert Counter(read_plain(server.file("app.db"), "SELECT id, key FROM t")) == Counter(acknowledged), f"node {server.node_id}"
+        assert read_plain(server.file("hiqlite.db"), "PRAGMA integrity_check") == ["ok"]
+        assert Counter(read_plain(server.file("hiqlite.db"), "SELECT id, key FROM t")) == Counter(acknowledged), f"node {server.node_id}"
 
 
 def rows_per_entry(cluster, programs):

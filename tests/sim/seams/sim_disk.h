@@ -109,6 +109,7 @@ class SimDisk {
   // The next `count` operations of this kind fail. A kSync that fails loses dirty sectors and later ones succeed.
   // `code`: kIo or, for writes, kFull. `path_part`: only for paths that contain it.
   void fail_next(DiskOp op, int count = 1, base::Code code = base::Code::kIo, std::string path_part = {});
+  void forget_planned_failures() { planned_.clear(); }
   void set_fault_rates(DiskFaultRates rates) { rates_ = rates; }
   void set_capacity(std::uint64_t bytes) { options_.capacity = bytes; }
   void set_latency(std::function<base::Micros(DiskOp op, std::size_t size)> latency) {

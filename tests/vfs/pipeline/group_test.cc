@@ -2,6 +2,7 @@
 #include <vector>
 
 #include "base/fault.h"
+#include "tests/vfs/image_fixture.h"
 #include "tests/vfs/pipeline/scene.h"
 
 namespace shim_test {
@@ -155,7 +156,7 @@ TEST_F(ShimGroup, LeaseIsCalledBack_NothingMoreJoins) {
 
 TEST_F(ShimGroup, EntryWithoutAQuorum_NewcomersAreBusyAndNotUnknown) {
   Db& db = writer(kNext);
-  predict(db, "BEGIN IMMEDIATE");
+  predict(db, "BEGIN IMMEDIATE; ROLLBACK");
   sqlite3_busy_handler(db.get(), nullptr, nullptr);
   Job& stalled = in_flight(kFirst);
   world.gate().let_clock_run();
@@ -164,6 +165,28 @@ TEST_F(ShimGroup, EntryWithoutAQuorum_NewcomersAreBusyAndNotUnknown) {
   decide(Fate::kCommits);
   EXPECT_EQ(stalled.answer().code, SQLITE_OK);
   EXPECT_EQ(db.exec(kNext), SQLITE_OK);
+  expect_sound();
+}
+
+// Writers that overlap without a pause would keep the WAL from beginning anew.
+TEST_F(ShimGroup, CheckpointThatCannotEndBesideWriters_DrainsThePipeline) {
+  Db& reader = connect();
+  ASSERT_EQ(reader.exec("BEGIN; SELECT * FROM t"), SQLITE_OK);
+  ASSERT_EQ(first.exec(kCold), SQLITE_OK);
+  const auto jobs = pending(1);
+  image_test::FakeConnection newcomer;
+  const auto is_admitted = [&] {
+    const vfs::TurnWish wish{.only_looks = true, .deadline = world.gate().now()};
+    return world.database("app.db").take_turn(newcomer, wish, [] { return false; }).has_value();
+  };
+  EXPECT_TRUE(is_admitted());
+  Job& checkpoint = start(connect(), "PRAGMA wal_checkpoint");
+  EXPECT_TRUE(eventually([&] { return !is_admitted(); }));
+  EXPECT_EQ(reader.exec("COMMIT"), SQLITE_OK);
+  decide(Fate::kCommits);
+  expect_codes(jobs, SQLITE_OK, SQLITE_OK);
+  EXPECT_EQ(checkpoint.answer().code, SQLITE_OK);
+  EXPECT_EQ(first.exec(kNext), SQLITE_OK);
   expect_sound();
 }
 

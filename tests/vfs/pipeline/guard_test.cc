@@ -103,6 +103,13 @@ TEST_F(ShimGuard, NewTrigger_EndsTheBlindnessOfAKnownText) {
   expect_sound();
 }
 
+TEST_F(ShimGuard, CheckOnTheRowid_EndsTheBlindness) {
+  ASSERT_EQ(first.exec("CREATE TABLE one(id INTEGER PRIMARY KEY CHECK (id = 1), v)"), SQLITE_OK);
+  const char* const sql = "INSERT INTO one(v) VALUES ('only')";
+  EXPECT_NE(behind_a_failure(sql, writer(sql), sql).code, SQLITE_CONSTRAINT_CHECK);
+  expect_sound();
+}
+
 TEST_F(ShimGuard, ForeignKeys_CountForTheConnectionThatEnforcesThem) {
   ASSERT_EQ(first.exec("CREATE TABLE child(parent REFERENCES t); INSERT INTO t VALUES (1, 'kept')"), SQLITE_OK);
   const char* const sql = "INSERT INTO child VALUES (1)";
@@ -118,18 +125,19 @@ TEST_F(ShimGuard, ForeignKeys_CountForTheConnectionThatEnforcesThem) {
   expect_sound();
 }
 
-// It has got a pending page without waiting, and has committed nothing.
+// It has got the pending root page without waiting. A rollback drops only the pages that were written.
 TEST_F(ShimGuard, BlindInsertThatFails_LeavesNoPendingPageInTheCache) {
-  ASSERT_EQ(first.exec("CREATE TABLE strict(v NOT NULL)"), SQLITE_OK);
+  ASSERT_EQ(first.exec("CREATE TABLE strict(v NOT NULL);" + fill("strict", 3, "zeroblob(3000)")), SQLITE_OK);
   const char* const sql = "INSERT INTO strict VALUES (1), (NULL)";
+  const char* const count = "BEGIN IMMEDIATE; SELECT count(*) FROM strict; ROLLBACK";
   Db& db = writer(sql);
-  predict(db, "BEGIN IMMEDIATE");
-  in_flight("INSERT INTO strict VALUES ('pending')");
+  predict(db, count);
+  in_flight(fill("strict", 3, "zeroblob(3000)"));
   EXPECT_EQ(db.exec(sql), SQLITE_CONSTRAINT_NOTNULL);
-  Job& job = start(db, "BEGIN IMMEDIATE; SELECT v FROM strict; ROLLBACK");  // on the same tip
+  Job& job = start(db, count);  // on the same tip
   decide(Fate::kFails);
-  EXPECT_EQ(job.answer(), Answer{});
-  EXPECT_EQ(run(db, "SELECT v FROM strict"), Answer{});
+  EXPECT_EQ(job.answer(), (Answer{SQLITE_OK, "3"}));
+  EXPECT_EQ(db.rows("SELECT count(*) FROM strict"), "3");
   expect_sound();
 }
 

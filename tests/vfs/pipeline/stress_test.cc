@@ -169,7 +169,7 @@ TEST(ShimStress, RandomFailures_EveryAnswerIsTrue) {
   }
 }
 
-// Each of them has a read lock while it waits for its outcome, so the checkpoint has to drain the pipeline.
+// Each of them has a read lock while it waits for its outcome.
 TEST(ShimStress, OverlappingWriters_TheWalBeginsAnew) {
   Scene scene(kSchema);
   const auto salt = [&scene] {

@@ -116,7 +116,7 @@ class ShimSuccessor : public ::testing::TestWithParam<std::tuple<std::string, Fa
     const bool withdrawn = mode_ == "full" && told == kLostWrite;
     if (withdrawn) {
       EXPECT_FALSE(commits(fate_));
-      EXPECT_FALSE(got.answer.is_busy()) << "it is told twice";
+      EXPECT_TRUE(!got.answer.is_busy() || successor.has("RETURNING")) << "it is told twice";  // docs/limitations.md
       EXPECT_TRUE(got.answer.code != SQLITE_OK || successor.has("ROLLBACK")) << "a commit that has succeeded counts";
     } else if (!got.answer.is_busy() || !successor.has("RETURNING")) {  // docs/limitations.md
       EXPECT_EQ(told, SQLITE_OK);

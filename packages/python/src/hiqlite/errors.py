@@ -86,7 +86,7 @@ class UnknownOutcome(Error, sqlite3.OperationalError):
 
 
 class LostWrite(Error, sqlite3.OperationalError):
-    """A statement of this connection that was reset early was not committed."""
+    """A statement was reset early and not committed, or saw a failed commit."""
     code, number = "HQL_LOST_WRITE", 77
 
 

@@ -1,0 +1,30 @@
+// What happened to the transactions that went through a vfs::Pipeline (tests/sim/sim_turns.cc): a run without these proves little.
+#pragma once
+
+#include <cstdint>
+
+namespace sim {
+
+struct PipelineCounts {
+  std::uint64_t committed = 0;
+  std::uint64_t companions = 0;         // committed in the entry of the one before
+  std::uint64_t successors = 0;         // began on pending pages, and committed
+  std::uint64_t failed_successors = 0;  // began on pending pages, joined, and were not applied
+  std::uint64_t waited = 0;             // at a pending page, until it was committed
+  std::uint64_t proposed_again = 0;     // in a later term, and committed
+  std::uint64_t unknown = 0;
+  std::uint64_t unpublished = 0;  // committed, and answered before the files had them
+  PipelineCounts& operator+=(const PipelineCounts& other) {
+    committed += other.committed;
+    companions += other.companions;
+    successors += other.successors;
+    failed_successors += other.failed_successors;
+    waited += other.waited;
+    proposed_again += other.proposed_again;
+    unknown += other.unknown;
+    unpublished += other.unpublished;
+    return *this;
+  }
+};
+
+}  // namespace sim

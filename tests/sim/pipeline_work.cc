@@ -1,0 +1,73 @@
+// Bursts of writers, and faults in their middle (pipeline_work.h).
+#include "tests/sim/pipeline_work.h"
+
+#include <string>
+
+namespace sim {
+
+using base::kMillisecond;
+using base::kSecond;
+using base::Micros;
+using base::NodeId;
+
+NodeId PipelineWork::any_node() {
+  const auto ids = cluster_.ids();
+  return ids[static_cast<std::size_t>(random_.below(ids.size()))];
+}
+
+void PipelineWork::step() {
+  const NodeId id = any_node();
+  const char* const doomed = random_.chance(1, 8) ? cluster_.next_to_drop() : nullptr;
+  const char* const database = doomed != nullptr ? doomed : kDatabases[random_.below(std::size(kDatabases))];
+  for (std::uint64_t count = 2 + random_.below(4); count > 0; --count) write(id, database, 1 + random_.below(6));
+  cluster_.run_for(static_cast<Micros>(random_.below(15 * kMillisecond)));
+  if (doomed == nullptr) {
+    disturb(id, database);
+  } else if (const NodeId by = any_node(); cluster_.up(by)) {
+    cluster_.drop_other(by, 5 * kSecond);
+  }
+  cluster_.run_for(static_cast<Micros>(random_.below(15 * kMillisecond)));
+}
+
+void PipelineWork::write(NodeId id, const char* database, std::uint64_t left) {
+  if (!working_ || left == 0 || cluster_.image(id, database) == nullptr) return;
+  Cluster::Besides besides;
+  besides.database = database;
+  besides.manner = {.takes_turn = true, .open = static_cast<Micros>(random_.below(kMillisecond))};
+  besides.done = [this, id, database, left](OpState, const base::Error&) {
+    cluster_.scheduler().lane(NodeId{}, "writers").post([=, this] { write(id, database, left - 1); });
+  };
+  const std::uint64_t timeout_ms = random_.chance(1, 12) ? 1 + random_.below(20) : 500 + random_.below(6000);
+  cluster_.local_write(id, static_cast<Micros>(timeout_ms) * kMillisecond, 1 + random_.below(3), besides);
+}
+
+void PipelineWork::disturb(NodeId id, const char* database) {
+  const NodeId other = any_node();
+  const NodeId leader = cluster_.leader();
+  switch (random_.below(10)) {
+    case 0:
+      if (leader && other != leader)
+        cluster_.node(leader)->transfer_leader(other, cluster_.node(leader)->now() + kSecond, [](const auto&) {});
+      break;
+    case 1:
+      if (leader && id != leader) cluster_.network().clog(leader, id, static_cast<Micros>(random_.below(2 * kSecond)));
+      write(other, database, 3);
+      break;
+    case 2:
+    case 3:
+      write(other, database, 3);
+      break;
+    case 4:
+      cluster_.log("node " + std::to_string(id.value) + " will find no room for the WAL of " + database);
+      cluster_.disk(id).fail_next(DiskOp::kWrite, 1, base::Code::kFull, std::string(database) + ".wal");
+      break;
+    case 5:
+      if (SimImage* const image = cluster_.image(id, database))
+        image->want_checkpoint(static_cast<Micros>(random_.below(30 * kMillisecond)));
+      break;
+    default:
+      break;
+  }
+}
+
+}  // namespace sim

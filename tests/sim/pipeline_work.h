@@ -1,0 +1,28 @@
+// PipelineWork: fills the pipeline of a database (ARCHITECTURE 5.3) right before each fault, and adds the faults that only matter then:
+// a new leader, a lost connection, a writer on another node, a full disk, a checkpoint, a drop. Caller: sim_run.cc. World lane.
+#pragma once
+
+#include "base/random.h"
+#include "tests/sim/cluster.h"
+
+namespace sim {
+
+class PipelineWork {
+ public:
+  PipelineWork(Cluster& cluster, base::Random random) : cluster_(cluster), random_(random) {}
+  // Runs the cluster for some milliseconds.
+  void step();
+  void stop() { working_ = false; }
+
+ private:
+  // An application that makes `left` transactions, each right after the answer to the last.
+  void write(base::NodeId id, const char* database, std::uint64_t left);
+  void disturb(base::NodeId id, const char* database);
+  base::NodeId any_node();
+
+  Cluster& cluster_;
+  base::Random random_;
+  bool working_ = true;
+};
+
+}  // namespace sim

@@ -1,0 +1,261 @@
+// Local write transactions of the simulated database (sim_image.h) that go through the real vfs::Pipeline: the steps of
+// vfs/image/database_turns.cc for its owner, and those of vfs/shim/ and vfs/snapshot/guard.cc for a connection.
+#include <algorithm>
+#include <utility>
+
+#include "tests/sim/sim_image.h"
+
+namespace sim {
+
+using base::Code;
+using base::Micros;
+using base::Result;
+using pages::PageNo;
+using vfs::OutcomeKind;
+
+namespace {
+
+constexpr Micros kPreemptedMax = base::kMillisecond;
+
+vfs::Outcome refusal(base::Error why) { return {OutcomeKind::kNotApplied, {}, std::move(why)}; }
+
+}  // namespace
+
+// --- the owner ---------------------------------------------------------------------------------------------------------------
+
+vfs::Pipeline::Parts SimImage::pipeline_parts() {
+  const auto enter = [this](const base::Task& task) {
+    task();
+    go_on();
+  };
+  return {id_, name_, page_size_, gate_, parts_.loop, enter};
+}
+
+vfs::Pipeline::Files SimImage::files() const {
+  return {.published = applied_,
+          .digest = sums_.digest(),
+          .page_count = sums_.page_count(),
+          .held = writer_ || applying_ || applied_.index<owed_, .wanted = checkpoints_waiting_> 0,
+          .usable = usable()};
+}
+
+void SimImage::go_on() {
+  if (parts_.pipeline == nullptr) return;
+  vfs::Pipeline::Calls calls = pipeline_.advance(files());
+  if (!turn_ && pipeline_.writer() != nullptr) turn_ = Writer{.transaction = asker_, .since = parts_.env->now()};
+  if (!std::exchange(was_idle_, pipeline_.is_idle()) && was_idle_) wake_waiters();
+  if (calls.empty()) return;
+  auto run = [calls = std::move(calls)] {
+    for (const base::Task& call : calls) call();
+  };
+  // A real thread runs them outside the mutex, so others can come first.
+  if (!random_.chance(1, 4)) return run();
+  parts_.sql->post_at(parts_.env->now() + static_cast<Micros>(random_.below(kPreemptedMax)), std::move(run));
+}
+
+void SimImage::tell_pipeline_of_job() {
+  job_is_own_ = !state_ && pipeline_.is_own(job_->header);
+  if (job_is_own_ || pipeline_.is_idle() || (!state_ && job_->id.index <= applied_.index)) return;
+  const base::Error why = base::make_error(Code::kLeaseLost, "another transaction came first");
+  pipeline_.overtaken(why);
+  doom_local_writer(why);
+}
+
+void SimImage::want_checkpoint(Micros patience) {
+  ++checkpoints_waiting_;
+  parts_.maintenance->post_at(parts_.env->now() + patience, [this] {
+    --checkpoints_waiting_;
+    go_on();
+  });
+}
+
+// --- the turn ----------------------------------------------------------------------------------------------------------------
+
+// As vfs/shim/writer_queue.h: one asks the pipeline at a time.
+void SimImage::queue_for_turn(const TransactionPtr& transaction) {
+  transaction->takes_turn = true;
+  transaction->mode = transaction->work.executor || random_.chance(1, 16) ? vfs::PipelineMode::kOff
+                      : random_.chance(1, 2)                              ? vfs::PipelineMode::kSafe
+                                                                          : vfs::PipelineMode::kFull;
+  queue_.push_back(transaction);
+  parts_.sql->post_at(transaction->work.deadline, [this, transaction] {
+    if (std::erase(queue_, transaction) != 0) end(transaction, refusal(base::make_error(Code::kBusy, name_)));
+  });
+  if (!asker_) pass_turn_on();
+}
+
+void SimImage::pass_turn_on() {
+  turn_.reset();
+  asker_.reset();
+  if (queue_.empty()) return go_on();
+  asker_ = queue_.front();
+  queue_.pop_front();
+  ask_turn({.mode = asker_->mode, .only_looks = random_.chance(1, 8), .deadline = asker_->work.deadline});
+}
+
+void SimImage::ask_turn(vfs::TurnWish wish) {
+  pipeline_.ask(asker_.get(), wish, [this, transaction = asker_, wish](const Result<vfs::Tip>& tip) {
+    parts_.sql->post([this, transaction, wish, tip] {
+      if (transaction->over) return;
+      if (!tip) return end_turn(transaction, refusal(tip.error()));
+      if (wish.only_looks) return ask_turn({.mode = wish.mode, .deadline = wish.deadline});
+      // The layers fit only the files for which they were given.
+      const Result<vfs::Tip> current = tip->published == applied_ ? tip : pipeline_.tip(files());
+      if (!current) return end_turn(transaction, refusal(current.error()));
+      begin_on(transaction, *current);
+    });
+  });
+  go_on();
+}
+
+// Also for one that is still in the queue, or has joined its group.
+void SimImage::end_turn(const TransactionPtr& transaction, vfs::Outcome outcome) {
+  if (outcome.kind != OutcomeKind::kCommitted) end_chain(*transaction);
+  std::erase(queue_, transaction);
+  if (asker_ == transaction) {
+    pipeline_.leave(transaction.get());
+    pass_turn_on();
+  }
+  end(transaction, std::move(outcome));
+}
+
+void SimImage::begin_on(const TransactionPtr& transaction, const vfs::Tip& tip) {
+  transaction->tip = tip;
+  Pages& snapshot = transaction->snapshot = pages_;
+  Pages pending;
+  for (const auto& layer : tip.layers)
+    for (const vfs::Layer::Page& page : layer->pages) {
+      base::Bytes& image = snapshot[page.patch->page];
+      image.resize(page_size_);
+      CHECK(pages::apply_patch(*page.patch, image));
+      pending[page.patch->page] = image;
+    }
+  if (!parts_.rot && digest_with(pending, tip.page_count) != tip.digest)
+    parts_.breach("the layers of a tip of " + name_ + " do not give its digest");
+  const std::vector<std::uint64_t> there = operations_in(snapshot);
+  transaction->result.snapshot = tip.published;
+  transaction->result.count = there.size();
+  const bool is_chain = (chain_ > 0 && !transaction->work.executor) ||
+                        (parts_.chain_one_in > 0 && random_.chance(1, 2 * parts_.chain_one_in));
+  const auto run = [this, transaction, is_chain] {
+    parts_.sql->post_at(parts_.env->now() + time_open(transaction->work), [this, transaction, is_chain] {
+      if (!transaction->over) commit_on_tip(transaction, is_chain);
+    });
+  };
+  // Every transaction reads the last page, which is pending if any is.
+  if (tip.layers.empty() || (transaction->mode == vfs::PipelineMode::kFull && !is_chain)) return run();
+  const std::uint64_t last = sound() ? there.back() : 0;
+  const auto resume = [this, transaction, run, last](bool committed) {
+    if (transaction->over) return;
+    if (!committed) return end_turn(transaction, refusal(base::make_error(Code::kLeaseLost, "its base has failed")));
+    ++parts_.pipeline->waited;
+    transaction->result.seen = last;
+    // The parts of a chain need the lease of now (vfs/shim/chain_writer.cc).
+    if (const Result<vfs::Tip> now = pipeline_.tip(files())) transaction->tip.grant = now->grant;
+    run();
+  };
+  // Sometimes the group has its outcome before the page is read.
+  const Micros reads_after = random_.chance(1, 4) ? static_cast<Micros>(random_.below(20 * base::kMillisecond)) : 0;
+  parts_.sql->post_at(parts_.env->now() + reads_after, [this, resume, group = tip.layers.back()->group] {
+    pipeline_.watch(group, [this, resume](bool committed) { parts_.sql->post([=] { resume(committed); }); });
+    go_on();
+  });
+}
+
+// --- the commit --------------------------------------------------------------------------------------------------------------
+
+void SimImage::commit_on_tip(const TransactionPtr& transaction, bool is_chain) {
+  const LocalWork& work = transaction->work;
+  if (turn_->doomed || work.ops.empty()) return end_turn(transaction, refusal(turn_->doomed.value_or(base::Error{})));
+  const Pages& snapshot = transaction->snapshot;
+  const vfs::Tip& tip = transaction->tip;
+  const auto commit = std::make_shared<Commit>();
+  commit->transaction = transaction;
+  std::size_t at = transaction->result.count;
+  for (const std::uint64_t op : work.ops) {
+    const auto page = static_cast<PageNo>(2 + at / ids_per_page());
+    const auto before = snapshot.find(page);
+    const auto image =
+        commit->changed.try_emplace(page, before != snapshot.end() ? before->second : base::Bytes(page_size_));
+    base::store_u64(&image.first->second[at++ % ids_per_page() * 8], op);
+  }
+  pages::Tx& tx = commit->submission.tx;
+  for (const auto& [page, image] : commit->changed) {
+    const base::ByteView before = snapshot.contains(page) ? base::ByteView(snapshot.at(page)) : base::ByteView();
+    tx.patches.push_back(pages::make_patch(page, before, image));
+    commit->hashes.push_back(
+        {page, before.empty() ? 0 : pages::page_hash(page, before), pages::page_hash(page, image)});
+  }
+  tx.header.digest_before = tip.digest;
+  tx.header.lease_term = tip.grant.term;
+  tx.header.lease = tip.grant.lease;
+  tx.header.size_after = std::max(tip.page_count, commit->changed.rbegin()->first);
+  tx.header.joined = work.joined;
+  tx.requests = work.requests;
+  transaction->result.changed = true;
+  turn_->committing = !work.manner.attached;
+  if (is_chain) plan_chain(*commit);
+  send_part(commit);
+}
+
+void SimImage::join_group(const CommitPtr& commit) {
+  const TransactionPtr& transaction = commit->transaction;
+  vfs::Change change{.tx = std::move(commit->submission.tx),
+                     .changed = commit->hashes,
+                     .alone = transaction->mode == vfs::PipelineMode::kOff,
+                     .of_executor = transaction->work.executor,
+                     .others_wait = !queue_.empty(),
+                     .deadline = transaction->work.deadline};
+  const vfs::Pipeline::HashOf hash_of = [this](PageNo page) { return sums_.at(page); };
+  if (const auto page = pipeline_.damaged_page(change, files(), hash_of)) {
+    if (!parts_.rot) parts_.breach("page " + std::to_string(*page) + " of " + name_ + " is taken for damaged");
+    if (pages_.contains(*page)) (void)check_page(*page);
+    return end_turn(transaction, refusal(base::make_error(Code::kDiverged, "a page does not match its hash")));
+  }
+  transaction->in_group = true;
+  pipeline_.join(transaction.get(), std::move(change), files(), hash_of,
+                 [this, transaction](const vfs::Commit& answer) {
+                   check_answer(*transaction, answer);
+                   parts_.sql->post([this, transaction, outcome = answer.outcome] { answered(transaction, outcome); });
+                 });
+  pass_turn_on();
+}
+
+void SimImage::check_answer(const Transaction& transaction, const vfs::Commit& answer) {
+  const vfs::Outcome& outcome = answer.outcome;
+  const std::string what = "operation " + std::to_string(transaction.work.ops.back());
+  if (!transaction.in_group) parts_.breach(what + " is answered twice");
+  if (outcome.error.code == Code::kFenced && transaction.work.joined.empty())
+    parts_.breach(what + " has no fence, and failed by that of another");
+  // With rot a repair can take the files back to an older state.
+  if (answer.published && !parts_.rot) {
+    const std::vector<std::uint64_t> there = operations();
+    if (std::search(there.begin(), there.end(), transaction.work.ops.begin(), transaction.work.ops.end()) ==
+        there.end())
+      parts_.breach(what + " is acknowledged and not in its database");
+  }
+  PipelineCounts& counts = *parts_.pipeline;
+  const bool on_pending = !transaction.tip.layers.empty();
+  if (outcome.kind == OutcomeKind::kUnknown) ++counts.unknown;
+  if (outcome.kind == OutcomeKind::kNotApplied && on_pending) ++counts.failed_successors;
+  if (outcome.kind != OutcomeKind::kCommitted) return;
+  ++counts.committed;
+  if (!answer.published) ++counts.unpublished;
+  if (on_pending) ++counts.successors;
+  if (std::exchange(last_answered_, outcome.id) == outcome.id) ++counts.companions;
+  // With nothing before it, its first proposal was under the lease of its turn. A lease ends with its term (R7).
+  if (!on_pending && outcome.id.term != transaction.tip.grant.term) ++counts.proposed_again;
+}
+
+void SimImage::answered(const TransactionPtr& transaction, const vfs::Outcome& outcome) {
+  transaction->in_group = false;
+  transaction->result.outcome = outcome;
+  transaction->has_outcome = true;
+  const Micros lingers = transaction->killed ? 0 : transaction->work.manner.lingers;
+  if (lingers == 0) return end_turn(transaction, outcome);
+  parts_.sql->post_at(parts_.env->now() + lingers, [this, transaction, outcome] {
+    if (!transaction->over) end_turn(transaction, outcome);
+  });
+}
+
+}  // namespace sim
