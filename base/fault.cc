@@ -35,6 +35,7 @@ const std::vector<FaultPointInfo>& table() {
        "room for an entry in a database's -wal is made sure of, before its proposal and its publication"},
       {"image.wal_write", "frames of a published transaction are written to a database's -wal"},
       {"image.wal_sync", "a database's -wal is synced"},
+      {"image.sync_point", "a database's sync point is made"},
       {"image.db_sync", "a database's own file is synced, at the end of a backfill"},
       {"image.publish", "the frames are written, the wal-index header is not yet"},
       {"driver.take",

@@ -41,6 +41,29 @@ void PipelineWork::write(NodeId id, const char* database, std::uint64_t left) {
   cluster_.local_write(id, static_cast<Micros>(timeout_ms) * kMillisecond, 1 + random_.below(3), besides);
 }
 
+void PipelineWork::strand() {
+  const NodeId id = any_node();
+  const auto write_once = [&](Micros open, Micros timeout) {
+    Cluster::Besides besides;
+    besides.database = kDatabases[0];
+    besides.manner = {.takes_turn = true, .open = open};
+    if (cluster_.image(id, besides.database) != nullptr) cluster_.local_write(id, timeout, 1, besides);
+  };
+  const auto settle = [&] { cluster_.run_until([&] { return cluster_.all_answered(); }, 60 * kSecond); };
+  write_once(0, 5 * kSecond);  // brings the lease here
+  settle();
+  cluster_.log("what node " + std::to_string(id.value) + " sends gets lost");
+  for (const NodeId other : cluster_.ids())
+    if (other != id) cluster_.network().block(id, other);
+  write_once(0, 20 * kMillisecond);
+  for (int count = 0; count < 3; ++count) write_once(random_.chance(1, 3) ? 40 * kMillisecond : 0, 5 * kSecond);
+  cluster_.run_for(50 * kMillisecond);
+  for (const NodeId other : cluster_.ids())
+    if (other != id) cluster_.network().break_connection(id, other);
+  cluster_.network().heal_all();
+  settle();
+}
+
 void PipelineWork::disturb(NodeId id, const char* database) {
   const NodeId other = any_node();
   const NodeId leader = cluster_.leader();

@@ -12,6 +12,9 @@ class PipelineWork {
   PipelineWork(Cluster& cluster, base::Random random) : cluster_(cluster), random_(random) {}
   // Runs the cluster for some milliseconds.
   void step();
+  // For a healthy cluster without other work. An entry gets lost and its transaction gives up. Patient ones have begun on it,
+  // and nothing else commits meanwhile: so only the pipeline keeps them from the log.
+  void strand();
   void stop() { working_ = false; }
 
  private:

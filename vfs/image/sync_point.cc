@@ -67,6 +67,7 @@ base::Result<base::LogId> DatabaseImpl::sync_point_now() {
     record.closed = {};  // the file alone does not have all of this
   }
   base::Status status = require_synced_log();
+  if (const auto fault = HQL_FAULT_POINT("image.sync_point")) status = named(fault->error("make a sync point"));
   if (status) status = sync_wal();
   if (status) status = sums_file_->write_blocks(blocks);
   if (status) status = sums_file_->write_record(record);

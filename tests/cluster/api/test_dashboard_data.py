@@ -113,6 +113,7 @@ class Session:
 
     def filter(self, column, text):
         """The first cell of each row that passes."""
+        self.page.wait_gone("[aria-busy]")  # the rows of an earlier click would be taken for the answer
         self.page.run("document.querySelector('tbody').replaceChildren()")
         self.page.fill(f"[aria-label='Filter {column}']", text)
         self.page.wait("tbody td")

@@ -82,7 +82,7 @@ def out_of_memory_on_the_applier(workspace):
 
 
 def out_of_memory_in_maintenance(workspace):
-    out_of_memory(workspace, "image.wal_sync:oom:2", "hql-maint", leads=False)
+    out_of_memory(workspace, "image.sync_point:oom:1", "hql-maint", leads=False)
 
 
 def out_of_memory_in_the_executor(workspace):
