@@ -74,8 +74,10 @@ class Manual(unittest.TestCase):
         self.assertEqual(own_terms(messages('f("it begins "\n "anew"); // strangers')), ["begins anew: write restart, reset"])
 
     def test_Chart_ShowsTheStatedFigures(self):
-        drawn = subprocess.run([ROOT / "bench" / "plot.py"], input=(ROOT / "docs" / "benchmarks.md").read_bytes(), capture_output=True, check=True)
-        self.assertEqual(drawn.stdout, (ROOT / "docs" / "pictures" / "cluster.svg").read_bytes())
+        figures = (ROOT / "docs" / "benchmarks.md").read_bytes()
+        for script, picture in ("plot.py", "cluster.svg"), ("latency_plot.py", "latency.svg"):
+            drawn = subprocess.run([ROOT / "bench" / script], input=figures, capture_output=True, check=True)
+            self.assertEqual(drawn.stdout, (ROOT / "docs" / "pictures" / picture).read_bytes())
 
 
 if __name__ == "__main__":
