@@ -41,7 +41,7 @@ void PipelineWork::write(NodeId id, const char* database, std::uint64_t left) {
   cluster_.local_write(id, static_cast<Micros>(timeout_ms) * kMillisecond, 1 + random_.below(3), besides);
 }
 
-void PipelineWork::strand() {
+bool PipelineWork::strand() {
   const NodeId id = any_node();
   const auto write_once = [&](Micros open, Micros timeout) {
     Cluster::Besides besides;
@@ -49,9 +49,9 @@ void PipelineWork::strand() {
     besides.manner = {.takes_turn = true, .open = open};
     if (cluster_.image(id, besides.database) != nullptr) cluster_.local_write(id, timeout, 1, besides);
   };
-  const auto settle = [&] { cluster_.run_until([&] { return cluster_.all_answered(); }, 60 * kSecond); };
+  const auto settle = [&] { return cluster_.run_until([&] { return cluster_.all_answered(); }, 60 * kSecond); };
   write_once(0, 5 * kSecond);  // brings the lease here
-  settle();
+  if (!settle()) return false;
   cluster_.log("what node " + std::to_string(id.value) + " sends gets lost");
   for (const NodeId other : cluster_.ids())
     if (other != id) cluster_.network().block(id, other);
@@ -61,7 +61,7 @@ void PipelineWork::strand() {
   for (const NodeId other : cluster_.ids())
     if (other != id) cluster_.network().break_connection(id, other);
   cluster_.network().heal_all();
-  settle();
+  return settle();
 }
 
 void PipelineWork::disturb(NodeId id, const char* database) {

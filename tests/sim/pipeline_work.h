@@ -13,8 +13,8 @@ class PipelineWork {
   // Runs the cluster for some milliseconds.
   void step();
   // For a healthy cluster without other work. An entry gets lost and its transaction gives up. Patient ones have begun on it,
-  // and nothing else commits meanwhile: so only the pipeline keeps them from the log.
-  void strand();
+  // and nothing else commits meanwhile: so only the pipeline keeps them from the log. False: one was never answered.
+  [[nodiscard]] bool strand();
   void stop() { working_ = false; }
 
  private:

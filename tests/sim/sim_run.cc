@@ -107,7 +107,8 @@ class Run {
     bursts_.stop();
     if (ok() && !cluster_.run_until([&] { return cluster_.all_answered() && shared_.idle(); }, 60 * kSecond))
       fail("liveness: an operation was never answered");
-    for (int count = 0; count < 3 && options_.pipeline && ok(); ++count) bursts_.strand();
+    for (int count = 0; count < 3 && options_.pipeline && ok(); ++count)
+      if (!bursts_.strand()) fail("liveness: an operation behind a lost entry was never answered");
     // A node that is about to copy the databases could not tell what became of a write.
     if (ok()) cluster_.run_until([&] { return level(); }, 60 * kSecond);
     if (ok())
