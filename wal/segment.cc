@@ -14,6 +14,8 @@ namespace {
 
 constexpr std::size_t kWindowSize = std::size_t{1} << 20;
 constexpr std::size_t kFillSlice = std::size_t{1} << 20;    // one call of prepare_slice()
+// Linux makes a folio of the page cache as large as the write. Every append and its sync then walk all blocks of their folio.
+constexpr std::size_t kFillWrite = std::size_t{32} << 10;
 constexpr std::size_t kShortSize = std::size_t{256} << 10;  // first length of a segment that nobody prepared
 
 // A name of SegmentStore::next_name(), or the file with which the node probes a full disk (node/storage/disk_room.cc).
@@ -172,7 +174,10 @@ base::Result<bool> SegmentStore::prepare_slice() {
     return error;
   };
   const Bytes zeros(std::min<std::uint64_t>(kFillSlice, filling_size_ - filled_));
-  if (base::Status written = filling_->write(filled_, zeros); !written) return abandon(written.error());
+  for (std::size_t at = 0; at < zeros.size(); at += kFillWrite) {
+    const ByteView piece = ByteView(zeros).subspan(at, std::min(kFillWrite, zeros.size() - at));
+    if (base::Status written = filling_->write(filled_ + at, piece); !written) return abandon(written.error());
+  }
   if (base::Status synced = filling_->sync(); !synced) return abandon(synced.error());
   filled_ += zeros.size();
   if (filled_ < filling_size_) return false;
