@@ -32,15 +32,15 @@ std::optional<WalIndexHeader> ReadPin::look() {
 
 int ReadPin::lock(int reader, int flags) { return main_->pMethods->xShmLock(main_, kLockReadFirst + reader, 1, flags); }
 
-// The highest mark that is not beyond `last`. It is raised to `last` if some mark is free.
-int ReadPin::choose_reader(FrameNo last, FrameNo& mark, int& reader) {
+// The highest mark that is not beyond `last`. If it lags too much, it is raised to `last` if some mark is free.
+int ReadPin::choose_reader(FrameNo last, FrameNo lag, FrameNo& mark, int& reader) {
   for (int each = 1; each < WalIndex::kReaders; ++each) {
     const FrameNo value = index_->read_mark(each);
     if (value < mark || value > last) continue;
     mark = value;
     reader = each;
   }
-  for (int each = 1; each < WalIndex::kReaders && (reader == 0 || mark < last); ++each) {
+  for (int each = 1; each < WalIndex::kReaders && (reader == 0 || last - mark > lag); ++each) {
     const int rc = lock(each, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE);
     if (rc == SQLITE_BUSY) continue;
     if (rc != SQLITE_OK) return rc;
@@ -52,14 +52,14 @@ int ReadPin::choose_reader(FrameNo last, FrameNo& mark, int& reader) {
   return reader == 0 ? SQLITE_BUSY : lock(reader, kShared);
 }
 
-int ReadPin::take() {
+int ReadPin::take(FrameNo lag) {
   const auto header = look();
   if (!header) return SQLITE_BUSY;
   header_ = *header;
   int reader = 0;
   FrameNo mark = 0;
   int rc = index_->backfilled() == header_.max_frame ? lock(0, kShared) : SQLITE_BUSY;
-  if (rc == SQLITE_BUSY) rc = choose_reader(header_.max_frame, mark, reader);
+  if (rc == SQLITE_BUSY) rc = choose_reader(header_.max_frame, lag, mark, reader);
   if (rc != SQLITE_OK) return rc;
   reader_ = reader;
   first_ = index_->backfilled() + 1;

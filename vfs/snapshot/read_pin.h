@@ -25,8 +25,9 @@ class ReadPin {
   // Before the lower VFS unmaps the wal-index.
   void unmap() { index_.reset(); }
 
-  // One attempt. SQLITE_BUSY: try again.
-  int take();
+  // One attempt. SQLITE_BUSY: try again. A read mark up to `lag` frames before the state is used as it is: that saves two
+  // system calls, and a checkpoint stops so much earlier.
+  int take(FrameNo lag);
   void release();
   [[nodiscard]] bool is_held() const { return reader_ >= 0; }
   [[nodiscard]] const WalIndexHeader& header() const { return header_; }  // while it is held
@@ -35,7 +36,7 @@ class ReadPin {
 
  private:
   int lock(int reader, int flags);
-  int choose_reader(FrameNo last, FrameNo& mark, int& reader);
+  int choose_reader(FrameNo last, FrameNo lag, FrameNo& mark, int& reader);
 
   sqlite3_file* const main_;
   const std::uint32_t page_size_;

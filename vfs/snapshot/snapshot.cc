@@ -16,6 +16,8 @@ constexpr int kAttemptsMax = 100;
 constexpr int kAttemptsBeforeRecovery = 25;
 // The files change at most twice while a connection has the turn. It may ask for the tip in the middle of that.
 constexpr int kTipsMax = 30;
+// For the read mark of a connection that has the turn. No checkpoint reaches the end of the -wal before its transaction is over.
+constexpr FrameNo kWriterLag = 64;
 
 void pause_after(ShimConnection& connection, int attempts) {
   if (attempts <= kAttemptsAtOnce) return;
@@ -23,8 +25,9 @@ void pause_after(ShimConnection& connection, int attempts) {
 }
 
 int pin_files(ShimConnection& connection) {
+  const FrameNo lag = connection.writer == WriterHold::kEarly ? kWriterLag : 0;
   for (int attempts = 1; attempts <= kAttemptsMax; ++attempts) {
-    if (const int rc = connection.pin.take(); rc != SQLITE_BUSY) return rc;
+    if (const int rc = connection.pin.take(lag); rc != SQLITE_BUSY) return rc;
     pause_after(connection, attempts);
   }
   return SQLITE_PROTOCOL;
