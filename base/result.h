@@ -20,14 +20,16 @@ struct Error {
 
 // "hiqlite: HQL_<CODE>: text", or the plain text for kSql.
 std::string to_string(const Error& error);
-Error make_error(Code code, std::string message);
+// `cold`: the compiler moves the code that builds and returns an error out of the way. A commit runs on a processor whose caches the
+// sync has emptied, so its time depends on how much code it touches.
+[[gnu::cold]] Error make_error(Code code, std::string message);
 
 template <class T>
 class [[nodiscard]] Result {
  public:
   using value_type = T;
   Result(T value) : state_(std::in_place_index<0>, std::move(value)) {}      // NOLINT: implicit by design
-  Result(Error error) : state_(std::in_place_index<1>, std::move(error)) {}  // NOLINT
+  [[gnu::cold]] Result(Error error) : state_(std::in_place_index<1>, std::move(error)) {}  // NOLINT
   [[nodiscard]] bool has_value() const { return state_.index() == 0; }
   explicit operator bool() const { return has_value(); }
   T& value() & {
@@ -60,7 +62,7 @@ template <>
 class [[nodiscard]] Result<void> {
  public:
   Result() = default;
-  Result(Error error) : error_(std::move(error)) {}  // NOLINT: implicit by design
+  [[gnu::cold]] Result(Error error) : error_(std::move(error)) {}  // NOLINT: implicit by design
   [[nodiscard]] bool has_value() const { return !error_; }
   explicit operator bool() const { return has_value(); }
   [[nodiscard]] const Error& error() const {
