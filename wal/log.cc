@@ -139,8 +139,7 @@ base::Status LogImpl::grow(std::uint64_t end) {
   const std::uint64_t to = std::min(segments_.back().header.segment_size, align_up(end, kGrowth));
   zeroed_to_ = end;
   if (to == end) return base::ok();
-  const Bytes zeros(to - end);
-  const base::Status written = segments_.back().file->write(end, zeros);
+  const base::Status written = write_zeros(*segments_.back().file, end, to);
   if (written) {
     zeroed_to_ = to;
   } else if (written.error().code == base::Code::kFull) {

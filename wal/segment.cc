@@ -14,8 +14,6 @@ namespace {
 
 constexpr std::size_t kWindowSize = std::size_t{1} << 20;
 constexpr std::size_t kFillSlice = std::size_t{1} << 20;    // one call of prepare_slice()
-// Linux makes a folio of the page cache as large as the write. Every append and its sync then walk all blocks of their folio.
-constexpr std::size_t kFillWrite = std::size_t{32} << 10;
 constexpr std::size_t kShortSize = std::size_t{256} << 10;  // first length of a segment that nobody prepared
 
 // A name of SegmentStore::next_name(), or the file with which the node probes a full disk (node/storage/disk_room.cc).
@@ -25,6 +23,14 @@ bool is_spare(const std::string& name) {
 }
 
 }  // namespace
+
+// Linux makes a folio of the page cache as large as the write, and every append and its sync walk all blocks of their folio.
+base::Status write_zeros(base::File& file, std::uint64_t begin, std::uint64_t end) {
+  const Bytes zeros(std::size_t{32} << 10);
+  for (std::uint64_t at = begin; at < end; at += zeros.size())
+    HQL_TRY(file.write(at, ByteView(zeros).first(std::min<std::uint64_t>(zeros.size(), end - at))));
+  return base::ok();
+}
 
 base::Result<ByteView> WindowReader::view(std::uint64_t offset, std::size_t size) {
   const bool inside = offset >= start_ && offset + size <= start_ + filled_;
@@ -173,13 +179,10 @@ base::Result<bool> SegmentStore::prepare_slice() {
     if (base::Status removed = env_.remove(filling_path_); !removed) return removed.error();
     return error;
   };
-  const Bytes zeros(std::min<std::uint64_t>(kFillSlice, filling_size_ - filled_));
-  for (std::size_t at = 0; at < zeros.size(); at += kFillWrite) {
-    const ByteView piece = ByteView(zeros).subspan(at, std::min(kFillWrite, zeros.size() - at));
-    if (base::Status written = filling_->write(filled_ + at, piece); !written) return abandon(written.error());
-  }
+  const std::uint64_t end = std::min<std::uint64_t>(filled_ + kFillSlice, filling_size_);
+  if (base::Status written = write_zeros(*filling_, filled_, end); !written) return abandon(written.error());
   if (base::Status synced = filling_->sync(); !synced) return abandon(synced.error());
-  filled_ += zeros.size();
+  filled_ = end;
   if (filled_ < filling_size_) return false;
   filling_.reset();
   const std::string ready = filling_path_.substr(0, filling_path_.size() - 4) + ".free";

@@ -98,4 +98,7 @@ class SegmentStore {
   std::uint64_t filled_ = 0;
 };
 
+// Fills a part of a segment for later appends.
+base::Status write_zeros(base::File& file, std::uint64_t begin, std::uint64_t end);
+
 }  // namespace wal
