@@ -72,8 +72,8 @@ struct DatabaseImpl::Publication {
   ChangedPages changed;
   base::Bytes image;
   Writeback writeback;
-  std::uint32_t parts = 0;             // of a chain, appended so far
-  std::deque<base::SharedBytes> read;  // those after them
+  std::uint32_t parts = 0;              // of a chain, appended so far
+  std::vector<base::SharedBytes> read;  // those after them, the next one last
 };
 
 void DatabaseImpl::begin_publish(Parked parked) {
@@ -131,7 +131,7 @@ void DatabaseImpl::next_part(const PublicationPtr& publication) {
     return post(params_.apply, [this, publication] { end_or_go_on(publication, append_part(*publication)); });
   parked.job.read_parts(publication->parts, [this, publication, ticket = ticket()](PartsRead parts) {
     post(params_.apply, [this, publication, parts = std::move(parts)] {
-      if (parts) publication->read.assign(parts->begin(), parts->end());
+      if (parts) publication->read.assign(parts->rbegin(), parts->rend());
       end_or_go_on(publication, parts ? append_part(*publication) : base::Status(parts.error()));
     });
   });
@@ -147,8 +147,8 @@ base::Status DatabaseImpl::append_part(Publication& publication) {
     const base::MutexLock lock(mutex_);
     HQL_TRY(usable());
   }
-  HQL_ASSIGN(part, pages::decode_tx_part(base::view_of(publication.read.front())));
-  publication.read.pop_front();
+  HQL_ASSIGN(part, pages::decode_tx_part(base::view_of(publication.read.back())));
+  publication.read.pop_back();
   if (part.number != publication.parts || part.origin != publication.parked.job.header.origin)
     return diverged("part " + std::to_string(part.number) + " is out of place");
   ++publication.parts;
