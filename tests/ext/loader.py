@@ -209,6 +209,7 @@ class NodeInHost(unittest.TestCase):
             result = hosts.shell(*self.SESSION, cwd=self.dir, env=hosts.environment(LD_PRELOAD=JEMALLOC))
             self.assertEqual((result.returncode, result.stdout), (0, f"1|1\n{count}\n"), result.stderr)
 
+    @unittest.skipIf(hosts.SANITIZE, "a child can find the sanitizer's allocator locked by a thread of its parent; the release build runs it")
     def test_Python_ForkOfTheOwner_ChildUsesItsNode(self):
         result = hosts.python(f"""
 import os, sqlite3, sys

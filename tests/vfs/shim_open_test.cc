@@ -404,6 +404,7 @@ TEST(ShimOpen, ForkedChild_IsRefusedWhatItsParentOpened) {
   World world;
   Db db("app.db");
   ASSERT_EQ(db.exec("CREATE TABLE t(x)"), SQLITE_OK);
+  world.settle();  // a thread inside the address sanitizer's allocator would leave it locked in the child
   const pid_t child = ::fork();
   ASSERT_GE(child, 0);
   if (child == 0) {

@@ -363,6 +363,11 @@ class Reader(threading.Thread):
         return self.rounds
 
 
+def without_sanitizer(*tests):
+    """For tests that fork beside running threads. A sanitizer's allocator has no fork handler, so the child can find it locked for ever."""
+    return () if SANITIZED else tests
+
+
 def main(*tests, soak=()):
     """Runs test functions, each with a fresh workspace; prints what ctest shows. The arguments of the program name some of them. Those of `soak`
     are long: they run when they are named, or by `--soak`, for which CMake makes a test of its own (scripts/soak).

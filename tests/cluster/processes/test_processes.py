@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, EXTENSION, PATIENCE, Cluster, host_environment, main, read_plain, wait_until  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, Cluster, host_environment, main, read_plain, wait_until, without_sanitizer  # noqa: E402
 from harness.hosts import Python  # noqa: E402
 from harness.programs import URI, ended, fails, started  # noqa: E402
 
@@ -261,5 +261,5 @@ def standard_descriptors_closed(workspace):
 
 
 if __name__ == "__main__":
-    main(attached_process_writes_to_the_owners_node, start_without_threads, start_with_another_encoding, fork_beside_start_and_stop,
-         nodes_of_children, standard_descriptors_closed)
+    main(attached_process_writes_to_the_owners_node, start_without_threads, start_with_another_encoding, standard_descriptors_closed,
+         *without_sanitizer(fork_beside_start_and_stop, nodes_of_children))
