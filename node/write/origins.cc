@@ -54,8 +54,8 @@ void Origins::decided(const Decision& decision) {
   } else {
     finish(it, {OutcomeKind::kNotApplied,
                 {},
-                base::make_error(Code::kLeaseLost,
-                                 "another transaction came first (" + decision.reason + "); it was not applied")});
+                base::make_error(Code::kLeaseLost, "another transaction came first (" + decision.reason +
+                                                       "); it was not applied, run the transaction again")});
   }
 }
 

@@ -138,8 +138,8 @@ void DatabaseImpl::add_to_pipeline(Connection& connection, Change change, const 
   pipeline_.leave(&connection);
   lock.unlock();
   if (damaged) return refuse_damaged(*damaged, std::move(done));
-  const base::Error lost =
-      base::make_error(base::Code::kLeaseLost, "another transaction came first; nothing was written");
+  const base::Error lost = base::make_error(
+      base::Code::kLeaseLost, "another transaction came first; nothing was written, run the transaction again");
   done({{OutcomeKind::kNotApplied, {}, room ? named(lost) : room.error()}});
 }
 

@@ -80,7 +80,8 @@ void DatabaseImpl::begin_publish(Parked parked) {
   CHECK(!parked_);
   if (!parked.own && (!pipeline_.is_idle() || (holder_ == Holder::kConnection && !is_own(parked.job.header)))) {
     const base::Error why =
-        base::make_error(base::Code::kLeaseLost, "another node's transaction came first in " + params_.name);
+        base::make_error(base::Code::kLeaseLost, "another node's transaction came first in " + params_.name +
+                                                     "; nothing was written, run the transaction again");
     pipeline_.overtaken(why);
     if (any_writer() != nullptr && !doomed_) doom_writer(why);
   }

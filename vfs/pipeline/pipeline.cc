@@ -367,7 +367,8 @@ void Pipeline::leased(const base::Result<Grant>& grant) {
     wrote_ = !groups_.empty();
   } else if (!groups_.empty()) {
     overtaken(grant.error().code == Code::kBusy
-                  ? error(Code::kLeaseLost, "the leader changed, and another node writes; nothing was written")
+                  ? error(Code::kLeaseLost,
+                          "the leader changed, and another node writes; nothing was written, run the transaction again")
                   : grant.error());
   } else if (question_) {
     answer_question(grant.error());
