@@ -22,7 +22,7 @@ Rooms::Rooms(Site& site, Hub& hub, DataDir& dir, Meta known, const Outside& outs
       leadership(site, hub, driver, bootstrap, peers, members, databases, statements),
       lease_exchange(site, driver, peers, databases, statements),
       chain_turns(site, databases, lease_exchange),
-      leader_requests(site, hub, driver, peers, members, databases),
+      leader_requests(site, hub, driver, peers, members, databases, lease_exchange),
       scaling(site, driver, peers, leader_requests),
       locks(site, databases, reads, statements),
       inboxes(site, databases),
@@ -35,7 +35,7 @@ Rooms::Rooms(Site& site, Hub& hub, DataDir& dir, Meta known, const Outside& outs
       scrub(site, driver, meta, databases, copies),
       log_budget(site, driver, peers, databases),
       upkeep(site, hub, driver, meta, members, databases, reads, shared_file, copies, log_budget, *dir.opened.log),
-      shutdown(site, hub, driver, databases, statements, locks, upkeep, *dir.opened.log),
+      shutdown(site, hub, driver, databases, statements, lease_exchange, locks, upkeep, *dir.opened.log),
       health(site, driver, databases, reads, statements),
       board(site, driver, disk_room, bootstrap, peers, members, databases, statements, catchup, health,
             *dir.opened.log) {}

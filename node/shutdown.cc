@@ -12,6 +12,7 @@ namespace {
 using base::Micros;
 
 constexpr Micros kStopSyncMax = 1200 * base::kMillisecond;  // of the 2 s that R2 allows
+constexpr Micros kStopDrainMax = 500 * base::kMillisecond;  // for open transactions, before a leader hands over
 constexpr Micros kTransferMax = 300 * base::kMillisecond;
 constexpr Micros kBatchMax = 300 * base::kMillisecond;  // for batches of the executor that run when the node is stopped
 
@@ -31,11 +32,18 @@ void Shutdown::begin(std::function<void()> done) {
   // variable of its main()).
   ending_ = 2;
   const auto ended = [this] {
-    if (--ending_ == 0) serve_no_more();
+    if (--ending_ == 0) drain();
   };
   locks_.end_session(ended);
   statements_.wind_down(stopping(), ended);
-  site_.post_after(kBatchMax, [this] { serve_no_more(); });
+  site_.post_after(kBatchMax, [this] { drain(); });
+}
+
+// It may be called again while it waits.
+void Shutdown::drain() {
+  const bool hands_over = done_ && !site_.life.over() && driver_.has_core() && driver_.core().successor({});
+  if (!hands_over || site_.life.stopping()) return serve_no_more();
+  leases_.drain(kStopDrainMax, [this] { serve_no_more(); });
 }
 
 void Shutdown::serve_no_more() {

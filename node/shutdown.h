@@ -9,19 +9,21 @@
 #include "node/hub.h"
 #include "node/lock_keeper.h"
 #include "node/storage/upkeep.h"
+#include "node/write/lease_exchange.h"
 #include "wal/log.h"
 
 namespace node {
 
 class Shutdown {
  public:
-  Shutdown(Site& site, Hub& hub, Driver& driver, Databases& databases, Statements& statements, LockKeeper& locks,
-           Upkeep& upkeep, wal::Log& log)
+  Shutdown(Site& site, Hub& hub, Driver& driver, Databases& databases, Statements& statements, LeaseExchange& leases,
+           LockKeeper& locks, Upkeep& upkeep, wal::Log& log)
       : site_(site),
         hub_(hub),
         driver_(driver),
         databases_(databases),
         statements_(statements),
+        leases_(leases),
         locks_(locks),
         upkeep_(upkeep),
         log_(log) {}
@@ -31,6 +33,7 @@ class Shutdown {
   void finish();
 
  private:
+  void drain();
   void serve_no_more();
   void sync();
 
@@ -39,11 +42,12 @@ class Shutdown {
   Driver& driver_;
   Databases& databases_;
   Statements& statements_;
+  LeaseExchange& leases_;
   LockKeeper& locks_;
   Upkeep& upkeep_;
   wal::Log& log_;
   std::function<void()> done_;  // set while a shutdown runs
-  int ending_ = 0;              // what serve_no_more() waits for
+  int ending_ = 0;              // what drain() waits for
 };
 
 }  // namespace node

@@ -276,6 +276,7 @@ base::Result<LogId> Core::change_configuration(Configuration wanted) {
 }
 void Core::take_over(MemberInfo self) { state_->take_over(std::move(self)); }
 base::Status Core::transfer(Member to) { return state_->transfer(to); }
+base::Result<Member> Core::successor(Member to) const { return state_->successor(to); }
 void Core::campaign() {
   if (!state_->is_leader() && state_->may_campaign()) state_->pre_campaign();
 }

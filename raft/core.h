@@ -213,6 +213,8 @@ class Core {
   // Errors: kNotLeader; kNotFound (no such voter, or it does not answer: nothing can be proposed during a transfer, so
   // do not begin one in vain); kFull (its disk is full); kMisuse (a transfer is running).
   base::Status transfer(Member to);
+  // To whom transfer(to) would hand leadership now, or its error. Changes nothing.
+  [[nodiscard]] base::Result<Member> successor(Member to) const;
   // Campaign now (bootstrap of a single node; tests).
   void campaign();
   // Job `sequence` and all before it are on the disk. It is harmless if

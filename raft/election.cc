@@ -260,7 +260,7 @@ Member Core::State::best_successor() const {
   return best;
 }
 
-base::Status Core::State::transfer(Member to) {
+base::Result<Member> Core::State::successor(Member to) const {
   if (!is_leader()) return base::make_error(base::Code::kNotLeader, "this node does not lead the cluster");
   if (transfer_to) return base::make_error(base::Code::kMisuse, "a transfer is running");
   if (to == options.self) return base::make_error(base::Code::kMisuse, "this node leads already");
@@ -276,18 +276,23 @@ base::Status Core::State::transfer(Member to) {
   }
   if (!known) return base::make_error(base::Code::kNotFound, "no such voter to lead");
   // Nothing can be proposed during a transfer, so do not begin one to a node that does not answer.
-  const Progress* chosen = progress_of(to);
-  if (!chosen || !heard_lately(*chosen))
+  const auto chosen = peers.find(to);
+  if (chosen == peers.end() || !heard_lately(chosen->second))
     return base::make_error(base::Code::kNotFound, "node " + std::to_string(to.id.value) +
                                                        " does not answer at the moment, so it cannot lead");
-  if (chosen->disk_full)
+  if (chosen->second.disk_full)
     return base::make_error(base::Code::kFull, "the disk of node " + std::to_string(to.id.value) +
                                                    " is full, so it cannot lead; leadership stays where it is");
-  transfer_to = to;
+  return to;
+}
+
+base::Status Core::State::transfer(Member to) {
+  HQL_ASSIGN(chosen, successor(to));
+  transfer_to = chosen;
   transfer_started = now;
   transfer_ordered = false;
   out.status_changed = true;
-  if (Progress* peer = progress_of(to)) peer->probe_sent = false;
+  if (Progress* peer = progress_of(chosen)) peer->probe_sent = false;
   continue_transfer();
   pump_due = true;
   return base::ok();

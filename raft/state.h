@@ -67,6 +67,7 @@ struct Core::State {
   void leader_left();
   int turn_in(Member from, const std::vector<std::pair<Member, Index>>& held) const;
   base::Status transfer(Member to);
+  base::Result<Member> successor(Member to) const;
   Member best_successor() const;
   void continue_transfer();
   void step_down_removed();

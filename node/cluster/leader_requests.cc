@@ -18,6 +18,8 @@ using base::SharedBytes;
 using base::Status;
 
 constexpr Micros kRequestAgain = 500 * base::kMillisecond;
+// A transfer waits so long for open transactions. No other transaction begins meanwhile.
+constexpr Micros kTransferDrainMax = base::kSecond;
 
 class CreateRequest : public LeaderRequest {
  public:
@@ -111,8 +113,8 @@ class DropRequest : public LeaderRequest {
 class TransferRequest : public LeaderRequest {
  public:
   using Done = std::function<void(Result<NodeId>)>;
-  TransferRequest(Site& site, Driver& driver, const Peers& peers, NodeId to, Done done)
-      : site_(site), driver_(driver), peers_(peers), to_(to), from_(leader()), done_(std::move(done)) {}
+  TransferRequest(Site& site, Driver& driver, LeaderRequests& requests, NodeId to, Done done)
+      : site_(site), driver_(driver), requests_(requests), to_(to), from_(leader()), done_(std::move(done)) {}
 
   ControlKind kind() const override { return ControlKind::kTransfer; }
   Seen seen() override {
@@ -121,7 +123,7 @@ class TransferRequest : public LeaderRequest {
   }
   Status here() override {
     ++times_;
-    return transfer_from_here(site_, driver_, peers_, to_);
+    return requests_.transfer_from_here(to_);
   }
   SharedBytes question() override {
     ++times_;
@@ -150,7 +152,7 @@ class TransferRequest : public LeaderRequest {
 
   Site& site_;
   Driver& driver_;
-  const Peers& peers_;
+  LeaderRequests& requests_;
   NodeId to_;
   NodeId from_;
   NodeId now_;
@@ -161,20 +163,15 @@ class TransferRequest : public LeaderRequest {
 class MemberRequest : public LeaderRequest {
  public:
   using Done = std::function<void(Status)>;
-  MemberRequest(Site& site, Driver& driver, const Peers& peers, Members& members, MemberOrder order, Done done)
-      : site_(site),
-        driver_(driver),
-        peers_(peers),
-        members_(members),
-        order_(std::move(order)),
-        done_(std::move(done)) {}
+  MemberRequest(Site& site, LeaderRequests& requests, Members& members, MemberOrder order, Done done)
+      : site_(site), requests_(requests), members_(members), order_(std::move(order)), done_(std::move(done)) {}
 
   ControlKind kind() const override { return ControlKind::kMember; }
   Seen seen() override {
     const raft::Configuration* const now = members_.latest();
     return now != nullptr && is_fulfilled(order_, *now) ? Seen::kDone : Seen::kNothing;
   }
-  Status here() override { return order_here(site_, driver_, peers_, members_, order_); }
+  Status here() override { return requests_.order_here(order_); }
   SharedBytes question() override { return base::share(encode(order_)); }
   Micros pause(bool /*here*/) const override { return kRequestAgain; }
   // Without a leader, or while it has something else to do, the order waits.
@@ -193,8 +190,7 @@ class MemberRequest : public LeaderRequest {
 
  private:
   Site& site_;
-  Driver& driver_;
-  const Peers& peers_;
+  LeaderRequests& requests_;
   Members& members_;
   MemberOrder order_;
   Done done_;
@@ -202,28 +198,31 @@ class MemberRequest : public LeaderRequest {
 
 }  // namespace
 
-Status order_here(Site& site, Driver& driver, const Peers& peers, Members& members, const MemberOrder& order) {
+Status LeaderRequests::order_here(const MemberOrder& order) {
   const bool leaves = order.act == MemberAct::kRemove || order.act == MemberAct::kDemote;
-  if (leaves && order.id == site.self.id && may_change(driver.core().status()) &&
-      transfer_from_here(site, driver, peers, {}))
+  if (leaves && order.id == site_.self.id && may_change(driver_.core().status()) && transfer_from_here({}))
     return base::ok();
-  return members.carry_out(order);
+  return members_.carry_out(order);
 }
 
-Status transfer_from_here(Site& site, Driver& driver, const Peers& peers, NodeId to) {
+Status LeaderRequests::transfer_from_here(NodeId to) {
   base::Member member;
   if (to) {
-    for (const raft::MemberInfo& info : driver.core().status().configuration.voters)
+    for (const raft::MemberInfo& info : driver_.core().status().configuration.voters)
       if (info.member.id == to) member = info.member;
     if (!member) return base::make_error(Code::kNotFound, "node " + std::to_string(to.value) + " is not a voter");
     // A core that has just begun to lead has not had the time to miss anybody.
-    if (!peers.reachable(member))
+    if (!peers_.reachable(member))
       return base::make_error(Code::kNotFound,
                               "node " + std::to_string(to.value) + " does not answer at the moment, so it cannot lead");
   }
-  HQL_TRY(driver.core().transfer(member));
-  site.events.add("leader", "transferring leadership");
-  driver.pump();
+  if (const auto successor = driver_.core().successor(member); !successor) return successor.error();
+  // If the transfer is no longer possible after the drain, its asker asks again.
+  leases_.drain(kTransferDrainMax, [this, member, term = driver_.core().term()] {
+    if (site_.life.over() || driver_.core().term() != term || !driver_.core().transfer(member)) return;
+    site_.events.add("leader", "transferring leadership");
+    driver_.pump();
+  });
   return base::ok();
 }
 
@@ -243,11 +242,11 @@ void LeaderRequests::drop(const std::string& name, Micros deadline, std::functio
 }
 
 void LeaderRequests::transfer(NodeId to, Micros deadline, std::function<void(Result<NodeId>)> done) {
-  begin(std::make_unique<TransferRequest>(site_, driver_, peers_, to, std::move(done)), deadline);
+  begin(std::make_unique<TransferRequest>(site_, driver_, *this, to, std::move(done)), deadline);
 }
 
 void LeaderRequests::member(MemberOrder order, Micros deadline, std::function<void(Status)> done) {
-  begin(std::make_unique<MemberRequest>(site_, driver_, peers_, members_, std::move(order), std::move(done)), deadline);
+  begin(std::make_unique<MemberRequest>(site_, *this, members_, std::move(order), std::move(done)), deadline);
 }
 
 void LeaderRequests::begin(std::unique_ptr<LeaderRequest> request, Micros deadline) {
@@ -381,12 +380,12 @@ std::optional<Status> LeaderRequests::carry_out(const Control& control) {
       base::Reader in(control.body);
       const NodeId to{in.u64()};
       if (!in.at_end()) return std::nullopt;
-      return transfer_from_here(site_, driver_, peers_, to);
+      return transfer_from_here(to);
     }
     case ControlKind::kMember: {
       const auto order = decode_member_order(control.body);
       if (!order) return std::nullopt;
-      return databases_.active_term() ? order_here(site_, driver_, peers_, members_, *order) : base::ok();
+      return databases_.active_term() ? order_here(*order) : base::ok();
     }
   }
   return std::nullopt;

@@ -13,6 +13,7 @@
 #include "node/cluster/peers.h"
 #include "node/hub.h"
 #include "node/site.h"
+#include "node/write/lease_exchange.h"
 
 namespace node {
 
@@ -42,8 +43,15 @@ class LeaderRequest {
 
 class LeaderRequests {
  public:
-  LeaderRequests(Site& site, Hub& hub, Driver& driver, Peers& peers, Members& members, Databases& databases)
-      : site_(site), hub_(hub), driver_(driver), peers_(peers), members_(members), databases_(databases) {}
+  LeaderRequests(Site& site, Hub& hub, Driver& driver, Peers& peers, Members& members, Databases& databases,
+                 LeaseExchange& leases)
+      : site_(site),
+        hub_(hub),
+        driver_(driver),
+        peers_(peers),
+        members_(members),
+        databases_(databases),
+        leases_(leases) {}
 
   // `create.initial` may be empty: `payload` is the encoded entry. An existing database of the name is success.
   void create(pages::CreateDatabase create, base::SharedBytes payload, base::Micros deadline,
@@ -53,6 +61,11 @@ class LeaderRequests {
   void transfer(base::NodeId to, base::Micros deadline, std::function<void(base::Result<base::NodeId>)> done);
 
   void member(MemberOrder order, base::Micros deadline, std::function<void(base::Status)> done);
+
+  // This node leads. Moves leadership to `to`, or to the best one, once open transactions have ended. kNotFound: it is no voter, or does not answer.
+  base::Status transfer_from_here(base::NodeId to);
+  // The leader hands over before it gives up its own vote, so that no election has to wait for its silence.
+  base::Status order_here(const MemberOrder& order);
 
   // Another node asks this one, or has refused.
   void on_control(const Peer& from, const Frame& frame);
@@ -90,13 +103,9 @@ class LeaderRequests {
   Peers& peers_;
   Members& members_;
   Databases& databases_;
+  LeaseExchange& leases_;
   Map asked_;
   std::uint64_t last_token_ = 0;
 };
-
-// Moves leadership from this node to `to`, or to the best one. kNotFound: it is no voter, or does not answer.
-base::Status transfer_from_here(Site& site, Driver& driver, const Peers& peers, base::NodeId to);
-// The leader hands over before it gives up its own vote, so that no election has to wait for its silence.
-base::Status order_here(Site& site, Driver& driver, const Peers& peers, Members& members, const MemberOrder& order);
 
 }  // namespace node

@@ -19,7 +19,8 @@ void LeaseDesk::end_lease(DatabaseId db, Cell& cell) {
 }
 
 void LeaseDesk::grant_next(DatabaseId db, Cell& cell) {
-  if (!term_ || cell.queue.empty()) return;
+  if (!cell.holder && !cell.undecided) stop_awaiting(db);
+  if (!term_ || paused_ || cell.queue.empty()) return;
   if (cell.holder && !PLANTED_BUG("lease_given_to_two")) return;
   const bool early = cell.undecided && !PLANTED_BUG("given_on_undecided");
   if (early && !hooks_.takes_early(cell.queue.front().member)) return;
@@ -48,7 +49,35 @@ void LeaseDesk::deactivate() {
     auto taken = std::move(cell.taken);  // it is in the log of this term
     cell = Cell{.last = cell.last};
     cell.taken = std::move(taken);
+    stop_awaiting(db);
   }
+}
+
+void LeaseDesk::remove(DatabaseId db) {
+  cells_.erase(db);
+  stop_awaiting(db);
+}
+
+void LeaseDesk::pause(base::Micros now) {
+  paused_ = true;
+  for (const auto& [db, cell] : cells_)
+    if (cell.holder || cell.undecided) awaited_.insert(db);
+  if (awaited_.empty()) return hooks_.drained();
+  for (auto& [db, cell] : cells_) {
+    if (!cell.holder) continue;
+    cell.called_back_at = now;
+    hooks_.call_back(cell.holder, db, cell.lease);
+  }
+}
+
+void LeaseDesk::stop_awaiting(DatabaseId db) {
+  if (awaited_.erase(db) != 0 && awaited_.empty()) hooks_.drained();
+}
+
+void LeaseDesk::resume() {
+  paused_ = false;
+  awaited_.clear();
+  for (auto& [db, cell] : cells_) grant_next(db, cell);
 }
 
 void LeaseDesk::ask(DatabaseId db, Member member, base::Micros now) {

@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "base/ids.h"
 #include "vfs/gate.h"
@@ -29,6 +30,8 @@ class LeaseDesk {
     std::function<bool(base::Member)> takes_early;
     // As `grant`, but Grant::apply_through is that transaction, which may turn out void.
     std::function<void(base::Member, base::DatabaseId, const vfs::Grant&, bool others_wait)> grant_early;
+    // After pause(): no node has a lease, and every transaction in the log is decided.
+    std::function<void()> drained;
   };
   // An open transaction that keeps a node waiting for longer than this is worth an answer, so that its application can decide.
   static constexpr base::Micros kQueuedAfter = 100 * base::kMillisecond;
@@ -43,7 +46,11 @@ class LeaseDesk {
   [[nodiscard]] bool active() const { return static_cast<bool>(term_); }
   // `last`: its last effective transaction.
   void add(base::DatabaseId db, base::LogId last) { cells_[db].last = last; }
-  void remove(base::DatabaseId db) { cells_.erase(db); }
+  void remove(base::DatabaseId db);
+
+  // Calls all leases back, and grants none until resume(). Who asks meanwhile keeps a place in the queue.
+  void pause(base::Micros now);
+  void resume();
 
   void ask(base::DatabaseId db, base::Member member, base::Micros now);
   void give_back(base::DatabaseId db, base::Member member, base::LeaseId lease);
@@ -87,12 +94,15 @@ class LeaseDesk {
   };
   void end_lease(base::DatabaseId db, Cell& cell);
   void grant_next(base::DatabaseId db, Cell& cell);
+  void stop_awaiting(base::DatabaseId db);
 
   const Hooks hooks_;
   base::Term term_;         // 0: not active
   base::Term served_last_;  // last_lease_ and Cell::taken are of this term
   std::uint64_t last_lease_ = 0;
   std::map<base::DatabaseId, Cell> cells_;
+  bool paused_ = false;
+  std::set<base::DatabaseId> awaited_;  // while paused: a lease is out, or a transaction is undecided
 };
 
 }  // namespace node

@@ -54,6 +54,7 @@ LeaseDesk::Hooks LeaseExchange::desk_hooks() {
     peers_.waits_for(to, grant.apply_through.index);
     driver_.pump();
   };
+  hooks.drained = [this] { site_.post([this, number = drains_] { end_drain(number); }); };
   return hooks;
 }
 
@@ -275,6 +276,23 @@ void LeaseExchange::refuse(Member to, const Proposal& proposal, bool lease_ended
 }
 
 // --- turns -------------------------------------------------------------------------------------------------------------------------
+
+void LeaseExchange::drain(base::Micros longest, base::Task then) {
+  if (after_drain_.empty()) {
+    ++drains_;
+    desk_.pause(site_.now());
+  }
+  after_drain_.push_back(std::move(then));
+  site_.post_after(longest, [this, number = drains_] { end_drain(number); });
+}
+
+void LeaseExchange::end_drain(std::uint64_t number) {
+  if (number != drains_ || after_drain_.empty()) return;
+  for (const base::Task& then : std::exchange(after_drain_, {})) then();
+  if (site_.life.over()) return;
+  leader_changed();  // if a transfer has begun, the next leader serves those who wait
+  if (after_drain_.empty()) desk_.resume();
+}
 
 void LeaseExchange::leader_changed() {
   if (!driver_.has_core()) return;

@@ -18,6 +18,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <vector>
 
 #include "node/apply/databases.h"
 #include "node/cluster/peers.h"
@@ -45,6 +46,11 @@ class LeaseExchange {
   void on_refusal(const Peer& from, const Frame& frame);
   void peer_down(base::Member peer) { desk_.gone(peer); }
 
+  // Before a planned leadership transfer, which ends all leases. The next leader could give the lease of an open transaction to another node.
+  // So the leader calls all leases back and grants no new one. `then` runs, never inside this call, when all are back or after `longest`.
+  // Calls that overlap end together.
+  void drain(base::Micros longest, base::Task then);
+
   // Another leader or term, or the connection to the leader was lost or is back: all leases have ended.
   void leader_changed();
   // The committed entries, in order.
@@ -60,6 +66,7 @@ class LeaseExchange {
   };
   LeaseDesk::Hooks desk_hooks();
   void serve();
+  void end_drain(std::uint64_t number);
   void look_for_silent_holders();
   void tell(base::Member member, const LeaseWord& word);
   void take_word(base::Member from, const LeaseWord& word);
@@ -89,8 +96,10 @@ class LeaseExchange {
   std::map<base::NodeId, base::Micros> inactive_since_;  // while this node leads: the members that Raft misses
   std::map<base::DatabaseId, LeaseWord> early_;          // grants of leader_
   std::map<Origins::Key, Sent> sent_;
-  std::deque<LeaseWord> behind_;  // for the leader, when all of sent_ has left
-  bool sending_ = false;          // again, when the connection takes more
+  std::deque<LeaseWord> behind_;         // for the leader, when all of sent_ has left
+  bool sending_ = false;                 // again, when the connection takes more
+  std::vector<base::Task> after_drain_;  // not empty while a drain runs
+  std::uint64_t drains_ = 0;             // how many have begun
 };
 
 }  // namespace node

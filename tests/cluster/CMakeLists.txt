@@ -1,5 +1,5 @@
 # Real processes. Sanitized builds preload their runtime into the host programs and switch DEEPBIND off (docs/internals/testing.md).
-foreach(name three_nodes identity replacing members scaling states upgrade)
+foreach(name three_nodes identity replacing members scaling states upgrade handover)
   hql_python_test(cluster_${name} SCRIPT members/test_${name}.py LABELS cluster TIMEOUT 900)
 endforeach()
 foreach(name same_name damage interval full_disk first_reads copies rot years large large_copy many)

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -45,7 +46,8 @@ class LeaseDeskTest : public testing::Test {
        [this](base::Member to, base::DatabaseId, const vfs::Grant& grant, bool others_wait) {
          said_.push_back("early grant " + std::to_string(to.id.value) + (others_wait ? ", others wait" : ""));
          last_ = grant;
-       }}};
+       },
+       [this] { said_.emplace_back("drained"); }}};
 };
 
 TEST_F(LeaseDeskTest, Held_IsCalledBackOnceAndGoesOnInOrder) {
@@ -59,6 +61,36 @@ TEST_F(LeaseDeskTest, Held_IsCalledBackOnceAndGoesOnInOrder) {
   EXPECT_EQ(said(), Said{"grant 2, others wait"});
   desk_.give_back(kDb, kB, last_.lease);
   EXPECT_EQ(said(), Said{"grant 3"});
+}
+
+TEST_F(LeaseDeskTest, Paused_CallsBackAndIsDrainedAfterTheLastDecision) {
+  desk_.ask(kDb, kA, 0);
+  desk_.pause(1);
+  desk_.ask(kDb, kC, 2);
+  EXPECT_EQ(said(), (Said{"grant 1", "call back 1"}));
+  desk_.appended(kDb, at(8));
+  desk_.give_back(kDb, kA, last_.lease);
+  EXPECT_TRUE(said().empty());
+  desk_.decided(kDb, at(8).index, at(8));
+  EXPECT_EQ(said(), Said{"drained"});
+  desk_.resume();
+  EXPECT_EQ(said(), Said{"grant 3"});
+  EXPECT_EQ(last_.apply_through, at(8));
+}
+
+TEST_F(LeaseDeskTest, Paused_IsDrainedHoweverTheLeaseEnds) {
+  const std::vector<std::function<void()>> ends = {[this] { desk_.gone(kA); }, [this] { desk_.deactivate(); },
+                                                   [this] { desk_.remove(kDb); }};
+  for (const auto& end : ends) {
+    desk_.activate(kTerm);
+    desk_.ask(kDb, kA, 0);
+    desk_.pause(1);
+    end();
+    EXPECT_EQ(said(), (Said{"grant 1", "call back 1", "drained"}));
+    desk_.resume();
+  }
+  desk_.pause(2);
+  EXPECT_EQ(said(), Said{"drained"}) << "no lease is out";
 }
 
 TEST_F(LeaseDeskTest, AskedBeforeItServes_IsGrantedThen) {

@@ -24,6 +24,37 @@ TEST(ThreeNodes, TransferLeader_MovesIt) {
   }
 }
 
+// The next leader has a writer that waits for the lease, and would come first.
+TEST(ThreeNodes, PlannedTransfer_OpenTransactionCommitsFirst) {
+  for (const bool by_stop : {false, true}) {
+    SCOPED_TRACE(by_stop ? "the leader stops" : "on request");
+    Cluster cluster({.seed = 81});
+    make_healthy(cluster);
+    const NodeId from = cluster.leader();
+    const NodeId target{1 + from.value % 3};
+    const NodeId third{1 + target.value % 3};
+    cluster.write(from, 5 * kSecond);
+    settle(cluster);
+    check(cluster);
+    Cluster::Besides slow;
+    slow.manner.open = kSecond / 12;
+    const auto open = cluster.local_write(third, 10 * kSecond, 1, slow);
+    ASSERT_TRUE(
+        cluster.run_until([&] { return cluster.image(third)->status().writer == "local connection"; }, kSecond));
+    const auto waiting = cluster.local_write(target, 10 * kSecond);
+    if (by_stop) {
+      ASSERT_TRUE(cluster.stop_cleanly(from)) << cluster.dump();
+    } else {
+      cluster.node(from)->transfer_leader(target, cluster.node(from)->now() + 10 * kSecond,
+                                          [](const base::Result<NodeId>&) {});
+    }
+    settle(cluster);
+    EXPECT_EQ(cluster.op(open), OpState::kAcked) << cluster.dump();
+    EXPECT_EQ(cluster.op(waiting), OpState::kAcked) << cluster.dump();
+    EXPECT_NE(cluster.leader(), from);
+  }
+}
+
 // The leader cannot reach the one it shall hand over to, and gives it up; later it can.
 TEST(ThreeNodes, TransferLeader_OrderThatIsLost_IsAskedAgain) {
   for (const bool asked_on_the_leader : {true, false}) {
@@ -148,13 +179,15 @@ TEST(ThreeNodes, TransactionUnansweredInATransfer_ItsNodeWritesAgainAfterwards) 
   const NodeId third{1 + target.value % 3};
   cluster.write(from, 5 * kSecond);
   settle(cluster);
-  cluster.local_write(third, 5 * kSecond);
-  settle(cluster);
-  cluster.network().partition({target}, {from, third});
+  check(cluster);
+  Cluster::Besides slow;
+  slow.manner.open = kSecond + kSecond / 5;  // longer than the leader waits for it
+  const auto unanswered = cluster.local_write(third, slow.manner.open + kSecond / 10, 1, slow);
+  cluster.run_for(kSecond / 50);
   node::Node& leader = *cluster.node(from);
   leader.transfer_leader(target, leader.now() + kSecond, [](const base::Result<NodeId>&) {});
-  cluster.run_for(kSecond / 50);
-  const auto unanswered = cluster.local_write(third, kSecond / 10);
+  cluster.run_for(kSecond - kSecond / 20);
+  cluster.network().partition({target}, {from, third});
   settle(cluster);
   EXPECT_EQ(cluster.op(unanswered), OpState::kUnknown) << cluster.dump();
   cluster.run_for(5 * kSecond);
