@@ -42,6 +42,23 @@ rpc::AskNode asker(const node::Config& config, long timeout_ms) {
   return [&config, timeout_ms](const rpc::Call& call) { return ask(config, call, timeout_ms); };
 }
 
+bool is_gone(base::Code code) {
+  return code == base::Code::kNotStarted || code == base::Code::kStopped || code == base::Code::kUnknownOutcome;
+}
+
+// `serve` may have been started a moment ago, or take the place of another owner meanwhile. So this asks again while no node answers.
+// Only for calls that change nothing.
+rpc::AskNode patient_asker(const node::Config& config, Deadline deadline) {
+  return [&config, deadline](rpc::Call call) {
+    for (;; ::poll(nullptr, 0, kAskAgainMs)) {
+      const long left_ms = deadline.left_ms();
+      call.timeout_ms = static_cast<std::uint32_t>(left_ms);
+      Result<Bytes> reply = ask(config, call, left_ms);
+      if (reply || left_ms == 0 || !is_gone(reply.error().code)) return reply;
+    }
+  };
+}
+
 // What a pending `backup_restore` does now, for people. Empty: there is none.
 std::string pending_restore(const Json& backup) {
   if (!backup.is_object() || !backup.value("restoring", false)) return "";
@@ -49,17 +66,13 @@ std::string pending_restore(const Json& backup) {
   return "clients wait for backup_restore" + (running.is_null() ? "" : ": " + shown(running));
 }
 
-// Waits until the node is healthy and lets clients in; returns its status. `serve` may have
-// been started a moment ago, so this also waits for a node that is not there yet.
+// Waits until the node is healthy and lets clients in; returns its status.
 Result<Json> wait_healthy(const node::Config& config, const Deadline& deadline) {
+  const rpc::AskNode ask_node = patient_asker(config, deadline);
   for (;; ::poll(nullptr, 0, kAskAgainMs)) {
     const long left_ms = deadline.left_ms();
-    const rpc::Call call{.op = rpc::Op::kWaitHealthy, .timeout_ms = static_cast<std::uint32_t>(left_ms)};
-    if (const auto reply = ask(config, call, left_ms); !reply) {
-      if (reply.error().code != base::Code::kNotStarted || left_ms == 0) return reply.error();
-      continue;
-    }
-    HQL_ASSIGN(status, rpc::brief_status(asker(config, deadline.left_ms())));
+    if (const auto reply = ask_node({.op = rpc::Op::kWaitHealthy}); !reply) return reply.error();
+    HQL_ASSIGN(status, rpc::brief_status(ask_node));
     const Json backup = status.value("backup", Json());
     std::string why = pending_restore(backup);
     if (why.empty()) return status;
@@ -229,7 +242,9 @@ int run_status(const Parsed& parsed) {
     }
   }
   const bool wants_all = parsed.has("field") ? parsed.get("field") == "databases" : parsed.has("json");
-  const auto reply = (wants_all ? rpc::full_status : rpc::brief_status)(asker(*config, timeout));
+  const rpc::AskNode ask_node =
+      parsed.has("wait") ? patient_asker(*config, Deadline(timeout)) : asker(*config, timeout);
+  const auto reply = (wants_all ? rpc::full_status : rpc::brief_status)(ask_node);
   if (!reply) return report(reply.error());
   const Json& status = *reply;
   if (parsed.has("field")) {

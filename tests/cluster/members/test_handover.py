@@ -1,13 +1,14 @@
 """A planned change of the leader fails no transaction. Applications on all nodes write with a busy timeout and retry nothing."""
 import contextlib
 import os
+import pathlib
 import subprocess
 import sys
 import threading
 from collections import Counter
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, PATIENCE, STEADY, Cluster, host_environment, main, read_plain, scaled, wait_until
+from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, host_environment, main, read_plain, scaled, wait_until
 
 # Its transactions last a few milliseconds, so one of them is open nearly all the time.
 APPLICATION = r"""
@@ -111,5 +112,27 @@ def demotions_of_the_leader(workspace):
             leader.run("status", "--wait", "redundant", "--timeout", "60000")
 
 
+def has_a_socket(pid):
+    return any(path.is_socket() for path in pathlib.Path(f"/proc/{pid}/fd").iterdir() if int(path.name) > 2)
+
+
+def status_waits_across_a_restart(workspace):
+    """The node that `status --wait` has asked ends before it is healthy. The next one on that directory answers."""
+    cluster = Cluster(workspace, 3, STEADY)
+    first = cluster.servers[0]
+    for end in (first.stop, first.kill):
+        try:
+            first.start()
+            wait_until(first.status, "the node to answer")
+            with subprocess.Popen([BIN, "status", "-c", first.config, "--wait", "redundant", "--timeout", "60000", "--field", "redundant"],
+                                  stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, env=host_environment()) as waiting:
+                wait_until(lambda pid=waiting.pid: has_a_socket(pid), "the command to ask")
+                end()
+                cluster.start()
+                assert (waiting.stdout.read(), waiting.wait()) == ("true\n", 0)
+        finally:
+            cluster.kill()
+
+
 if __name__ == "__main__":
-    main(transfers, restarts_of_the_leader, demotions_of_the_leader)
+    main(transfers, restarts_of_the_leader, demotions_of_the_leader, status_waits_across_a_restart)
