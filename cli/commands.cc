@@ -47,7 +47,7 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
         kDataDir,
         {"--json", nullptr, nullptr, "print the JSON of hql_status()"},
         {"--wait", nullptr, "STATE",
-         "healthy: until this node can write; redundant: until every node votes, runs and has caught up"},
+         "healthy: until this node can write; redundant: until every intended voter votes, runs and has caught up"},
         {"--field", nullptr, "NAME", "print one field of the JSON, such as state or backup.error"},
         {"--timeout", nullptr, "MS", "how long to wait; default: 10000"}},
        0,

@@ -21,7 +21,8 @@ constexpr std::uint32_t kEndMs = 5000;
 constexpr Micros kNewOwnerMax = 10 * base::kSecond;
 
 base::Error ended() {
-  return base::make_error(Code::kLeaseLost, "the owner of the node has gone; the transaction was not applied");
+  return base::make_error(Code::kLeaseLost,
+                          "the owner of the node has gone; the transaction was not applied, run the transaction again");
 }
 bool is_gone(const base::Error& error) { return error.code == Code::kNotStarted || error.code == Code::kStopped; }
 

@@ -44,7 +44,7 @@ def plain(key):
     except sqlite3.Error as error:
         why = boot.execute("SELECT hql_last_error()").fetchone()[0]
         print(f"{key}: {error}; {why}", file=sys.stderr)
-        if again or "run the transaction again" not in why:
+        if again or "run the transaction again" not in why or "the owner of the node has gone" in why:
             raise
         again = True
         return "absent"
