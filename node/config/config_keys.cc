@@ -222,7 +222,7 @@ const ConfigKey kKeys[] = {
      [](const Config& c) { return std::to_string(c.databases_max); }},
     {"scrub_interval_ms", "integer",
      "Every page is checked against its hash within this time, and repaired from another node, 1000..2000000000. 0: "
-     "never.",
+     "never. It takes longer if that needs more than 1 MiB per heartbeat or 10 MiB/s.",
      [](const Context& at, const Raw& raw, Config& c) {
        c.scrub_interval_ms = 0;
        return number(at, raw, 0, 0) ? Status() : set_int(at, raw, 1000, 2000000000, c.scrub_interval_ms);

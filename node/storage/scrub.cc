@@ -101,7 +101,9 @@ void Scrub::recheck() {
 }
 
 void Scrub::read(const View& view, std::uint32_t page_size) {
-  const PageNo size = view->sums().page_count();
+  // Pages that are added during a pass belong to the next one. Otherwise a database that grows fast would keep the pass from ending.
+  if (next_ == 1) last_ = view->sums().page_count();
+  const PageNo size = std::min(last_, view->sums().page_count());
   if (next_ > size) {
     reading_ = false;
     return next_database();

@@ -43,6 +43,7 @@ class Scrub {
   CopyServer& copies_;      // it may find some too
   base::DatabaseId db_;     // being read
   pages::PageNo next_ = 1;  // its next page
+  pages::PageNo last_ = 0;  // its size when this pass began
   bool reading_ = false;
   base::Micros not_before_ = 0;
   struct Found {

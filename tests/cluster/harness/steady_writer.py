@@ -7,16 +7,20 @@ SHORT_LOGS = STEADY + 'log_keep = "1MiB"\nwal_size = "256KiB"\nwal_file_max = "1
 
 
 class Writer:
-    """Rows of 3,000 bytes, one after the other, until it is stopped; what was acknowledged. By the leader's process, or by `server`."""
+    """Rows of 3,000 bytes, one after the other, until it is stopped; what was acknowledged. By the leader's process, or by `server`.
+    With `rows_max` it rewrites the last rows from then on, so that the size of the database does not depend on the speed of the machine."""
 
-    def __init__(self, cluster, server=None):
-        self.server, self.rows, self.ended = server or cluster.leader(), 0, False
+    def __init__(self, cluster, server=None, rows_max=None):
+        self.server, self.rows, self.ended, self.rows_max = server or cluster.leader(), 0, False, rows_max
         self.server.execute("CREATE TABLE IF NOT EXISTS t(id INTEGER PRIMARY KEY, v)")
         self.thread = threading.Thread(target=self.run)
         self.thread.start()
 
     def run(self):
         while not self.ended:
+            if self.rows_max and self.rows >= self.rows_max:
+                self.server.execute(f"UPDATE t SET v = randomblob(3000) WHERE id > {self.rows - 20}")
+                continue
             self.server.execute(f"WITH RECURSIVE n(i) AS (SELECT {self.rows + 1} UNION ALL SELECT i + 1 FROM n WHERE i < {self.rows + 20}) "
                                 "INSERT INTO t SELECT i, randomblob(3000) FROM n")
             self.rows += 20

@@ -92,13 +92,13 @@ def damaged_database_is_mended(workspace):
 def disk_changes_bytes_under_a_running_node(workspace):
     """On the leader too: it hands over, and is mended by the next one."""
     cluster = Cluster(workspace, 3, SHORT_LOGS + "scrub_interval_ms = 2000\n").start().wait_healthy()
-    writer = Writer(cluster, cluster.followers()[0])
+    writer = Writer(cluster, cluster.followers()[0], rows_max=2000)
     try:
-        writer.until(300)
-        for victim in (cluster.leader(), cluster.followers()[1]):
+        writer.until(2000)  # several checkpoints: the page that rots is no longer in the WAL
+        for page, victim in enumerate((cluster.leader(), cluster.followers()[1]), start=50):
             before = len(copies_of(victim))
             with open(victim.file(), "r+b") as file:
-                file.seek(50 * 4096 + 100)
+                file.seek(page * 4096 + 100)
                 file.write(b"rot")
             wait_until(lambda: any("is repaired" in text for text in copies_of(victim)[before:]), "the database to be mended")
         check(cluster, writer.stop())
@@ -108,6 +108,25 @@ def disk_changes_bytes_under_a_running_node(workspace):
         cluster.kill()
 
 
+def scrub_returns_to_old_pages_of_a_growing_database(workspace):
+    """With this heartbeat the scrub reads 1 MiB a second, and the database grows faster."""
+    cluster = Cluster(workspace, 1, 'wal_file_max = "1MiB"\nscrub_interval_ms = 1000\nelection_timeout_ms = 3000\nheartbeat_ms = 1000\n')
+    server = cluster.start().wait_healthy().servers[0]
+
+    def grow():
+        done = server.execute("INSERT INTO t VALUES (randomblob(65536))", check=False)
+        return done.returncode == 0 or "HQL_DIVERGED" in done.stderr
+    try:
+        server.execute("CREATE TABLE t AS SELECT randomblob(1 << 21) AS v")
+        wait_until(lambda: grow() and os.path.getsize(server.file()) > 8 << 20, "the database to grow")
+        with open(server.file(), "r+b") as file:
+            file.seek(50 * 4096 + 100)
+            file.write(b"rot")
+        wait_until(lambda: grow() and "the first is 51, are corrupt" in server.tail(), "the scrub to find the page")
+    finally:
+        cluster.kill()
+
+
 if __name__ == "__main__":
     sys.exit(main(away_longer_than_the_log_and_wiped, readers_stay_open_while_a_copy_is_installed, damaged_database_is_mended,
-                  disk_changes_bytes_under_a_running_node))
+                  disk_changes_bytes_under_a_running_node, scrub_returns_to_old_pages_of_a_growing_database))
