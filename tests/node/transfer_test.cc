@@ -206,9 +206,9 @@ TEST(ThreeNodes, TransferLeader_GivenUp_NextTransactionWaitsForTheUndecidedOne) 
   const NodeId third{1 + target.value % 3};
   cluster.write(from, 5 * kSecond);
   settle(cluster);
-  cluster.network().partition({target}, {from, third});
-  cluster.disk(third).set_latency(
-      [](sim::DiskOp op, std::size_t) { return op == sim::DiskOp::kSync ? 5 * kSecond : base::Micros{0}; });
+  for (const NodeId follower : {target, third})
+    cluster.disk(follower).set_latency(
+        [](sim::DiskOp op, std::size_t) { return op == sim::DiskOp::kSync ? 5 * kSecond : base::Micros{0}; });
   const auto undecided = cluster.local_write(from, kSecond / 10);
   settle(cluster);
   EXPECT_EQ(cluster.op(undecided), OpState::kUnknown) << cluster.dump();

@@ -41,26 +41,47 @@ void PipelineWork::write(NodeId id, const char* database, std::uint64_t left) {
   cluster_.local_write(id, static_cast<Micros>(timeout_ms) * kMillisecond, 1 + random_.below(3), besides);
 }
 
+void PipelineWork::write_once(NodeId id, Micros open, Micros timeout) {
+  Cluster::Besides besides;
+  besides.database = kDatabases[0];
+  besides.manner = {.takes_turn = true, .open = open};
+  if (cluster_.image(id, besides.database) != nullptr) cluster_.local_write(id, timeout, 1, besides);
+}
+
+bool PipelineWork::settle() {
+  return cluster_.run_until([&] { return cluster_.all_answered(); }, 60 * kSecond);
+}
+
 bool PipelineWork::strand() {
   const NodeId id = any_node();
-  const auto write_once = [&](Micros open, Micros timeout) {
-    Cluster::Besides besides;
-    besides.database = kDatabases[0];
-    besides.manner = {.takes_turn = true, .open = open};
-    if (cluster_.image(id, besides.database) != nullptr) cluster_.local_write(id, timeout, 1, besides);
-  };
-  const auto settle = [&] { return cluster_.run_until([&] { return cluster_.all_answered(); }, 60 * kSecond); };
-  write_once(0, 5 * kSecond);  // brings the lease here
+  write_once(id, 0, 5 * kSecond);  // brings the lease here
   if (!settle()) return false;
   cluster_.log("what node " + std::to_string(id.value) + " sends gets lost");
   for (const NodeId other : cluster_.ids())
     if (other != id) cluster_.network().block(id, other);
-  write_once(0, 20 * kMillisecond);
-  for (int count = 0; count < 3; ++count) write_once(random_.chance(1, 3) ? 40 * kMillisecond : 0, 5 * kSecond);
+  write_once(id, 0, 20 * kMillisecond);
+  for (int count = 0; count < 3; ++count) write_once(id, random_.chance(1, 3) ? 40 * kMillisecond : 0, 5 * kSecond);
   cluster_.run_for(50 * kMillisecond);
   for (const NodeId other : cluster_.ids())
     if (other != id) cluster_.network().break_connection(id, other);
   cluster_.network().heal_all();
+  return settle();
+}
+
+bool PipelineWork::fail_transfer() {
+  const NodeId leader = cluster_.leader();
+  const NodeId target = any_node();
+  if (!leader || target == leader) return true;
+  cluster_.log("the followers' disks stall, and node " + std::to_string(target.value) + " is asked to lead");
+  for (const NodeId id : cluster_.ids())
+    if (id != leader)
+      cluster_.disk(id).set_latency([](DiskOp op, std::size_t) { return op == DiskOp::kSync ? 3 * kSecond : 0; });
+  write_once(leader, 0, 20 * kMillisecond);
+  cluster_.run_for(50 * kMillisecond);
+  cluster_.node(leader)->transfer_leader(target, cluster_.node(leader)->now() + 100 * kMillisecond, [](const auto&) {});
+  cluster_.run_for(2 * kSecond);  // the drain, and the election timeout after which the transfer is given up
+  write_once(leader, 0, 10 * kSecond);
+  for (const NodeId id : cluster_.ids()) cluster_.disk(id).set_latency({});
   return settle();
 }
 

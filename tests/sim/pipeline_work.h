@@ -15,11 +15,15 @@ class PipelineWork {
   // For a healthy cluster without other work. An entry gets lost and its transaction gives up. Patient ones have begun on it,
   // and nothing else commits meanwhile: so only the pipeline keeps them from the log. False: one was never answered.
   [[nodiscard]] bool strand();
+  // For such a cluster too. A leadership transfer fails while a transaction is undecided, and the same leader serves the next one.
+  [[nodiscard]] bool fail_transfer();
   void stop() { working_ = false; }
 
  private:
   // An application that makes `left` transactions, each right after the answer to the last.
   void write(base::NodeId id, const char* database, std::uint64_t left);
+  void write_once(base::NodeId id, base::Micros open, base::Micros timeout);
+  [[nodiscard]] bool settle();  // false: an operation was never answered
   void disturb(base::NodeId id, const char* database);
   base::NodeId any_node();
 

@@ -49,7 +49,7 @@ const PlantedBug kBugs[] = {
     {"next_before_decided", "a lease passes to the next connection before the last transaction is decided", 300,
      kPipeline, 180},
     {"grant_of_old_state", "a connection begins to write before its node has what the grant names", 30, {}},
-    {"serves_on_old_state", "after a hand-over that failed a leader gives leases at once", 300, {}, 20347},
+    {"serves_on_old_state", "after a hand-over that failed a leader gives leases at once", 30, kPipeline},
     {"absent_too_early", "an outcome is told absent before the log shows the end of its term (R7)", 30, {}},
     {"late_is_absent", "a commit that is late is taken for absent, and made again (R7)", 30, {}},
     {"repeat_is_refused", "a transaction that the leader has taken is refused when it comes again (R7)", 300, {}, 45},

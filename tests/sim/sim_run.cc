@@ -109,6 +109,8 @@ class Run {
       fail("liveness: an operation was never answered");
     for (int count = 0; count < 3 && options_.pipeline && ok(); ++count)
       if (!bursts_.strand()) fail("liveness: an operation behind a lost entry was never answered");
+    if (options_.pipeline && ok() && !bursts_.fail_transfer())
+      fail("liveness: an operation behind a failed transfer was never answered");
     // A node that is about to copy the databases could not tell what became of a write.
     if (ok()) cluster_.run_until([&] { return level(); }, 60 * kSecond);
     if (ok())
