@@ -387,6 +387,9 @@ def every_node(workspace):
         page.ask("POST", "/refresh", {})
         page.wait(".chart output", "MiB")
         assert page.run(seconds) > 5
+        page.run("location.hash = '#/live/9'")
+        page.wait(".heading [role=status]", "nothing was heard")
+        assert page.run(seconds) == 0, "the curves of the node before are still shown"
 
         page.click("a[href='#/cluster']")
         page.click(f"tbody tr:nth-child({other.node_id}) a")

@@ -46,8 +46,14 @@ export class LiveView {
 
   open(node) {
     const id = Number(node) || state.status?.node_id;
-    if (this.id !== id) this.points = [];
+    if (this.id === id) return;
     this.id = id;
+    this.points = [];
+    this.loaded = -Infinity;
+    for (const {chart} of this.charts) {
+      chart.update([]);
+      say(chart.note, '');
+    }
   }
 
   update() {
