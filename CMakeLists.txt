@@ -260,7 +260,7 @@ endforeach()
 # What a user installs; and with the programs that measure and simulate it.
 add_custom_target(extension)
 add_custom_target(product)
-foreach(target hiqlite_stub hiqlite_core hiqlite hql_visible_close)
+foreach(target hiqlite_stub hiqlite_core hiqlite_preload hiqlite hql_visible_close)
   if(TARGET ${target})
     add_dependencies(extension ${target})
   endif()

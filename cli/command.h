@@ -43,10 +43,12 @@ struct Command {
   int (*run)(const struct Parsed&);
   const char* example;
   const char* details = nullptr;  // lines below the summary
+  bool takes_program = false;     // the options end at the first positional word
 };
 struct Parsed {
   const Command* command = nullptr;
-  std::map<std::string, std::string> options;  // by long name without the dashes; flags hold "1"
+  std::map<std::string, std::string> options;     // by long name without the dashes; flags hold "1"
+  std::multimap<std::string, std::string> every;  // the same, with each value of an option that was given again
   std::vector<std::string> words;
   [[nodiscard]] bool has(const std::string& name) const { return options.count(name) != 0; }
   [[nodiscard]] std::string get(const std::string& name, const std::string& fallback = "") const;
@@ -86,6 +88,8 @@ int run_restore(const Parsed& parsed);          // restore_command.cc
 int run_migrate(const Parsed& parsed);          // migrate.cc
 int run_import(const Parsed& parsed);           // transfer/import_command.cc
 int run_export(const Parsed& parsed);           // transfer/export_command.cc
+int run_run(const Parsed& parsed);              // run/run_command.cc
+int run_leave(const Parsed& parsed);            // run/leave_command.cc
 int run_proxy(const Parsed& parsed);            // proxy.cc
 int run_generate_config(const Parsed& parsed);  // config_commands.cc
 int run_check_config(const Parsed& parsed);

@@ -1,4 +1,5 @@
 // The table of commands. It gives the parser (main.cc), --help, the manual page and docs/reference/cli.md.
+#include <climits>
 #include <cstdio>
 #include <vector>
 
@@ -12,6 +13,8 @@ const Option kConfig = {"--config", "-c", "FILE",
                         "configuration (TOML); default: $HQL_CONFIG, ./hiqlite.toml, else one embedded node"};
 const Option kDataDir = {"--data-dir", nullptr, "DIR", "overrides data_dir of the configuration"};
 const Option kDatabase = {"--db", nullptr, "NAME", "database; default: filename_db"};
+const Option kMappedPath = {"--db", nullptr, "PATH[=NAME]",
+                            "a file of the program, and its database; default NAME: the file's name"};
 const Option kReadyFd = {"--ready-fd", nullptr, "N", "also write the ready line to this file descriptor"};
 
 }  // namespace
@@ -23,6 +26,32 @@ int run_version(const Parsed&) {
 
 const std::vector<Command>& commands() {  // NOLINT(readability-function-size): one table
   static const auto* const all = new std::vector<Command>{
+      {"run",
+       "[-c FILE] --db PATH[=NAME] [--db ...] [options] -- PROGRAM [ARGUMENT ...]",
+       "Runs an unmodified program, with its SQLite files replicated.",
+       {kConfig,
+        kDataDir,
+        kMappedPath,
+        {"--import", nullptr, nullptr, "adopt a SQLite file at PATH; the original stays as PATH.before-hiqlite"},
+        {"--consistency", nullptr, "LEVEL", "of reads: linearizable, bounded:<ms> or local; default: linearizable"},
+        {"--pipeline", nullptr, "MODE", "group commit: safe, full or off; default: the key pipeline"},
+        {"--init", nullptr, "COMMAND", "first run this shell command, such as a migration, on one node at a time"},
+        {"--singleton", nullptr, "NAME", "run PROGRAM on one node at a time; the others with this NAME stand by"}},
+       INT_MAX,
+       run_run,
+       "hiqlite run -c cluster/node1.toml --db data/app.db -- sqlite3 data/app.db \"SELECT * FROM person\"",
+       "It attaches to the node or runs it, waits for a quorum, forwards signals, and returns the program's exit "
+       "code.\n"
+       "PROGRAM must stay in the foreground. Its other files, such as uploads and keys, and its timers stay local.",
+       true},
+      {"leave",
+       "[-c FILE] --db PATH[=NAME] [--db ...]",
+       "Replaces the placeholder of `hiqlite run` by a plain SQLite file with the data.",
+       {kConfig, kDataDir, kMappedPath},
+       0,
+       run_leave,
+       "hiqlite leave -c cluster/node1.toml --db data/app.db",
+       "Stop the program on all nodes first. The database stays in the cluster until you drop it."},
       {"serve",
        "-c FILE [--data-dir D] [--ready-fd N] [--while-used]",
        "Runs a node in the foreground until SIGTERM or SIGINT.",

@@ -70,8 +70,8 @@ int run(int count, char** words) {
       print_command_help(*command);
       return kOk;
     }
-    if (word == "--") {
-      parsed.words.insert(parsed.words.end(), words + i + 1, words + count);
+    if (word == "--" || (command->takes_program && !word.starts_with('-'))) {
+      parsed.words.insert(parsed.words.end(), words + i + (word == "--" ? 1 : 0), words + count);
       break;
     }
     // A negative number such as -1 is not an option.
@@ -94,6 +94,7 @@ int run(int count, char** words) {
       value = words[++i];
     }
     parsed.options[option->name + 2] = *value;
+    parsed.every.emplace(option->name + 2, *value);
   }
   if (static_cast<int>(parsed.words.size()) > command->positional_max)
     return usage_error(*command,

@@ -45,7 +45,7 @@ struct NodeTable {
   bool ended GUARDED_BY(mutex) = false;
   // The nodes that this process uses. The last one is what its calls mean.
   std::vector<Home> homes GUARDED_BY(mutex);
-  // In a forked child: those of its parent. It joins the last one at its first call.
+  // In a forked child: those of its parent; after attach_later(): that one, without an id. It joins the last one at its first call.
   std::vector<Home> parents GUARDED_BY(mutex);
   bool joins GUARDED_BY(mutex) = false;
   // How many nodes are stopping. Their directories are still locked, so a start waits for them.

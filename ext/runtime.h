@@ -48,6 +48,8 @@ base::Result<base::NodeId> attach_to_owner(server::NodePlace place);
 inline base::Result<base::NodeId> attach_to_owner(const std::string& data_dir) {
   return attach_to_owner(server::NodePlace{data_dir});
 }
+// The same at the first call or open that needs a node, and it then waits for an owner. This process never starts one. For `hiqlite run`.
+void attach_later(const std::string& data_dir);
 // From now on, hql_* calls of this process go to nodes of other hosts (ext/remote.h), which must answer now. Plain SQL on replicated databases is
 // refused. Errors: those of read_remote() and Remote::reach(); kMisuse: this process uses a node of its own host.
 base::Status use_remote(const std::string& addresses, const std::string& options);

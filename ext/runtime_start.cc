@@ -149,6 +149,19 @@ Result<base::NodeId> use_in_child(const std::optional<std::string>& given) {
   return used;
 }
 
+bool has_node_to_join() {
+  NodeTable& all = node_table();
+  const base::MutexLock lock(all.mutex);
+  return all.joins;
+}
+
+// After attach_later(), hql_start() without a configuration means that node, also when the process has attached to it meanwhile.
+bool was_given_a_node() {
+  NodeTable& all = node_table();
+  const base::MutexLock lock(all.mutex);
+  return !all.parents.empty() && !all.parents.back().id;
+}
+
 bool is_attached_to(const node::Config& config) {
   NodeTable& all = node_table();
   const base::MutexLock lock(all.mutex);
@@ -158,17 +171,21 @@ bool is_attached_to(const node::Config& config) {
 }  // namespace
 
 Status join_parents_node() {
-  NodeTable& all = node_table();
-  {
-    const base::MutexLock lock(all.mutex);
-    if (!all.joins) return {};
-  }
-  HQL_TRY(use_in_child(std::nullopt));
+  if (has_node_to_join()) HQL_TRY(use_in_child(std::nullopt));
   return {};
 }
 
+void attach_later(const std::string& data_dir) {
+  watch_forks();
+  NodeTable& all = node_table();
+  const base::MutexLock lock(all.mutex);
+  all.parents = {Home{{}, {data_dir}}};
+  all.joins = true;
+  targets_changed();
+}
+
 Result<base::NodeId> start_node(const std::optional<std::string>& given) {
-  if (vfs::inherits_files()) return use_in_child(given);
+  if (vfs::inherits_files() || (!given && was_given_a_node())) return use_in_child(given);
   std::vector<std::string> warnings;
   HQL_ASSIGN(config, server::find_config(given, server::Secrets::kNeeded, &warnings));
   if (const auto level = base::parse_level(config.log_level)) base::set_level(*level);

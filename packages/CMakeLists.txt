@@ -2,13 +2,14 @@
 # with its service). scripts/packages builds these and those of the languages.
 set(HQL_LIBDIR lib/${CMAKE_LIBRARY_ARCHITECTURE})
 install(TARGETS hiqlite_stub hiqlite_core LIBRARY DESTINATION ${HQL_LIBDIR} COMPONENT extension)
+install(TARGETS hiqlite_preload LIBRARY DESTINATION ${HQL_LIBDIR} COMPONENT program)
 install(TARGETS hiqlite RUNTIME DESTINATION bin COMPONENT program)
 install(FILES debian/hiqlite.sysusers DESTINATION lib/sysusers.d RENAME hiqlite.conf COMPONENT program)
 configure_file(install_service.cmake install_service.cmake @ONLY)
 install(SCRIPT ${CMAKE_CURRENT_BINARY_DIR}/install_service.cmake COMPONENT program)
 
 # What the package of a language has, when it is built from the source (pyproject.toml, scripts/bundle).
-install(TARGETS hiqlite_stub hiqlite_core hiqlite
+install(TARGETS hiqlite_stub hiqlite_core hiqlite_preload hiqlite
   LIBRARY DESTINATION lib COMPONENT bundle EXCLUDE_FROM_ALL
   RUNTIME DESTINATION bin COMPONENT bundle EXCLUDE_FROM_ALL)
 

@@ -40,6 +40,7 @@
 #include "server/start/inputs.h"
 #include "server/start/start_room.h"
 #include "vfs/image/images.h"
+#include "vfs/mapped/path_record.h"
 #include "vfs/shim.h"
 
 namespace server {
@@ -214,6 +215,7 @@ void RealNode::open_kv_file(const node::Config& config) {
 
 // Other processes of this machine.
 Status RealNode::serve_processes() {
+  vfs::PathRecord(data_dir()).create();
   HQL_ASSIGN(server, net::LocalServer::listen(*loop_, data_dir() + "/sock"));
   server_ = std::move(server);
   loop_->post([this] {

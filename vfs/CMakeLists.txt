@@ -7,10 +7,11 @@ hql_library(vfs
     image/database_writer.cc image/held_file.cc
     image/images.cc image/internal_vfs.cc image/keeper.cc image/lock_file.cc image/open_files.cc image/page_view.cc image/publish.cc image/recovery.cc
     image/rest.cc image/rot.cc image/sync_point.cc image/wal_index.cc image/wal_room.cc image/wal_writer.cc image/writeback.cc
+    mapped/empty_file.cc mapped/mapped_open.cc mapped/mappings.cc mapped/path_record.cc mapped/placeholder.cc
     pipeline/group.cc pipeline/pipeline.cc
     process/attached_database.cc process/attached_node.cc process/child_file.cc process/fork.cc
     shim/blind_insert.cc
-    shim/capture.cc shim/chain_writer.cc shim/connection_table.cc shim/default_names.cc shim/held_commit.cc shim/interrupt.cc shim/last_error.cc
+    shim/capture.cc shim/chain_writer.cc shim/connection_table.cc shim/first_pragmas.cc shim/held_commit.cc shim/interrupt.cc shim/last_error.cc
     shim/names.cc shim/open_check.cc shim/open_file.cc shim/read_level.cc shim/read_level_name.cc shim/read_turn.cc
     shim/refusals.cc shim/shim_connection.cc shim/shim_file.cc shim/wal_file.cc shim/writer_lock.cc shim/writer_queue.cc
     snapshot/blind_statements.cc snapshot/guard.cc snapshot/private_wal.cc snapshot/read_pin.cc snapshot/snapshot.cc snapshot/write_guess.cc

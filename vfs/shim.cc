@@ -11,7 +11,8 @@
 #include "base/mutex.h"
 #include "base/os/forked_mutex.h"
 #include "vfs/boundary.h"
-#include "vfs/shim/default_names.h"
+#include "vfs/mapped/mapped_file.h"
+#include "vfs/mapped/mappings.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/names.h"
 #include "vfs/shim/shim_connection.h"
@@ -78,7 +79,8 @@ int x_delete(sqlite3_vfs* self, const char* path, int sync_dir) noexcept {
 
 int x_access(sqlite3_vfs* self, const char* path, int flags, int* result) noexcept {
   sqlite3_vfs* const lower = lower_of_vfs(self);
-  return lower->xAccess(lower, path, flags, result);
+  *result = 0;
+  return hides_wal(path) ? SQLITE_OK : lower->xAccess(lower, path, flags, result);
 }
 
 base::Result<std::string> past_file(BoundNode& node, const std::string& name, const std::string& at) {
@@ -91,6 +93,21 @@ base::Result<std::string> past_file(BoundNode& node, const std::string& name, co
                                                     at + "` writes a file to read");
 }
 
+base::Result<std::string> path_for(const OpenRequest& request) {
+  HQL_ASSIGN(node, choose_node(request.node));
+  HQL_ASSIGN(database, database_name(request.name, node->db_dir()));
+  if (!request.at.empty()) return past_file(*node, database, request.at);
+  return node->db_dir() + "/" + database;
+}
+
+int give_path(const std::string& path, OpenRequest request, int size, char* out) {
+  const std::string spelling = note_resolved(path, std::move(request));
+  if (spelling.size() + 1 > static_cast<std::size_t>(size))
+    return report(nullptr, base::make_error(base::Code::kConfig, "data_dir is too long: " + path));
+  std::memcpy(out, spelling.c_str(), spelling.size() + 1);
+  return SQLITE_OK;
+}
+
 // Turns "app.db" with vfs=hiqlite into <data_dir>/db/app.db. So every name that
 // SQLite derives from it (-wal, -shm) is right, and so is PRAGMA database_list.
 // The pager calls it with a name whose URI parameters can be read.
@@ -101,26 +118,15 @@ int x_full_pathname(sqlite3_vfs* self, const char* name, int size, char* out) no
     if (!request) return report(nullptr, request.error());
     if (!request->ours) {
       const int rc = lower->xFullPathname(lower, name, size, out);
-      if ((rc & 0xff) != SQLITE_OK || !is_default_name(out) || node_of_path(out).first) return rc;
-      request = parse_plain_request(name, out);
+      if ((rc & 0xff) != SQLITE_OK) return rc;
+      if (node_of_path(out).first) return give_path(out, {}, size, out);
+      const auto mapping = find_mapping(lower, out);
+      if (mapping && !*mapping) return rc;
+      request = mapping ? parse_plain_request(name, **mapping) : mapping.error();
       if (!request) return report(nullptr, request.error());
     }
-    auto node = choose_node(request->node);
-    if (!node) return report(nullptr, node.error());
-    auto database = database_name(request->name, (*node)->db_dir());
-    if (!database) return report(nullptr, database.error());
-    std::string path = (*node)->db_dir() + "/" + *database;
-    if (!request->at.empty()) {
-      auto past = past_file(**node, *database, request->at);
-      if (!past) return report(nullptr, past.error());
-      path = std::move(*past);
-    }
-    if (path.size() + 1 > static_cast<std::size_t>(size))
-      return report(nullptr,
-                    base::make_error(base::Code::kConfig, "data_dir is too long: " + (*node)->binding().data_dir));
-    std::memcpy(out, path.c_str(), path.size() + 1);
-    note_resolved(path, std::move(*request));
-    return SQLITE_OK;
+    const auto path = path_for(*request);
+    return path ? give_path(*path, std::move(*request), size, out) : report(nullptr, path.error());
   });
 }
 
@@ -225,17 +231,22 @@ sqlite3_vfs make_vfs(sqlite3_vfs* lower) {
 
 }  // namespace
 
+base::Result<sqlite3_vfs*> lower_vfs(const sqlite3_api_routines* api) {
+  const sqlite3_vfs* const present = api->vfs_find(nullptr);
+  const std::string name = present != nullptr && present->zName != nullptr ? present->zName : "(none)";
+  sqlite3_vfs* const lower = api->vfs_find("unix");
+  if (lower != nullptr && (name == "unix" || name == kVfsName)) return lower;
+  return base::make_error(base::Code::kRefused,
+                          "the default VFS of this process is \"" + name +
+                              "\"; hiqlite works over \"unix\" only: load it before another VFS is made the default");
+}
+
 base::Status register_vfs() {
   HQL_TRY(watch_for_fork());
   Registration& ours = registration();
   base::MutexLock lock(ours.mutex);
   if (ours.done) return base::ok();
-  sqlite3_vfs* const lower = sqlite3_vfs_find(nullptr);
-  if (lower == nullptr || lower->zName == nullptr || std::strcmp(lower->zName, "unix") != 0)
-    return base::make_error(base::Code::kRefused,
-                            std::string("the default VFS of this process is \"") +
-                                (lower != nullptr && lower->zName != nullptr ? lower->zName : "none") +
-                                "\"; hiqlite works over \"unix\" only: load it before other VFS shims");
+  HQL_ASSIGN(lower, lower_vfs(sqlite3_api));
   ours.vfs = make_vfs(lower);
   if (sqlite3_vfs_register(&ours.vfs, 0) != SQLITE_OK)
     return base::make_error(base::Code::kInternal, "sqlite3_vfs_register: out of memory");
@@ -244,11 +255,11 @@ base::Status register_vfs() {
   return base::ok();
 }
 
-base::Status set_default_vfs(bool on, std::vector<std::string> replicated) {
+base::Status set_default_vfs(bool on, const std::vector<std::string>& replicated) {
   HQL_TRY(register_vfs());
   Registration& ours = registration();
   base::MutexLock lock(ours.mutex);
-  HQL_TRY(set_default_names(ours.default_before, std::move(replicated)));
+  HQL_TRY(set_mappings(ours.default_before, replicated));
   if (sqlite3_vfs_register(on ? &ours.vfs : ours.default_before, 1) != SQLITE_OK)
     return base::make_error(base::Code::kInternal, "sqlite3_vfs_register failed");
   return base::ok();

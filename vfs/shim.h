@@ -13,6 +13,9 @@
 #include "vfs/gate.h"
 #include "vfs/shim/shim_database.h"
 
+struct sqlite3_api_routines;
+struct sqlite3_vfs;
+
 namespace vfs {
 
 // One node of this process, as the shim sees it. There may be several (URI parameter node=<id>).
@@ -26,12 +29,14 @@ struct NodeBinding {
   std::function<base::Result<std::string>(const std::string& name, const std::string& at)> past = {};
 };
 
+// The VFS below ours, "unix". kRefused: the default VFS is neither that nor the stand-in of `hiqlite run` (ext/preload/stand_in.c).
+base::Result<sqlite3_vfs*> lower_vfs(const sqlite3_api_routines* api);
 // Registers the VFS over the process's default unix VFS, not as the
 // default. Idempotent. kRefused: the default VFS is another one.
 base::Status register_vfs();
 // For hql_default_vfs(0/1, ...). Plain paths stay plain files, except
-// those that `replicated` names (vfs/shim/default_names.h). kArgument.
-base::Status set_default_vfs(bool on, std::vector<std::string> replicated = {});
+// those that `replicated` names (vfs/mapped/mappings.h). kArgument.
+base::Status set_default_vfs(bool on, const std::vector<std::string>& replicated = {});
 void bind_node(NodeBinding binding);
 // Waiters and new calls fail with kStopped. Returns when no SQL thread is inside a shim method that uses the node.
 void unbind_node(base::NodeId id);
@@ -89,6 +94,8 @@ base::Index snapshot_of(void* db);
 bool writes_to(void* db, const std::string& name);
 // The same for any replicated database.
 bool writes_to_any(void* db);
+// The SQLite file `path` was copied into the main database of `db`. So a mapping of that path hides nothing.
+void note_import(void* db, const std::string& path);
 // hql_consistency(): how fresh the reads of the main database are (vfs/shim/read_level.h), from the next transaction on. `level` empty: as it is.
 // Returns the level. `db` is a sqlite3*; the caller is inside a call of it. kArgument: no level, or the main database is not replicated.
 base::Result<std::string> set_read_level(void* db, const std::string& level);

@@ -160,7 +160,7 @@ void fn_default_vfs(sqlite3_context* context, int count, sqlite3_value** values)
       HQL_ASSIGN(name, arguments.text(i, "name"));
       names.push_back(name);
     }
-    HQL_TRY(vfs::set_default_vfs(on == 1, std::move(names)));
+    HQL_TRY(vfs::set_default_vfs(on == 1, names));
     sqlite3_result_int64(context, on);
     return {};
   });
@@ -277,12 +277,13 @@ void fn_remote(sqlite3_context* context, int count, sqlite3_value** values) noex
     }
     const Json explains = {{"explain_writes", true}};
     const Json runs = {{"run_requests", true}};
+    const Json later = {{"lazy", true}};
     Json options;
     if (arguments.has(1)) {
       HQL_ASSIGN(text, arguments.text(1, "options"));
       HQL_ASSIGN(given, base::read_json(text, "hql_remote(): options"));
       options = std::move(given);
-      if (options != explains && options != runs)
+      if (options != explains && options != runs && options != later)
         return base::make_error(Code::kArgument,
                                 "hql_remote(): options " + text + ": known is " + base::dump_json(explains));
     }
@@ -291,6 +292,11 @@ void fn_remote(sqlite3_context* context, int count, sqlite3_value** values) noex
                               "hql_remote(): \"" + address +
                                   "\": expected 'https://host:port,...', or 'unix:<data_dir>' of a node on "
                                   "this host");
+    if (options == later) {
+      attach_later(address.substr(5));
+      sqlite3_result_int(context, 1);
+      return {};
+    }
     HQL_ASSIGN(id, attach_to_owner(address.substr(5)));
     if (options == explains) explain_writes(db_of(context));
     if (options == runs) {

@@ -36,7 +36,8 @@ int fail(char** message, const sqlite3_api_routines* api, const base::Error& err
 void tell_unreplicated(const std::string& path) {
   const std::string name = path.substr(path.rfind('/') + 1);
   tell("plain_file", path + " was opened as a plain file, which is not replicated. SELECT hql_default_vfs(1, '" + name +
-                         "') makes this name mean the replicated database; if the file is meant, file:" + path +
+                         "'), or `hiqlite run --db " + path +
+                         "`, makes it mean a replicated database; if the file is meant, file:" + path +
                          "?vfs=unix says so");
 }
 
@@ -44,7 +45,10 @@ void tell_unreplicated(const std::string& path) {
 // the process opens from now on. An error makes that open fail.
 int open_connection(sqlite3* db, char** message, const sqlite3_api_routines* api) noexcept {
   try {
-    if (auto opened = vfs::check_opened(db); !opened) return fail(message, api, opened.error());
+    if (auto opened = vfs::check_opened(db); !opened) {
+      fail(message, api, opened.error());
+      return vfs::connection_info(db).managed ? base::extended_code(opened.error().code) : SQLITE_ERROR;
+    }
     if (auto registered = register_functions(db); !registered) return fail(message, api, registered.error());
     if (const std::string file = vfs::unreplicated_file(db); !file.empty()) tell_unreplicated(file);
     if (g_foreign_keys_everywhere && vfs::connection_info(db).managed)

@@ -4,8 +4,9 @@
 #include <dlfcn.h>
 #include <link.h>
 
-#include <cstring>
 #include <string>
+
+#include "vfs/shim.h"
 
 namespace ext {
 namespace {
@@ -27,11 +28,7 @@ base::Status check_host(const sqlite3_api_routines* api) {
   if (api->xthreadsafe() == 0)
     return refused("this process uses SQLite " + version_text(version) +
                    " built with SQLITE_THREADSAFE=0; one built with SQLITE_THREADSAFE=1 or 2 is needed");
-  const sqlite3_vfs* lower = api->vfs_find(nullptr);
-  const char* name = lower != nullptr ? lower->zName : "(none)";
-  if (std::strcmp(name, "unix") != 0)
-    return refused("the default VFS of this process is \"" + std::string(name) +
-                   "\"; hiqlite works over \"unix\" only: load it before " + "another VFS is made the default");
+  HQL_TRY(vfs::lower_vfs(api));
   return base::ok();
 }
 

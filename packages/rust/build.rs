@@ -8,7 +8,7 @@ use std::{env, fs};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-const FILES: [&str; 3] = ["lib/libhiqlite-core.so", "bin/hiqlite", "lib/libhiqlite.so"];
+const FILES: [&str; 4] = ["lib/libhiqlite-core.so", "lib/libhiqlite-preload.so", "bin/hiqlite", "lib/libhiqlite.so"];
 const WITHOUT_A_BUILD: &str = "install the package libsqlite3-mod-hiqlite, or set HIQLITE_EXTENSION to the path of libhiqlite.so";
 
 /// The C++ source. `None`: the extension is not built.

@@ -40,9 +40,9 @@ std::string user_name(uid_t id) {
 
 // Whether a node creates a file of this name in its data directory, or renames one to it when it sets it aside.
 bool of_node(const std::string& name) {
-  constexpr const char* kNames[] = {"lock",  "id",        "meta",    "log",         "db",
-                                    "sock",  "node.json", "reserve", "end-of-life", "writers",
-                                    "users", "server",    "changes", "kv",          "listed"};
+  constexpr const char* kNames[] = {"lock",      "id",      "meta",        "log",     "db",    "sock",
+                                    "node.json", "reserve", "end-of-life", "writers", "users", "server",
+                                    "changes",   "kv",      "listed",      "paths"};
   return std::any_of(std::begin(kNames), std::end(kNames), [&name](const char* own) {
     const std::size_t size = std::strlen(own);
     return name.compare(0, size, own) == 0 && (name.size() == size || name[size] == '.');

@@ -67,7 +67,7 @@ std::pair<std::shared_ptr<BoundNode>, std::string> find_by_path(const std::strin
   for (const auto& node : all.nodes) {
     const std::string prefix = node->db_dir() + "/";
     if (path.rfind(prefix, 0) != 0) continue;
-    found = {node, path.substr(prefix.size())};
+    found = {node, path.substr(prefix.size() + (path[prefix.size()] == '/' ? 1 : 0))};  // see note_resolved()
     if (!node->inherited()) break;
   }
   return found;
@@ -107,12 +107,11 @@ void BoundNode::remove(ShimConnection& connection) {
   connections_.erase(std::remove(connections_.begin(), connections_.end(), &connection), connections_.end());
 }
 
-ShimConnection* BoundNode::writer_of(const sqlite3* db, const ShimConnection* except) {
+void BoundNode::add_writers(const sqlite3* db, const ShimConnection* except, std::vector<ShimConnection*>& found) {
   base::MutexLock lock(mutex_);
   for (ShimConnection* const connection : connections_)
     if (connection != except && connection->db.load() == db && connection->writer == WriterHold::kLeased)
-      return connection;
-  return nullptr;
+      found.push_back(connection);
 }
 
 base::Index BoundNode::snapshot_of(const sqlite3* db) {
@@ -155,12 +154,13 @@ std::pair<std::shared_ptr<BoundNode>, std::string> node_of_path(const std::strin
   return found;
 }
 
-ShimConnection* writer_of(const sqlite3* db, const ShimConnection* except) {
+std::vector<ShimConnection*> writers_of(const sqlite3* db, const ShimConnection* except) {
+  std::vector<ShimConnection*> found;
   Table& all = table();
   base::MutexLock lock(all.mutex);
   for (const auto& node : all.nodes)
-    if (ShimConnection* const found = node->inherited() ? nullptr : node->writer_of(db, except)) return found;
-  return nullptr;
+    if (!node->inherited()) node->add_writers(db, except, found);
+  return found;
 }
 
 base::Index snapshot_of(void* db) {

@@ -36,7 +36,7 @@ class BoundNode {
 
   // Call these inside a NodeUse.
   void add(ShimConnection& connection);
-  ShimConnection* writer_of(const sqlite3* db, const ShimConnection* except);
+  void add_writers(const sqlite3* db, const ShimConnection* except, std::vector<ShimConnection*>& found);
   base::Index snapshot_of(const sqlite3* db);
   // May be called at any time. After stop() there is nothing left to remove.
   void remove(ShimConnection& connection);
@@ -80,10 +80,9 @@ base::Result<std::shared_ptr<BoundNode>> choose_node(std::optional<base::NodeId>
 // The node whose database directory contains `path`, and the rest of the path. Null when there is none.
 // If it is the node of the parent, and this process has not used that since the fork, it does now.
 std::pair<std::shared_ptr<BoundNode>, std::string> node_of_path(const std::string& path);
-// The main database file of `db`, in any schema, whose transaction
-// holds WRITER, except `except`. Null when there is none.
+// The main database files of `db`, in any schema, whose transactions hold WRITER, except `except`.
 // The caller must be inside a call of that handle, so that the files cannot change meanwhile.
-ShimConnection* writer_of(const sqlite3* db, const ShimConnection* except);
+std::vector<ShimConnection*> writers_of(const sqlite3* db, const ShimConnection* except);
 // Counts the main files of databases that connections have open, also when their node was stopped.
 void count_open_file(int change);
 // Installs handlers for pthread_atfork, also those of vfs/process/fork.h. A child that is forked while a node is

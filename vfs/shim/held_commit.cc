@@ -8,6 +8,9 @@
 //     not applied    BUSY|(n<<8)
 //     unknown        IOERR|(n<<8)
 //
+// BEGIN IMMEDIATE locks every attached database, and SQLite does not say which of them have changes. So while another replicated
+// database of the handle is locked, the commit is postponed to SQLite's second phase. A second commit frame before that refuses both.
+//
 // The code is never plain SQLITE_BUSY: after an explicit COMMIT, SQLite would keep
 // the transaction open, and with it the turn (docs/internals/sqlite.md, "Result codes").
 #include <algorithm>
@@ -216,6 +219,35 @@ int commit_and_tell(ShimConnection& connection) {
   return SQLITE_OK;
 }
 
+int commit_now(ShimConnection& connection) {
+  const Committing committing(connection);
+  try {
+    return commit_and_tell(connection);
+  } catch (const std::bad_alloc&) {
+    return connection.passed_on ? base::extended_code(base::Code::kUnknownOutcome) : SQLITE_IOERR_NOMEM;
+  }
+}
+
+int postpone(ShimConnection& connection, const std::vector<ShimConnection*>& others) {
+  for (ShimConnection* const other : others) {
+    if (other->postponed == Postponed::kFrames) {
+      other->postponed = Postponed::kRefused;
+      return refuse(connection, two_databases(connection, other->name));
+    }
+  }
+  for (ShimConnection* const other : others)  // what the transaction has read there is old
+    if (other->doomed()) return refuse(connection, other->doom_reason());
+  connection.postponed = Postponed::kFrames;
+  return SQLITE_OK;
+}
+
+int commit_postponed(ShimConnection& connection) {
+  const NodeUse use(*connection.node);
+  const int rc = use ? commit_now(connection) : report(&connection, connection.usable().error());
+  unlock_writer(connection);
+  return rc;
+}
+
 }  // namespace
 
 base::Status join(void* db, base::Bytes joined) {
@@ -239,12 +271,12 @@ int commit_held_frame(ShimConnection& connection) {
   if (auto single = check_single_database(connection); !single) return refuse(connection, single.error());
   // After the outcome nothing may fail because memory runs out. So allocate the region of the frame now.
   connection.own.region(WalIndex::region_of(connection.capture.held_frame()));
-  const Committing committing(connection);
-  try {
-    return commit_and_tell(connection);
-  } catch (const std::bad_alloc&) {
-    return connection.passed_on ? base::extended_code(base::Code::kUnknownOutcome) : SQLITE_IOERR_NOMEM;
-  }
+  const auto others = writers_of(connection.db, &connection);
+  return others.empty() ? commit_now(connection) : postpone(connection, others);
+}
+
+void drop_postponed(ShimConnection& connection) {
+  if (connection.postponed == Postponed::kUnlocked) unlock_writer(connection);
 }
 
 int wal_code(ShimConnection& connection, int code) {
@@ -270,6 +302,12 @@ void end_transaction(ShimConnection& connection) {
     report(&connection, committed_error(connection, "SQLite could not finish it here"));
     return;
   }
+  if (connection.postponed !=
+      Postponed::kNo) {  // SQLite has these pages as committed ones, in its cache and under open cursors
+    snapshot.state = {};
+    if (has_open_cursor(connection.db)) sqlite3_interrupt(connection.db);
+    return;
+  }
   // What a blind insert has seen changes nothing in its result.
   if (!snapshot.saw_pending || connection.turn.mode != PipelineMode::kFull || await_base(connection)) return;
   // Open cursors would go on in cached pages.
@@ -283,6 +321,7 @@ void end_transaction(ShimConnection& connection) {
 }
 
 int confirm_commit(ShimConnection& connection) {
+  if (connection.postponed == Postponed::kUnlocked) return commit_postponed(connection);
   if (!connection.view.base_failed || !connection.untold) return SQLITE_OK;
   if (!commit_in_reset(connection.db)) connection.untold.reset();
   return refuse(connection, base_failure(connection));

@@ -49,8 +49,10 @@ int report(ShimConnection* connection, const base::Error& error, int code) {
   return note(connection, error, code);
 }
 
-int report(ShimConnection* connection, const base::Error& error) {
-  return report(connection, error, base::extended_code(error.code));
+int report(ShimConnection* connection, const base::Error& error) { return report(connection, error, code_of(error)); }
+
+int code_of(const base::Error& error) {
+  return error.sqlite_code != 0 ? error.sqlite_code : base::extended_code(error.code);
 }
 
 }  // namespace vfs

@@ -19,7 +19,9 @@ int note(ShimConnection* connection, const base::Error& error, int code);
 // note(), and also prints it for the person at this program. Errors of the
 // node's executor are not printed: they go to whoever sent the request.
 int report(ShimConnection* connection, const base::Error& error, int code);
-// The same, with the code from the table: primary | (number << 8).
+// The same, with code_of(error).
 int report(ShimConnection* connection, const base::Error& error);
+// SQLite's own code if it has one, else that from the table: primary | (number << 8).
+int code_of(const base::Error& error);
 
 }  // namespace vfs

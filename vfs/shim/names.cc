@@ -1,6 +1,8 @@
 // Names, URI parameters and page 1 (vfs/shim/names.h).
 #include "vfs/shim/names.h"
 
+#include <strings.h>
+
 #include <cstdlib>
 #include <cstring>
 #include <functional>
@@ -27,7 +29,6 @@ base::Result<std::uint64_t> parse_number(const char* key, const std::string& tex
 bool truthy(const std::string& text) { return text != "0" && text != "no" && text != "off" && text != "false"; }
 
 std::string find_refused(const Lookup& lookup) {
-  if (const auto cache = lookup("cache"); cache && *cache == "shared") return "cache=shared";
   for (const char* const key : {"nolock", "immutable"})
     if (const auto value = lookup(key); value && truthy(*value)) return std::string(key) + "=" + *value;
   return {};
@@ -41,22 +42,15 @@ base::Result<OpenRequest> parse_parameters(OpenRequest request, const Lookup& lo
     request.node = base::NodeId(number);
   }
   if (const auto size = lookup("page_size")) {
-    HQL_ASSIGN(number, parse_number("page_size", *size));
-    const bool power_of_two = (number & (number - 1)) == 0;
-    if (number < 512 || number > 65536 || !power_of_two)
-      return bad_value("page_size", *size, "a power of two, 512 to 65536");
-    request.page_size = static_cast<std::uint32_t>(number);
+    const auto bytes = parse_page_size(size->c_str());
+    if (!bytes) return bad_value("page_size", *size, "a power of two, 512 to 65536");
+    request.page_size = *bytes;
   }
   request.importing = lookup("hql_import").has_value();
   if (const auto mode = lookup("auto_vacuum")) {
-    if (*mode == "0" || *mode == "none")
-      request.auto_vacuum = AutoVacuum::kNone;
-    else if (*mode == "1" || *mode == "full")
-      request.auto_vacuum = AutoVacuum::kFull;
-    else if (*mode == "2" || *mode == "incremental")
-      request.auto_vacuum = AutoVacuum::kIncremental;
-    else
-      return bad_value("auto_vacuum", *mode, "none, full or incremental");
+    const auto parsed = parse_auto_vacuum(mode->c_str());
+    if (!parsed) return bad_value("auto_vacuum", *mode, "none, full or incremental");
+    request.auto_vacuum = *parsed;
   }
   if (const auto timeout = lookup("timeout_ms")) {
     HQL_ASSIGN(number, parse_number("timeout_ms", *timeout));
@@ -120,11 +114,28 @@ base::Result<OpenRequest> parse_open_request(const char* filename) {
   return parse_parameters(std::move(request), parameters_of(filename));
 }
 
-base::Result<OpenRequest> parse_plain_request(const char* filename, const std::string& path) {
-  OpenRequest request;
-  request.name = path.substr(path.rfind('/') + 1);
-  request.plain = path;
-  return parse_parameters(std::move(request), parameters_of(filename));
+base::Result<OpenRequest> parse_plain_request(const char* filename, const Mapping& mapping) {
+  const Lookup lookup = [own = parameters_of(filename), &mapping](const char* key) {
+    const auto given = own(key);
+    const auto fallback = mapping.parameters.find(key);
+    return given || fallback == mapping.parameters.end() ? given : fallback->second;
+  };
+  return parse_parameters({.name = mapping.name, .plain = mapping.path, .literal = mapping.literal}, lookup);
+}
+
+std::optional<std::uint32_t> parse_page_size(const char* text) {
+  const auto number = parse_number("page_size", text);
+  if (!number || *number < 512 || *number > 65536 || (*number & (*number - 1)) != 0) return std::nullopt;
+  return static_cast<std::uint32_t>(*number);
+}
+
+std::optional<AutoVacuum> parse_auto_vacuum(const char* text) {
+  const auto is = [text](const char* digit, const char* word) {
+    return std::strcmp(text, digit) == 0 || ::strcasecmp(text, word) == 0;
+  };
+  if (is("0", "none")) return AutoVacuum::kNone;
+  if (is("1", "full")) return AutoVacuum::kFull;
+  return is("2", "incremental") ? std::optional(AutoVacuum::kIncremental) : std::nullopt;
 }
 
 std::string refused_parameter(const char* filename) { return find_refused(parameters_of(filename)); }

@@ -13,6 +13,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "pages/tx.h"
+#include "vfs/mapped/mappings.h"
 #include "vfs/pipeline_mode.h"
 #include "vfs/shim/read_level.h"
 
@@ -26,9 +27,10 @@ inline constexpr std::string_view kPastSuffix = ".past";
 enum class AutoVacuum : std::uint8_t { kNone = 0, kFull = 1, kIncremental = 2 };
 
 struct OpenRequest {
-  bool ours = false;  // its own URI says vfs=hiqlite
-  std::string name;   // as written; node and directory are not known yet
-  std::string plain;  // the path that hql_default_vfs(1, ...) maps to this database, or empty
+  bool ours = false;     // its own URI says vfs=hiqlite
+  std::string name;      // as written; node and directory are not known yet
+  std::string plain;     // the path that hql_default_vfs(1, ...) maps to this database, or empty
+  bool literal = false;  // of that mapping
   std::optional<base::NodeId> node;
   std::uint32_t page_size = 4096;
   AutoVacuum auto_vacuum = AutoVacuum::kNone;
@@ -38,7 +40,7 @@ struct OpenRequest {
   std::string at;                        // a time: the database as it was then, to be read only; empty: as it is
   // hql_import: a plain file of that name is allowed, because it is the file to copy.
   bool importing = false;
-  // The first parameter that a replicated database cannot have ("cache=shared"), or empty.
+  // The first parameter that a replicated database cannot have ("nolock=1"), or empty.
   std::string refused;
 };
 
@@ -47,8 +49,12 @@ struct OpenRequest {
 // kArgument names the parameter with a bad value, but only when `ours`.
 base::Result<OpenRequest> parse_open_request(const char* filename);
 
-// The same for a name without vfs=hiqlite whose full path is `path`. The database has the name of the file.
-base::Result<OpenRequest> parse_plain_request(const char* filename, const std::string& path);
+// The same for a name without vfs=hiqlite that has this mapping.
+base::Result<OpenRequest> parse_plain_request(const char* filename, const Mapping& mapping);
+
+// The values of these URI parameters and pragmas. Nothing: it is none.
+std::optional<std::uint32_t> parse_page_size(const char* text);
+std::optional<AutoVacuum> parse_auto_vacuum(const char* text);
 
 // The first parameter in `filename` that a replicated database cannot
 // have, or empty. It does not matter whether the name says vfs=hiqlite.

@@ -1,6 +1,7 @@
 // The automatic extension (ext/) calls this for every new connection of the process. A connection that says vfs=hiqlite
 // but uses another VFS would write a file that is not replicated, and nobody would notice (ARCHITECTURE 3). Connections
 // to replicated databases also get our busy handler here. SQL threads.
+#include <algorithm>
 #include <cstring>
 #include <set>
 #include <string>
@@ -8,6 +9,8 @@
 #include "base/mutex.h"
 #include "base/os/forked_mutex.h"
 #include "vfs/image/internal.h"
+#include "vfs/mapped/mapped_file.h"
+#include "vfs/mapped/path_record.h"
 #include "vfs/shim/connection_table.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/names.h"
@@ -62,7 +65,10 @@ base::Status check_opened(void* opaque) {
   auto* const db = static_cast<sqlite3*>(opaque);
   ShimConnection* const connection = connection_of(db, "main");
   base::Status checked = base::ok();
-  if (connection == nullptr) {
+  if (const EmptyFile* const empty = empty_main_of(db)) {
+    if (empty->refusal) return *empty->refusal;
+    sqlite3_busy_handler(db, busy_handler, db);
+  } else if (connection == nullptr) {
     checked = check_unmanaged(db);
   } else if (connection->db.load() != nullptr && connection->db.load() != db) {
     connection->sharers.fetch_sub(1);  // SQLITE_FCNTL_PDB has counted it; it is closed now
@@ -83,10 +89,10 @@ std::string unreplicated_file(void* opaque) {
   auto* const db = static_cast<sqlite3*>(opaque);
   sqlite3_vfs* used = nullptr;
   if (sqlite3_file_control(db, "main", SQLITE_FCNTL_VFS_POINTER, &used) != SQLITE_OK || used == nullptr ||
-      used != sqlite3_vfs_find(kVfsName))
+      std::strcmp(used->zName, kVfsName) != 0)
     return {};
   const char* const path = sqlite3_db_filename(db, "main");
-  if (path == nullptr || *path == '\0' || connection_of(db, "main") != nullptr || sqlite3_db_readonly(db, "main") == 1)
+  if (path == nullptr || *path == '\0' || connection_info(db).managed || sqlite3_db_readonly(db, "main") == 1)
     return {};
   struct Told {
     base::Mutex mutex;
@@ -100,16 +106,27 @@ std::string unreplicated_file(void* opaque) {
 }
 
 bool writes_to(void* db, const std::string& name) {
-  const ShimConnection* const writer = writer_of(static_cast<sqlite3*>(db), nullptr);
-  return writer != nullptr && writer->name == name;
+  const auto writers = writers_of(static_cast<sqlite3*>(db), nullptr);
+  return std::any_of(writers.begin(), writers.end(),
+                     [&name](const ShimConnection* each) { return each->name == name; });
 }
 
-bool writes_to_any(void* db) { return writer_of(static_cast<sqlite3*>(db), nullptr) != nullptr; }
+bool writes_to_any(void* db) { return !writers_of(static_cast<sqlite3*>(db), nullptr).empty(); }
+
+void note_import(void* db, const std::string& path) {
+  const ConnectionInfo info = connection_info(db);
+  if (info.managed) PathRecord(info.data_dir).add_import(info.name, path);
+}
 
 ConnectionInfo connection_info(void* db) {
   ConnectionInfo info;
   const ShimConnection* const connection = connection_of(static_cast<sqlite3*>(db), "main");
-  if (connection == nullptr) return info;
+  if (connection == nullptr) {
+    const EmptyFile* const empty = empty_main_of(static_cast<sqlite3*>(db));
+    if (empty == nullptr) return info;
+    const NodeBinding& node = empty->opening.node->binding();
+    return {.managed = true, .node = node.id, .data_dir = node.data_dir, .name = empty->opening.name};
+  }
   info.managed = true;
   info.node = connection->node->binding().id;
   info.data_dir = connection->node->binding().data_dir;

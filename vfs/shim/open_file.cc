@@ -2,6 +2,7 @@
 // database, finds or creates that, and refuses what cannot be replicated.
 // Called by the VFS's xOpen (shim.cc), on SQL threads.
 #include <array>
+#include <cerrno>
 #include <cstring>
 #include <memory>
 #include <optional>
@@ -9,6 +10,7 @@
 #include <utility>
 
 #include "base/future.h"
+#include "vfs/mapped/mapped_file.h"
 #include "vfs/process/child_file.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/names.h"
@@ -21,6 +23,7 @@ thread_local ExecutorMark* executor_mark = nullptr;
 
 struct Resolved {
   std::string path;
+  std::string spelling;  // what xFullPathname has returned for it
   OpenRequest request;
 };
 thread_local std::optional<Resolved> last_resolved;
@@ -28,7 +31,7 @@ thread_local std::optional<Resolved> last_resolved;
 base::Result<OpenRequest> request_of(const char* filename) {
   const std::optional<Resolved> resolved = std::exchange(last_resolved, std::nullopt);
   HQL_ASSIGN(request, parse_open_request(filename));
-  if (!request.ours && resolved && filename != nullptr && resolved->path == filename) return resolved->request;
+  if (!request.ours && resolved && filename != nullptr && resolved->spelling == filename) return resolved->request;
   return request;
 }
 
@@ -101,13 +104,10 @@ base::Status wait_until_recovered(BoundNode& node, const std::string& name, cons
 // Creates the database on all nodes and waits until this node has it open.
 base::Result<ShimDatabase*> create_database(sqlite3_vfs* lower, BoundNode& node, const std::string& name,
                                             const OpenRequest& request) {
-  const bool by_path = !request.plain.empty();
-  const std::string& beside = by_path ? request.plain : name;
-  if (!request.importing && plain_file_exists(lower, beside, node.db_dir() + "/" + name))
-    return base::make_error(base::Code::kExists,
-                            (by_path ? "" : "./") + beside + " exists and is not replicated; SELECT hql_import('" +
-                                beside + "', '" + name + "') adopts a copy, or open it " +
-                                (by_path ? "as file:" + beside + "?vfs=unix" : "without vfs=hiqlite"));
+  if (!request.importing && request.plain.empty() && plain_file_exists(lower, name, node.db_dir() + "/" + name))
+    return base::make_error(base::Code::kExists, "./" + name + " exists and is not replicated; SELECT hql_import('" +
+                                                     name + "', '" + name +
+                                                     "') adopts a copy, or open it without vfs=hiqlite");
   Gate& gate = node.gate();
   const base::Micros deadline = gate.now() + request.timeout.value_or(gate.commit_timeout());
   auto slot = std::make_shared<base::Future<base::Result<base::DatabaseId>>>();
@@ -126,55 +126,65 @@ base::Result<ShimDatabase*> create_database(sqlite3_vfs* lower, BoundNode& node,
                           "database " + name + " was created and dropped again before it was opened");
 }
 
-base::Result<ShimDatabase*> find_or_create(sqlite3_vfs* lower, BoundNode& node, const std::string& name,
-                                           const OpenRequest& request, int flags) {
+base::Result<ShimDatabase*> find_or_create(const Opening& opening) {
+  BoundNode& node = *opening.node;
+  const std::string& name = opening.name;
   if (ShimDatabase* const found = node.binding().find(name)) return found;
-  if (request.ours && (flags & SQLITE_OPEN_CREATE) != 0) return create_database(lower, node, name, request);
+  if (opening.request.ours && (opening.flags & SQLITE_OPEN_CREATE) != 0)
+    return create_database(opening.lower, node, name, opening.request);
   return base::make_error(base::Code::kNotFound, "node " + std::to_string(node.binding().id.value) +
                                                      " has no database " + name + "; opening file:" + name +
                                                      "?vfs=hiqlite&mode=rwc creates it");
 }
 
-int open_managed(sqlite3_vfs* lower, const std::shared_ptr<BoundNode>& node, const std::string& name,
-                 const OpenRequest& request, const char* filename, sqlite3_file* file, int flags, int* out_flags) {
-  // When the VFS is inherited or the default, the URI names a plain path. It can still have parameters.
-  const std::string refused = request.ours ? request.refused : refused_parameter(filename);
-  if (!refused.empty())
-    return report(nullptr, base::make_error(base::Code::kRefused,
-                                            "database " + name + ": " + refused +
-                                                " would bypass the locks of the node; open it without that parameter"));
-  const NodeUse use(*node);
-  if (!use) return report(nullptr, node->stopped_error());
-  auto database = find_or_create(lower, *node, name, request, flags);
-  if (!database) return report(nullptr, database.error());
+base::Status open_lower(const Opening& opening, sqlite3_file* file, int* out_flags) {
+  sqlite3_vfs* const lower = opening.lower;
+  std::memset(file, 0, static_cast<std::size_t>(lower->szOsFile));
+  const int rc = inherits_files()
+                     ? open_child_file(opening.filename, file)
+                     : lower->xOpen(lower, opening.filename, file, opening.flags & ~SQLITE_OPEN_CREATE, out_flags);
+  const int why = errno;
+  if (inherits_files() && out_flags != nullptr) *out_flags = opening.flags;
+  if (rc == SQLITE_OK) return {};
+  if (file->pMethods != nullptr) file->pMethods->xClose(file);
+  return base::Error{base::Code::kSql, std::string("cannot open ") + opening.filename + ": " + std::strerror(why), rc};
+}
 
+}  // namespace
+
+base::Status create_if_missing(const Opening& opening) {
+  HQL_TRY(find_or_create(opening));
+  return {};
+}
+
+base::Status open_managed(const Opening& opening, sqlite3_file* file, int* out_flags) {
+  const OpenRequest& request = opening.request;
+  // When the VFS is inherited or the default, the URI names a plain path. It can still have parameters.
+  const std::string refused = request.ours ? request.refused : refused_parameter(opening.filename);
+  if (!refused.empty())
+    return base::make_error(base::Code::kRefused,
+                            "database " + opening.name + ": " + refused +
+                                " would bypass the locks of the node; open it without that parameter");
+  HQL_ASSIGN(database, find_or_create(opening));
   sqlite3_file* const lower_file = lower_of(file);
-  std::memset(lower_file, 0, static_cast<std::size_t>(lower->szOsFile));
-  (*database)->make_room();
-  const int rc = inherits_files() ? open_child_file(filename, lower_file)
-                                  : lower->xOpen(lower, filename, lower_file, flags & ~SQLITE_OPEN_CREATE, out_flags);
-  if (inherits_files() && out_flags != nullptr) *out_flags = flags;
-  if (rc != SQLITE_OK) {
-    if (lower_file->pMethods != nullptr) lower_file->pMethods->xClose(lower_file);
-    return rc;
-  }
-  auto connection = std::make_unique<ShimConnection>(node, **database, lower_file, executor_mark);
+  database->make_room();
+  HQL_TRY(open_lower(opening, lower_file, out_flags));
+  auto connection = std::make_unique<ShimConnection>(opening.node, *database, lower_file, executor_mark);
   if (request.timeout) connection->busy_timeout = *request.timeout;
+  connection->writable = (opening.flags & SQLITE_OPEN_READWRITE) != 0;
   connection->level = request.level;
   connection->mode = executor_mark != nullptr ? PipelineMode::kOff : request.pipeline;
-  if (auto attached = (*database)->attach(*connection); !attached) {
+  if (auto attached = database->attach(*connection); !attached) {
     lower_file->pMethods->xClose(lower_file);
-    return report(nullptr, attached.error());
+    return attached;
   }
-  node->add(*connection);
+  opening.node->add(*connection);
   count_open_file(1);
   auto* const main = reinterpret_cast<MainFile*>(file);
   main->connection = connection.release();  // x_close() deletes it
   main->base.pMethods = main_file_methods();
-  return SQLITE_OK;
+  return {};
 }
-
-}  // namespace
 
 ExecutorScope::ExecutorScope(ExecutorMark* mark) {
   CHECK(executor_mark == nullptr);
@@ -183,7 +193,12 @@ ExecutorScope::ExecutorScope(ExecutorMark* mark) {
 ExecutorScope::~ExecutorScope() { executor_mark = nullptr; }
 bool executor_opens() { return executor_mark != nullptr; }
 
-void note_resolved(std::string path, OpenRequest request) { last_resolved = {std::move(path), std::move(request)}; }
+std::string note_resolved(const std::string& path, OpenRequest request) {
+  std::string spelling = path;
+  if (last_resolved && last_resolved->path == path) spelling.insert(path.rfind('/'), "/");
+  last_resolved = {path, spelling, std::move(request)};
+  return spelling;
+}
 
 int open_main_file(sqlite3_vfs* lower, const char* filename, sqlite3_file* file, int flags, int* out_flags) {
   file->pMethods = nullptr;
@@ -222,7 +237,10 @@ int open_main_file(sqlite3_vfs* lower, const char* filename, sqlite3_file* file,
                                                                "?vfs=hiqlite creates one, mode=ro reads the file"));
     return lower->xOpen(lower, filename, file, flags, out_flags);
   }
-  return open_managed(lower, node, name, *request, filename, file, flags, out_flags);
+  const Opening opening{lower, node, name, *request, filename, flags};
+  if (!request->plain.empty()) return open_mapped(opening, file, out_flags);
+  const base::Status opened = open_managed(opening, file, out_flags);
+  return opened ? SQLITE_OK : report(nullptr, opened.error());
 }
 
 }  // namespace vfs

@@ -28,18 +28,20 @@ bool is_wal_database(sqlite3* db, const char* schema) {
   return header[18] == 2;
 }
 
+}  // namespace
+
 base::Error two_databases(const ShimConnection& connection, const std::string& other) {
   return base::make_error(base::Code::kRefused,
                           "database " + connection.name + ": this transaction has already written to " + other +
                               "; SQLite cannot commit two WAL databases atomically: write to them in two transactions");
 }
 
-}  // namespace
-
 base::Status check_single_database(ShimConnection& connection) {
   sqlite3* const db = connection.db;
   if (db == nullptr) return base::ok();
-  if (const ShimConnection* const other = writer_of(db, &connection)) return two_databases(connection, other->name);
+  if (sqlite3_get_autocommit(db) == 0)
+    if (const auto others = writers_of(db, &connection); !others.empty())
+      return two_databases(connection, others.front()->name);
   if (sqlite3_libversion_number() < kVersionDbName) return base::ok();
   for (int at = 0;; ++at) {
     const char* const schema = sqlite3_db_name(db, at);

@@ -1,6 +1,8 @@
 // The state of one managed connection (vfs/shim/shim_connection.h).
 #include "vfs/shim/shim_connection.h"
 
+#include "vfs/mapped/mapped_file.h"
+
 namespace vfs {
 
 ShimConnection::ShimConnection(std::shared_ptr<BoundNode> bound, ShimDatabase& of, sqlite3_file* lower_file,
@@ -72,14 +74,16 @@ ShimConnection* connection_of(sqlite3* db, const char* schema) {
 
 base::Result<std::string> set_read_level(void* db, const std::string& level) {
   ShimConnection* const connection = connection_of(static_cast<sqlite3*>(db), "main");
-  if (connection == nullptr)
+  EmptyFile* const empty = empty_main_of(static_cast<sqlite3*>(db));
+  if (connection == nullptr && empty == nullptr)
     return base::make_error(base::Code::kArgument,
                             "the main database of this connection is not replicated; open file:<name>?vfs=hiqlite");
+  ReadLevel& present = connection != nullptr ? connection->level : empty->opening.request.level;
   if (!level.empty()) {
     HQL_ASSIGN(parsed, parse_read_level(level));
-    connection->level = parsed;
+    present = parsed;
   }
-  return to_string(connection->level);
+  return to_string(present);
 }
 
 base::Error last_error_of(void* db) {

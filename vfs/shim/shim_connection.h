@@ -32,6 +32,14 @@ enum class WriterHold : std::uint8_t {
   kLeased,  // a write transaction
 };
 
+// A commit that waits until SQLite has shown that the other replicated databases of the transaction have no changes (held_commit.cc).
+enum class Postponed : std::uint8_t {
+  kNo,
+  kFrames,    // SQLite has written them, and will release its write lock
+  kUnlocked,  // it has. The turn stays, until the second phase of the commit or the end of the snapshot
+  kRefused,   // another database has changes, so SQLite rolls back
+};
+
 // What we know about the explicit transactions of one connection, and about the one that is open (read_turn.cc).
 struct ReadTurn {
   int expected = 0;         // above 0: the next one will probably write soon after its first read
@@ -83,6 +91,8 @@ class ShimConnection final : public Connection {
   std::atomic<int> sharers{0};
   base::Micros busy_timeout = 0;  // for our busy handler
 
+  bool writable = false;  // it was opened for writing
+
   ReadPin pin;
   PrivateWal own;
   Snapshot view;
@@ -93,7 +103,8 @@ class ShimConnection final : public Connection {
   std::optional<PipelineMode> mode;        // from the URI
   std::shared_ptr<BlindStatements> blind;  // once it was needed
   WriterHold writer = WriterHold::kNone;
-  Tip turn;                       // what came with the turn, without the layers
+  Tip turn;  // what came with the turn, without the layers
+  Postponed postponed = Postponed::kNo;
   bool passed_on = false;         // the commit has ended the turn; SQLite still has its write lock
   bool wal_failed = false;        // for the open transaction, so SQLite rolls it back
   int early_refusal = SQLITE_OK;  // the turn was asked for early, and this is the answer for SQLite
@@ -142,7 +153,9 @@ ShimConnection* connection_of(sqlite3* db, const char* schema);
 const sqlite3_io_methods* main_file_methods();
 // xFullPathname has made `path` from a name that asked for `request`. open_main_file(path) may follow on this thread.
 // If SQLite does not read names as URIs, `path` comes without its parameters.
-void note_resolved(std::string path, OpenRequest request);
+// Returns what to tell SQLite. With a shared cache SQLite asks twice: it looks for a file with the first answer, and gives its own the second.
+// The second has a doubled slash, so no cache is ever shared (docs/internals/sqlite.md, "Names and opening").
+std::string note_resolved(const std::string& path, OpenRequest request);
 // In open_file.cc. `file` gets methods only on SQLITE_OK. A main file
 // that is not ours becomes the lower VFS's own object, unchanged.
 int open_main_file(sqlite3_vfs* lower, const char* filename, sqlite3_file* file, int flags, int* out_flags);
@@ -198,13 +211,20 @@ int wal_code(ShimConnection& connection, int code);
 // Call it when SQLite releases its write lock. Reports a commit that SQLite could not finish. A transaction that has seen
 // pending rows and commits nothing waits for them here.
 void end_transaction(ShimConnection& connection);
-// For SQLITE_FCNTL_COMMIT_PHASETWO: fails a commit without changes whose base has failed.
+// For SQLITE_FCNTL_COMMIT_PHASETWO: makes a postponed commit, and fails one without changes whose base has failed.
 int confirm_commit(ShimConnection& connection);
+// SQLite has rolled a postponed commit back. Ends its turn. Idempotent.
+void drop_postponed(ShimConnection& connection);
+
+// --- first_pragmas.cc -------------------------------------------------------------------------------------------------
+// For SQLITE_FCNTL_PRAGMA, whose result it returns.
+int obey_first_pragma(ShimConnection& connection, char** arguments);
 
 // --- refusals (refusals.cc) -------------------------------------------------------------------------------------------
-// An error if another database of this connection has an open write
-// transaction, which could not commit together with this one.
+// An error if another database of this connection has an open write transaction, which could not commit together with this one.
+// BEGIN IMMEDIATE opens one in every database, so there the commit decides between replicated ones.
 base::Status check_single_database(ShimConnection& connection);
+base::Error two_databases(const ShimConnection& connection, const std::string& other);
 // For SQLITE_FCNTL_PRAGMA, before SQLite runs the pragma: changes an argument that would stop replication.
 void restrict_pragma(char** arguments);
 // Whether a statement of the connection asked for the checkpoint, and not the hook for automatic checkpoints.

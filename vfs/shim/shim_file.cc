@@ -102,7 +102,8 @@ int x_file_control(sqlite3_file* file, int operation, void* argument) noexcept {
     switch (operation) {
       case SQLITE_FCNTL_PRAGMA:
         restrict_pragma(static_cast<char**>(argument));
-        return SQLITE_NOTFOUND;  // SQLite answers it, with its own column names and types
+        // After SQLITE_NOTFOUND SQLite answers it, with its own column names and types.
+        return obey_first_pragma(of(file), static_cast<char**>(argument));
       case SQLITE_FCNTL_PDB:
         // SQLite calls this for every connection that joins a shared cache.
         // check_opened() refuses those, but it does not see an ATTACH.
@@ -221,6 +222,7 @@ void end_read(ShimConnection& connection) {
 int read_lock(ShimConnection& connection, bool locks) {
   Snapshot& snapshot = connection.view;
   if (!locks) {
+    drop_postponed(connection);
     if (!snapshot.looks_again && connection.writer != WriterHold::kLeased) end_read(connection);
     return SQLITE_OK;
   }

@@ -124,7 +124,8 @@ int x_read(sqlite3_file* file, void* out, int amount, sqlite3_int64 offset) noex
 int x_write(sqlite3_file* file, const void* data, int amount, sqlite3_int64 offset) noexcept {
   return boundary(SQLITE_IOERR_NOMEM, [&] {
     ShimConnection& connection = of(file);
-    if (connection.capture.committed_frame() != 0) return SQLITE_OK;  // walRewriteChecksums()
+    // walRewriteChecksums()
+    if (connection.capture.committed_frame() != 0 || connection.postponed != Postponed::kNo) return SQLITE_OK;
     const NodeUse use(*connection.node);
     return wal_code(connection, use ? write_wal(connection, static_cast<const std::byte*>(data), amount, offset)
                                     : report(&connection, connection.usable().error()));

@@ -7,6 +7,7 @@
 #include "base/future.h"
 #include "base/os/posix_env.h"
 #include "vfs/boundary.h"
+#include "vfs/mapped/mapped_file.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/shim_connection.h"
 
@@ -269,6 +270,7 @@ int lock_writer(ShimConnection& connection) {
   const NodeUse use(*connection.node);
   if (!use) return report(&connection, connection.usable().error());
   if (!connection.view.open) return SQLITE_BUSY;
+  drop_postponed(connection);
   read_wants_to_write(connection);
   int rc = std::exchange(connection.early_refusal, SQLITE_OK);
   if (rc == SQLITE_OK && connection.writer == WriterHold::kNone) {
@@ -285,12 +287,17 @@ int lock_writer(ShimConnection& connection) {
 
 void unlock_writer(ShimConnection& connection) {
   if (connection.writer != WriterHold::kLeased) return;
+  if (connection.postponed == Postponed::kFrames) {
+    connection.postponed = Postponed::kUnlocked;
+    return;
+  }
   end_turn(connection);  // first: others need not wait while this one waits for its base
   static_cast<void>(boundary(0, [&] {
     end_transaction(connection);
     return 0;
   }));
   connection.writer = WriterHold::kNone;
+  connection.postponed = Postponed::kNo;
   connection.passed_on = false;
   connection.view.blindness.reset();
   connection.capture.reset();
@@ -354,7 +361,8 @@ int busy_handler(void* context, int count) noexcept {
   return boundary(0, [&] {
     auto* const db = static_cast<sqlite3*>(context);
     ShimConnection* const main = connection_of(db, "main");
-    if (main == nullptr || main->node->inherited()) return 0;
+    if (main == nullptr) return count == 0 && empty_main_of(db) != nullptr ? 1 : 0;  // a backup has just created it
+    if (main->node->inherited()) return 0;
     if (count == 0) main->busy_deadline = base::posix_env().now() + main->busy_timeout;
     const base::Micros left = main->busy_deadline - base::posix_env().now();
     LastBusy wanted = std::exchange(last_busy, {});

@@ -1,0 +1,140 @@
+// See adoption.h.
+#include "cli/run/adoption.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdint>
+#include <cstdio>
+#include <cstring>
+#include <filesystem>
+
+#include "base/checksum.h"
+#include "base/os/posix_env.h"
+#include "cli/host.h"
+#include "cli/progress_line.h"
+#include "cli/run/child.h"
+#include "exec/connection.h"
+#include "vfs/mapped/path_record.h"
+#include "vfs/mapped/placeholder.h"
+
+namespace cli {
+namespace {
+
+using vfs::AtPath;
+
+// The system gives a write lease only on a file that nobody else has open. It gives none at all on some file systems.
+base::Status check_unused(const MappedPath& mapped) {
+  const int fd = ::open(mapped.path.c_str(), O_RDONLY | O_CLOEXEC);
+  const bool in_use = fd >= 0 && ::fcntl(fd, F_SETLEASE, F_WRLCK) != 0 && errno == EAGAIN;
+  if (fd >= 0) ::close(fd);
+  if (!in_use) return {};
+  return base::make_error(base::Code::kBusy, mapped.given +
+                                                 " is open in another process, whose writes would be lost; stop that "
+                                                 "program first");
+}
+
+// SQLite rolls a hot journal back, and moves a -wal into the file. Afterwards the file alone has the data.
+base::Status settle(const MappedPath& mapped) {
+  HQL_ASSIGN(db, exec::open_connection(mapped.place(), SQLITE_OPEN_READWRITE, "unix", mapped.given));
+  if (sqlite3_exec(db.get(), "PRAGMA schema_version; PRAGMA wal_checkpoint(TRUNCATE)", nullptr, nullptr, nullptr) ==
+      SQLITE_OK)
+    return {};
+  return base::sqlite_error(db.get(), mapped.given + " cannot be imported");
+}
+
+// As a counter can hold it.
+base::Result<std::string> hash_of(const std::string& path) {
+  constexpr std::uint64_t kQuietBytes = std::uint64_t{256} << 20;
+  HQL_ASSIGN(file, base::posix_env().open(path, base::OpenMode::kReadOnly));
+  HQL_ASSIGN(total, file->size());
+  ProgressLine progress;
+  base::Bytes part(std::size_t{1} << 20);
+  std::uint64_t hash = 0;
+  for (std::uint64_t at = 0; at < total; at += part.size()) {
+    HQL_ASSIGN(size, file->read(at, part));
+    hash = base::xxh3(base::ByteView(part).first(size), hash);
+    if (total > kQuietBytes) progress.show("reading", at, total);
+  }
+  return std::to_string(hash >> 1);
+}
+
+base::Result<std::string> put_aside(const MappedPath& mapped, const std::string& data_dir) {
+  const std::string place = mapped.place();
+  struct stat original {};
+  ::stat(place.c_str(), &original);
+  std::string aside = place + ".before-hiqlite";
+  for (int number = 2; ::access(aside.c_str(), F_OK) == 0; ++number)
+    aside = place + ".before-hiqlite-" + std::to_string(number);
+  HQL_TRY(base::posix_env().rename(place, aside));
+  for (const char* const suffix : {"-wal", "-shm", "-journal"})
+    std::rename((place + suffix).c_str(), (aside + suffix).c_str());
+  vfs::PathRecord(data_dir).add_path(mapped.name, place);
+  HQL_TRY(vfs::put_placeholder(place, AtPath::kPlaceholder, mapped.name, data_dir, original.st_mode & 0777));
+  HQL_TRY(base::posix_env().sync_dir(std::filesystem::path(place).parent_path().string()));
+  return aside;
+}
+
+}  // namespace
+
+base::Status check_file(const Parsed& parsed, const MappedPath& mapped) {
+  if (vfs::look_at(mapped.path) != AtPath::kOther || parsed.has("import")) return {};
+  return base::make_error(base::Code::kExists, mapped.given +
+                                                   " exists and is not replicated. Add --import to adopt it; the "
+                                                   "original is kept. Or move it away");
+}
+
+base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, const std::string& data_dir,
+                               bool exists) {
+  const vfs::PathRecord record(data_dir);
+  const std::string place = mapped.place();
+  const bool is_known = record.has_path(mapped.name, place);
+  if (const auto other = mapped.is_named || is_known ? std::nullopt : record.other_path(mapped.name, place))
+    return base::make_error(base::Code::kExists, "the database " + mapped.name + " belongs to " + *other +
+                                                     ". Give this path its own: --db " + mapped.given +
+                                                     "=other.db; or share that one: --db " + mapped.given + "=" +
+                                                     mapped.name);
+  if (exists || vfs::look_at(place) != AtPath::kPlaceholder) return {};
+  if (!vfs::has_placeholder_text(place))
+    return base::make_error(base::Code::kExists, mapped.given + " exists and is no SQLite file; move it away");
+  if (is_known) {
+    say("the database " + mapped.name + " was dropped; removing " + mapped.given);
+    return base::posix_env().remove(place);
+  }
+  return base::make_error(base::Code::kNotFound, mapped.given + " is the placeholder of a database, but the node of " +
+                                                     data_dir + " has none of the name " + mapped.name +
+                                                     ". The text in the file names its database and "
+                                                     "node: " +
+                                                     (parsed.has("config") ? "check -c" : "give -c or --data-dir") +
+                                                     " and =NAME. To begin with an empty database, delete the file");
+}
+
+base::Status adopt(sqlite3* host, const MappedPath& mapped, const std::string& data_dir, const RunImport& run_import) {
+  if (vfs::look_at(mapped.path) != AtPath::kOther) return {};
+  HQL_TRY(check_unused(mapped));
+  HQL_TRY(settle(mapped));
+  HQL_ASSIGN(hash, hash_of(mapped.path));
+  // The id tells it from an earlier database of this name.
+  const char* const key_sql = "SELECT (SELECT 'hiqlite-run/import/' || id FROM hql_databases WHERE name = ?1)";
+  HQL_ASSIGN(key, ask_sql(host, key_sql, mapped.name));
+  HQL_ASSIGN(known, key.empty() ? std::string() : ask_sql(host, "SELECT hql_counter_get(?1)", key));
+  if (known != hash) {
+    HQL_TRY(run_import());
+    HQL_TRY(check_unused(mapped));
+    HQL_ASSIGN(after, hash_of(mapped.path));
+    if (after != hash)
+      return base::make_error(base::Code::kBusy, mapped.given +
+                                                     " was changed during its import; stop the program that "
+                                                     "writes it, drop the database " +
+                                                     mapped.name + ", and import it again");
+    HQL_ASSIGN(new_key, ask_sql(host, key_sql, mapped.name));
+    HQL_TRY(ask_sql(host, ("SELECT hql_counter_set(?1, " + hash + ")").c_str(), new_key));
+  }
+  HQL_ASSIGN(aside, put_aside(mapped, data_dir));
+  say(mapped.given + (known == hash ? " was imported before" : " is now replicated") + "; the original is " + aside);
+  return {};
+}
+
+}  // namespace cli

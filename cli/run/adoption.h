@@ -1,0 +1,26 @@
+// What `hiqlite run` does with the files that it finds at its mapped paths. Main thread.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "base/sqlite.h"
+#include "cli/command.h"
+#include "cli/run/mapped_path.h"
+
+namespace cli {
+
+// Before the node is asked. kExists: a file is there, and there is no --import.
+base::Status check_file(const Parsed& parsed, const MappedPath& mapped);
+// `exists`: the database, as a quorum has confirmed. Removes the placeholder of a database that was dropped.
+// kNotFound: a placeholder is there whose database this node has never seen. kExists: another path of this machine has that name.
+base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, const std::string& data_dir,
+                               bool exists);
+
+// Runs `hiqlite import` for the file.
+using RunImport = std::function<base::Status()>;
+// Imports the SQLite file at the path, unless the same bytes were imported before, and renames it. Only one launcher of the cluster at a time.
+// `host`: has the extension, which is attached to the node. After an error the file is where it was. kBusy: a process has it open.
+base::Status adopt(sqlite3* host, const MappedPath& mapped, const std::string& data_dir, const RunImport& run_import);
+
+}  // namespace cli

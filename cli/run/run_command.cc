@@ -1,0 +1,215 @@
+// hiqlite run: the steps from the command line to the end of the program (ARCHITECTURE 9, "Unmodified programs").
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <cstdlib>
+#include <filesystem>
+#include <list>
+#include <system_error>
+
+#include "cli/host.h"
+#include "cli/run/adoption.h"
+#include "cli/run/preloading.h"
+#include "cli/run/supervisor.h"
+#include "vfs/mapped/placeholder.h"
+#include "vfs/pipeline_mode.h"
+#include "vfs/shim/read_level.h"
+
+namespace cli {
+namespace {
+
+// One for the cluster: two programs may share some of their databases.
+constexpr char kInitLock[] = "hiqlite-run/init";
+constexpr char kSingletonLock[] = "hiqlite-run/singleton/";
+constexpr std::size_t kSingletonNameMax = 64;
+constexpr char kInitWait[] = "waiting for the --init or --import of another launcher";
+// A lease outlasts an election.
+constexpr base::Micros kLeaseMin = 6 * base::kSecond;
+constexpr int kElectionsInLease = 6;
+
+class Launch {
+ public:
+  Launch(const Parsed& parsed, const node::Config& config, std::string data_dir, const std::vector<MappedPath>& paths)
+      : parsed_(parsed),
+        data_dir_(std::move(data_dir)),
+        lease_(std::max(kLeaseMin, base::Micros{kElectionsInLease} * config.election_timeout_ms * base::kMillisecond)),
+        paths_(paths),
+        supervisor_(parsed, data_dir_, paths) {}
+
+  Ending run(const std::vector<std::string>& environment) {
+    if (!prepare_paths()) return *supervisor_.ending();
+    if (parsed_.has("init")) {
+      const Ending ended = run_exclusive(kInitLock, kInitWait, {"/bin/sh", "-c", parsed_.get("init")}, environment);
+      if (const int number = supervisor_.stop_signal(); number != 0) return {128 + number, number};
+      if (ended.code != 0 && !supervisor_.ending())
+        say("--init has failed with exit code " + std::to_string(ended.code) + "; the program is not started");
+      if (ended.code != 0) return ended;
+    }
+    const std::string name = parsed_.get("singleton");
+    if (!name.empty())
+      return run_exclusive(kSingletonLock + name, "standing by: " + name + " runs elsewhere", parsed_.words,
+                           environment);
+    const std::optional<Ending> ended = supervisor_.run(parsed_.words, environment, nullptr);
+    return ended ? *ended : *supervisor_.ending();
+  }
+
+ private:
+  // False: the launcher must end.
+  bool succeeds(const base::Status& status) {
+    if (!status) supervisor_.fail(status.error());
+    return !supervisor_.ending();
+  }
+
+  // A connection of the launcher itself. Null: it must end.
+  base::Connection attach() {
+    auto host = open_host();
+    const auto attached =
+        host ? ask_sql(host->get(), "SELECT hql_remote('unix:' || ?1, '{\"lazy\":true}')", data_dir_) : host.error();
+    if (attached) return std::move(*host);
+    supervisor_.fail(attached.error());
+    return nullptr;
+  }
+
+  // Null: the launcher must end.
+  std::unique_ptr<ClusterLock> take_lock(const std::string& key, const std::string& waiting) {
+    while (!supervisor_.ending()) {
+      base::Connection host = attach();
+      if (host == nullptr) break;
+      auto lock = std::make_unique<ClusterLock>(std::move(host), key, lease_);
+      supervisor_.await_lock(*lock, waiting);
+      if (!supervisor_.ending() && !lock->is_lost()) return lock;
+    }
+    return nullptr;
+  }
+
+  // The process starts again if its lock was lost.
+  Ending run_exclusive(const std::string& key, const std::string& waiting, const std::vector<std::string>& words,
+                       const std::vector<std::string>& environment) {
+    while (const auto lock = take_lock(key, waiting)) {
+      // The holder before may have created a database.
+      if (const auto existing = supervisor_.await_quorum()) supervisor_.guard_paths(*existing);
+      if (supervisor_.ending()) break;
+      if (const auto ended = supervisor_.run(words, environment, lock.get())) return *ended;
+    }
+    return *supervisor_.ending();
+  }
+
+  base::Status run_import(const MappedPath& mapped, const ClusterLock& lock) {
+    // Standard output is the program's.
+    std::vector<std::string> words = {"/bin/sh",  "-c",          "exec \"$@\" >/dev/null",
+                                      "sh",       own_program(), "import",
+                                      "--db",     mapped.name,   "--format",
+                                      "sqlite",   "--data-dir",  data_dir_,
+                                      mapped.path};
+    if (parsed_.has("config")) words.insert(words.end(), {"-c", parsed_.get("config")});
+    say("importing " + mapped.given + " into the database " + mapped.name);
+    const auto ended = supervisor_.run(words, own_environment(), &lock);
+    if (ended && ended->code == 0) return {};
+    return base::make_error(base::Code::kExists,
+                            mapped.given + " stays where it is, and the program is not started. If the database " +
+                                mapped.name + " already has the data that you want, move the file away");
+  }
+
+  bool import_files() {
+    const auto is_file = [](const MappedPath& mapped) { return vfs::look_at(mapped.path) == vfs::AtPath::kOther; };
+    if (!parsed_.has("import") || std::none_of(paths_.begin(), paths_.end(), is_file)) return true;
+    const auto lock = take_lock(kInitLock, kInitWait);
+    const base::Connection host = lock != nullptr ? attach() : nullptr;
+    return host != nullptr && std::all_of(paths_.begin(), paths_.end(), [&](const MappedPath& mapped) {
+             return succeeds(adopt(host.get(), mapped, data_dir_, [&] { return run_import(mapped, *lock); }));
+           });
+  }
+
+  bool prepare_paths() {
+    auto existing = supervisor_.await_quorum();
+    if (!existing) return false;
+    for (const MappedPath& mapped : paths_)
+      if (!succeeds(marks_.emplace_back(data_dir_, mapped.mark()).set()) ||
+          !succeeds(check_placeholder(parsed_, mapped, data_dir_, existing->count(mapped.name) != 0)))
+        return false;
+    if (!import_files()) return false;
+    supervisor_.guard_paths(*existing);
+    return !supervisor_.ending();
+  }
+
+  const Parsed& parsed_;
+  const std::string data_dir_;
+  const base::Micros lease_;
+  const std::vector<MappedPath>& paths_;
+  Supervisor supervisor_;
+  std::list<server::Mark> marks_;
+};
+
+base::Result<std::vector<vfs::Mapping>> mappings_of(const Parsed& parsed, const std::vector<MappedPath>& paths) {
+  std::vector<vfs::Mapping> mappings;
+  for (const MappedPath& mapped : paths) {
+    vfs::Mapping mapping{mapped.path, mapped.name, true, {{"consistency", parsed.get("consistency", "linearizable")}}};
+    if (parsed.has("pipeline")) mapping.parameters["pipeline"] = parsed.get("pipeline");
+    mappings.push_back(std::move(mapping));
+  }
+  if (const std::string level = mappings[0].parameters["consistency"]; !vfs::parse_read_level(level))
+    return base::make_error(
+        base::Code::kArgument,
+        "--consistency \"" + level + "\": expected linearizable, bounded:<ms> such as bounded:500, or local");
+  if (parsed.has("pipeline") && !vfs::parse_pipeline_mode(parsed.get("pipeline")))
+    return base::make_error(base::Code::kArgument,
+                            "--pipeline \"" + parsed.get("pipeline") + "\": expected safe, full or off");
+  return mappings;
+}
+
+std::string wrong_usage(const Parsed& parsed) {
+  if (parsed.words.empty()) return "PROGRAM is missing: put it behind --";
+  for (const char* const option : {"init", "singleton"}) {
+    if (parsed.every.count(option) > 1) return "--" + std::string(option) + " is given twice";
+    if (parsed.has(option) && parsed.get(option).empty()) return "--" + std::string(option) + " is empty";
+  }
+  if (parsed.get("singleton").size() > kSingletonNameMax) return "--singleton: NAME is longer than 64 bytes";
+  return {};
+}
+
+// So that a supervisor sees a clean stop. The first process of a container cannot end by a signal, and nobody wants its core dump.
+int end_like(const Ending& ending) {
+  if (ending.signal == SIGTERM || ending.signal == SIGINT || ending.signal == SIGHUP) {
+    sigset_t only;
+    sigemptyset(&only);
+    sigaddset(&only, ending.signal);
+    std::signal(ending.signal, SIG_DFL);
+    ::raise(ending.signal);
+    ::pthread_sigmask(SIG_UNBLOCK, &only, nullptr);
+  }
+  return ending.code;
+}
+
+base::Result<Ending> launch(const Parsed& parsed, const std::vector<MappedPath>& paths,
+                            const std::vector<vfs::Mapping>& mappings) {
+  HQL_ASSIGN(config, load_config(parsed));
+  std::error_code error;
+  const std::string data_dir =
+      std::filesystem::weakly_canonical(std::filesystem::absolute(config.data_dir, error), error).string();
+  if (error)
+    return base::make_error(base::Code::kPermission, "data_dir \"" + config.data_dir + "\": " + error.message());
+  for (const MappedPath& mapped : paths) {
+    if (mapped.place().starts_with(data_dir + "/db/"))
+      return base::make_error(base::Code::kArgument,
+                              "--db " + mapped.given + " is a file of the node; give the path that the program opens");
+    HQL_TRY(check_file(parsed, mapped));
+  }
+  HQL_TRY(check_reach(parsed.words[0]));
+  Preloading preloading;
+  HQL_TRY(preloading.find_library());
+  return Launch(parsed, config, data_dir, paths).run(preloading.environment(data_dir, mappings));
+}
+
+}  // namespace
+
+int run_run(const Parsed& parsed) {
+  const auto paths = mapped_paths(parsed);
+  const auto mappings = paths ? mappings_of(parsed, *paths) : paths.error();
+  if (!mappings) return usage_error(*parsed.command, mappings.error().message);
+  if (const std::string wrong = wrong_usage(parsed); !wrong.empty()) return usage_error(*parsed.command, wrong);
+  const auto ending = launch(parsed, *paths, *mappings);
+  return ending ? end_like(*ending) : report(ending.error());
+}
+
+}  // namespace cli

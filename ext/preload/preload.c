@@ -1,0 +1,182 @@
+// libhiqlite-preload.so, which `hiqlite run` puts into LD_PRELOAD. It finds every copy of SQLite in the process, at its start and after each
+// dlopen(), and gives it a stand-in (stand_in.h). It exports only dlopen. Any thread.
+//
+// It holds no mutex of its own while it calls the dynamic loader: a constructor may call dlopen() with the loader's lock held.
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <link.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ext/preload/elf_symbols.h"
+#include "ext/preload/stand_in.h"
+
+#define SEEN_MAX 4096  // objects that are not read again; more only cost time
+#define FOUND_MAX 8    // new copies of SQLite in one dlopen()
+
+typedef void* (*Dlopen)(const char*, int);
+
+static atomic_int is_active;
+static atomic_ullong seen[SEEN_MAX];
+static atomic_int seen_count;
+
+struct Found {
+  unsigned long long key;
+  uintptr_t base;
+  const char* name;
+  struct SqliteSymbols symbols;
+};
+struct Search {
+  int count;
+  struct Found found[FOUND_MAX];
+};
+
+// Constructors of other libraries run before ours, and may need it.
+static Dlopen real_dlopen(void) {
+  static _Atomic(Dlopen) real;
+  Dlopen function = atomic_load(&real);
+  if (function != NULL) return function;
+  void* const symbol = dlsym(RTLD_NEXT, "dlopen");
+  memcpy(&function, &symbol, sizeof function);
+  atomic_store(&real, function);
+  return function;
+}
+
+// FNV-1a of the name, from the address. Another object may be loaded where one was unloaded.
+static unsigned long long key_of(const struct dl_phdr_info* object) {
+  unsigned long long key = object->dlpi_addr;
+  for (const char* at = object->dlpi_name; *at != '\0'; ++at) key = (key ^ (unsigned char)*at) * 0x100000001b3ULL;
+  return key | 1;
+}
+
+static int was_seen(unsigned long long key) {
+  const int count = atomic_load(&seen_count);
+  for (int at = 0; at < count && at < SEEN_MAX; ++at)
+    if (atomic_load(&seen[at]) == key) return 1;
+  return 0;
+}
+
+static void note_seen(unsigned long long key) {
+  if (atomic_load(&seen_count) >= SEEN_MAX) return;
+  const int at = atomic_fetch_add(&seen_count, 1);
+  if (at < SEEN_MAX) atomic_store(&seen[at], key);
+}
+
+// The file may have been replaced since it was loaded. Then its program headers differ.
+static int has_sqlite(const struct dl_phdr_info* object, struct SqliteSymbols* symbols) {
+  const int fd = open(object->dlpi_name[0] == '\0' ? "/proc/self/exe" : object->dlpi_name, O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return 0;
+  struct stat info;
+  const size_t size = fstat(fd, &info) == 0 ? (size_t)info.st_size : 0;
+  void* const file = mmap(NULL, size, PROT_READ, MAP_PRIVATE, fd, 0);
+  close(fd);
+  if (file == MAP_FAILED) return 0;
+  const int found = find_sqlite_symbols(file, size, symbols) &&
+                    memmem(file, size, object->dlpi_phdr, object->dlpi_phnum * sizeof *object->dlpi_phdr) != NULL;
+  munmap(file, size);
+  return found;
+}
+
+static int look_at_object(struct dl_phdr_info* object, size_t size, void* context) {
+  (void)size;
+  struct Search* const search = context;
+  struct Found found = {.key = key_of(object), .base = object->dlpi_addr, .name = object->dlpi_name};
+  if (was_seen(found.key)) return 0;
+  if (has_sqlite(object, &found.symbols) && (found.name = strdup(found.name)) != NULL)
+    search->found[search->count++] = found;
+  else
+    note_seen(found.key);
+  return search->count == FOUND_MAX;
+}
+
+static void find_copies(void) {
+  const int errno_before = errno;
+  struct Search search = {0};
+  dl_iterate_phdr(look_at_object, &search);
+  for (int at = 0; at < search.count; ++at) {
+    const struct Found* const found = &search.found[at];
+    // This waits if another thread is still loading the object, and keeps it loaded.
+    void* const handle =
+        real_dlopen()(found->name[0] == '\0' ? NULL : found->name, RTLD_LAZY | RTLD_NOLOAD | RTLD_NODELETE);
+    struct link_map* loaded = NULL;
+    if (handle != NULL && dlinfo(handle, RTLD_DI_LINKMAP, &loaded) == 0 && loaded->l_addr == found->base) {
+      put_stand_in(found->base, &found->symbols);
+      note_seen(found->key);
+    }
+    free((void*)found->name);
+  }
+  if (search.count > 0) dlerror();
+  errno = errno_before;
+}
+
+// Where dlopen() looks for a name without a slash when code at `address` calls it. Null: unknown. The caller frees it.
+static Dl_serinfo* search_path_of(const void* address) {
+  Dl_info info;
+  void* object = NULL;  // a link_map is a handle
+  Dl_serinfo size;
+  if (dladdr1(address, &info, &object, RTLD_DL_LINKMAP) == 0 || dlinfo(object, RTLD_DI_SERINFOSIZE, &size) != 0)
+    return NULL;
+  Dl_serinfo* const path = malloc(size.dls_size > sizeof size ? size.dls_size : sizeof size);
+  if (path == NULL) return NULL;
+  *path = size;
+  if (dlinfo(object, RTLD_DI_SERINFO, path) == 0) return path;
+  free(path);
+  return NULL;
+}
+
+static int has_folder(const Dl_serinfo* path, const char* folder) {
+  const Dl_serpath* const folders = path->dls_serpath;
+  for (unsigned at = 0; at < path->dls_cnt; ++at)
+    if (strcmp(folders[at].dls_name, folder) == 0) return 1;
+  return 0;
+}
+
+// The loader takes this library for the caller, and would ignore the RUNPATH of the real one. Null: the name is not found through that.
+static void* open_by_runpath(const char* name, int flags, const void* caller) {
+  Dl_serinfo* const theirs = search_path_of(caller);
+  Dl_serinfo* const ours = search_path_of(seen);
+  void* handle = NULL;
+  for (unsigned at = 0; theirs != NULL && ours != NULL && at < theirs->dls_cnt; ++at) {
+    const Dl_serpath* const folders = theirs->dls_serpath;
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/%s", folders[at].dls_name, name);
+    if (access(path, R_OK) != 0) continue;
+    if (!has_folder(ours, folders[at].dls_name)) handle = real_dlopen()(path, flags);
+    break;
+  }
+  free(theirs);
+  free(ours);
+  return handle;
+}
+
+// Null: it has failed, or only the loader can tell what the caller means.
+__attribute__((noinline)) static void* open_and_look(const char* name, int flags, const void* caller) {
+  if (!atomic_load(&is_active) || name == NULL || strchr(name, '$') != NULL) return NULL;
+  void* handle = NULL;
+  if (strchr(name, '/') == NULL) {
+    handle = real_dlopen()(name, flags | RTLD_NOLOAD);
+    if (handle == NULL) handle = open_by_runpath(name, flags, caller);
+  }
+  if (handle == NULL) handle = real_dlopen()(name, flags);
+  if (handle != NULL) find_copies();
+  return handle;
+}
+
+// The last call is a tail call (ext/CMakeLists.txt), so the loader sees the real caller there.
+__attribute__((visibility("default"))) void* dlopen(const char* name, int flags) {
+  void* const handle = open_and_look(name, flags, __builtin_return_address(0));
+  return handle != NULL ? handle : real_dlopen()(name, flags);
+}
+
+__attribute__((constructor)) static void begin(void) {
+  if (!read_settings()) return;
+  atomic_store(&is_active, 1);
+  find_copies();
+}

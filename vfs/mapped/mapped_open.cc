@@ -1,0 +1,107 @@
+// What the open of a mapped path does with that path (vfs/mapped/mapped_file.h).
+#include <unistd.h>
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "base/future.h"
+#include "base/log.h"
+#include "vfs/mapped/mapped_file.h"
+#include "vfs/mapped/path_record.h"
+#include "vfs/mapped/placeholder.h"
+#include "vfs/shim/last_error.h"
+
+namespace vfs {
+namespace {
+
+void warn_of_path(const std::string& text) { base::tell_once("hiqlite: " + text); }
+
+// hql_import() leaves its original where it is, and programs rely on that.
+base::Status check_other_file(const Opening& opening) {
+  const std::string& path = opening.request.plain;
+  const NodeBinding& node = opening.node->binding();
+  const bool exists = node.find(opening.name) != nullptr;
+  if (exists && !opening.request.literal && PathRecord(node.data_dir).may_be_imported(opening.name, path)) {
+    warn_of_path(path + " is not read: this path means the replicated database " + opening.name +
+                 ". Move the file away if it was imported");
+    return {};
+  }
+  return base::make_error(
+      base::Code::kExists,
+      path + " exists and is not replicated; " +
+          (exists ? "the database " + opening.name + " would hide it. Move it away if its data is there; else " : "") +
+          "SELECT hql_import('" + path + "', '" + opening.name + "') adopts a copy, or open it as file:" + path +
+          "?vfs=unix");
+}
+
+// The database works without a placeholder, for example where the folder is read-only.
+void mark_path(const Opening& opening, AtPath kind) {
+  const std::string& path = opening.request.plain;
+  const AtPath found = look_at(path);
+  if (found == kind || found == AtPath::kPlaceholder || found == AtPath::kOther) return;
+  const std::string& data_dir = opening.node->binding().data_dir;
+  const PathRecord record(data_dir);
+  if (const auto other = opening.request.literal ? std::nullopt : record.other_path(opening.name, path))
+    warn_of_path(path + " and " + *other + " are one database, " + opening.name +
+                 "; hql_default_vfs(1, 'file:<path>?name=<database>') gives a path its own");
+  record.add_path(opening.name, path);
+  if (const auto put = put_placeholder(path, kind, opening.name, data_dir); !put)
+    warn_of_path(put.error().message + "; programs that look for this file will not find it");
+}
+
+base::Status open_path(const Opening& opening, sqlite3_file* file, int* out_flags) {
+  const OpenRequest& request = opening.request;
+  if (!request.refused.empty()) return open_managed(opening, file, out_flags);  // says why not
+  const AtPath found = look_at(request.plain);
+  if (found == AtPath::kOther) HQL_TRY(check_other_file(opening));
+  HQL_ASSIGN(missing, is_missing(opening));
+  const bool creates = (opening.flags & SQLITE_OPEN_CREATE) != 0;
+  if (missing && creates && found == AtPath::kPlaceholder)
+    warn_of_path(request.plain + " stood for a database, but this node has none of the name " + opening.name +
+                 "; it begins empty. Was it dropped, or is this another data_dir?");
+  if (!missing || !request.literal || !(creates || found == AtPath::kReserved || found == AtPath::kEmpty))
+    return open_with_placeholder(opening, file, out_flags);
+  mark_path(opening, AtPath::kReserved);
+  open_empty({opening}, file);
+  return {};
+}
+
+}  // namespace
+
+// An attached process also finds no database when the owner does not answer. So the file decides too.
+base::Result<bool> is_missing(const Opening& opening) {
+  BoundNode& node = *opening.node;
+  if (node.binding().find(opening.name) != nullptr) return false;
+  Gate& gate = node.gate();
+  const base::Micros deadline = gate.now() + opening.request.timeout.value_or(gate.commit_timeout());
+  auto slot = std::make_shared<base::Future<base::Status>>();
+  gate.freshen(0, deadline, [slot](base::Status status) { slot->set(std::move(status)); });
+  const auto answer = slot->wait(
+      deadline + base::kWaitSlice, [&gate] { return gate.now(); }, [&node] { return node.stopped(); });
+  if (node.stopped()) return node.stopped_error();
+  if (!answer || !*answer)
+    return base::make_error(answer ? answer->error().code : base::Code::kNoQuorum,
+                            "database " + opening.name +
+                                " is not on this node, and no quorum says whether it exists: " +
+                                (answer ? answer->error().message : "no leader answered in time"));
+  return node.binding().find(opening.name) == nullptr && ::access(opening.filename, F_OK) != 0;
+}
+
+base::Status open_with_placeholder(const Opening& opening, sqlite3_file* file, int* out_flags) {
+  HQL_TRY(open_managed(opening, file, out_flags));
+  mark_path(opening, AtPath::kPlaceholder);
+  return {};
+}
+
+int open_mapped(const Opening& opening, sqlite3_file* file, int* out_flags) {
+  if (out_flags != nullptr) *out_flags = opening.flags;
+  const base::Status opened = open_path(opening, file, out_flags);
+  if (opened) return SQLITE_OK;
+  const int rc = report(nullptr, opened.error());
+  if (!opening.request.literal) return rc;
+  open_empty({opening, opened.error()}, file);
+  return SQLITE_OK;
+}
+
+}  // namespace vfs

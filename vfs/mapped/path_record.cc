@@ -1,0 +1,96 @@
+// See path_record.h.
+#include "vfs/mapped/path_record.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <system_error>
+
+#include "base/file_names.h"
+#include "base/os/posix_env.h"
+#include "base/text/percent.h"
+#include "vfs/mapped/placeholder.h"
+
+namespace vfs {
+namespace {
+
+constexpr std::size_t kRecordBytesMax = std::size_t{64} << 20;
+
+// Changes with the content of a SQLite file.
+std::string stamp_of(const std::string& path) {
+  struct stat file {};
+  struct stat wal {};
+  ::stat(path.c_str(), &file);
+  ::stat((path + "-wal").c_str(), &wal);
+  return std::to_string(file.st_size) + "," + std::to_string(file.st_mtim.tv_sec) + "," +
+         std::to_string(file.st_mtim.tv_nsec) + "," + std::to_string(wal.st_size);
+}
+
+bool contains(const std::vector<std::string>& all, const std::string& wanted) {
+  return std::find(all.begin(), all.end(), wanted) != all.end();
+}
+
+}  // namespace
+
+void PathRecord::create() const {
+  if (::access(file().c_str(), F_OK) == 0) return;
+  std::string text;
+  if (const auto names = base::posix_env().list(data_dir_ + "/db"))
+    for (const std::string& name : *names)
+      if (base::without_journal_suffix(name) == name && !name.ends_with(".sums"))
+        text += "older " + base::encode_percent(name) + "\n";
+  static_cast<void>(base::write_file_atomic(base::posix_env(), data_dir_, "paths", base::view_of(text)));
+}
+
+void PathRecord::append(const std::string& line) const {
+  const int fd = ::open(file().c_str(), O_WRONLY | O_APPEND | O_NOFOLLOW | O_CLOEXEC);
+  if (fd < 0) return;
+  if (::write(fd, line.data(), line.size()) > 0) ::fdatasync(fd);
+  ::close(fd);
+}
+
+std::vector<std::string> PathRecord::values(const std::string& start) const {
+  std::vector<std::string> found;
+  const auto bytes = base::read_file(base::posix_env(), file(), kRecordBytesMax);
+  const std::string text = "\n" + std::string(bytes ? base::text_of(*bytes) : "");
+  const std::string wanted = "\n" + start + " ";
+  for (std::size_t at = text.find(wanted); at != std::string::npos; at = text.find(wanted, at)) {
+    at += wanted.size();
+    if (std::string value; base::decode_percent(text.substr(at, text.find('\n', at) - at), false, value))
+      found.push_back(std::move(value));
+  }
+  return found;
+}
+
+void PathRecord::add_import(const std::string& database, const std::string& path) const {
+  append("import " + database + " " + stamp_of(path) + "\n");
+}
+
+bool PathRecord::may_be_imported(const std::string& database, const std::string& path) const {
+  return ::access(file().c_str(), F_OK) != 0 || contains(values("import " + database), stamp_of(path)) ||
+         contains(values("older"), database);
+}
+
+void PathRecord::add_path(const std::string& database, const std::string& path) const {
+  if (!has_path(database, path)) append("path " + database + " " + base::encode_percent(path, "/") + "\n");
+}
+
+bool PathRecord::has_path(const std::string& database, const std::string& path) const {
+  return contains(values("path " + database), path);
+}
+
+std::optional<std::string> PathRecord::other_path(const std::string& database, const std::string& path) const {
+  for (const std::string& other : values("path " + database)) {
+    const AtPath found = look_at(other);
+    std::error_code missing;
+    if ((found == AtPath::kPlaceholder || found == AtPath::kReserved) &&
+        !std::filesystem::equivalent(other, path, missing))
+      return other;
+  }
+  return std::nullopt;
+}
+
+}  // namespace vfs

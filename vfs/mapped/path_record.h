@@ -1,0 +1,39 @@
+// PathRecord: what a node remembers of the files outside its directory, in <data_dir>/paths (docs/internals/formats.md, "Mapped paths").
+// It decides only between an error, a warning and nothing, so a line that cannot be written is no error. Any process and thread.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace vfs {
+
+class PathRecord {
+ public:
+  explicit PathRecord(std::string data_dir) : data_dir_(std::move(data_dir)) {}
+
+  // By the owner of the node, when it starts. Creates the file if it is missing.
+  void create() const;
+
+  // The SQLite file `path`, as it is now, was copied into the database.
+  void add_import(const std::string& database, const std::string& path) const;
+  // Whether it was, and is unchanged. Also true for a database that is older than the record, because nobody knows.
+  [[nodiscard]] bool may_be_imported(const std::string& database, const std::string& path) const;
+
+  // `path` stands for the database.
+  void add_path(const std::string& database, const std::string& path) const;
+  [[nodiscard]] bool has_path(const std::string& database, const std::string& path) const;
+  // Another path that has stood for the database, and still has a placeholder.
+  [[nodiscard]] std::optional<std::string> other_path(const std::string& database, const std::string& path) const;
+
+ private:
+  [[nodiscard]] std::string file() const { return data_dir_ + "/paths"; }
+  void append(const std::string& line) const;
+  // What follows `start` in the lines that begin with it.
+  [[nodiscard]] std::vector<std::string> values(const std::string& start) const;
+
+  const std::string data_dir_;
+};
+
+}  // namespace vfs

@@ -1,0 +1,91 @@
+// See placeholder.h.
+#include "vfs/mapped/placeholder.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <string_view>
+
+#include "base/os/posix_env.h"
+#include "vfs/image/wal_writer.h"
+
+namespace vfs {
+namespace {
+
+constexpr off_t kPlaceholderSize = 997;
+constexpr off_t kReservationSize = 991;
+constexpr std::string_view kFirstLine =
+    "This file is a placeholder of hiqlite. It has no data, and a copy of it is no backup.\n";
+
+std::string placeholder_text(AtPath kind, const std::string& database, const std::string& data_dir) {
+  std::string text = std::string(kFirstLine) + "It stands for the replicated database " + database +
+                     (kind == AtPath::kReserved ? ", which was still empty" : "") + ".\n\n" +
+                     "Use it:                hiqlite run --db PATH -- PROGRAM\n" +
+                     "Copy the data:         hiqlite export --db NAME -o copy.db\n" +
+                     "Get a plain file back: hiqlite leave --db PATH\n\nThe node's data_dir: " + data_dir + "\n";
+  text.resize(static_cast<std::size_t>(kind == AtPath::kReserved ? kReservationSize : kPlaceholderSize) - 1, ' ');
+  return text + "\n";
+}
+
+base::Error cannot_put(const std::string& path) {
+  const bool denied = errno == EACCES || errno == EPERM || errno == EROFS;
+  return base::make_error(denied ? base::Code::kPermission : base::Code::kIo,
+                          "cannot write the placeholder " + path + ": " + std::strerror(errno));
+}
+
+// It is synced: after a power cut the path must not be an empty file, which SQLite would take for a new database.
+base::Status write_spare(std::string& spare, const std::string& text, mode_t mode, const std::string& path) {
+  const int fd = ::mkostemp(spare.data(), O_CLOEXEC);
+  if (fd < 0) return cannot_put(path);
+  base::Status written = write_exact(fd, 0, base::view_of(text), "write a placeholder");
+  if (written && (::fchmod(fd, mode) != 0 || ::fdatasync(fd) != 0)) written = cannot_put(path);
+  ::close(fd);
+  if (!written) ::unlink(spare.c_str());
+  return written;
+}
+
+// Not every file system can refuse to replace.
+int rename_to_free(const std::string& from, const std::string& to) {
+  const int rc = ::renameat2(AT_FDCWD, from.c_str(), AT_FDCWD, to.c_str(), RENAME_NOREPLACE);
+  return rc != 0 && (errno == EINVAL || errno == ENOSYS) ? ::link(from.c_str(), to.c_str()) : rc;
+}
+
+}  // namespace
+
+AtPath look_at(const std::string& path) {
+  struct stat info {};
+  if (::stat(path.c_str(), &info) != 0) return AtPath::kNothing;
+  if (!S_ISREG(info.st_mode)) return AtPath::kOther;
+  if (info.st_size == 0) return AtPath::kEmpty;
+  if (info.st_size == kReservationSize) return AtPath::kReserved;
+  return info.st_size == kPlaceholderSize ? AtPath::kPlaceholder : AtPath::kOther;
+}
+
+bool has_placeholder_text(const std::string& path) {
+  const auto bytes = base::read_file(base::posix_env(), path, kPlaceholderSize);
+  return bytes && base::text_of(*bytes).starts_with(kFirstLine);
+}
+
+base::Status put_placeholder(const std::string& path, AtPath kind, const std::string& database,
+                             const std::string& data_dir, mode_t mode) {
+  const AtPath found = look_at(path);
+  if (found == kind || found == AtPath::kPlaceholder) return {};
+  if (found == AtPath::kOther) return base::make_error(base::Code::kExists, path + " is another file");
+  if (struct stat info{}; ::stat(path.c_str(), &info) == 0) mode = info.st_mode & 0777;
+  std::string spare = path.substr(0, path.rfind('/') + 1) + ".hiqlite-XXXXXX";
+  HQL_TRY(write_spare(spare, placeholder_text(kind, database, data_dir), mode, path));
+  const int rc = found == AtPath::kNothing ? rename_to_free(spare, path) : std::rename(spare.c_str(), path.c_str());
+  const int why = errno;
+  const base::Status put = rc == 0 ? base::ok() : cannot_put(path);
+  ::unlink(spare.c_str());
+  return rc != 0 && why == EEXIST && look_at(path) != AtPath::kNothing  // somebody else was faster
+             ? put_placeholder(path, kind, database, data_dir, mode)
+             : put;
+}
+
+}  // namespace vfs

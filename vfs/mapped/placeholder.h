@@ -1,0 +1,35 @@
+// The text file that stands at a mapped path. Programs find that the path exists, and a SQLite without the extension fails on it with
+// "file is not a database" (docs/internals/formats.md, "Mapped paths").
+//
+// Its size tells it from other files, so nobody of ours opens it: `hiqlite run` takes an open for the sign of such a SQLite. No SQLite file
+// has that size, because it is no multiple of 512. Any thread.
+#pragma once
+
+#include <sys/types.h>
+
+#include <cstdint>
+#include <string>
+
+#include "base/result.h"
+
+namespace vfs {
+
+enum class AtPath : std::uint8_t {
+  kNothing,
+  kEmpty,     // a file of 0 bytes
+  kReserved,  // the placeholder of a database that nobody has written to yet
+  kPlaceholder,
+  kOther,
+};
+
+// Follows links.
+AtPath look_at(const std::string& path);
+// Whether the file has the text of a placeholder. Ask before it is removed or replaced.
+bool has_placeholder_text(const std::string& path);
+// Puts `kind`, kReserved or kPlaceholder, at `path` in one step. It does nothing if that is there, and never turns a placeholder into a
+// reservation. `path` is no link. `mode`: that of a new file; one that replaces another has that one's.
+// kExists: another file is there. kIo, kPermission.
+base::Status put_placeholder(const std::string& path, AtPath kind, const std::string& database,
+                             const std::string& data_dir, mode_t mode = 0644);
+
+}  // namespace vfs
