@@ -3,10 +3,10 @@ import contextlib
 import functools
 import json
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
-from latency_load import Measure, generate
+from latency_load import Measure, Result, generate
 from latency_rows import Row
 from loopback import HOST, REPO, TOOLS, Failed, environment, free_ports, program, run, start_server, wait_until
 
@@ -31,17 +31,24 @@ def site_environment(folder: Path, site: Mapping[str, object]) -> dict[str, str]
                        PYTHONDONTWRITEBYTECODE="1", HOME=str(folder))
 
 
-def serve(stack: contextlib.ExitStack, folder: Path, row: Row, sites: Sequence[Mapping[str, object]]) -> Measure:
-    """`sites` has LATENCY_SITE (latency_site/settings.py) for each node."""
-    run(python(), "-m", "latency_site.create", env=site_environment(folder, sites[0]))
+def start_sites(stack: contextlib.ExitStack, folder: Path, row: Row, sites: Sequence[Mapping[str, object]],
+                launchers: Sequence[Sequence[object]] = ()) -> Callable[[str, int], Result]:
+    """`sites` has LATENCY_SITE (latency_site/settings.py) for each node, and `launchers` the words in front of each node's commands.
+    The returned function measures a view's path for some seconds."""
+    launchers = launchers or [()] * len(sites)
+    run(*launchers[0], python(), "-m", "latency_site.create", env=site_environment(folder, sites[0]))
     ports, workers = free_ports(len(sites)), row.clients // len(sites)
     log = folder / f"gunicorn-{ports[0]}.log"
-    servers = [start_server(stack, log, python(), "-m", "gunicorn", "--workers", workers, "--bind", f"{HOST}:{port}", "latency_site.wsgi",
-                            env=site_environment(folder, site), cwd=folder) for port, site in zip(ports, sites, strict=True)]
+    servers = [start_server(stack, log, *launcher, python(), "-m", "gunicorn", "--workers", workers, "--bind", f"{HOST}:{port}", "latency_site.wsgi",
+                            env=site_environment(folder, site), cwd=folder) for port, site, launcher in zip(ports, sites, launchers, strict=True)]
 
     def ready() -> bool:
         if any(server.poll() is not None for server in servers):
             raise Failed(f"gunicorn has ended: {log.read_text()[-2000:]}")
         return log.read_text().count("worker is ready") >= row.clients
     wait_until(ready, "the workers of gunicorn")
-    return lambda seconds: generate((program("load_http"), workers, seconds, port, "/buy", "?1") for port in ports)
+    return lambda path, seconds: generate((program("load_http"), workers, seconds, port, path, "?1") for port in ports)
+
+
+def serve(stack: contextlib.ExitStack, folder: Path, row: Row, sites: Sequence[Mapping[str, object]]) -> Measure:
+    return functools.partial(start_sites(stack, folder, row, sites), "/buy")

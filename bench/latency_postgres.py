@@ -31,8 +31,9 @@ def programs() -> Path:
 class Postgres:
     name = "PostgreSQL"
 
-    def __init__(self, stack: contextlib.ExitStack, folder: Path, delay_s: float) -> None:
-        self.stack, self.folder, self.ports = stack, folder, free_ports(3)
+    def __init__(self, stack: contextlib.ExitStack, folder: Path, delay_s: float, servers: int = 3) -> None:
+        self.stack, self.folder, self.ports = stack, folder, free_ports(servers)
+        self.standbys = range(1, servers)
         programs()  # its package creates the user
         folder.mkdir(mode=0o700)
         if USER:
@@ -42,13 +43,15 @@ class Postgres:
         (folder / "password").write_text(password)
         self.run("initdb", "-U", "postgres", "--auth-local=trust", "--auth-host=scram-sha-256", "--pwfile=password", "--no-sync", "data0")
         self.serve(0)
-        for standby in (1, 2):
+        for standby in self.standbys:
             primary = f"host={DOOR} port={self.ports[0]} user=postgres password={password}"
             self.run("pg_basebackup", "-d", primary, "-D", f"data{standby}", "--write-recovery-conf", "--checkpoint=fast")
             self.serve(standby)
-        self.ask("ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'")
-        self.ask("SELECT pg_reload_conf()")
-        wait_until(lambda: self.ask("SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'") == "2", "two quorum standbys")
+        if self.standbys:
+            self.ask("ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'")
+            self.ask("SELECT pg_reload_conf()")
+            quorum = "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'"
+            wait_until(lambda: int(self.ask(quorum)) == len(self.standbys), "the quorum standbys")
         for statement in SCHEMA:
             self.ask(statement.replace("t(id INTEGER PRIMARY KEY, k", "t(id BIGSERIAL PRIMARY KEY, k"))
 
@@ -65,11 +68,14 @@ class Postgres:
     def ask(self, sql: str, server: int = 0) -> str:
         return self.run("psql", *self.address(server), "-XAtc", sql)
 
+    def site(self) -> dict[str, object]:
+        """LATENCY_SITE (latency_site/settings.py)."""
+        return {"database": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres", "USER": "postgres", "HOST": str(self.folder),
+                             "PORT": self.ports[0]}}
+
     def prepare(self, stack: contextlib.ExitStack, row: Row, mode: str) -> Measure | None:
         if row.django:
-            database = {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres", "USER": "postgres", "HOST": str(self.folder),
-                        "PORT": self.ports[0]}
-            return latency_django.serve(stack, self.folder, row, [{"database": database}] * 3)
+            return latency_django.serve(stack, self.folder, row, [self.site()] * 3)
         return functools.partial(self.measure, row) if row.postgres else None
 
     def measure(self, row: Row, seconds: int) -> Result:
@@ -85,5 +91,5 @@ class Postgres:
 
     def counts(self, row: Row) -> list[int]:
         end = self.ask("SELECT pg_current_wal_flush_lsn()")
-        wait_until(lambda: all(self.ask(f"SELECT pg_last_wal_replay_lsn() >= '{end}'", standby) == "t" for standby in (1, 2)), "the standbys")
-        return [int(self.ask(f"SELECT count(*) FROM {table}", server)) for server in range(3) for table in row.tables]
+        wait_until(lambda: all(self.ask(f"SELECT pg_last_wal_replay_lsn() >= '{end}'", standby) == "t" for standby in self.standbys), "the standbys")
+        return [int(self.ask(f"SELECT count(*) FROM {table}", server)) for server in range(len(self.ports)) for table in row.tables]

@@ -1,9 +1,14 @@
-"""The one view. It reads two rows, saves two models with foreign keys, and commits."""
+"""The views. `look` reads two rows. `buy` reads them too, saves two models with foreign keys, and commits."""
 from django.db import Error, transaction
 from django.http import HttpRequest, HttpResponse
 from django.urls import path
 
 from latency_site.models import Customer, Item, Product, Purchase
+
+
+def look(request: HttpRequest) -> HttpResponse:
+    key = int(request.body)
+    return HttpResponse(f"{Customer.objects.get(pk=key).name} would pay {Product.objects.get(pk=key).price}")
 
 
 def buy(request: HttpRequest) -> HttpResponse:
@@ -19,4 +24,4 @@ def buy(request: HttpRequest) -> HttpResponse:
     return HttpResponse("done")
 
 
-urlpatterns = [path("buy", buy)]
+urlpatterns = [path("look", look), path("buy", buy)]

@@ -1,0 +1,206 @@
+#!/usr/bin/python3 -B
+"""What `hiqlite run` costs: at a program's start, for each statement, and for an unmodified Django project beside plain SQLite and PostgreSQL.
+
+Prints a Markdown table for each part, and its progress on standard error. The contenders take turns, and figures are medians. No delay is added
+between the nodes. Plain SQLite is in WAL mode, and syncs each commit. PostgreSQL and Django are installed if they are missing.
+"""
+import argparse
+import contextlib
+import os
+import shutil
+import signal
+import sqlite3
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterable, Sequence
+from pathlib import Path
+
+import latency_django
+from latency import build_folder
+from latency_load import Result
+from latency_ours import Nodes, Ours
+from latency_postgres import Postgres
+from latency_rows import INSERT, READ, ROWS, SCHEMA
+from latency_table import OURS, errors, latencies, rate
+from loopback import REPO, Failed, run, start
+
+PYTHON = "/usr/bin/python3"  # Debian's can load extensions
+READ_ONE_ROW = "import sqlite3, sys; (n,) = sqlite3.connect(sys.argv[1]).execute('SELECT n FROM account WHERE id = 1').fetchone()"
+LEVELS = ("local", "linearizable")
+STATEMENTS = {"point `SELECT`": READ, "`INSERT`": INSERT}
+TURNS_PER_ROUND = 5  # of each statement: short turns spread the machine's noise over all contenders
+VIEWS = {"reading": "/look", "writing": "/buy"}
+DJANGO = ROWS["django"]
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("build", nargs="?", type=build_folder, default=os.environ.get("HQL_BUILD", str(REPO / "build/release")),
+                        help="default: $HQL_BUILD, else build/release")
+    parser.add_argument("--parts", nargs="+", choices=PARTS, default=list(PARTS), help="default: all")
+    parser.add_argument("--starts", type=int, default=100, help="of each program; default: 100")
+    parser.add_argument("--rounds", type=int, default=3, help="default: 3")
+    parser.add_argument("--seconds", type=int, default=2, help="of each Django measurement; a statement gets a quarter in each round; default: 2")
+    parser.add_argument("--no-peers", action="store_true", help="leaves out PostgreSQL")
+    options = parser.parse_args()
+    if min(options.starts, options.rounds, options.seconds) < 1:
+        parser.error("--starts, --rounds and --seconds must be at least 1")
+    return options
+
+
+def table(head: Sequence[str], lines: Iterable[Sequence[str]]) -> str:
+    return "\n".join([f"| {' | '.join(head)} |", "|---" * len(head) + "|", *(f"| {' | '.join(line)} |" for line in lines), ""])
+
+
+def mapped_path(nodes: Nodes, node: int) -> Path:
+    return nodes.folder / f"app{node}.db"
+
+
+def launcher(nodes: Nodes, node: int, *options: str) -> list[object]:
+    """The words in front of a program. Its mapped_path() is the database that has SCHEMA."""
+    return [nodes.build / "bin/hiqlite", "run", "-c", nodes.config(node), "--db", f"{mapped_path(nodes, node)}=hiqlite.db", *options, "--"]
+
+
+def plain_file(folder: Path) -> Path:
+    path = folder / "plain.db"
+    with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as db:
+        for statement in ("PRAGMA journal_mode = WAL", *SCHEMA):
+            db.execute(statement)
+    return path
+
+
+def elapsed_ms(words: Sequence[object]) -> float:
+    begin = time.perf_counter()
+    run(*words)
+    return (time.perf_counter() - begin) * 1000
+
+
+def measure_starts(stack: contextlib.ExitStack, ours: Ours, options: argparse.Namespace) -> str:
+    """From the start of a process to its end, so the launcher's exit counts too."""
+    plain, lines = plain_file(ours.folder), []
+    for place, nodes, node in places(ours):
+        programs: dict[str, tuple[list[object], list[object]]] = {
+            "`/bin/true`": (["/bin/true"], ["/bin/true"]),
+            "Python reads one row": ([PYTHON, "-c", READ_ONE_ROW, plain], [PYTHON, "-c", READ_ONE_ROW, mapped_path(nodes, node)]),
+        }
+        for title, (alone, launched) in programs.items():
+            pairs = [(elapsed_ms(alone), elapsed_ms([*launcher(nodes, node), *launched])) for _ in range(options.starts)]
+            before, after = (statistics.median(times) for times in zip(*pairs, strict=True))
+            lines.append([f"{title}, {place}", f"{before:.1f}", f"{after:.1f}", f"{after - before:.1f}"])
+    return table(["program", "alone (ms)", "`hiqlite run` (ms)", "added (ms)"], lines)
+
+
+def places(ours: Ours) -> list[tuple[str, Nodes, int]]:
+    return [("one node", ours.single, 1), ("follower of three nodes", ours.cluster, ours.cluster.leader() % 3 + 1)]
+
+
+class Client:
+    """A process of run_client.py. It must have opened `file`."""
+
+    def __init__(self, stack: contextlib.ExitStack, file: Path, before: Sequence[object], *arguments: object) -> None:
+        self.process = start(stack, *before, PYTHON, "-B", REPO / "bench/run_client.py", *arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.times_us: dict[str, list[float]] = {statement: [] for statement in STATEMENTS.values()}
+        if (opened := Path(self.answer())) != file.resolve():
+            raise Failed(f"{self.process.args!r} opened {opened} instead of {file}")
+
+    def answer(self) -> str:
+        assert self.process.stdout
+        if not (line := self.process.stdout.readline()):
+            raise Failed(f"{self.process.args!r} ended with {self.process.wait()}")
+        return line.strip()
+
+    def take_turn(self, statement: str, seconds: float) -> None:
+        print(seconds, statement, file=self.process.stdin, flush=True)
+        self.times_us[statement].append(float(self.answer()))
+
+
+def measure_statements(stack: contextlib.ExitStack, ours: Ours, options: argparse.Namespace) -> str:
+    path = plain_file(ours.folder)
+    plain, pairs = Client(stack, path, (), path), {}
+    for place, nodes, node in places(ours):
+        file = nodes.folder / f"data{node}/db/hiqlite.db"
+        for level in LEVELS:
+            pairs[f"{place}, `{level}`"] = (
+                Client(stack, file, (), f"file:hiqlite.db?vfs=hiqlite&consistency={level}", ours.extension, nodes.config(node)),
+                Client(stack, file, launcher(nodes, node, "--consistency", level), mapped_path(nodes, node)))
+    clients, lines = [plain, *(client for pair in pairs.values() for client in pair)], []
+    for title, statement in STATEMENTS.items():
+        for _ in range(options.rounds * TURNS_PER_ROUND):
+            clients.reverse()  # neither of a pair is always the first
+            for client in clients:
+                client.take_turn(statement, options.seconds / 4 / TURNS_PER_ROUND)
+        for name, pair in pairs.items():
+            alone, loaded, launched = (statistics.median(client.times_us[statement]) for client in (plain, *pair))
+            lines.append([f"{title}, {name}", f"{alone:,.1f}", f"{loaded:,.1f}", f"{launched:,.1f}", f"{launched / loaded:.2f}"])
+    return table(["statement from Python", "plain SQLite (µs)", "loads the extension (µs)", "`hiqlite run` (µs)", "ratio of the last two"], lines)
+
+
+def sqlite_site(path: Path) -> dict[str, object]:
+    """The same settings for a plain file and for a mapped one."""
+    return {"database": {"ENGINE": "django.db.backends.sqlite3", "NAME": str(path),
+                         "OPTIONS": {"timeout": 30, "transaction_mode": DJANGO.django, "init_command": "PRAGMA journal_mode = WAL"}}}
+
+
+def check_purchases(name: str, nodes: Nodes, results: Sequence[Result]) -> None:
+    least, unknown = sum(each.commits for each in results), sum(each.unknown for each in results)
+    counts = {nodes.count(node, each) for node in nodes.ids for each in DJANGO.tables}
+    if len(counts) != 1 or not least <= min(counts) <= least + unknown:
+        raise Failed(f"{name} acknowledged {least} purchases and left {unknown} unknown, but its tables have {counts} rows")
+
+
+def measure_django(stack: contextlib.ExitStack, ours: Ours, options: argparse.Namespace) -> str:
+    """Each system has three gunicorn servers with four workers and four clients each. The launcher's reads are linearizable, its default."""
+    folder, replicated = ours.folder, {"`hiqlite run`, one node": ours.single, "`hiqlite run`, three nodes": ours.cluster}
+    systems: dict[str, Callable[[str, int], Result]] = {
+        "plain SQLite": latency_django.start_sites(stack, folder, DJANGO, [sqlite_site(plain_file(folder))] * 3)}
+    for name, nodes in replicated.items():
+        ids = [at % len(nodes.ids) + 1 for at in range(3)]
+        systems[name] = latency_django.start_sites(stack, folder, DJANGO, [sqlite_site(mapped_path(nodes, node)) for node in ids],
+                                                   [launcher(nodes, node) for node in ids])
+    if not options.no_peers:
+        for name, servers in ("PostgreSQL, one server", 1), ("PostgreSQL, two quorum standbys", 3):
+            postgres = Postgres(stack, folder.parent / f"postgres{servers}", 0, servers)
+            systems[name] = latency_django.start_sites(stack, folder, DJANGO, [postgres.site()] * 3)
+    results: dict[tuple[str, str], list[Result]] = {(name, view): [] for name in systems for view in VIEWS}
+    for number in range(1, options.rounds + 1):
+        for (name, view), rounds in results.items():
+            rounds.append(systems[name](VIEWS[view], options.seconds))
+            print(f"  round {number}  {name:32}{view} {rounds[-1].rate:7,.0f}/s", file=sys.stderr)
+    for name, nodes in replicated.items():
+        check_purchases(name, nodes, results[name, "writing"])
+    head = [f"Django, {DJANGO.clients} workers", *(cell for view in VIEWS for cell in (f"{view} requests/s", "p50, p99 (ms)", "errors"))]
+    lines = [[name, *(cell for view in VIEWS for cell in django_cells(results[name, view]))] for name in systems]
+    failures = [f"\n- {name}, {view}: {count:,} times `{message}`"
+                for (name, view), rounds in results.items() for message, count in errors(rounds).most_common()]
+    return table(head, lines) + "".join(failures)
+
+
+def django_cells(rounds: list[Result]) -> list[str]:
+    return [f"{rate(rounds):,.0f}", latencies(rounds), f"{errors(rounds).total():,}"]
+
+
+PARTS = {"start": measure_starts, "statement": measure_statements, "django": measure_django}
+
+
+def main() -> None:
+    """Each part has new nodes. After a failure its files stay."""
+    options = parse_options()
+    for part in options.parts:
+        folder = Path(tempfile.mkdtemp(prefix="hql-run-", dir=os.environ.get("TMPDIR", "/var/tmp")))  # a disk, where /tmp may be memory
+        folder.chmod(0o711)  # PostgreSQL may run as another user
+        (folder / OURS).mkdir()
+        print(f"{part}; files in {folder}", file=sys.stderr)
+        with contextlib.ExitStack() as stack:
+            print(PARTS[part](stack, Ours(stack, folder / OURS, 0, OURS, options.build, {}), options), flush=True)
+        shutil.rmtree(folder)
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers end too
+    try:
+        main()
+    except Failed as failure:
+        sys.exit(f"run.py: {failure}")
