@@ -4,6 +4,8 @@ Gem::Specification.new do |gem|
   gem.summary = 'SQLite, replicated: every process is a node'
   gem.authors = ['The authors of libhiqlite']
   gem.files = Dir['lib/**/*', 'bin/*', 'licenses/*', 'LICENSE', 'README.md']
+  gem.bindir = 'exe' # RubyGems can start only a Ruby script
+  gem.executables = ['hiqlite']
   gem.platform = "#{ENV.fetch('HQL_PROCESSOR')}-linux" # scripts/packages says it
   gem.required_ruby_version = '>= 2.7'
   gem.add_dependency 'sqlite3', '>= 1.4'
