@@ -79,7 +79,8 @@ class Deployment(contextlib.ExitStack):
         self.folder, self.ports, self.s3 = workspace.path, Ports(), S3(workspace)
         self.way = Way(self.s3)
         os.chmod(self.folder, 0o755)
-        for name in ("bin/hiqlite", "lib/libhiqlite.so", "lib/libhiqlite-core.so"):  # the build may be out of that user's reach
+        # The build may be out of that user's reach.
+        for name in ("bin/hiqlite", "lib/libhiqlite.so", "lib/libhiqlite-core.so", "lib/libhiqlite-preload.so"):
             Path(self.folder, name).parent.mkdir(exist_ok=True)
             shutil.copy(Path(BUILD, name), Path(self.folder, name))
         self.settings = {"<first secret>": os.urandom(32).hex(), "<second secret>": os.urandom(32).hex(), "my-backups": BUCKET,

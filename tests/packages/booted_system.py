@@ -11,6 +11,7 @@ from harness import Server, wait_until
 from harness.hosts import skip
 
 UNIT = CHECKOUT / "packages/debian/hiqlite.service"
+LOG = "StandardOutput=append:/var/log/hiqlite\nStandardError=inherit"  # there is no journal
 BOOT = """
 echo $$ >"$1/cgroup.procs"
 cd "$2"
@@ -57,11 +58,11 @@ class System:
         shutil.copy(UNIT.with_name("hiqlite.toml"), self.root / "etc/hiqlite")
         for target in "default", "sysinit", "basic", "network-online":
             (self.units / f"{target}.target").write_text("[Unit]\n")
-        # There is no journal.
-        self.drop_in("log", "StandardOutput=append:/var/log/hiqlite\nStandardError=inherit")
+        self.drop_in("log", LOG)
 
-    def drop_in(self, name, lines):
-        (self.units / f"hiqlite.service.d/{name}.conf").write_text(f"[Service]\n{lines}\n")
+    def drop_in(self, name, lines, unit="hiqlite"):
+        (self.units / f"{unit}.service.d").mkdir(exist_ok=True)
+        (self.units / f"{unit}.service.d/{name}.conf").write_text(f"[Service]\n{lines}\n")
 
     def __enter__(self):
         self.cgroup = new_cgroup(self.name)
@@ -90,5 +91,5 @@ class System:
         return run("nsenter", "--target", self.pid, "--mount", "--pid", "--cgroup", "env", "-i", f"PATH={PATH}",
                    "HQL_CONFIG=/etc/hiqlite/hiqlite.toml", "sh", "-ec", script, check=check)
 
-    def show(self, name):
-        return self.sh(f"systemctl show --value --property {name} hiqlite").stdout.strip()
+    def show(self, name, unit="hiqlite"):
+        return self.sh(f"systemctl show --value --property {name} {unit}").stdout.strip()

@@ -97,7 +97,7 @@ def cmake(folder):
 
 def check_python(folder):
     twice([folder + "/venv/bin/python", write(folder, "page.py", program_of("python", "python"))], folder)
-    check_command(folder + "/venv/bin/hiqlite")
+    check_command(folder + "/venv/bin/hiqlite", "python", folder + "/venv/bin/python")
     # It needs this machine's libraries, so it must not claim to run on others.
     [record] = glob.glob(folder + "/venv/lib/*/site-packages/hiqlite-*.dist-info/WHEEL")
     assert f"Tag: py3-none-linux_{os.uname().machine}\n" in run(["cat", record], folder)
@@ -123,7 +123,7 @@ def npm(folder):
     shutil.rmtree(source)
     shutil.rmtree(folder + "/npm-cache")
     twice([node22(), "--no-warnings", write(folder, "page.cjs", program_of("npm", "js"))], folder)
-    check_command(folder + "/node_modules/.bin/hiqlite")
+    check_command(folder + "/node_modules/.bin/hiqlite", "node", node22())
     # One manifest is for a git URL, and the other one for the package with binaries.
     of_git, of_binaries = (json.loads(run(["cat", name], ROOT)) for name in ("package.json", "packages/npm/package.json"))
     differing = {key for key in {*of_git, *of_binaries} if of_git.get(key) != of_binaries.get(key)}

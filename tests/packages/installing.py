@@ -1,6 +1,7 @@
 """What the tests of the packages share."""
 import os
 import re
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -13,10 +14,29 @@ from harness.hosts import skip  # noqa: E402
 
 __all__ = ["Missing", "need", "node22", "npm_words"]
 
+# Programs that know nothing of hiqlite. Each adds a row to plain.db, and prints how many there are.
+ADD_ROW = "CREATE TABLE IF NOT EXISTS t(a); INSERT INTO t VALUES (1)"
+COUNT = "SELECT count(*) AS n FROM t"
+UNMODIFIED = {
+    "sqlite3": ["plain.db", ADD_ROW, COUNT],
+    "python": ["-c", f'import sqlite3; db = sqlite3.connect("plain.db"); db.executescript("{ADD_ROW}"); print(*db.execute("{COUNT}").fetchone())'],
+    "node": ["-e", f'const db = new (require("node:sqlite").DatabaseSync)("plain.db"); db.exec("{ADD_ROW}"); '
+                   f'console.log(db.prepare("{COUNT}").get().n)'],
+    "ruby": ["-rsqlite3", "-e", f'db = SQLite3::Database.new("plain.db"); db.execute_batch("{ADD_ROW}"); puts db.get_first_value("{COUNT}")'],
+}
+# Prints its parent, and the masks of its blocked and ignored signals.
+STOPPED_BY_SIGNAL = """trap 'kill -KILL $!; wait; exit 7' TERM
+sleep 60 >/dev/null 2>&1 &
+echo $PPID $(sed -En 's/^Sig(Blk|Ign)://p' /proc/self/status)
+wait"""
+
+
+def user_environment(more):
+    return {key: value for key, value in os.environ.items() if not key.startswith(("HQL_", "HIQLITE_"))} | more
+
 
 def attempt(words, folder, user=None, **environment):
-    env = {key: value for key, value in os.environ.items() if not key.startswith(("HQL_", "HIQLITE_"))}
-    return subprocess.run(words, cwd=folder, capture_output=True, text=True, timeout=1800, env={**env, **environment}, user=user,
+    return subprocess.run(words, cwd=folder, capture_output=True, text=True, timeout=1800, env=user_environment(environment), user=user,
                           stdin=subprocess.DEVNULL, check=False)
 
 
@@ -50,13 +70,35 @@ def twice(words, folder, **environment):
     assert [run(words, folder, **environment).split() for _ in range(2)] == [["1"], ["2"]]
 
 
-def check_command(hiqlite, **environment):
-    """The command finds its extension, and its exit status arrives."""
+def replicated_run(hiqlite, kind, program=None):
+    """A script that prints 1 and 3: a program of UNMODIFIED adds a row under `hiqlite run`, then the node itself, then the program again."""
+    launcher = f"{shlex.quote(hiqlite)} run --data-dir plain-data --db plain.db --"
+    return (f"{launcher} {shlex.join([program or kind, *UNMODIFIED[kind]])}; "
+            f"{launcher} {shlex.quote(hiqlite)} exec --data-dir plain-data --db plain.db 'INSERT INTO t VALUES (2)' >&2; "
+            f"{launcher} {shlex.join([program or kind, *UNMODIFIED[kind]])}")
+
+
+def check_signals(hiqlite, folder, **environment):
+    """No wrapper of a language stands between the caller and `hiqlite run`, or changes the signals of the program."""
+    def stop(*launcher):
+        with subprocess.Popen([*launcher, "sh", "-c", STOPPED_BY_SIGNAL], cwd=folder, env=user_environment(environment), stdin=subprocess.DEVNULL,
+                              stdout=subprocess.PIPE, text=True) as process:
+            parent, *masks = process.stdout.readline().split()
+            process.terminate()
+            assert process.wait() == 7 and int(parent) == (process.pid if launcher else os.getpid()), (process, parent)
+            return [int(mask, 16) & 0x7fffffff for mask in masks]  # signals 32 and 33 are glibc's
+    assert stop(hiqlite, "run", "--db", "other.db", "--") == stop()
+
+
+def check_command(hiqlite, kind="sqlite3", program=None, **environment):
+    """The command finds its libraries, and its exit status arrives. `kind`, `program`: as for replicated_run()."""
     with tempfile.TemporaryDirectory() as folder:
         os.mkdir(folder + "/sql")
         write(folder, "sql/1_init.sql", "CREATE TABLE u(a);")
         assert run([hiqlite, "migrate", "sql"], folder, **environment) == "1 applied\n"
         assert attempt([hiqlite, "no-such-command"], folder, **environment).returncode == 2
+        assert run(["sh", "-ec", replicated_run(hiqlite, kind, program)], folder, **environment) == "1\n3\n"
+        check_signals(hiqlite, folder, **environment)
 
 
 def check_symbols(package, archive):
@@ -64,7 +106,8 @@ def check_symbols(package, archive):
     with tempfile.TemporaryDirectory() as folder:
         run(["tar", "-xf", archive], folder)
         for name, symbol, source in (("lib/libhiqlite.so", "sqlite3_hiqlite_init", "ext/loader/stub.c"), ("bin/hiqlite", "main", "cli/main.cc"),
-                                     ("lib/libhiqlite-core.so", "hiqlite_core_init", "ext/loader/core_entry.cc")):
+                                     ("lib/libhiqlite-core.so", "hiqlite_core_init", "ext/loader/core_entry.cc"),
+                                     ("lib/libhiqlite-preload.so", "dlopen", "ext/preload/preload.c")):
             file = os.path.join(package, name)
             build_id = re.search(r"Build ID: (\w+)", run(["readelf", "-n", file], folder, LC_ALL="C"))[1]
             symbols = f".build-id/{build_id[:2]}/{build_id[2:]}.debug"

@@ -10,7 +10,7 @@ import stat
 import sys
 
 from bare_system import BareSystem
-from installing import ROOT, Missing, attempt, built, check_symbols, minimal_debian, need, node22, program_of, run, run_scenes, write
+from installing import ROOT, Missing, attempt, built, check_symbols, minimal_debian, need, node22, program_of, replicated_run, run, run_scenes, write
 
 TARBALL = "-glibc2.28-x86_64.tar.gz"
 WHEEL = "-manylinux_2_28_x86_64.whl"
@@ -63,6 +63,7 @@ def check_npm(system):
     unpack(system, ".tgz", "/user/js/node_modules/hiqlite")
     write(system.home, "js/page", program_of("npm", "js"))
     assert system.run("node page; node page", "/user/js") == "1\n2\n"
+    assert system.run(replicated_run("node_modules/hiqlite/bin/hiqlite", "node"), "/user/js") == "1\n3\n"
 
 
 def install_wheel(system, python):
@@ -100,6 +101,7 @@ def on_glibc(glibc):
             check_tarball(system)
             install_wheel(system, "python3")
             assert system.run("venv/bin/python page; venv/bin/python page; venv/bin/hiqlite version >&2") == "1\n2\n"
+            assert system.run(replicated_run("venv/bin/hiqlite", "python", "venv/bin/python")) == "1\n3\n"
             write(system.home, "heir", HEIR)
             assert system.run("venv/bin/python heir") == "5\n/ []\n"
             for name in ("libstdc++.so.6", "libgcc_s.so.1"):  # for Node.js
@@ -123,6 +125,7 @@ def debian11(folder):
             assert "uses SQLite 3.34.1; SQLite 3.35.0 or newer is needed" in system.run(f"! {program} 2>&1"), program
         preload = "export LD_PRELOAD=/opt/hiqlite/lib/libhiqlite-sqlite3.so.0"
         assert system.run(f"{preload}; venv/bin/python page; ruby page.rb") == "1\n2\n"
+        assert system.run(f"{preload}; {replicated_run('/opt/hiqlite/bin/hiqlite', 'ruby')}") == "1\n3\n"
 
         # Where the system has OpenSSL 3 or libsodium, auditwheel takes them for requirements, because our files prefer them.
         run([sys.executable, "-m", "pip", "install", "-q", "--disable-pip-version-check", "--python-version=3.9", "--only-binary=:all:",

@@ -1,7 +1,7 @@
 """The packages that scripts/packages builds, installed as a user does, each running the program of its own page.
 
-    run.py deb python npm tar        what CI has
-    run.py go rust gem               where their tools are; rust takes minutes
+    run.py deb python npm gem tar    what CI has
+    run.py go rust                   where their tools are; rust takes minutes
     run.py arm64                     on another machine, under qemu-aarch64-static; takes long
     run.py bare                      deb, Dockerfile, python, npm and gem, each on a minimal Debian 12; needs root; takes minutes
     run.py --built ...               takes build/release as it is: other tests are running its programs
@@ -14,7 +14,7 @@ import sys
 import tempfile
 
 from bare_system import BareSystem
-from installing import built, check_command, check_symbols, program_of, run, twice, write
+from installing import built, check_command, check_symbols, program_of, replicated_run, run, twice, write
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
@@ -47,11 +47,7 @@ def deb(folder):
     shell = subprocess.run(["sqlite3"], input=script, cwd=folder, capture_output=True, text=True, check=False,
                            env={**product_environment(), "LD_LIBRARY_PATH": library})
     assert shell.stdout == "1\n" and not shell.stderr, shell
-    hiqlite = os.path.join(folder, "usr", "bin", "hiqlite")
-    scripts = os.path.join(folder, "sql")
-    os.mkdir(scripts)
-    write(scripts, "1_init.sql", "CREATE TABLE u(a);")
-    assert run([hiqlite, "migrate", scripts], folder) == "1 applied\n", "it finds its extension"
+    check_command(folder + "/usr/bin/hiqlite")
     with open(os.path.join(folder, "usr", "share", "man", "man1", "hiqlite.1"), encoding="utf-8") as page:
         assert ".SS hiqlite restore" in page.read()
     assert os.path.exists(folder + "/etc/hiqlite/hiqlite.toml") and os.path.exists(folder + "/usr/lib/systemd/system/hiqlite.service")
@@ -78,7 +74,7 @@ def python(folder):
     interpreter = os.path.join(folder, "venv", "bin", "python")
     run([interpreter, "-m", "pip", "install", "-q", "--disable-pip-version-check", built(".whl")], folder)
     check_whole(folder + "/venv/lib/*/site-packages/hiqlite")
-    check_command(folder + "/venv/bin/hiqlite")
+    check_command(folder + "/venv/bin/hiqlite", "python", interpreter)
     twice([interpreter, write(folder, "page.py", program_of("python", "python"))], folder)
     # A Python that cannot load extensions.
     other = """import hiqlite
@@ -102,7 +98,7 @@ def npm(folder):
     node = node22()
     run(npm_words(need("npm"), built(".tgz")), folder)
     check_whole(folder + "/node_modules/hiqlite")
-    check_command(folder + "/node_modules/.bin/hiqlite")
+    check_command(folder + "/node_modules/.bin/hiqlite", "node", node)
     twice([node, "--no-warnings", write(folder, "page.cjs", program_of("npm", "js"))], folder)
 
 
@@ -110,6 +106,9 @@ def tar(folder):
     run(["tar", "-xf", built(f"{os.uname().machine}.tar.gz"), "--strip-components=1"], folder)
     check_whole(folder)
     check_command(folder + "/bin/hiqlite")
+    # What docs/install.md says of a system with an old SQLite.
+    bundled = {"LD_PRELOAD": folder + "/lib/libhiqlite-sqlite3.so.0"}
+    assert run(["sh", "-ec", replicated_run(folder + "/bin/hiqlite", "python", sys.executable)], folder, **bundled) == "1\n3\n"
     check_symbols(folder, built("-symbols.tar.gz"))
     # The check of every package can fail: this build needs a newer glibc than a release may.
     refused = subprocess.run([os.path.join(ROOT, "scripts", "check_binaries.py"), "2.28", folder], capture_output=True, text=True, check=False)
@@ -117,9 +116,11 @@ def tar(folder):
 
 
 def gem(folder):
-    run([need("gem"), "install", "--install-dir", "gems", "--no-document", built(".gem")], folder)
+    run([need("gem"), "install", "--install-dir", "gems", "--no-document", "--local", "--ignore-dependencies", built(".gem")], folder)
     check_whole(folder + "/gems/gems/hiqlite-*")
-    twice([need("ruby"), write(folder, "page.rb", program_of("ruby", "ruby"))], folder, GEM_PATH=folder + "/gems")
+    places = f"{folder}/gems:"  # and the system's, which has sqlite3
+    check_command(folder + "/gems/bin/hiqlite", "ruby", GEM_PATH=places)
+    twice([need("ruby"), write(folder, "page.rb", program_of("ruby", "ruby"))], folder, GEM_PATH=places)
 
 
 def go(folder):
@@ -159,15 +160,17 @@ def bare_deb(system):
         hiqlite restore -c $FILE -o before.db
         kill $!; wait $!""")
     assert system.run("sqlite3 before.db 'SELECT * FROM t'") == "7\n"
+    assert system.run(replicated_run("hiqlite", "sqlite3")) == "1\n3\n"
 
 
 def bare_docker(system):
     command, health = system.follow(os.path.join(ROOT, "packages", "docker", "Dockerfile"), ROOT)
     assert system.run("id -u") == "999\n", "the user of the Helm chart"
     system.run(f"{command} & hiqlite status --wait healthy; {health}; hiqlite exec 'CREATE TABLE t(a)'; kill $!; wait $!", "/")
+    assert system.run("exec hiqlite run --db /data/app.db -- sqlite3 /data/app.db 'SELECT hql_barrier() > 0'", "/") == "1\n"
 
 
-def bare_page(system, package, install, interpreter, page):
+def bare_page(system, package, install, interpreter, kind, page):
     """A user without rights installs the package, runs its page, and then the program in it."""
     shutil.copy(package, system.home)
     write(system.home, "page", page)
@@ -179,11 +182,13 @@ def bare_page(system, package, install, interpreter, page):
     assert system.run(f"echo a-password | {program} hash-password").startswith("$argon2id$")
     served = f"{program} serve >&2 & {program} status --wait healthy >&2; {interpreter} page; kill $!; wait $!"
     assert system.run(served) == "3\n"
+    assert system.run(replicated_run(program, kind, interpreter)) == "1\n3\n"
 
 
 def bare_python(system):
     system.install("python3-venv")
-    bare_page(system, built(".whl"), "python3 -m venv venv; venv/bin/pip install ./hiqlite-*.whl", "venv/bin/python", program_of("python", "python"))
+    bare_page(system, built(".whl"), "python3 -m venv venv; venv/bin/pip install ./hiqlite-*.whl", "venv/bin/python", "python",
+              program_of("python", "python"))
 
 
 def bare_npm(system):
@@ -191,12 +196,12 @@ def bare_npm(system):
     shutil.copy(node22(), system.root + "/usr/local/bin")
     os.mkdir(system.root + "/opt/npm")
     run(npm_words(need("npm"), "npm@10"), system.root + "/opt/npm")
-    bare_page(system, built(".tgz"), "/opt/npm/node_modules/.bin/npm install --offline ./hiqlite-*.tgz", "node", program_of("npm", "js"))
+    bare_page(system, built(".tgz"), "/opt/npm/node_modules/.bin/npm install --offline ./hiqlite-*.tgz", "node", "node", program_of("npm", "js"))
 
 
 def bare_gem(system):
     system.install("ruby ruby-sqlite3")
-    bare_page(system, built(".gem"), "gem install --local --user-install ./hiqlite.gem", "ruby", program_of("ruby", "ruby"))
+    bare_page(system, built(".gem"), "gem install --local --user-install ./hiqlite.gem", "ruby", "ruby", program_of("ruby", "ruby"))
 
 
 def bare(folder):

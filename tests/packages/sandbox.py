@@ -1,4 +1,4 @@
-"""Namespaces and a root file system of a test's own, for pods (kubelet.py) and for systemd (test_service.py). Needs root.
+"""Namespaces and a root file system of a test's own, for containers (kubelet.py, test_run.py) and for systemd (booted_system.py). Needs root.
 No process, mount or address outlives the test, and nothing in here can reach another host."""
 import glob
 import os
