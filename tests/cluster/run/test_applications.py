@@ -339,8 +339,8 @@ class Rails(Application):
         return re.findall(r"<tr>\s*<td>([^<]*)</td>", self.ask(copy, "/notes"))
 
     def reason(self, copy, body):
-        found = re.search(r'<h2 class="message">([^<]*)', body)
-        return html.unescape(found[1]) if found else super().reason(copy, body)
+        found = re.search(r'<div id="container">.*?(?:<h2>|<div class="message">|<pre><code>)([^<]*)', body, re.S)
+        return html.unescape(found[1]).strip() if found else super().reason(copy, body)
 
     def versions(self, copy):
         program = """sqlite = SQLite3::Database.new(":memory:").get_first_value("SELECT sqlite_version()")
