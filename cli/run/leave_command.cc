@@ -77,8 +77,14 @@ int run_leave(const Parsed& parsed) {
   if (!config) return report(config.error());
   for (const MappedPath& mapped : *paths)
     if (const auto may = may_leave(mapped, config->data_dir); !may) return report(may.error());
-  for (const MappedPath& mapped : *paths)
-    if (const int code = leave(parsed, mapped); code != kOk) return code;
+  for (const MappedPath& mapped : *paths) {
+    const int code = leave(parsed, mapped);
+    if (code == kNoQuorumExit)
+      std::fputs(
+          "Only a quorum knows the last commit. Run `hiqlite serve -c FILE` on the other nodes, and leave again\n",
+          stderr);
+    if (code != kOk) return code;
+  }
   return kOk;
 }
 

@@ -11,6 +11,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/os/posix_env.h"
 #include "cli/run/child.h"
 #include "cli/run/preloading.h"
 #include "vfs/mapped/path_record.h"
@@ -21,7 +22,7 @@ namespace {
 
 using vfs::AtPath;
 
-constexpr std::uint32_t kEvents = IN_OPEN | IN_CREATE | IN_MODIFY | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO;
+constexpr std::uint32_t kEvents = IN_OPEN | IN_ATTRIB | IN_CREATE | IN_MODIFY | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO;
 
 }  // namespace
 
@@ -75,10 +76,16 @@ void PathGuard::note_event(int watch, std::uint32_t mask, const std::string& fil
     const std::string own = guarded.place.substr(guarded.place.rfind('/') + 1);
     if (guarded.watch != watch) continue;
     if ((mask & IN_CREATE) != 0 && (file == own + "-journal" || file == own + "-wal")) guarded.had_journal = true;
-    if ((mask & IN_OPEN) == 0 || file != own || guarded.was_opened) continue;
+    if ((mask & IN_ATTRIB) != 0 && file == own) guarded.opened_at = 0;
+    if ((mask & IN_OPEN) == 0 || file != own || guarded.opened_at != 0) continue;
     const AtPath found = vfs::look_at(guarded.place);
-    if (found != AtPath::kPlaceholder && found != AtPath::kReserved) continue;
-    guarded.was_opened = true;
+    if (found == AtPath::kPlaceholder || found == AtPath::kReserved) guarded.opened_at = base::now();
+  }
+}
+
+void PathGuard::report_opens(base::Micros until) {
+  for (Guarded& guarded : guarded_) {
+    if (guarded.opened_at == 0 || guarded.opened_at > until || std::exchange(guarded.was_reported, true)) continue;
     say(guarded.mapped.given +
         " was opened as a plain file, but it is only a placeholder. A copy of it is no backup: "
         "use `hiqlite export" +

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/ids.h"
 #include "base/result.h"
 #include "cli/run/mapped_path.h"
 
@@ -27,15 +28,18 @@ class PathGuard {
   base::Status read_events();
   // kRefused: a plain file has appeared, or a placeholder was deleted; that one is back. The program must not go on.
   base::Status check();
+  // Says once for each placeholder that it was opened as a file, if that was before `until`.
+  void report_opens(base::Micros until);
 
  private:
   struct Guarded {
     MappedPath mapped;
     std::string place;
     int watch = -1;
-    bool exists = false;       // the database, and its placeholder was at `place`
-    bool was_opened = false;   // and we have said so
-    bool had_journal = false;  // SQLite has created a -journal or -wal beside it
+    bool exists = false;         // the database, and its placeholder was at `place`
+    base::Micros opened_at = 0;  // not 0: the placeholder was opened, and no vfs::signal_use() has followed
+    bool was_reported = false;   // that
+    bool had_journal = false;    // SQLite has created a -journal or -wal beside it
   };
   base::Status follow(Guarded& guarded) const;
   base::Status check_one(Guarded& guarded) const;

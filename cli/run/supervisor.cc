@@ -120,6 +120,7 @@ void Supervisor::turn(base::Micros patience) {
   node_.tick();
   if (!guards_) return;
   check(guard_.read_events());
+  guard_.report_opens(base::now() - kSayAfter);
   if (answer_ == nullptr && base::now() >= ask_at_) answer_ = ask_node();
   const auto existing = answer_ != nullptr ? answer_->poll() : std::nullopt;
   if (!existing) return;
@@ -190,6 +191,7 @@ std::optional<Ending> Supervisor::run(const std::vector<std::string>& words,
   if (lock != nullptr) kill_descendants({node_.pid()});
   child_ = 0;
   if (guards_) check(guard_.read_events());
+  guard_.report_opens(base::now());
   const std::optional<Ending> ended = std::exchange(child_ending_, std::nullopt);
   if (was_warned && stop_signal_ != 0) ending_ = Ending{128 + stop_signal_, stop_signal_};
   if (ending_ || was_warned) return std::nullopt;

@@ -3,8 +3,9 @@
 // SQLite chooses the VFS of a connection before it calls any of its methods. So the very object of "unix" has to become ours:
 //
 //   before the first open    stand-in "unix" (default)  ->  a copy of what it was
-//   afterwards               stand-in (not registered)  ->  "hiqlite" (default)  ->  that copy, "unix"
+//   afterwards               stand-in "hiqlite" (default)  ->  the VFS "hiqlite"  ->  that copy, "unix"
 //
+// It stays the default: SQLite shares a database in memory only between connections with the same VFS object.
 // The object is static in SQLite, so the change outlives sqlite3_shutdown(). The program can still call sqlite3_config().
 #include "ext/preload/stand_in.h"
 
@@ -82,7 +83,7 @@ static int take_api(sqlite3* db, char** message, const sqlite3_api_routines* api
   return SQLITE_OK;
 }
 
-// Other threads may open files meanwhile. The stand-in stays the default until "hiqlite" is, so they wait for load_mutex.
+// Other threads may open files meanwhile. They wait for load_mutex, or find the real "hiqlite" with its mappings.
 static void run_extension(struct Copy* copy, sqlite3* db, Entry entry, const sqlite3_api_routines* api) {
   copy->stand_in->zName = "hiqlite";
   api->vfs_register(&copy->lower, 0);
@@ -90,7 +91,7 @@ static void run_extension(struct Copy* copy, sqlite3* db, Entry entry, const sql
   const int loaded = entry(db, &message, api) & 0xff;
   if (loaded == SQLITE_OK && api->exec(db, setting_sql, NULL, NULL, &message) == SQLITE_OK) {
     atomic_store(&copy->target, api->vfs_find(NULL));
-    api->vfs_unregister(copy->stand_in);
+    api->vfs_register(copy->stand_in, 1);
   } else {
     say_unreached(message != NULL ? message : "out of memory");
     copy->stand_in->zName = "unix";
@@ -224,7 +225,6 @@ int read_settings(void) {
   memcpy(strrchr(extension_path, '/') + 1, "libhiqlite.so", sizeof "libhiqlite.so");
   setting_sql = strdup(sql);
   setting_files = strdup(files);
-  return setting_sql != NULL && setting_files != NULL &&
-         pthread_atfork(before_fork, after_fork, after_fork) ==
-             0;  // tidy: allow(atfork) this library is not the extension
+  if (setting_sql == NULL || setting_files == NULL) return 0;
+  return !pthread_atfork(before_fork, after_fork, after_fork);  // tidy: allow(atfork) this is not the extension
 }

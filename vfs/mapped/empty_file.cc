@@ -33,9 +33,14 @@ int refusal_code(const EmptyFile& state) { return code_of(*state.refusal); }
 bool may_write_next(const EmptyFile& state) {
   sqlite3* const db = state.db;
   if (db == nullptr || (state.opening.flags & SQLITE_OPEN_READWRITE) == 0) return false;
-  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at))
-    if (sqlite3_stmt_busy(at) != 0 && (sqlite3_stmt_readonly(at) == 0 || sqlite3_get_autocommit(db) == 0)) return true;
-  return false;
+  bool writes = sqlite3_get_autocommit(db) == 0;
+  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
+    if (sqlite3_stmt_busy(at) == 0) continue;
+    // VACUUM INTO attaches its target, and then wants it empty.
+    if (const char* const sql = sqlite3_sql(at); sql != nullptr && ::strncasecmp(sql, "ATTACH ", 7) == 0) return false;
+    writes = writes || sqlite3_stmt_readonly(at) == 0;
+  }
+  return writes;
 }
 
 int lock_for_reading(sqlite3_file* file) {
@@ -104,10 +109,10 @@ int empty_file_control(sqlite3_file* file, int operation, void* argument) noexce
   return SQLITE_OK;
 }
 
-// With immutable=1 or nolock=1 SQLite takes no lock, but it asks for the size.
+// With immutable=1 or nolock=1 SQLite takes no lock, but it asks for the size. An error before it names its handle would have no text.
 int empty_file_size(sqlite3_file* file, sqlite3_int64* size) noexcept {
   *size = 0;
-  return state_of(file).refusal ? refusal_code(state_of(file)) : SQLITE_OK;
+  return state_of(file).refusal && state_of(file).db != nullptr ? refusal_code(state_of(file)) : SQLITE_OK;
 }
 
 // xShmMap is never called, but without it SQLite would not change to WAL mode.

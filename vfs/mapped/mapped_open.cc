@@ -1,8 +1,10 @@
 // What the open of a mapped path does with that path (vfs/mapped/mapped_file.h).
 #include <unistd.h>
 
+#include <filesystem>
 #include <memory>
 #include <string>
+#include <system_error>
 #include <utility>
 
 #include "base/future.h"
@@ -50,18 +52,29 @@ void mark_path(const Opening& opening, AtPath kind) {
     warn_of_path(put.error().message + "; programs that look for this file will not find it");
 }
 
+bool is_folder(const std::filesystem::path& path) {
+  std::error_code missing;
+  return std::filesystem::is_directory(path, missing);
+}
+
+// kNotFound: where SQLite cannot open a plain file either.
 base::Status open_path(const Opening& opening, sqlite3_file* file, int* out_flags) {
   const OpenRequest& request = opening.request;
   if (!request.refused.empty()) return open_managed(opening, file, out_flags);  // says why not
   const AtPath found = look_at(request.plain);
+  if (found == AtPath::kOther && is_folder(request.plain))
+    return base::make_error(base::Code::kNotFound, request.plain + " is a folder");
   if (found == AtPath::kOther) HQL_TRY(check_other_file(opening));
   HQL_ASSIGN(missing, is_missing(opening));
   const bool creates = (opening.flags & SQLITE_OPEN_CREATE) != 0;
   if (missing && creates && found == AtPath::kPlaceholder)
     warn_of_path(request.plain + " stood for a database, but this node has none of the name " + opening.name +
                  "; it begins empty. Was it dropped, or is this another data_dir?");
-  if (!missing || !request.literal || !(creates || found == AtPath::kReserved || found == AtPath::kEmpty))
-    return open_with_placeholder(opening, file, out_flags);
+  if (!missing || !request.literal) return open_with_placeholder(opening, file, out_flags);
+  if (!creates && found != AtPath::kReserved && found != AtPath::kEmpty)
+    return base::make_error(base::Code::kNotFound, request.plain + " does not exist, and the open does not create it");
+  if (!is_folder(std::filesystem::path(request.plain).parent_path()))
+    return base::make_error(base::Code::kNotFound, "the folder of " + request.plain + " does not exist");
   mark_path(opening, AtPath::kReserved);
   open_empty({opening}, file);
   return {};
@@ -99,7 +112,7 @@ int open_mapped(const Opening& opening, sqlite3_file* file, int* out_flags) {
   const base::Status opened = open_path(opening, file, out_flags);
   if (opened) return SQLITE_OK;
   const int rc = report(nullptr, opened.error());
-  if (!opening.request.literal) return rc;
+  if (!opening.request.literal || opened.error().code == base::Code::kNotFound) return rc;
   open_empty({opening, opened.error()}, file);
   return SQLITE_OK;
 }

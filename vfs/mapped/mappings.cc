@@ -12,6 +12,7 @@
 #include "base/os/forked_mutex.h"
 #include "base/text/percent.h"
 #include "pages/tx.h"
+#include "vfs/mapped/placeholder.h"
 #include "vfs/shim/names.h"
 
 namespace vfs {
@@ -23,6 +24,7 @@ struct Entry {
   Mapping mapping;
   // Where its path has led so far. After a link such as current/ is switched, a program may still run in the old folder.
   std::set<std::string> places;
+  bool was_used = false;
 };
 
 struct Mappings {
@@ -160,6 +162,7 @@ base::Result<std::optional<Mapping>> find_mapping(sqlite3_vfs* lower, const std:
     if (!identity) continue;
     const auto& [name, first] = *all.path_of_name.emplace(database_of(entry.mapping, path), *identity).first;
     if (first != *identity) return one_database(base::Code::kRefused, first, *identity, name);
+    if (!std::exchange(entry.was_used, true)) signal_use(path);
     return std::optional(Mapping{path, name, entry.mapping.literal, entry.mapping.parameters});
   }
   return std::optional<Mapping>();

@@ -12,7 +12,6 @@
 #include <string_view>
 
 #include "base/os/posix_env.h"
-#include "vfs/image/wal_writer.h"
 
 namespace vfs {
 namespace {
@@ -42,8 +41,9 @@ base::Error cannot_put(const std::string& path) {
 base::Status write_spare(std::string& spare, const std::string& text, mode_t mode, const std::string& path) {
   const int fd = ::mkostemp(spare.data(), O_CLOEXEC);
   if (fd < 0) return cannot_put(path);
-  base::Status written = write_exact(fd, 0, base::view_of(text), "write a placeholder");
-  if (written && (::fchmod(fd, mode) != 0 || ::fdatasync(fd) != 0)) written = cannot_put(path);
+  errno = ENOSPC;  // if the write is short
+  const bool whole = ::write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size());
+  const base::Status written = whole && ::fchmod(fd, mode) == 0 && ::fdatasync(fd) == 0 ? base::ok() : cannot_put(path);
   ::close(fd);
   if (!written) ::unlink(spare.c_str());
   return written;
@@ -64,6 +64,12 @@ AtPath look_at(const std::string& path) {
   if (info.st_size == 0) return AtPath::kEmpty;
   if (info.st_size == kReservationSize) return AtPath::kReserved;
   return info.st_size == kPlaceholderSize ? AtPath::kPlaceholder : AtPath::kOther;
+}
+
+void signal_use(const std::string& path) {
+  struct stat info {};
+  if (::stat(path.c_str(), &info) == 0 && (info.st_size == kPlaceholderSize || info.st_size == kReservationSize))
+    ::chmod(path.c_str(), info.st_mode & 07777);
 }
 
 bool has_placeholder_text(const std::string& path) {

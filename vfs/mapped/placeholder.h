@@ -24,6 +24,9 @@ enum class AtPath : std::uint8_t {
 
 // Follows links.
 AtPath look_at(const std::string& path);
+// Some programs read the header of a file before SQLite opens it, such as the sqlite3 shell. This tells `hiqlite run` that such a read was
+// harmless: it sets the mode that the placeholder already has, which inotify reports.
+void signal_use(const std::string& path);
 // Whether the file has the text of a placeholder. Ask before it is removed or replaced.
 bool has_placeholder_text(const std::string& path);
 // Puts `kind`, kReserved or kPlaceholder, at `path` in one step. It does nothing if that is there, and never turns a placeholder into a

@@ -69,7 +69,7 @@ int obey_first_pragma(ShimConnection& connection, char** arguments) {
     return SQLITE_NOTFOUND;
   if (::strcasecmp(pragma, "page_size") == 0) {
     const std::uint32_t wanted = parse_page_size(value).value_or(connection.page_size);
-    if (wanted != connection.page_size && may_be_empty(connection)) tell_of_page_size(connection, wanted);
+    if (wanted != connection.page_size) tell_of_page_size(connection, wanted);
   }
   if (::strcasecmp(pragma, "auto_vacuum") != 0 || changes_auto_vacuum) return SQLITE_NOTFOUND;
   const AutoVacuum wanted = parse_auto_vacuum(value).value_or(AutoVacuum::kNone);

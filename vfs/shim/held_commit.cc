@@ -302,8 +302,8 @@ void end_transaction(ShimConnection& connection) {
     report(&connection, committed_error(connection, "SQLite could not finish it here"));
     return;
   }
-  if (connection.postponed !=
-      Postponed::kNo) {  // SQLite has these pages as committed ones, in its cache and under open cursors
+  if (connection.postponed != Postponed::kNo) {
+    // SQLite has these pages as committed ones, in its cache and under open cursors.
     snapshot.state = {};
     if (has_open_cursor(connection.db)) sqlite3_interrupt(connection.db);
     return;
