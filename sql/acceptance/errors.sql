@@ -12,7 +12,7 @@ SELECT hql_start();
 SELECT hql_start('{"node_id":2}');
 .open file:dir/app.db?vfs=hiqlite
 SELECT hql_last_error();
-.open file:app.db?vfs=hiqlite&cache=shared
+.open file:app.db?vfs=hiqlite&nolock=1
 SELECT hql_last_error();
 .open file:app.db?vfs=hiqlite&node=7
 SELECT hql_last_error();

@@ -50,7 +50,11 @@ fuzz_code(tests/wal SOURCES disk_env.cc DEPS base)
 add_library(fuzz_disk ALIAS fuzz_tests_wal)
 fuzz_code(tests/sim SOURCES seams/sim_disk.cc seams/sim_env.cc seams/sim_file.cc DEPS base)
 add_library(fuzz_sim ALIAS fuzz_tests_sim)
-fuzz_code(vfs APART SOURCES pipeline/group.cc shim/blind_insert.cc shim/names.cc shim/read_level_name.cc sqlite_api.cc DEPS pages base)
+fuzz_code(vfs APART SOURCES mapped/mappings.cc mapped/path_record.cc mapped/placeholder.cc pipeline/group.cc shim/blind_insert.cc shim/names.cc
+          shim/read_level_name.cc sqlite_api.cc DEPS pages base)
+add_library(fuzz_elf STATIC EXCLUDE_FROM_ALL ${CMAKE_SOURCE_DIR}/ext/preload/elf_symbols.c)
+target_include_directories(fuzz_elf PRIVATE ${CMAKE_SOURCE_DIR})
+target_compile_options(fuzz_elf PRIVATE -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all)
 fuzz_code(server/rpc SOURCES attached_call.cc call.cc turn_call.cc DEPS exec node)
 
 # Between the targets and libFuzzer, without and with the planted bugs.
@@ -109,6 +113,7 @@ fuzz_target(s3_answers SOURCES s3_answers.cc DEPS server_backup RUNS 10000 CANAR
 fuzz_target(cron SOURCES cron.cc DEPS server_backup RUNS 2000 CANARY_RUNS 50000 LENGTH 64)
 fuzz_target(hiqlite_files SOURCES hiqlite_files.cc DEPS exec_hiqlite_files server_backup RUNS 5000 CANARY_RUNS 50000 LENGTH 2560)
 fuzz_target(vfs_names SOURCES vfs_names.cc DEPS vfs LIBS PkgConfig::SQLITE RUNS 10000 CANARY_RUNS 50000 LENGTH 256)
+fuzz_target(vfs_mapped SOURCES vfs_mapped.cc DEPS vfs elf RUNS 10000 CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(rpc_turn SOURCES rpc_turn.cc DEPS server_rpc vfs RUNS 20000 CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(net_wire SOURCES net_wire.cc DEPS net RUNS 30000 CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(net_stream SOURCES net_stream.cc DEPS net FLAGS -fno-access-control RUNS 1000 CANARY_RUNS 12500 LENGTH 1024)

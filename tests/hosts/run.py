@@ -228,7 +228,10 @@ def try_host(setup):
         os.symlink(os.path.join(BUILD, "lib", "libhiqlite.so"), os.path.join(folder, "libhiqlite.so"))
         run_once(list(words), folder, 1)
         sqlite = run_once(list(words), folder, 2)
-        assert os.path.exists(folder + "/hiqlite-data/db/app.db") and not os.path.exists(folder + "/app.db"), "wrote a plain file"
+        assert os.path.exists(folder + "/hiqlite-data/db/app.db"), "wrote no replicated database"
+        if os.path.exists(folder + "/app.db"):
+            with open(folder + "/app.db", "rb") as file:
+                assert file.read().startswith(b"This file is a placeholder"), "wrote a plain file"
         return version, sqlite, "works"
     except AssertionError as error:
         return version, "", f"**fails**: {error}"

@@ -7,6 +7,7 @@
 #include <fstream>
 
 #include "tests/vfs/shim_world.h"
+#include "vfs/mapped/placeholder.h"
 #include "vfs/process/fork.h"
 #include "vfs/shim/names.h"
 
@@ -133,7 +134,7 @@ TEST(ShimOpen, BadNamesAndParameters_AreNamed) {
 TEST(ShimOpen, DangerousParameters_AreRefused) {
   World world;
   { Db first("app.db"); }
-  for (const std::string parameter : {"cache=shared", "nolock=1", "immutable=1"}) {
+  for (const std::string parameter : {"nolock=1", "immutable=1"}) {
     Db db("file:app.db?vfs=hiqlite&" + parameter);
     EXPECT_EQ(db.open_code(), code(SQLITE_ERROR, Code::kRefused)) << parameter;
     EXPECT_TRUE(mentions(parameter));
@@ -147,7 +148,7 @@ TEST(ShimOpen, DangerousParameters_AreRefusedWithoutVfsInTheUri) {
   World world;
   Db db("app.db");
   ASSERT_TRUE(vfs::set_default_vfs(true));
-  for (const std::string parameter : {"cache=shared", "nolock=1", "immutable=1"}) {
+  for (const std::string parameter : {"nolock=1", "immutable=1"}) {
     const std::string uri = "file:" + world.path("app.db") + "?" + parameter;
     EXPECT_EQ(db.exec("ATTACH '" + uri + "' AS a"), code(SQLITE_ERROR, Code::kRefused)) << parameter;
     EXPECT_TRUE(mentions(parameter));
@@ -161,32 +162,20 @@ TEST(ShimOpen, DangerousParameters_AreRefusedWithoutVfsInTheUri) {
   ASSERT_TRUE(vfs::set_default_vfs(false));
 }
 
-TEST(ShimOpen, SharedCacheByFlag_SecondConnectionIsRefused) {
+// In a shared cache the reader would get SQLITE_LOCKED.
+TEST(ShimOpen, SharedCache_IsIgnored) {
   World world;
   const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI | SQLITE_OPEN_SHAREDCACHE;
   Db first("app.db", flags);
-  ASSERT_EQ(first.open_code(), SQLITE_OK);
-  Db second("app.db", flags);
-  EXPECT_NE(second.open_code(), SQLITE_OK);
-  EXPECT_TRUE(mentions("shared cache"));
-  EXPECT_EQ(first.exec("CREATE TABLE t(x)"), SQLITE_OK);
-}
-
-// No automatic extension is asked about an ATTACH.
-TEST(ShimOpen, SharedCacheByAttach_IsRefusedAtTheNextLock) {
-  World world;
-  Db db("app.db");
-  ASSERT_EQ(db.exec("CREATE TABLE t(x)"), SQLITE_OK);
-  const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI | SQLITE_OPEN_SHAREDCACHE;
-  Db one("file:one.db", flags);
-  Db two("file:two.db", flags);
-  ASSERT_EQ(one.exec("ATTACH 'file:app.db?vfs=hiqlite' AS s; INSERT INTO s.t VALUES (1)"), SQLITE_OK);
-  (void)two.exec("ATTACH 'file:app.db?vfs=hiqlite' AS s");
-  EXPECT_NE(two.exec("INSERT INTO s.t VALUES (2)"), SQLITE_OK);
-  EXPECT_TRUE(mentions("shared cache"));
-  EXPECT_EQ(one.exec("INSERT INTO s.t VALUES (2)"), code(SQLITE_ERROR, Code::kRefused));
-  EXPECT_EQ(db.rows("SELECT x FROM t"), "1");
-  EXPECT_EQ(db.exec("INSERT INTO t VALUES (3)"), SQLITE_OK);
+  ASSERT_EQ(first.exec("CREATE TABLE t(x); BEGIN; INSERT INTO t VALUES (1)"), SQLITE_OK);
+  Db by_flag("app.db", flags);
+  Db by_uri("file:app.db?vfs=hiqlite&cache=shared");
+  Db attaching("file:one.db", flags);
+  ASSERT_EQ(attaching.exec("ATTACH 'file:app.db?vfs=hiqlite' AS s"), SQLITE_OK);
+  for (Db* const other : {&by_flag, &by_uri, &attaching}) EXPECT_EQ(other->rows("SELECT count(*) FROM t"), "0");
+  ASSERT_EQ(first.exec("COMMIT"), SQLITE_OK);
+  for (Db* const other : {&by_flag, &by_uri, &attaching}) EXPECT_EQ(other->exec("INSERT INTO t VALUES (1)"), SQLITE_OK);
+  EXPECT_EQ(first.rows("SELECT count(*) FROM t"), "4");
 }
 
 TEST(ShimOpen, NoNode_AutostartsOrSaysSo) {
@@ -284,12 +273,14 @@ TEST(ShimOpen, DefaultVfsWithNames_PlainPathMeansTheDatabase) {
     return vfs::connection_info(db.get()).name;
   };
   EXPECT_EQ(managed("./app.db"), "app.db");
-  EXPECT_EQ(managed(std::filesystem::absolute("there/app.db")), "app.db");
+  EXPECT_EQ(managed(std::filesystem::absolute("app.db")), "app.db");
+  EXPECT_EQ(Db("there/app.db", no_uri).open_code(), code(SQLITE_ERROR, Code::kRefused));
+  EXPECT_TRUE(mentions("would both be the database app.db"));
   EXPECT_EQ(managed("./dev.sqlite3"), "dev.sqlite3");
   EXPECT_EQ(managed("here/one.db"), "one.db");
   EXPECT_EQ(managed("there/one.db"), "");
   EXPECT_EQ(managed("./my-app.db"), "");
-  EXPECT_FALSE(std::filesystem::exists("app.db"));
+  EXPECT_TRUE(vfs::has_placeholder_text("app.db"));
   // An application that had a file until now must not find an empty database.
   {
     Db before("file:there/old.sqlite3?vfs=unix");
@@ -424,7 +415,7 @@ TEST(ShimOpen, ForkedChild_IsRefusedWhatItsParentOpened) {
 
 TEST(ShimNames, LiteralUri_IsReadLikeAUri) {
   const char* const literal =
-      sqlite3_create_filename("file:app.db?node=2&vfs=hiqlite&timeout_ms=30&cache=shared", "", "", 0, nullptr);
+      sqlite3_create_filename("file:app.db?node=2&vfs=hiqlite&timeout_ms=30&nolock=1", "", "", 0, nullptr);
   const auto request = vfs::parse_open_request(literal);
   sqlite3_free_filename(const_cast<char*>(literal));
   ASSERT_TRUE(request);
@@ -432,7 +423,7 @@ TEST(ShimNames, LiteralUri_IsReadLikeAUri) {
   EXPECT_EQ(request->name, "app.db");
   EXPECT_EQ(request->node, base::NodeId(2));
   EXPECT_EQ(request->timeout, 30 * base::kMillisecond);
-  EXPECT_EQ(request->refused, "cache=shared");
+  EXPECT_EQ(request->refused, "nolock=1");
   const char* const other = sqlite3_create_filename("file:app.db?vfs=hiqlite2", "", "", 0, nullptr);
   const auto not_ours = vfs::parse_open_request(other);
   sqlite3_free_filename(const_cast<char*>(other));

@@ -45,7 +45,7 @@ const busy = new DatabaseSync('file:app.db?vfs=hiqlite');
 busy.exec('PRAGMA busy_timeout = 50; BEGIN IMMEDIATE');
 try { second.exec("PRAGMA busy_timeout = 50; INSERT INTO t(name) VALUES ('no')"); } catch (error) { show('busy', error.errcode & 0xff); }
 busy.exec('ROLLBACK');
-try { new DatabaseSync('file:app.db?vfs=hiqlite&cache=shared'); } catch (error) {
+try { new DatabaseSync('file:app.db?vfs=hiqlite&nolock=1'); } catch (error) {
   show('refused', boot.prepare('SELECT hql_last_error() AS text').get().text.slice(0, 22));
 }
 show('integrity', db.prepare('PRAGMA integrity_check').get());

@@ -138,7 +138,9 @@ print(boot.execute("SELECT group_concat(text) FROM hql_events WHERE kind = 'plai
     managed, event = done.stdout.splitlines()
     assert managed == "app.db" and event.startswith(f"{os.path.realpath(workspace.path)}/other.db was opened as a plain file"), done
     assert done.stderr == f"hiqlite: {event}\n", done
-    assert sorted(os.listdir(workspace.path)) == ["hiqlite-data", "meant.db", "other.db"], os.listdir(workspace.path)
+    assert sorted(os.listdir(workspace.path)) == ["app.db", "hiqlite-data", "meant.db", "other.db"], os.listdir(workspace.path)
+    with open(os.path.join(workspace.path, "app.db"), encoding="utf-8") as file:
+        assert file.read().startswith("This file is a placeholder")
 
 
 def failed_request_leaves_nothing(workspace):

@@ -1,0 +1,84 @@
+"""--init and --singleton of `hiqlite run`. All nodes are on one machine, so flock(1) on a shared file shows whether two processes ever overlap."""
+import contextlib
+import os
+import signal
+
+from launching import Machine, finish, is_running
+
+from harness import PATIENCE, Cluster, main, wait_until  # launching.py has added its folder
+
+# Its child has the lock too, so a process that is left behind counts.
+WORKER = 'exec 9>../flock; flock -n 9 || echo overlap >> ../starts; echo "$0 $$" >> ../starts; tail -f /dev/null & wait'
+
+
+@contextlib.contextmanager
+def three_machines(workspace):
+    cluster = Cluster(workspace, 3).start().wait_healthy()
+    with contextlib.ExitStack() as stack:
+        yield cluster, [stack.enter_context(Machine(workspace, f"machine{server.node_id}", server)) for server in cluster.servers]
+
+
+def init_on_all_nodes_at_once(workspace):
+    migrate = "flock -n ../flock sh -ec \"test -e app.db || sqlite3 app.db 'CREATE TABLE t(x)'; sqlite3 app.db 'INSERT INTO t VALUES (1)'\""
+    with three_machines(workspace) as (_, machines):
+        launchers = [machine.start("sqlite3", "app.db", "SELECT count(*) > 0 FROM t", options=["--init", migrate]) for machine in machines * 2]
+        assert [(finish(launcher), launcher.stdout.read()) for launcher in launchers] == [(0, "1\n")] * 6
+        assert machines[0].sql("SELECT count(*) FROM t") == ["6"]
+        said = machines[0].run("touch", "started", options=["--init", "exit 3"], code=3).stderr
+        assert "--init has failed" in said and not os.path.exists(machines[0].path("started"))
+
+
+def singleton_fails_over(workspace):
+    with three_machines(workspace) as (_, machines):
+        launchers = [machine.start("sh", "-c", WORKER, str(at), options=["--singleton", "cron"]) for at, machine in enumerate(machines)]
+
+        def started(count):
+            """The machine and the process of that start."""
+            starts = wait_until(lambda: len(lines := machines[0].lines("../starts")) >= count and lines, f"start {count}")
+            assert len(starts) == count and "overlap" not in starts, starts
+            return map(int, starts[-1].split())
+
+        first, _ = started(1)
+        for machine in machines[:first] + machines[first + 1:]:
+            machine.wait_for_log("standing by: cron runs elsewhere")
+        launchers[first].terminate()
+        assert launchers[first].wait(timeout=PATIENCE) == -signal.SIGTERM
+        second, _ = started(2)
+        launchers[second].kill()
+        third, pid = started(3)
+        assert {first, second, third} == {0, 1, 2}
+        os.kill(pid, signal.SIGKILL)
+        assert launchers[third].wait(timeout=PATIENCE) == 128 + signal.SIGKILL
+
+
+def singleton_stops_without_its_node(workspace):
+    """A node that stands still is cut off from the others, and says nothing."""
+    with three_machines(workspace) as (_, machines):
+        old, new, _ = machines
+        old.start("sh", "-c", f"trap '' TERM; {WORKER}", "old", options=["--singleton", "cron"])
+        pid = int(wait_until(lambda: old.lines("../starts"), "the first start")[0].split()[1])
+        standby = new.start("sh", "-c", WORKER, "new", options=["--singleton", "cron"])
+        old.server.pause()
+        wait_until(lambda: len(old.lines("../starts")) > 1, "the failover", 2 * PATIENCE)
+        assert not is_running(pid) and "no quorum confirms the lock" in old.log()
+        old.server.go_on()
+        standby.terminate()
+        wait_until(lambda: len(old.lines("../starts")) > 2, "the return to the first machine")
+        assert [line.split()[0] for line in old.lines("../starts")] == ["old", "new", "old"]
+
+
+def singleton_outlives_an_election(workspace):
+    with three_machines(workspace) as (cluster, machines):
+        leader = cluster.leader()
+        machine = next(each for each in machines if each.server is not leader)
+        launcher = machine.start_sql(options=["--singleton", "cron"])
+        launcher.stdin.write("CREATE TEMP TABLE mine(x)\n")
+        launcher.stdin.flush()
+        assert launcher.stdout.readline() == "[]\n"
+        leader.kill()
+        launcher.stdin.write("CREATE TABLE t AS SELECT * FROM mine\n")
+        assert finish(launcher) == 0 and launcher.stdout.read() == "[]\n"
+
+
+if __name__ == "__main__":
+    main(init_on_all_nodes_at_once, singleton_fails_over, singleton_stops_without_its_node, singleton_outlives_an_election)
