@@ -45,8 +45,10 @@ base::Status write_back(const MappedPath& mapped, const Session& session) {
   if (struct stat former{}; ::stat(place.c_str(), &former) == 0) ::chmod(partial.c_str(), former.st_mode & 0777);
   const base::Status renamed =
       pages ? base::posix_env().rename(partial, place) : session.supervisor.explain(pages.error());
-  if (!renamed) std::remove(partial.c_str());
-  HQL_TRY(renamed);
+  if (!renamed) {
+    std::remove(partial.c_str());
+    return renamed.error();
+  }
   return base::posix_env().sync_dir(std::filesystem::path(place).parent_path().string());
 }
 

@@ -17,6 +17,7 @@
 #include <cstring>
 #include <string>
 
+#include "base/log.h"
 #include "pages/sums.h"
 #include "vfs/boundary.h"
 #include "vfs/shim/chain_writer.h"
@@ -308,6 +309,12 @@ void end_transaction(ShimConnection& connection) {
     if (has_open_cursor(connection.db)) sqlite3_interrupt(connection.db);
     return;
   }
+  // SQLite refuses another page size by itself, with a text that names neither the cause nor the remedy.
+  if (connection.backup_target && !connection.wal_failed && !connection.is_executor())
+    base::tell_once("hiqlite: database " + connection.name +
+                    ": a backup into it has changed nothing. If SQLite calls the database read-only, the source has "
+                    "another page size than " +
+                    std::to_string(connection.page_size) + "; hql_import() into a new database takes any");
   // What a blind insert has seen changes nothing in its result.
   if (!snapshot.saw_pending || connection.turn.mode != PipelineMode::kFull || await_base(connection)) return;
   // Open cursors would go on in cached pages.

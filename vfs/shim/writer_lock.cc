@@ -276,12 +276,13 @@ int lock_writer(ShimConnection& connection) {
   if (rc == SQLITE_OK && connection.writer == WriterHold::kNone) {
     if (auto single = check_single_database(connection); !single) return report(&connection, single.error());
     const bool has_read_before = has_read(connection);
-    if (!has_read_before) connection.guess.note(connection.db);
+    connection.backup_target = !has_read_before && !connection.guess.note(connection.db);
     rc = attempt_lock(connection,
                       [&] { return has_read_before ? lock_after_reading(connection) : lock_leased(connection); });
   }
   connection.was_busy = (rc & 0xff) == SQLITE_BUSY;
   if (rc == SQLITE_OK) begin_transaction(connection);
+  if (rc != SQLITE_OK) connection.backup_target = false;
   return rc;
 }
 
@@ -299,6 +300,7 @@ void unlock_writer(ShimConnection& connection) {
   connection.writer = WriterHold::kNone;
   connection.postponed = Postponed::kNo;
   connection.passed_on = false;
+  connection.backup_target = false;
   connection.view.blindness.reset();
   connection.capture.reset();
   connection.joined = {};

@@ -28,11 +28,15 @@ bool WriteGuess::is_coming(sqlite3* db, bool retries) const {
   return retries && !any;
 }
 
-void WriteGuess::note(sqlite3* db) {
+bool WriteGuess::note(sqlite3* db) {
+  bool any = false;
   for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
-    if (sqlite3_stmt_busy(at) == 0 || sqlite3_stmt_readonly(at) != 0) continue;
+    if (sqlite3_stmt_busy(at) == 0) continue;
+    any = true;
+    if (sqlite3_stmt_readonly(at) != 0) continue;
     if (const std::size_t text = hash_of(at); !knows(text)) texts_[next_++ % texts_.size()] = text;
   }
+  return any;
 }
 
 }  // namespace vfs

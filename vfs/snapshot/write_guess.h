@@ -15,8 +15,8 @@ class WriteGuess {
   // Looks at every prepared statement of `db`, so ask only when the connection has written lately.
   // `retries`: the last lock was busy. Then a call without a statement counts too, such as sqlite3_backup_step().
   [[nodiscard]] bool is_coming(sqlite3* db, bool retries) const;
-  // SQLite asks for the write lock before it has read anything.
-  void note(sqlite3* db);
+  // SQLite asks for the write lock before it has read anything. False: no statement runs, so this is sqlite3_backup_step().
+  bool note(sqlite3* db);
 
  private:
   [[nodiscard]] bool knows(std::size_t text) const;
