@@ -27,6 +27,7 @@ nav:
       - docs/benchmarks.md
       - CHANGELOG.md
   - Guides:
+      - docs/guides/run.md
       - docs/guides/languages.md
       - docs/guides/python.md
       - docs/guides/processes.md

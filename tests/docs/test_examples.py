@@ -34,11 +34,12 @@ def ask(terminal, sql, db="app.db"):
 
 
 def readme(workspace):
-    commands, row = README.take()
+    commands, launched, row = README.take()
     # readme_demo runs the first command, and the second one runs this test.
     assert [line.split()[0] for line in commands.text.splitlines()] == ["scripts/demo", "scripts/check"]
     with Terminal(workspace.path, Ports()) as terminal:
-        assert terminal.run(row) == "1\n"
+        assert terminal.run(launched, row) == "1\n"
+    assert read_plain(f"{workspace.path}/hiqlite-data/db/notes.db", "SELECT * FROM t") == ["replicated"]
     assert read_plain(f"{workspace.path}/hiqlite-data/db/app.db", "SELECT * FROM t") == ["replicated"]
 
 
@@ -55,6 +56,13 @@ def drivers(workspace):
         assert terminal.run(*GUIDES["processes"].take()) == "3\n"
         assert '"nodes"' in terminal.run(*GUIDES["remote-clients"].take())
         assert ask(terminal, "SELECT name FROM person") == ["Ada", "Ryan", "Rasmus", "Barbara"]
+
+
+def unmodified_programs(workspace):
+    with cluster(workspace) as terminal:
+        terminal.run(*GUIDES["run"].take())
+        assert ask(terminal, "SELECT * FROM note", "notes.db") == ["hello"]
+        assert read_plain(f"{workspace.path}/one/shop.db.before-hiqlite", "SELECT * FROM item") == ["lamp"]
 
 
 def sql_guides(workspace):
@@ -133,5 +141,6 @@ def no_block_is_left_out(_):
 
 
 if __name__ == "__main__":
-    scenes = [readme, quickstart, sql_guides, import_and_export, change_data_capture, from_hiqlite, from_rqlite, drivers, from_libsql]
+    scenes = [readme, quickstart, sql_guides, import_and_export, change_data_capture, from_hiqlite, from_rqlite, drivers, from_libsql,
+              unmodified_programs]
     main(*scenes, *([] if sys.argv[1:] else [no_block_is_left_out]))

@@ -62,6 +62,9 @@ def help_examples_run(workspace):
         assert example("import").startswith("imported 1 row into the new table product")
         example("export")
         assert (terminal.folder / "person.csv").read_bytes() == b"name\r\nAda\r\n"
+        assert example("run").endswith("Ada\n")
+        example("leave")
+        assert read_plain(terminal.folder / "data/app.db", "SELECT name FROM person") == ["Ada"]
         example("backup")
         example("restore")
         assert read_plain(terminal.folder / "restored.db", "SELECT * FROM person") == ["Ada"]

@@ -27,7 +27,9 @@ thread_local std::string read_empty;
 
 EmptyFile& state_of(sqlite3_file* file) { return *reinterpret_cast<EmptyHandle*>(file)->state; }
 
-int refusal_code(const EmptyFile& state) { return code_of(*state.refusal); }
+int refusal_code(const EmptyFile& state) { return with_stock_busy(code_of(*state.refusal)); }
+
+int fail(const base::Error& error) { return with_stock_busy(report(nullptr, error)); }
 
 // Whether a write can follow under the read lock that is being taken.
 bool may_write_next(const EmptyFile& state) {
@@ -48,14 +50,14 @@ int lock_for_reading(sqlite3_file* file) {
   Opening& opening = state.opening;
   const std::shared_ptr<BoundNode> node = opening.node;
   const NodeUse use(*node);
-  if (!use) return report(nullptr, node->inherited() ? forked_error() : node->stopped_error());
+  if (!use) return fail(node->inherited() ? forked_error() : node->stopped_error());
   const base::Result<bool> missing = may_write_next(state) ? false : is_missing(opening);
-  if (!missing) return report(nullptr, missing.error());
+  if (!missing) return fail(missing.error());
   if (*missing) {
     read_empty = opening.filename;
     return SQLITE_OK;
   }
-  if (auto opened = open_with_placeholder(opening, file, nullptr); !opened) return report(nullptr, opened.error());
+  if (auto opened = open_with_placeholder(opening, file, nullptr); !opened) return fail(opened.error());
   const std::unique_ptr<EmptyFile> former(&state);
   connection_of(file)->db = state.db;
   return file->pMethods->xLock(file, SQLITE_LOCK_SHARED);
@@ -71,7 +73,7 @@ int lock_for_writing(sqlite3_file* file) {
   }
   const NodeUse use(*state.opening.node);
   const base::Status created = use ? create_if_missing(state.opening) : state.opening.node->stopped_error();
-  return created ? SQLITE_BUSY : report(nullptr, created.error());
+  return created ? SQLITE_BUSY : fail(created.error());
 }
 
 int empty_lock(sqlite3_file* file, int level) noexcept {

@@ -112,7 +112,8 @@ int open_mapped(const Opening& opening, sqlite3_file* file, int* out_flags) {
   const base::Status opened = open_path(opening, file, out_flags);
   if (opened) return SQLITE_OK;
   const int rc = report(nullptr, opened.error());
-  if (!opening.request.literal || opened.error().code == base::Code::kNotFound) return rc;
+  if (!opening.request.literal) return rc;
+  if (opened.error().code == base::Code::kNotFound) return SQLITE_CANTOPEN;
   open_empty({opening, opened.error()}, file);
   return SQLITE_OK;
 }

@@ -39,7 +39,7 @@ int refuse(ShimConnection& connection, const base::Error& error) {
 // Why an operation on the WAL has failed: the error that was reported with it, or else SQLite's own code.
 base::Error cause_of(ShimConnection& connection, int code) {
   constexpr int kFirstOfOurs = 64;  // SQLite's own extended codes have smaller numbers
-  if (code >> 8 >= kFirstOfOurs) return connection.last_error();
+  if (code >> 8 >= kFirstOfOurs || code == SQLITE_BUSY_RECOVERY) return connection.last_error();
   return base::make_error((code & 0xff) == SQLITE_FULL ? base::Code::kFull : base::Code::kIo,
                           "database " + connection.name + ": its WAL cannot be written or read (SQLite code " +
                               std::to_string(code) + "); nothing was written");

@@ -40,7 +40,11 @@ int note(ShimConnection* connection, const base::Error& error, int code) {
   set_last_error(error);
   if (connection != nullptr) connection->remember(error);
   if (!host_log_gone.load()) sqlite3_log(code, "%s", base::to_string(error).c_str());
-  return code;
+  return connection != nullptr && connection->knows_only_sqlite ? with_stock_busy(code) : code;
+}
+
+int with_stock_busy(int code) {
+  return (code & 0xff) == SQLITE_BUSY && code != SQLITE_BUSY ? SQLITE_BUSY_RECOVERY : code;
 }
 
 int report(ShimConnection* connection, const base::Error& error, int code) {

@@ -21,6 +21,9 @@ int note(ShimConnection* connection, const base::Error& error, int code);
 int report(ShimConnection* connection, const base::Error& error, int code);
 // The same, with code_of(error).
 int report(ShimConnection* connection, const base::Error& error);
+// SQLITE_BUSY_RECOVERY for a BUSY code of ours. That is what the program of a literal mapping gets, also from note() and report():
+// drivers name extended codes, and programs retry by that name.
+int with_stock_busy(int code);
 // SQLite's own code if it has one, else that from the table: primary | (number << 8).
 int code_of(const base::Error& error);
 

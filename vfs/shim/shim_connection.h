@@ -91,7 +91,8 @@ class ShimConnection final : public Connection {
   std::atomic<int> sharers{0};
   base::Micros busy_timeout = 0;  // for our busy handler
 
-  bool writable = false;  // it was opened for writing
+  bool writable = false;           // it was opened for writing
+  bool knows_only_sqlite = false;  // by a literal mapping
 
   ReadPin pin;
   PrivateWal own;

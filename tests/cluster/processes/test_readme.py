@@ -26,14 +26,15 @@ def demo_without_a_terminal(workspace):
     done = subprocess.run([os.path.join(ROOT, "scripts", "demo")], cwd=workspace.path, env=env, stdin=subprocess.DEVNULL, capture_output=True,
                           text=True, timeout=16 * PATIENCE, check=False)
     assert done.returncode == 0, (done.stdout[-3000:], done.stderr[-3000:])
-    steps = [int(number) for number in re.findall(r"== (\d)/6 ", done.stdout)]
-    assert steps == [1, 2, 3, 4, 5, 6] and "== done (no terminal: no shell)" in done.stdout, done.stdout
+    steps = [int(number) for number in re.findall(r"== (\d)/7 ", done.stdout)]
+    assert steps == [1, 2, 3, 4, 5, 6, 7] and "== done (no terminal: no shell)" in done.stdout, done.stdout
     assert re.search(r"^row: replicated \d{4}-", done.stdout, re.M), done.stdout
     assert "this process is now node 1" in done.stdout
     stamp = r"\|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\n"
     both = "1\\|from node 1" + stamp + "2\\|and another" + stamp
     assert len(re.findall(both, done.stdout)) == 4, done.stdout  # nodes 2 and 3, after the failover, the node that came back
     assert len(re.findall(both + "3\\|after the failover" + stamp, done.stdout)) == 2, done.stdout
+    assert re.search(r"^note: no change to the program$", done.stdout, re.M), done.stdout
     assert os.listdir(temporary) == [], "the demo cleans up"
 
 

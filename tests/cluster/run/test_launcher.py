@@ -3,7 +3,7 @@ import os
 import shutil
 import signal
 
-from launching import HIQLITE, PYTHON, Machine, ask, finish, is_running
+from launching import HIQLITE, PYTHON, SQL_LOOP, Machine, ask, finish, is_running
 
 from harness import PATIENCE, STEADY, Cluster, main, read_plain, wait_until  # launching.py has added its folder
 
@@ -132,6 +132,22 @@ def waits_for_a_quorum(workspace):
         assert finish(launcher) == 0 and os.path.exists(machine.path("started"))
 
 
+def lost_quorum_has_a_code_of_sqlite(workspace):
+    """Programs retry by the name of the extended code."""
+    program = SQL_LOOP.replace('"error:", error', "error.sqlite_errorname").replace("timeout=60", "timeout=0.1")
+    cluster = Cluster(workspace, 3, "commit_timeout_ms = 1000\n").start().wait_healthy()
+    with Machine(workspace, server=cluster.servers[0]) as machine:
+        writer, empty = (machine.start(PYTHON, "-c", program, db, db=db) for db in ("app.db", "empty.db"))
+        assert ask(empty, "SELECT count(*) FROM sqlite_schema") == "[(0,)]"
+        assert [ask(writer, sql) for sql in ("CREATE TABLE t(x)", "SELECT * FROM t")] == ["[]", "[]"]
+        for server in cluster.servers[1:]:
+            server.kill()
+        wait_until(lambda: ask(writer, "SELECT * FROM t") != "[]", "a read to miss the quorum")
+        for launcher, sql in (writer, "SELECT * FROM t"), (writer, "INSERT INTO t VALUES (1)"), (empty, "CREATE TABLE t(x)"):
+            assert ask(launcher, sql) in ("SQLITE_BUSY", "SQLITE_BUSY_RECOVERY"), sql
+        machine.wait_for_log("HQL_NO_QUORUM")
+
+
 def static_copies(workspace):
     with Machine(workspace) as machine:
         machine.write("writer.c", WRITER)
@@ -179,4 +195,4 @@ def installed_in_an_unusual_folder(workspace):
 
 if __name__ == "__main__":
     main(exit_codes_and_streams, wrong_arguments, signals, node_is_restarted_for_a_reader, attaches_and_sets_modes, two_launchers_share_a_node,
-         waits_for_a_quorum, static_copies, library_found_by_runpath, installed_in_an_unusual_folder)
+         waits_for_a_quorum, lost_quorum_has_a_code_of_sqlite, static_copies, library_found_by_runpath, installed_in_an_unusual_folder)

@@ -36,12 +36,14 @@ db.execute("PRAGMA {pragma} = {mode}").fetchall()
 show(db, "BEGIN", "INSERT INTO t VALUES (3)", "COMMIT", "SELECT count(*) FROM t")
 db.close()
 show(connect(), *FORM)
-""" for pragma, modes in (("journal_mode", "DELETE TRUNCATE PERSIST MEMORY WAL OFF"), ("locking_mode", "EXCLUSIVE NORMAL")) for mode in modes.split()},
+""" for pragma, modes in (("journal_mode", "DELETE TRUNCATE PERSIST MEMORY WAL OFF"), ("locking_mode", "EXCLUSIVE NORMAL"))
+       for mode in modes.split()},
     "empty file": """
 print(os.path.exists(A))
 db = connect()
 print(os.path.exists(A))
-show(db, "SELECT * FROM sqlite_schema", "PRAGMA user_version", "SELECT * FROM t", "BEGIN", "SELECT 1 FROM sqlite_schema", "CREATE TABLE u(x)", "ROLLBACK")
+show(db, "SELECT * FROM sqlite_schema", "PRAGMA user_version", "SELECT * FROM t")
+show(db, "BEGIN", "SELECT 1 FROM sqlite_schema", "CREATE TABLE u(x)", "ROLLBACK")
 other = connect()
 show(other, "SELECT * FROM sqlite_schema")
 db.executescript(FILL)
