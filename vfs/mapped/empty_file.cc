@@ -27,7 +27,7 @@ thread_local std::string read_empty;
 
 EmptyFile& state_of(sqlite3_file* file) { return *reinterpret_cast<EmptyHandle*>(file)->state; }
 
-int refusal_code(const EmptyFile& state) { return with_stock_busy(code_of(*state.refusal)); }
+int refusal_code(const EmptyFile& state) { return code_of(*state.refusal); }
 
 int fail(const base::Error& error) { return with_stock_busy(report(nullptr, error)); }
 

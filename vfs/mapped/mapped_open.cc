@@ -114,7 +114,7 @@ int open_mapped(const Opening& opening, sqlite3_file* file, int* out_flags) {
   const int rc = report(nullptr, opened.error());
   if (!opening.request.literal) return rc;
   if (opened.error().code == base::Code::kNotFound) return SQLITE_CANTOPEN;
-  open_empty({opening, opened.error()}, file);
+  open_empty({opening, base::Error{opened.error().code, opened.error().message, with_stock_busy(rc)}}, file);
   return SQLITE_OK;
 }
 

@@ -9,8 +9,8 @@
 
 namespace vfs {
 
-bool freshen(ShimConnection& connection) {
-  if (connection.level.local) return true;
+int freshen(ShimConnection& connection) {
+  if (connection.level.local) return SQLITE_OK;
   Gate& gate = connection.node->gate();
   const base::Micros deadline = answer_deadline(connection);
   auto slot = std::make_shared<base::Future<base::Status>>();
@@ -24,11 +24,10 @@ bool freshen(ShimConnection& connection) {
         "database " + connection.name + ": " + (answer ? answer->error().message : "no leader answered in time") +
             "; the read wants " + to_string(connection.level) + " (consistency), a local one works");
     note_refusal(connection, why);
-    report(&connection, why);
-    return false;
+    return report(&connection, why);
   }
   connection.refused_at = 0;
-  return true;
+  return SQLITE_OK;
 }
 
 }  // namespace vfs

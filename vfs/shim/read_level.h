@@ -24,8 +24,8 @@ std::string to_string(const ReadLevel& level);
 
 class ShimConnection;
 
-// Before a snapshot begins: waits until this node has what the connection's level asks for. False: no leader confirmed it in time;
-// connection.last_error() says why. SQL threads, inside a NodeUse.
-bool freshen(ShimConnection& connection);
+// Before a snapshot begins: waits until this node has what the connection's level asks for. Returns a SQLite code: an error if no leader
+// confirmed it in time. SQL threads, inside a NodeUse.
+int freshen(ShimConnection& connection);
 
 }  // namespace vfs

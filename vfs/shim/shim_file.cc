@@ -200,7 +200,7 @@ int begin_read(ShimConnection& connection) {
   if (const int rc = before_lock(connection); rc != SQLITE_OK) return rc;
   const NodeUse use(*connection.node);
   if (!use) return report(&connection, connection.usable().error());
-  if (!freshen(connection)) return base::extended_code(connection.last_error().code);
+  if (const int rc = freshen(connection); rc != SQLITE_OK) return rc;
   if (connection.database->is_attached()) notice_drop(connection);
   // The first look opens the -shm by name. After a drop that may belong to the next database of this name.
   if (auto usable = connection.usable(); !usable) return report(&connection, usable.error());

@@ -144,7 +144,7 @@ def lost_quorum_has_a_code_of_sqlite(workspace):
             server.kill()
         wait_until(lambda: ask(writer, "SELECT * FROM t") != "[]", "a read to miss the quorum")
         for launcher, sql in (writer, "SELECT * FROM t"), (writer, "INSERT INTO t VALUES (1)"), (empty, "CREATE TABLE t(x)"):
-            assert ask(launcher, sql) in ("SQLITE_BUSY", "SQLITE_BUSY_RECOVERY"), sql
+            assert (got := ask(launcher, sql)) in ("SQLITE_BUSY", "SQLITE_BUSY_RECOVERY"), (sql, got)
         machine.wait_for_log("HQL_NO_QUORUM")
 
 
