@@ -5,7 +5,8 @@ import signal
 
 from launching import Machine, finish, is_running
 
-from harness import PATIENCE, Cluster, main, wait_until  # launching.py has added its folder
+# isort: split
+from harness import PATIENCE, Cluster, main, wait_until
 
 # Its child has the lock too, so a process that is left behind counts.
 WORKER = 'exec 9>../flock; flock -n 9 || echo overlap >> ../starts; echo "$0 $$" >> ../starts; tail -f /dev/null & wait'

@@ -5,7 +5,8 @@ import signal
 
 from launching import HIQLITE, PYTHON, SQL_LOOP, Machine, ask, finish, is_running
 
-from harness import PATIENCE, STEADY, Cluster, main, read_plain, wait_until  # launching.py has added its folder
+# isort: split
+from harness import PATIENCE, STEADY, Cluster, main, read_plain, wait_until
 
 WRITER = """
 #include <sqlite3.h>

@@ -6,7 +6,8 @@ import stat
 
 from launching import PYTHON, Machine, ask, finish
 
-from harness import EXTENSION, STEADY, Cluster, main, wait_until  # launching.py has added its folder
+# isort: split
+from harness import EXTENSION, STEADY, Cluster, main, wait_until
 
 FILL = """
 PRAGMA page_size = 1024; PRAGMA auto_vacuum = INCREMENTAL; PRAGMA encoding = 'UTF-16le'; PRAGMA user_version = 7; PRAGMA application_id = 9;

@@ -1,7 +1,8 @@
 """What programs do at their start gives the same output on mapped files as on plain ones. The mapped run uses a follower of three nodes."""
 from launching import PYTHON, Machine
 
-from harness import STEADY, Cluster, main  # launching.py has added its folder
+# isort: split
+from harness import STEADY, Cluster, main
 
 PRELUDE = """
 import os, sqlite3, sys
