@@ -113,7 +113,7 @@ fuzz_target(s3_answers SOURCES s3_answers.cc DEPS server_backup RUNS 10000 CANAR
 fuzz_target(cron SOURCES cron.cc DEPS server_backup RUNS 2000 CANARY_RUNS 50000 LENGTH 64)
 fuzz_target(hiqlite_files SOURCES hiqlite_files.cc DEPS exec_hiqlite_files server_backup RUNS 5000 CANARY_RUNS 50000 LENGTH 2560)
 fuzz_target(vfs_names SOURCES vfs_names.cc DEPS vfs LIBS PkgConfig::SQLITE RUNS 10000 CANARY_RUNS 50000 LENGTH 256)
-fuzz_target(vfs_mapped SOURCES vfs_mapped.cc DEPS vfs elf RUNS 10000 CANARY_RUNS 50000 LENGTH 512)
+fuzz_target(vfs_mapped SOURCES vfs_mapped.cc DEPS vfs elf LIBS PkgConfig::SQLITE RUNS 10000 CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(rpc_turn SOURCES rpc_turn.cc DEPS server_rpc vfs RUNS 20000 CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(net_wire SOURCES net_wire.cc DEPS net RUNS 30000 CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(net_stream SOURCES net_stream.cc DEPS net FLAGS -fno-access-control RUNS 1000 CANARY_RUNS 12500 LENGTH 1024)

@@ -12,6 +12,7 @@
 #include "ext/preload/elf_symbols.h"
 #include "pages/tx.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/fuzz/system_sqlite.h"
 #include "vfs/mapped/mappings.h"
 #include "vfs/mapped/path_record.h"
 
@@ -83,6 +84,7 @@ base::Bytes small_elf() {
 }  // namespace
 
 void fuzz::run(base::ByteView input) {
+  load_sqlite_api();
   Input in(input);
   const std::uint8_t choice = in.u8() % 3;
   if (choice == 2) return check_elf(in.rest());

@@ -9,14 +9,11 @@
 #include "base/sqlite.h"
 #include "pages/sums.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/fuzz/system_sqlite.h"
 #include "vfs/shim/blind_insert.h"
 #include "vfs/shim/names.h"
 
 // The system's SQLite and not the table of routines, which a host would have filled.
-#undef sqlite3_auto_extension
-#undef sqlite3_cancel_auto_extension
-#undef sqlite3_close
-#undef sqlite3_open
 #undef sqlite3_create_filename
 #undef sqlite3_free_filename
 #undef sqlite3_deserialize
@@ -24,21 +21,6 @@
 #undef sqlite3_malloc64
 
 namespace {
-
-extern "C" int take_api(sqlite3*, char**, const sqlite3_api_routines* api) {
-  sqlite3_api = api;
-  return 0;
-}
-
-void load_api() {
-  if (sqlite3_api != nullptr) return;
-  const auto entry = reinterpret_cast<void (*)()>(take_api);
-  sqlite3* db = nullptr;
-  FUZZ_REQUIRE(sqlite3_auto_extension(entry) == 0);
-  FUZZ_REQUIRE(sqlite3_open(":memory:", &db) == 0);
-  FUZZ_REQUIRE(sqlite3_close(db) == 0);
-  FUZZ_REQUIRE(sqlite3_cancel_auto_extension(entry) == 1);
-}
 
 void check_request(const base::Result<vfs::OpenRequest>& request) {
   if (!request) {
@@ -198,7 +180,7 @@ void check_comments(const std::string& text) {
 }  // namespace
 
 void fuzz::run(base::ByteView input) {
-  load_api();
+  load_sqlite_api();
   Input in(input);
   const std::uint8_t choice = in.u8() % 5;
   if (choice == 3) return check_first_page(in);
