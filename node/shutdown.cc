@@ -35,7 +35,8 @@ void Shutdown::begin(std::function<void()> done) {
     if (--ending_ == 0) drain();
   };
   locks_.end_session(ended);
-  statements_.wind_down(stopping(), ended);
+  // A leader takes its own command in a posted task, and would refuse it after wind_down().
+  site_.post([this, ended] { statements_.wind_down(stopping(), ended); });
   site_.post_after(kBatchMax, [this] { drain(); });
 }
 

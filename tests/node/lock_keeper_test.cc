@@ -58,6 +58,19 @@ TEST_F(LockKeeperTest, StopWaiting_AnswersAtOnceAndGivesThePlaceUp) {
   EXPECT_TRUE(cluster.run_until([&] { return locks().at(0).queue.size() == 0; }, 10 * kSecond));
 }
 
+TEST_F(LockKeeperTest, LeaderThatStops_FreesItsLocks) {
+  const NodeId leader = cluster.leader();
+  Answer holder, next;
+  lock(leader, 1, 0, holder);
+  expect_answer(holder);
+  ASSERT_TRUE(holder.token);
+  ASSERT_TRUE(cluster.stop_cleanly(leader));
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.leader() && cluster.leader() != leader; }, 30 * kSecond));
+  lock(follower, 2, 0, next);
+  expect_answer(next);
+  EXPECT_TRUE(next.token);
+}
+
 // Nobody leads, so the command is on its way for a while.
 TEST_F(LockKeeperTest, ConnectionThatClosesBeforeTheAnswer_KeepsNoLock) {
   cluster.stop(cluster.leader(), Cluster::Stop::kKill);
