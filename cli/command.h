@@ -63,6 +63,8 @@ int report(const base::Error& error);
 int usage_error(const Command& command, const std::string& text);
 // Reads -c FILE; without it HQL_CONFIG, then ./hiqlite.toml, then the defaults. --data-dir overrides the file.
 base::Result<node::Config> load_config(const Parsed& parsed);
+// For commands that run the node if nobody else does: a forgotten -c would go unnoticed. Call it after load_config().
+void warn_of_embedded_node(const Parsed& parsed, const node::Config& config);
 // Sends one request to the owner of the data directory. It has `timeout_ms` for it.
 inline constexpr long kTimeoutMsMax = 24L * 3600 * 1000;
 base::Result<base::Bytes> ask(const node::Config& config, const rpc::Call& call, long timeout_ms);

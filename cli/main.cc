@@ -90,7 +90,8 @@ int run(int count, char** words) {
       if (value) return usage_error(*command, word + " takes no value");
       value = "1";
     } else if (!value) {
-      if (i + 1 >= count) return usage_error(*command, word + " needs a value (" + option->value + ")");
+      if (i + 1 >= count || (command->takes_program && std::string(words[i + 1]) == "--"))
+        return usage_error(*command, word + " needs a value (" + option->value + ")");
       value = words[++i];
     }
     parsed.options[option->name + 2] = *value;
@@ -154,6 +155,14 @@ int usage_error(const Command& command, const std::string& text) {
   std::fprintf(stderr, "hiqlite %s: %s\nusage: hiqlite %s %s\n", command.name, text.c_str(), command.name,
                command.arguments);
   return kUsage;
+}
+
+void warn_of_embedded_node(const Parsed& parsed, const node::Config& config) {
+  if (parsed.has("config") || std::getenv("HQL_CONFIG") != nullptr || std::getenv("HQL_DATA_DIR") != nullptr ||
+      ::access("hiqlite.toml", F_OK) == 0)
+    return;
+  std::fprintf(stderr, "warning: there is no -c, $HQL_CONFIG or ./hiqlite.toml, so this uses the embedded node in %s\n",
+               config.data_dir.c_str());
 }
 
 base::Result<node::Config> load_config(const Parsed& parsed) {

@@ -10,13 +10,18 @@
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
+#include <nlohmann/json.hpp>
+#include <system_error>
 
 #include "base/checksum.h"
 #include "base/os/posix_env.h"
+#include "base/text/json.h"
 #include "cli/host.h"
 #include "cli/progress_line.h"
 #include "cli/run/child.h"
 #include "exec/connection.h"
+#include "node/storage/identity.h"
+#include "server/service/ask.h"
 #include "vfs/mapped/path_record.h"
 #include "vfs/mapped/placeholder.h"
 
@@ -77,7 +82,38 @@ base::Result<std::string> put_aside(const MappedPath& mapped, const std::string&
   return aside;
 }
 
+// False also when no node is in that directory, as after a move or for a placeholder from another machine.
+base::Result<bool> is_of_another_cluster(const std::string& other_dir, const std::string& data_dir) {
+  constexpr std::uint32_t kAnswerMs = 10'000;
+  constexpr std::size_t kIdentityBytesMax = 4096;
+  if (std::error_code missing; std::filesystem::equivalent(other_dir, data_dir, missing)) return false;
+  const auto bytes = base::read_file(base::posix_env(), other_dir + "/id", kIdentityBytesMax);
+  const auto identity = bytes ? node::decode_identity(*bytes) : bytes.error();
+  if (!identity) return identity.error().code == base::Code::kPermission;
+  HQL_ASSIGN(answer, server::ask(data_dir, {rpc::Op::kStatus}, kAnswerMs));
+  HQL_ASSIGN(status, base::read_json(base::text_of(answer), "the status"));
+  for (const auto& member : status["members"])
+    if (member.value("incarnation", "") == base::hex16(identity->incarnation.value)) return false;
+  return true;
+}
+
 }  // namespace
+
+base::Status check_origin(const MappedPath& mapped, const std::string& data_dir) {
+  const std::string place = mapped.place();
+  const auto origin = vfs::look_at(place) == AtPath::kPlaceholder ? vfs::read_placeholder(place) : std::nullopt;
+  if (!origin) return {};
+  const std::string stands_for = mapped.given + " stands for the database " + origin->database;
+  HQL_ASSIGN(is_foreign, is_of_another_cluster(origin->data_dir, data_dir));
+  if (is_foreign)
+    return base::make_error(base::Code::kExists,
+                            stands_for + " of the node in " + origin->data_dir + ", but this command uses " + data_dir +
+                                ": check -c. To move the data, run `hiqlite leave` with that node, then --import "
+                                "with this one. To use this node's database instead, delete the placeholder");
+  if (origin->database == mapped.name) return {};
+  return base::make_error(base::Code::kExists, stands_for + ", not " + mapped.name + ": give --db " + mapped.given +
+                                                   "=" + origin->database + ", or delete the placeholder");
+}
 
 base::Status check_file(const Parsed& parsed, const MappedPath& mapped) {
   if (vfs::look_at(mapped.path) != AtPath::kOther || parsed.has("import")) return {};
@@ -96,8 +132,9 @@ base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, c
                                                      ". Give this path its own: --db " + mapped.given +
                                                      "=other.db; or share that one: --db " + mapped.given + "=" +
                                                      mapped.name);
+  HQL_TRY(check_origin(mapped, data_dir));
   if (exists || vfs::look_at(place) != AtPath::kPlaceholder) return {};
-  if (!vfs::has_placeholder_text(place))
+  if (!vfs::read_placeholder(place))
     return base::make_error(base::Code::kExists, mapped.given + " exists and is no SQLite file; move it away");
   if (is_known) {
     say("the database " + mapped.name + " was dropped; removing " + mapped.given);
@@ -133,7 +170,8 @@ base::Status adopt(sqlite3* host, const MappedPath& mapped, const std::string& d
     HQL_TRY(ask_sql(host, ("SELECT hql_counter_set(?1, " + hash + ")").c_str(), new_key));
   }
   HQL_ASSIGN(aside, put_aside(mapped, data_dir));
-  say(mapped.given + (known == hash ? " was imported before" : " is now replicated") + "; the original is " + aside);
+  say(mapped.given + (known == hash ? " was imported before, so the database stays as it is" : " is now replicated") +
+      "; the original is " + aside);
   return {};
 }
 

@@ -12,6 +12,9 @@ namespace cli {
 
 // Before the node is asked. kExists: a file is there, and there is no --import.
 base::Status check_file(const Parsed& parsed, const MappedPath& mapped);
+// kExists: the placeholder at the path stands for another database, or for one of another cluster on this machine. The node of
+// `data_dir` must run.
+base::Status check_origin(const MappedPath& mapped, const std::string& data_dir);
 // `exists`: the database, as a quorum has confirmed. Removes the placeholder of a database that was dropped.
 // kNotFound: a placeholder is there whose database this node has never seen. kExists: another path of this machine has that name.
 base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, const std::string& data_dir,

@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "base/os/posix_env.h"
+#include "cli/run/adoption.h"
 #include "cli/run/mapped_path.h"
 #include "cli/transfer/session.h"
 #include "exec/copy.h"
@@ -19,10 +20,10 @@ namespace {
 base::Status may_leave(const MappedPath& mapped, const std::string& data_dir) {
   if (server::is_marked(data_dir, mapped.mark()))
     return base::make_error(base::Code::kBusy, "`hiqlite run` still uses the database " + mapped.name +
-                                                   "; stop the program on all nodes first");
+                                                   " on this node; stop the program here and on all other nodes first");
   const std::string place = mapped.place();
   const vfs::AtPath found = vfs::look_at(place);
-  if (found != vfs::AtPath::kNothing && found != vfs::AtPath::kEmpty && !vfs::has_placeholder_text(place))
+  if (found != vfs::AtPath::kNothing && found != vfs::AtPath::kEmpty && !vfs::read_placeholder(place))
     return base::make_error(base::Code::kExists,
                             mapped.given + " is no placeholder, and stays as it is; move it away first");
   const vfs::PathRecord record(data_dir);
@@ -56,16 +57,19 @@ int leave(const Parsed& parsed, const MappedPath& mapped) {
   Parsed one = parsed;
   one.options["db"] = mapped.name;
   return run_session(one, [&](Session& session) -> base::Result<std::string> {
+    HQL_TRY(check_origin(mapped, session.config.data_dir));
     if (!session.place.exists)
       return base::make_error(base::Code::kNotFound, "the node of " + session.config.data_dir + " has no database " +
                                                          mapped.name + "; the text in " + mapped.given +
                                                          " names its database and node");
     HQL_TRY(write_back(mapped, session));
     session.clear_progress();
+    const std::string options = config_option(parsed);
     std::printf(
-        "%s is a plain SQLite file again. The cluster keeps its database until: hiqlite exec%s \"SELECT "
+        "%s is a plain SQLite file again. It misses later writes of a program that still runs on another node.\n"
+        "The database stays. To drop it, while `hiqlite serve%s` runs: hiqlite exec%s \"SELECT "
         "hql_drop_database('%s')\"\n",
-        mapped.given.c_str(), config_option(parsed).c_str(), mapped.name.c_str());
+        mapped.given.c_str(), options.c_str(), options.c_str(), mapped.name.c_str());
     return std::string();
   });
 }

@@ -22,8 +22,8 @@ base::Result<MappedPath> parse_db(const std::string& value) {
   const std::string file = given.substr(given.rfind('/') + 1);
   std::error_code error;
   if (file.empty() || fs::is_directory(given, error)) return wrong_value(value, "expected the path of a file");
-  if (given == ":memory:" || given.starts_with("file:"))
-    return wrong_value(value, "expected the path of a file, without file: or parameters");
+  if (given == ":memory:" || given.starts_with("file:") || given.find("://") != std::string::npos)
+    return wrong_value(value, "expected the path of a file, not a URL, and without parameters");
   const std::string name = is_named ? value.substr(equals + 1) : file;
   if (const auto valid = pages::valid_database_name(name); !valid)
     return wrong_value(value, valid.error().message + "; give the database a name: --db '" + given + "=app.db'");

@@ -48,7 +48,8 @@ class Launch {
     }
     const std::string name = parsed_.get("singleton");
     if (!name.empty())
-      return run_exclusive(kSingletonLock + name, "standing by: " + name + " runs elsewhere", parsed_.words,
+      return run_exclusive(kSingletonLock + name,
+                           "standing by: " + name + " runs elsewhere, or its last lease has not ended", parsed_.words,
                            environment);
     const std::optional<Ending> ended = supervisor_.run(parsed_.words, environment, nullptr);
     return ended ? *ended : *supervisor_.ending();
@@ -106,9 +107,11 @@ class Launch {
     say("importing " + mapped.given + " into the database " + mapped.name);
     const auto ended = supervisor_.run(words, own_environment(), &lock);
     if (ended && ended->code == 0) return {};
-    return base::make_error(base::Code::kExists,
-                            mapped.given + " stays where it is, and the program is not started. If the database " +
-                                mapped.name + " already has the data that you want, move the file away");
+    return base::make_error(
+        base::Code::kExists,
+        mapped.given + " stays where it is, and the program is not started. If the database " + mapped.name +
+            " already has the data that you want, move the file away. To replace its data, first run: hiqlite import" +
+            config_option(parsed_) + " --db " + mapped.name + " --replace " + mapped.given);
   }
 
   bool import_files() {
@@ -128,6 +131,10 @@ class Launch {
       if (!succeeds(marks_.emplace_back(data_dir_, mapped.mark()).set()) ||
           !succeeds(check_placeholder(parsed_, mapped, data_dir_, existing->count(mapped.name) != 0)))
         return false;
+    for (const MappedPath& mapped : paths_)
+      if (parsed_.has("import") && existing->count(mapped.name) == 0 &&
+          vfs::look_at(mapped.path) == vfs::AtPath::kNothing)
+        say("there is no file " + mapped.given + " to import; the database " + mapped.name + " begins empty");
     if (!import_files()) return false;
     supervisor_.guard_paths(*existing);
     return !supervisor_.ending();
@@ -196,6 +203,7 @@ base::Result<Ending> launch(const Parsed& parsed, const std::vector<MappedPath>&
     HQL_TRY(check_file(parsed, mapped));
   }
   HQL_TRY(check_reach(parsed.words[0]));
+  warn_of_embedded_node(parsed, config);
   Preloading preloading;
   HQL_TRY(preloading.find_library());
   return Launch(parsed, config, data_dir, paths).run(preloading.environment(data_dir, mappings));

@@ -96,9 +96,9 @@ void Supervisor::take_signals() {
     if (number == SIGCHLD || number == SIGPIPE) continue;
     const bool stops = number == SIGTERM || number == SIGINT || number == SIGQUIT;
     if (stops) stop_signal_ = number;
-    // The terminal sends these to the whole process group.
-    const bool has_it = role_ == Role::kProgram && info.ssi_code == SI_KERNEL && number != SIGHUP;
-    if (child_ != 0 && !has_it) ::kill(child_, number);
+    // The terminal signals a whole process group, and a shell waits for its child to end by that. An exclusive process has its own group.
+    const bool of_terminal = info.ssi_code == SI_KERNEL && number != SIGHUP;
+    if (child_ != 0 && !(of_terminal && role_ == Role::kProgram)) ::kill(of_terminal ? -child_ : child_, number);
     if (child_ == 0 && !child_ending_ && stops) ending_ = Ending{128 + number, number};
   }
 }

@@ -1,8 +1,6 @@
 // See session.h.
 #include "cli/transfer/session.h"
 
-#include <unistd.h>
-
 #include <cstdio>
 #include <cstdlib>
 
@@ -16,11 +14,6 @@ namespace cli {
 namespace {
 
 constexpr base::Micros kQuiet = base::kSecond / 2;  // shorter work shows no progress
-
-bool names_a_node(const Parsed& parsed) {
-  return parsed.has("config") || std::getenv("HQL_CONFIG") != nullptr || std::getenv("HQL_DATA_DIR") != nullptr ||
-         ::access("hiqlite.toml", F_OK) == 0;
-}
 
 // SQLite keeps only the code of an error of the VFS.
 base::Error with_own_text(sqlite3* host, const base::Error& error) {
@@ -61,10 +54,7 @@ base::Result<std::string> work_with(sqlite3* host, const node::Config& config, c
 int run_session(const Parsed& parsed, const std::function<base::Result<std::string>(Session&)>& work) {
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
-  if (!names_a_node(parsed))
-    std::fprintf(stderr,
-                 "warning: there is no -c, $HQL_CONFIG or ./hiqlite.toml, so this uses the embedded node in %s\n",
-                 config->data_dir.c_str());
+  warn_of_embedded_node(parsed, *config);
   const auto host = open_host();
   if (!host) return report(host.error());
   const auto started =

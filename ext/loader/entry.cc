@@ -35,9 +35,9 @@ int fail(char** message, const sqlite3_api_routines* api, const base::Error& err
 // Without this text nobody would notice that a program does not use the replicated database.
 void tell_unreplicated(const std::string& path) {
   const std::string name = path.substr(path.rfind('/') + 1);
-  tell("plain_file", path + " was opened as a plain file, which is not replicated. SELECT hql_default_vfs(1, '" + name +
-                         "'), or `hiqlite run --db " + path +
-                         "`, makes it mean a replicated database; if the file is meant, file:" + path +
+  tell("plain_file", path + " was opened as a plain file, which is not replicated. `hiqlite run --db " + path +
+                         "`, or SELECT hql_default_vfs(1, '" + name +
+                         "'), makes it mean a replicated database; if the file is meant, file:" + path +
                          "?vfs=unix says so");
 }
 

@@ -1,7 +1,7 @@
 // Fuzz target: what `hiqlite run` reads. A mapping (vfs/mapped/mappings.h) means the same after uri_of(). A path record
 // (vfs/mapped/path_record.h) keeps what is added behind any whole lines. The ELF reader (ext/preload/elf_symbols.h) stays inside its file.
 //
-// input: choice u8: 0 a mapping, 1 a record { lines \0 path }, 2 an ELF file
+// input: choice u8: 0 a mapping or a placeholder, 1 a record { lines \0 path }, 2 an ELF file
 #include <elf.h>
 #include <unistd.h>
 
@@ -15,10 +15,16 @@
 #include "tests/fuzz/system_sqlite.h"
 #include "vfs/mapped/mappings.h"
 #include "vfs/mapped/path_record.h"
+#include "vfs/mapped/placeholder.h"
 
 namespace {
 
 void check_mapping(const std::string& text) {
+  if (const auto origin = vfs::parse_placeholder(text)) {
+    fuzz::accepted();
+    return FUZZ_REQUIRE(text.find("database " + origin->database) != std::string::npos &&
+                        origin->data_dir.find('\n') == std::string::npos);
+  }
   const auto mapping = vfs::parse_mapping(text);
   if (!mapping) return FUZZ_REQUIRE(mapping.error().code == base::Code::kArgument);
   fuzz::accepted();
@@ -99,6 +105,10 @@ std::vector<fuzz::Seed> fuzz::seeds() {
   return {{"valid-literal", text(0, "file:/a%20b/app.db?name=shop.db&consistency=bounded:5&pipeline=full")},
           {"valid-plain-literal", text(0, "file:app.db")},
           {"valid-pattern", text(0, "tenants/*.db")},
+          {"valid-placeholder",
+           text(0,
+                "This file is a placeholder of hiqlite. It has no data, and a copy of it is no backup.\n"
+                "It stands for the replicated database app.db.\n\nThe node's data_dir: /data\n  \n")},
           {"bad-parameter", text(0, "file:app.db?cache=shared")},
           {"valid-record", text(1, "older app.db\nimport app.db 1,2,3,0\npath app.db /a%20b\0c\nd"sv)},
           {"valid-elf", small_elf()}};

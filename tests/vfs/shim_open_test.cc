@@ -280,7 +280,7 @@ TEST(ShimOpen, DefaultVfsWithNames_PlainPathMeansTheDatabase) {
   EXPECT_EQ(managed("here/one.db"), "one.db");
   EXPECT_EQ(managed("there/one.db"), "");
   EXPECT_EQ(managed("./my-app.db"), "");
-  EXPECT_TRUE(vfs::has_placeholder_text("app.db"));
+  EXPECT_EQ(vfs::read_placeholder("app.db").value_or(vfs::Origin{}).database, "app.db");
   // An application that had a file until now must not find an empty database.
   {
     Db before("file:there/old.sqlite3?vfs=unix");

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
@@ -18,15 +19,18 @@ namespace {
 
 constexpr off_t kPlaceholderSize = 997;
 constexpr off_t kReservationSize = 991;
-constexpr std::string_view kFirstLine =
-    "This file is a placeholder of hiqlite. It has no data, and a copy of it is no backup.\n";
+constexpr std::string_view kBeforeDatabase =
+    "This file is a placeholder of hiqlite. It has no data, and a copy of it is no backup.\n"
+    "It stands for the replicated database ";
+constexpr std::string_view kBeforeDataDir = "\nThe node's data_dir: ";
 
 std::string placeholder_text(AtPath kind, const std::string& database, const std::string& data_dir) {
-  std::string text = std::string(kFirstLine) + "It stands for the replicated database " + database +
-                     (kind == AtPath::kReserved ? ", which was still empty" : "") + ".\n\n" +
-                     "Use it:                hiqlite run --db PATH -- PROGRAM\n" +
-                     "Copy the data:         hiqlite export --db NAME -o copy.db\n" +
-                     "Get a plain file back: hiqlite leave --db PATH\n\nThe node's data_dir: " + data_dir + "\n";
+  std::string text =
+      std::string(kBeforeDatabase) + database + (kind == AtPath::kReserved ? ", which was still empty" : "") + ".\n\n" +
+      "Use it:                hiqlite run [-c CONFIG] --db THIS_FILE -- PROGRAM\n" +
+      "Copy the data:         hiqlite export [-c CONFIG] --db " + database + " -o copy.db\n" +
+      "Get a plain file back: hiqlite leave [-c CONFIG] --db THIS_FILE\n\n" +
+      "CONFIG is the configuration of the node, if it has one." + std::string(kBeforeDataDir) + data_dir + "\n";
   text.resize(static_cast<std::size_t>(kind == AtPath::kReserved ? kReservationSize : kPlaceholderSize) - 1, ' ');
   return text + "\n";
 }
@@ -72,9 +76,21 @@ void signal_use(const std::string& path) {
     ::chmod(path.c_str(), info.st_mode & 07777);
 }
 
-bool has_placeholder_text(const std::string& path) {
+std::optional<Origin> parse_placeholder(std::string_view text) {
+  const std::size_t name_end =
+      std::min(text.find(".\n", kBeforeDatabase.size()), text.find(',', kBeforeDatabase.size()));
+  const std::size_t label = text.find(kBeforeDataDir, name_end);
+  if (!text.starts_with(kBeforeDatabase) || label == std::string_view::npos) return std::nullopt;
+  const std::string_view rest = text.substr(label + kBeforeDataDir.size());
+  return Origin{std::string(text.substr(kBeforeDatabase.size(), name_end - kBeforeDatabase.size())),
+                std::string(rest.substr(0, rest.find('\n')))};
+}
+
+std::optional<Origin> read_placeholder(const std::string& path) {
   const auto bytes = base::read_file(base::posix_env(), path, kPlaceholderSize);
-  return bytes && base::text_of(*bytes).starts_with(kFirstLine);
+  auto origin = bytes ? parse_placeholder(base::text_of(*bytes)) : std::nullopt;
+  if (origin) signal_use(path);
+  return origin;
 }
 
 base::Status put_placeholder(const std::string& path, AtPath kind, const std::string& database,

@@ -1,14 +1,16 @@
 // The text file that stands at a mapped path. Programs find that the path exists, and a SQLite without the extension fails on it with
 // "file is not a database" (docs/internals/formats.md, "Mapped paths").
 //
-// Its size tells it from other files, so nobody of ours opens it: `hiqlite run` takes an open for the sign of such a SQLite. No SQLite file
+// Its size tells it from other files, so the extension never opens it: `hiqlite run` takes an open for the sign of such a SQLite. No SQLite file
 // has that size, because it is no multiple of 512. Any thread.
 #pragma once
 
 #include <sys/types.h>
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include "base/result.h"
 
@@ -27,8 +29,17 @@ AtPath look_at(const std::string& path);
 // Some programs read the header of a file before SQLite opens it, such as the sqlite3 shell. This tells `hiqlite run` that such a read was
 // harmless: it sets the mode that the placeholder already has, which inotify reports.
 void signal_use(const std::string& path);
-// Whether the file has the text of a placeholder. Ask before it is removed or replaced.
-bool has_placeholder_text(const std::string& path);
+
+// What a placeholder stands for. A very long `data_dir` is cut off.
+struct Origin {
+  std::string database;
+  std::string data_dir;
+};
+// Nothing: it is another text.
+std::optional<Origin> parse_placeholder(std::string_view text);
+// Nothing: the file is no placeholder. Ask before it is removed or replaced.
+std::optional<Origin> read_placeholder(const std::string& path);
+
 // Puts `kind`, kReserved or kPlaceholder, at `path` in one step. It does nothing if that is there, and never turns a placeholder into a
 // reservation. `path` is no link. `mode`: that of a new file; one that replaces another has that one's.
 // kExists: another file is there. kIo, kPermission.

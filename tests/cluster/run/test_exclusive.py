@@ -1,12 +1,14 @@
 """--init and --singleton of `hiqlite run`. All nodes are on one machine, so flock(1) on a shared file shows whether two processes ever overlap."""
 import contextlib
+import functools
 import os
 import signal
+import subprocess
 
-from launching import Machine, finish, is_running
+from launching import HIQLITE, Machine, finish, is_running
 
 # isort: split
-from harness import PATIENCE, Cluster, main, wait_until
+from harness import PATIENCE, Cluster, host_environment, main, wait_until
 
 # Its child has the lock too, so a process that is left behind counts.
 WORKER = 'exec 9>../flock; flock -n 9 || echo overlap >> ../starts; echo "$0 $$" >> ../starts; tail -f /dev/null & wait'
@@ -27,6 +29,20 @@ def init_on_all_nodes_at_once(workspace):
         assert machines[0].sql("SELECT count(*) FROM t") == ["6"]
         said = machines[0].run("touch", "started", options=["--init", "exit 3"], code=3).stderr
         assert "--init has failed" in said and not os.path.exists(machines[0].path("started"))
+
+
+def ctrl_c_ends_a_shell_and_its_child(workspace):
+    script = "sh -c 'touch running; exec tail -f /dev/null'; true"
+    for at, words in enumerate((["--init", script, "--", "true"], ["--singleton", "cron", "--", "sh", "-c", script])):
+        with Machine(workspace, f"machine{at}") as machine:
+            keyboard, terminal = os.openpty()
+            machine.launchers.append(subprocess.Popen(["setsid", "--ctty", HIQLITE, "run", "--db", "app.db", *words], cwd=machine.folder,
+                                                      env=host_environment(), stdin=terminal))
+            wait_until(functools.partial(os.path.exists, machine.path("running")), "the shell's child")
+            os.write(keyboard, b"\x03")
+            assert machine.launchers[0].wait(timeout=PATIENCE) == -signal.SIGINT, words
+            os.close(keyboard)
+            os.close(terminal)
 
 
 def singleton_fails_over(workspace):
@@ -82,4 +98,5 @@ def singleton_outlives_an_election(workspace):
 
 
 if __name__ == "__main__":
-    main(init_on_all_nodes_at_once, singleton_fails_over, singleton_stops_without_its_node, singleton_outlives_an_election)
+    main(init_on_all_nodes_at_once, ctrl_c_ends_a_shell_and_its_child, singleton_fails_over, singleton_stops_without_its_node,
+         singleton_outlives_an_election)

@@ -1,5 +1,6 @@
 """`hiqlite run` as a process: arguments, exit codes, signals, its node, and the copies of SQLite that it reaches."""
 import os
+import re
 import shutil
 import signal
 
@@ -34,7 +35,7 @@ int main(void) {
 def exit_codes_and_streams(workspace):
     with Machine(workspace) as machine:
         done = machine.run("sh", "-c", 'echo "$0" "$1" "$MINE"; echo aside >&2; exit 7', "--db", "a b", code=7, MINE="mine")
-        assert (done.stdout, done.stderr) == ("--db a b mine\n", "aside\n"), done
+        assert done.stdout == "--db a b mine\n" and re.fullmatch("warning: there is no -c.*\naside\n", done.stderr), done
         machine.run("sh", "-c", "kill -KILL $$", code=128 + signal.SIGKILL)
         assert "no-such-program" in machine.run("no-such-program", code=127).stderr
         machine.write("text", "")
@@ -49,6 +50,8 @@ def wrong_arguments(workspace):
                             (["--db", "a/x.db", "--db", "b/x.db", "--", "true"], "x.db"), (["--db", ".hidden", "--", "true"], "=NAME"),
                             (["--db", "a.db", "--consistency", "strong", "--", "true"], "linearizable"),
                             (["--db", "a.db", "--pipeline", "on", "--", "true"], "safe, full or off"),
+                            (["--db", "a.db", "--singleton", "--", "true"], "--singleton needs a value"),
+                            (["--db", "sqlite:///a.db", "--", "true"], "not a URL"),
                             (["--db", "a.db", "--init", "", "--", "true"], "--init")):
             assert text in machine.hiqlite("run", *words, code=2).stderr, words
         assert os.listdir(machine.folder) == []

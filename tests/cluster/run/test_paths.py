@@ -109,6 +109,26 @@ def one_name_for_two_paths(workspace):
         assert machine.sql("SELECT name FROM sqlite_schema", db="shared/app.db=app.db") == ["live"]
 
 
+def placeholder_of_another_database(workspace):
+    """The embedded node and the cluster both have an app.db."""
+    cluster = Cluster(workspace, 2, STEADY).start().wait_healthy()
+    first, second = (["-c", server.config] for server in cluster.servers)
+    with Machine(workspace) as machine:
+        said = machine.run("sqlite3", "app.db", "CREATE TABLE t AS SELECT 'trial'", options=["--import"]).stderr
+        assert "uses the embedded node" in said and "there is no file app.db to import" in said, said
+        os.remove(machine.path("app.db"))
+        machine.sql("CREATE TABLE t AS SELECT 'cluster'", options=first)
+        for done in machine.run("touch", "started", code=1), machine.hiqlite("leave", "--db", "app.db", code=1):
+            assert "of the node in" in done.stderr and "check -c" in done.stderr, done.stderr
+        assert "give --db app.db=app.db" in machine.run("touch", "started", db="app.db=other.db", options=first, code=1).stderr
+        assert machine.is_placeholder() and not os.path.exists(machine.path("started"))
+        assert machine.sql("SELECT * FROM t", options=second) == ["cluster"]
+
+        machine.sql("CREATE TABLE t AS SELECT 'moved'", db="moved.db")
+        os.rename(machine.path("hiqlite-data"), machine.path("elsewhere"))
+        assert machine.sql("SELECT * FROM t", db="moved.db", options=["--data-dir", "elsewhere"]) == ["moved"]
+
+
 def switched_link(workspace):
     with Machine(workspace) as machine:
         for release in "one", "two":
@@ -164,4 +184,4 @@ def leave_beside_a_running_cluster(workspace):
 
 if __name__ == "__main__":
     main(import_and_leave, import_of_files_in_use, import_on_all_nodes_at_once, path_exists_when_its_database_does, guard, one_name_for_two_paths,
-         switched_link, default_vfs, leave_beside_a_running_cluster)
+         placeholder_of_another_database, switched_link, default_vfs, leave_beside_a_running_cluster)
