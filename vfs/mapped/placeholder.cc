@@ -47,7 +47,7 @@ base::Status write_spare(std::string& spare, const std::string& text, mode_t mod
   if (fd < 0) return cannot_put(path);
   errno = ENOSPC;  // if the write is short
   const bool whole = ::write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size());
-  const base::Status written = whole && ::fchmod(fd, mode) == 0 && ::fdatasync(fd) == 0 ? base::ok() : cannot_put(path);
+  base::Status written = whole && ::fchmod(fd, mode) == 0 && ::fdatasync(fd) == 0 ? base::ok() : cannot_put(path);
   ::close(fd);
   if (!written) ::unlink(spare.c_str());
   return written;
