@@ -7,7 +7,6 @@
 #include "cache/saved.h"
 #include "cache/state.h"
 #include "node/storage/format1.h"
-#include "node/storage/identity.h"
 #include "node/storage/meta.h"
 #include "node/storage/shared_file.h"
 #include "pages/sums.h"
@@ -30,11 +29,6 @@ std::string salts_text(const std::uint32_t (&salts)[2]) {
 base::Error named(const std::string& path, base::Error error) {
   error.message = path + ": " + error.message;
   return error;
-}
-
-base::Result<node::Identity> read_identity(base::Env& env, const std::string& path) {
-  HQL_ASSIGN(bytes, base::read_file(env, path, kIdSizeMax));
-  return node::decode_identity(bytes);
 }
 
 // Each slot, or the reason why it does not count. Prints a line when the file is of format 1.
@@ -116,6 +110,11 @@ void dump_sums(const std::string& name, const pages::SumsFile::Loaded& loaded, c
 }
 
 }  // namespace
+
+base::Result<node::Identity> read_identity(base::Env& env, const std::string& path) {
+  HQL_ASSIGN(bytes, base::read_file(env, path, kIdSizeMax));
+  return node::decode_identity(bytes);
+}
 
 base::Status dump_node_files(base::Env& env, const std::string& data_dir, const Line& line) {
   if (const auto identity = read_identity(env, data_dir + "/id"))

@@ -1,5 +1,5 @@
 // dump and verify for the files beside the log: id, meta, the shared state and the .sums of
-// each database (docs/internals/formats.md). Read-only. Caller: cli/file_commands.cc.
+// each database (docs/internals/formats.md). Read-only.
 // Meant for a stopped node. While a node runs, the files change and the output shows only one moment.
 #pragma once
 
@@ -8,11 +8,14 @@
 
 #include "base/env.h"
 #include "base/result.h"
+#include "node/storage/identity.h"
 
 namespace cli {
 
 using Line = std::function<void(const std::string&)>;
 
+// `path`: of the file `id`. Errors: those of the file, and of node::decode_identity().
+base::Result<node::Identity> read_identity(base::Env& env, const std::string& path);
 // Prints every field, one line for each file, slot and database. A file that cannot be read also gets a line.
 base::Status dump_node_files(base::Env& env, const std::string& data_dir, const Line& line);
 // Prints "<file>: ok" for each file that a node would accept; otherwise returns the first error.

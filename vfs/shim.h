@@ -72,6 +72,8 @@ std::uint64_t error_count();
 void forget_host_log();
 // The last error on a connection of ours, from any thread. Its message is empty when there was none.
 base::Error last_error_of(void* db);
+// SQLite's own code if it has one, else that from the table: primary | (number << 8).
+int code_of(const base::Error& error);
 
 // Describes the main database of a connection. `db` is a sqlite3*.
 struct ConnectionInfo {

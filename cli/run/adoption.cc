@@ -17,10 +17,10 @@
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
 #include "cli/host.h"
+#include "cli/node_files.h"
 #include "cli/progress_line.h"
 #include "cli/run/child.h"
 #include "exec/connection.h"
-#include "node/storage/identity.h"
 #include "server/service/ask.h"
 #include "vfs/mapped/path_record.h"
 #include "vfs/mapped/placeholder.h"
@@ -85,10 +85,8 @@ base::Result<std::string> put_aside(const MappedPath& mapped, const std::string&
 // False also when no node is in that directory, as after a move or for a placeholder from another machine.
 base::Result<bool> is_of_another_cluster(const std::string& other_dir, const std::string& data_dir) {
   constexpr std::uint32_t kAnswerMs = 10'000;
-  constexpr std::size_t kIdentityBytesMax = 4096;
   if (std::error_code missing; std::filesystem::equivalent(other_dir, data_dir, missing)) return false;
-  const auto bytes = base::read_file(base::posix_env(), other_dir + "/id", kIdentityBytesMax);
-  const auto identity = bytes ? node::decode_identity(*bytes) : bytes.error();
+  const auto identity = read_identity(base::posix_env(), other_dir + "/id");
   if (!identity) return identity.error().code == base::Code::kPermission;
   HQL_ASSIGN(answer, server::ask(data_dir, {rpc::Op::kStatus}, kAnswerMs));
   HQL_ASSIGN(status, base::read_json(base::text_of(answer), "the status"));

@@ -47,8 +47,7 @@ int open_connection(sqlite3* db, char** message, const sqlite3_api_routines* api
   try {
     if (auto opened = vfs::check_opened(db); !opened) {
       fail(message, api, opened.error());
-      if (!vfs::connection_info(db).managed) return SQLITE_ERROR;
-      return opened.error().sqlite_code != 0 ? opened.error().sqlite_code : base::extended_code(opened.error().code);
+      return vfs::connection_info(db).managed ? vfs::code_of(opened.error()) : SQLITE_ERROR;
     }
     if (auto registered = register_functions(db); !registered) return fail(message, api, registered.error());
     if (const std::string file = vfs::unreplicated_file(db); !file.empty()) tell_unreplicated(file);

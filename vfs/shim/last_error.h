@@ -9,6 +9,7 @@
 #pragma once
 
 #include "base/result.h"
+#include "vfs/shim.h"
 
 namespace vfs {
 
@@ -24,7 +25,5 @@ int report(ShimConnection* connection, const base::Error& error);
 // SQLITE_BUSY_RECOVERY for a BUSY code of ours. That is what the program of a literal mapping gets, also from note() and report():
 // drivers name extended codes, and programs retry by that name.
 int with_stock_busy(int code);
-// SQLite's own code if it has one, else that from the table: primary | (number << 8).
-int code_of(const base::Error& error);
 
 }  // namespace vfs

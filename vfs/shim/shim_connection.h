@@ -109,7 +109,7 @@ class ShimConnection final : public Connection {
   bool passed_on = false;         // the commit has ended the turn; SQLite still has its write lock
   bool wal_failed = false;        // for the open transaction, so SQLite rolls it back
   int early_refusal = SQLITE_OK;  // the turn was asked for early, and this is the answer for SQLite
-  bool backup_target = false;     // the write lock is that of sqlite3_backup_step()
+  bool backup_target = false;     // of the open transaction: sqlite3_backup_step() began it
   bool was_busy = false;          // its last write lock
   bool committed_much = false;    // its last commit was more than the -wal may have, and no checkpoint came since
   bool holds_checkpoint = false;  // the virtual CKPT lock

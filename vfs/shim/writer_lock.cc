@@ -273,17 +273,19 @@ int lock_writer(ShimConnection& connection) {
   drop_postponed(connection);
   read_wants_to_write(connection);
   int rc = std::exchange(connection.early_refusal, SQLITE_OK);
+  bool by_backup = false;
   if (rc == SQLITE_OK && connection.writer == WriterHold::kNone) {
     if (auto single = check_single_database(connection); !single) return report(&connection, single.error());
     const bool has_read_before = has_read(connection);
-    connection.backup_target = !has_read_before && !connection.guess.note(connection.db);
+    by_backup = !has_read_before && !connection.guess.note(connection.db);
     rc = attempt_lock(connection,
                       [&] { return has_read_before ? lock_after_reading(connection) : lock_leased(connection); });
   }
   connection.was_busy = (rc & 0xff) == SQLITE_BUSY;
-  if (rc == SQLITE_OK) begin_transaction(connection);
-  if (rc != SQLITE_OK) connection.backup_target = false;
-  return rc;
+  if (rc != SQLITE_OK) return rc;
+  begin_transaction(connection);
+  connection.backup_target = by_backup;
+  return SQLITE_OK;
 }
 
 void unlock_writer(ShimConnection& connection) {
@@ -300,7 +302,6 @@ void unlock_writer(ShimConnection& connection) {
   connection.writer = WriterHold::kNone;
   connection.postponed = Postponed::kNo;
   connection.passed_on = false;
-  connection.backup_target = false;
   connection.view.blindness.reset();
   connection.capture.reset();
   connection.joined = {};
