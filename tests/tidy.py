@@ -12,6 +12,9 @@ import re
 import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.path.append(os.path.join(ROOT, "scripts"))
+from cpp_text import code_only  # noqa: E402
+
 LENGTH_MAX = 800
 LENGTH_NOTED = 400
 COLUMNS_MAX = 150
@@ -85,6 +88,14 @@ BANNED = [
      "base::Json, read_json() and dump_json() (base/text/json.h), or scan_json(): they have limits, and are compiled once"),
     ("cxx20", r"\bstd::(?:format|expected|ranges|views|source_location)\b", everywhere, "not in both g++ 12 and clang 14 with libstdc++ 12"),
 ]
+# Those patterns are slow, because they begin with no literal. Every match contains one of these texts, so a file without them is not searched.
+HINTS = {rule: texts.split() for rule, texts in {
+    "throw": "throw", "sleep": "sleep", "sprintf": "sprintf", "strcpy": "strc strnc stpcpy gets", "rand": "rand", "time": "time",
+    "system": "system popen", "setjmp": "jmp", "assert": "assert", "namespace": "using",
+    "thread": "::thread ::jthread ::async pthread_create", "mutex": "::mutex _mutex ::lock_guard _lock ::condition_variable",
+    "print": "printf puts putchar ::cout ::cerr ::clog", "exit": "exit Exit", "signal": "signal sigaction", "atexit": "exit", "atfork": "atfork",
+    "json": "::parse ::accept ::from_ sax json_literals _json nlohmann dump", "cxx20": "::format ::expected ::ranges ::views ::source_location",
+}.items()}
 
 # (rule, pattern of the included name, where it is banned, the fix)
 BANNED_INCLUDES = [
@@ -102,7 +113,7 @@ BANNED_INCLUDES = [
 ]
 
 # What the precompiled headers bring (HQL_COMMON_HEADERS in CMakeLists.txt): the compiler does not notice that a file forgot them.
-PRECOMPILED = {header: re.compile(rf"\bstd::(?:{'|'.join(names.split())})\b") for header, names in {
+PRECOMPILED = {header: re.compile(rf"std::(?<!\wstd::)(?:{'|'.join(names.split())})\b") for header, names in {
     "algorithm": "all_of any_of none_of sort stable_sort find find_if count count_if min max minmax clamp copy copy_n copy_if fill fill_n equal "
                  "remove_if unique lower_bound upper_bound binary_search reverse rotate transform mismatch search max_element min_element "
                  "for_each generate is_sorted shuffle partition merge set_difference set_intersection includes nth_element",
@@ -129,7 +140,7 @@ PRECOMPILED = {header: re.compile(rf"\bstd::(?:{'|'.join(names.split())})\b") fo
 USING = re.compile(r"^using (?:\w+::)+(\w+);", re.MULTILINE)
 
 # Words that tie the text to one machine. A machine path is one below a home or work folder.
-MACHINE = re.compile(r"(?<![\w.~-])/(?:work|root|home)/\w")
+MACHINE = re.compile(r"/(?<![\w.~-]/)(?:work|root|home)/\w")
 
 # Citations of the documentation: `ARCHITECTURE 6.1 and 7`, `formats.md, "Wire", "Local socket"`. They may go on in the next line of a comment.
 ARCHITECTURE = "docs/internals/architecture.md"
@@ -154,34 +165,25 @@ class Report:
         self.findings.append(f"{path}:{line}: {rule}: {what}")
 
 
-def blank(match):
-    return re.sub(r"[^\n]", " ", match.group(0))
-
-
-# Raw strings, comments, strings, characters: in this order of preference at each place. A digit separator (1'000) is no character.
-NOT_CODE = re.compile(r'R"(?P<d>[^()\\\s]{0,16})\(.*?\)(?P=d)"|//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"'
-                      r"|(?<![0-9a-fA-F])'(?:\\.|[^'\\\n])+'", re.DOTALL)
+@functools.cache
+def layer_of(path):
+    return max((folder for folder in FOLDERS if in_folder(path, folder)), key=len, default=None)
 
 
 @functools.cache
-def code_only(text):
-    """The text with comments and literals as spaces, same lines."""
-    return NOT_CODE.sub(blank, text)
-
-
-def layer_of(path):
-    return max((folder for folder in FOLDERS if in_folder(path, folder)), key=len, default=None)
+def banned_includes(name):
+    return [(rule, holds, fix) for rule, pattern, holds, fix in BANNED_INCLUDES if re.fullmatch(pattern, name)]
 
 
 def check_includes(report, path, lines):
     folder = layer_of(path)
     for number, line in enumerate(lines, 1):
-        match = INCLUDE.match(line)
+        match = "#" in line and INCLUDE.match(line)
         if not match:
             continue
         name = match.group(1) or match.group(2)
-        for rule, pattern, holds, fix in BANNED_INCLUDES:
-            if re.fullmatch(pattern, name) and holds(path):
+        for rule, holds, fix in banned_includes(name):
+            if holds(path):
                 report.add(path, number, rule, f"includes {name}; {fix}", lines)
         if match.group(1) is None:
             continue
@@ -201,17 +203,21 @@ def check_needs(report, tree):
     files = {path: [match for match in map(INCLUDE.match, text.splitlines()) if match] for path, text in tree.items() if path.endswith((".cc", ".h"))}
 
     @functools.cache
+    def direct(path):
+        """The system headers and the headers of ours that the file itself includes."""
+        own = {match[1] for match in files[path] if match[1]}
+        beside = {os.path.normpath(os.path.join(os.path.dirname(path), name)) for name in own}
+        return {match[2] for match in files[path]}, {header for header in own | beside if header in files}
+
+    @functools.cache
     def included(path):
         """By the file and by the headers of ours that it includes."""
         system, todo, seen = set(), [path], {path}
         while todo:
-            here = todo.pop()
-            for own, other in (match.groups() for match in files[here]):
-                system.add(other)
-                for header in (own, os.path.normpath(os.path.join(os.path.dirname(here), own))) if own else ():
-                    if header in files and header not in seen:
-                        seen.add(header)
-                        todo.append(header)
+            others, own = direct(todo.pop())
+            system |= others
+            todo += own - seen
+            seen |= own
         return system
 
     for path in files:
@@ -220,7 +226,7 @@ def check_needs(report, tree):
             if header not in included(path) and (match := names.search(code)):
                 report.add(path, code.count("\n", 0, match.start()) + 1, "include", f"{match[0]} without #include <{header}>; add it", lines)
         for match in USING.finditer(code) if path.endswith(".cc") else ():
-            if len(re.findall(rf"\b{match[1]}\b", code)) == 1:
+            if len(re.findall(rf"{match[1]}\b(?<!\w{match[1]})", code)) == 1:
                 report.add(path, code.count("\n", 0, match.start()) + 1, "using", f"{match[1]} is not used; remove the line", lines)
 
 
@@ -229,7 +235,7 @@ def check_code(report, path, text, lines):
     stripped = code_only(text)
     stripped_lines = stripped.splitlines()
     for rule, pattern, holds, fix in BANNED:
-        if not holds(path):
+        if not holds(path) or not any(hint in stripped for hint in HINTS[rule]):
             continue
         for match in re.finditer(pattern, stripped):
             number = stripped.count("\n", 0, match.start()) + 1
@@ -254,7 +260,7 @@ def check_text(report, path, text, lines):
             report.add(path, number, "space", "a tab; use spaces", lines)
         if code and len(line) > COLUMNS_MAX:
             report.add(path, number, "columns", f"{len(line)} columns, at most {COLUMNS_MAX}; break the line", lines)
-        if MACHINE.search(line):
+        if "/" in line and MACHINE.search(line):
             report.add(path, number, "machine", "a path of one machine; use a relative path or a temporary folder", lines)
     if code and len(lines) > LENGTH_MAX:
         report.add(path, len(lines), "length", f"{len(lines)} lines, at most {LENGTH_MAX}; split it by what it is about")
@@ -268,7 +274,7 @@ def check_scripts(report, path, lines):
         if not first.startswith(('"""', "#")):
             report.add(path, 1, "opening", 'no opening comment; begin with a docstring that says what the script is for')
         for number, line in enumerate(lines, 1):
-            if re.search(r"\btime\.sleep\(", line):
+            if "sleep" in line and re.search(r"\btime\.sleep\(", line):
                 report.add(path, number, "sleep", "time.sleep is banned; wait for the condition itself, with a deadline", lines)
     elif os.path.basename(path) != "CMakeLists.txt" and not first.startswith("#"):
         report.add(path, 1, "opening", "no opening comment; say what the file is for")
@@ -286,11 +292,11 @@ def check_citations(report, tree):
         def unknown(match, what):
             report.add(path, text.count("\n", 0, match.start()) + 1, "citation", f"{what}; cite the one that says it", lines)
 
-        for match in SECTIONS.finditer(text):
+        for match in SECTIONS.finditer(text) if "ARCHITECTURE" in text else ():
             for number in re.findall(r"\d+(?:\.\d+)?", match.group(1)):
                 if number not in numbers:
                     unknown(match, f"{ARCHITECTURE} has no section {number}")
-        for match in PAGES.finditer(text):
+        for match in PAGES.finditer(text) if ".md" in text else ():
             name, titles = match.groups()
             page = next((page for page in headings if f"/{page}".endswith(f"/{name}")), None)
             if page is None and (name.startswith("docs/") or titles or path.endswith(CODE)):
