@@ -1,37 +1,119 @@
-"""Packages of registries that tests run, installed once into a folder of their own."""
+"""Packages of registries that tests run: their versions (tests/downloads.toml), and their installation into a cache that all checkouts share.
+
+    packages.py pinned REGISTRY NAME    prints pinned(), for shell scripts
+    packages.py pip NAME ...            prints the folder of pip_packages()
+
+With HQL_NEWEST=1 the registries choose the versions, once a day.
+"""
+import datetime
 import fcntl
+import hashlib
 import os
 import subprocess
+import sys
+import tomllib
+from collections.abc import Sequence
+from pathlib import Path
+
+from skips import outside_judge, skip
+
+DOWNLOADS = tomllib.loads((Path(__file__).resolve().parent.parent / "downloads.toml").read_text(encoding="utf-8"))
+NEWEST = os.environ.get("HQL_NEWEST") == "1"
+CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "hiqlite",
+                     f"newest-{datetime.date.today()}" if NEWEST else "pinned")
+INSTALL_TIMEOUT_S = 3600
+
+# What each registry's client takes: for the exact version, and for the newest.
+FORMS = {"pip": ("{name}=={version}", "{key}"), "npm": ("{name}@{version}", "{key}"), "cargo": ("{name}@={version}", "{key}"),
+         "go": ("{name}@{version}", "{key}@latest"), "conda": ("{name}={version}", "{key}"), "maven": ("[{version}]", "[{version},)")}
 
 
-def npm_words(npm, *packages):
-    """For install(). Tests that share a folder must come with the same words: by others it is made again, while somebody runs a program in it."""
-    return [npm, "install", "--no-save", "--no-audit", "--no-fund", "--prefix", ".", *packages]
+def pinned(registry: str, key: str) -> str:
+    """The argument for the registry's client, such as "apsw==3.55.0.0" or "node@22.24.0". For Maven it is the content of <version>."""
+    if key not in DOWNLOADS[registry]:
+        raise LookupError(f'"{key}" has no version; add it to [{registry}] in tests/downloads.toml')
+    return FORMS[registry][NEWEST].format(key=key, name=key[0] + key[1:].partition("@")[0], version=DOWNLOADS[registry][key])
 
 
-def install(folder, *commands, timeout=600, **environment):
-    """Runs `commands` in `folder` unless they succeeded there before. What went wrong in one line, or ''. Tests that run side by side come here at
-    once: the first one installs, and what an interrupted installation left is not taken for a whole one."""
-    whole = os.path.join(folder, "installed")
+def cache_folder(name: str, *inputs: object) -> str:
+    """Other `inputs` give another folder. So a checkout with other versions does not replace a program that this one runs."""
+    return os.path.join(CACHE, f"{name.lstrip('@').replace('/', '-')}-{hashlib.sha256(repr(inputs).encode()).hexdigest()[:12]}")
+
+
+def pip_constraints() -> dict[str, str]:
+    """The variables with which pip takes the pinned version of each indirect dependency, also for a build."""
+    if NEWEST:
+        return {}
+    text = "".join(f"{name}=={version}\n" for name, version in (DOWNLOADS["pip"] | DOWNLOADS["pip-indirect"]).items())
+    path = Path(cache_folder("constraints", text) + ".txt")
+    if not path.exists():
+        path.parent.mkdir(parents=True, exist_ok=True)
+        new = path.with_suffix(f".{os.getpid()}")
+        new.write_text(text, encoding="utf-8")
+        new.replace(path)
+    return {"PIP_CONSTRAINT": path.as_uri(), "PIP_BUILD_CONSTRAINT": path.as_uri()}
+
+
+def npm_words(npm: str, *packages: str) -> list[str]:
+    """The command that installs into the current folder."""
+    before = [] if NEWEST else [f"--before={DOWNLOADS['npm-indirect']['before']}"]
+    return [npm, "install", "--no-save", "--no-audit", "--no-fund", *before, "--prefix", ".", *packages]
+
+
+def install(folder: str, *commands: Sequence[str], timeout: int = INSTALL_TIMEOUT_S, **environment: str) -> str:
+    """Runs `commands` in `folder` unless they succeeded there before. What went wrong in one line, or ''. Tests that run side by side
+    come here at once: the first one installs, and what an interrupted installation left is not taken for a whole one."""
+    outside_judge(f"a download into {folder}")
+    whole = Path(folder, "installed")
     wanted = repr(commands)
     os.makedirs(folder, exist_ok=True)
     with open(os.path.join(folder, "lock"), "ab") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if os.path.exists(whole):
-            with open(whole, encoding="utf-8") as before:
-                if before.read() == wanted:
-                    return ""
-            os.remove(whole)
+        if whole.exists() and whole.read_text(encoding="utf-8") == wanted:
+            return ""
+        whole.unlink(missing_ok=True)
         for words in commands:
             try:
                 done = subprocess.run(words, cwd=folder, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout, check=False,
-                                      env=dict(os.environ, PIP_COMPILE="0", **environment))  # most modules are never imported
+                                      env=dict(os.environ, PIP_COMPILE="0", **pip_constraints(), **environment))  # most modules are never imported
             except subprocess.TimeoutExpired:
                 return f"{words[0]} did not finish within {timeout} s"
             except OSError as error:
                 return f"{words[0]}: {error.strerror}"
             if done.returncode != 0:
                 return f"{' '.join(words)[:80]}: {' '.join((done.stderr or done.stdout).split())[-300:]}"
-        with open(whole, "w", encoding="utf-8") as after:
-            after.write(wanted)
+        whole.write_text(wanted, encoding="utf-8")
         return ""
+
+
+def pip_packages(*names: str) -> str:
+    """The folder of a virtual environment of this Python with these packages. Skips the scene if they cannot be installed."""
+    folder = cache_folder(names[0], names, pip_constraints(), sys.version_info[:2])
+    pip = ["bin/python", "-m", "pip", "install", "--quiet", "--disable-pip-version-check", *(pinned("pip", name) for name in names)]
+    if trouble := install(folder, [sys.executable, "-m", "venv", "."], pip):
+        skip(f"pip could not install {names[0]}: {trouble}", "pip")
+    return folder
+
+
+def pip_modules(*names: str) -> str:
+    """Like pip_packages(), but the folder for sys.path."""
+    return os.path.join(pip_packages(*names), "lib", f"python3.{sys.version_info.minor}", "site-packages")
+
+
+def npm_modules(*names: str, **environment: str) -> str:
+    """The node_modules with these packages. Skips the scene if they cannot be installed."""
+    words = npm_words("npm", *(pinned("npm", name) for name in names))
+    folder = cache_folder(names[0], words, environment)
+    if trouble := install(folder, words, timeout=INSTALL_TIMEOUT_S, **environment):
+        skip(f"npm could not install {names[0]}: {trouble}", "npm")
+    return os.path.join(folder, "node_modules")
+
+
+if __name__ == "__main__":
+    match sys.argv[1:]:
+        case ["pinned", registry, key]:
+            print(pinned(registry, key))
+        case ["pip", *names] if names:
+            print(pip_packages(*names))
+        case _:
+            sys.exit(__doc__)
