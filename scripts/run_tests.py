@@ -22,6 +22,7 @@ class Test:
         self.name = re.match(r"\S+ Testing: (\S+)", text).group(1)
         self.output = text.partition("Output:\n" + 58 * "-" + "\n")[2].partition("<end of output>")[0]
         self.seconds = float((re.search(r"^Test time = +([\d.]+)", text, re.M) or [0, 0])[1])
+        self.cpu_seconds = float((re.search(r"^CPU time: ([\d.]+) s", self.output, re.M) or [0, 0])[1])
 
     def end(self):
         return "\n".join(self.output.rstrip().splitlines()[-LINES_SHOWN:])
@@ -33,6 +34,17 @@ def launcher(preset):
     return fixed if preset == "tsan" and subprocess.run([*fixed, "true"], capture_output=True, check=False).returncode == 0 else []
 
 
+def with_one_exclusion(words):
+    """After several -LE, ctest leaves out only the tests that match all of them. Here one match is enough."""
+    rest, labels, words = [], [], iter(words)
+    for word in words:
+        if word in ("-LE", "--label-exclude"):
+            labels.append(next(words, ""))
+        else:
+            rest.append(word)
+    return ["-LE", "|".join(labels), *rest] if labels else rest
+
+
 def run(preset, jobs, words):
     """Runs ctest; its exit code, what it tells of each test, and the names of those that failed or could not run."""
     told, failed = (f"{ROOT}/build/{preset}/Testing/Temporary/{name}" for name in ("LastTest.log", "LastTestsFailed.log"))
@@ -40,7 +52,7 @@ def run(preset, jobs, words):
         if os.path.exists(path):
             os.remove(path)
     ctest = [*launcher(preset), "ctest", "--preset", preset, "--no-tests=error", f"-j{jobs}"]
-    status = subprocess.run([*ctest, *words], cwd=ROOT, check=False).returncode
+    status = subprocess.run([*ctest, *with_one_exclusion(words)], cwd=ROOT, check=False).returncode
     texts = re.split(r"^(?=\d+/\d+ Testing: )", read(told), flags=re.M)[1:]
     return status, [Test(text) for text in texts], [line.partition(":")[2] for line in read(failed).splitlines()]
 
@@ -63,13 +75,15 @@ def tell(text):
 def main(preset, *words):
     # Two places for each processor: a test that computes takes two (PROCESSORS 2), one that mostly waits takes one.
     status, tests, failed = run(preset, 2 * len(os.sched_getaffinity(0)), words)
-    print("\nThe slowest:")
+    print(f"\nThe tests took {sum(test.cpu_seconds for test in tests):.0f} s of CPU time. The slowest:")
     for test in sorted(tests, key=lambda test: -test.seconds)[:10]:
-        print(f"{test.seconds:7.1f} s  {test.name}")
+        print(f"{test.seconds:7.1f} s  {test.cpu_seconds:5.1f} s of CPU  {test.name}")
     for test in tests:
         for line in test.output.splitlines():
             if line.startswith("skipped: "):
                 print("S" + line[1:])
+            elif re.match(r"\[  SKIPPED \]|.* \.\.\. skipped ", line):  # GoogleTest, unittest
+                print(f"Skipped: {test.name}: {line}")
     known = {test.name: test for test in tests}
     for name in failed:
         text = f"failed after {known[name].seconds:.0f} s; the end of what it printed:\n{known[name].end()}" if name in known else "did not run"

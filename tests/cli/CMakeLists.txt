@@ -1,5 +1,5 @@
 # The command line as a user runs it.
-hql_python_test(cli SCRIPT cli_test.py LABELS cli memory TIMEOUT 300)
+hql_python_test(cli SCRIPT cli_test.py LABELS cli memory)
 hql_python_test(cli_settings SCRIPT settings_test.py LABELS cli memory)
 hql_python_test(cli_check_config SCRIPT check_config_test.py LABELS cli memory)
 hql_python_test(cli_from_hiqlite SCRIPT from_hiqlite_test.py LABELS cli)

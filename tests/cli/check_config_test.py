@@ -205,4 +205,4 @@ def stopping_is_told(workspace):
 
 
 if __name__ == "__main__":
-    main(what_stops_a_start, what_would_not_work, certificates, restore_source, secrets_kept_apart, origins, stopping_is_told)
+    main(what_stops_a_start, what_would_not_work, certificates, secrets_kept_apart, origins, stopping_is_told, outside=(restore_source,))

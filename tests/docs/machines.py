@@ -112,4 +112,4 @@ class Deployment(contextlib.ExitStack):
     def wait_for_backup(self):
         """Until a restore has all that is committed now."""
         index = int(self.machines[0].ask("SELECT hql_barrier()")[0])
-        wait_until(lambda: (self.leader().status()["backup"]["restorable_index"] or 0) >= index, "the log in the bucket", 90)
+        wait_until(lambda: (self.leader().status()["backup"]["restorable_index"] or 0) >= index, "the log in the bucket")

@@ -19,6 +19,8 @@ README = Page("README.md")
 HTTP = Page("docs/reference/http.md")
 # tests/cluster/processes/test_frameworks.py runs python.md, under gunicorn.
 GUIDES = {path.stem: Page(path.relative_to(ROOT)) for path in sorted((ROOT / "docs" / "guides").glob("*.md")) if path.stem != "python"}
+# Their scenes need Node.js, so they may run in another process than no_block_is_left_out.
+LANGUAGES, PROCESSES, REMOTE_CLIENTS, FROM_LIBSQL = (GUIDES[name].take() for name in ("languages", "processes", "remote-clients", "from-libsql"))
 
 
 @contextlib.contextmanager
@@ -52,9 +54,9 @@ def quickstart(workspace):
 
 def drivers(workspace):
     with cluster(workspace) as terminal:
-        terminal.run(*GUIDES["languages"].take())
-        assert terminal.run(*GUIDES["processes"].take()) == "3\n"
-        assert '"nodes"' in terminal.run(*GUIDES["remote-clients"].take())
+        terminal.run(*LANGUAGES)
+        assert terminal.run(*PROCESSES) == "3\n"
+        assert '"nodes"' in terminal.run(*REMOTE_CLIENTS)
         assert ask(terminal, "SELECT name FROM person") == ["Ada", "Ryan", "Rasmus", "Barbara"]
 
 
@@ -132,7 +134,7 @@ def from_libsql(workspace):
     with cluster(workspace) as terminal:
         (terminal.folder / "node_modules").symlink_to(modules)
         terminal.sh("hiqlite shell app.db .dump > dump.sql")
-        assert terminal.run(*GUIDES["from-libsql"].take()).startswith("1\n")
+        assert terminal.run(*FROM_LIBSQL).startswith("1\n")
         assert ask(terminal, "SELECT name FROM person", "shop.db") == ["Ada"]
 
 
@@ -141,6 +143,5 @@ def no_block_is_left_out(_):
 
 
 if __name__ == "__main__":
-    scenes = [readme, quickstart, sql_guides, import_and_export, change_data_capture, from_hiqlite, from_rqlite, drivers, from_libsql,
-              unmodified_programs]
-    main(*scenes, *([] if sys.argv[1:] else [no_block_is_left_out]))
+    scenes = [readme, quickstart, sql_guides, import_and_export, change_data_capture, from_hiqlite, from_rqlite, unmodified_programs]
+    main(*scenes, *([] if sys.argv[1:] else [no_block_is_left_out]), outside=(drivers, from_libsql))

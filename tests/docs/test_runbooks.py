@@ -12,7 +12,8 @@ from machines import PAGES, Deployment
 
 # isort: split
 from harness import main, read_plain, wait_until
-from harness.small_disk import SmallDisk, skip_without_mount
+from harness.s3 import skip_without_s3
+from harness.small_disk import SmallDisk
 
 TROUBLE, DISASTER, BACKUP = PAGES["troubleshooting"], PAGES["disaster-recovery"], PAGES["backup-restore"]
 MEMBERS, SECURITY = PAGES["membership"], PAGES["security"]
@@ -56,7 +57,7 @@ def failing_backup_and_total_loss(workspace):
         wait_until(lambda: "storing the log" in cluster.leader().run(look), "the alarm")
         assert "backup alarm" in cluster.leader().run(*TROUBLE.take("Troubleshooting"))
         cluster.way.outage = None
-        wait_until(lambda: not cluster.leader().status()["backup"]["error"], "the end of the alarm", 90)
+        wait_until(lambda: not cluster.leader().status()["backup"]["error"], "the end of the alarm")
         cluster.leader().run(confirm)
 
         for machine in machines:
@@ -64,7 +65,7 @@ def failing_backup_and_total_loss(workspace):
         for machine in machines:
             machine.configure(DISASTER.take("All nodes are lost")[0].text)
             machine.sh("systemctl start")
-        wait_until(lambda: "200" in machines[1].sh("curl -sk -o /dev/null -w '%{http_code}' https://10.0.0.2:8200/ready"), "the restore", 90)
+        wait_until(lambda: "200" in machines[1].sh("curl -sk -o /dev/null -w '%{http_code}' https://10.0.0.2:8200/ready"), "the restore")
         assert machines[1].ask(NAMES) == ["Ada", "Grace"]
 
 
@@ -195,7 +196,7 @@ def rotation(workspace):
 
 
 def disk_full(workspace):
-    skip_without_mount()
+    look, confirm = TROUBLE.take("Disk full")  # before SmallDisk may skip the scene
     with Deployment(workspace) as cluster:
         one = cluster.add()
         disk = SmallDisk(str(one.data), "128m")
@@ -205,7 +206,6 @@ def disk_full(workspace):
         disk.fill()
         two.ask("CREATE TABLE large AS SELECT randomblob(12000000)")
         wait_until(lambda: one.status()["state"] == "disk_full", "the state")
-        look, confirm = TROUBLE.take("Disk full")
         assert "filler" in one.run(look)
         disk.free()
         one.run(confirm)
@@ -214,6 +214,7 @@ def disk_full(workspace):
 
 
 def no_block_is_left_out(_):
+    skip_without_s3()
     PAGES["upgrade"].take("Rolling upgrade")  # tests/cluster/members/test_upgrade.py runs it
     assert not (left := [name for page in PAGES.values() for name in page.left_out()]), left
 

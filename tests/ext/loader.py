@@ -317,4 +317,4 @@ class PreloadedAllocator(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    unittest.main(verbosity=2)  # it says why a case was skipped

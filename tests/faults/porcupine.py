@@ -4,7 +4,7 @@ import os
 import shutil
 import subprocess
 
-from harness.hosts import skip
+from harness import skips
 
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "checker")
 
@@ -12,11 +12,12 @@ SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "checker")
 class Porcupine:
     def __init__(self, folder):
         self.folder, self.program = folder, os.path.join(folder, "checker")
+        skips.outside_judge("Porcupine")
         if shutil.which("go") is None:
-            skip("go is not installed, so Porcupine cannot be built; scripts/setup installs it", "go")
+            skips.skip("go is not installed, so Porcupine cannot be built; scripts/setup installs it", "go")
         fetched = subprocess.run(["go", "mod", "download"], cwd=SOURCE, capture_output=True, text=True, check=False)
         if fetched.returncode != 0:
-            skip(f"go could not download Porcupine: {fetched.stderr.strip()}", "go")
+            skips.skip(f"go could not download Porcupine: {fetched.stderr.strip()}", "go")
         subprocess.run(["go", "build", "-buildvcs=false", "-o", self.program], cwd=SOURCE, env=dict(os.environ, CGO_ENABLED="0"), check=True)
 
     def judge(self, name, histories, *, explain):

@@ -84,10 +84,9 @@ function(fuzz_target name)
   endforeach()
   set(script ${CMAKE_CURRENT_SOURCE_DIR}/fuzz.py)
   set(common --corpus ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name} --length ${ARG_LENGTH})
-  add_test(NAME fuzz_${name} COMMAND /usr/bin/python3 -B ${script} $<TARGET_FILE:fuzz_${name}> ${common} --runs ${ARG_RUNS})
-  add_test(NAME fuzz_${name}_canary
+  hql_add_test(fuzz_${name} LABELS fuzz COMMAND /usr/bin/python3 -B ${script} $<TARGET_FILE:fuzz_${name}> ${common} --runs ${ARG_RUNS})
+  hql_add_test(fuzz_${name}_canary LABELS fuzz
     COMMAND /usr/bin/python3 -B ${script} $<TARGET_FILE:fuzz_${name}_canary> ${common} --runs ${ARG_CANARY_RUNS} --canary)
-  set_tests_properties(fuzz_${name} fuzz_${name}_canary PROPERTIES LABELS fuzz TIMEOUT 600)
 endfunction()
 
 fuzz_target(base_json SOURCES base_json.cc RUNS 10000 CANARY_RUNS 50000 LENGTH 1024)

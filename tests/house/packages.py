@@ -17,7 +17,8 @@ from pathlib import Path
 
 from skips import outside_judge, skip
 
-DOWNLOADS = tomllib.loads((Path(__file__).resolve().parent.parent / "downloads.toml").read_text(encoding="utf-8"))
+TESTS = Path(__file__).resolve().parent.parent
+DOWNLOADS = tomllib.loads((TESTS / "downloads.toml").read_text(encoding="utf-8"))
 NEWEST = os.environ.get("HQL_NEWEST") == "1"
 CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "hiqlite",
                      f"newest-{datetime.date.today()}" if NEWEST else "pinned")
@@ -52,6 +53,15 @@ def pip_constraints() -> dict[str, str]:
         new.write_text(text, encoding="utf-8")
         new.replace(path)
     return {"PIP_CONSTRAINT": path.as_uri(), "PIP_BUILD_CONSTRAINT": path.as_uri()}
+
+
+def pin_crates(folder: str | Path) -> None:
+    """Gives a Cargo project that is packages/rust, or depends on it, the versions of tests/downloads.cargo.lock."""
+    lock = Path(folder, "Cargo.lock")
+    if NEWEST:
+        lock.unlink(missing_ok=True)
+    else:
+        lock.write_bytes((TESTS / "downloads.cargo.lock").read_bytes())
 
 
 def npm_words(npm: str, *packages: str) -> list[str]:
@@ -103,7 +113,7 @@ def pip_modules(*names: str) -> str:
 def npm_modules(*names: str, **environment: str) -> str:
     """The node_modules with these packages. Skips the scene if they cannot be installed."""
     words = npm_words("npm", *(pinned("npm", name) for name in names))
-    folder = cache_folder(names[0], words, environment)
+    folder = cache_folder(names[0], words, sorted(environment), DOWNLOADS["npm"]["node@22"])  # an addon is built for that Node
     if trouble := install(folder, words, timeout=INSTALL_TIMEOUT_S, **environment):
         skip(f"npm could not install {names[0]}: {trouble}", "npm")
     return os.path.join(folder, "node_modules")

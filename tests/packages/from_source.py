@@ -12,7 +12,22 @@ import shutil
 import sys
 
 from bare_system import BareSystem
-from installing import ROOT, attempt, built, check_command, minimal_debian, need, node22, npm_words, program_of, run, run_scenes, twice, write
+from installing import (
+    ROOT,
+    attempt,
+    built,
+    check_command,
+    minimal_debian,
+    need,
+    node22,
+    npm_words,
+    pin_crates,
+    program_of,
+    run,
+    run_scenes,
+    twice,
+    write,
+)
 
 NOBODY = 65534
 CLONE = "libhiqlite-under-test"
@@ -137,6 +152,7 @@ def cargo_words(*words):
 def rust_page(folder, *dependency):
     os.mkdir(page := folder + "/page")
     run([need("cargo"), "init", "--name", "page", "--vcs", "none"], page)
+    pin_crates(page)
     run(["cargo", "add", *dependency], page)
     write(page, "src/main.rs", program_of("rust", "rust"))
     return page

@@ -2,17 +2,20 @@
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PACKAGES = os.path.join(ROOT, "build", "packages")
-sys.path.insert(0, os.path.join(ROOT, "tests", "hosts"))
-from run import Missing, need, node22, npm_words  # noqa: E402, I001
-from harness.hosts import skip  # noqa: E402
+BUILD = os.path.abspath(os.environ.setdefault("HQL_BUILD", os.path.join(ROOT, "build", "release")))
+sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
+from harness.hosts import node22  # noqa: E402, I001
+from packages import npm_words, pin_crates, pinned, pip_constraints  # noqa: E402
+from skips import exit_status, run_scene, skip  # noqa: E402
 
-__all__ = ["Missing", "need", "node22", "npm_words"]
+__all__ = ["node22", "npm_words", "pin_crates", "pinned", "skip"]
 
 # Programs that know nothing of hiqlite. Each adds a row to plain.db, and prints how many there are.
 ADD_ROW = "CREATE TABLE IF NOT EXISTS t(a); INSERT INTO t VALUES (1)"
@@ -31,12 +34,16 @@ echo $PPID $(sed -En 's/^Sig(Blk|Ign)://p' /proc/self/status)
 wait"""
 
 
+def need(program):
+    return shutil.which(program) or skip(f"{program} is not installed", "registries")
+
+
 def user_environment(more):
-    return {key: value for key, value in os.environ.items() if not key.startswith(("HQL_", "HIQLITE_"))} | more
+    return {key: value for key, value in os.environ.items() if not key.startswith(("HQL_", "HIQLITE_"))} | pip_constraints() | more
 
 
 def attempt(words, folder, user=None, **environment):
-    return subprocess.run(words, cwd=folder, capture_output=True, text=True, timeout=1800, env=user_environment(environment), user=user,
+    return subprocess.run(words, cwd=folder, capture_output=True, text=True, env=user_environment(environment), user=user,
                           stdin=subprocess.DEVNULL, check=False)
 
 
@@ -118,7 +125,7 @@ def check_symbols(package, archive):
 
 def minimal_debian(folder, suite, *packages):
     if os.geteuid() != 0:
-        raise Missing("a chroot needs root")
+        skip("a chroot needs root", "root")
     need("ip")
     base = os.path.join(folder, suite)
     run([need("mmdebstrap"), "--quiet", "--variant=minbase", "--include=" + ",".join(packages), suite, base,
@@ -128,13 +135,7 @@ def minimal_debian(folder, suite, *packages):
 
 def run_scenes(scenes, names):
     """Each one in a folder of its own, outside the checkout."""
-    lacking = []
-    for name in names or scenes:
+    def run_in_folder(name):
         with tempfile.TemporaryDirectory(prefix="hql-package-") as folder:
-            try:
-                scenes[name](folder)
-                print(f"ok  {name}", flush=True)
-            except Missing as why:
-                lacking.append(str(why))
-    if lacking:
-        skip("; ".join(lacking), "registries")
+            return run_scene(name, lambda: scenes[name](folder))
+    sys.exit(exit_status([run_in_folder(name) for name in names or scenes]))

@@ -6,7 +6,7 @@ The programs are in programs/ and packages/rust/tests/. Each prints "? REQUEST" 
     until SQL    the same, until that value is true
     cut, heal    stops nodes 2 and 3 with SIGSTOP; lets them go on
 
-HQL_HOSTS_CACHE names the folder for what comes from registries. HQL_PYTHON names another Python for the scene `python`.
+HQL_PYTHON names another Python for the scene `python`.
 """
 import json
 import os
@@ -18,26 +18,20 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests" / "cluster"))
 from harness import BUILD, STEADY, Cluster, host_environment, main, wait_until  # noqa: E402
-from harness.hosts import Driver, Python, install, node22, npm_words, skip  # noqa: E402
+from harness.hosts import Driver, Python, node22, skip  # noqa: E402
+
+from packages import npm_modules, pin_crates, pip_packages  # noqa: E402
 
 PROGRAMS = ROOT / "tests" / "packages" / "programs"
-CACHE = Path(os.environ.get("HQL_HOSTS_CACHE") or BUILD).resolve() / "languages"
+CACHE = Path(BUILD).resolve() / "languages"
 LIB = Path(BUILD).resolve() / "lib"
 EXTENSION = str(LIB / "libhiqlite.so")
-PIP_PACKAGES = ["mypy==2.5.0", "django~=5.2", "sqlalchemy~=2.0"]
-NPM_PACKAGES = ["typescript@5.9", "@types/node@22"]
 # Each call without a quorum takes this long.
 COMMIT_TIMEOUT_MS = "3000"
 
 
 def need(program):
     return shutil.which(program) or skip(f"{program} is not installed", program)
-
-
-def installed(name, *commands, **environment):
-    if trouble := install(str(CACHE / name), *commands, **environment):
-        skip(f"{name} cannot be installed: {trouble}", "registries")
-    return CACHE / name
 
 
 def run(words, folder, **environment):
@@ -112,7 +106,7 @@ def codes(_):
 
 def python_package(workspace):
     """(a Python with mypy and the frameworks, the PYTHONPATH of the package)"""
-    tools = installed("python", ["/usr/bin/python3", "-m", "venv", "."], ["bin/python", "-m", "pip", "install", "-q", *PIP_PACKAGES])
+    tools = Path(pip_packages("mypy", "django", "sqlalchemy"))
     site = Path(workspace.path, "site")
     shutil.copytree(ROOT / "packages" / "python" / "src", site)
     (site / "hiqlite" / "lib").symlink_to(LIB)
@@ -133,7 +127,7 @@ def frameworks(workspace):
 
 def compiled_typescript(workspace):
     """The program, beside the files that `npm pack` takes."""
-    tools = installed("typescript", npm_words(need("npm"), *NPM_PACKAGES)) / "node_modules"
+    tools = Path(npm_modules("typescript@5", "@types/node@22"))
     project = Path(workspace.path, "project")
     package = project / "node_modules" / "hiqlite"
     package.mkdir(parents=True)
@@ -153,13 +147,12 @@ def node(workspace):
 
 
 def better_sqlite3(workspace):
-    driver = installed("better-sqlite3", npm_words(need("npm"), "better-sqlite3"), PATH=f"{os.path.dirname(node22())}:{os.environ['PATH']}")
-    play(workspace, [node22(), compiled_typescript(workspace)], "better-sqlite3", NODE_PATH=str(driver / "node_modules"))
+    modules = npm_modules("better-sqlite3", PATH=f"{os.path.dirname(node22())}:{os.environ['PATH']}")
+    play(workspace, [node22(), compiled_typescript(workspace)], "better-sqlite3", NODE_PATH=modules)
 
 
 def bun(workspace):
-    folder = installed("bun", npm_words(need("npm"), "bun"))
-    play(workspace, [folder / "node_modules" / ".bin" / "bun", compiled_typescript(workspace)], "bun:sqlite")
+    play(workspace, [Path(npm_modules("bun"), ".bin", "bun"), compiled_typescript(workspace)], "bun:sqlite")
 
 
 def ruby(workspace):
@@ -178,6 +171,7 @@ def go(workspace):
 
 def rust(workspace):
     words = [need("cargo"), "build", "--no-default-features", "--test=cluster", "--message-format=json-render-diagnostics"]  # the system's SQLite
+    pin_crates(ROOT / "packages" / "rust")
     built = run(words, ROOT / "packages" / "rust", CARGO_TARGET_DIR=str(CACHE / "rust"), HIQLITE_EXTENSION=EXTENSION)
     [program] = [each["executable"] for each in map(json.loads, built.splitlines()) if each.get("target", {}).get("kind") == ["test"]]
     assert 'HQL_LOCK_LOST: lock "dropped"' in play(workspace, [program])

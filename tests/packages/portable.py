@@ -10,7 +10,22 @@ import stat
 import sys
 
 from bare_system import BareSystem
-from installing import ROOT, Missing, attempt, built, check_symbols, minimal_debian, need, node22, program_of, replicated_run, run, run_scenes, write
+from installing import (
+    ROOT,
+    attempt,
+    built,
+    check_symbols,
+    minimal_debian,
+    need,
+    node22,
+    pinned,
+    program_of,
+    replicated_run,
+    run,
+    run_scenes,
+    skip,
+    write,
+)
 
 TARBALL = "-glibc2.28-x86_64.tar.gz"
 WHEEL = "-manylinux_2_28_x86_64.whl"
@@ -75,7 +90,7 @@ def install_wheel(system, python):
 def conda_system(folder, glibc):
     """Only glibc, as conda-forge's sysroot has it. The shell, Python and sqlite3 keep their libraries in /opt/conda, where our files do not look."""
     if os.geteuid() != 0:
-        raise Missing("a chroot needs root")
+        skip("a chroot needs root", "root")
     root = folder + "/root"
     run([need("micromamba"), "create", "--yes", "--quiet", "--no-rc", "--prefix", root + "/opt/conda", "--relocate-prefix", "/opt/conda",
          "--override-channels", "--channel", "conda-forge", f"sysroot_linux-64={glibc}", "python=3.11", "sqlite>=3.45", "bash", "coreutils"], folder)
@@ -129,7 +144,7 @@ def debian11(folder):
 
         # Where the system has OpenSSL 3 or libsodium, auditwheel takes them for requirements, because our files prefer them.
         run([sys.executable, "-m", "pip", "install", "-q", "--disable-pip-version-check", "--python-version=3.9", "--only-binary=:all:",
-             "--target", "judge", "auditwheel"], system.home)
+             "--target", "judge", pinned("pip", "auditwheel")], system.home)
         verdict = " ".join(system.run("PYTHONPATH=judge python3 -m auditwheel show hiqlite-*.whl").split())
         tag = re.search(r'consistent with the following platform tag: "manylinux_2_(\d+)_x86_64"', verdict)
         assert tag and int(tag[1]) <= 28, verdict

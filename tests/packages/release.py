@@ -20,7 +20,7 @@ SECRETS = "secretRaft: raft-0123456789abcdef\nsecretApi: api-0123456789abcdef\n"
 
 @functools.cache
 def helm():
-    """The first call may download, so it comes before isolate()."""
+    """The first call may download, so it comes before isolated()."""
     done = subprocess.run([CHECKOUT / "scripts/install-helm"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, check=False)
     if done.returncode != 0:
         skip("scripts/install-helm could not install helm", "helm")

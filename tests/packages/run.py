@@ -11,18 +11,11 @@ import os
 import shutil
 import subprocess
 import sys
-import tempfile
 
 from bare_system import BareSystem
-from installing import built, check_command, check_symbols, program_of, replicated_run, run, twice, write
-
-HERE = os.path.dirname(os.path.abspath(__file__))
-ROOT = os.path.dirname(os.path.dirname(HERE))
-PACKAGES = os.path.join(ROOT, "build", "packages")
-sys.path.insert(0, os.path.join(ROOT, "tests", "hosts"))
-from run import BUILD, Missing, need, node22, npm_words  # noqa: E402
-from harness.hosts import skip  # noqa: E402
-from product_environment import product_environment  # noqa: E402
+from installing import (BUILD, PACKAGES, ROOT, built, check_command, check_symbols, need, node22, npm_words, pin_crates, pinned, program_of,
+                        replicated_run, run, run_scenes, skip, twice, write)
+from product_environment import product_environment
 
 
 def debs():
@@ -64,7 +57,7 @@ def arm64(folder):
     emulated = [emulator, "-L", system, "-E", f"LD_LIBRARY_PATH={library}"]
     script = ".load libhiqlite\nSELECT hql_start();\n.open file:app.db?vfs=hiqlite\nCREATE TABLE t(a);\nINSERT INTO t VALUES (7);\nSELECT a FROM t;\n"
     shell = subprocess.run([*emulated, os.path.join(system, "usr", "bin", "sqlite3")], input=script, cwd=folder, capture_output=True, text=True,
-                           check=False, timeout=300)
+                           check=False)
     assert shell.stdout == "1\n7\n" and not shell.stderr, shell
     assert run([*emulated, os.path.join(folder, "usr", "bin", "hiqlite"), "version"], folder).startswith("hiqlite ")
 
@@ -137,6 +130,7 @@ def go(folder):
 def rust(folder):
     cargo = need("cargo")
     run([cargo, "init", "--name", "page", "--vcs", "none", "."], folder)
+    pin_crates(folder)
     run([cargo, "add", "--path", os.path.join(ROOT, "packages", "rust")], folder)
     write(folder, "src/main.rs", program_of("rust", "rust"))
     run([cargo, "build", "-q"], folder, CARGO_TARGET_DIR=os.path.join(BUILD, "rust-package"),
@@ -195,7 +189,7 @@ def bare_npm(system):
     # Not Debian's Node: it would bring libuv and OpenSSL.
     shutil.copy(node22(), system.root + "/usr/local/bin")
     os.mkdir(system.root + "/opt/npm")
-    run(npm_words(need("npm"), "npm@10"), system.root + "/opt/npm")
+    run(npm_words(need("npm"), pinned("npm", "npm@10")), system.root + "/opt/npm")
     bare_page(system, built(".tgz"), "/opt/npm/node_modules/.bin/npm install --offline ./hiqlite-*.tgz", "node", "node", program_of("npm", "js"))
 
 
@@ -206,7 +200,7 @@ def bare_gem(system):
 
 def bare(folder):
     if os.geteuid() != 0:
-        raise Missing("a chroot needs root")
+        skip("a chroot needs root", "root")
     need("gem")
     need("ip")
     base = os.path.join(folder, "debian")
@@ -219,27 +213,18 @@ def bare(folder):
 
 def main(words):
     names = [word for word in words if word != "--built"]
+    if not names:
+        sys.exit(__doc__)
     script = [os.path.join(ROOT, "scripts", "packages"), *(["--built"] if "--built" in words else [])]
     tests = {test.__name__: test for test in (deb, arm64, python, npm, tar, gem, go, rust, bare)}
     made = [name for name in ("deb", "python", "npm", "gem") if name in names or "bare" in names]
     if "tar" in names:
         made += ["tar", "symbols"]
-    lacking = []
     if made:
         run([*script, *made], ROOT)
     if "arm64" in names:
         run([*script, "--arm64", "deb"], ROOT)
-    for name in names:
-        folder = tempfile.mkdtemp(prefix="hql-package-")
-        try:
-            tests[name](folder)
-            print(f"ok  {name}", flush=True)
-        except Missing as why:
-            lacking.append(str(why))
-        finally:
-            shutil.rmtree(folder, ignore_errors=True)
-    if lacking:
-        skip("; ".join(lacking), "registries")
+    run_scenes(tests, names)
 
 
 main(sys.argv[1:])

@@ -9,8 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "cluster"))
 from harness import BIN, BUILD, PATIENCE, wait_until  # noqa: E402
-from harness.hosts import skip  # noqa: E402
-from harness.small_disk import skip_without_mount  # noqa: E402
+from skips import skipping  # noqa: E402
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 USER = 999  # hiqlite, and its group
@@ -23,18 +22,19 @@ def run(*words, text=None, check=True):
     return done
 
 
-def isolate():
-    """Starts this program again as the first process of new namespaces, with loopback alone and an empty /run."""
+def isolated(*scenes):
+    """Starts this program again as the first process of new namespaces, with loopback alone and an empty /run. Returns `scenes` there.
+    Where no namespaces can be made, each of the returned scenes skips itself."""
     if os.getpid() != 1 or sys.argv[-1] != "--isolated":
-        skip_without_mount()
         words = ["unshare", "--net", "--pid", "--kill-child", "--mount-proc"]
         if trouble := run(*words, "ip", "link", "set", "lo", "up", check=False).stderr:
-            skip(f"no namespaces can be made here: {trouble.strip()}", "mount")
+            return skipping(scenes, f"no namespaces can be made here: {trouble.strip()}", "mount")
         os.execvpe(words[0], [*words, sys.executable, "-B", *sys.argv, "--isolated"], os.environ)
     sys.argv.pop()
     os.umask(0o022)
     run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
     run("ip", "link", "set", "lo", "up")
+    return scenes
 
 
 def make_root(root):

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from kubelet import image
 from release import CHART, SECRETS, Release, Writes, helm, of_kind, render
-from sandbox import CHECKOUT, USER, isolate, run
+from sandbox import CHECKOUT, USER, isolated, run
 
 # isort: split
 import yaml
@@ -146,6 +146,5 @@ def image_and_compose(_):
 
 if __name__ == "__main__":
     helm()
-    isolate()
-    main(values_as_written, schemes_of_probes, image_and_compose, fresh_volumes, host_path_without_ipv6, volume_of_the_first_chart, tls_over_ipv6,
-         files_from_secrets)
+    main(values_as_written, schemes_of_probes, image_and_compose,
+         *isolated(fresh_volumes, host_path_without_ipv6, volume_of_the_first_chart, tls_over_ipv6, files_from_secrets))

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from booted_system import LOG, System
 from kubelet import image
-from sandbox import CHECKOUT, PATH, USER, first_process, isolate, make_root, run
+from sandbox import CHECKOUT, PATH, USER, first_process, isolated, make_root, run
 
 # isort: split
 from harness import PATIENCE, Server, main, read_plain, wait_until
@@ -179,5 +179,4 @@ def unit_sees_how_the_program_ends(workspace):
 
 
 if __name__ == "__main__":
-    isolate()
-    main(container_stops_cleanly, container_reaps_orphans, unit_runs_its_node, unit_beside_the_service, unit_sees_how_the_program_ends)
+    main(*isolated(container_stops_cleanly, container_reaps_orphans, unit_runs_its_node, unit_beside_the_service, unit_sees_how_the_program_ends))

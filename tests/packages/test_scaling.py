@@ -1,6 +1,6 @@
 """An operator changes `replicas` of the Helm chart and nothing else, while a client writes. No acknowledged row is lost or doubled."""
 from release import Release, Writes, helm
-from sandbox import isolate
+from sandbox import isolated
 
 # isort: split
 from harness import main
@@ -78,5 +78,5 @@ def five_to_one(workspace):
 
 if __name__ == "__main__":
     helm()
-    isolate()
-    main(three_five_three_five, one_to_three, three_to_one, outage_shrinks_nothing, soak=(five_to_one,))
+    *short, long = isolated(three_five_three_five, one_to_three, three_to_one, outage_shrinks_nothing, five_to_one)
+    main(*short, soak=(long,))

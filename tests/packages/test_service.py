@@ -8,7 +8,7 @@ import struct
 import threading
 
 from booted_system import UNIT, System
-from sandbox import CHECKOUT, USER, isolate
+from sandbox import CHECKOUT, USER, isolated
 
 # isort: split
 from harness import main, s3, wait_until
@@ -117,5 +117,4 @@ def restart_in_place(workspace):
 
 if __name__ == "__main__":
     s3.program()  # may download
-    isolate()
-    main(unit_is_valid, credentials_and_backups, folder_outside_the_list, restart_in_place)
+    main(*isolated(unit_is_valid, credentials_and_backups, folder_outside_the_list, restart_in_place))

@@ -7,4 +7,4 @@ endif()
 add_library(no_sync MODULE no_sync.c)
 set_target_properties(no_sync PROPERTIES PREFIX "" C_VISIBILITY_PRESET default)
 
-hql_python_test(power SCRIPT test_power.py LABELS cluster TIMEOUT 900)
+hql_python_test(power SCRIPT test_power.py LABELS cluster)

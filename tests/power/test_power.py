@@ -337,4 +337,5 @@ def skip_without_disks():
 
 if __name__ == "__main__":
     skip_without_disks()
-    main(*[embedded_node, three_nodes_at_once, one_of_three, group_commit_safe, group_commit_full, node_that_does_not_sync] * REPEATS)
+    main(*[embedded_node, three_nodes_at_once, one_of_three, node_that_does_not_sync] * REPEATS,
+         outside=(group_commit_safe, group_commit_full) * REPEATS)

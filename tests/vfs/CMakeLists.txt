@@ -23,5 +23,5 @@ hql_test(vfs
   LIBS PkgConfig::SQLITE)
 
 # The same binary and the acceptance scripts with other versions of SQLite, which other_sqlite.c makes loadable.
-hql_python_test(sqlite_newest SCRIPT other_sqlite.py ARGS newest LABELS sqlite TIMEOUT 900)
-hql_python_test(sqlite_oldest SCRIPT other_sqlite.py ARGS oldest LABELS sqlite TIMEOUT 900)
+hql_python_test(sqlite_newest SCRIPT other_sqlite.py ARGS newest LABELS sqlite outside)
+hql_python_test(sqlite_oldest SCRIPT other_sqlite.py ARGS oldest LABELS sqlite outside)

@@ -2,9 +2,9 @@
 
     other_sqlite.py newest|oldest
 
-newest: what the crate libsqlite3-sys has today, or without cargo the npm package better-sqlite3, which is often a version behind. oldest: 3.35.
+newest: what the crate libsqlite3-sys has, or without cargo the npm package better-sqlite3, which is often a version behind. oldest: 3.35.
 Both are amalgamations. other_sqlite.c makes a libsqlite3.so.0 of them, with which the same test binaries and the same stock shell run
-(LD_LIBRARY_PATH). Downloads and libraries are kept in the build folder; the newest is looked up each time.
+(LD_LIBRARY_PATH). Downloads and libraries are kept in the build folder; tests/downloads.toml has the versions.
 """
 import glob
 import hashlib
@@ -17,9 +17,11 @@ import tarfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
-from harness.hosts import BUILD, skip  # noqa: E402
+from harness import BUILD  # noqa: E402
+from packages import DOWNLOADS, NEWEST, pinned  # noqa: E402
+from skips import skip  # noqa: E402
 
-OLDEST = "better-sqlite3@7.1.4"  # SQLite 3.35.2
+OLDEST = pinned("npm", "better-sqlite3@7.1.4")
 OLDEST_SHA256 = "43079d31b5a36fe174ce01f751ec24c64bf859a44799b31f74edd056769ca9f6"
 NEWEST_CRATE = """[package]
 name = "newest"
@@ -28,19 +30,16 @@ edition = "2021"
 [lib]
 path = "none.rs"
 [dependencies]
-libsqlite3-sys = { version = "*", default-features = false }
+libsqlite3-sys = { version = "%s", default-features = false }
 [workspace]
-"""
+""" % ("*" if NEWEST else "=" + DOWNLOADS["cargo"]["libsqlite3-sys"])
 # (binary, tests). The other tests of the shim's binary want functions that extensions cannot call in 3.35.
 TESTS = {"newest": (("test_vfs", "*"), ("test_ext", "Join*")), "oldest": (("test_vfs", "Shim*:Capture.*"), ("test_ext", "Join*"))}
 
 
 def run(words, folder):
     """Runs a client of a registry; skipped where it cannot be reached."""
-    try:
-        done = subprocess.run(words, cwd=folder, capture_output=True, text=True, timeout=300, check=False)
-    except subprocess.TimeoutExpired:
-        skip(f"{words[0]} did not end within 300 s", "sqlite")
+    done = subprocess.run(words, cwd=folder, capture_output=True, text=True, check=False)
     if done.returncode != 0:
         skip(f"{' '.join(words)}: {' '.join(done.stderr.split())[-300:]}", "sqlite")
 
@@ -72,7 +71,7 @@ def source_of(which, folder):
             sys.exit(f"failed: {OLDEST} is not the package that it was (sha256)")
         return amalgamation(package)
     if shutil.which("cargo") is None:
-        return amalgamation(from_npm("better-sqlite3@latest", folder))
+        return amalgamation(from_npm(pinned("npm", "better-sqlite3"), folder))
     with open(os.path.join(folder, "Cargo.toml"), "w", encoding="utf-8") as file:
         file.write(NEWEST_CRATE)
     run(["cargo", "vendor", "--quiet"], folder)

@@ -3,20 +3,18 @@ import gzip
 import http.client
 import os
 import re
-import shutil
 import ssl
 import sys
 import tomllib
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness.browser import ENTER, Browser  # noqa: E402
-from harness import BUILD, PATIENCE, STEADY, Cluster, Server, free_ports, main, read_plain, wait_until  # noqa: E402
+from harness import PATIENCE, STEADY, Cluster, Server, free_ports, main, read_plain, wait_until  # noqa: E402
 from harness.authority import Authority  # noqa: E402
-from harness.hosts import skip  # noqa: E402
 from harness.http_client import SECRET, api, single  # noqa: E402
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "..", "..", "house"))
-from packages import install, npm_words  # noqa: E402
+from packages import npm_modules  # noqa: E402
 
 SIZE_MAX = 220_000  # bytes of all files
 
@@ -158,6 +156,14 @@ def run_sql(page, server):
     page.wait(".history button", "nobody")
 
 
+def files_are_served(workspace):
+    server, address = single(workspace, f'secret_api = "{SECRET}"\n')
+    server.start()
+    server.run("status", "--wait", "healthy")
+    check_files(address)
+    server.stop()
+
+
 def one_node(workspace):
     server, address = single(workspace, f'secret_api = "{SECRET}"\n')
     server.start()
@@ -166,7 +172,6 @@ def one_node(workspace):
     server.execute("CREATE TABLE product(id INTEGER PRIMARY KEY, name TEXT, pieces)", db="shop.db")
     server.execute("INSERT INTO product SELECT value, 'lamp ' || value, value FROM (WITH RECURSIVE n(value) AS (SELECT 1 UNION ALL "
                    "SELECT value + 1 FROM n WHERE value < 1000) SELECT value FROM n) UNION ALL SELECT 2000, 'many', 9007199254740993", db="shop.db")
-    check_files(address)
     with Browser() as page:
         page.open(f"http://{address}/")
         page.type("#secret", "wrong")
@@ -489,11 +494,7 @@ def add_node_with_own_ca(workspace):
 
 def everybody(workspace):
     """axe-core from the npm registry finds nothing that keeps somebody out, in light and dark."""
-    folder, npm = os.path.join(BUILD, "axe"), shutil.which("npm")
-    trouble = "npm is not installed" if npm is None else install(folder, npm_words(npm, "axe-core"))
-    if trouble:
-        skip(f"axe-core: {trouble}", "npm")
-    with open(os.path.join(folder, "node_modules", "axe-core", "axe.min.js"), encoding="utf-8") as file:
+    with open(os.path.join(npm_modules("axe-core"), "axe-core", "axe.min.js"), encoding="utf-8") as file:
         axe = file.read()
     server, address = single(workspace, "")
     server.start()
@@ -537,4 +538,6 @@ def everybody(workspace):
 
 
 if __name__ == "__main__":
-    main(one_node, unknown_outcome, targets, reader, every_node, three_nodes, add_node_with_self_signed_certificates, add_node_with_own_ca, everybody)
+    main(files_are_served,
+         outside=(one_node, unknown_outcome, targets, reader, every_node, three_nodes, add_node_with_self_signed_certificates, add_node_with_own_ca,
+                  everybody))

@@ -2,16 +2,15 @@
 import json
 import os
 import resource
-import shutil
 import signal
 import socket
 import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, BUILD, EXTENSION, PATIENCE, STEADY, Cluster, free_ports, host_environment, main, scaled, wait_until  # noqa: E402
-from harness.hosts import install, skip  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, free_ports, host_environment, main, scaled, wait_until  # noqa: E402
 from harness.http_client import SECRET, api, ask, single  # noqa: E402
+from packages import pip_modules  # noqa: E402
 
 BEARER = {"Authorization": f"Bearer {SECRET}"}
 
@@ -24,15 +23,7 @@ def curl(*words):
 
 def parser_of_prometheus():
     """Prometheus' own parser of the text format, from PyPI."""
-    folder = os.path.join(BUILD, "prometheus_client")
-    # Any Python that has pip will do: the package is plain Python.
-    python = next((each for each in (sys.executable, shutil.which("python3"))
-                   if subprocess.run([each, "-m", "pip", "--version"], capture_output=True, check=False).returncode == 0), sys.executable)
-    trouble = install(folder, [python, "-m", "pip", "install", "-q", "--disable-pip-version-check", "--no-deps", "--target", ".",
-                               "prometheus-client"])
-    if trouble:
-        skip(f"pip could not install prometheus-client: {trouble}", "pip")
-    sys.path.append(folder)
+    sys.path.append(pip_modules("prometheus-client"))
     from prometheus_client.parser import text_string_to_metric_families
     return text_string_to_metric_families
 
@@ -55,8 +46,18 @@ def one_node(workspace):
     node = json.loads(ask(address, "/nodes", headers=BEARER)[1])["1"]
     assert node["api_addr"] == "http://" + address and node["leader"] and node["voter"] and node["reachable"]
     assert ask(address, "/leader", "POST", '{"id": "x"}', BEARER)[0] == 400
-    server.execute("CREATE TABLE t(id)")
+    assert "\nhiqlite_healthy 1\n" in ask(address, "/metrics", headers=BEARER)[1]
+    server.stop()
+    assert ask(address, "/ping")[0] == 0
 
+
+def metrics_as_prometheus_reads_them(workspace):
+    server, address = single(workspace, f'secret_api = "{SECRET}"\n')
+    server.start()
+    server.run("status", "--wait", "healthy")
+    server.execute("CREATE TABLE t(id)")
+    for _ in range(10):
+        assert ask(address, "/status", headers=BEARER)[0] == 200
     families = {family.name: family for family in parser_of_prometheus()(ask(address, "/metrics", headers=BEARER)[1])}
     assert all(name.startswith("hiqlite_") and family.documentation and family.type != "unknown" for name, family in families.items())
     value = {name: family.samples[0].value for name, family in families.items() if family.samples}
@@ -66,7 +67,6 @@ def one_node(workspace):
     steps = [times[name] for name in times if name[1]]
     assert steps == sorted(steps) and steps[-1] == times["hiqlite_http_request_seconds_count", None] >= 5, times
     server.stop()
-    assert ask(address, "/ping")[0] == 0
 
 
 def three_nodes(workspace):
@@ -205,4 +205,4 @@ def next_owner(workspace):
 
 
 if __name__ == "__main__":
-    main(one_node, three_nodes, port_that_is_taken, idle_connections, next_owner)
+    main(one_node, three_nodes, port_that_is_taken, idle_connections, next_owner, outside=(metrics_as_prometheus_reads_them,))

@@ -11,7 +11,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import PATIENCE, SANITIZED, STEADY, Cluster, main, scaled, wait_until  # noqa: E402
 from harness.large import Memory, make_source  # noqa: E402
-from harness.small_disk import SmallDisk, skip_without_mount  # noqa: E402
+from harness.small_disk import SmallDisk  # noqa: E402
 from harness.rqlite import Api, api_port  # noqa: E402
 
 SMALL_BODIES = 'http_body_max = "64KiB"\n'
@@ -194,7 +194,6 @@ def forms_of_copies(workspace):
 
 def small_disk(workspace):
     """A file that does not fit is refused while the writers of the node still have room."""
-    skip_without_mount()
     disk = SmallDisk(os.path.join(workspace.path, "data1"), "100m")
     cluster = Cluster(workspace, 1, 'wal_size = "256KiB"\n')
     try:

@@ -8,12 +8,12 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BUILD, PATIENCE, Cluster, main, wait_until  # noqa: E402
-from harness.hosts import Driver, drizzle_kit_modules, libsql_modules, skip  # noqa: E402
+from harness import PATIENCE, Cluster, main, wait_until  # noqa: E402
+from harness.hosts import Driver, drizzle_kit_modules, libsql_modules  # noqa: E402
 from harness.rqlite import Api, api_port  # noqa: E402
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "..", "..", "house"))
-from packages import install  # noqa: E402
+from packages import pip_modules  # noqa: E402
 
 SECRET = "a long secret for clients"
 
@@ -352,12 +352,7 @@ class JavaScript:
 
 
 def python():
-    folder = os.path.join(BUILD, "libsql-python")
-    words = ["python3", "-m", "pip", "install", "-q", "--disable-pip-version-check", "--root-user-action=ignore", "--target", folder]
-    trouble = install(folder, [*words, "libsql", "libsql-client"])
-    if trouble:
-        skip(f"pip could not install libsql: {trouble}", "pip")
-    sys.path.append(folder)
+    sys.path.append(pip_modules("libsql", "libsql-client"))
     import libsql
     import libsql_client
     return libsql, libsql_client
@@ -424,4 +419,4 @@ def javascript(js):
 
 
 if __name__ == "__main__":
-    main(forms, new_databases, autocommit, drizzle_kit, clients)
+    main(forms, new_databases, outside=(autocommit, drizzle_kit, clients))

@@ -4,8 +4,8 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BUILD, Cluster, main, new_seed, scaled  # noqa: E402
-from harness.hosts import install, skip  # noqa: E402
+from harness import Cluster, main, new_seed, scaled  # noqa: E402
+from packages import pip_packages  # noqa: E402
 
 DESCRIPTION = os.path.join(os.path.dirname(__file__), "..", "..", "..", "docs", "openapi.yaml")
 # Left out, because the file cannot say it: which SQL is right, and that wrong parameters are forgiven where rqlite forgives them. Debian's parser
@@ -17,17 +17,8 @@ not_a_server_error.expected-statuses = ["2xx", "3xx", "4xx", "503"]
 """
 
 
-def schemathesis():
-    folder = os.path.join(BUILD, "schemathesis")
-    pip = [f"{folder}/bin/pip", "install", "-q", "--disable-pip-version-check", "schemathesis"]
-    trouble = install(folder, ["python3", "-m", "venv", folder], pip)
-    if trouble:
-        skip(f"pip could not install schemathesis: {trouble}", "pip")
-    return f"{folder}/bin/schemathesis"
-
-
 def answers_are_as_described(workspace, phases="examples,fuzzing", examples=scaled(3, 100, 1000)):
-    program = schemathesis()
+    program = os.path.join(pip_packages("schemathesis"), "bin", "schemathesis")
     cluster = Cluster(workspace, 1).start().wait_healthy()
     server = cluster.servers[0]
     settings = os.path.join(workspace.path, "schemathesis.toml")
@@ -38,7 +29,7 @@ def answers_are_as_described(workspace, phases="examples,fuzzing", examples=scal
                  "--phases", phases, "--exclude-checks", LEFT_OUT,
                  "--seed", str(new_seed()), "--max-examples", str(examples),
                  "--continue-on-failure", "--suppress-health-check", "all", "--no-color"]
-        done = subprocess.run(words, cwd=workspace.path, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=800, check=False)
+        done = subprocess.run(words, cwd=workspace.path, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout[-8000:] + done.stderr
         print(next(line.strip() for line in done.stdout.splitlines() if "generated," in line))
         assert server.alive() and server.execute("SELECT 1").stdout == "1\n"

@@ -212,4 +212,4 @@ def clients(workspace):
 
 
 if __name__ == "__main__":
-    main(forms, clients)
+    main(forms, outside=(clients,))

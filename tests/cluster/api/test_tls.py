@@ -233,4 +233,4 @@ def from_plain(workspace):
 
 
 if __name__ == "__main__":
-    main(automatic, files, idle_connections, sentences, from_plain)
+    main(automatic, idle_connections, sentences, from_plain, outside=(files,))

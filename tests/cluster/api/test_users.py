@@ -47,14 +47,8 @@ def hashed(password):
     return made.stdout.strip()
 
 
-def permissions(workspace):
-    """As rqlite has them, with its Python client; a password that is hashed; a file that changes while the node runs."""
-    bob = {"username": "bob", "password": hashed("bob's own"), "perms": ["query", "execute"]}
-    users = [bob, {"username": "reader", "password": "r", "perms": ["all"], "read_only": True}, {"username": "*", "perms": ["status"]},
-             {"username": "writer", "password": "w", "perms": ["execute"]},
-             {"username": "replica", "password": "p", "perms": ["join", "join-read-only", "join-read-replica"]},
-             {"username": "tenant", "password": "t", "perms": ["all"], "databases": ["t_*"]}]
-    server, address, path = with_users(workspace, users)
+def login_of_pyrqlite(workspace):
+    server, address, _ = with_users(workspace, [{"username": "bob", "password": hashed("bob's own"), "perms": ["query", "execute"]}])
     client = pyrqlite().connect(host="127.0.0.1", port=int(address.split(":")[1]), user="bob", password="bob's own")
     cursor = client.cursor()
     cursor.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT)")
@@ -62,6 +56,19 @@ def permissions(workspace):
     cursor.execute("SELECT name FROM t")
     assert [tuple(row) for row in cursor.fetchall()] == [("from bob",)]
     client.close()
+    server.stop()
+
+
+def permissions(workspace):
+    """As rqlite has them; a password that is hashed; a file that changes while the node runs."""
+    bob = {"username": "bob", "password": hashed("bob's own"), "perms": ["query", "execute"]}
+    users = [bob, {"username": "reader", "password": "r", "perms": ["all"], "read_only": True}, {"username": "*", "perms": ["status"]},
+             {"username": "writer", "password": "w", "perms": ["execute"]},
+             {"username": "replica", "password": "p", "perms": ["join", "join-read-only", "join-read-replica"]},
+             {"username": "tenant", "password": "t", "perms": ["all"], "databases": ["t_*"]}]
+    server, address, path = with_users(workspace, users)
+    create = "CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT)", "INSERT INTO t(name) VALUES ('from bob')"
+    assert sql(address, "/db/execute", basic("bob", "bob's own"), *create)[1][1]["rows_affected"] == 1
     two_requests_before_the_login_is_known(address)
     insert, select = "INSERT INTO t(name) VALUES ('x') RETURNING id", "SELECT count(*) FROM t"
     assert sql(address, "/db/execute", {"Authorization": "Bearer bob:bob's own"}, "DELETE FROM t WHERE id > 1")[0] == 200
@@ -296,4 +303,4 @@ def repeated_writes(workspace):
 
 
 if __name__ == "__main__":
-    main(limits, limits_of_streams, greedy_neighbour, secrets, repeated_writes, permissions)
+    main(limits, limits_of_streams, greedy_neighbour, secrets, repeated_writes, permissions, outside=(login_of_pyrqlite,))

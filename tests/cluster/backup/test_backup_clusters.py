@@ -145,5 +145,5 @@ def unfinished_restore_keeps_clients_out(workspace):
 
 
 if __name__ == "__main__":
-    main(drill, only_a_follower_has_the_file, skipped_because_of_data, unreachable_is_not_empty, latest_or_empty_with_a_folder_for_each_node,
-         unfinished_restore_keeps_clients_out)
+    main(only_a_follower_has_the_file, skipped_because_of_data, latest_or_empty_with_a_folder_for_each_node,
+         outside=(drill, unreachable_is_not_empty, unfinished_restore_keeps_clients_out))

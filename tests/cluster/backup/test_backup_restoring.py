@@ -253,6 +253,6 @@ def verification_on_a_schedule(workspace):
 
 
 if __name__ == "__main__":
-    main(beside_compaction, beside_retention, only_what_the_moment_needs, damage_and_wrong_keys, progress_bar_and_interrupt, verification,
-         damage_is_remembered_by_the_store, verification_finds_what_sqlite_finds, verification_compares_with_the_cluster,
-         verification_on_a_schedule)
+    main(damage_and_wrong_keys, verification, damage_is_remembered_by_the_store, verification_finds_what_sqlite_finds,
+         verification_compares_with_the_cluster, verification_on_a_schedule,
+         outside=(beside_compaction, beside_retention, only_what_the_moment_needs, progress_bar_and_interrupt))

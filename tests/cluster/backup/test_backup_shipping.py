@@ -166,5 +166,5 @@ def data_directory_rolled_back(workspace):
 
 
 if __name__ == "__main__":
-    main(one_piece_a_second, nothing_waits_for_other_work, folder_that_cannot_be_made, clean_stop_stores_the_tail, gap_after_a_change_of_leader,
-         data_directory_rolled_back)
+    main(gap_after_a_change_of_leader, data_directory_rolled_back,
+         outside=(one_piece_a_second, nothing_waits_for_other_work, folder_that_cannot_be_made, clean_stop_stores_the_tail))

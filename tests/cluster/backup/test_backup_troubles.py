@@ -11,7 +11,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import Server, main, read_plain, wait_until  # noqa: E402
 from harness.s3 import S3, Way  # noqa: E402
-from harness.small_disk import SmallDisk, skip_without_mount  # noqa: E402
+from harness.small_disk import SmallDisk  # noqa: E402
 
 MANY = 1200  # objects; a server lists 1000 at once
 SMALL_DISK = "192m"
@@ -224,6 +224,4 @@ def full_disk(workspace):
 
 
 if __name__ == "__main__":
-    if sys.argv[1:] in ([], ["full_disk"]):
-        skip_without_mount()
-    main(half_of_the_newest, keys_that_expire, wrong_clock, full_disk, soak=(every_request_breaks, thousands_of_objects))
+    main(full_disk, outside=(half_of_the_newest, keys_that_expire, wrong_clock), soak=(every_request_breaks, thousands_of_objects))

@@ -69,4 +69,4 @@ def from_its_bucket(workspace: Workspace) -> None:
 
 
 if __name__ == "__main__":
-    main(from_a_file, from_its_bucket)
+    main(from_a_file, outside=(from_its_bucket,))

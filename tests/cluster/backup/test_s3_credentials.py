@@ -250,5 +250,6 @@ def own_certificate_authority(workspace):
 
 
 if __name__ == "__main__":
-    main(session_token_in_the_configuration, no_source_is_an_error, variables_reach_the_replacement_server, credentials_file_is_read_again,
-         web_identity_is_renewed, container_credentials_outlast_their_agent, own_certificate_authority)
+    main(no_source_is_an_error,
+         outside=(session_token_in_the_configuration, variables_reach_the_replacement_server, credentials_file_is_read_again,
+                  web_identity_is_renewed, container_credentials_outlast_their_agent, own_certificate_authority))

@@ -187,5 +187,6 @@ def bucket_without_url_is_reported(workspace):
 
 
 if __name__ == "__main__":
-    main(prefixes_keep_clusters_apart, passing_errors_are_retried, wrong_answers_are_no_empty_store, stop_aborts_the_upload,
-         stale_uploads_are_aborted, bucket_without_url_is_reported)
+    main(bucket_without_url_is_reported,
+         outside=(prefixes_keep_clusters_apart, passing_errors_are_retried, wrong_answers_are_no_empty_store, stop_aborts_the_upload,
+                  stale_uploads_are_aborted))

@@ -17,6 +17,7 @@ import threading
 import time
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "house"))
+import skips  # noqa: E402
 from product_environment import product_environment  # noqa: E402
 
 BUILD = os.environ.get("HQL_BUILD") or sys.exit("HQL_BUILD must name the build directory, e.g. build/dev")
@@ -26,7 +27,7 @@ ATTACHED = "--attached" in sys.argv
 EXTENSION = os.path.join(BUILD, "lib", "libattaching" if ATTACHED else "libhiqlite")
 SCALE = os.environ.get("HQL_TEST_SCALE", "ci")
 SANITIZED = "dev" in os.path.basename(BUILD) or "tsan" in os.path.basename(BUILD) or os.environ.get("HQL_SANITIZE", "") != ""
-PATIENCE = 60.0 if SANITIZED else 30.0
+PATIENCE = 120.0  # seconds; it only catches a hang
 # For tests in which the leader must not change by itself. It hands over when its disk has stood still for half of an election timeout, and
 # 300 ms of that, as in the tests that want quick elections, are nothing unusual on a machine with a slow disk.
 STEADY_ELECTION_S = 3
@@ -64,15 +65,16 @@ def read_proc(path):
 
 
 def wait_until(condition, what, patience=None):
-    """Polls `condition` until it is true; the value. The poll interval is not a guess about the time it takes."""
-    deadline = time.monotonic() + (patience or PATIENCE)
+    """Polls `condition` until it is true; the value. Many conditions start a process, so a long wait polls less often."""
+    began = time.monotonic()
     while True:
         value = condition()
         if value:
             return value
-        if time.monotonic() > deadline:
+        waited = time.monotonic() - began
+        if waited > (patience or PATIENCE):
             raise AssertionError(f"timed out waiting for {what}")
-        time.sleep(0.02)  # tidy: allow(sleep) the poll interval of the one place that waits on a condition
+        time.sleep(min(0.02 + waited / 20, 0.2))  # tidy: allow(sleep) the poll interval of the one place that waits on a condition
 
 
 reserved = []  # one socket for each block of ports that this process has, until it ends
@@ -313,7 +315,7 @@ def sqlite_shell(script, *words, env=None, timeout=None):
 
 def read_plain(path, sql):
     """One query by a plain stock shell without the extension; its lines."""
-    done = subprocess.run(["sqlite3", "-cmd", ".timeout 20000", f"file:{path}?mode=ro", sql], capture_output=True, text=True,
+    done = subprocess.run(["sqlite3", "-cmd", f".timeout {int(PATIENCE * 1000)}", f"file:{path}?mode=ro", sql], capture_output=True, text=True,
                           timeout=4 * PATIENCE)
     if done.returncode != 0 or done.stderr:
         raise AssertionError(f"plain read of {path}: {done.stderr}")
@@ -368,46 +370,36 @@ def without_sanitizer(*tests):
     return () if SANITIZED else tests
 
 
-def main(*tests, soak=()):
-    """Runs test functions, each with a fresh workspace; prints what ctest shows. The arguments of the program name some of them. Those of `soak`
-    are long: they run when they are named, or by `--soak`, for which CMake makes a test of its own (scripts/soak).
-    `--without=NAME` leaves one out."""
-    left_out = {word.removeprefix("--without=") for word in sys.argv[1:] if word.startswith("--without=")}
-    if unknown := left_out - {test.__name__ for test in tests}:
+def chosen_scenes(plain, outside, soak):
+    """Those that the arguments of the program ask for."""
+    words = [word for word in sys.argv[1:] if word != "--attached"]
+    if words == ["--soak"]:
+        return soak
+    if words == ["--outside"]:
+        return outside
+    if unknown := {word.removeprefix("--without=") for word in words} - {scene.__name__ for scene in (*plain, *outside, *soak)}:
         sys.exit(f"no such test: {' '.join(sorted(unknown))}")
-    tests = [test for test in tests if test.__name__ not in left_out]
-    wanted = [word for word in sys.argv[1:] if word != "--attached" and not word.startswith("--without=")]
-    if wanted == ["--soak"]:
-        chosen = soak
-    elif wanted:
-        chosen = [test for test in (*tests, *soak) if test.__name__ in wanted]
-        if unknown := set(wanted) - {test.__name__ for test in chosen}:
-            sys.exit(f"no such test: {' '.join(sorted(unknown))}")
-    else:
-        chosen = tests
-    if not chosen:
-        sys.exit("no test to run")
-    failures = 0
-    for test in chosen:
-        workspace = Workspace(test.__name__)
-        begin = time.monotonic()
-        failed = False
-        try:
-            test(workspace)
-        except SystemExit:  # a skip must not hide an earlier failure
-            if failures:
-                sys.exit(1)
-            raise
-        except Exception:  # a test's own failure: printed with its trace, counted, and the next test runs
-            failed = True
-            failures += 1
-            import traceback
-            traceback.print_exc()
+    named = [scene for scene in (*plain, *outside, *soak) if scene.__name__ in words]
+    return [scene for scene in named or (plain if skips.PLAIN_CHECK else (*plain, *outside)) if f"--without={scene.__name__}" not in words]
+
+
+def run_in_workspace(scene):
+    workspace = Workspace(scene.__name__)
+    try:
+        status = skips.run_scene(scene.__name__, lambda: scene(workspace))
+    finally:
         for process in Server.started:
             process.kill()  # nothing when it was waited for
             process.wait()
         Server.started.clear()
         workspace.end_replacement_servers()
-        print(f"{'FAILED' if failed else 'ok'}  {test.__name__}  {time.monotonic() - begin:.1f} s", flush=True)
-        workspace.clean(failed)
-    sys.exit(1 if failures else 0)
+    workspace.clean(status == skips.FAILED)
+    return status
+
+
+def main(*scenes, outside=(), soak=()):
+    """Runs scenes, each with a fresh workspace. The arguments of the program name some of them; `--without=NAME` leaves one out.
+
+    Those of `outside` need an outside judge, so plain scripts/check leaves them out. Those of `soak` are long, and run only on request.
+    `--outside` and `--soak` run them, and CMake makes a test of each."""
+    sys.exit(skips.exit_status([run_in_workspace(scene) for scene in chosen_scenes(scenes, outside, soak)]))

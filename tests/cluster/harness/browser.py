@@ -7,7 +7,7 @@ import shutil
 import subprocess
 
 from harness import PATIENCE, free_ports, wait_until
-from harness.hosts import skip
+from skips import outside_judge, skip
 
 
 ENTER = "\ue007"
@@ -15,6 +15,7 @@ ENTER = "\ue007"
 
 class Browser:
     def __init__(self):
+        outside_judge("a browser")
         for name in ("chromium", "chromedriver"):
             if shutil.which(name) is None:
                 skip(f"{name} is not installed (Debian: chromium chromium-driver)", "chromium")

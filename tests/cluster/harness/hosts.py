@@ -6,27 +6,12 @@ harness.py fails the test, so no test hangs on a dead host.
 import json
 import os
 import select
-import shutil
 import subprocess
-import sys
 import time
 
-from harness import BUILD, EXTENSION, PATIENCE, host_environment
-
-sys.path.append(os.path.join(os.path.dirname(__file__), "..", "..", "house"))
-from packages import install, npm_words  # noqa: E402
-
-SKIPPED = 77
-
-
-def skip(reason, wants=""):
-    """Ends the test as skipped; scripts/check prints the line. `wants`: the one word for what is missing although scripts/setup, or the rights
-    that this process has, should give it. Where CI=true that is a failure, unless HQL_CI_WITHOUT=<word>[,<word>] names it."""
-    if wants and os.environ.get("CI") == "true" and wants not in os.environ.get("HQL_CI_WITHOUT", "").split(","):
-        print(f"failed: {reason}; CI may not leave this test out without HQL_CI_WITHOUT={wants}", flush=True)
-        sys.exit(1)
-    print(f"skipped: {os.path.basename(sys.argv[0])}: {reason}", flush=True)
-    sys.exit(SKIPPED)
+from harness import EXTENSION, PATIENCE, host_environment
+from packages import npm_modules, pip_modules
+from skips import skip
 
 
 class Driver:
@@ -140,44 +125,21 @@ class Python(Driver):
 
 
 def libsql_modules():
-    """The node_modules that has @libsql/client and drizzle-orm, installed once; ends the test as skipped when that is not possible."""
-    folder = os.path.abspath(os.path.join(BUILD, "libsql-js"))
-    npm = shutil.which("npm")
-    if npm is None or shutil.which("node") is None:
-        skip("npm or node is not installed", "npm")
-    if trouble := install(folder, npm_words(npm, "@libsql/client", "drizzle-orm")):
-        skip(f"npm could not install @libsql/client: {trouble}", "npm")
-    return os.path.join(folder, "node_modules")
+    return npm_modules("@libsql/client", "drizzle-orm")
 
 
 def drizzle_kit_modules():
-    """The node_modules that has drizzle-kit and what it needs for libSQL, installed once; ends the test as skipped when that is not possible."""
-    folder = os.path.abspath(os.path.join(BUILD, "drizzle-kit"))
-    npm = shutil.which("npm")
-    if npm is None or shutil.which("node") is None:
-        skip("npm or node is not installed", "npm")
-    if trouble := install(folder, npm_words(npm, "drizzle-kit@0.31.11", "drizzle-orm", "@libsql/client")):
-        skip(f"npm could not install drizzle-kit: {trouble}", "npm")
-    return os.path.join(folder, "node_modules")
+    return npm_modules("drizzle-kit", "drizzle-orm", "@libsql/client")
 
 
 def sqlite_vec():
-    """The path of sqlite-vec's vec0.so, installed once; ends the test as skipped when that is not possible."""
-    folder = os.path.abspath(os.path.join(BUILD, "sqlite-vec"))
-    words = ["python3", "-m", "pip", "install", "-q", "--disable-pip-version-check", "--root-user-action=ignore", "--target", folder]
-    if trouble := install(folder, [*words, "sqlite-vec==0.1.9"]):
-        skip(f"pip could not install sqlite-vec: {trouble}", "pip")
-    return os.path.join(folder, "sqlite_vec", "vec0.so")
+    """The path of sqlite-vec's vec0.so."""
+    return os.path.join(pip_modules("sqlite-vec"), "sqlite_vec", "vec0.so")
 
 
 def node22():
-    """The path of Node 22, installed once into the build directory by npm; ends the test as skipped when that is not possible."""
-    folder = os.path.join(BUILD, "node22")
-    npm = shutil.which("npm")
-    if npm is None:
-        skip("npm is not installed, so Node 22 cannot be had", "npm")
-    trouble = install(folder, npm_words(npm, "node@22"), timeout=300)
-    binary = os.path.join(folder, "node_modules", "node", "bin", "node")
-    if trouble or not os.path.exists(binary):
-        skip(f"npm could not install node@22: {trouble or 'its installation made no ' + binary}", "npm")
+    """The path of Node 22, from its package in the npm registry."""
+    binary = os.path.join(npm_modules("node@22"), "node", "bin", "node")
+    if not os.path.exists(binary):
+        skip(f"the installation of node@22 made no {binary}", "npm")
     return binary

@@ -2,12 +2,11 @@
 import http.client
 import json
 import os
-import shutil
 import sys
 
-from harness import BUILD
-from harness.hosts import Driver, skip
-from packages import install, npm_words
+from harness import PATIENCE
+from harness.hosts import Driver
+from packages import npm_modules, pip_modules
 
 
 def api_port(cluster, node):
@@ -18,7 +17,7 @@ class Api:
     """One connection to a node. ask() gives the status and what the body says."""
 
     def __init__(self, port):
-        self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
+        self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=2 * PATIENCE)
 
     def raw(self, method, path, body=None):
         self.connection.request(method, path, body=body, headers={"Content-Type": "application/json"})
@@ -47,26 +46,14 @@ require('readline').createInterface({ input: process.stdin }).on('line', async (
 
 
 def pyrqlite():
-    folder = os.path.join(BUILD, "pyrqlite")
-    words = ["python3", "-m", "pip", "install", "-q", "--disable-pip-version-check", "--root-user-action=ignore", "--target", folder, "pyrqlite"]
-    trouble = install(folder, words)
-    if trouble:
-        skip(f"pip could not install pyrqlite: {trouble}", "pip")
-    sys.path.append(folder)
+    sys.path.append(pip_modules("pyrqlite"))
     import pyrqlite.dbapi2
     return pyrqlite.dbapi2
 
 
 def javascript(workspace, hosts):
-    folder = os.path.join(BUILD, "rqlite-js")
-    node, npm = shutil.which("node"), shutil.which("npm")
-    if node is None or npm is None:
-        skip("npm or node is not installed", "npm")
-    packages = ["rqlite-js", "@babel/runtime"]  # the first needs the second, and does not say so
-    trouble = install(folder, npm_words(npm, *packages))
-    if trouble:
-        skip(f"npm could not install rqlite-js: {trouble}", "npm")
+    modules = npm_modules("rqlite-js", "@babel/runtime")  # the first needs the second, and does not say so
     program = os.path.join(workspace.path, "client.js")
     with open(program, "w", encoding="utf-8") as file:
         file.write(JAVASCRIPT)
-    return Driver([node, program, ",".join(hosts)], workspace.path, env=dict(os.environ, NODE_PATH=os.path.join(folder, "node_modules")))
+    return Driver(["node", program, ",".join(hosts)], workspace.path, env=dict(os.environ, NODE_PATH=modules))

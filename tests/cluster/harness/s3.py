@@ -2,6 +2,7 @@
 HQL_S3 may name another build of versitygw. s3_relay.py has a way to it on which things go wrong."""
 import contextlib
 import datetime
+import functools
 import hashlib
 import hmac
 import http.client
@@ -11,8 +12,9 @@ import sys
 import urllib.parse
 from xml.etree import ElementTree
 
-from harness import Server, free_ports, wait_until
-from harness.hosts import skip
+from skips import outside_judge, skip
+
+from harness import PATIENCE, Server, free_ports, wait_until
 from harness.s3_relay import Way
 
 __all__ = ["BUCKET", "S3", "Way"]
@@ -21,13 +23,19 @@ BUCKET = "backups"
 INSTALL = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "scripts", "install-s3-server")
 
 
+@functools.cache
 def program():
+    """The path of the server, or "" if it cannot be built. The first call may download."""
+    outside_judge("an S3 server")
     if named := os.environ.get("HQL_S3"):
         return named
     done = subprocess.run([INSTALL], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=sys.stderr, text=True, check=False)
-    if done.returncode != 0:
+    return done.stdout.strip() if done.returncode == 0 else ""
+
+
+def skip_without_s3():
+    if not program():
         skip("scripts/install-s3-server could not build versitygw", "go")
-    return done.stdout.strip()
 
 
 class S3:
@@ -36,6 +44,7 @@ class S3:
     key, secret = "a-key-for-tests", "a-secret-for-tests-0123456789"
 
     def __init__(self, workspace):
+        skip_without_s3()
         self.port = free_ports(1)
         root, users = os.path.join(workspace.path, "s3"), os.path.join(workspace.path, "s3-users")
         os.makedirs(root)
@@ -75,7 +84,7 @@ class S3:
         path = "/" + BUCKET + ("/" + urllib.parse.quote(key) if key else "")
         asked = urllib.parse.urlencode(sorted((query or {}).items()), quote_via=urllib.parse.quote)
         with contextlib.ExitStack() as own:
-            line = line or own.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)))
+            line = line or own.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE)))
             line.request(method, f"{path}?{asked}" if asked else path, body=body, headers=self._signed(method, path, asked, body))
             answer = line.getresponse()
             return answer.status, answer.read()

@@ -10,9 +10,10 @@ CAP_SYS_ADMIN = 21
 
 
 class SmallDisk:
-    """A tmpfs on `path`; fill() leaves nothing, free() gives it back."""
+    """A tmpfs on `path`; fill() leaves nothing, free() gives it back. Skips the scene where nothing can be mounted."""
 
     def __init__(self, path, size=SIZE):
+        skip_without_mount()
         self.path = path
         os.makedirs(path, exist_ok=True)
         subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", path], check=True)

@@ -7,9 +7,10 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, BUILD, EXTENSION, PATIENCE, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
-from harness.hosts import Python, install, skip  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
+from harness.hosts import Python  # noqa: E402
 from harness.attached import check  # noqa: E402
+from packages import pip_modules  # noqa: E402
 
 URI = "file:app.db?vfs=hiqlite"
 
@@ -239,10 +240,7 @@ def get(path, name):
 
 def gunicorn_preloads_the_node(workspace):
     """Its workers write, and some of them are killed; the master makes new ones."""
-    packages = os.path.join(BUILD, "gunicorn")
-    trouble = install(packages, ["python3", "-m", "pip", "install", "-q", "--root-user-action=ignore", "--target", ".", "gunicorn"])
-    if trouble:
-        skip(f"pip could not install gunicorn: {trouble}", "pip")
+    packages = pip_modules("gunicorn")
     _, env = environment(workspace)
     with open(os.path.join(workspace.path, "application.py"), "w", encoding="utf-8") as file:
         file.write(WSGI)
@@ -286,4 +284,4 @@ def gunicorn_preloads_the_node(workspace):
 
 
 if __name__ == "__main__":
-    main(children_write_beside_their_parent, parent_killed_while_children_write, gunicorn_preloads_the_node)
+    main(children_write_beside_their_parent, parent_killed_while_children_write, outside=(gunicorn_preloads_the_node,))

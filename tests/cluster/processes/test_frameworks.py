@@ -11,14 +11,10 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BUILD, EXTENSION, STEADY, Cluster, free_ports, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
-from harness.hosts import skip  # noqa: E402
-
-from packages import install  # noqa: E402  hosts.py has added its folder
+from harness import EXTENSION, PATIENCE, STEADY, Cluster, free_ports, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
+from packages import pip_packages  # noqa: E402
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", ".."))
-FOLDER = os.path.abspath(os.path.join(BUILD, "frameworks"))
-PACKAGES = ["django~=5.2", "sqlalchemy~=2.0", "gunicorn>=23"]
 WORKERS = 4
 KILLED = 3  # workers of each application
 
@@ -106,6 +102,10 @@ if __name__ == "__main__":
 """}
 
 
+def installed(program):
+    return os.path.join(pip_packages("django", "sqlalchemy", "gunicorn"), "bin", program)
+
+
 def page(name, config=None):
     """The code of docs/guides/python.md whose first line names that file; with the paths of this test."""
     with open(os.path.join(ROOT, "docs", "guides", "python.md"), encoding="utf-8") as file:
@@ -131,14 +131,14 @@ class Site:
                 file.write(text)
 
     def run(self, *words):
-        done = subprocess.run([os.path.join(FOLDER, "bin", "python"), *words], cwd=self.folder, env=host_environment(), capture_output=True,
-                              text=True, timeout=240, check=False)
+        done = subprocess.run([installed("python"), *words], cwd=self.folder, env=host_environment(), capture_output=True,
+                              text=True, timeout=4 * PATIENCE, check=False)
         assert done.returncode == 0, (words, done.stdout, done.stderr)
         return done.stdout
 
     def serve(self, application):
         with open(self.errors, "ab") as log:
-            self.server = subprocess.Popen([os.path.join(FOLDER, "bin", "gunicorn"), "--workers", str(WORKERS), "--bind", f"127.0.0.1:{self.port}",
+            self.server = subprocess.Popen([installed("gunicorn"), "--workers", str(WORKERS), "--bind", f"127.0.0.1:{self.port}",
                                             application], cwd=self.folder, env=host_environment(HOME=self.folder), stdout=log, stderr=log)
 
     def workers(self):
@@ -147,7 +147,7 @@ class Site:
 
     def ask(self, path):
         """The status; None: the worker was killed, or there is none yet."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=120)
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=2 * PATIENCE)
         try:
             connection.request("GET", path)
             return connection.getresponse().status
@@ -162,7 +162,7 @@ class Site:
             status = self.ask(f"/{name}/{number}")
             self.answers[status] += 1
             return status in (200, 409)
-        wait_until(answered, f"an answer to deposit {number}", 120)
+        wait_until(answered, f"an answer to deposit {number}", 4 * PATIENCE)
 
     def customer(self, me, count):
         try:
@@ -175,15 +175,12 @@ class Site:
 
     def finish(self):
         self.server.terminate()
-        assert self.server.wait(timeout=60) == 0
+        assert self.server.wait(timeout=PATIENCE) == 0
         with open(self.errors, encoding="utf-8", errors="replace") as log:
             return collections.Counter(re.findall(r"^[\w.]*(?:sqlite3|utils)\.(\w+Error\b[^\n]*)", log.read(), re.M))
 
 
 def two_frameworks(workspace):
-    trouble = install(FOLDER, ["/usr/bin/python3", "-m", "venv", "."], ["./bin/python", "-m", "pip", "install", "-q", *PACKAGES])
-    if trouble:
-        skip(f"the frameworks cannot be installed: {trouble}", "registries")
     cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     count = scaled(12, 100, 1000)
     sites = []
@@ -191,7 +188,7 @@ def two_frameworks(workspace):
         first, second = cluster.followers()
         folder = os.path.join(workspace.path, "django")
         os.makedirs(folder)
-        subprocess.run([os.path.join(FOLDER, "bin", "django-admin"), "startproject", "mysite", folder], check=True)
+        subprocess.run([installed("django-admin"), "startproject", "mysite", folder], check=True)
         django = Site(folder, first.config, {**DJANGO, "mysite/settings.py": page("settings.py") + 'INSTALLED_APPS += ["bank"]\n'})
         sites.append(django)
         shop = Site(os.path.join(workspace.path, "shop"), second.config,

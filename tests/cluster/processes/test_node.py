@@ -6,8 +6,8 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, PATIENCE, SANITIZED, host_environment, main, read_plain, scaled  # noqa: E402
-from harness.hosts import node22, skip  # noqa: E402
+from harness import EXTENSION, PATIENCE, host_environment, main, read_plain, scaled  # noqa: E402
+from harness.hosts import node22  # noqa: E402
 
 SESSION = r"""
 import { DatabaseSync } from 'node:sqlite';
@@ -151,7 +151,4 @@ def node_exits(workspace):
 
 
 if __name__ == "__main__":
-    if SANITIZED:
-        skip("this is a sanitized build, the release build runs it")
-    node22()
     main(node_session, node_exits)

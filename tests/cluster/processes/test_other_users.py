@@ -11,7 +11,8 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, free_ports, host_environment, main, read_plain, wait_until  # noqa: E402
-from harness.hosts import Python, skip  # noqa: E402
+from harness.hosts import Python  # noqa: E402
+from skips import skipping  # noqa: E402
 
 OTHER = "nobody"
 PERMISSION, CONFIGURATION = 8, 3  # exit codes of hiqlite
@@ -303,9 +304,9 @@ def long_script_for_an_unknown_database(workspace):
 
 
 if __name__ == "__main__":
+    scenes = [files_are_private, group_reads, directories_of_others, directory_of_root, root_leaves_no_file, node_is_impersonated]
     if os.geteuid() != 0:
-        skip("another user can only be played by root", "root")
-    if shutil.which("setpriv") is None:
-        skip("setpriv (package util-linux) is not installed", "setpriv")
-    main(files_are_private, group_reads, directories_of_others, directory_of_root, root_leaves_no_file, node_is_impersonated,
-         long_script_for_an_unknown_database)
+        scenes = skipping(scenes, "another user can only be played by root", "root")
+    elif shutil.which("setpriv") is None:
+        scenes = skipping(scenes, "setpriv (package util-linux) is not installed", "setpriv")
+    main(*scenes, long_script_for_an_unknown_database)

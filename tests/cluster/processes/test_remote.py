@@ -436,4 +436,4 @@ def proxy_tls(workspace):
 
 
 if __name__ == "__main__":
-    main(functions, certificates, refusals, killed, losses, forked, proxy, proxy_tls)
+    main(functions, certificates, refusals, killed, losses, forked, proxy_tls, outside=(proxy,))

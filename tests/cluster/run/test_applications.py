@@ -16,15 +16,13 @@ import urllib.parse
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from applications.deployment import Application, Copy, Deployment, Failed, is_listening, run  # noqa: E402
-from harness import BUILD, PATIENCE, host_environment, main  # noqa: E402
+from harness import PATIENCE, host_environment, main  # noqa: E402
 from harness.hosts import node22, skip  # noqa: E402
 from harness.http_client import single  # noqa: E402
 
-from packages import install, npm_words  # noqa: E402  hosts.py has added its folder
+from packages import npm_modules, pip_packages  # noqa: E402  hosts.py has added its folder
 
 SOURCES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "applications")
-INSTALLED = os.path.abspath(os.path.join(BUILD, "applications"))
-PYTHON_PACKAGES = ["datasette==0.65.*", "sqlite-utils==4.4.*", "django==5.2.*", "gunicorn==27.0.*"]
 MEDIAWIKI = "/usr/share/mediawiki"
 PASSWORD = "a-password-for-the-test"
 
@@ -38,10 +36,7 @@ def need(program, package):
 
 
 def python_program(name):
-    folder = os.path.join(INSTALLED, "python")
-    if trouble := install(folder, ["/usr/bin/python3", "-m", "venv", "."], ["./bin/python", "-m", "pip", "install", "-q", *PYTHON_PACKAGES]):
-        skip(f"the applications cannot be installed: {trouble}", "registries")
-    return os.path.join(folder, "bin", name)
+    return os.path.join(pip_packages("datasette", "sqlite-utils", "django", "gunicorn"), "bin", name)
 
 
 def append(folder, name, text):
@@ -380,13 +375,11 @@ def assert_static_sqlite(path):
 
 def node_better_sqlite3(workspace):
     node = os.path.abspath(node22())
-    folder = os.path.join(INSTALLED, "node")
     # The addon is compiled with the headers in Node's package, so that nothing comes from outside the npm registry.
     headers, *_ = glob.glob(os.path.join(glob.escape(os.path.dirname(node)), "..", "..", "**", "include", "node"), recursive=True)
     environment = {"npm_config_build_from_source": "true", "npm_config_nodedir": os.path.abspath(os.path.join(headers, "..", "..")),
                    "PATH": f"{os.path.dirname(node)}:{os.environ['PATH']}"}
-    if trouble := install(folder, npm_words(shutil.which("npm"), "better-sqlite3@12"), timeout=1200, **environment):
-        skip(f"npm could not install better-sqlite3: {trouble}", "npm")
+    folder = os.path.dirname(npm_modules("better-sqlite3@12", **environment))
     assert_static_sqlite(os.path.join(folder, "node_modules", "better-sqlite3", "build", "Release", "better_sqlite3.node"))
     name = run([node, "-p", "`Node.js ${process.version}, better-sqlite3 ${require('better-sqlite3/package.json').version}`"], folder).strip()
     application = NotesService(name, [node, os.path.join(SOURCES, "notes.cjs")], NODE_PATH=os.path.join(folder, "node_modules"))

@@ -12,13 +12,12 @@ import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.dirname(HERE))
-from harness import BIN, BUILD, STEADY, Cluster, host_environment, main  # noqa: E402
+from harness import BIN, STEADY, Cluster, host_environment, main  # noqa: E402
 from harness.hosts import skip  # noqa: E402
 
-from packages import install  # noqa: E402  hosts.py has added its folder
+from packages import cache_folder, install, pinned, pip_packages  # noqa: E402  hosts.py has added its folder
 
-SQLITE_UTILS = "4.4"
-SUITE_TIMEOUT_S = 1500
+SUITE_TIMEOUT_S = 7200
 
 ALWAYS_WAL = "a replicated database is always in WAL mode"
 PLACEHOLDER = "the path holds a placeholder, and the database is in the node's folder"
@@ -157,19 +156,19 @@ def compare(workspace, suite, tests_min, python, call, modules=()):
 
 
 def cpython(workspace):
-    folder = os.path.abspath(os.path.join(BUILD, "suite-cpython"))
+    folder = cache_folder("suite-cpython", sys.version, FETCH_CPYTHON)
     if trouble := install(folder, ["sh", "-ec", FETCH_CPYTHON]):
         skip(f"the source of Python cannot be fetched: {trouble}", "registries")
     compare(workspace, "cpython", 400, "/usr/bin/python3", ["run_unittest", "test.test_sqlite3"], [folder])
 
 
 def sqlite_utils(workspace):
-    folder = os.path.abspath(os.path.join(BUILD, "suite-sqlite-utils"))
-    pip, wanted, source = ["./bin/python", "-m", "pip", "-q"], f"sqlite-utils=={SQLITE_UTILS}", f"sqlite_utils-{SQLITE_UTILS}"
-    if trouble := install(folder, ["/usr/bin/python3", "-m", "venv", "."], [*pip, "install", wanted, "pytest~=9.2", "hypothesis~=6.179"],
-                          [*pip, "download", "--no-deps", "--no-binary", "sqlite-utils", wanted], ["tar", "xf", f"{source}.tar.gz"]):
+    python = os.path.join(pip_packages("sqlite-utils", "pytest", "hypothesis"), "bin", "python")
+    download = [python, "-m", "pip", "-q", "download", "--no-deps", "--no-binary", "sqlite-utils", pinned("pip", "sqlite-utils")]
+    folder = cache_folder("suite-sqlite-utils", download)
+    if trouble := install(folder, download, ["sh", "-ec", "mkdir -p source; tar xf sqlite_utils-*.tar.gz --strip-components=1 -C source"]):
         skip(f"sqlite-utils cannot be installed: {trouble}", "registries")
-    compare(workspace, "sqlite-utils", 1850, os.path.join(folder, "bin", "python"), ["run_pytest", os.path.join(folder, source, "tests")])
+    compare(workspace, "sqlite-utils", 1850, python, ["run_pytest", os.path.join(folder, "source", "tests")])
 
 
 if __name__ == "__main__":

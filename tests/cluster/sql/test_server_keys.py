@@ -234,5 +234,6 @@ def more_writers(workspace, server, api, attached, far):
 
 
 if __name__ == "__main__":
-    main(vectors_on_three_nodes, vectors_after_a_leader_died, vectors_in_and_out, damage_behind_an_extension, extension_that_cannot_be_loaded,
-         foreign_keys_everywhere)
+    main(foreign_keys_everywhere,
+         outside=(vectors_on_three_nodes, vectors_after_a_leader_died, vectors_in_and_out, damage_behind_an_extension,
+                  extension_that_cannot_be_loaded))

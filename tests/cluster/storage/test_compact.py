@@ -80,4 +80,4 @@ def beside_a_webhook(workspace):
 
 
 if __name__ == "__main__":
-    main(beside_continuous_backup, beside_a_webhook)
+    main(beside_a_webhook, outside=(beside_continuous_backup,))

@@ -8,7 +8,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import EXTENSION, STEADY, Cluster, main, read_plain, sqlite_shell, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
-from harness.small_disk import SIZE, SmallDisk, skip_without_mount  # noqa: E402
+from harness.small_disk import SIZE, SmallDisk  # noqa: E402
 
 SMALL = STEADY + 'wal_size = "256KiB"\n'
 ROUNDS = 3
@@ -287,5 +287,4 @@ def leader_of_three(workspace):
 
 
 if __name__ == "__main__":
-    skip_without_mount()
     main(embedded_node, large_transaction, idle_while_full, start_while_full, follower_of_three, leader_of_three)

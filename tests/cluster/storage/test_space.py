@@ -14,7 +14,7 @@ from harness import PATIENCE, STEADY, Cluster, main, read_plain, wait_until
 from harness.changes import Receiver
 from harness.http_client import api
 from harness.http_client import ask as ask_http
-from harness.small_disk import SmallDisk, skip_without_mount
+from harness.small_disk import SmallDisk
 from harness.steady_writer import ask, copies_of, floor_of
 
 MIB = 1 << 20
@@ -69,7 +69,6 @@ def wait_caught_up(cluster):
 
 @contextlib.contextmanager
 def small_volumes(cluster, size, servers=None):
-    skip_without_mount()
     disks = []
     try:
         for server in servers or cluster.servers:

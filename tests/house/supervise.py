@@ -1,0 +1,83 @@
+"""Runs one test, and ends every process that it leaves behind. Each ctest entry starts here (tests/tests.cmake).
+
+    supervise.py TIMEOUT_S PROGRAM [ARGUMENT ...]
+
+This process is a subreaper: a descendant whose parent has ended becomes its child, even from another session. The exit status is the test's.
+It is 1 after a timeout, a signal, or a process that does not end by itself.
+"""
+import ctypes
+import os
+import signal
+import sys
+import time
+
+PR_SET_CHILD_SUBREAPER = 36
+SKIPPED = 77
+GRACE_S = 60  # for processes that end by themselves after the test, such as a host whose input has closed
+SIGNALS = {signal.SIGCHLD, signal.SIGHUP, signal.SIGINT, signal.SIGTERM}
+
+
+def children():
+    """{process id: command line}"""
+    found = {}
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        try:
+            with open(f"/proc/{pid}/stat", "rb") as stat, open(f"/proc/{pid}/cmdline", "rb") as words:
+                if int(stat.read().rpartition(b")")[2].split()[1]) == os.getpid():
+                    found[int(pid)] = " ".join(words.read().replace(b"\0", b" ").decode(errors="replace").split())
+        except OSError:  # it has ended, or is hidden from this user
+            continue
+    return found
+
+
+def reap(seconds, until=None):
+    """Reaps children until the process `until` has ended, or all have. Its exit status, 0 for all, or None after a timeout or a signal."""
+    deadline = time.monotonic() + seconds
+    while True:
+        try:
+            pid, status = os.waitpid(-1, os.WNOHANG)
+        except ChildProcessError:
+            return 0
+        if pid == until:
+            return os.waitstatus_to_exitcode(status)
+        if pid == 0:
+            event = signal.sigtimedwait(SIGNALS, max(0, deadline - time.monotonic()))
+            if event is None or event.si_signo != signal.SIGCHLD:
+                return None
+
+
+def kill_descendants():
+    """Their command lines. The children of a killed process come to this one, so each round takes one generation."""
+    killed = {}
+    while found := children():
+        for pid in found:
+            os.kill(pid, signal.SIGKILL)
+        killed = found | killed
+        reap(0.1)
+    return [f"process {pid} {words}" for pid, words in killed.items()]
+
+
+def main(timeout_s, words):
+    if ctypes.CDLL(None, use_errno=True).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
+        sys.exit(f"supervise: cannot become a subreaper: {os.strerror(ctypes.get_errno())}")
+    signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
+    # Python ignores SIGPIPE and SIGXFSZ, nohup ignores SIGHUP, and a background job SIGINT and SIGQUIT. The test must not inherit that.
+    test = os.posix_spawnp(words[0], words, os.environ, setsigmask=(), setsigdef={*SIGNALS, signal.SIGQUIT, signal.SIGPIPE, signal.SIGXFSZ})
+    status = reap(timeout_s, test)
+    trouble = ""
+    if status is None:
+        trouble = f"the test was interrupted, or did not end within {timeout_s} s"
+    elif status < 0:
+        trouble = f"the test was ended by a signal: {signal.strsignal(-status)}"
+    elif status in (0, SKIPPED) and reap(GRACE_S) is None:
+        trouble = "the test left processes behind; end them in the scene that starts them"
+    for command in kill_descendants():
+        print(f"killed: {command[:300]}")
+    if trouble:
+        print(f"failed: {trouble}")
+    print(f"CPU time: {os.times().children_user + os.times().children_system:.1f} s")
+    return 1 if trouble else status
+
+
+if __name__ == "__main__":
+    sys.exit(main(int(sys.argv[1]), sys.argv[2:]) if len(sys.argv) > 2 else __doc__)
