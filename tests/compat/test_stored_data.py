@@ -17,6 +17,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness import BIN, PATIENCE, free_ports, host_environment, main, sqlite_shell, wait_until  # noqa: E402
 from write_fixtures import GOLDEN, call, write_nodes  # noqa: E402
 
+RELEASES = ("1", "2", "2-8d6e4a2")  # as write_fixtures.py takes them
 CONTENT = ".sha3sum --schema"
 WAIT_MS = str(int(PATIENCE * 1000))
 
@@ -109,9 +110,9 @@ def opens_whole(workspace, name):
         assert "format 1" not in server.run("verify").stdout
 
 
-def fixture_test(name):
+def fixture_test(name, check=opens_whole):
     def test(workspace):
-        opens_whole(workspace, name)
+        check(workspace, name)
     test.__name__ = name.replace("-", "_")
     return test
 
@@ -244,16 +245,9 @@ def format2_backups_list_and_expire(workspace):
     assert f"index {whole['to_index']}" in server.run("restore", "--db", "app.db", "-o", path, "--cluster", whole["cluster"]).stdout
 
 
-def format2_backup_plain(workspace):
-    restores(workspace, "format2-backup-plain")
-
-
-def format2_backup_encrypted(workspace):
-    restores(workspace, "format2-backup-encrypted")
-
-
 if __name__ == "__main__":
-    main(*(fixture_test(f"format{version}-{count}-{end}") for version in (1, 2) for count in ("one", "three") for end in ("stopped", "killed")),
-         format2_backup_plain, format2_backup_encrypted, format2_backups_list_and_expire,
+    main(*(fixture_test(f"format{release}-{count}-{end}") for release in RELEASES for count in ("one", "three") for end in ("stopped", "killed")),
+         *(fixture_test(f"format{release}-backup-{kind}", restores) for release in RELEASES[1:] for kind in ("plain", "encrypted")),
+         format2_backups_list_and_expire,
          format1_is_verified_and_dumped_unchanged, killed_in_each_step,
          damaged_log_of_one_node_is_refused, damaged_log_of_a_member_is_repaired, newer_files_are_refused)

@@ -1,7 +1,9 @@
 #!/usr/bin/python3 -B
-"""Writes the fixtures in golden/ with the programs of a release. Run it once for each new format; a fixture is never written again.
+"""Writes the fixtures in golden/ with the programs of a release. Run it once for each release; a fixture is never written again.
 
-    HQL_BUILD=<build folder of the release> tests/compat/write_fixtures.py FORMAT [FIXTURE ...]
+    HQL_BUILD=<build folder of the release> tests/compat/write_fixtures.py FORMAT[-COMMIT] [FIXTURE ...]
+
+COMMIT names a release that is not the first one of its format.
 
 An archive has the data directories data1 to dataN, and expected.json: for each database the statements that were acknowledged.
 Stock SQLite makes the expected content of them.
@@ -22,6 +24,10 @@ GOLDEN = os.path.join(os.path.dirname(os.path.abspath(__file__)), "golden")
 # The log stores the addresses of the members, and a node dials them besides those of its configuration. No test listens on this host.
 HOST, FIRST_PORT = "127.83.41.7", 19731
 KEY = "fixture/" + base64.b64encode(bytes(range(32))).decode()
+
+
+def format_of(release):
+    return int(release.partition("-")[0])
 
 
 def numbers(count):
@@ -51,9 +57,9 @@ def call(server, sql):
 
 
 class Fixture:
-    def __init__(self, folder, count, version, more=""):
-        self.folder, self.version = folder, version
-        self.servers = write_nodes(folder, count, FIRST_PORT, HOST, STEADY + ("kv_file = true\n" if version > 1 else "") + more)
+    def __init__(self, folder, count, release, more=""):
+        self.folder, self.release, self.version = folder, release, format_of(release)
+        self.servers = write_nodes(folder, count, FIRST_PORT, HOST, STEADY + ("kv_file = true\n" if self.version > 1 else "") + more)
         self.expected = {"databases": {}, "queries": {}}
         for server in self.servers:
             server.start()
@@ -116,7 +122,7 @@ class Fixture:
 
         with open(os.path.join(self.folder, "expected.json"), "w") as file:
             json.dump(self.expected, file, indent=1)
-        path = os.path.join(GOLDEN, f"format{self.version}-{name}.tar.xz")
+        path = os.path.join(GOLDEN, f"format{self.release}-{name}.tar.xz")
         with tarfile.open(path, "x:xz", preset=9) as archive:
             for part in ["expected.json", *parts]:
                 archive.add(os.path.join(self.folder, part), part, filter=neutral)
@@ -154,9 +160,9 @@ def wait_for_kv_file(fixture):
         wait_until(lambda path=path: sqlite_shell("SELECT count(*) FROM entries;", f"file:{path}?mode=ro").stdout == "1\n", "the key in its file")
 
 
-def one_stopped(folder, version):
+def one_stopped(folder, release):
     """The log is compacted, so `meta` has a floor with its configuration."""
-    fixture = Fixture(folder, 1, version)
+    fixture = Fixture(folder, 1, release)
     fixture.first_part()
     assert call(fixture.leader, "SELECT hql_compact()") != ["0"]
     fixture.second_part()
@@ -164,8 +170,8 @@ def one_stopped(folder, version):
     fixture.pack_nodes("one-stopped")
 
 
-def one_killed(folder, version):
-    fixture = Fixture(folder, 1, version)
+def one_killed(folder, release):
+    fixture = Fixture(folder, 1, release)
     fixture.first_part()
     wait_for_kv_file(fixture)
     put_back = remember_disk(fixture.leader)
@@ -175,8 +181,8 @@ def one_killed(folder, version):
     fixture.pack_nodes("one-killed")
 
 
-def three_stopped(folder, version):
-    fixture = Fixture(folder, 3, version)
+def three_stopped(folder, release):
+    fixture = Fixture(folder, 3, release)
     fixture.first_part()
     fixture.second_part()
     fixture.sync()
@@ -185,10 +191,10 @@ def three_stopped(folder, version):
     fixture.pack_nodes("three-stopped")
 
 
-def three_killed(folder, version):
+def three_killed(folder, release):
     """Three logs of different length. One follower lacks the second part. The other one has it only in its log.
     The leader has one more entry, which was not acknowledged."""
-    fixture = Fixture(folder, 3, version)
+    fixture = Fixture(folder, 3, release)
     fixture.first_part()
     wait_for_kv_file(fixture)
     behind, other = fixture.followers
@@ -206,9 +212,9 @@ def three_killed(folder, version):
     fixture.pack_nodes("three-killed")
 
 
-def backups(folder, version, name, more):
+def backups(folder, release, name, more):
     """One full backup and the log after it. `moments`: what a restore by each option gives for app.db."""
-    fixture = Fixture(folder, 1, version, f'backup_dir = "{folder}/backup"\nbackup_continuous = true\n{more}')
+    fixture = Fixture(folder, 1, release, f'backup_dir = "{folder}/backup"\nbackup_continuous = true\n{more}')
     fixture.expected["config"] = more
     moments = fixture.expected["moments"] = []
 
@@ -241,21 +247,21 @@ def backups(folder, version, name, more):
     fixture.pack(name, ["backup"])
 
 
-def backup_plain(folder, version):
-    backups(folder, version, "backup-plain", "")
+def backup_plain(folder, release):
+    backups(folder, release, "backup-plain", "")
 
 
-def backup_encrypted(folder, version):
-    backups(folder, version, "backup-encrypted", f'enc_keys = ["{KEY}"]\nenc_key_active = "fixture"\n')
+def backup_encrypted(folder, release):
+    backups(folder, release, "backup-encrypted", f'enc_keys = ["{KEY}"]\nenc_key_active = "fixture"\n')
 
 
-def write(version, wanted):
-    for fixture in [one_stopped, one_killed, three_stopped, three_killed, *([backup_plain, backup_encrypted] if version > 1 else [])]:
+def write(release, wanted):
+    for fixture in [one_stopped, one_killed, three_stopped, three_killed, *([backup_plain, backup_encrypted] if format_of(release) > 1 else [])]:
         if wanted and fixture.__name__ not in wanted:
             continue
         workspace = Workspace(fixture.__name__)
         try:
-            fixture(workspace.path, version)
+            fixture(workspace.path, release)
         finally:
             for process in Server.started:
                 process.kill()
@@ -264,4 +270,4 @@ def write(version, wanted):
 
 
 if __name__ == "__main__":
-    write(int(sys.argv[1]), sys.argv[2:])
+    write(sys.argv[1], sys.argv[2:])
