@@ -37,6 +37,7 @@ LONG_FUNCTIONS = {
     "serve": "a table: one line for each call",
     "open_data_dir": "a sequence whose order is what matters in it; its parts would share most of its variables",
 }
+EXEMPT = os.path.join(ROOT, "tests", "house", "static_analysis_exempt.txt")
 PRODUCT = ("base", "raft", "wal", "pages", "vfs", "cache", "kv", "net", "node", "exec", "server", "ext", "cli")
 
 
@@ -44,13 +45,19 @@ def files(suffixes):
     return [name for name in sorted(read_tree(ROOT)) if name.endswith(suffixes)]
 
 
-def tidy(name, database=None):
+@functools.cache
+def exempt_files():
+    with open(EXEMPT, encoding="utf-8") as file:
+        return {line.strip() for line in file if not line.startswith("#")}
+
+
+def tidy(name, database=None, root=ROOT):
     checks = ",".join("-" + check for check in LEFT_OUT)
     done = subprocess.run(["clang-tidy-14", "-p", database or os.environ["HQL_BUILD"], "--quiet", "--checks=" + checks, name], cwd=ROOT,
                           stdin=subprocess.DEVNULL, capture_output=True, text=True)
-    findings = without_long_functions(done.stdout)
-    only_long_functions = done.stdout != "" and findings == ""
-    return name, done.returncode == 0 or only_long_functions, findings or done.stderr
+    findings = without_exempt_files(without_long_functions(done.stdout), root)
+    all_excused = done.returncode == 1 and done.stdout != "" and findings == ""
+    return name, done.returncode == 0 or all_excused, findings or done.stderr
 
 
 def fingerprint(name):
@@ -63,7 +70,7 @@ def fingerprint(name):
         return None
     version = subprocess.run(["clang-tidy-14", "--version"], capture_output=True, check=True).stdout
     digest = hashlib.sha256(version + " ".join(words).replace(ROOT, "").encode())
-    for path in [__file__, os.path.join(ROOT, ".clang-tidy"), *shlex.split(rule.stdout.replace("\\\n", " "))[1:]]:
+    for path in [__file__, EXEMPT, os.path.join(ROOT, ".clang-tidy"), *shlex.split(rule.stdout.replace("\\\n", " "))[1:]]:
         with open(os.path.join(command["directory"], path), "rb") as file:
             digest.update(path.replace(ROOT, "").encode() + hashlib.sha256(file.read()).digest())
     return digest.hexdigest()
@@ -84,10 +91,20 @@ def cached_tidy(name):
     return result
 
 
+def split_findings(text):
+    """Each begins with a line `file:line:column: error: ...`, or without a place."""
+    return re.split(r"^(?=(?:\S+:\d+:\d+: )?(?:error|warning): )", text, flags=re.MULTILINE)
+
+
+def without_exempt_files(text, root):
+    """The findings of clang-tidy but for those in the files of EXEMPT. Errors of the compiler count there too."""
+    exempt = {os.path.realpath(os.path.join(root, name)) for name in exempt_files()}
+    return "".join(each for each in split_findings(text) if "[clang-diagnostic-" in each or os.path.realpath(each.partition(":")[0]) not in exempt)
+
+
 def without_long_functions(text):
-    """The findings of clang-tidy but for the size of LONG_FUNCTIONS. Each begins with a line `file:line:column: error: ...`."""
-    findings = re.split(r"^(?=\S+:\d+:\d+: (?:error|warning): )", text, flags=re.MULTILINE)
-    return "".join(each for each in findings
+    """The findings of clang-tidy but for the size of LONG_FUNCTIONS."""
+    return "".join(each for each in split_findings(text)
                    if not ("[readability-function-size" in each and re.search(r"function '(\w+)'", each).group(1) in LONG_FUNCTIONS))
 
 
