@@ -1,11 +1,12 @@
 #!/usr/bin/python3 -B
-"""Runs the linters of the languages other than C++: ruff, mypy, ESLint, ShellCheck, gofmt, go vet, rustfmt, Clippy and RuboCop.
+"""Runs the linters of the languages other than C++: ruff, mypy, ESLint, ShellCheck, gofmt, go vet, rustfmt, Clippy, RuboCop and actionlint.
 Exit 0: no findings.
 
     scripts/lint.py [FILE ...]      default: every file of the checkout
 
 Files that are older than these checks are named in scripts/lint_exempt.txt and stay out. mypy leaves out the tests. ShellCheck, Go, Rust and
-RuboCop come with scripts/setup; the others are installed into build/lint at the first run. tests/packages/languages.py runs tsc.
+RuboCop come with scripts/setup; the others are installed into build/lint at the first run, in the versions of tests/downloads.toml.
+tests/packages/languages.py runs tsc.
 """
 import os
 import re
@@ -15,10 +16,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
+sys.path.insert(0, str(ROOT / "tests" / "house"))
+from packages import npm_words, pin_crates, pinned, pip_constraints  # noqa: E402
+
 TOOLS = ROOT / "build" / "lint"
 EXEMPT = "scripts/lint_exempt.txt"
-PIP_PACKAGES = ["ruff==0.17.8", "mypy==2.5.0", "django-stubs==6.1.4", "sqlalchemy==2.1.10"]  # the last two: types for packages/python
-NPM_PACKAGES = ["eslint@9.39.5", "@eslint/js@9.39.5", "globals@17.15.1"]
+PIP_PACKAGES = [pinned("pip", name) for name in ("ruff", "mypy", "django-stubs", "sqlalchemy")]  # the last two: types for packages/python
+NPM_PACKAGES = [pinned("npm", name) for name in ("eslint", "@eslint/js", "globals")]
+ACTIONLINT = pinned("go", "github.com/rhysd/actionlint/cmd/actionlint")
 SKIPPED_FOLDERS = {".git", "build", "node_modules", "target", "hiqlite-data", "__pycache__"}
 SUFFIXES = {".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript", ".cjs": "javascript", ".go": "go", ".rs": "rust",
             ".rb": "ruby"}
@@ -33,6 +38,8 @@ def all_files() -> Iterator[Path]:
 def language_of(path: Path) -> str | None:
     if path.suffix in SUFFIXES:
         return SUFFIXES[path.suffix]
+    if path.parent.name == "workflows" and path.suffix in (".yml", ".yaml"):
+        return "workflow"
     if not path.is_file():
         return None
     with path.open("rb") as file:
@@ -52,15 +59,17 @@ def exempt_files() -> set[Path]:
 
 def install_tools() -> None:
     stamp = TOOLS / "installed"
-    wanted = " ".join(PIP_PACKAGES + NPM_PACKAGES)
+    wanted = " ".join([*PIP_PACKAGES, *NPM_PACKAGES, ACTIONLINT])
     if stamp.exists() and stamp.read_text(encoding="utf-8") == wanted:
         return
     print(f"lint: installing {wanted}", flush=True)
     TOOLS.mkdir(parents=True, exist_ok=True)
+    environment = dict(os.environ, GOBIN=f"{TOOLS}/bin", CGO_ENABLED="0", **pip_constraints())
     for words in ([sys.executable, "-m", "venv", "."],
                   ["bin/pip", "install", "--quiet", "--disable-pip-version-check", *PIP_PACKAGES],
-                  ["npm", "install", "--silent", "--no-save", "--no-audit", "--no-fund", "--prefix", ".", *NPM_PACKAGES]):
-        if subprocess.run(words, cwd=TOOLS, check=False).returncode != 0:
+                  [*npm_words("npm", *NPM_PACKAGES), "--silent"],
+                  ["go", "install", ACTIONLINT]):
+        if subprocess.run(words, cwd=TOOLS, env=environment, check=False).returncode != 0:
             sys.exit(f"lint: failed: {' '.join(words)}")
     stamp.write_text(wanted, encoding="utf-8")
 
@@ -96,6 +105,7 @@ def clippy_passes(files: list[Path]) -> bool:
     """It checks whole crates, with the system's SQLite. The variable keeps the crate from building the extension."""
     crates = {file: folder for file in files for folder in reversed(file.parents) if (folder / "Cargo.toml").exists()}
     environment = dict(os.environ, CARGO_TARGET_DIR=os.environ.get("CARGO_TARGET_DIR", f"{TOOLS}/cargo"), HIQLITE_EXTENSION="libhiqlite")
+    pin_crates(ROOT / "packages" / "rust")
     words = ["cargo", "clippy", "--quiet", "--no-default-features", "--lib", "--bins", "--test=*", "--", "--deny=warnings"]
     codes = [subprocess.run(words, cwd=folder, env=environment, check=False).returncode for folder in sorted(set(crates.values()))]
     return tell("Clippy", list(crates), not any(codes))
@@ -104,9 +114,10 @@ def clippy_passes(files: list[Path]) -> bool:
 def main(names: list[str]) -> int:
     exempt = exempt_files()
     files = [Path(name).resolve() for name in names] or list(all_files())
-    python, shell, javascript, go, rust, ruby = ([file for file in files if file not in exempt and language_of(file) == language]
-                                                 for language in ("python", "shell", "javascript", "go", "rust", "ruby"))
+    python, shell, javascript, go, rust, ruby, workflows = ([file for file in files if file not in exempt and language_of(file) == language]
+                                                            for language in ("python", "shell", "javascript", "go", "rust", "ruby", "workflow"))
     install_tools()
+    os.environ["MYPYPATH"] = str(ROOT / "tests" / "house")
     results = [
         passes("ruff", [f"{TOOLS}/bin/ruff", "check", "--quiet", "--no-cache", "--config", "ruff.toml"], python),
         passes("mypy", [f"{TOOLS}/bin/mypy", "--strict", "--scripts-are-modules", "--follow-imports=silent", "--no-error-summary",
@@ -118,6 +129,7 @@ def main(names: list[str]) -> int:
         passes("rustfmt", ["rustfmt", "--check", "--edition=2021", "--config=max_width=150,use_small_heuristics=Max"], rust),
         clippy_passes(rust),
         passes("RuboCop", ["rubocop", "--lint", "--cache=false", "--format=quiet", "--disable-pending-cops"], ruby),
+        passes("actionlint", [f"{TOOLS}/bin/actionlint"], workflows),
     ]
     return 0 if all(results) else 1
 

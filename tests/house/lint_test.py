@@ -10,6 +10,7 @@ ROOT = Path(__file__).resolve().parents[2]
 def lint(name, text):
     (ROOT / "build").mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as folder:  # ESLint looks only below its configuration
+        Path(folder, name).parent.mkdir(exist_ok=True)
         Path(folder, name).write_text(text, encoding="utf-8")
         Path(folder, "go.mod").write_text("module sample\n\ngo 1.19\n", encoding="utf-8")
         Path(folder, "go.sum").touch()
@@ -33,6 +34,11 @@ class Lint(unittest.TestCase):
 
     def test_UnquotedVariable_FailsShellCheck(self):
         self.assertEqual(lint("a", "#!/bin/sh\nls $1\n"), (1, ["ShellCheck"]))
+
+    def test_UnknownContext_FailsActionlint(self):
+        workflow = "on: push\njobs:\n  a:\n    runs-on: ubuntu-24.04\n    steps:\n      - run: echo ${{ github.sha }}\n"
+        self.assertEqual(lint("workflows/a.yml", workflow), (0, []))
+        self.assertEqual(lint("workflows/a.yml", workflow.replace("github", "gitlab")), (1, ["actionlint"]))
 
     def test_GoodGoFile_Passes(self):
         self.assertEqual(lint("a.go", "package a\n\nvar One = 1\n"), (0, []))
