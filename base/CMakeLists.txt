@@ -7,3 +7,5 @@ hql_library(base
 
 # A target of its own, so that only the server links libmsgpack.
 hql_library(msgpack SOURCES text/msgpack_scan.cc text/msgpack_writer.cc DEPS base LIBS PkgConfig::MSGPACK)
+
+include(build_commit.cmake)

@@ -201,6 +201,9 @@ void print_status(const Json& status) {
               shown(status["data_dir"]).c_str());
   std::printf("log_sync %s: acknowledged means %s\n", shown(status["log_sync"]).c_str(),
               shown(status["acknowledged"]).c_str());
+  // An older node does not name its commit.
+  std::printf("version %s (commit %s)\n", shown(status["version"]).c_str(),
+              status.value("build_commit", "unknown").c_str());
   if (!shown(status["api_addr"]).empty())
     std::printf("%s on %s\n", status.value("api_tls", false) ? "HTTPS" : "HTTP", shown(status["api_addr"]).c_str());
   if (!shown(status["api_error"]).empty()) std::printf("HTTP: %s\n", shown(status["api_error"]).c_str());

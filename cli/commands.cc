@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <vector>
 
+#include "base/build_commit.h"
 #include "cli/command.h"
 #include "exec/request.h"
 
@@ -20,7 +21,7 @@ const Option kReadyFd = {"--ready-fd", nullptr, "N", "also write the ready line 
 }  // namespace
 
 int run_version(const Parsed&) {
-  std::printf("hiqlite %s\n", HQL_VERSION);
+  std::printf("hiqlite %s (commit %s)\n", HQL_VERSION, base::build_commit());
   return kOk;
 }
 
@@ -265,7 +266,7 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
        0,
        run_fault_points,
        "hiqlite fault-points"},
-      {"version", "", "Prints the version.", {}, 0, run_version, "hiqlite version"},
+      {"version", "", "Prints the version and its git commit.", {}, 0, run_version, "hiqlite version"},
   };
   return *all;
 }

@@ -2,6 +2,7 @@
 # with its service). scripts/packages builds these and those of the languages.
 set(HQL_LIBDIR lib/${CMAKE_LIBRARY_ARCHITECTURE})
 install(TARGETS hiqlite_stub hiqlite_core LIBRARY DESTINATION ${HQL_LIBDIR} COMPONENT extension)
+install(FILES c/hiqlite.h DESTINATION include COMPONENT extension)
 install(TARGETS hiqlite_preload LIBRARY DESTINATION ${HQL_LIBDIR} COMPONENT program)
 install(TARGETS hiqlite RUNTIME DESTINATION bin COMPONENT program)
 install(FILES debian/hiqlite.sysusers DESTINATION lib/sysusers.d RENAME hiqlite.conf COMPONENT program)

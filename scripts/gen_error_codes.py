@@ -73,9 +73,13 @@ def rust(codes: list[Code]) -> str:
     return "".join(f'    /// {code.sentence}\n    {code.camel} = {code.number}, "HQL_{code.name}";\n' for code in codes)
 
 
+def c(codes: list[Code]) -> str:
+    return "".join(f"  // {code.sentence}\n  HQL_{code.name} = {code.number},\n" for code in codes)
+
+
 FILES: dict[str, Callable[[list[Code]], str]] = {
     "python/src/hiqlite/errors.py": python, "npm/errors.js": javascript, "npm/index.d.ts": typescript, "ruby/lib/hiqlite/errors.rb": ruby,
-    "go/errors.go": go, "rust/src/error.rs": rust}
+    "go/errors.go": go, "rust/src/error.rs": rust, "c/hiqlite.h": c}
 
 
 def main(words: list[str]) -> int:

@@ -10,7 +10,7 @@ hql_library(server
     service/backup/backups_status.cc service/backup/cluster_restore.cc service/backup/hiqlite_takeover.cc
     start/certificates.cc start/data_dir_access.cc start/data_dir_lock.cc start/data_dir_place.cc start/find_config.cc start/inputs.cc
     start/hiqlite_data.cc start/rehearsal.cc start/secrets.cc start/start_room.cc
-  DEPS api rpc changes http backup exec node net vfs wal raft pages cache base)
+  DEPS api rpc changes http backup exec node net vfs wal raft pages cache base build_commit)
 
 add_subdirectory(api)
 add_subdirectory(changes)

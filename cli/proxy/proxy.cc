@@ -8,6 +8,7 @@
 #include <future>
 #include <nlohmann/json.hpp>
 
+#include "base/build_commit.h"
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "base/os/spawn.h"
@@ -88,8 +89,11 @@ std::string Proxy::status() const {
                      {"leader", node->leader},
                      {"connections", node->connections},
                      {"error", node->trouble}});
-  const base::Json all = {
-      {"version", HQL_VERSION}, {"listen", address_}, {"connections", hall_.clients.size()}, {"nodes", nodes}};
+  const base::Json all = {{"version", HQL_VERSION},
+                          {"build_commit", base::build_commit()},
+                          {"listen", address_},
+                          {"connections", hall_.clients.size()},
+                          {"nodes", nodes}};
   return base::dump_json(all) + "\n";
 }
 

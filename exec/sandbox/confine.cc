@@ -36,7 +36,10 @@ constexpr const char* kFixed[] = {"page_size", "encoding"};
 constexpr const char* kJoining[] = {"hql_cache_put",   "hql_cache_del",   "hql_cache_expire", "hql_cache_clear",
                                     "hql_counter_add", "hql_counter_set", "hql_counter_del",  "hql_notify"};
 // These look into the memory of the node, and leave nothing.
-constexpr const char* kLooking[] = {"hql_cache_get", "hql_cache_ttl", "hql_counter_get", "hql_version"};
+constexpr const char* kLooking[] = {"hql_cache_get", "hql_cache_ttl", "hql_counter_get", "hql_version",
+                                    "hql_build_commit"};
+// These show nothing of any database.
+constexpr const char* kAboutBuild[] = {"hql_version", "hql_build_commit"};
 
 // Virtual tables of SQLite that show more than the database holds: the statements of other callers with their values, and raw pages, in which
 // deleted rows are. The second one can also be written to.
@@ -94,7 +97,7 @@ std::string refused_table(Confined how, Sees sees, const char* name) {
 std::string refused_function(Confined how, Sees sees, const std::string& where, const char* name) {
   if (is_in(kForeignCode, name)) return std::string(name) + "() is not possible in " + where;
   if (sqlite3_strnicmp(name, "hql_", 4) != 0) return "";
-  if (sees == Sees::kDatabase && sqlite3_stricmp(name, "hql_version") != 0) return only_its_databases(name);
+  if (sees == Sees::kDatabase && !is_in(kAboutBuild, name)) return only_its_databases(name);
   if (only_reads(how) || sees == Sees::kNodeToRead)
     return is_in(kLooking, name) ? ""
                                  : std::string(name) + "() is not possible in " + where +

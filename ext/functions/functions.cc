@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "base/build_commit.h"
 #include "exec/joining.h"
 #include "exec/sandbox/confine.h"
 #include "ext/functions/caller.h"
@@ -18,8 +19,14 @@ void fn_version(sqlite3_context* context, int, sqlite3_value**) noexcept {
   sqlite3_result_text(context, HQL_VERSION, -1, SQLITE_STATIC);
 }
 
+void fn_build_commit(sqlite3_context* context, int, sqlite3_value**) noexcept {
+  sqlite3_result_text(context, base::build_commit(), -1, SQLITE_STATIC);
+}
+
 constexpr SqlFunction kFunctions[] = {
     {"hql_version", 0, SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS, fn_version},
+    // Not deterministic: nodes of different builds share one index.
+    {"hql_build_commit", 0, SQLITE_UTF8 | SQLITE_INNOCUOUS, fn_build_commit},
 };
 
 void call_if_allowed(sqlite3_context* context, int count, sqlite3_value** values) noexcept {

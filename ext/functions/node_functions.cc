@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/build_commit.h"
 #include "base/text/json.h"
 #include "exec/jail/jailed.h"
 #include "exec/joining.h"
@@ -124,6 +125,7 @@ void fn_debug(sqlite3_context* context, int, sqlite3_value**) noexcept {
   guarded(context, [&]() -> Status {
     const auto info = vfs::connection_info(db_of(context));
     Json json = {{"version", HQL_VERSION},
+                 {"build_commit", base::build_commit()},
                  {"sqlite_version", sqlite3_libversion()},
                  {"sqlite_source_id", sqlite3_sourceid()},
                  {"threadsafe", sqlite3_threadsafe()},

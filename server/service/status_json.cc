@@ -3,6 +3,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/build_commit.h"
 #include "base/text/json.h"
 #include "node/key_values.h"
 #include "server/api/sql/sql_watch.h"
@@ -87,6 +88,7 @@ std::string status_json(const Service& service) {
       {"cluster_format", status.cluster_format},
       {"state", status.state},
       {"state_reason", status.state_reason},
+      {"build_commit", base::build_commit()},
       {"node_id", status.node_id.value},
       {"incarnation", base::hex16(status.incarnation.value)},
       {"cluster_id", base::hex16(status.cluster_id)},

@@ -44,7 +44,7 @@ def help_of_each_command(workspace):
         assert f"{code} " in everything.split("exit codes:")[1]
     assert run(code=2).stdout == everything, "without a command: help, and the exit code says that nothing was done"
     version = run("version").stdout
-    assert re.fullmatch(r"hiqlite \d+\.\d+\.\d+\n", version) and run("--version").stdout == version
+    assert re.fullmatch(r"hiqlite \d+\.\d+\.\d+ \(commit [\w-]+\)\n", version) and run("--version").stdout == version
     assert not os.listdir(workspace.path)
 
 

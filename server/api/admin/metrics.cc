@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/build_commit.h"
 #include "base/text/hex.h"
 #include "base/text/utf8.h"
 #include "cache/answers.h"
@@ -76,8 +77,8 @@ class Page {
 };
 
 void add_node(Page& page, const node::NodeStatus& status) {
-  page.gauge("build_info", "Always 1; the version is a label.");
-  page.count(1, {{"version", HQL_VERSION}});
+  page.gauge("build_info", "Always 1; the version and its git commit are labels.");
+  page.count(1, {{"version", HQL_VERSION}, {"commit", base::build_commit()}});
   page.gauge("node_id", "This node's id.");
   page.count(status.node_id.value);
   page.gauge("healthy", "1 when the node has a leader with a quorum, has caught up, and can write.");

@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "base/build_commit.h"
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
 #include "server/api/admin/metrics.h"
@@ -286,7 +287,7 @@ void status_of(const NodeView& view, const Request& request, Answer& answer) {
   if (!owner) hide_others(json, caller);
   for (Json& member : json["members"]) view.vitals.describe(base::NodeId(member.value("id", std::uint64_t{0})), member);
   json["store"] = rqlite_store(view.node.status());
-  json["build"] = {{"version", HQL_VERSION}};
+  json["build"] = {{"version", HQL_VERSION}, {"commit", base::build_commit()}};
   json["extensions"] = {{"names", extension_names(view.node.config())}};
   const Login& login = view.server.login();
   Json users = Json::array();

@@ -9,6 +9,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "base/build_commit.h"
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
 #include "server/api/admin/process.h"
@@ -90,11 +91,8 @@ std::string Vitals::own_word(const node::NodeStatus& status, base::Micros now) {
   disk_.look(now);
   Json numbers = Json::array();
   for (const float number : look(status, now)) numbers.push_back(std::isfinite(number) ? Json(number) : Json(nullptr));
-  Json word = {{"sequence", ++sequence_},
-               {"version", HQL_VERSION},
-               {"disk_used", disk_.used()},
-               {"disk_free", disk_.free()},
-               {"numbers", std::move(numbers)}};
+  Json word = {{"sequence", ++sequence_},   {"version", HQL_VERSION},    {"build_commit", base::build_commit()},
+               {"disk_used", disk_.used()}, {"disk_free", disk_.free()}, {"numbers", std::move(numbers)}};
   if (const auto ended = server_.login().sessions().ended(); !ended.empty()) word["sessions_ended"] = ended;
   if (status.role == "leader")
     for (const node::MemberStatus& member : status.members)
@@ -113,6 +111,7 @@ void Vitals::hear(base::NodeId from, const std::string& text) {
   const Json word = base::read_json_or_discard(text);
   if (!word.is_object()) return;
   told.version = value_of(word, "version", std::string());
+  told.build_commit = value_of(word, "build_commit", std::string());
   told.disk_used = value_of(word, "disk_used", std::uint64_t{0});
   told.disk_free = value_of(word, "disk_free", std::uint64_t{0});
   told.numbers.fill(kUnknown);
@@ -165,6 +164,8 @@ void Vitals::describe(base::NodeId id, Json& member) const {
   };
   const auto size = [&](std::uint64_t bytes) { return known && bytes > 0 ? Json(bytes) : Json(nullptr); };
   member["version"] = known && !found->second.version.empty() ? Json(found->second.version) : Json(nullptr);
+  member["build_commit"] =
+      known && !found->second.build_commit.empty() ? Json(found->second.build_commit) : Json(nullptr);
   member["lag_ms"] = number(kLagMs);
   member["lag_entries"] = number(kLagEntries);
   member["disk_used_bytes"] = size(known ? found->second.disk_used : 0);

@@ -39,6 +39,7 @@ class Vitals {
   struct Told {
     std::string word;
     std::string version;
+    std::string build_commit;
     base::Micros heard = 0;  // its last word
     std::uint64_t disk_used = 0;
     std::uint64_t disk_free = 0;

@@ -109,6 +109,12 @@ function lag_text({kind, lag}, {lag_ms: ms}) {
   return `${plural(lag, 'entry', 'entries')}, ${duration(ms)}`;
 }
 
+// With the short form of its commit. An older node names none.
+function version_text({version, build_commit}) {
+  if (!version) return '–';
+  return build_commit ? `${version} (${build_commit.replace(/^([0-9a-f]{8})[0-9a-f]+/, '$1')})` : version;
+}
+
 // A node in the table. Its elements stay: a button that changes while it is pressed does nothing.
 class Line {
   constructor(id) {
@@ -145,7 +151,8 @@ class Line {
     const gone = ['gone', 'unknown'].includes(node.kind);
     say(this.lag, lag_text(node, member));
     say(this.disk, gone || !member.disk_free_bytes ? '–' : `${bytes(member.disk_used_bytes)}, ${bytes(member.disk_free_bytes)} free`);
-    say(this.version, gone ? '–' : member.version || '–');
+    say(this.version, gone ? '–' : version_text(member));
+    this.version.title = !gone && member.build_commit ? `Commit ${member.build_commit}` : '';
     say(this.link, address || 'none');
     if (address && !node.here) this.link.href = page_of(address);
     else this.link.removeAttribute('href');
