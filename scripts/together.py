@@ -18,9 +18,9 @@ import os
 import re
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "tests"))
-from tidy import ROOT, code_only  # noqa: E402
+from cpp_text import code_only
 
+ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 ARGUMENTS = re.compile(r"<[^<>()]*(?:\([^<>()]*\))?[^<>()]*>")  # of a template
 TYPE = re.compile(r"(?:typedef )?(?:struct|class|union|enum(?: class| struct)?)(?: \w+\([^)]*\))? (\w+)\b(?!::)")
 IMPORTED = re.compile(r"using ([\w:]+);")
