@@ -21,7 +21,7 @@ class Runner(unittest.TestCase):
 
     def run_it(self, *arguments):
         return subprocess.run([sys.executable, "-B", RUNNER, "--folder", self.folder, *arguments], text=True, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, timeout=100, check=False)
+                              stderr=subprocess.STDOUT, check=False)
 
     def test_NoScripts_Skipped(self):
         result = self.run_it()

@@ -13,11 +13,10 @@
 #include "base/lane.h"
 #include "base/mutex.h"
 #include "base/os/posix_env.h"
+#include "tests/support/patience.h"
 
 namespace base {
 namespace {
-
-constexpr Micros kDeadline = 20 * kSecond;  // far beyond what a loaded machine needs
 
 // Opens once; waits with a deadline.
 class Gate {
@@ -28,7 +27,7 @@ class Gate {
     changed_.notify_all();
   }
   [[nodiscard]] bool wait() {
-    const Micros deadline = posix_env().now() + kDeadline;
+    const Micros deadline = posix_env().now() + test_support::kPatience;
     const MutexLock lock(mutex_);
     while (!open_)
       if (!changed_.wait_until(mutex_, deadline)) return open_;

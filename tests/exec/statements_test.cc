@@ -8,6 +8,7 @@
 
 #include "base/os/posix_env.h"
 #include "exec/scratch.h"
+#include "tests/support/patience.h"
 
 namespace exec {
 namespace {
@@ -49,7 +50,7 @@ struct Requests : ::testing::Test {
     for (std::string& each : sql) request.statements.push_back({std::move(each), {}});
     sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, int{foreign_keys}, nullptr);
     EXPECT_EQ(statements->control("SAVEPOINT hql_request"), SQLITE_OK);
-    const auto answer = statements->run(request, gate.now() + 60 * base::kSecond);
+    const auto answer = statements->run(request, gate.now() + test_support::kPatience);
     deferred = 0;
     int high = 0;
     sqlite3_db_status(db, SQLITE_DBSTATUS_DEFERRED_FKS, &deferred, &high, 0);
@@ -202,7 +203,7 @@ TEST_F(Requests, ScriptOfShortStatements_EndsAtItsDeadlineOrInterrupt) {
   ASSERT_FALSE(late);
   EXPECT_EQ(late.error().code, Code::kTimeout) << late.error().message;
   statements->interrupt();
-  const auto stopped = statements->run(request, gate.now() + 60 * base::kSecond);
+  const auto stopped = statements->run(request, gate.now() + test_support::kPatience);
   ASSERT_FALSE(stopped);
   EXPECT_EQ(stopped.error().code, Code::kInterrupted) << stopped.error().message;
   statements->clear_interrupt();
@@ -258,7 +259,7 @@ std::string would_write(const std::string& sql) {
   Scratch scratch(gate, *loop, {});
   const base::Bytes request = encode(Request{RequestKind::kBatch, 0, 0, {{sql, {}}}});
   std::promise<std::string> answer;
-  scratch.would_write(request, gate.now() + 60 * base::kSecond, [&](const base::Result<bool>& writes) {
+  scratch.would_write(request, gate.now() + test_support::kPatience, [&](const base::Result<bool>& writes) {
     answer.set_value(!loop->is_current() ? "not on the loop"
                      : !writes           ? writes.error().message
                      : *writes           ? "yes"

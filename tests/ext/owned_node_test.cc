@@ -9,6 +9,7 @@
 #include "base/os/posix_env.h"
 #include "node/key_values.h"
 #include "tests/base/temp_dir.h"
+#include "tests/support/patience.h"
 
 namespace ext {
 namespace {
@@ -55,7 +56,7 @@ TEST(OwnedNode, StartWithoutTheFileOfKeys_TheOldOneIsNotReadAgain) {
       });
       EXPECT_TRUE(written.get_future().get());
     }
-    EXPECT_TRUE((*started)->stop(base::posix_env().now() + 5 * base::kSecond));
+    EXPECT_TRUE((*started)->stop(base::posix_env().now() + test_support::kPatience));
   }
 }
 

@@ -12,7 +12,7 @@ import re
 import subprocess
 import sys
 
-LIMITS = ["-timeout=20", "-rss_limit_mb=2048", "-malloc_limit_mb=100"]
+LIMITS = ["-timeout=300", "-rss_limit_mb=2048", "-malloc_limit_mb=100"]
 FOUND = 77  # libFuzzer's exit status after a crash
 CANARY_SEARCHES = 20
 

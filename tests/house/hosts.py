@@ -15,7 +15,7 @@ SANITIZE = os.environ.get("HQL_SANITIZE", "")
 EXTENSION = os.path.join(LIB_DIR, "libhiqlite")
 SHELL = "/usr/bin/sqlite3"
 PYTHON = "/usr/bin/python3"
-TIMEOUT_S = 120
+TIMEOUT_S = 480  # it only catches a hang
 
 
 def environment(**extra):

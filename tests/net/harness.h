@@ -18,10 +18,9 @@
 #include "base/os/posix_env.h"
 #include "net/loop_lane.h"
 #include "net/peer/tcp_transport.h"
+#include "tests/support/patience.h"
 
 namespace net_test {
-
-inline constexpr base::Micros kDeadline = 30 * base::kSecond;
 
 inline base::Micros now() { return base::posix_env().now(); }
 
@@ -81,7 +80,7 @@ class Recorder : public base::TransportHandler {
 
   // Waits until `condition` holds; it is asked after every event.
   bool wait(const std::function<bool()>& condition) {
-    const base::Micros end = now() + kDeadline;
+    const base::Micros end = now() + test_support::kPatience;
     const base::MutexLock lock(mutex_);
     while (!condition()) {
       if (!changed_.wait_until(mutex_, end)) return condition();

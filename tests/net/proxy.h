@@ -20,6 +20,7 @@
 #include "base/bytes.h"
 #include "base/mutex.h"
 #include "net/address.h"
+#include "tests/support/patience.h"
 
 namespace net_test {
 
@@ -36,7 +37,7 @@ class RawClient {
  public:
   explicit RawClient(const std::string& address) : fd_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
     const sockaddr_storage to = socket_address(address);
-    const timeval limit{.tv_sec = 20, .tv_usec = 0};
+    const timeval limit{.tv_sec = test_support::kPatienceSeconds, .tv_usec = 0};
     EXPECT_EQ(::setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit), 0);
     EXPECT_EQ(::connect(fd_, reinterpret_cast<const sockaddr*>(&to), sizeof(sockaddr_in)), 0);
   }

@@ -53,7 +53,7 @@ def answer(request, cluster, other):
     for server in cluster.servers[1:]:
         {"cut": server.pause, "heal": server.go_on}[verb]()
     if verb == "heal":
-        cluster.servers[0].run("status", "--wait", "healthy", "--timeout", "30000")
+        cluster.servers[0].run("status", "--wait", "healthy")
     return None
 
 

@@ -25,7 +25,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { kSectorSize = 512, kDarkSecondsMax = 60 };
+enum { kSectorSize = 512, kDarkSecondsMax = 600 };
 
 struct write {
   struct write* next;

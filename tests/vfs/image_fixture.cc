@@ -9,12 +9,13 @@
 #include <future>
 
 #include "base/check.h"
+#include "tests/support/patience.h"
 
 namespace image_test {
 
 Plain::Plain(const std::string& path, int flags) {
   CHECK(sqlite3_open_v2(path.c_str(), &db_, flags, "unix") == SQLITE_OK);
-  sqlite3_busy_timeout(db_, 5000);
+  sqlite3_busy_timeout(db_, test_support::kPatienceMs);
 }
 Plain::~Plain() { sqlite3_close(db_); }
 

@@ -7,6 +7,7 @@
 #include <future>
 #include <thread>
 
+#include "tests/support/patience.h"
 #include "tests/support/scale.h"
 #include "tests/vfs/image_fixture.h"
 
@@ -23,7 +24,7 @@ base::Result<ViewPtr> ask_for_view(Node& node) {
 
 // Busy: the applier has WRITER and waits for the disk.
 ViewPtr view_of(Node& node) {
-  const base::Micros deadline = base::posix_env().now() + 30 * base::kSecond;
+  const base::Micros deadline = base::posix_env().now() + test_support::kPatience;
   auto view = ask_for_view(node);
   while (!view && view.error().code == base::Code::kBusy && base::posix_env().now() < deadline)
     view = ask_for_view(node);

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <future>
 
+#include "tests/support/patience.h"
 #include "tests/vfs/image_fixture.h"
 #include "vfs/image/wal_index.h"
 #include "vfs/image/wal_writer.h"
@@ -285,7 +286,7 @@ TEST_F(Writer, CommitThatHasBegun_IsNotDoomed) {
 TEST_F(Writer, LockAfter_WaitsForTheGrantsIndex) {
   const pages::PublishJob job = source.transact("INSERT INTO t VALUES(4)");
   auto locked = std::async(std::launch::async, [&] {
-    return node->lock_writer_after(connection, job.id, base::posix_env().now() + 20 * base::kSecond);
+    return node->lock_writer_after(connection, job.id, base::posix_env().now() + test_support::kPatience);
   });
   EXPECT_TRUE(waits(locked));
   ASSERT_OK(node.publish(job));
@@ -299,7 +300,7 @@ TEST_F(Writer, CheckpointUnderALocalWriter_BackfillsWhatItCan) {
   ASSERT_OK(node.checkpoint());
   EXPECT_EQ(index->backfilled(), index->header()->max_frame);
   node->unlock_writer(connection);
-  ASSERT_OK(node->run_checkpoint(base::posix_env().now() + 20 * base::kSecond));
+  ASSERT_OK(node->run_checkpoint(base::posix_env().now() + test_support::kPatience));
 }
 
 TEST_F(Writer, Drop_DoomsFailsAndRemoves) {

@@ -3,6 +3,7 @@
 
 #include <filesystem>
 
+#include "tests/support/patience.h"
 #include "tests/vfs/shim_world.h"
 #include "vfs/shim/chain_writer.h"
 #include "vfs/shim/last_error.h"
@@ -64,7 +65,7 @@ TEST_F(ShimChain, LargeTransaction_GoesInPartsAndFewAreUnderWay) {
 }
 
 TEST_F(ShimChain, MoreThanTheWalMayHave_IsInTheDatabaseAtOnce) {
-  world.gate().set_commit_timeout(60 * base::kSecond);  // the writer waits no longer for the checkpoint
+  world.gate().set_commit_timeout(test_support::kPatience);  // the writer waits no longer for the checkpoint
   ASSERT_EQ(db.exec("CREATE TABLE large AS SELECT randomblob(20000000)"), SQLITE_OK);
   EXPECT_GT(std::filesystem::file_size(world.path("app.db")), 20'000'000u);
   EXPECT_EQ(std::filesystem::file_size(world.path("app.db-wal")), 0u);

@@ -10,6 +10,7 @@
 #include <random>
 #include <thread>
 
+#include "tests/support/patience.h"
 #include "tests/vfs/shim_world.h"
 #include "vfs/shim/writer_queue.h"
 
@@ -32,7 +33,7 @@ TEST(ShimContention, EightWriters_EachGetsItsTurnAndNothingIsLost) {
     threads.emplace_back([&, writer] {
       Db db("app.db");
       // Half with our busy handler, half with a driver's busy timeout, which sleeps through the VFS.
-      if (writer % 2 == 0) sqlite3_busy_timeout(db.get(), 20000);
+      if (writer % 2 == 0) sqlite3_busy_timeout(db.get(), test_support::kPatienceMs);
       all_there.arrive_and_wait();
       for (int n = 0; n < each; ++n) {
         if (db.exec("INSERT INTO t VALUES (" + std::to_string(writer) + "," + std::to_string(n) + ")") != SQLITE_OK)
@@ -234,10 +235,10 @@ TEST(ShimContention, OverdueTransaction_SaysSoAndTheWaiterGoesOn) {
     int waiter_code = -1;
     std::thread waiter([&] {
       Db db("app.db");
-      if (driver) sqlite3_busy_timeout(db.get(), 60000);
+      if (driver) sqlite3_busy_timeout(db.get(), test_support::kPatienceMs);
       waiter_code = db.exec("INSERT INTO t VALUES (2)");
     });
-    const base::Micros deadline = base::posix_env().now() + 60 * base::kSecond;
+    const base::Micros deadline = base::posix_env().now() + test_support::kPatience;
     bool doomed = false;
     while (!doomed && base::posix_env().now() < deadline) {
       doomed = doom();
@@ -308,7 +309,7 @@ TEST(ShimContention, SameThreadHoldsWriter_FailsAtOnce) {
   Db b("app.db");
   ASSERT_EQ(a.exec("CREATE TABLE t(x); BEGIN IMMEDIATE"), SQLITE_OK);
   EXPECT_EQ(b.exec("BEGIN IMMEDIATE"), SQLITE_BUSY);  // our busy handler
-  sqlite3_busy_timeout(b.get(), 60000);
+  sqlite3_busy_timeout(b.get(), test_support::kPatienceMs);
   EXPECT_EQ(b.exec("BEGIN IMMEDIATE"), SQLITE_BUSY);  // a driver's timeout, run through without sleeping
   ASSERT_EQ(a.exec("COMMIT"), SQLITE_OK);
   EXPECT_EQ(b.exec("BEGIN IMMEDIATE; COMMIT"), SQLITE_OK);
@@ -322,7 +323,7 @@ TEST(ShimContention, TransactionThatMovedToAnotherThread_IsWaitedFor) {
   std::thread([&] { EXPECT_EQ(a.exec("CREATE TABLE t(x)"), SQLITE_OK); }).join();
   for (const bool drivers_timeout : {false, true}) {
     SCOPED_TRACE(drivers_timeout ? "busy timeout" : "our busy handler");
-    if (drivers_timeout) sqlite3_busy_timeout(b.get(), 60000);
+    if (drivers_timeout) sqlite3_busy_timeout(b.get(), test_support::kPatienceMs);
     ASSERT_EQ(a.exec("BEGIN IMMEDIATE; INSERT INTO t VALUES (1)"), SQLITE_OK);
     std::promise<int> written;
     std::thread other([&, done = written.get_future()] {
@@ -468,11 +469,11 @@ TEST(ShimLease, GrantAfterTheWaiterLeft_IsGivenBack) {
   EXPECT_EQ(db.exec("INSERT INTO t VALUES (1)"), code(SQLITE_BUSY, Code::kNoQuorum));
   const int before = world.gate().releases();
   world.gate().grant_waiting();
-  const base::Micros deadline = base::posix_env().now() + 5 * base::kSecond;
+  const base::Micros deadline = base::posix_env().now() + test_support::kPatience;
   while (world.gate().releases() == before && base::posix_env().now() < deadline) sched_yield();
   EXPECT_EQ(world.gate().releases(), before + 1);
   world.gate().lease({});
-  world.gate().set_commit_timeout(5 * base::kSecond);
+  world.gate().set_commit_timeout(test_support::kPatience);
   EXPECT_EQ(db.exec("INSERT INTO t VALUES (1)"), SQLITE_OK);
 }
 
@@ -501,7 +502,7 @@ TEST(ShimLease, StopWhileWaiting_EndsTheWait) {
   World world;
   Db db("app.db");
   ASSERT_EQ(db.exec("CREATE TABLE t(x)"), SQLITE_OK);
-  world.gate().set_commit_timeout(60 * base::kSecond);
+  world.gate().set_commit_timeout(test_support::kPatience);
   world.gate().lease([]() -> std::optional<base::Result<vfs::Grant>> { return std::nullopt; });
   std::thread stopper([&] {
     EXPECT_TRUE(world.gate().await_waiting());

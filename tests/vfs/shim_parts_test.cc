@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/os/posix_env.h"
+#include "tests/support/patience.h"
 #include "vfs/shim/capture.h"
 #include "vfs/shim/writer_queue.h"
 
@@ -132,7 +133,7 @@ TEST(WriterQueue, WaiterThatLeft_DoesNotKeepTheReservation) {
   queue.took(&a);
   EXPECT_FALSE(queue.wait(&b, 0));  // in the queue, and its driver gives up without telling
   queue.released(&a);
-  const base::Micros deadline = base::posix_env().now() + 5 * base::kSecond;
+  const base::Micros deadline = base::posix_env().now() + test_support::kPatience;
   while (!queue.may_ask(&c) && base::posix_env().now() < deadline) std::this_thread::yield();
   EXPECT_TRUE(queue.may_ask(&c));
 }
@@ -144,7 +145,7 @@ TEST(WriterQueue, HolderThatComesBackAtOnce_GivesWayAfterAWhile) {
   int b = 0;
   queue.took(&a);
   EXPECT_FALSE(queue.wait(&b, 0));
-  const base::Micros deadline = base::posix_env().now() + 60 * base::kSecond;
+  const base::Micros deadline = base::posix_env().now() + test_support::kPatience;
   int again = 0;
   for (queue.released(&a); queue.may_ask(&a) && base::posix_env().now() < deadline; queue.released(&a)) {
     queue.took(&a);

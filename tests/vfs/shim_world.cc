@@ -13,13 +13,11 @@
 #include <utility>
 
 #include "pages/sums.h"
+#include "tests/support/patience.h"
 #include "vfs/shim/names.h"
 
 namespace shim_test {
 namespace {
-
-constexpr base::Micros kDeadline =
-    30 * base::kSecond;  // a guard against a hang, far beyond what a loaded machine needs
 
 // Less than the time after which the pipeline begins nothing more on an entry in flight.
 constexpr base::Micros kHeldTimeMax = 200 * base::kMillisecond;
@@ -63,7 +61,7 @@ void apply(PageArray& pages, const pages::Tx& tx) {
 }
 
 bool eventually(const std::function<bool()>& condition) {
-  const base::Micros deadline = base::posix_env().now() + kDeadline;
+  const base::Micros deadline = base::posix_env().now() + test_support::kPatience;
   while (!condition()) {
     if (base::posix_env().now() >= deadline) return false;
     ::usleep(200);  // tidy: allow(sleep) the poll interval of the one place that waits for a condition
@@ -183,7 +181,7 @@ bool TestGate::leases_are_released() {
 }
 
 bool TestGate::await_waiting() {
-  const base::Micros deadline = base::posix_env().now() + kDeadline;
+  const base::Micros deadline = base::posix_env().now() + test_support::kPatience;
   base::MutexLock lock(mutex_);
   while (waiting_.empty())
     if (!changed_.wait_until(mutex_, deadline)) return !waiting_.empty();

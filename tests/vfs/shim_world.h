@@ -20,6 +20,7 @@
 #include "base/sqlite.h"
 #include "pages/tx.h"
 #include "tests/base/temp_dir.h"
+#include "tests/support/patience.h"
 #include "tests/support/scale.h"
 #include "vfs/image/images.h"
 #include "vfs/shim.h"
@@ -165,7 +166,7 @@ class TestGate final : public vfs::Gate {
   base::Lane* loop_ = nullptr;
   base::Lane* apply_ = nullptr;
   vfs::Images* images_ = nullptr;
-  std::atomic<base::Micros> commit_timeout_{5 * base::kSecond};
+  std::atomic<base::Micros> commit_timeout_{test_support::kPatience};
   std::atomic<base::Micros> clock_stops_at_{INT64_MAX};
   std::atomic<bool> publications_may_fail_{false};
   std::atomic<int> proposals_{0};

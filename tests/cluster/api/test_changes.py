@@ -10,7 +10,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Cluster, main, scaled, wait_until  # noqa: E402
+from harness import PATIENCE, Cluster, main, scaled, wait_until  # noqa: E402
 from harness.http_client import api, ask, single  # noqa: E402
 from harness.changes import Copy, Receiver, TABLE, begin_webhook, follow, next_event, position_of, rows_of  # noqa: E402
 
@@ -80,7 +80,7 @@ def other_node_after_the_leader_was_killed(workspace):
     cluster.wait_equal()
     follower = Follower(lambda: [addresses[server] for server in cluster.servers if server.alive()], seed=7)
     follower.start()
-    assert follower.ready.wait(30)
+    assert follower.ready.wait(PATIENCE)
     # What a node needs to take over somebody else's clients.
     wait_until(lambda: all(os.path.exists(os.path.join(server.data_dir, "changes/standby/hiqlite.db/state")) for server in cluster.servers),
                "a standby on every node")
@@ -91,7 +91,7 @@ def other_node_after_the_leader_was_killed(workspace):
         writer.join()
     left = addresses[cluster.leader()]
     follower.wanted = position_of(left)
-    follower.join(60)
+    follower.join(PATIENCE)
     assert not follower.is_alive(), (follower.position, follower.wanted, follower.connections)
     assert follower.copy.rows == rows_of(left), "the copy is another one"
     cluster.kill()

@@ -9,7 +9,7 @@ import sqlite3
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import main, wait_until  # noqa: E402
+from harness import PATIENCE, main, wait_until  # noqa: E402
 from harness.browser import Browser  # noqa: E402
 from harness.http_client import ask, single  # noqa: E402
 
@@ -46,7 +46,7 @@ def text_of(raw):
 
 
 def rows_in(path, query):
-    with contextlib.closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True, timeout=20)) as db:
+    with contextlib.closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True, timeout=PATIENCE)) as db:
         db.text_factory = text_of
         return db.execute(query).fetchall()
 

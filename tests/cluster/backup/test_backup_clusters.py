@@ -7,7 +7,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_steps import Hold, restorable, restored, state, write
-from harness import STEADY, Cluster, main, wait_until
+from harness import PATIENCE, STEADY, Cluster, main, wait_until
 from harness.http_client import api, ask
 from harness.s3 import S3, Way
 from s3_node import node
@@ -36,7 +36,7 @@ def drill(workspace):
     assert rows(guest) == "live"
     write(guest, "'drill'")
     ids = live.status()["cluster_id"], guest.status()["cluster_id"]
-    wait_until(lambda: s3.keys(f"log/{ids[0]}/cluster.json"), "the idle cluster to notice the other", 120)
+    wait_until(lambda: s3.keys(f"log/{ids[0]}/cluster.json"), "the idle cluster to notice the other", 4 * PATIENCE)
     guest.run("backup")
     assert f"belongs to cluster {ids[0]}" in state(guest)["error"] and not state(live)["error"], state(guest)
     guest.kill()

@@ -24,7 +24,7 @@ LONG = SECONDS >= 300
 LOG_KEEP = 2 << 20
 STEP_EVERY_S = 180
 # An alarm about a silent server waits for a timeout, and one about a full backup ends with the next of them.
-ALARM_PATIENCE = 300 if LONG else 4 * PATIENCE
+ALARM_PATIENCE = 4 * PATIENCE
 PIECE = re.compile(r"log/\w+/(\d+)-(\d+)")
 
 

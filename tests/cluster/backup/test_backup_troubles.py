@@ -9,7 +9,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Server, main, read_plain, wait_until  # noqa: E402
+from harness import PATIENCE, Server, main, read_plain, wait_until  # noqa: E402
 from harness.s3 import S3, Way  # noqa: E402
 from harness.small_disk import SmallDisk  # noqa: E402
 
@@ -150,7 +150,7 @@ def thousands_of_objects(workspace):
     name = server.run("backup").stdout.strip()
     with open(os.path.join(server.data_dir, "backup", "full", name, "manifest.json"), encoding="utf-8") as file:
         manifest = json.load(file)
-    line = http.client.HTTPConnection("127.0.0.1", s3.port, timeout=60)
+    line = http.client.HTTPConnection("127.0.0.1", s3.port, timeout=PATIENCE)
     day = 86_400
     taken = [1_577_836_800 + number * day for number in range(MANY)]  # from 2020 on; retention reads the time in the id
     ids = [time.strftime("%Y%m%dT000000000Z-1", time.gmtime(each)) for each in taken]

@@ -28,6 +28,7 @@ EXTENSION = os.path.join(BUILD, "lib", "libattaching" if ATTACHED else "libhiqli
 SCALE = os.environ.get("HQL_TEST_SCALE", "ci")
 SANITIZED = "dev" in os.path.basename(BUILD) or "tsan" in os.path.basename(BUILD) or os.environ.get("HQL_SANITIZE", "") != ""
 PATIENCE = 120.0  # seconds; it only catches a hang
+PATIENCE_MS = int(PATIENCE * 1000)
 # For tests in which the leader must not change by itself. It hands over when its disk has stood still for half of an election timeout, and
 # 300 ms of that, as in the tests that want quick elections, are nothing unusual on a machine with a slow disk.
 STEADY_ELECTION_S = 3
@@ -171,6 +172,9 @@ class Server:
             return ""
 
     def run(self, *words, check=True, timeout=None):
+        """With `check` the command must succeed. Then it may wait longer than its default, which a busy machine can exceed."""
+        if check and words[0] in ("status", "exec") and "--timeout" not in words:
+            words = (words[0], "--timeout", str(PATIENCE_MS), *words[1:])
         done = subprocess.run([self.program, words[0], "-c", self.config, *words[1:]], capture_output=True, text=True,
                               env=host_environment(), timeout=timeout or 4 * PATIENCE)
         if check and done.returncode != 0:
@@ -178,7 +182,9 @@ class Server:
         return done
 
     def status(self):
-        done = self.run("status", "--json", "--timeout", "2000", check=False)
+        """None if the node does not answer. A server that runs gets all the time it needs."""
+        runs = self.alive() and ") T " not in read_proc(f"/proc/{self.process.pid}/stat")
+        done = self.run("status", "--json", "--timeout", str(PATIENCE_MS if runs else 2000), check=False)
         return json.loads(done.stdout) if done.returncode == 0 else None
 
     def execute(self, sql, db="hiqlite.db", timeout_ms=None, check=True):
@@ -247,7 +253,7 @@ class Cluster:
     def wait_healthy(self):
         for server in self.servers:
             if server.alive():
-                server.run("status", "--wait", "healthy", "--timeout", str(int(PATIENCE * 1000)))
+                server.run("status", "--wait", "healthy")
         return self
 
     def leader(self):
@@ -315,7 +321,7 @@ def sqlite_shell(script, *words, env=None, timeout=None):
 
 def read_plain(path, sql):
     """One query by a plain stock shell without the extension; its lines."""
-    done = subprocess.run(["sqlite3", "-cmd", f".timeout {int(PATIENCE * 1000)}", f"file:{path}?mode=ro", sql], capture_output=True, text=True,
+    done = subprocess.run(["sqlite3", "-cmd", f".timeout {PATIENCE_MS}", f"file:{path}?mode=ro", sql], capture_output=True, text=True,
                           timeout=4 * PATIENCE)
     if done.returncode != 0 or done.stderr:
         raise AssertionError(f"plain read of {path}: {done.stderr}")

@@ -8,7 +8,7 @@ import os
 import random
 import threading
 
-from harness import wait_until
+from harness import PATIENCE, wait_until
 from harness.http_client import ask
 
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT, size REAL)"
@@ -41,7 +41,7 @@ class Copy:
 def follow(address, position=None, query=""):
     """Yields (id, event) of a stream; events without data as None."""
     host, port = address.split(":")
-    connection = http.client.HTTPConnection(host, int(port), timeout=30)
+    connection = http.client.HTTPConnection(host, int(port), timeout=PATIENCE)
     connection.request("GET", "/changes" + query, headers={"Last-Event-ID": str(position)} if position is not None else {})
     answer = connection.getresponse()
     if answer.status != 200:
@@ -96,7 +96,7 @@ class Receiver(http.server.ThreadingHTTPServer):
         def same():
             with self.lock:
                 return self.copy.index == index and self.copy.rows == rows
-        wait_until(same, "the same rows as in the database", patience=90)
+        wait_until(same, "the same rows as in the database", patience=2 * PATIENCE)
         assert not self.lost
 
     def configuration(self):

@@ -44,7 +44,7 @@ def shared(workspace, count=1, settings="", limits=(f"--data={3 << 30}",)):
     cluster = Cluster(workspace, count, f'{STEADY}api_users_file = "users.json"\n{settings}')
     cluster.start(before=("prlimit", *limits)).wait_healthy()
     for name in ("own.db", "other.db"):
-        cluster.servers[0].execute("CREATE TABLE t(x)", db=name, timeout_ms=60000)
+        cluster.servers[0].execute("CREATE TABLE t(x)", db=name)
     return cluster
 
 

@@ -62,7 +62,7 @@ def all_memory(workspace):
         error = Request(follower, MEMORY_BOMB, 60000).error()
         assert "not applied" in error, error  # for want of memory, or of time on a slow machine
         assert sum(server.alive() for server in cluster.servers) >= 2
-        assert follower.execute("INSERT INTO t VALUES (1)", timeout_ms=60000).stdout == "1\n"
+        assert follower.execute("INSERT INTO t VALUES (1)").stdout == "1\n"
         assert follower.execute("SELECT instr(printf('%.*c', 20000000, 'a'), printf('%.*c', 10000000, 'a') || 'b')").stdout.strip() == "0"
     finally:
         cluster.kill()
@@ -82,7 +82,7 @@ def leader_dies_of_it(workspace):
         leader.kill()
         following = cluster.leader()
         wait_until(lambda: any("run-requests" in line for line in children_of(following)), "a process for the statement")
-        assert two.execute("INSERT INTO other VALUES (1)", db="other.db", timeout_ms=60000).stdout == "1\n"
+        assert two.execute("INSERT INTO other VALUES (1)", db="other.db").stdout == "1\n"
         error = bomb.error()
         assert "512 MiB" in error and "not applied" in error, error
         harmless.join()
@@ -103,7 +103,7 @@ def no_end(workspace):
         follower.execute("CREATE TABLE t(x)")
         error = Request(follower, ENDLESS, 10000).error()  # the leader has the last tenth of it for its answer
         assert "cannot be interrupted" in error and "not applied" in error, error
-        assert follower.execute("INSERT INTO t VALUES (1)", timeout_ms=60000).stdout == "1\n"
+        assert follower.execute("INSERT INTO t VALUES (1)").stdout == "1\n"
         wait_until(lambda: leader.tail(1000).count("hiqlite: ready") == 2, "the node to begin anew")
         assert "LIKE" in leader.tail(1000)  # which statement it was
         cluster.wait_healthy().wait_equal()

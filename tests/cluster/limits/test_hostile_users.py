@@ -71,7 +71,7 @@ def memory_of_sqlite(workspace):
         assert "out of memory" in said, said
     assert memory.more()[0] < 600, memory.more()
     assert server.status()["state"] == "healthy"
-    wait_until(lambda: Memory.read(pid, "VmRSS") < memory.before[pid] + 64, "memory to be given back", patience=90)
+    wait_until(lambda: Memory.read(pid, "VmRSS") < memory.before[pid] + 64, "memory to be given back", patience=2 * PATIENCE)
 
 
 def memory_of_answers(workspace):
@@ -147,7 +147,7 @@ def stream_writes_without_end(workspace):
     follower, other = cluster.followers()
     said = Client(follower, "writer").stream("BEGIN", "INSERT INTO t VALUES (1)", ENDLESS, "COMMIT", options="db_timeout=4s")
     assert NOT_APPLIED in said, said
-    other.execute("INSERT INTO t VALUES (2)", db="own.db", timeout_ms=60000)
+    other.execute("INSERT INTO t VALUES (2)", db="own.db")
     wait_until(lambda: starts_of(follower) == 2, "the node to begin anew")
     cluster.wait_healthy().wait_equal("own.db")
     assert Client(follower, "writer").value("SELECT group_concat(x) FROM t") == "2"

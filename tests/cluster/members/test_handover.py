@@ -59,7 +59,7 @@ def under_load(workspace, writing_nodes):
     """The cluster, and a function that waits for more writes. At the end every node has each acknowledged row once."""
     cluster, applications = Cluster(workspace, 3, STEADY).start(), []
     try:
-        cluster.servers[0].run("status", "--wait", "redundant", "--timeout", "60000")
+        cluster.servers[0].run("status", "--wait", "redundant")
         cluster.servers[0].execute("CREATE TABLE t(key TEXT)")
         cluster.wait_equal()
         applications += [Application(cluster.servers[node - 1]) for node in writing_nodes]
@@ -99,7 +99,7 @@ def restarts_of_the_leader(workspace):
             more_writes()
             first.stop()
             more_writes()
-            first.start().run("status", "--wait", "redundant", "--timeout", "60000")
+            first.start().run("status", "--wait", "redundant")
 
 
 def demotions_of_the_leader(workspace):
@@ -109,7 +109,7 @@ def demotions_of_the_leader(workspace):
             leader.execute(f"SELECT hql_member_demote({leader.node_id})")
             more_writes()
             leader.execute(f"SELECT hql_member_promote({leader.node_id})")
-            leader.run("status", "--wait", "redundant", "--timeout", "60000")
+            leader.run("status", "--wait", "redundant")
 
 
 def has_a_socket(pid):

@@ -91,7 +91,7 @@ def replaced_copy_halts(workspace, restarted=False):
         victim.stop()
         os.rename(victim.data_dir, aside)
         victim.start()
-        victim.run("status", "--wait", "healthy", "--timeout", "60000")
+        victim.run("status", "--wait", "healthy")
         voter(cluster, victim)
         insert(cluster.leader(), 6, 10)
         cluster.wait_equal()
@@ -219,7 +219,7 @@ def node_of_another_cluster(workspace):
             for server in cluster.servers[:2]:
                 server.start()
             for server in cluster.servers[:2]:
-                server.run("status", "--wait", "healthy", "--timeout", "60000")
+                server.run("status", "--wait", "healthy")
             before = leadership(cluster.servers[0])
             stranger = theirs[2].start()
             mine, foreign = cluster.servers[0].status()["cluster_id"], stranger.status()["cluster_id"]
@@ -265,7 +265,7 @@ def wrong_secret_and_another_list(workspace):
         assert 10 not in ids(stranger)
         stranger.stop()
         member.start()
-        member.run("status", "--wait", "healthy", "--timeout", "60000")
+        member.run("status", "--wait", "healthy")
         insert(member, 11, 11)
         assert ids(member) == [1, 2, 3, 4, 5, 10, 11]
         member.stop()

@@ -70,7 +70,7 @@ def a_node_asks_for_a_place(workspace):
         for server in (learner, voter):
             joined.append(server)
             server.start(command=("join", address))
-            server.run("status", "--wait", "healthy", "--timeout", "30000")
+            server.run("status", "--wait", "healthy")
         wait_until(lambda: members(first) == ["1 voter", "2 learner", "7 voter"], "both to be members")
         cluster.servers += joined
         voter.execute("INSERT INTO t VALUES(2, 'two')")
@@ -88,7 +88,7 @@ def a_node_asks_for_a_place(workspace):
         learner.stop()
         shutil.rmtree(learner.data_dir)
         learner.start(command=("join", address))
-        learner.run("status", "--wait", "healthy", "--timeout", "30000")
+        learner.run("status", "--wait", "healthy")
         cluster.wait_equal()
         cluster.stop()
     finally:

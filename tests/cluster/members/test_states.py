@@ -67,7 +67,7 @@ def stuck_transaction_is_not_healthy(workspace):
         program.open("app", "file:hiqlite.db?vfs=hiqlite")
         for sql in ("CREATE TABLE t(a)", "BEGIN IMMEDIATE", "INSERT INTO t VALUES ('open')"):
             program.ask(sql, on="app")
-        other.execute("INSERT INTO t VALUES ('other')", timeout_ms=60000)
+        other.execute("INSERT INTO t VALUES ('other')")
         address = api(own)
         wait_until(lambda: json.loads(ask(address, "/ready")[1])["state"] == "degraded", "the node to say that it cannot write")
         assert (ask(address, "/ready")[0], ask(address, "/readyz")[0], ask(address, "/health")[0]) == (503, 503, 200)

@@ -226,7 +226,7 @@ def wiped_node_returns(workspace):
         for i in range(1, 11):
             others[0].execute(f"INSERT INTO t VALUES ({i}, 0)")
         victim.start()
-        victim.run("status", "--wait", "healthy", "--timeout", "60000")
+        victim.run("status", "--wait", "healthy")
         cluster.wait_equal()
         def promoted():
             status = victim.status()

@@ -12,7 +12,7 @@ import threading
 from collections import Counter
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BUILD, STEADY, Cluster, Server, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
+from harness import BUILD, PATIENCE, STEADY, Cluster, Server, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
 
 FILES = ("bin/hiqlite", "lib/libhiqlite.so", "lib/libhiqlite-core.so")
 PREVIOUS = os.environ.get("HQL_PREVIOUS")
@@ -93,7 +93,7 @@ class Application(threading.Thread):
 
     def finish(self):
         self.process.stdin.close()
-        assert self.process.wait(180) == 0, self.complaints()
+        assert self.process.wait(4 * PATIENCE) == 0, self.complaints()
         self.join()
 
 
@@ -105,7 +105,7 @@ def wait_for_writes(applications, count):
         for application in applications:
             assert application.is_alive(), application.complaints()
         return all(application.acknowledged[way] >= goal[way] for application, goal in goals for way in PLACES)
-    wait_until(reached, f"{count} more writes of each way by each application", 180)
+    wait_until(reached, f"{count} more writes of each way by each application", 4 * PATIENCE)
 
 
 def check_writes(server, applications):

@@ -25,7 +25,7 @@ def out_of_memory(workspace, fault, lane, leads):
         for server in others:
             server.start()
         for server in others:
-            server.run("status", "--wait", "healthy", "--timeout", "30000")
+            server.run("status", "--wait", "healthy")
         leader = struck if leads else others[0]
         if (cluster.leader() is struck) != leads:
             others[0].execute("CREATE TABLE x(y)", db="other.db")  # the shell wants one

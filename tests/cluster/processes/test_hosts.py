@@ -4,7 +4,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, STEADY, Cluster, host_environment, main, read_plain, wait_until  # noqa: E402
+from harness import EXTENSION, PATIENCE, STEADY, Cluster, host_environment, main, read_plain, wait_until  # noqa: E402
 from harness.hosts import Python, Refused, Shell  # noqa: E402
 
 APPLICATION = r"""
@@ -120,7 +120,7 @@ EXPECTED = [
 
 def python_application(workspace):
     done = subprocess.run(["/usr/bin/python3", "-c", APPLICATION, EXTENSION, workspace.path], capture_output=True, text=True,
-                          env=host_environment(), timeout=240)
+                          env=host_environment(), timeout=4 * PATIENCE)
     assert done.returncode == 0 and not done.stderr, (done.returncode, done.stderr, done.stdout)
     lines = done.stdout.splitlines()
     assert lines == EXPECTED, [pair for pair in zip(lines, EXPECTED) if pair[0] != pair[1]] or lines

@@ -42,7 +42,7 @@ def two_members_and_a_server(workspace):
         program = Python(workspace.path, errors=os.path.join(workspace.path, "host.err"))
         for node in (1, 2):
             assert program.ask("SELECT hql_start(?)", cluster.config(node)) == [[node]]
-        server.run("status", "--wait", "healthy", "--timeout", "30000")
+        server.run("status", "--wait", "healthy")
         try:
             program.open("any", "file:app.db?vfs=hiqlite")
             raise AssertionError("opened without saying which node")

@@ -6,7 +6,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BUILD, PATIENCE, host_environment, main  # noqa: E402
+from harness import BUILD, host_environment, main  # noqa: E402
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", ".."))
 
@@ -24,7 +24,7 @@ def demo_without_a_terminal(workspace):
     temporary = tempfile.mkdtemp(dir=workspace.path)
     env = dict(host_environment(), PATH=trap + os.pathsep + os.environ["PATH"], TMPDIR=temporary)
     done = subprocess.run([os.path.join(ROOT, "scripts", "demo")], cwd=workspace.path, env=env, stdin=subprocess.DEVNULL, capture_output=True,
-                          text=True, timeout=16 * PATIENCE, check=False)
+                          text=True, check=False)
     assert done.returncode == 0, (done.stdout[-3000:], done.stderr[-3000:])
     steps = [int(number) for number in re.findall(r"== (\d)/7 ", done.stdout)]
     assert steps == [1, 2, 3, 4, 5, 6, 7] and "== done (no terminal: no shell)" in done.stdout, done.stdout

@@ -9,7 +9,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, free_ports, host_environment, main, wait_until  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, PATIENCE_MS, STEADY, Cluster, Server, free_ports, host_environment, main, wait_until  # noqa: E402
 from harness.hosts import Driver, Refused  # noqa: E402
 from harness.rqlite import api_port, javascript, pyrqlite  # noqa: E402
 from harness.authority import Authority  # noqa: E402
@@ -71,7 +71,7 @@ def every_family(python, other):
     assert "HQL_FENCED" in refused(python, "SELECT hql_execute_opts(?, 'INSERT INTO t(name) VALUES (''late'')')", fenced)
     # Messages.
     assert one(python, "SELECT hql_listen('topic')") == 1 and one(other, "SELECT hql_notify('topic', 'hello')") == 1
-    assert json.loads(one(python, "SELECT hql_poll(10000)"))["payload"] == "hello"
+    assert json.loads(one(python, f"SELECT hql_poll({PATIENCE_MS})"))["payload"] == "hello"
     # The node.
     status = json.loads(one(python, "SELECT hql_status()"))
     assert status["state"] == "healthy" and one(python, "SELECT hql_leader()") == status["leader_id"]
@@ -281,7 +281,7 @@ def losses(workspace):
     assert "hql_listen() again" in refused(python, "SELECT hql_poll(10)")
     assert "HQL_MISUSE" in refused(python, "SELECT hql_poll(10)") and one(python, "SELECT hql_listen('news')") == 1
     assert one(other, "SELECT hql_notify('news', 1)") == 1
-    assert json.loads(one(python, "SELECT hql_poll(10000)"))["payload"] == 1
+    assert json.loads(one(python, f"SELECT hql_poll({PATIENCE_MS})"))["payload"] == 1
     # The cluster gives the lock to the next one when the session of the dead node has ended.
     assert one(other, "SELECT hql_lock('job', 0, 20000) > ?", token) == 1
     # A process that waits for a lock through a node that dies goes on waiting at the next one.

@@ -7,7 +7,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, STEADY, Cluster, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
+from harness import EXTENSION, PATIENCE_MS, STEADY, Cluster, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 
 HELD = 1.5  # seconds that a transaction stays open: longer than the steps of SQLite's busy handler take when each of them ends at once
@@ -59,7 +59,7 @@ def gives_up(holder, other):
         assert took > 0.6, f"gave up after {took:.2f} s, before its timeout"
         print(f"  0.7 s were {took:.2f} s")
     holder.ask("ROLLBACK", on="app")
-    other.ask("PRAGMA busy_timeout = 5000", on="app")
+    other.ask(f"PRAGMA busy_timeout = {PATIENCE_MS}", on="app")
 
 
 def timeouts_hold(workspace):

@@ -80,7 +80,7 @@ def port_zero(workspace):
     try:
         for count in (1, 2):  # it may be another one each time: the node does not depend on it
             server.start()
-            server.run("status", "--wait", "healthy", "--timeout", "30000")
+            server.run("status", "--wait", "healthy")
             with open(workspace.path + "/data/node.json", encoding="utf-8") as file:
                 known = json.load(file)
             host, port = known["raft_addr"].rsplit(":", 1)

@@ -95,7 +95,7 @@ def started(workspace, **faults):
     cluster.links = Links(cluster, delay_s=0.002)
     for server in cluster.servers:
         server.start(**faults)
-    cluster.servers[0].run("status", "--wait", "redundant", "--timeout", "60000")
+    cluster.servers[0].run("status", "--wait", "redundant")
     cluster.servers[0].execute("SELECT hql_transfer_leader(1)")
     for sql in SCHEMA:
         cluster.servers[0].execute(sql)

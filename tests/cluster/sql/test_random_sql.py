@@ -13,7 +13,7 @@ import time
 import urllib.parse
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Cluster, main, new_seed, scaled  # noqa: E402
+from harness import PATIENCE, Cluster, main, new_seed, scaled  # noqa: E402
 from harness.large import Memory  # noqa: E402
 
 CLIENTS = 4
@@ -101,7 +101,7 @@ def create(number):
 
 def client(port, seed, until, counts):
     grammar = Grammar(seed)
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=120)
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=4 * PATIENCE)
     while time.monotonic() < until:
         statements = [grammar.statement() for _ in range(grammar.one(1, 1, 1, 5, 20))]
         if grammar.random.randrange(20) == 0:

@@ -70,7 +70,7 @@ class Trio:
 def open_beyond_its_limit(workspace):
     with Trio(workspace, "transaction_timeout_ms = 1000\n") as trio:
         trio.leave_open()
-        done = trio.servers[0].execute("INSERT INTO t VALUES ('forwarded')", db="app.db", timeout_ms=60000)
+        done = trio.servers[0].execute("INSERT INTO t VALUES ('forwarded')", db="app.db")
         assert done.stdout == "1\n", done
         assert trio.leader() in (2, 3)
         for server in trio.servers:
@@ -88,10 +88,10 @@ def reelected_with_a_doomed_transaction(workspace):
     with Trio(workspace) as trio:
         trio.leave_open()
         trio.lead(2)
-        assert trio.servers[0].execute("INSERT INTO t VALUES ('first')", db="app.db", timeout_ms=60000).stdout == "1\n"
+        assert trio.servers[0].execute("INSERT INTO t VALUES ('first')", db="app.db").stdout == "1\n"
         trio.lead(1)
         wait_until(lambda: trio.leader() in (2, 3), "node 1 to hand leadership over")
-        done = trio.servers[1].execute("INSERT INTO t VALUES ('forwarded')", db="app.db", timeout_ms=60000)
+        done = trio.servers[1].execute("INSERT INTO t VALUES ('forwarded')", db="app.db")
         assert done.stdout == "1\n", done
         commit_is_refused(trio.program, "came first")
         trio.everywhere("first,forwarded")

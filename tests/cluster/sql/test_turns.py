@@ -35,7 +35,7 @@ def three_nodes(workspace, overrides=""):
 
 
 def lead_from_node_1(cluster, program):
-    cluster.servers[0].run("status", "--wait", "redundant", "--timeout", "60000")
+    cluster.servers[0].run("status", "--wait", "redundant")
     assert program.ask("SELECT hql_transfer_leader(1)") == [[1]]
 
 
@@ -128,7 +128,7 @@ def overtaken_transaction_is_busy(workspace):
             program.ask("PRAGMA cache_size = 5", on="app")
             program.ask("BEGIN IMMEDIATE", on="app")
             program.ask("INSERT INTO t VALUES ('overtaken')", on="app")
-            cluster.servers[0].execute("INSERT INTO t VALUES ('first')", db="app.db", timeout_ms=60000)
+            cluster.servers[0].execute("INSERT INTO t VALUES ('first')", db="app.db")
             assert program.ask("SELECT count(length(v)) FROM t", on="app") == [[count + 1]]
             program.ask(ROWS.format(100, 1000), on="app")
             assert program.ask("PRAGMA integrity_check", on="app") == [["ok"]]
@@ -147,7 +147,7 @@ def overtaken_transaction_is_busy(workspace):
         for sql in ("BEGIN IMMEDIATE", "INSERT INTO t VALUES ('overtaken')"):
             baton, result = over_http(baton, sql)
             assert result["type"] == "ok", result
-        cluster.servers[0].execute("INSERT INTO t VALUES ('first')", db="app.db", timeout_ms=60000)
+        cluster.servers[0].execute("INSERT INTO t VALUES ('first')", db="app.db")
         _, result = over_http(baton, "COMMIT")
         assert result["error"]["code"] == "SQLITE_BUSY" and "HQL_LEASE_LOST" in result["error"]["message"], result
         cluster.wait_equal("app.db")

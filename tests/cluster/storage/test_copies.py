@@ -23,7 +23,7 @@ def away_longer_than_the_log_and_wiped(workspace):
                 shutil.rmtree(victim.data_dir)
             wait_until(lambda: floor_of(leader) > had, "the leader's log to forget")
             victim.start()
-            leader.run("status", "--wait", "redundant", "--timeout", "60000")
+            leader.run("status", "--wait", "redundant")
             assert any("snapshot installed" in text for text in copies_of(victim)), ask(victim, "SELECT kind, text FROM hql_events")
         check(cluster, writer.stop())
         cluster.stop()

@@ -107,7 +107,7 @@ def lost_in_the_middle(workspace, end):
         assert f"{segment} offset {offset}" in victim.tail(), "a daemon says it in its log"
         # What was lost is fetched from the others; nothing acknowledged is missing anywhere.
         others[0].execute(f"INSERT INTO t VALUES ({ROWS + 2}, 'with it')")
-        victim.run("status", "--wait", "healthy", "--timeout", "60000")
+        victim.run("status", "--wait", "healthy")
         cluster.wait_equal()
         for server in cluster.servers:
             assert ids(server) == list(range(1, ROWS + 3)), server.node_id

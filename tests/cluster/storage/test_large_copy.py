@@ -75,7 +75,7 @@ def only_what_differs_is_copied(workspace):
         while floor_of(leader) <= had:
             leader.execute("UPDATE t SET v = randomblob(100000)")  # the same 25 pages, again and again
         away.start()
-        leader.run("status", "--wait", "redundant", "--timeout", "60000")
+        leader.run("status", "--wait", "redundant")
         came = pages_came(away)
         print(f"{came} of {SIZE // 4096} pages")
         assert came and sum(came) < 200, came

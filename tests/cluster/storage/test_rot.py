@@ -84,7 +84,7 @@ def one_flipped_bit_at_a_time(workspace):
                     shutil.rmtree(victim.data_dir)
                     victim.start()
                 wait_until(mended, "the node to be mended")
-                other.run("status", "--wait", "redundant", "--timeout", "60000")
+                other.run("status", "--wait", "redundant")
                 cluster.wait_equal()
                 assert content(cluster.leader()) == want, "the leader has other bytes"
             except Exception as error:

@@ -53,7 +53,7 @@ def rolling_restart_under_load(workspace):
     cluster = Cluster(workspace, 3, STEADY).start()
     clients = []
     try:
-        cluster.servers[0].run("status", "--wait", "redundant", "--timeout", "60000")
+        cluster.servers[0].run("status", "--wait", "redundant")
         cluster.leader().execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
         clients = [Client(workspace.path, server, number) for number, server in enumerate(cluster.servers, 1)]
         for client in clients:
@@ -62,7 +62,7 @@ def rolling_restart_under_load(workspace):
         for _ in range(scaled(1, 10, 100)):
             for client in clients:
                 other = cluster.servers[client.number % 3]
-                other.run("status", "--wait", "redundant", "--timeout", "60000")
+                other.run("status", "--wait", "redundant")
                 before = written()
                 wait_until(lambda: written() > before + 30 or any(each.failure for each in clients), "writes")
                 with client.turn:
@@ -140,7 +140,7 @@ def years_in_minutes(workspace):
         wait_until(lambda: sum("is repaired" in text for text in copies_of(ill)) >= stops > 0, "ill.db to be mended")
         wait_until(lambda: os.path.getsize(read.file() + "-wal") < 3 * MIB or writer.rows > 2 * rows, "the -wal to begin anew")
         dead.start()
-        leader.run("status", "--wait", "redundant", "--timeout", "60000")
+        leader.run("status", "--wait", "redundant")
         check(cluster, writer.stop())
         cluster.wait_equal("ill.db")
         cluster.wait_equal("idle.db")
@@ -165,7 +165,7 @@ def connected_node_loses_to_the_budget(workspace):
             before = writer.rows
             writer.until(before + 1200)
             slow.go_on()
-            slow.run("status", "--wait", "healthy", "--timeout", "60000")
+            slow.run("status", "--wait", "healthy")
         text = told()[0]
         assert f"node {slow.node_id} (" in text and "log_keep is 1.0 MiB" in text and "needs a snapshot transfer" in text, text
         check(cluster, writer.stop())

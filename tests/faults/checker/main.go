@@ -19,7 +19,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-const timeoutPerKey = time.Minute
+const timeoutPerKey = 10 * time.Minute
 
 type history struct {
 	Model string

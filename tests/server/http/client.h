@@ -13,6 +13,8 @@
 #include <string>
 #include <utility>
 
+#include "tests/support/patience.h"
+
 namespace http {
 
 class Client {
@@ -24,7 +26,7 @@ class Client {
     to.sin_port = htons(static_cast<std::uint16_t>(std::atoi(address.substr(address.rfind(':') + 1).c_str())));
     to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     fd_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    const timeval deadline{60, 0};
+    const timeval deadline{test_support::kPatienceSeconds, 0};
     ::setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &deadline, sizeof deadline);
     if (from != nullptr) {
       sockaddr_in own{};

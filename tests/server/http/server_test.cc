@@ -16,6 +16,7 @@
 #include "client.h"
 #include "server/http/auth/session_routes.h"
 #include "server/http/upgrade.h"
+#include "tests/support/patience.h"
 
 namespace http {
 namespace {
@@ -88,7 +89,7 @@ class ServerTest : public testing::Test {
     server_->start(std::move(routes));
   }
   void TearDown() override {
-    if (server_) server_->stop(base::posix_env().now() + 10 * base::kSecond);
+    if (server_) server_->stop(base::posix_env().now() + test_support::kPatience);
     for (std::thread& thread : threads_) thread.join();
   }
 
@@ -494,7 +495,7 @@ TEST_F(ServerTest, Upgrade_CarriesBytesUntilEitherSideEnds) {
   while (parrots_ != 1) std::this_thread::yield();
   third.send(ask);
   EXPECT_EQ(status_of_answer(third.read_to("\r\n\r\n")), 101);
-  server_->stop(base::posix_env().now() + 60 * base::kSecond);  // nobody waits for an answer, so it ends at once
+  server_->stop(base::posix_env().now() + test_support::kPatience);  // nobody waits for an answer, so it ends at once
   EXPECT_EQ(second.read_to_end(), "");
   EXPECT_EQ(parrots_, 0);
 }

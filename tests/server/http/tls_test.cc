@@ -10,6 +10,7 @@
 #include "client.h"
 #include "server/http/server.h"
 #include "tests/net/authority.h"
+#include "tests/support/patience.h"
 
 namespace http {
 namespace {
@@ -51,7 +52,7 @@ class TlsServer : public testing::Test {
     EXPECT_TRUE(stream->finished_by_peer());
     return heard;
   }
-  void TearDown() override { server_->stop(base::posix_env().now() + 10 * base::kSecond); }
+  void TearDown() override { server_->stop(base::posix_env().now() + test_support::kPatience); }
 
   const std::shared_ptr<net::TlsContext> tls_ = net_test::self_signed();
   std::unique_ptr<Server> server_;

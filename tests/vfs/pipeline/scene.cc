@@ -6,6 +6,8 @@
 #include <fstream>
 #include <future>
 
+#include "tests/support/patience.h"
+
 namespace shim_test {
 
 using base::Code;
@@ -92,7 +94,7 @@ std::string fill(const std::string& table, int count, const std::string& values)
 
 Scene::Scene(const std::string& schema, const std::string& creation)
     : first("file:app.db?vfs=hiqlite" + creation), plain(world.path("app.db"), SQLITE_OPEN_READONLY, "unix") {
-  world.gate().set_commit_timeout(60 * base::kSecond);
+  world.gate().set_commit_timeout(test_support::kPatience);
   EXPECT_EQ(first.exec(schema), SQLITE_OK) << first.message();
 }
 

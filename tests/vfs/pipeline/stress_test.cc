@@ -4,6 +4,7 @@
 #include <random>
 #include <vector>
 
+#include "tests/support/patience.h"
 #include "tests/vfs/pipeline/scene.h"
 
 namespace shim_test {
@@ -146,7 +147,7 @@ TEST(ShimStress, RandomFailures_EveryAnswerIsTrue) {
       std::vector<std::future<std::vector<Call>>> threads;
       for (unsigned at = 0; at < std::size(modes); ++at) {
         Db& db = scene.connect(modes[at]);
-        if (at == 1) sqlite3_busy_timeout(db.get(), 60000);
+        if (at == 1) sqlite3_busy_timeout(db.get(), test_support::kPatienceMs);
         threads.push_back(std::async(std::launch::async, work, std::ref(db), modes[at] + std::to_string(at),
                                      modes[at] == "full", seed * 10 + at));
       }
@@ -183,7 +184,7 @@ TEST(ShimStress, OverlappingWriters_TheWalBeginsAnew) {
     std::vector<std::jthread> threads;
     for (int each = 0; each < 4; ++each)
       threads.emplace_back([&ends, &db = scene.connect()] {
-        sqlite3_busy_timeout(db.get(), 60000);
+        sqlite3_busy_timeout(db.get(), test_support::kPatienceMs);
         while (!ends) ASSERT_EQ(db.exec("INSERT INTO log(pad) VALUES (zeroblob(3000))"), SQLITE_OK);
       });
     for (int round = 0; round < 5; ++round) {
