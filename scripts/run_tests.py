@@ -73,7 +73,7 @@ def tell(text):
 
 
 def main(preset, *words):
-    # Two places for each processor: a test that computes takes two (PROCESSORS 2), one that mostly waits takes one.
+    # Two tests for each processor, unless `words` has a -j. tests/schedule.cmake lets only one of them compute.
     status, tests, failed = run(preset, 2 * len(os.sched_getaffinity(0)), words)
     print(f"\nThe tests took {sum(test.cpu_seconds for test in tests):.0f} s of CPU time. The slowest:")
     for test in sorted(tests, key=lambda test: -test.seconds)[:10]:

@@ -1,4 +1,5 @@
 # How a folder of tests/ declares its tests.
+include(${CMAKE_CURRENT_LIST_DIR}/schedule.cmake)
 
 # A test of plain scripts/check finds these first in its PATH, and they fail. So it cannot come to depend on them unnoticed.
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/not_in_plain_check)
@@ -19,6 +20,7 @@ function(hql_add_test name)
   add_test(NAME ${name} COMMAND /usr/bin/python3 -I -S ${CMAKE_SOURCE_DIR}/tests/house/supervise.py ${timeout_s} ${ARG_COMMAND})
   math(EXPR timeout_s "${timeout_s} + 300")  # the supervisor's comes first
   set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout_s} LABELS "${ARG_LABELS}" ENVIRONMENT_MODIFICATION "${environment}")
+  hql_schedule(${name} ${ARG_LABELS})
 endfunction()
 
 # hql_test_library(<name> SOURCES ... DEPS ... [LIBS ...]): what several test binaries share, as the target hql_<name>.
@@ -47,10 +49,8 @@ function(hql_test folder)
     list(JOIN ARG_SOAK ":" cases)
     set(filter --gtest_filter=-${cases})
     hql_add_test(${folder}_soak COMMAND $<TARGET_FILE:test_${folder}> --gtest_brief=1 --gtest_filter=${cases} LABELS soak)
-    set_tests_properties(${folder}_soak PROPERTIES PROCESSORS 2)
   endif()
   hql_add_test(${folder} COMMAND $<TARGET_FILE:test_${folder}> --gtest_brief=1 ${filter} LABELS unit ${ARG_LABELS})
-  set_tests_properties(${folder} PROPERTIES PROCESSORS 2)
 endfunction()
 
 # hql_python_test(<name> SCRIPT file.py [ARGS ...] [LABELS ...]): a script run by Debian's python3 as a ctest entry. It finds the
@@ -59,7 +59,7 @@ function(hql_python_test name)
   cmake_parse_arguments(ARG "" "SCRIPT;TIMEOUT" "ARGS;LABELS" ${ARGN})
   # The scenes in `soak=` and in `outside=` (main() in tests/cluster/harness/) are tests of their own.
   if(NOT ARG_ARGS)
-    file(STRINGS ${ARG_SCRIPT} kinds REGEX " (soak|outside)=")
+    file(STRINGS ${ARG_SCRIPT} kinds REGEX "^[^\"#]* (soak|outside)=")
     if(kinds MATCHES " soak=")
       hql_python_test(${name}_soak SCRIPT ${ARG_SCRIPT} ARGS --soak LABELS soak)
     endif()

@@ -81,11 +81,6 @@ hql_python_test(cluster_openapi SCRIPT api/test_openapi.py LABELS cluster outsid
 hql_python_test(cluster_backup_s3 SCRIPT backup/test_backup_s3.py LABELS cluster outside)
 add_executable(flooder harness/flooder.c)
 target_link_libraries(flooder PRIVATE hql_flags)
-set_tests_properties(cluster_flood cluster_hostile_users PROPERTIES PROCESSORS 2)
-# Writers on every node all the time, and the longest: they begin early.
-set_tests_properties(cluster_three_nodes PROPERTIES PROCESSORS 2)
-set_tests_properties(cluster_three_nodes cluster_identity cluster_damage cluster_dashboard cluster_libsql_clients cluster_frameworks
-  PROPERTIES COST 100)
 
 # README.md speaks of build/release: its first command runs there and nowhere else. The demo builds, so nothing else runs beside it.
 if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")

@@ -53,7 +53,7 @@ def help_examples_run(workspace):
         example("generate-config")
         assert "election_timeout_ms" in example("check-config")
         example("serve", " & first=$!")
-        wait_until(lambda: (terminal.folder / "cluster/data1/node.json").exists(), "node 1")
+        wait_until(lambda: terminal.sh("hiqlite status -c cluster/node1.toml --json || true"), "node 1 to answer")
         example("bootstrap")
         terminal.sh("for n in 2 3; do hiqlite serve -c cluster/node$n.toml & done")
         assert "node 1: healthy" in example("status")

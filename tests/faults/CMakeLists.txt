@@ -2,5 +2,4 @@
 foreach(name three_nodes five_nodes)
   hql_python_test(faults_${name} SCRIPT test_faults.py ARGS ${name} LABELS cluster outside)
 endforeach()
-set_tests_properties(faults_three_nodes faults_five_nodes PROPERTIES PROCESSORS 2 COST 100)
 hql_python_test(faults_sightings SCRIPT test_sightings.py LABELS cluster)

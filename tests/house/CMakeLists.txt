@@ -12,5 +12,5 @@ if(HQL_FUZZ)  # the preset clang
   hql_python_test(lint_rules SCRIPT lint_test.py LABELS analysis)
   hql_python_test(static_analysis SCRIPT static_analysis_test.py LABELS analysis)
   set_tests_properties(lint lint_rules PROPERTIES RESOURCE_LOCK linters)  # the first one installs them
-  set_tests_properties(clang_tidy PROPERTIES COST 1000 PROCESSORS 2)
+  set_tests_properties(clang_tidy PROPERTIES PROCESSORS 2)
 endif()

@@ -21,6 +21,9 @@ HIDDEN |= {name for name in os.environ if name.startswith("AWS_")}
 for hidden in HIDDEN:
     os.unsetenv(hidden)
 
+# From 3.12 on, Python warns of a fork beside threads. Hosts do that on purpose, and tests read what they print.
+os.environ["PYTHONWARNINGS"] = "ignore:This process:DeprecationWarning"
+
 
 def product_environment():
     """A copy of `os.environ` for a process of the product."""

@@ -75,7 +75,7 @@ def wait_until(condition, what, patience=None):
         waited = time.monotonic() - began
         if waited > (patience or PATIENCE):
             raise AssertionError(f"timed out waiting for {what}")
-        time.sleep(min(0.02 + waited / 20, 0.2))  # tidy: allow(sleep) the poll interval of the one place that waits on a condition
+        time.sleep(min(0.02 + waited / 20, 0.1))  # tidy: allow(sleep) the poll interval of the one place that waits on a condition
 
 
 reserved = []  # one socket for each block of ports that this process has, until it ends
