@@ -2,12 +2,29 @@
 #include "exec/rows.h"
 
 #include <algorithm>
+#include <atomic>
 #include <cstring>
 
+#include "base/log.h"
 #include "base/text/json_writer.h"
 #include "exec/sandbox/sql_outline.h"
 
 namespace exec {
+namespace {
+
+const char* table_name_of(sqlite3_stmt* statement, int column) {
+  if (sqlite3_column_table_name == nullptr) {
+    static std::atomic<bool> warned{false};
+    if (!warned.exchange(true))
+      base::log_warn(
+          "qualify_columns has no effect on this node; build the SQLite of this process with "
+          "SQLITE_ENABLE_COLUMN_METADATA");
+    return nullptr;
+  }
+  return sqlite3_column_table_name(statement, column);
+}
+
+}  // namespace
 
 int bind_value(sqlite3_stmt* statement, int position, const Value& value) {
   if (const auto* integer = std::get_if<std::int64_t>(&value)) return sqlite3_bind_int64(statement, position, *integer);
@@ -15,7 +32,8 @@ int bind_value(sqlite3_stmt* statement, int position, const Value& value) {
   if (const auto* text = std::get_if<std::string>(&value))
     return sqlite3_bind_text64(statement, position, text->data(), text->size(), SQLITE_STATIC, SQLITE_UTF8);
   if (const auto* blob = std::get_if<Blob>(&value)) {
-    if (blob->bytes.empty()) return sqlite3_bind_zeroblob(statement, position, 0);
+    // A null pointer would bind NULL.
+    if (blob->bytes.empty()) return sqlite3_bind_blob64(statement, position, "", 0, SQLITE_STATIC);
     return sqlite3_bind_blob64(statement, position, blob->bytes.data(), blob->bytes.size(), SQLITE_STATIC);
   }
   return sqlite3_bind_null(statement, position);
@@ -97,16 +115,28 @@ base::Status bind_all(sqlite3_stmt* statement, const Statement& source) {
   return TextValues(source).bind(statement, "");
 }
 
+const char* declared_type_of(sqlite3_stmt* statement, int column) {
+  if (sqlite3_column_decltype == nullptr) {
+    static std::atomic<bool> warned{false};
+    if (!warned.exchange(true))
+      base::log_warn(
+          "HTTP results of this node have no declared types; build the SQLite of this process without "
+          "SQLITE_OMIT_DECLTYPE");
+    return nullptr;
+  }
+  return sqlite3_column_decltype(statement, column);
+}
+
 std::vector<Column> columns_of(sqlite3_stmt* statement, ColumnNames names) {
-  const bool with_table = names == ColumnNames::kWithTable && sqlite3_api->column_table_name != nullptr;
+  const bool with_table = names == ColumnNames::kWithTable;
   std::vector<Column> columns;
   const int count = sqlite3_column_count(statement);
   columns.reserve(static_cast<std::size_t>(count));
   for (int i = 0; i < count; ++i) {
     const char* const name = sqlite3_column_name(statement, i);
-    const char* const type = sqlite3_column_decltype(statement, i);
+    const char* const type = declared_type_of(statement, i);
     columns.push_back({name == nullptr ? "" : name, type == nullptr ? "" : type});
-    const char* const table = with_table ? sqlite3_column_table_name(statement, i) : nullptr;
+    const char* const table = with_table ? table_name_of(statement, i) : nullptr;
     if (table != nullptr) columns.back().name.insert(0, std::string(table) + ".");
   }
   return columns;
@@ -136,7 +166,7 @@ base::Status check_columns(sqlite3_stmt* statement) {
   constexpr std::size_t kNamesMax = std::size_t{1} << 20;
   std::size_t size = 0;
   for (int i = sqlite3_column_count(statement) - 1; i >= 0; --i)
-    for (const char* const text : {sqlite3_column_name(statement, i), sqlite3_column_decltype(statement, i)})
+    for (const char* const text : {sqlite3_column_name(statement, i), declared_type_of(statement, i)})
       size += text != nullptr ? std::strlen(text) : 0;
   if (size <= kNamesMax) return {};
   return base::make_error(base::Code::kTooLarge,

@@ -32,7 +32,9 @@ class TextValues {
   std::size_t taken_ = 0;  // parameters of the earlier statements
 };
 
-// A SQLite that was built without SQLITE_ENABLE_COLUMN_METADATA knows no tables of columns: its names are always plain.
+// Null for an expression. With SQLITE_OMIT_DECLTYPE it is null for every column, and the first call logs a warning.
+const char* declared_type_of(sqlite3_stmt* statement, int column);
+// A SQLite that was built without SQLITE_ENABLE_COLUMN_METADATA knows no tables of columns: its names are always plain, with one warning.
 std::vector<Column> columns_of(sqlite3_stmt* statement, ColumnNames names);
 // The cells point into the statement: valid until its next step.
 void read_row(sqlite3_stmt* statement, std::vector<Cell>& cells);

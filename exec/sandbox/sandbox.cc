@@ -60,7 +60,7 @@ Sandbox::Sandbox(base::Connection db, Policy policy)
   // These run in the process of their caller, who can harm only himself.
   if (policy_.how == Confined::kQuery || policy_.how == Confined::kOperator) return;
   sqlite3_limit(db_.get(), SQLITE_LIMIT_LENGTH, kValueSizeMax);
-  sqlite3_progress_handler(db_.get(), kProgressInstructions, progress, this);
+  interrupter_ = set_progress_handler(db_.get(), kProgressInstructions, progress, this);
   replace_text_functions(db_.get(), progress, this);
 }
 
@@ -89,6 +89,11 @@ base::Status Sandbox::may_go_on() const {
   if (policy_.may_go_on) HQL_TRY(policy_.may_go_on());
   if (deadline_ != 0 && base::now() > deadline_) return out_of_time(policy_.how);
   return {};
+}
+
+void Sandbox::let_finish() {
+  if (interrupter_) interrupter_->disarm();
+  finishing_ = true;
 }
 
 // An error of the shim concerns the executor's whole batch. So it stays for the executor to judge, and the statement has SQLite's.
@@ -129,6 +134,7 @@ base::Result<base::Compiled> Sandbox::next(const char*& sql, unsigned flags) {
   forget_errors();
   const Inside inside(*this);  // some pragmas act while they are compiled
   compiling_ = true;
+  const Interrupter::Scope scope(interrupter_.get());
   sqlite3_stmt* raw = nullptr;
   while (*sql != '\0' && raw == nullptr)
     if (sqlite3_prepare_v3(db(), sql, -1, flags, &raw, &sql) != SQLITE_OK) return error();
@@ -153,7 +159,31 @@ base::Result<base::Compiled> Sandbox::prepare(const std::string& sql, unsigned f
 
 base::Result<bool> Sandbox::step(sqlite3_stmt* statement) {
   const Inside inside(*this);
+  if (interrupter_) return step_with_interrupter(statement);
   const int rc = sqlite3_step(statement);
+  if (rc == SQLITE_ROW || rc == SQLITE_DONE) return rc == SQLITE_ROW;
+  return error();
+}
+
+// The interrupter ends a long step. This thread ends a series of short ones: the rows of a query, or the INSERTs of an import.
+base::Result<bool> Sandbox::step_with_interrupter(sqlite3_stmt* statement) {
+  base::Status allowed;
+  if (static_cast<unsigned>(sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_VM_STEP, 0)) >= kProgressInstructions) {
+    sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_VM_STEP, 1);
+    allowed = may_go_on();
+  }
+  if (!allowed && sqlite3_stmt_busy(statement) == 0) return allowed.error();
+  const Interrupter::Scope scope(interrupter_.get());
+  // SQLite itself must fail a statement that has begun. A reset would commit an INSERT with RETURNING.
+  if (!allowed) interrupter_->interrupt();
+  const int rc = sqlite3_step(statement);
+  // An interrupt that came too late for this row ends the statement now, and not the owner's SQL between two rows.
+  if (interrupter_->disarm() && rc == SQLITE_ROW) {
+    sqlite3_interrupt(db());  // SQLite has forgotten one that came before the first step
+    sqlite3_step(statement);
+    HQL_TRY(may_go_on());
+    return error();
+  }
   if (rc == SQLITE_ROW || rc == SQLITE_DONE) return rc == SQLITE_ROW;
   return error();
 }

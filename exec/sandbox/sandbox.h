@@ -5,12 +5,14 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/sqlite_handle.h"
 #include "exec/sandbox/confine.h"
+#include "exec/sandbox/interrupter.h"
 
 namespace exec {
 
@@ -35,6 +37,7 @@ class Sandbox {
     // `refused` has the reason of exec/sandbox/confine.h, and may be changed. If it is empty then, the result counts: SQLITE_OK or SQLITE_IGNORE.
     std::function<int(const Action&, std::string& refused)> authorize = {};
     // Asked while a statement runs, beside the deadline. An error ends the statement, and is its error.
+    // In a SQLite without a progress handler, another thread asks it too, during next() and step().
     std::function<base::Status()> may_go_on = {};
   };
 
@@ -51,7 +54,7 @@ class Sandbox {
   // Ask it between statements too: a short one ends before SQLite asks.
   [[nodiscard]] base::Status may_go_on() const;
   // Nothing ends the present step any more. For a commit: SQLite asks once more behind it, and would report it as interrupted.
-  void let_finish() { finishing_ = true; }
+  void let_finish();
 
   // SQLite compiles with the schema that the connection saw last, and compares it with the database only when a statement runs. So a valid
   // statement can fail to compile after DDL by another connection. This makes SQLite compare, and leaves a transaction as it is.
@@ -75,13 +78,15 @@ class Sandbox {
   static int authorize(void* self, int action, const char* one, const char* two, const char* database,
                        const char* trigger) noexcept;
   static int progress(void* self) noexcept;
+  base::Result<bool> step_with_interrupter(sqlite3_stmt* statement);
   void forget_errors();
   base::Error error();
 
   const base::Connection db_;
   const Policy policy_;
   const bool disarmed_;
-  base::Compiled probe_;  // of refresh_schema()
+  std::unique_ptr<Interrupter> interrupter_;  // null if SQLite has a progress handler, or the SQL has no limits
+  base::Compiled probe_;                      // of refresh_schema()
   Sees sees_ = Sees::kNode;
   base::Micros deadline_ = 0;
   std::string denied_;   // why the authorizer refused

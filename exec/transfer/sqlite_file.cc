@@ -26,7 +26,7 @@ base::Result<std::unique_ptr<SqliteFile>> SqliteFile::of(base::Connection db, co
   const auto look = [](void* clock) noexcept {
     return vfs::boundary(1, [clock] { return static_cast<Clock*>(clock)->may_go_on() ? 0 : 1; });
   };
-  sqlite3_progress_handler(file->db(), kInstructionsBetweenLooks, look, &file->clock_);
+  file->interrupter_ = set_progress_handler(file->db(), kInstructionsBetweenLooks, look, &file->clock_);
   // Without views it can call only functions whose result follows from their arguments. TRUSTED_SCHEMA = 0 would go
   // too far: in Debian's SQLite it forbids an index on json_extract().
   sqlite3_db_config(file->db(), SQLITE_DBCONFIG_ENABLE_VIEW, 0, nullptr);
@@ -44,6 +44,7 @@ base::Error SqliteFile::error() const {
 }
 
 base::Status SqliteFile::each_row(const std::string& sql, const std::function<base::Status(sqlite3_stmt*)>& take) {
+  const Interrupter::Scope scope(interrupter_.get());
   const base::Compiled statement = base::compile(db(), sql.c_str());
   int rc = SQLITE_ERROR;
   while (statement && (rc = sqlite3_step(statement.get())) == SQLITE_ROW)
@@ -71,7 +72,10 @@ base::Status SqliteFile::check() {
   }));
   HQL_TRY(each_row("SELECT sql FROM sqlite_master",
                    [](sqlite3_stmt* row) { return refuse_acting_checks(base::column_text(row, 0)); }));
+  const Interrupter::Scope scope(interrupter_.get());
   const auto damage = find_damage(db(), Check::kQuick);
+  // An interrupted check proves nothing, whatever it has returned.
+  if (interrupter_ && interrupter_->disarm()) HQL_TRY(clock_.may_go_on());
   if (!damage) return error();
   return damage->empty() ? base::ok() : base::make_error(base::Code::kSql, "the SQLite file is damaged: " + *damage);
 }

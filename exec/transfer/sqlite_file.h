@@ -11,6 +11,7 @@
 
 #include "base/result.h"
 #include "base/sqlite_handle.h"
+#include "exec/sandbox/interrupter.h"
 #include "exec/transfer/supervised.h"
 
 namespace exec::transfer {
@@ -43,7 +44,8 @@ class SqliteFile {
   const Supervisor& supervisor_;
   Clock clock_;
   const base::Connection db_;
-  std::unique_ptr<Watch> watch_;  // ends before the connection
+  std::unique_ptr<Interrupter> interrupter_;  // null if SQLite has a progress handler
+  std::unique_ptr<Watch> watch_;              // ends before the connection
 };
 
 }  // namespace exec::transfer

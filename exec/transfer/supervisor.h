@@ -56,7 +56,7 @@ struct Supervisor {
   TimeLimit all;               // from `began` on
   base::Micros began = 0;      // Env::now()
   base::Micros lock_time = 0;  // to wait for other writers
-  // An error ends the work, and is its error.
+  // An error ends the work, and is its error. Another thread may call this one too (exec/sandbox/interrupter.h).
   std::function<base::Status()> may_go_on;
   // `done` of `total` bytes; a `total` of 0 is not known. Called often.
   std::function<void(const char* step, std::uint64_t done, std::uint64_t total)> progress;

@@ -35,10 +35,15 @@ int begins(unsigned, void*, void* statement, void*) noexcept {
 
 }  // namespace
 
-void explain_writes(sqlite3* db) {
-  if (sqlite3_db_readonly(db, "main") != 1) return;
+base::Status explain_writes(sqlite3* db) {
+  if (sqlite3_db_readonly(db, "main") != 1) return {};
+  if (sqlite3_trace_v2 == nullptr)
+    return base::make_error(
+        base::Code::kRefused,
+        "hql_remote(): explain_writes needs a SQLite built without SQLITE_OMIT_TRACE; leave the option out");
   sqlite3_set_authorizer(db, authorize, nullptr);
   sqlite3_trace_v2(db, SQLITE_TRACE_STMT, begins, nullptr);
+  return {};
 }
 
 }  // namespace ext

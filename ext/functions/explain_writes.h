@@ -2,6 +2,7 @@
 // write a readonly database"; this also says what to do instead.
 #pragma once
 
+#include "base/result.h"
 #include "base/sqlite.h"
 
 namespace ext {
@@ -10,6 +11,7 @@ namespace ext {
 // which is open read-only, prints on standard error what to use instead.
 // A connection has only one authorizer and one trace, and this uses both. So use it only in a host that needs neither
 // (`hiqlite shell`), and for one connection of the process. Thread of the connection.
-void explain_writes(sqlite3* db);
+// kRefused: this SQLite has no trace; `db` is unchanged.
+base::Status explain_writes(sqlite3* db);
 
 }  // namespace ext

@@ -300,7 +300,7 @@ void fn_remote(sqlite3_context* context, int count, sqlite3_value** values) noex
       return {};
     }
     HQL_ASSIGN(id, attach_to_owner(address.substr(5)));
-    if (options == explains) explain_writes(db_of(context));
+    if (options == explains) HQL_TRY(explain_writes(db_of(context)));
     if (options == runs) {
       exec::ExecutorParams params;
       params.gate = attached_gate();

@@ -18,6 +18,17 @@ std::string version_text(int number) {
 
 base::Error refused(std::string message) { return base::make_error(base::Code::kRefused, std::move(message)); }
 
+// The option that has removed routines which nothing can replace, or null. See sqlite3Apis in SQLite's loadext.c.
+const char* unsupported_option(const sqlite3_api_routines* api) {
+  if (api->set_authorizer == nullptr) return "SQLITE_OMIT_AUTHORIZATION";
+  if (api->create_module_v2 == nullptr || api->declare_vtab == nullptr || api->vtab_config == nullptr)
+    return "SQLITE_OMIT_VIRTUALTABLE";
+  if (api->wal_hook == nullptr) return "SQLITE_OMIT_WAL";
+  if (api->mutex_alloc == nullptr || api->mutex_enter == nullptr || api->mutex_leave == nullptr)
+    return "SQLITE_MUTEX_OMIT";
+  return nullptr;
+}
+
 }  // namespace
 
 base::Status check_host(const sqlite3_api_routines* api) {
@@ -28,6 +39,9 @@ base::Status check_host(const sqlite3_api_routines* api) {
   if (api->xthreadsafe() == 0)
     return refused("this process uses SQLite " + version_text(version) +
                    " built with SQLITE_THREADSAFE=0; one built with SQLITE_THREADSAFE=1 or 2 is needed");
+  if (const char* const option = unsupported_option(api))
+    return refused("this process uses SQLite " + version_text(version) + " built with " + option +
+                   "; one built without that option is needed");
   HQL_TRY(vfs::lower_vfs(api));
   return base::ok();
 }

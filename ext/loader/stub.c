@@ -66,6 +66,14 @@ static CoreInit load_core(void** handle, char* reason, size_t reason_size) {
 }
 
 static int load(sqlite3* db, char** message, const sqlite3_api_routines* api) {
+  // Such a SQLite gives an automatic extension no routines, not even one to allocate `message`.
+  if (api == NULL) {
+    fputs(
+        "hiqlite: HQL_REFUSED: this process uses a SQLite built with SQLITE_OMIT_LOAD_EXTENSION; one built without "
+        "that option is needed\n",
+        stderr);
+    return SQLITE_ERROR;
+  }
   CoreInit init = atomic_load(&loaded_core);
   if (init != NULL) return init(db, message, api);
 

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "exec/rows.h"
 #include "server/api/hrana/results.h"
 
 namespace http::hrana {
@@ -81,7 +82,7 @@ void describe(sqlite3_stmt* statement, base::JsonText& out) {
   out.end_array().key("cols").begin_array();
   for (int i = 0; i < sqlite3_column_count(statement); ++i) {
     out.begin_object().key("name").text_or_null(sqlite3_column_name(statement, i));
-    out.key("decltype").text_or_null(sqlite3_column_decltype(statement, i)).end_object();
+    out.key("decltype").text_or_null(exec::declared_type_of(statement, i)).end_object();
   }
   out.end_array().key("is_explain").boolean(sqlite3_stmt_isexplain(statement) != 0);
   out.key("is_readonly").boolean(sqlite3_stmt_readonly(statement) != 0).end_object();

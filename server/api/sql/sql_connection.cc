@@ -7,6 +7,7 @@
 #include "base/sqlite_handle.h"
 #include "exec/connection.h"
 #include "exec/rows.h"
+#include "exec/sandbox/interrupter.h"
 #include "exec/sandbox/sql_outline.h"
 #include "pages/tx.h"
 
@@ -89,6 +90,7 @@ auto SqlConnection::watched(const char* sql, const Work& work) -> decltype(work(
   watched_ = nullptr;
   ends_with_commit_ = false;
   given_up_ = !statement.end();
+  if (statement.was_interrupted()) exec::clear_interrupt(db());
   if (given_up_) return out_of_time();
   return result;
 }

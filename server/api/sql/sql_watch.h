@@ -47,6 +47,8 @@ class SqlWatch {
     Watched& operator=(const Watched&) = delete;
     // It is not watched any more. False: it was a runaway, and its client was told that it is not applied. Idempotent.
     [[nodiscard]] bool end();
+    // Whether the watch has called sqlite3_interrupt(). Only after end().
+    [[nodiscard]] bool was_interrupted() const { return state_ != State::kRuns; }
 
    private:
     friend class SqlWatch;
