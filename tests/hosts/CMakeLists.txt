@@ -1,8 +1,8 @@
-# One program for each kind of host (languages.md). Here run those that scripts/setup brings, the newest apsw, whose SQLite is the newest, and
-# what else this machine has; scripts/hosts runs all: with pysqlite3_host.py and those that take minutes to build.
+# One program for each driver of docs/guides/languages.md; scripts/hosts runs them all.
 if(NOT HQL_SANITIZE)
-  hql_python_test(hosts SCRIPT run.py
-    ARGS shell.sql python_host.py apsw_host.py node_sqlite.mjs --if-present php_pdo.php php_sqlite3.php ruby.rb perl.pl tcl.tcl
-    LABELS hosts TIMEOUT 900)
-  set_property(TEST hosts APPEND PROPERTY ENVIRONMENT "HQL_HOSTS_CACHE=${CMAKE_BINARY_DIR}")
+  hql_python_test(hosts SCRIPT run.py ARGS shell.sql python_host.py LABELS hosts)
+  hql_python_test(hosts_outside SCRIPT run.py
+    ARGS apsw_host.py pysqlite3_host.py node_sqlite.mjs better_sqlite3.cjs php_pdo.php php_sqlite3.php ruby.rb LABELS hosts outside)
+  hql_python_test(hosts_soak SCRIPT run.py ARGS bun.mjs deno.mjs perl.pl tcl.tcl Java.java go.go rust.rs LABELS soak)
+  hql_python_test(hosts_omitted_routines SCRIPT test_omitted_routines.py LABELS hosts)
 endif()

@@ -1,5 +1,7 @@
 // org.xerial:sqlite-jdbc
 import java.sql.DriverManager;
+import java.sql.SQLException;
+import java.util.Scanner;
 import org.sqlite.SQLiteConfig;
 
 class Java {
@@ -19,6 +21,16 @@ class Java {
       }
       var row = statement.executeQuery("SELECT sqlite_version(), count(*) FROM t");
       System.out.println("SQLite " + row.getString(1) + ", rows " + row.getInt(2));
+      row.close();
+
+      // Each line of the input is a query. Print its value, or its error.
+      for (var input = new Scanner(System.in); input.hasNextLine(); ) {
+        try (var result = statement.executeQuery(input.nextLine())) {
+          System.out.println(result.getString(1));
+        } catch (SQLException error) {
+          System.out.println(error.getMessage());
+        }
+      }
     }
   }
 }

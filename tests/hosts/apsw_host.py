@@ -1,4 +1,6 @@
 # pip install apsw
+import sys
+
 import apsw
 
 boot = apsw.Connection(":memory:")
@@ -12,3 +14,10 @@ with db:
     db.execute("CREATE TABLE IF NOT EXISTS t(id INTEGER PRIMARY KEY, name TEXT)")
     db.execute("INSERT INTO t(name) VALUES (?)", ("from apsw",))
 print("SQLite %s, rows %d" % db.execute("SELECT sqlite_version(), count(*) FROM t").fetchone())
+
+# Each line of the input is a query. Print its value, or its error.
+for sql in sys.stdin:
+    try:
+        print(db.execute(sql).fetchall()[0][0], flush=True)
+    except apsw.Error as error:
+        print(error, flush=True)

@@ -2,9 +2,11 @@
 package main
 
 import (
+	"bufio"
 	"database/sql"
 	"fmt"
 	"log"
+	"os"
 
 	sqlite3 "github.com/mattn/go-sqlite3"
 )
@@ -26,6 +28,15 @@ func main() {
 	var rows int
 	check(db.QueryRow("SELECT sqlite_version(), count(*) FROM t").Scan(&version, &rows))
 	fmt.Printf("SQLite %s, rows %d\n", version, rows)
+
+	// Each line of the input is a query. Print its value, or its error.
+	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
+		var value string
+		if err := db.QueryRow(input.Text()).Scan(&value); err != nil {
+			value = err.Error()
+		}
+		fmt.Println(value)
+	}
 }
 
 func check(err error) {

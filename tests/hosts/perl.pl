@@ -11,3 +11,10 @@ my $db = DBI->connect('dbi:SQLite:uri=file:app.db?vfs=hiqlite', '', '', { RaiseE
 $db->do('CREATE TABLE IF NOT EXISTS t(id INTEGER PRIMARY KEY, name TEXT)');
 $db->do('INSERT INTO t(name) VALUES (?)', undef, 'from Perl');
 printf "SQLite %s, rows %d\n", $db->selectrow_array('SELECT sqlite_version(), count(*) FROM t');
+
+# Each line of the input is a query. Print its value, or its error.
+$| = 1;
+$db->{PrintError} = 0;
+while (my $sql = <STDIN>) {
+    print eval { $db->selectrow_array($sql) } // $db->errstr, "\n";
+}

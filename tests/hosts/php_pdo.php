@@ -8,3 +8,12 @@ $db->exec('CREATE TABLE IF NOT EXISTS t(id INTEGER PRIMARY KEY, name TEXT)');
 $db->prepare('INSERT INTO t(name) VALUES (?)')->execute(['from PDO']);
 $row = $db->query('SELECT sqlite_version(), count(*) FROM t')->fetch(PDO::FETCH_NUM);
 echo "SQLite $row[0], rows $row[1]\n";
+
+// Each line of the input is a query. Print its value, or its error.
+while ($sql = fgets(STDIN)) {
+    try {
+        echo $db->query($sql)->fetchColumn(), "\n";
+    } catch (Exception $error) {
+        echo $error->getMessage(), "\n";
+    }
+}

@@ -1,4 +1,6 @@
 # pip install pysqlite3-binary
+import sys
+
 from pysqlite3 import dbapi2 as sqlite3
 
 boot = sqlite3.connect(":memory:")
@@ -11,3 +13,10 @@ with db:
     db.execute("CREATE TABLE IF NOT EXISTS t(id INTEGER PRIMARY KEY, name TEXT)")
     db.execute("INSERT INTO t(name) VALUES (?)", ("from pysqlite3",))
 print("SQLite %s, rows %d" % db.execute("SELECT sqlite_version(), count(*) FROM t").fetchone())
+
+# Each line of the input is a query. Print its value, or its error.
+for sql in sys.stdin:
+    try:
+        print(db.execute(sql).fetchall()[0][0], flush=True)
+    except sqlite3.Error as error:
+        print(error, flush=True)

@@ -1,5 +1,6 @@
 # apt install python3
 import sqlite3
+import sys
 
 boot = sqlite3.connect(":memory:")
 boot.enable_load_extension(True)
@@ -11,3 +12,10 @@ with db:
     db.execute("CREATE TABLE IF NOT EXISTS t(id INTEGER PRIMARY KEY, name TEXT)")
     db.execute("INSERT INTO t(name) VALUES (?)", ("from Python",))
 print("SQLite %s, rows %d" % db.execute("SELECT sqlite_version(), count(*) FROM t").fetchone())
+
+# Each line of the input is a query. Print its value, or its error.
+for sql in sys.stdin:
+    try:
+        print(db.execute(sql).fetchall()[0][0], flush=True)
+    except sqlite3.Error as error:
+        print(error, flush=True)

@@ -1,11 +1,12 @@
 """The programs of this folder, one for each kind of host, with the extension of a build: each is run twice in a fresh folder, writes a row each
-time, exits with 0, and finds the row of the time before.
+time, exits with 0, and finds the row of the time before. A third run uses the SQL functions and the HTTP API (features.py).
 
     run.py    all, and docs/guides/languages.md is written from what happened (scripts/hosts)
-    run.py <program>... [--if-present <program>...]   these only, nothing is written (ctest: hosts)
+    run.py <program>...   these only, nothing is written (ctest)
 
-HQL_BUILD names the build, HQL_HOSTS_CACHE the folder for what comes from registries.
+HQL_BUILD names the build.
 """
+import glob
 import os
 import re
 import shutil
@@ -16,22 +17,18 @@ import tempfile
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 sys.path.append(os.path.join(ROOT, "tests", "house"))
-from packages import install, npm_words  # noqa: E402
+from packages import cache_folder, install, npm_modules, npm_words, pin_crates, pinned, pip_packages  # noqa: E402
 
 BUILD = os.path.abspath(os.environ.setdefault("HQL_BUILD", os.path.join(ROOT, "build", "release")))
 sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
-from harness.hosts import skip  # noqa: E402
+from features import check_features  # noqa: E402
+from nullable import check_against  # noqa: E402
 from product_environment import product_environment  # noqa: E402
+from skips import SKIPPED, skip  # noqa: E402
 
-CACHE = os.path.abspath(os.environ.get("HQL_HOSTS_CACHE") or os.path.join(
-    os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "hiqlite-hosts"))
 PAGE = os.path.join(ROOT, "docs", "guides", "languages.md")
-PATIENCE_S = 120
+PATIENCE_S = 600
 ANSWER = re.compile(r"^SQLite ([\d.]+), rows (\d+)$", re.MULTILINE)
-
-
-class Missing(Exception):
-    """The host cannot be had here; the text says why."""
 
 
 def program(name):
@@ -43,60 +40,52 @@ def need(name):
 
 
 def missing(why):
-    raise Missing(why)
+    skip(why, "registries")
 
 
 def cached(name, *commands, **environment):
-    folder = os.path.join(CACHE, name)
-    trouble = install(folder, *commands, timeout=1800, **environment)
+    folder = cache_folder(name, commands)
+    trouble = install(folder, *commands, **environment)
     return missing(trouble) if trouble else folder
 
 
 # --- how each host is had: (words that run the program, words that print its version) --------------------------------------------------------
 
 def pip(package, name):
-    """With the first Python that has pip, and for it. A newer version than the one in the cache is looked for each time."""
     def setup():
-        for python in filter(None, ("/usr/bin/python3", shutil.which("python3"))):
-            if subprocess.run([python, "-m", "pip", "--version"], capture_output=True, check=False).returncode == 0:
-                break
-        else:
-            missing("no python3 here has pip")
-        words = [python, "-m", "pip", "install", "-q", "--disable-pip-version-check", "--root-user-action=ignore", "--no-deps"]
-        versions = subprocess.run([python, "-m", "pip", "index", "versions", package], capture_output=True, text=True, check=False).stdout
-        newest = re.search(r"\(([\w.]+)\)", versions)
-        folder = cached(name, [*words, "--upgrade", "--target", ".", package + (f"=={newest.group(1)}" if newest else "")])
-        look = f"import importlib.metadata as m; print(m.version('{package}'))"
-        run = ["/usr/bin/env", f"PYTHONPATH={folder}", python]
-        return [*run, program(name + "_host.py")], [*run, "-c", look]
+        python = os.path.join(pip_packages(package), "bin", "python")
+        return [python, program(name + "_host.py")], [python, "-c", f"import importlib.metadata as m; print(m.version('{package}'))"]
     return setup
 
 
-def npm(folder, *packages, **environment):
-    return cached(folder, npm_words(need("npm"), *packages), **environment)
-
-
-def node22():
-    binary = os.path.join(npm("node22", "node@22"), "node_modules", "node", "bin", "node")
-    return binary if os.path.exists(binary) else missing("npm installed node@22 without its program")
+def node_of(package):
+    binary = os.path.join(npm_modules(package), "node", "bin", "node")
+    return binary if os.path.exists(binary) else missing(f"npm installed {package} without its program")
 
 
 def node_sqlite():
-    node = node22()
+    node = node_of("node@22")
     return [node, program("node_sqlite.mjs")], [node, "--version"]
 
 
-def better_sqlite3():
-    node = node22()
-    folder = npm("better-sqlite3", "better-sqlite3", PATH=f"{os.path.dirname(node)}:{os.environ['PATH']}")  # the version for that Node
-    run = ["/usr/bin/env", f"NODE_PATH={folder}/node_modules", node]
-    return [*run, program("better_sqlite3.cjs")], [*run, "-p", "require('better-sqlite3/package.json').version"]
+def better_sqlite3(package, node_package):
+    """Version 12 is compiled here, with the headers in Node's package."""
+    def setup():
+        node = node_of(node_package)
+        headers, *_ = glob.glob(glob.escape(npm_modules(node_package)) + "/**/include/node", recursive=True)
+        words = ["env", f"npm_config_nodedir={headers}/../..", "npm_config_build_from_source=true", "CFLAGS=-O0", "CXXFLAGS=-O0",
+                 *npm_words(need("npm"), pinned("npm", package))]
+        modules = cached("better-sqlite3", words, PATH=f"{os.path.dirname(node)}:{os.environ['PATH']}") + "/node_modules"
+        check_against(modules + "/better-sqlite3/deps/sqlite3/sqlite3.c")
+        run = ["/usr/bin/env", f"NODE_PATH={modules}", node]
+        return [*run, program("better_sqlite3.cjs")], [*run, "-p", "require('better-sqlite3/package.json').version"]
+    return setup
 
 
 def platform_program(package, *words):
     """bun and deno: the program is in the package of the platform, and the main package's installation only copies it."""
     def setup():
-        folder = npm(package, package, "--ignore-scripts")
+        folder = cached(package, npm_words(need("npm"), pinned("npm", package), "--ignore-scripts"))
         for path, _, files in os.walk(folder + "/node_modules"):
             if package in files and os.path.getsize(os.path.join(path, package)) > 1 << 20:
                 binary = os.path.join(path, package)
@@ -132,46 +121,40 @@ def tcl():
 
 
 POM = """<project><modelVersion>4.0.0</modelVersion><groupId>host</groupId><artifactId>host</artifactId><version>1</version>
-<dependencies><dependency><groupId>org.xerial</groupId><artifactId>sqlite-jdbc</artifactId><version>[3.50,)</version></dependency></dependencies>
+<dependencies><dependency><groupId>org.xerial</groupId><artifactId>sqlite-jdbc</artifactId><version>%s</version></dependency></dependencies>
 </project>
 """
 
 
-def write(text, *path):
-    os.makedirs(os.path.join(CACHE, *path[:-1]), exist_ok=True)
-    with open(os.path.join(CACHE, *path), "w", encoding="utf-8") as file:
-        file.write(text)
-
-
 def java():
     need("javac")
-    write(POM, "java", "pom.xml")
-    folder = cached("java", [need("mvn"), "-q", "dependency:copy-dependencies", "-DoutputDirectory=jars"])
+    write_pom = ["sh", "-c", 'printf %s "$0" >pom.xml', POM % pinned("maven", "sqlite-jdbc")]
+    folder = cached("java", write_pom, [need("mvn"), "-q", "dependency:copy-dependencies", "-DoutputDirectory=jars"])
     version = next(re.sub(r"[^\d.]", "", jar[:-4]) for jar in os.listdir(folder + "/jars") if jar.startswith("sqlite-jdbc"))
     return [need("java"), "-cp", folder + "/jars/*", program("Java.java")], ["/bin/echo", version]
 
 
 def go():
     words = [need("go")]
-    folder = cached("go", [*words, "mod", "init", "host"], [*words, "get", "github.com/mattn/go-sqlite3@latest"])
+    folder = cached("go", [*words, "mod", "init", "host"], [*words, "get", pinned("go", "github.com/mattn/go-sqlite3")])
     shutil.copy(program("go.go"), folder + "/main.go")
-    build([*words, "build", "-o", "host", "."], folder)
+    build(["env", "CGO_CFLAGS=-O0", *words, "build", "-o", "host", "."], folder)
     return [folder + "/host"], [*words, "-C", folder, "list", "-m", "-f", "{{.Version}}", "github.com/mattn/go-sqlite3"]
 
 
 def rust():
     cargo = need("cargo")
     folder = cached("rust", [cargo, "init", "--name", "host", "--vcs", "none", "."],
-                    [cargo, "add", "rusqlite", "--features", "bundled,load_extension"])
+                    [cargo, "add", pinned("cargo", "rusqlite"), "--features", "bundled,load_extension"])
     shutil.copy(program("rust.rs"), folder + "/src/main.rs")
+    pin_crates(folder)
     build([cargo, "build", "-q"], folder)
     return [folder + "/target/debug/host"], [cargo, "pkgid", "--manifest-path", folder + "/Cargo.toml", "rusqlite"]
 
 
 def build(words, folder):
     done = subprocess.run(words, cwd=folder, capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        missing(f"{' '.join(words)}: {' '.join(done.stderr.split())[-300:]}")
+    assert done.returncode == 0, f"{' '.join(words)}: {' '.join(done.stderr.split())[-300:]}"
 
 
 PROBE_PERL = ["-MDBD::SQLite", "-e", "print $DBD::SQLite::VERSION"]
@@ -185,7 +168,8 @@ HOSTS = [
     ("Python, `apsw`", "apsw_host.py", pip("apsw", "apsw")),
     ("Python, `pysqlite3-binary`", "pysqlite3_host.py", pip("pysqlite3-binary", "pysqlite3")),
     ("Node.js, `node:sqlite`", "node_sqlite.mjs", node_sqlite),
-    ("Node.js, `better-sqlite3`", "better_sqlite3.cjs", better_sqlite3),
+    ("Node.js 20, `better-sqlite3`", "better_sqlite3.cjs", better_sqlite3("better-sqlite3@12", "node@20")),
+    ("Node.js 22, `better-sqlite3`", "better_sqlite3.cjs", better_sqlite3("better-sqlite3", "node@22")),
     ("Bun, `bun:sqlite`", "bun.mjs", platform_program("bun")),
     ("Deno, `node:sqlite`", "deno.mjs", platform_program("deno", "run", "--allow-all")),
     ("PHP, PDO", "php_pdo.php", php("php_pdo.php")),
@@ -232,9 +216,8 @@ def try_host(setup):
         if os.path.exists(folder + "/app.db"):
             with open(folder + "/app.db", "rb") as file:
                 assert file.read().startswith(b"This file is a placeholder"), "wrote a plain file"
+        check_features(words, folder)
         return version, sqlite, "works"
-    except AssertionError as error:
-        return version, "", f"**fails**: {error}"
     finally:
         shutil.rmtree(folder)
 
@@ -252,35 +235,35 @@ def write_page(results):
 
 
 def choose(words):
-    """(programs that have to run, programs that may be missing); all when none is named."""
-    names = [name for _, name, _ in HOSTS]
-    unknown = set(words) - {*names, "--if-present"}
-    if unknown:
-        sys.exit(f"no such program: {', '.join(sorted(unknown))}; there are {', '.join(names)}")
-    at = words.index("--if-present") if "--if-present" in words else len(words)
-    return words[:at] or ([] if words else names), words[at + 1:]
+    """The programs that `words` name; all when there are none."""
+    names = {name for _, name, _ in HOSTS}
+    chosen = set(words)
+    if unknown := chosen - names:
+        sys.exit(f"no such program: {', '.join(sorted(unknown))}; there are {', '.join(sorted(names))}")
+    return chosen or names
 
 
 def main(words):
-    wanted, optional = choose(words)
-    results, lacking = [], ""
+    chosen = choose(words)
+    results = []
     print(f"{'host':<28} {'version':<12} {'SQLite':<9} result", flush=True)
     for title, name, setup in HOSTS:
-        if name not in wanted + optional:
+        if name not in chosen:
             continue
         try:
             version, sqlite, what = try_host(setup)
-        except Missing as why:
-            version, sqlite, what = "", "", f"not tried: {why}"
-            lacking = lacking or (f"{title}: {why}" if name in wanted else "")
+        except AssertionError as error:
+            version, sqlite, what = "", "", f"**fails**: {error}"
+        except SystemExit as skipped:  # skip() has printed the reason
+            version, sqlite, what = "", "", "not tried" if skipped.code == SKIPPED else "**fails**: not installed"
         results.append((title, version, sqlite, what))
         print(f"{title.replace('`', ''):<28} {version:<12} {sqlite:<9} {what}", flush=True)
     if not words:
         write_page(results)
-    if any(what.startswith("**fails**") for _, _, _, what in results):
+    if any(what.startswith("**fails**") for *_, what in results):
         sys.exit(1)
-    if lacking:
-        skip(lacking, "registries")
+    if all(what == "not tried" for *_, what in results):
+        sys.exit(SKIPPED)
 
 
 if __name__ == "__main__":

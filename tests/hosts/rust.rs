@@ -15,5 +15,10 @@ fn main() -> Result<()> {
     let (version, rows): (String, i64) =
         db.query_row("SELECT sqlite_version(), count(*) FROM t", [], |row| Ok((row.get(0)?, row.get(1)?)))?;
     println!("SQLite {version}, rows {rows}");
+
+    // Each line of the input is a query. Print its text, or its error.
+    for sql in std::io::stdin().lines().map_while(|line| line.ok()) {
+        println!("{}", db.query_row(&sql, [], |row| row.get(0)).unwrap_or_else(|error| error.to_string()));
+    }
     Ok(())
 }
