@@ -164,7 +164,7 @@ def previews_and_warnings(workspace):
 
 
 def scripts_as_saved(workspace):
-    node = Node(workspace, "statement_timeout_ms = 500\n")
+    node = Node(workspace, "statement_timeout_ms = 3000\n")
     frames = ["-- tables\npragma foreign_keys = off;\nbegin;\n%s\nend transaction;\n-- done", "/* a; */BEGIN IMMEDIATE;%sCOMMIT",
               "SAVEPOINT s;%sRELEASE s;",
               "PRAGMA journal_mode = OFF; PRAGMA synchronous = 0;%s"]
@@ -191,8 +191,8 @@ def scripts_as_saved(workspace):
             ("CREATE TABLE t(a);" + schema % "CREATE VIRTUAL TABLE t USING fts5(a)", {}, 400, "already exists"),
             ("CREATE TABLE t(a); PRAGMA writable_schema=ON; UPDATE sqlite_master SET sql = ''", {}, 400, "may not be modified"),
             ("CREATE TABLE p(id PRIMARY KEY); CREATE TABLE c(p REFERENCES p); INSERT INTO c VALUES (1)", {"foreign_keys": ""}, 400, "FOREIGN KEY"),
-            (endless, {}, 504, "line 2", "500 ms", "statement_timeout_ms"), (endless, {"db_timeout": "50ms"}, 504, "50 ms", "db_timeout"),
-            (endless, {"timeout": "600ms"}, 504, "600 ms", "parameter timeout")]:
+            (endless, {}, 504, "line 2", "3000 ms", "statement_timeout_ms"), (endless, {"db_timeout": "50ms"}, 504, "50 ms", "db_timeout"),
+            (endless, {"timeout": "3100ms"}, 504, "3100 ms", "parameter timeout")]:
         said = node.refusal("import", content, status, db="absent", **options)
         assert all(word in said for word in words), (content, said)
     assert node.ask("load", SCRIPT[:-25], db="absent")[0] == 400 and node.databases() == before

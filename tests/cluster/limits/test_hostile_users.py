@@ -53,7 +53,10 @@ def streams_of_others(workspace):
 
 
 def transaction_without_end(workspace):
-    reader = Client(shared(workspace, settings="statement_timeout_ms = 100").servers[0], "reader")
+    server = shared(workspace).servers[0]
+    server.stop()  # the short limit is not for the statements that create the databases
+    server.start(HQL_STATEMENT_TIMEOUT_MS="500").run("status", "--wait", "healthy")
+    reader = Client(server, "reader")
     said = json.loads(reader.post("v3/pipeline", {"requests": [{"type": "execute", "stmt": {"sql": "BEGIN"}}]}))
 
     def ended():

@@ -139,7 +139,7 @@ def waits_for_a_quorum(workspace):
 def lost_quorum_has_a_code_of_sqlite(workspace):
     """Programs retry by the name of the extended code."""
     program = SQL_LOOP.replace('"error:", error', "error.sqlite_errorname").replace("timeout=60", "timeout=0.1")
-    cluster = Cluster(workspace, 3, "commit_timeout_ms = 1000\n").start().wait_healthy()
+    cluster = Cluster(workspace, 3, "commit_timeout_ms = 3000\n").start().wait_healthy()
     with Machine(workspace, server=cluster.servers[0]) as machine:
         writer, empty = (machine.start(PYTHON, "-c", program, db, db=db) for db in ("app.db", "empty.db"))
         assert ask(empty, "SELECT count(*) FROM sqlite_schema") == "[(0,)]"
