@@ -32,7 +32,7 @@ endfunction()
 # entry of that name. Every one has the label `unit`. COMPUTES: the test code itself has long loops, such as a model.
 # SOAK: with a sanitizer these cases are the entry `<folder>_soak`, which scripts/soak runs. Without one they run with the others.
 function(hql_test folder)
-  cmake_parse_arguments(ARG "COMPUTES" "TIMEOUT" "SOURCES;DEPS;LIBS;LABELS;SOAK" ${ARGN})
+  cmake_parse_arguments(ARG "COMPUTES" "" "SOURCES;DEPS;LIBS;LABELS;SOAK" ${ARGN})
   add_executable(test_${folder} ${ARG_SOURCES})
   foreach(dep ${ARG_DEPS})
     target_link_libraries(test_${folder} PRIVATE hql_${dep})
@@ -56,7 +56,7 @@ endfunction()
 # hql_python_test(<name> SCRIPT file.py [ARGS ...] [LABELS ...]): a script run by Debian's python3 as a ctest entry. It finds the
 # build through tests/house/hosts.py or tests/cluster/harness/. Exit status 77 means skipped.
 function(hql_python_test name)
-  cmake_parse_arguments(ARG "" "SCRIPT;TIMEOUT" "ARGS;LABELS" ${ARGN})
+  cmake_parse_arguments(ARG "" "SCRIPT" "ARGS;LABELS" ${ARGN})
   # The scenes in `soak=` and in `outside=` (main() in tests/cluster/harness/) are tests of their own.
   if(NOT ARG_ARGS)
     file(STRINGS ${ARG_SCRIPT} kinds REGEX "^[^\"#]* (soak|outside)=")
