@@ -66,6 +66,7 @@ nav:
       - packages/npm/README.md
       - packages/go/README.md
       - packages/rust/README.md
+      - packages/c/README.md
       - packages/ruby/README.md
   - Internals:
       - docs/internals/tour.md
@@ -76,3 +77,4 @@ nav:
       - docs/internals/performance.md
       - docs/internals/testing.md
       - CONTRIBUTING.md
+      - Security policy: SECURITY.md
