@@ -10,6 +10,7 @@
 
 #include "base/mutex.h"
 #include "base/os/forked_mutex.h"
+#include "base/text/c_locale.h"
 #include "exec/connection.h"
 
 namespace exec {
@@ -46,6 +47,7 @@ base::Result<std::string> keep_loaded(const std::string& path) {
       ::dlclose(library);
       return name;
     }
+    const base::CLocale locale;
     const char* const said = ::dlerror();
     if (said != nullptr && (why.empty() || path.find(".so", path.rfind('/')) == std::string::npos)) why = said;
   }

@@ -8,6 +8,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "base/text/c_locale.h"
 #include "exec/rows.h"
 
 namespace exec {
@@ -51,7 +52,7 @@ base::Error KvFile::error() const { return base::sqlite_error(db_.get(), folder_
 base::Status KvFile::open() {
   if (db_ != nullptr) return {};
   if (::mkdir(folder_.c_str(), 0700) != 0 && errno != EEXIST)
-    return base::make_error(base::Code::kIo, "cannot create " + folder_ + ": " + std::strerror(errno));
+    return base::make_error(base::Code::kIo, "cannot create " + folder_ + ": " + base::errno_text(errno));
   sqlite3* raw = nullptr;
   const int rc =
       sqlite3_open_v2((folder_ + "/store.db").c_str(), &raw, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, "unix");

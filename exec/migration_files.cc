@@ -2,7 +2,6 @@
 #include "exec/migration_files.h"
 
 #include <openssl/evp.h>
-#include <strings.h>
 
 #include <algorithm>
 #include <array>
@@ -15,6 +14,7 @@
 #include <system_error>
 
 #include "base/os/posix_env.h"
+#include "base/text/ascii.h"
 #include "base/text/hex.h"
 #include "base/text/json.h"
 #include "base/text/text_reader.h"
@@ -74,7 +74,7 @@ bool is_side_file(const std::string& name) {
 }
 
 bool is_sql(const std::string& name) {
-  return name.size() >= kSuffix.size() && ::strcasecmp(&name[name.size() - kSuffix.size()], kSuffix.data()) == 0;
+  return name.size() >= kSuffix.size() && base::equals_ignoring_case(&name[name.size() - kSuffix.size()], kSuffix);
 }
 
 // The 3 of "3_add_users.sql".

@@ -19,6 +19,7 @@
 
 #include "base/os/descriptors.h"
 #include "base/os/posix_env.h"
+#include "base/text/c_locale.h"
 #include "net/local/local_wire.h"
 #include "net/tls/tls_errors.h"
 
@@ -68,8 +69,7 @@ base::Result<std::unique_ptr<ClientSocket>> ClientSocket::open_local(const std::
   if (left <= 0) return timed_out();
   std::unique_ptr<ClientSocket> made(new ClientSocket);
   made->fd_ = base::socket_tracked(AF_UNIX, SOCK_STREAM);
-  if (made->fd_ < 0)
-    return base::make_error(base::Code::kIo, std::string("cannot make a socket: ") + ::strerror(errno));
+  if (made->fd_ < 0) return base::make_error(base::Code::kIo, "cannot make a socket: " + base::errno_text(errno));
   // While the server's queue of connections is full, connect(2) waits. The send timeout limits that.
   const timeval limit{.tv_sec = left / base::kSecond, .tv_usec = left % base::kSecond};
   int error = 0;
@@ -80,13 +80,13 @@ base::Result<std::unique_ptr<ClientSocket>> ClientSocket::open_local(const std::
   if (error == 0) return made;
   if (error == EAGAIN || error == EINTR) return timed_out();
   if (error == EACCES || error == EPERM)
-    return base::make_error(base::Code::kPermission, path + ": " + ::strerror(error));
+    return base::make_error(base::Code::kPermission, path + ": " + base::errno_text(error));
   if (error == ENOENT || error == ECONNREFUSED || error == ENOTDIR || error == ECONNRESET) {
     return base::make_error(
         base::Code::kNotStarted,
         path + ": no node runs on this data directory; start it with `hiqlite serve` or hql_start()");
   }
-  return base::make_error(base::Code::kIo, path + ": " + ::strerror(error));
+  return base::make_error(base::Code::kIo, path + ": " + base::errno_text(error));
 }
 
 base::Result<std::unique_ptr<ClientSocket>> ClientSocket::open_tcp(const Address& address, const TlsContext* tls,
@@ -99,14 +99,13 @@ base::Result<std::unique_ptr<ClientSocket>> ClientSocket::open_tcp(const Address
   if (rc != 0)
     return base::make_error(
         base::Code::kIo,
-        "the name cannot be looked up: " + std::string(rc == EAI_SYSTEM ? ::strerror(errno) : ::gai_strerror(rc)));
+        "the name cannot be looked up: " + (rc == EAI_SYSTEM ? base::errno_text(errno) : base::lookup_error_text(rc)));
   const std::unique_ptr<addrinfo, FreeAddresses> list(found);
   base::Error last = timed_out();
   for (const addrinfo* each = found; each != nullptr && now() < deadline; each = each->ai_next) {
     std::unique_ptr<ClientSocket> made(new ClientSocket);
     made->fd_ = base::socket_tracked(each->ai_family, SOCK_STREAM | SOCK_NONBLOCK);
-    if (made->fd_ < 0)
-      return base::make_error(base::Code::kIo, std::string("cannot make a socket: ") + ::strerror(errno));
+    if (made->fd_ < 0) return base::make_error(base::Code::kIo, "cannot make a socket: " + base::errno_text(errno));
     notice_gone_hosts(made->fd_, kUntakenMs);
     int error = ::connect(made->fd_, each->ai_addr, each->ai_addrlen) == 0 ? 0 : errno;
     if (error == EINPROGRESS) {
@@ -118,7 +117,7 @@ base::Result<std::unique_ptr<ClientSocket>> ClientSocket::open_tcp(const Address
       if (::getsockopt(made->fd_, SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = errno;
     }
     if (error != 0) {
-      last = base::make_error(base::Code::kIo, ::strerror(error));
+      last = base::make_error(base::Code::kIo, base::errno_text(error));
       continue;
     }
     if (tls != nullptr) HQL_TRY(made->secure(*tls, address.host, deadline));

@@ -6,11 +6,11 @@
 #include <dlfcn.h>
 
 #include <algorithm>
-#include <cctype>
 #include <memory>
 #include <optional>
 
 #include "base/os/posix_env.h"
+#include "base/text/ascii.h"
 
 namespace net {
 namespace {
@@ -223,8 +223,7 @@ class Transfer {
     const std::size_t colon = line.find(':');
     const std::size_t begin = line.find_first_not_of(" \t\r\n", colon + 1);
     if (colon == std::string_view::npos || begin == std::string_view::npos) return;
-    std::string name(line.substr(0, colon));
-    for (char& letter : name) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+    const std::string name = base::lower_case(std::string(line.substr(0, colon)));
     std::string value(line.substr(begin, line.find_last_not_of(" \t\r\n") - begin + 1));
     if (name == "date") answer_.date = std::max<std::int64_t>(0, curl_.date_of(value.c_str(), nullptr));
     answer_.headers[name] = std::move(value);

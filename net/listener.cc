@@ -11,6 +11,7 @@
 #include <memory>
 
 #include "base/os/descriptors.h"
+#include "base/text/c_locale.h"
 #include "net/address.h"
 
 namespace net {
@@ -31,8 +32,8 @@ base::Result<sockaddr_storage> look_up(const Address& address, const std::string
   const int rc = ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
   const std::unique_ptr<addrinfo, FreeAddresses> list(found);
   if (rc != 0 || !list) {
-    return base::make_error(base::Code::kConfig,
-                            key + " \"" + to_string(address) + "\": unknown host (" + ::gai_strerror(rc) + ")");
+    return base::make_error(base::Code::kConfig, key + " \"" + to_string(address) + "\": unknown host (" +
+                                                     base::lookup_error_text(rc) + ")");
   }
   sockaddr_storage out{};
   ::memcpy(&out, list->ai_addr, list->ai_addrlen);
@@ -40,7 +41,7 @@ base::Result<sockaddr_storage> look_up(const Address& address, const std::string
 }
 
 base::Error address_error(const Address& address, const std::string& key, int error) {
-  std::string why = ::strerror(error);
+  std::string why = base::errno_text(error);
   if (error == EADDRINUSE) why = "the port is in use by another process";
   if (error == EADDRNOTAVAIL) why = "not an address of this machine";
   if (error == EACCES) why = "the operating system does not permit this port";

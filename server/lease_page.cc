@@ -8,11 +8,11 @@
 
 #include <cerrno>
 #include <cstdint>
-#include <cstring>
 #include <utility>
 
 #include "base/os/file_owner.h"
 #include "base/os/posix_env.h"
+#include "base/text/c_locale.h"
 #include "server/mark.h"
 #include "server/rpc/call.h"
 
@@ -35,7 +35,7 @@ int check_size(int fd, int flags) {
 base::Result<std::shared_ptr<vfs::LeasePage>> map_page(const std::string& data_dir, int flags, int protection) {
   const std::string path = data_dir + "/" + kWriters;
   const auto failed = [&path](int number) {
-    return base::make_error(base::Code::kIo, "cannot map " + path + ": " + std::strerror(number));
+    return base::make_error(base::Code::kIo, "cannot map " + path + ": " + base::errno_text(number));
   };
   const int fd = ::open(path.c_str(), flags | O_CLOEXEC | O_NOFOLLOW, 0600);
   if (fd < 0) return failed(errno);

@@ -6,13 +6,13 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstring>
 #include <filesystem>
 #include <system_error>
 
 #include "base/os/descriptors.h"
 #include "base/os/file_owner.h"
 #include "base/os/posix_env.h"
+#include "base/text/c_locale.h"
 
 namespace server {
 namespace {
@@ -26,7 +26,7 @@ base::Result<int> open_mark(const std::string& path, int flags = O_CREAT) {
   if (fd >= 0) return fd;
   const bool denied = errno == EACCES || errno == EPERM;
   return base::make_error(denied ? base::Code::kPermission : base::Code::kIo,
-                          "cannot open " + path + ": " + std::strerror(errno));
+                          "cannot open " + path + ": " + base::errno_text(errno));
 }
 
 // False: somebody else's lock is in the way.
@@ -38,7 +38,7 @@ base::Result<bool> lock(int fd, short type, const std::string& path, off_t lengt
   whole.l_len = length;
   if (::fcntl(fd, F_OFD_SETLK, &whole) == 0) return true;
   if (errno == EAGAIN || errno == EACCES) return false;
-  return base::make_error(base::Code::kIo, "cannot lock " + path + ": " + std::strerror(errno));
+  return base::make_error(base::Code::kIo, "cannot lock " + path + ": " + base::errno_text(errno));
 }
 
 }  // namespace
@@ -103,7 +103,8 @@ base::Result<std::vector<std::string>> databases_in_doubt(const std::string& dat
     else if (at->file_size(gone) == 0)
       ::unlink(at->path().c_str());
   }
-  if (error) return base::make_error(base::Code::kIo, "cannot list " + data_dir + ": " + error.message());
+  if (error)
+    return base::make_error(base::Code::kIo, "cannot list " + data_dir + ": " + base::errno_text(error.value()));
   return databases;
 }
 

@@ -8,7 +8,6 @@
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
-#include <cstring>
 #include <nlohmann/json.hpp>
 #include <optional>
 
@@ -17,6 +16,7 @@
 #include "base/log.h"
 #include "base/mutex.h"
 #include "base/os/posix_env.h"
+#include "base/text/c_locale.h"
 #include "base/text/json.h"
 #include "exec/executor.h"
 #include "exec/extensions.h"
@@ -389,7 +389,7 @@ Status fill_standard_descriptors() {
   int fd = -1;
   do {
     fd = ::open("/dev/null", O_RDWR | O_CLOEXEC);
-    if (fd < 0) return base::make_error(base::Code::kIo, std::string("cannot open /dev/null: ") + std::strerror(errno));
+    if (fd < 0) return base::make_error(base::Code::kIo, "cannot open /dev/null: " + base::errno_text(errno));
   } while (fd <= STDERR_FILENO);
   ::close(fd);
   return {};

@@ -17,6 +17,7 @@
 
 #include "base/fault.h"
 #include "base/os/descriptors.h"
+#include "base/text/c_locale.h"
 
 namespace base {
 namespace {
@@ -45,9 +46,7 @@ Code code_of(int error_number) {
 
 // `error_number` is errno. The caller reads it before any other call can change it.
 Error failed(int error_number, const char* operation, const std::string& path) {
-  // std::generic_category().message() is the thread-safe strerror().
-  return make_error(code_of(error_number),
-                    std::string(operation) + " " + path + ": " + std::generic_category().message(error_number));
+  return make_error(code_of(error_number), std::string(operation) + " " + path + ": " + errno_text(error_number));
 }
 
 // For reads and writes of an open file, which report only kIo or kFull: it exists, and access was granted (base/env.h).

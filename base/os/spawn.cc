@@ -11,6 +11,8 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "base/text/c_locale.h"
+
 namespace base {
 namespace {
 
@@ -52,7 +54,7 @@ Result<pid_t> spawn(const Spawn& what) {
   std::vector<std::string> words;
   if (change_directory == nullptr) {
     if (::access(what.words[0].c_str(), X_OK) != 0)
-      return make_error(Code::kIo, what.words[0] + " cannot be started: " + std::strerror(errno));
+      return make_error(Code::kIo, what.words[0] + " cannot be started: " + errno_text(errno));
     words = {"/bin/sh", "-c", R"(cd -- "$0" && exec "$@")", what.directory};
   }
   words.insert(words.end(), what.words.begin(), what.words.end());
@@ -79,7 +81,7 @@ Result<pid_t> spawn(const Spawn& what) {
   const int failed = ::posix_spawn(&child, arguments[0], &files, &attributes, arguments.data(), process_environment());
   ::posix_spawn_file_actions_destroy(&files);
   ::posix_spawnattr_destroy(&attributes);
-  if (failed != 0) return make_error(Code::kIo, words[0] + " cannot be started: " + std::strerror(failed));
+  if (failed != 0) return make_error(Code::kIo, words[0] + " cannot be started: " + errno_text(failed));
   return child;
 }
 

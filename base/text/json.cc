@@ -12,8 +12,30 @@
 #include <utility>
 #include <vector>
 
+#include "base/text/c_locale.h"
 #include "base/text/json_scan.h"
 #include "base/text/json_writer.h"
+
+namespace base {
+namespace {
+
+// A type of our own, so that the two specializations below change no other lexer.
+struct JsonInput : nlohmann::detail::iterator_input_adapter<const char*> {
+  explicit JsonInput(std::string_view text) : iterator_input_adapter(text.data(), text.data() + text.size()) {}
+};
+
+}  // namespace
+}  // namespace base
+
+// The library reads numbers in the host's locale. That loses the fraction if the decimal point has several bytes, or if the locale changes meanwhile.
+template <>
+char nlohmann::detail::lexer<base::Json, base::JsonInput>::get_decimal_point() noexcept {
+  return '.';
+}
+template <>
+void nlohmann::detail::lexer<base::Json, base::JsonInput>::strtof(double& f, const char* str, char** endptr) noexcept {
+  f = base::parse_double(str, endptr);
+}
 
 namespace base {
 namespace {
@@ -28,10 +50,7 @@ struct JsonLimits {
 class BoundedParser {
  public:
   BoundedParser(std::string_view text, const JsonLimits& limits, JsonHandler& handler)
-      : size_(text.size()),
-        limits_(limits),
-        handler_(handler),
-        lexer_(nlohmann::detail::input_adapter(text.data(), text.data() + text.size())) {}
+      : size_(text.size()), limits_(limits), handler_(handler), lexer_(JsonInput(text)) {}
 
   bool parse() {
     if (size_ > limits_.size)
@@ -58,7 +77,7 @@ class BoundedParser {
   }
 
  private:
-  using Lexer = nlohmann::detail::lexer<Json, nlohmann::detail::iterator_input_adapter<const char*>>;
+  using Lexer = nlohmann::detail::lexer<Json, JsonInput>;
   using Token = Lexer::token_type;
 
   void next() { token_ = lexer_.scan(); }

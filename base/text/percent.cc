@@ -1,8 +1,9 @@
 // See percent.h.
 #include "base/text/percent.h"
 
-#include <cctype>
 #include <charconv>
+
+#include "base/text/ascii.h"
 
 namespace base {
 
@@ -12,7 +13,7 @@ std::string encode_percent(std::string_view text, std::string_view kept) {
   std::string out;
   for (const char letter : text) {
     const auto byte = static_cast<unsigned char>(letter);
-    if ((byte < 128 && std::isalnum(byte) != 0) || kUnreserved.find(letter) != std::string_view::npos ||
+    if (is_alphanumeric(letter) || kUnreserved.find(letter) != std::string_view::npos ||
         kept.find(letter) != std::string_view::npos)
       out += letter;
     else

@@ -2,12 +2,11 @@
 #include "base/text/text_reader.h"
 
 #include <iconv.h>
-#include <strings.h>
 
 #include <algorithm>
 #include <cerrno>
-#include <cstring>
 
+#include "base/text/ascii.h"
 #include "base/text/utf8.h"
 
 namespace base {
@@ -102,7 +101,7 @@ Result<std::string> TextReader::bytes_at(std::uint64_t offset) const {
 
 Status TextReader::find_encoding() {
   std::string& encoding = options_.encoding;
-  if (::strcasecmp(encoding.c_str(), "utf8") == 0 || ::strcasecmp(encoding.c_str(), kUtf8) == 0) encoding = kUtf8;
+  if (equals_ignoring_case(encoding, "utf8") || equals_ignoring_case(encoding, kUtf8)) encoding = kUtf8;
   HQL_ASSIGN(head, bytes_at(0));
   for (const auto& [mark, name] : kMarks) {
     if (!head.starts_with(mark)) continue;

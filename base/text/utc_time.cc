@@ -5,6 +5,8 @@
 #include <cstdio>
 #include <ctime>
 
+#include "base/text/c_locale.h"
+
 namespace base {
 namespace {
 
@@ -49,8 +51,10 @@ Result<Micros> parse_time(const std::string& text) {
   if ((*rest != 'T' && *rest != ' ') || std::sscanf(rest + 1, "%2d:%2d%n", &hour, &minute, &used) != 2) return wrong;
   rest += 1 + used;
   if (*rest == ':') {
-    if (std::sscanf(rest + 1, "%lf%n", &second, &used) != 1) return wrong;
-    rest += 1 + used;
+    char* end = nullptr;
+    second = parse_double(rest + 1, &end);
+    if (end == rest + 1) return wrong;
+    rest = end;
   }
   if (hour < 0 || hour > 23 || minute < 0 || minute > 59 || std::isnan(second) || second < 0 || second >= 61)
     return wrong;

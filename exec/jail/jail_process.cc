@@ -10,11 +10,11 @@
 #include <array>
 #include <cerrno>
 #include <csignal>
-#include <cstring>
 #include <utility>
 
 #include "base/os/posix_env.h"
 #include "base/os/spawn.h"
+#include "base/text/c_locale.h"
 #include "exec/jail/jailed.h"
 
 namespace exec {
@@ -94,7 +94,7 @@ std::string JailProcess::end() {
   process_ = 0;
   if (found <= 0) return "its process has ended";
   if (WIFEXITED(status) && WEXITSTATUS(status) == kJailNoMemory) return over_memory();
-  if (WIFSIGNALED(status)) return std::string("its process ended by a signal: ") + ::strsignal(WTERMSIG(status));
+  if (WIFSIGNALED(status)) return "its process ended by a signal: " + base::signal_text(WTERMSIG(status));
   return "its process ended with exit code " + std::to_string(WEXITSTATUS(status));
 }
 

@@ -1,11 +1,11 @@
 // See options.h.
 #include "exec/transfer/options.h"
 
-#include <strings.h>
-
 #include <algorithm>
 #include <charconv>
 #include <utility>
+
+#include "base/text/ascii.h"
 
 namespace exec::transfer {
 namespace {
@@ -56,7 +56,7 @@ const char* name_of(Format format) {
 
 base::Result<Format> format_named(const std::string& name) {
   for (const auto& [known, format] : kFormats)
-    if (::strcasecmp(name.c_str(), known) == 0) return format;
+    if (base::equals_ignoring_case(name, known)) return format;
   return wrong("format", name, "csv, json, jsonl, sql or sqlite");
 }
 
@@ -67,9 +67,8 @@ std::optional<Format> format_of_path(const std::string& path) {
 }
 
 bool is_ignored(const ImportOptions& options, std::string_view name) {
-  return std::any_of(options.ignore.begin(), options.ignore.end(), [name](const std::string& each) {
-    return each.size() == name.size() && ::strncasecmp(each.data(), name.data(), name.size()) == 0;
-  });
+  return std::any_of(options.ignore.begin(), options.ignore.end(),
+                     [name](const std::string& each) { return base::equals_ignoring_case(each, name); });
 }
 
 base::Result<bool> flag_of(const Named& named, const std::string& name, bool absent) {

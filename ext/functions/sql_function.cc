@@ -1,8 +1,7 @@
 // See sql_function.h.
 #include "ext/functions/sql_function.h"
 
-#include <cstring>
-
+#include "base/text/c_locale.h"
 #include "cache/command.h"
 #include "vfs/shim.h"
 
@@ -61,7 +60,7 @@ void give_value(sqlite3_context* context, const base::Value& value) {
 base::Status refuse_full_text(sqlite3* db, const std::string& name, const std::string& spelling) {
   for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
     const char* const sql = sqlite3_stmt_busy(at) != 0 ? sqlite3_sql(at) : nullptr;
-    if (sql != nullptr && ::strcasestr(sql, spelling.c_str()) != nullptr)
+    if (sql != nullptr && base::contains_ignoring_case(sql, spelling.c_str()))
       return base::make_error(
           base::Code::kRefused,
           "a full-text table may not use " + name + "(); in a statement of your own, write the name without quotes");

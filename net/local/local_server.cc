@@ -17,6 +17,7 @@
 
 #include "base/check.h"
 #include "base/os/descriptors.h"
+#include "base/text/c_locale.h"
 #include "net/local/local_wire.h"
 #include "net/local/request_stream.h"
 #include "net/stream.h"
@@ -222,7 +223,7 @@ base::Error bind_error(const std::string& path, int error) {
   const base::Code code = permission        ? base::Code::kPermission
                           : error == ENOENT ? base::Code::kNotFound
                                             : base::Code::kAddress;
-  return base::make_error(code, path + ": " + ::strerror(error));
+  return base::make_error(code, path + ": " + base::errno_text(error));
 }
 
 // Whether a process accepts connections at the address. A full queue (EAGAIN) also counts as an answer.
@@ -257,7 +258,7 @@ base::Result<std::unique_ptr<LocalServer>> LocalServer::listen(LoopLane& lane, c
     if (::unlink(path.c_str()) != 0 && errno != ENOENT) return bind_error(path, errno);
   }
   const int fd = base::socket_tracked(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK);
-  if (fd < 0) return base::make_error(base::Code::kAddress, std::string("cannot make a socket: ") + ::strerror(errno));
+  if (fd < 0) return base::make_error(base::Code::kAddress, "cannot make a socket: " + base::errno_text(errno));
   // Set the mode of the socket before bind(2): the file then has it from
   // the start. Do not change the umask, which belongs to the whole process.
   const bool bound =

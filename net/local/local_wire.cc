@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <string.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -11,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/error_bytes.h"
+#include "base/text/c_locale.h"
 
 namespace net {
 namespace {
@@ -63,7 +63,7 @@ base::Result<SocketPath> SocketPath::open(const std::string& path) {
   out.directory_ = ::open(directory.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC);
   if (out.directory_ < 0) {
     const base::Code code = errno == EACCES ? base::Code::kPermission : base::Code::kNotFound;
-    return base::make_error(code, directory + ": " + ::strerror(errno));
+    return base::make_error(code, directory + ": " + base::errno_text(errno));
   }
   out.short_path_ = "/proc/self/fd/" + std::to_string(out.directory_) + "/" + name;
   if (out.short_path_.size() > kPathMax)

@@ -11,12 +11,12 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <cstdio>
 #include <cstring>
 #include <ctime>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "net/address.h"
 #include "net/crypto.h"
 #include "net/tls/tls_errors.h"
@@ -85,8 +85,8 @@ base::Status check_dates(const Pem& pem, const X509* certificate) {
 std::string alternative_names(const std::vector<std::string>& hosts) {
   std::string all;
   for (const std::string& host : hosts) {
-    const bool plain = std::all_of(host.begin(), host.end(), [](unsigned char letter) {
-      return letter < 0x80 && (std::isalnum(letter) != 0 || std::strchr(".:-_", letter) != nullptr);
+    const bool plain = std::all_of(host.begin(), host.end(), [](char letter) {
+      return base::is_alphanumeric(letter) || std::strchr(".:-_", letter) != nullptr;
     });
     if (host.empty() || !plain) continue;
     all += all.empty() ? "" : ",";

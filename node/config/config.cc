@@ -8,6 +8,7 @@
 #include <set>
 #include <variant>
 
+#include "base/text/ascii.h"
 #include "node/config/config_keys.h"
 #include "node/config/config_text.h"
 #include "node/config/config_value.h"
@@ -29,11 +30,6 @@ const ConfigKey* find_key(const std::string& name) {
   for (const ConfigKey& key : config_keys())
     if (name == key.name) return &key;
   return nullptr;
-}
-
-std::string upper(std::string name) {
-  for (char& c : name) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  return name;
 }
 
 base::Error unknown_key(const std::string& source, const std::string& name) {
@@ -240,7 +236,7 @@ Result<Config> parse_config(const std::string& content, const std::string& sourc
     if (!variable.empty()) config.secret_origins[name] = "environment";
   }
   for (const ConfigKey& key : config_keys()) {
-    const std::string variable = "HQL_" + upper(key.name);
+    const std::string variable = "HQL_" + base::upper_case(key.name);
     const auto value = environment(variable);
     if (!value) continue;
     HQL_TRY(set(key, {"environment", variable}, Raw(*value)));

@@ -2,7 +2,6 @@
 #include "node/config/config_value.h"
 
 #include <algorithm>
-#include <cctype>
 #include <charconv>
 #include <cstddef>
 #include <map>
@@ -11,6 +10,7 @@
 #include <variant>
 
 #include "base/file_names.h"
+#include "base/text/ascii.h"
 
 namespace node::config_value {
 
@@ -89,8 +89,7 @@ Result<std::int64_t> byte_count(const Context& at, const Raw& raw, std::int64_t 
   const auto [end, ec] = std::from_chars(given->data(), given->data() + given->size(), value);
   std::string unit(end, given->data() + given->size());
   unit.erase(std::remove(unit.begin(), unit.end(), ' '), unit.end());
-  std::transform(unit.begin(), unit.end(), unit.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+  unit = base::lower_case(std::move(unit));
   static const std::map<std::string, int> kShift = {{"", 0},     {"b", 0},   {"k", 10},  {"kb", 10},
                                                     {"kib", 10}, {"m", 20},  {"mb", 20}, {"mib", 20},
                                                     {"g", 30},   {"gb", 30}, {"gib", 30}};

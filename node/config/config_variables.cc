@@ -2,7 +2,6 @@
 #include "node/config/config_variables.h"
 
 #include <algorithm>
-#include <cctype>
 #include <cstddef>
 #include <optional>
 #include <set>
@@ -10,6 +9,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/text/ascii.h"
 #include "node/config/config_text.h"
 #include "node/config/config_value.h"
 #include "node/config/hiqlite_keys.h"
@@ -95,11 +95,7 @@ std::string nearest_key(const std::string& variable, const std::vector<ConfigRow
 }
 
 // "HQL_DATA_DIR" gives "data_dir".
-std::string key_name(const std::string& variable) {
-  std::string key = variable.substr(kVariablePrefix.size());
-  for (char& c : key) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return key;
-}
+std::string key_name(const std::string& variable) { return base::lower_case(variable.substr(kVariablePrefix.size())); }
 
 std::string unused_warning(const std::string& variable, const std::vector<ConfigRow>& rows) {
   const std::string start = "environment: " + variable + " is not used";
@@ -187,7 +183,7 @@ base::Result<Variables> parse_key_file(std::string_view text, const ConfigPlace&
     rest.remove_prefix(end);
     if (name.starts_with('#')) continue;
     if (name.starts_with("export ")) name.remove_prefix(name.find(' ') + 1);
-    const auto is_letter = [](unsigned char c) { return std::isalnum(c) != 0 || c == '_'; };
+    const auto is_letter = [](char c) { return base::is_alphanumeric(c) || c == '_'; };
     if (rest.empty() || !std::all_of(name.begin(), name.end(), is_letter)) return wrong_at(offset);
     rest.remove_prefix(1);
     const auto value = take_value(rest);
@@ -199,11 +195,7 @@ base::Result<Variables> parse_key_file(std::string_view text, const ConfigPlace&
 
 }  // namespace
 
-std::string variable_name(const std::string& key) {
-  std::string name(kVariablePrefix);
-  for (const char c : key) name += static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  return name;
-}
+std::string variable_name(const std::string& key) { return std::string(kVariablePrefix) + base::upper_case(key); }
 
 base::Result<Config> parse_config_with(const std::string& text, const std::string& source, const Variables& variables,
                                        const SecretSource& secrets) {

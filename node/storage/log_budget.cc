@@ -2,9 +2,9 @@
 #include "node/storage/log_budget.h"
 
 #include <algorithm>
-#include <cstdio>
 #include <numeric>
 
+#include "base/text/c_locale.h"
 #include "cache/answers.h"
 
 namespace node {
@@ -32,9 +32,7 @@ constexpr std::uint64_t kLostLogCost = 64 * kMiB;
 constexpr std::uint64_t kStreamsReach = 128 * kMiB;
 
 std::string mebibytes(std::uint64_t bytes) {
-  char text[32];
-  std::snprintf(text, sizeof text, "%.1f MiB", static_cast<double>(bytes) / (1 << 20));
-  return text;
+  return base::fixed_text(static_cast<double>(bytes) / (1 << 20), 1) + " MiB";
 }
 
 }  // namespace

@@ -7,7 +7,10 @@
 #include <map>
 #include <span>
 #include <sstream>
+#include <utility>
 #include <vector>
+
+#include "base/text/ascii.h"
 
 namespace backup {
 namespace {
@@ -30,8 +33,7 @@ struct Field {
 
 // A number, or the name of a month or weekday, which may be shortened. -1: neither.
 int value_of(std::string text, const Field& field) {
-  std::transform(text.begin(), text.end(), text.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+  text = base::lower_case(std::move(text));
   for (std::size_t i = 0; i < field.names.size(); ++i)
     if (text.size() >= kNameSizeMin && field.names[i].starts_with(text)) return field.low + static_cast<int>(i);
   int value = -1;

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <functional>
 #include <memory>
 #include <set>
@@ -13,6 +12,7 @@
 
 #include "base/sqlite.h"
 #include "base/sqlite_handle.h"
+#include "base/text/ascii.h"
 #include "base/text/percent.h"
 #include "exec/connection.h"
 #include "exec/rows.h"
@@ -41,14 +41,9 @@ Status for_rows(sqlite3* db, const char* sql, const std::string& value,
   return rc == SQLITE_DONE ? base::ok() : Status(base::sqlite_error(db, sql));
 }
 
-std::string upper(std::string text) {
-  for (char& letter : text) letter = static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
-  return text;
-}
-
 // Affinity REAL: sqlite.org/datatype3.html, 3.1.
 bool is_real(const std::string& declared) {
-  const std::string type = upper(declared);
+  const std::string type = base::upper_case(declared);
   const auto has = [&](const char* part) { return type.find(part) != std::string::npos; };
   if (has("INT") || has("CHAR") || has("CLOB") || has("TEXT") || has("BLOB")) return false;
   return has("REAL") || has("FLOA") || has("DOUB");
@@ -100,7 +95,7 @@ Status read_columns(sqlite3* db, const std::set<std::string>& indexes, Table& ta
                        column.absent = default_value(base::column_text(row, 1), base::column_text(row, 2));
                      if (sqlite3_column_int(row, 3) > 0) {
                        keys.push_back(place.back());
-                       key_type = upper(base::column_text(row, 1));
+                       key_type = base::upper_case(base::column_text(row, 1));
                      }
                      table.columns.push_back(std::move(column));
                    }));
@@ -155,7 +150,7 @@ Result<Schema> load_schema(const std::string& path, const Schema& known) {
     if (!table.internal) examined[table.sql] = &table;
   for (Table& table : schema.tables) {
     if (table.internal) continue;
-    table.internal = upper(table.name).starts_with("SQLITE_") || is_shadow(table.name, virtual_tables);
+    table.internal = base::upper_case(table.name).starts_with("SQLITE_") || is_shadow(table.name, virtual_tables);
     if (table.internal) continue;
     if (const auto same = examined.find(table.sql); same != examined.end() && same->second->name == table.name) {
       const pages::PageNo root = table.root;
@@ -166,7 +161,7 @@ Result<Schema> load_schema(const std::string& path, const Schema& known) {
     }
   }
   const auto of_module = [&](const SchemaObject& object) {
-    return upper(object.name).starts_with("SQLITE_") ||
+    return base::upper_case(object.name).starts_with("SQLITE_") ||
            (object.type == "table" && is_shadow(object.name, virtual_tables));
   };
   schema.objects.erase(std::remove_if(schema.objects.begin(), schema.objects.end(), of_module), schema.objects.end());

@@ -2,9 +2,9 @@
 #include "server/http/parser.h"
 
 #include <algorithm>
-#include <cctype>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "base/text/percent.h"
 
 namespace http {
@@ -75,8 +75,7 @@ int Parser::finish_header() {
   if (head_done_) return 0;
   if (++header_count_ > limits_.headers_max)
     return wrong(431, "the request has more than " + std::to_string(limits_.headers_max) + " headers");
-  std::transform(name_.begin(), name_.end(), name_.begin(),
-                 [](unsigned char letter) { return static_cast<char>(std::tolower(letter)); });
+  name_ = base::lower_case(std::move(name_));
   // The library allows spaces. A proxy may read "Content-Length : 5" otherwise than we do.
   if (name_.find(' ') != std::string::npos) return wrong(400, "the name of a header has a space");
   value_.erase(value_.find_last_not_of(" \t") + 1);

@@ -6,13 +6,13 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <cstdio>
 #include <exception>
 #include <utility>
 
 #include "base/check.h"
 #include "base/os/posix_env.h"
+#include "base/text/ascii.h"
 #include "server/http/reply.h"
 
 namespace http {
@@ -61,12 +61,6 @@ std::string one_line(std::string text) {
   return text;
 }
 
-bool same_name(const std::string& name, std::string_view lower) {
-  return name.size() == lower.size() &&
-         std::equal(name.begin(), name.end(), lower.begin(),
-                    [](unsigned char a, char b) { return static_cast<char>(std::tolower(a)) == b; });
-}
-
 }  // namespace
 
 ReplyWriter::~ReplyWriter() {
@@ -96,8 +90,8 @@ std::string ReplyWriter::make_head(int status, const std::map<std::string, std::
   std::string out = first_lines(status);
   bool has_length = status == 204 || status == 304;
   for (const auto& [name, value] : headers) {
-    if (form_.own_login && same_name(name, "www-authenticate")) continue;
-    has_length = has_length || same_name(name, "content-length");
+    if (form_.own_login && base::equals_ignoring_case(name, "www-authenticate")) continue;
+    has_length = has_length || base::equals_ignoring_case(name, "content-length");
     out += one_line(name) + ": " + one_line(value) + "\r\n";
   }
   if (!has_length && form_.http_1_1) {

@@ -18,6 +18,7 @@
 
 #include "base/log.h"
 #include "base/os/file_owner.h"
+#include "base/text/c_locale.h"
 
 namespace server {
 namespace {
@@ -56,7 +57,9 @@ base::Result<bool> only_of_node(const std::string& data_dir) {
     const std::string name = at->path().filename().string();
     if (!of_node(name) && name != "lost+found") return false;
   }
-  if (error) return base::make_error(Code::kPermission, "data_dir: cannot list " + data_dir + ": " + error.message());
+  if (error)
+    return base::make_error(Code::kPermission,
+                            "data_dir: cannot list " + data_dir + ": " + base::errno_text(error.value()));
   return true;
 }
 
@@ -91,7 +94,9 @@ Status check_volume(const std::string& data_dir, mode_t mode) {
     in_use = in_use || of_node(name);
     shared = shared || (!of_node(name) && !of_file_system && !of_this_user);
   }
-  if (error) return base::make_error(Code::kPermission, "data_dir: cannot list " + data_dir + ": " + error.message());
+  if (error)
+    return base::make_error(Code::kPermission,
+                            "data_dir: cannot list " + data_dir + ": " + base::errno_text(error.value()));
   if ((mode & S_IWOTH) != 0 && shared && !in_use) return open_to_all(data_dir);
   return {};
 }
@@ -102,9 +107,9 @@ Status set_mode(const std::string& path, mode_t mode, gid_t group) {
   if (::lstat(path.c_str(), &info) != 0 || S_ISLNK(info.st_mode) || info.st_uid != ::geteuid()) return {};
   if (group != kAsItIs && info.st_gid != group && ::lchown(path.c_str(), static_cast<uid_t>(-1), group) != 0)
     return base::make_error(Code::kPermission, "data_group: cannot give " + path + " to the group: " +
-                                                   std::strerror(errno) + "; this process's user must be a member");
+                                                   base::errno_text(errno) + "; this process's user must be a member");
   if ((info.st_mode & 07777) == mode || ::chmod(path.c_str(), mode) == 0) return {};
-  return base::make_error(Code::kPermission, "cannot set who may read " + path + ": " + std::strerror(errno));
+  return base::make_error(Code::kPermission, "cannot set who may read " + path + ": " + base::errno_text(errno));
 }
 
 // Sets the modes of everything in one directory of the node. `readers` get access to the databases.
@@ -118,7 +123,8 @@ Status set_entries(const std::filesystem::path& dir, gid_t readers) {
     HQL_TRY(set_mode(path, inside ? 0700 : group != kAsItIs ? 0640 : 0600, group));
     if (inside) HQL_TRY(set_entries(at->path(), kAsItIs));
   }
-  if (error) return base::make_error(Code::kPermission, "cannot list " + dir.string() + ": " + error.message());
+  if (error)
+    return base::make_error(Code::kPermission, "cannot list " + dir.string() + ": " + base::errno_text(error.value()));
   return {};
 }
 
@@ -143,7 +149,7 @@ base::Result<Readers> readers_of(const std::string& data_group) {
 Status check_owner(const std::string& data_dir) {
   struct stat info {};
   if (::stat(data_dir.c_str(), &info) != 0)
-    return base::make_error(Code::kPermission, "data_dir: " + data_dir + ": " + std::strerror(errno));
+    return base::make_error(Code::kPermission, "data_dir: " + data_dir + ": " + base::errno_text(errno));
   if (info.st_uid == 0 && ::geteuid() != 0 && ::faccessat(AT_FDCWD, data_dir.c_str(), W_OK | X_OK, AT_EACCESS) == 0)
     return check_volume(data_dir, info.st_mode);
   // This also refuses root. The owner could not open the files that root
@@ -173,7 +179,8 @@ Status set_access(const std::string& data_dir, Readers readers) {
     HQL_TRY(set_mode(at->path().string(), !inside ? 0600 : shared ? 02750 : 0700, shared ? group : kAsItIs));
     if (inside) HQL_TRY(set_entries(at->path(), shared ? group : kAsItIs));
   }
-  if (error) return base::make_error(Code::kPermission, "cannot list " + data_dir + ": " + error.message());
+  if (error)
+    return base::make_error(Code::kPermission, "cannot list " + data_dir + ": " + base::errno_text(error.value()));
   return {};
 }
 

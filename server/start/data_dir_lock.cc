@@ -8,10 +8,10 @@
 
 #include <cerrno>
 #include <cstdlib>
-#include <cstring>
 
 #include "base/log.h"
 #include "base/os/descriptors.h"
+#include "base/text/c_locale.h"
 #include "server/start/data_dir_access.h"
 
 namespace server {
@@ -19,7 +19,7 @@ namespace {
 
 base::Error io_error(const std::string& what) {
   const auto code = errno == EACCES || errno == EPERM || errno == EROFS ? base::Code::kPermission : base::Code::kIo;
-  return base::make_error(code, what + ": " + std::strerror(errno));
+  return base::make_error(code, what + ": " + base::errno_text(errno));
 }
 
 base::Status make_dirs(const std::string& path) {
@@ -70,7 +70,7 @@ base::Result<DataDirLock> DataDirLock::take(const std::string& data_dir, base::N
   // afterwards; truncating first would free the block, and a full disk might not give it back.
   if (::pwrite(fd, owner.data(), owner.size(), 0) != static_cast<ssize_t>(owner.size()) ||
       ::ftruncate(fd, static_cast<off_t>(owner.size())) != 0)
-    base::log_warn("data_dir: cannot write " + file + ": " + std::strerror(errno));
+    base::log_warn("data_dir: cannot write " + file + ": " + base::errno_text(errno));
   return lock;
 }
 

@@ -5,11 +5,11 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstring>
 #include <filesystem>
 #include <system_error>
 #include <utility>
 
+#include "base/text/c_locale.h"
 #include "exec/extensions.h"
 #include "net/http_client.h"
 #include "pages/tx.h"
@@ -55,7 +55,7 @@ base::Status check_writable(const std::string& key, const std::string& folder) {
   if (::faccessat(AT_FDCWD, there.c_str(), W_OK | X_OK, AT_EACCESS) == 0) return {};
   const int number = errno;
   return base::make_error(base::Code::kPermission,
-                          start + "cannot write to " + there.string() + ": " + std::strerror(number) +
+                          start + "cannot write to " + there.string() + ": " + base::errno_text(number) +
                               "; create the folder for the node's user" +
                               (number == EROFS ? ", on a writable volume (systemd: add it to ReadWritePaths=)" : ""));
 }

@@ -7,12 +7,12 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstring>
 #include <vector>
 
 #include "base/check.h"
 #include "base/mutex.h"
 #include "base/os/posix_env.h"
+#include "base/text/c_locale.h"
 #include "vfs/image/lock_file.h"
 #include "vfs/image/wal_index.h"
 
@@ -40,7 +40,7 @@ ParkedTable& parked() {
 }
 
 base::Error io_error(const std::string& what) {
-  return base::make_error(base::Code::kIo, what + ": " + std::strerror(errno));
+  return base::make_error(base::Code::kIo, what + ": " + base::errno_text(errno));
 }
 
 // Tries until it succeeds or `deadline` has passed. fcntl cannot wait with a timeout, so this function polls.

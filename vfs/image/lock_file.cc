@@ -5,16 +5,16 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstring>
 
 #include "base/os/descriptors.h"
+#include "base/text/c_locale.h"
 
 namespace vfs {
 namespace {
 
 base::Error open_failed(const std::string& path) {
   const base::Code code = errno == EMFILE || errno == ENFILE ? base::Code::kFull : base::Code::kIo;  // it can pass
-  return base::make_error(code, "open " + path + ": " + std::strerror(errno));
+  return base::make_error(code, "open " + path + ": " + base::errno_text(errno));
 }
 
 }  // namespace

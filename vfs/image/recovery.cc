@@ -11,11 +11,11 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
-#include <cstring>
 #include <ctime>
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/text/c_locale.h"
 #include "pages/files.h"
 #include "vfs/image/database_impl.h"
 #include "vfs/image/open_files.h"
@@ -30,7 +30,7 @@ constexpr int kFirstReadMs = 5000;  // as long as the keeper waits for a plain w
 
 base::Error io_error(const std::string& what) {
   const bool passes = errno == ENOSPC || errno == EDQUOT || errno == EMFILE || errno == ENFILE;
-  return base::make_error(passes ? base::Code::kFull : base::Code::kIo, what + ": " + std::strerror(errno));
+  return base::make_error(passes ? base::Code::kFull : base::Code::kIo, what + ": " + base::errno_text(errno));
 }
 
 // SQLite says only that it cannot open a file. That the process has too many open says nothing about the database.

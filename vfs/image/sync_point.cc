@@ -4,9 +4,9 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstring>
 
 #include "base/fault.h"
+#include "base/text/c_locale.h"
 #include "vfs/image/database_impl.h"
 
 namespace vfs {
@@ -45,7 +45,7 @@ base::Status DatabaseImpl::sync_wal() {
   if (::fdatasync(wal_fd_) == 0) return base::ok();
   const int error = errno;
   note_failed_sync();
-  return named(base::make_error(base::Code::kIo, std::string("sync the WAL: ") + std::strerror(error)));
+  return named(base::make_error(base::Code::kIo, "sync the WAL: " + base::errno_text(error)));
 }
 
 base::Result<base::LogId> DatabaseImpl::sync_point_now() {

@@ -12,6 +12,7 @@
 #include <cstring>
 
 #include "base/check.h"
+#include "base/text/c_locale.h"
 #include "vfs/process/fork.h"
 
 namespace vfs {
@@ -73,7 +74,7 @@ bool is_whole(const WalIndexHeader& header) {
 
 base::Error io_error(const std::string& what) {
   const base::Code code = errno == ENOSPC || errno == EDQUOT ? base::Code::kFull : base::Code::kIo;
-  return base::make_error(code, "wal-index: " + what + ": " + std::strerror(errno));
+  return base::make_error(code, "wal-index: " + what + ": " + base::errno_text(errno));
 }
 
 }  // namespace

@@ -8,9 +8,9 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstring>
 
 #include "base/fault.h"
+#include "base/text/c_locale.h"
 #include "vfs/image/wal_writer.h"
 
 namespace vfs {
@@ -27,8 +27,7 @@ base::Status WalRoom::reserve(int wal_fd, std::uint64_t end) {
   if (const auto fault = HQL_FAULT_POINT("image.wal_room")) return fault->error("grow the WAL");
   if (end <= size_) return base::ok();
   struct stat info {};
-  if (::fstat(wal_fd, &info) != 0)
-    return base::make_error(base::Code::kIo, std::string("stat the WAL: ") + std::strerror(errno));
+  if (::fstat(wal_fd, &info) != 0) return base::make_error(base::Code::kIo, "stat the WAL: " + base::errno_text(errno));
   size_ = static_cast<std::uint64_t>(info.st_size);
   if (end <= size_) return base::ok();
   const auto grow_to = [&](std::uint64_t to) {
@@ -62,8 +61,7 @@ base::Status WalRoom::promise(int wal_fd, int shm_fd, std::uint32_t last, std::u
     base::Status room = expect(wal_fd, static_cast<std::uint64_t>(end_of(frame)));
     if (room && !allocate(frame) && errno != EOPNOTSUPP) {
       const bool full = errno == ENOSPC || errno == EDQUOT;
-      room = base::make_error(full ? base::Code::kFull : base::Code::kIo,
-                              std::string("grow the WAL: ") + std::strerror(errno));
+      room = base::make_error(full ? base::Code::kFull : base::Code::kIo, "grow the WAL: " + base::errno_text(errno));
     }
     if (room) promised_ = frame;
     if (room || frame == last) return room;

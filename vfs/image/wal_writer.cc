@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/fault.h"
+#include "base/text/c_locale.h"
 
 namespace vfs {
 namespace {
@@ -19,7 +20,7 @@ constexpr std::size_t kWriteChunk = std::size_t{64} * 1024;
 
 base::Error io_error(const char* what) {
   const base::Code code = errno == ENOSPC || errno == EDQUOT ? base::Code::kFull : base::Code::kIo;
-  return base::make_error(code, std::string(what) + ": " + std::strerror(errno));
+  return base::make_error(code, std::string(what) + ": " + base::errno_text(errno));
 }
 
 }  // namespace

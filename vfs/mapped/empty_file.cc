@@ -1,5 +1,4 @@
 // The main file of a mapped path whose database does not exist yet (vfs/mapped/mapped_file.h). It has no file below it.
-#include <strings.h>
 
 #include <cstdlib>
 #include <cstring>
@@ -8,6 +7,7 @@
 #include <utility>
 
 #include "base/sqlite_handle.h"
+#include "base/text/ascii.h"
 #include "vfs/boundary.h"
 #include "vfs/mapped/mapped_file.h"
 #include "vfs/shim/last_error.h"
@@ -39,7 +39,8 @@ bool may_write_next(const EmptyFile& state) {
   for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
     if (sqlite3_stmt_busy(at) == 0) continue;
     // VACUUM INTO attaches its target, and then wants it empty.
-    if (const char* const sql = sqlite3_sql(at); sql != nullptr && ::strncasecmp(sql, "ATTACH ", 7) == 0) return false;
+    if (const char* const sql = sqlite3_sql(at); sql != nullptr && base::starts_with_ignoring_case(sql, "ATTACH "))
+      return false;
     writes = writes || sqlite3_stmt_readonly(at) == 0;
   }
   return writes;
@@ -94,11 +95,12 @@ void note_pragma(OpenRequest& request, char** arguments) {
   const char* const pragma = arguments[1];
   const char* const value = arguments[2];
   if (value == nullptr) return;
-  if (::strcasecmp(pragma, "page_size") == 0) {
+  if (base::equals_ignoring_case(pragma, "page_size")) {
     request.page_size = parse_page_size(value).value_or(request.page_size);
-  } else if (::strcasecmp(pragma, "auto_vacuum") == 0) {
+  } else if (base::equals_ignoring_case(pragma, "auto_vacuum")) {
     request.auto_vacuum = parse_auto_vacuum(value).value_or(AutoVacuum::kNone);
-  } else if (::strcasecmp(pragma, "journal_mode") != 0 || ::strcasecmp(value, "wal") != 0) {  // that one writes
+  } else if (!base::equals_ignoring_case(pragma, "journal_mode") ||
+             !base::equals_ignoring_case(value, "wal")) {  // that one writes
     restrict_pragma(arguments);
   }
 }

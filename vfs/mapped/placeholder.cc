@@ -9,10 +9,10 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
-#include <cstring>
 #include <string_view>
 
 #include "base/os/posix_env.h"
+#include "base/text/c_locale.h"
 
 namespace vfs {
 namespace {
@@ -38,7 +38,7 @@ std::string placeholder_text(AtPath kind, const std::string& database, const std
 base::Error cannot_put(const std::string& path) {
   const bool denied = errno == EACCES || errno == EPERM || errno == EROFS;
   return base::make_error(denied ? base::Code::kPermission : base::Code::kIo,
-                          "cannot write the placeholder " + path + ": " + std::strerror(errno));
+                          "cannot write the placeholder " + path + ": " + base::errno_text(errno));
 }
 
 // It is synced: after a power cut the path must not be an empty file, which SQLite would take for a new database.

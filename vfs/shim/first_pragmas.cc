@@ -1,11 +1,11 @@
 // PRAGMA auto_vacuum and page_size before the first table. SQLite obeys them only in a file of 0 bytes, and a replicated database has
 // its first page from its creation on (docs/internals/sqlite.md, "Pragmas"). SQL threads, while the pragma is compiled.
-#include <strings.h>
 
 #include <string>
 
 #include "base/log.h"
 #include "base/sqlite_handle.h"
+#include "base/text/ascii.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/shim_connection.h"
 
@@ -67,11 +67,11 @@ int obey_first_pragma(ShimConnection& connection, char** arguments) {
   const char* const value = arguments[2];
   if (value == nullptr || !connection.writable || connection.is_executor() || !connection.usable())
     return SQLITE_NOTFOUND;
-  if (::strcasecmp(pragma, "page_size") == 0) {
+  if (base::equals_ignoring_case(pragma, "page_size")) {
     const std::uint32_t wanted = parse_page_size(value).value_or(connection.page_size);
     if (wanted != connection.page_size) tell_of_page_size(connection, wanted);
   }
-  if (::strcasecmp(pragma, "auto_vacuum") != 0 || changes_auto_vacuum) return SQLITE_NOTFOUND;
+  if (!base::equals_ignoring_case(pragma, "auto_vacuum") || changes_auto_vacuum) return SQLITE_NOTFOUND;
   const AutoVacuum wanted = parse_auto_vacuum(value).value_or(AutoVacuum::kNone);
   if (wanted == AutoVacuum::kNone || !may_be_empty(connection)) return SQLITE_NOTFOUND;
   const std::uint64_t errors = error_count();

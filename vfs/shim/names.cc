@@ -1,13 +1,12 @@
 // Names, URI parameters and page 1 (vfs/shim/names.h).
 #include "vfs/shim/names.h"
 
-#include <strings.h>
-
 #include <cstdlib>
 #include <cstring>
 #include <functional>
 
 #include "base/sqlite.h"
+#include "base/text/ascii.h"
 #include "pages/sums.h"
 
 namespace vfs {
@@ -131,7 +130,7 @@ std::optional<std::uint32_t> parse_page_size(const char* text) {
 
 std::optional<AutoVacuum> parse_auto_vacuum(const char* text) {
   const auto is = [text](const char* digit, const char* word) {
-    return std::strcmp(text, digit) == 0 || ::strcasecmp(text, word) == 0;
+    return std::strcmp(text, digit) == 0 || base::equals_ignoring_case(text, word);
   };
   if (is("0", "none")) return AutoVacuum::kNone;
   if (is("1", "full")) return AutoVacuum::kFull;

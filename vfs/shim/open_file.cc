@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/future.h"
+#include "base/text/c_locale.h"
 #include "vfs/mapped/mapped_file.h"
 #include "vfs/process/child_file.h"
 #include "vfs/shim/last_error.h"
@@ -147,7 +148,8 @@ base::Status open_lower(const Opening& opening, sqlite3_file* file, int* out_fla
   if (inherits_files() && out_flags != nullptr) *out_flags = opening.flags;
   if (rc == SQLITE_OK) return {};
   if (file->pMethods != nullptr) file->pMethods->xClose(file);
-  return base::Error{base::Code::kSql, std::string("cannot open ") + opening.filename + ": " + std::strerror(why), rc};
+  return base::Error{base::Code::kSql, std::string("cannot open ") + opening.filename + ": " + base::errno_text(why),
+                     rc};
 }
 
 }  // namespace

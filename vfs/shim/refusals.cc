@@ -1,12 +1,13 @@
 // What a connection to a replicated database may not do, and what it is told instead (ARCHITECTURE
 // 5.1). The worst failure would be a database that is open but not replicated. Also the questions
 // that the shim asks SQLite about the running statement. SQL threads, inside SQLite.
-#include <strings.h>
 
 #include <array>
 #include <cstring>
 #include <string>
 
+#include "base/text/ascii.h"
+#include "base/text/c_locale.h"
 #include "vfs/shim/connection_table.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/shim_connection.h"
@@ -16,7 +17,7 @@ namespace {
 
 constexpr int kVersionDbName = 3039000;  // sqlite3_db_name()
 
-bool same(const char* a, const char* b) { return a != nullptr && ::strcasecmp(a, b) == 0; }
+bool same(const char* a, const char* b) { return a != nullptr && base::equals_ignoring_case(a, b); }
 
 // Whether the database file of a schema is in WAL mode (bytes 18 and 19 of its header).
 bool is_wal_database(sqlite3* db, const char* schema) {
@@ -69,7 +70,7 @@ bool checkpoint_by_statement(sqlite3* db) {
   for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
     if (sqlite3_stmt_busy(at) == 0) continue;
     const char* const sql = sqlite3_sql(at);
-    if (sql != nullptr && ::strcasestr(sql, "wal_checkpoint") != nullptr) return true;
+    if (sql != nullptr && base::contains_ignoring_case(sql, "wal_checkpoint")) return true;
   }
   return false;
 }

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/fault.h"
+#include "base/text/c_locale.h"
 #include "vfs/image/wal_writer.h"
 
 namespace vfs {
@@ -72,7 +73,7 @@ base::Status PrivateWal::open_file() {
   }
   if (fd_ >= 0) return base::ok();
   return base::make_error(errno == ENOSPC || errno == EDQUOT ? base::Code::kFull : base::Code::kIo,
-                          "create a temporary file in " + dir_ + ": " + std::strerror(errno));
+                          "create a temporary file in " + dir_ + ": " + base::errno_text(errno));
 }
 
 base::Status PrivateWal::write(FrameNo frame, base::ByteView image) {

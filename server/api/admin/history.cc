@@ -2,7 +2,8 @@
 #include "server/api/admin/history.h"
 
 #include <cmath>
-#include <cstdio>
+
+#include "base/text/c_locale.h"
 
 namespace http {
 
@@ -13,11 +14,8 @@ std::string History::json(std::int64_t after) const {
   for (const Point& point : points_) {
     if (point.time <= after) continue;
     out += (out.size() == 1 ? "[" : ",\n[") + std::to_string(point.time);
-    for (const float number : point.numbers) {
-      std::array<char, 24> text{};
-      std::snprintf(text.data(), text.size(), ",%.4g", static_cast<double>(number));
-      out += std::isfinite(number) ? text.data() : ",null";
-    }
+    for (const float number : point.numbers)
+      out += std::isfinite(number) ? "," + base::general_text(static_cast<double>(number), 4) : ",null";
     out += "]";
   }
   return out + "]";

@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
-#include <cstdio>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -15,6 +14,7 @@
 #include <vector>
 
 #include "base/build_commit.h"
+#include "base/text/c_locale.h"
 #include "base/text/hex.h"
 #include "base/text/utf8.h"
 #include "cache/answers.h"
@@ -40,9 +40,7 @@ class Page {
       separator = ',';
     }
     if (!labels.empty()) text_ += '}';
-    std::array<char, 40> number{};
-    std::snprintf(number.data(), number.size(), " %.17g\n", value);
-    text_ += number.data();
+    text_ += " " + base::general_text(value, 17) + "\n";
   }
   template <class Count>
   void count(Count value, const Labels& labels = {}) {
@@ -195,9 +193,7 @@ void add_http(Page& page, const Server& server) {
   page.begin("http_request_seconds", "histogram", "Latency from a complete request to the end of its response.");
   const auto seconds = [](base::Micros time) { return static_cast<double>(time) / base::kSecond; };
   const std::uint64_t all = counts.answers.each([&](base::Micros step, std::uint64_t within) {
-    std::array<char, 16> label{};
-    std::snprintf(label.data(), label.size(), "%g", seconds(step));
-    page.add(static_cast<double>(within), {{"le", label.data()}}, "_bucket");
+    page.add(static_cast<double>(within), {{"le", base::general_text(seconds(step), 6)}}, "_bucket");
   });
   page.add(static_cast<double>(all), {{"le", "+Inf"}}, "_bucket");
   page.add(seconds(counts.answers.sum()), {}, "_sum");

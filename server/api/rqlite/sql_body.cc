@@ -1,12 +1,11 @@
 // Reads the body without a tree of it in memory: the parser calls Reader for each part.
 #include "server/api/rqlite/sql_body.h"
 
-#include <strings.h>
-
 #include <cstdint>
 #include <string_view>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "base/text/blob_literal.h"
 #include "base/text/json_scan.h"
 #include "base/text/msgpack_scan.h"
@@ -153,8 +152,7 @@ bool is_plain_sql(const Request& request) {
   constexpr std::string_view kPlain = "text/plain";
   constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
   const auto type = request.headers.find("content-type");
-  if (type == request.headers.end() || ::strncasecmp(type->second.c_str(), kPlain.data(), kPlain.size()) != 0)
-    return false;
+  if (type == request.headers.end() || !base::starts_with_ignoring_case(type->second, kPlain)) return false;
   const std::string_view body = request.body;
   return !trimmed(body.substr(body.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0)).starts_with('[');
 }

@@ -1,6 +1,7 @@
 // See sql_options.h.
 #include "server/api/sql/sql_options.h"
 
+#include "base/text/ascii.h"
 #include "base/text/base64.h"
 #include "net/crypto.h"
 #include "node/config/config.h"
@@ -27,20 +28,14 @@ std::string database_of(const Request& request) {
   return begin == std::string::npos || end <= begin ? "" : request.path.substr(begin + 1, end - begin - 1);
 }
 
-std::string in_lower_case(std::string text) {
-  for (char& letter : text)
-    if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
-  return text;
-}
-
 // It is present, and does not say no.
 bool is_on(const Request& request, const std::string& name) {
-  const std::string value = in_lower_case(request.parameter(name));
+  const std::string value = base::lower_case(request.parameter(name));
   return request.has(name) && value != "0" && value != "false" && value != "off" && value != "no";
 }
 
 base::Result<std::optional<base::Micros>> age_of(const Request& request, bool learner) {
-  const std::string level = in_lower_case(request.parameter("level"));
+  const std::string level = base::lower_case(request.parameter("level"));
   HQL_ASSIGN(freshness, duration(request, "freshness"));
   if (request.has("freshness_strict") && !request.has("freshness"))
     return base::make_error(base::Code::kArgument, "freshness_strict requires freshness");

@@ -4,10 +4,10 @@
 #include <arpa/inet.h>
 
 #include <algorithm>
-#include <cctype>
 #include <nlohmann/json.hpp>
 
 #include "base/file_names.h"
+#include "base/text/ascii.h"
 #include "base/text/json.h"
 #include "base/text/utc_time.h"
 #include "server/backup/moment.h"
@@ -174,8 +174,7 @@ std::optional<Credentials> parse_credentials_file(std::string_view text, std::st
     }
     const std::size_t equals = line.find('=');
     if (!inside || equals == std::string_view::npos) continue;
-    std::string name(trimmed(line.substr(0, equals)));
-    for (char& letter : name) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+    const std::string name = base::lower_case(std::string(trimmed(line.substr(0, equals))));
     const std::string_view value = trimmed(line.substr(equals + 1));
     if (name == "aws_access_key_id") found.key = value;
     if (name == "aws_secret_access_key") found.secret = value;

@@ -5,10 +5,10 @@
 #include <sys/socket.h>
 
 #include <algorithm>
-#include <cctype>
 #include <utility>
 
 #include "base/bytes.h"
+#include "base/text/ascii.h"
 #include "base/text/base64.h"
 
 namespace http {
@@ -61,9 +61,7 @@ Login::Login(std::string secret, UsersFile users, Sessions sessions)
 std::optional<Login::Given> Login::read_authorization(const std::string& header) {
   const std::size_t space = header.find(' ');
   if (space == std::string::npos) return std::nullopt;
-  std::string scheme = header.substr(0, space);
-  std::transform(scheme.begin(), scheme.end(), scheme.begin(),
-                 [](unsigned char letter) { return static_cast<char>(std::tolower(letter)); });
+  const std::string scheme = base::lower_case(header.substr(0, space));
   const std::size_t begin = header.find_first_not_of(' ', space);
   const std::string rest = begin == std::string::npos ? "" : header.substr(begin);
   const auto split = [](const std::string& text, std::size_t colon) {

@@ -2,8 +2,8 @@
 #include "server/http/auth/origin.h"
 
 #include <algorithm>
-#include <cctype>
 
+#include "base/text/ascii.h"
 #include "net/address.h"
 
 namespace http {
@@ -11,10 +11,7 @@ namespace {
 
 std::string header_of(const Request& request, const char* name) {
   const auto found = request.headers.find(name);
-  std::string text = found == request.headers.end() ? "" : found->second;
-  std::transform(text.begin(), text.end(), text.begin(),
-                 [](unsigned char letter) { return static_cast<char>(std::tolower(letter)); });
-  return text;
+  return found == request.headers.end() ? "" : base::lower_case(found->second);
 }
 
 std::string after_scheme(const std::string& origin) {

@@ -1,14 +1,13 @@
 // Reads the users file; see server/http/auth/users.h. Every mistake is an error: a misspelt "read_only" would let a user write.
 #include "server/http/auth/users.h"
 
-#include <fnmatch.h>
-
 #include <algorithm>
 #include <array>
 #include <cstdio>
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "base/text/c_locale.h"
 #include "base/text/json.h"
 
 namespace http {
@@ -153,7 +152,7 @@ bool User::may(Permission permission) const {
 bool User::reaches(const std::string& database) const {
   if (databases.empty()) return true;
   for (const std::string& pattern : databases)
-    if (::fnmatch(pattern.c_str(), database.c_str(), 0) == 0) return true;
+    if (base::matches_pattern(pattern, database)) return true;
   return false;
 }
 
