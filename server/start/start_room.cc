@@ -4,24 +4,25 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <system_error>
 
 namespace server {
 namespace {
 
-// Enough for a -shm of 32 KiB, for node.json, and for what the file system needs to name them.
-constexpr off_t kRoomEach = off_t{64} << 10;
+// Enough for a -shm of 32 KiB or one page of the kernel, for node.json, and for what the file system needs to name them.
+off_t room_each() { return 2 * std::max<off_t>(32 << 10, ::sysconf(_SC_PAGESIZE)); }
 
 std::string reserve_of(const std::string& data_dir) { return data_dir + "/reserve"; }
 
 }  // namespace
 
 void keep_start_room(const std::string& data_dir) {
-  off_t size = kRoomEach;
+  off_t size = room_each();
   std::error_code error;
   for (std::filesystem::directory_iterator at(data_dir + "/db", error), end; !error && at != end; at.increment(error))
-    if (at->path().extension() == ".sums") size += kRoomEach;
+    if (at->path().extension() == ".sums") size += room_each();
   const std::string path = reserve_of(data_dir);
   const int fd = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
   if (fd < 0) return;

@@ -3,7 +3,6 @@
 #include "vfs/image/wal_index.h"
 
 #include <fcntl.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -13,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/text/c_locale.h"
+#include "vfs/image/shm_region.h"
 #include "vfs/process/fork.h"
 
 namespace vfs {
@@ -135,8 +135,8 @@ base::Result<std::unique_ptr<WalIndex>> WalIndex::over(Regions regions) {
 
 WalIndex::~WalIndex() {
   if (others_ || inherits_files()) return;  // not mapped in the child: these addresses may belong to something else
-  for (std::byte* region : regions_)
-    if (region != nullptr) ::munmap(region, kRegionSize);
+  for (std::size_t number = 0; number < regions_.size(); ++number)
+    if (regions_[number] != nullptr) ShmRegion(number, kRegionSize).unmap(regions_[number]);
 }
 
 base::Result<std::byte*> WalIndex::region(std::size_t number) {
@@ -148,26 +148,21 @@ base::Result<std::byte*> WalIndex::region(std::size_t number) {
   }
   struct stat info {};
   if (::fstat(fd_, &info) != 0) return io_error("stat");
-  const auto end = static_cast<off_t>((number + 1) * kRegionSize);
-  // Allocate the blocks; do not only make the file longer. A hole on a full disk would be a SIGBUS in every reader.
-  if (info.st_size < end) {
-    const int rc = ::posix_fallocate(fd_, static_cast<off_t>(number * kRegionSize), static_cast<off_t>(kRegionSize));
-    if (rc != 0) {
-      errno = rc;
-      return io_error("grow");
-    }
+  const ShmRegion place(number, kRegionSize);
+  if (const int rc = place.allocate(fd_, info.st_size); rc != 0) {
+    errno = rc;
+    return io_error("grow");
   }
-  void* memory =
-      ::mmap(nullptr, kRegionSize, PROT_READ | PROT_WRITE, MAP_SHARED, fd_, static_cast<off_t>(number * kRegionSize));
-  if (memory == MAP_FAILED) return io_error("map");
+  std::byte* const memory = place.map(fd_);
+  if (memory == nullptr) return io_error("map");
   // A mapping keeps the open file alive, and with it the keeper's OFD locks. So a forked child must not inherit it.
-  if (::madvise(memory, kRegionSize, MADV_DONTFORK) != 0) {
+  if (!place.hide_from_forks(memory)) {
     const base::Error error = io_error("set up");
-    ::munmap(memory, kRegionSize);
+    place.unmap(memory);
     return error;
   }
   if (number >= regions_.size()) regions_.resize(number + 1, nullptr);
-  regions_[number] = static_cast<std::byte*>(memory);
+  regions_[number] = memory;
   return regions_[number];
 }
 

@@ -3,7 +3,6 @@
 #include "vfs/process/child_file.h"
 
 #include <fcntl.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -18,6 +17,7 @@
 #include "base/os/file_owner.h"
 #include "vfs/boundary.h"
 #include "vfs/image/lock_file.h"
+#include "vfs/image/shm_region.h"
 
 namespace vfs {
 namespace {
@@ -87,16 +87,16 @@ class ChildFile {
     if (shm_fd_ < 0)
       if (const int rc = open_shm(); rc != SQLITE_OK) return rc;
     while (regions_.size() <= region) {
-      void* memory = nullptr;
+      std::byte* memory = nullptr;
       const int rc = map_next(size, extend, &memory);
       if (rc != SQLITE_OK || memory == nullptr) return rc;
-      regions_.push_back({memory, size});
+      regions_.push_back({memory, ShmRegion(regions_.size(), size)});
     }
     *out = regions_[region].memory;
     return SQLITE_OK;
   }
   void unmap() {
-    for (const Region& region : regions_) ::munmap(region.memory, region.size);
+    for (const Region& region : regions_) region.place.unmap(region.memory);
     regions_.clear();
     if (shm_fd_ >= 0) close_lock_file(std::exchange(shm_fd_, -1));
   }
@@ -109,8 +109,8 @@ class ChildFile {
 
  private:
   struct Region {
-    void* memory;
-    std::size_t size;
+    std::byte* memory;
+    ShmRegion place;
   };
 
   // Whoever finds no lock on the last byte is the first user, and what the file says is old.
@@ -140,23 +140,18 @@ class ChildFile {
   }
 
   // A mapping keeps the open file alive, also in a child of this process, and with it the locks. So it is made through another open file than theirs.
-  int map_next(std::size_t size, bool extend, void** out) {
+  int map_next(std::size_t size, bool extend, std::byte** out) {
     const int fd = ::open((path_ + "-shm").c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0) return SQLITE_IOERR_SHMOPEN;
-    const off_t begin = static_cast<off_t>(regions_.size() * size);
-    const off_t end = begin + static_cast<off_t>(size);
+    const ShmRegion place(regions_.size(), size);
+    const auto end = static_cast<off_t>((regions_.size() + 1) * size);
     struct stat info {};
     int rc = ::fstat(fd, &info) == 0 ? SQLITE_OK : SQLITE_IOERR_SHMSIZE;
     const bool exists = info.st_size >= end;
-    // Blocks that are not allocated would be a SIGBUS in every reader when the disk is full.
-    if (rc == SQLITE_OK && !exists && extend && ::posix_fallocate(fd, begin, end - begin) != 0)
-      rc = SQLITE_IOERR_SHMSIZE;
+    if (rc == SQLITE_OK && extend && place.allocate(fd, info.st_size) != 0) rc = SQLITE_IOERR_SHMSIZE;
     if (rc == SQLITE_OK && (exists || extend)) {
-      void* const memory = ::mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, begin);
-      if (memory == MAP_FAILED)
-        rc = SQLITE_IOERR_SHMMAP;
-      else
-        *out = memory;
+      *out = place.map(fd);
+      if (*out == nullptr) rc = SQLITE_IOERR_SHMMAP;
     }
     ::close(fd);
     return rc;
