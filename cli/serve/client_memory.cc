@@ -12,9 +12,12 @@
 #include <atomic>
 #include <cstdint>
 #include <cstdio>
+#include <fstream>
+#include <string>
 #include <string_view>
 
 #include "base/mutex.h"
+#include "cli/serve/cgroup.h"
 #include "cli/serve/client_stack.h"
 
 namespace cli {
@@ -115,7 +118,7 @@ void* resize(void* memory, int size) {
 }
 int size_of(void* memory) { return memory != nullptr ? static_cast<int>(header_of(memory)->size) : 0; }
 
-// Of a container. 0: none.
+// Of a cgroup. 0: none.
 std::int64_t limit_in(const char* path) {
   long long limit = 0;
   if (std::FILE* const file = std::fopen(path, "re")) {
@@ -137,8 +140,10 @@ std::int64_t limit_of_addresses() {
 std::int64_t memory_of_process() {
   std::int64_t memory =
       std::min(limit_of_addresses(), std::int64_t{::sysconf(_SC_PHYS_PAGES)} * ::sysconf(_SC_PAGESIZE));
-  for (const char* const path : {"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"})
-    if (const std::int64_t limit = limit_in(path); limit > 0) memory = std::min(memory, limit);
+  std::string membership;
+  std::getline(std::ifstream("/proc/self/cgroup"), membership, '\0');
+  for (const std::string& path : memory_limit_files(membership))
+    if (const std::int64_t limit = limit_in(path.c_str()); limit > 0) memory = std::min(memory, limit);
   return memory;
 }
 
