@@ -60,6 +60,13 @@ ClientSocket::~ClientSocket() {
   base::close_tracked(fd_);
 }
 
+base::Result<int> ClientSocket::peer_process() const {
+  ucred peer{};
+  socklen_t size = sizeof peer;
+  if (::getsockopt(fd_, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0) return peer.pid;
+  return base::make_error(base::Code::kIo, "cannot identify the process behind a socket: " + base::errno_text(errno));
+}
+
 base::Result<std::unique_ptr<ClientSocket>> ClientSocket::open_local(const std::string& path, base::Micros deadline) {
   HQL_ASSIGN(socket_path, SocketPath::open(path));
   sockaddr_un address{};

@@ -41,6 +41,8 @@ class ClientSocket {
   Io read_all(base::MutableByteView out, base::Micros deadline);
   // kDone: there is something to read. Looks at least once, also when the deadline has passed.
   Io wait(base::Micros deadline);
+  // After open_local(): the id of the listening process in the caller's PID namespace. 0: it has none there. Errors: kIo.
+  [[nodiscard]] base::Result<int> peer_process() const;
 
  private:
   ClientSocket() = default;

@@ -20,6 +20,7 @@
 #include "base/file_names.h"
 #include "base/os/posix_env.h"
 #include "base/os/spawn.h"
+#include "cli/process_ids.h"
 
 namespace cli {
 namespace {
@@ -124,8 +125,13 @@ std::string own_program() {
 
 std::set<pid_t> own_children() {
   std::set<pid_t> children;
-  for (const pid_t process : numbers_in("/proc"))
-    if (parent_of(process) == ::getpid()) children.insert(process);
+  const std::vector<pid_t> own = process_ids("self");
+  if (own.empty()) return children;
+  for (const pid_t process : numbers_in("/proc")) {
+    if (parent_of(process) != own.front()) continue;
+    const std::vector<pid_t> ids = process_ids(std::to_string(process));
+    if (ids.size() >= own.size()) children.insert(ids[own.size() - 1]);
+  }
   return children;
 }
 

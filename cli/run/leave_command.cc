@@ -40,7 +40,7 @@ base::Status may_leave(const MappedPath& mapped, const std::string& data_dir) {
 // Only a whole file gets the name. It has the mode of the placeholder, which has that of an imported file.
 base::Status write_back(const MappedPath& mapped, const Session& session) {
   const std::string place = mapped.place();
-  const std::string partial = place + ".partial-" + std::to_string(::getpid());
+  const std::string partial = place + ".partial-" + base::hex16(base::posix_env().random());
   session.supervisor.progress("exporting", 0, 0);
   const auto pages = exec::export_file(mapped.name, partial, {});
   if (struct stat former{}; ::stat(place.c_str(), &former) == 0) ::chmod(partial.c_str(), former.st_mode & 0777);

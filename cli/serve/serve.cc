@@ -19,10 +19,12 @@
 #include "base/text/json.h"
 #include "cli/command.h"
 #include "cli/host.h"
+#include "cli/process_ids.h"
 #include "cli/serve/client_memory.h"
 #include "cli/serve/client_stack.h"
 #include "cli/serve/free_memory.h"
 #include "cli/serve/restart.h"
+#include "net/client_socket.h"
 #include "server/mark.h"
 
 namespace cli {
@@ -122,6 +124,7 @@ void begin_anew() {
 bool takes_the_place_of(int owner, const sigset_t& signals) {
   constexpr int kLooksMax = 3000;
   const timespec pause{0, 20'000'000};
+  if (owner <= 0 || process_ids("self").size() != 1) return false;  // /proc cannot say what it is
   if (words_of(std::to_string(owner)).find("--while-used") == std::string::npos) return false;
   if (::kill(owner, SIGTERM) != 0) return errno == ESRCH;
   for (int look = 0; look < kLooksMax; ++look) {
@@ -129,6 +132,26 @@ bool takes_the_place_of(int owner, const sigset_t& signals) {
     if (::sigtimedwait(&signals, nullptr, &pause) > 0) return false;
   }
   return false;
+}
+
+// The id of the node's owner in the PID namespace of this process. 0: it has none here. The id in `status` is of the owner's namespace, and the
+// first process of every container has the id 1.
+base::Result<int> find_owner(const base::Json& status) {
+  constexpr base::Micros kConnectMax = 60 * base::kSecond;
+  const std::string path = status.value("data_dir", std::string()) + "/sock";
+  HQL_ASSIGN(connection, net::ClientSocket::open_local(path, base::posix_env().now() + kConnectMax));
+  HQL_ASSIGN(peer, connection->peer_process());
+  return peer == ::getpid() ? status.value("pid", 0) : peer;  // this process is the owner only if both say so
+}
+
+int report_owner(int owner, const base::Json& status) {
+  const std::string process = owner != 0
+                                  ? std::to_string(owner)
+                                  : std::to_string(status.value("pid", 0)) + " of another container (PID namespace)";
+  std::fprintf(stderr,
+               "hiqlite: HQL_OWNED: data_dir \"%s\" is used by pid %s, node %d; another node needs its own data_dir\n",
+               status.value("data_dir", std::string()).c_str(), process.c_str(), status.value("node_id", 0));
+  return exit_code(base::Code::kOwned);
 }
 
 // A server that nobody told an address is there for clients of this machine. Another owner of an embedded node (--while-used) listens where that
@@ -189,12 +212,11 @@ int run_serve(const Parsed& parsed) {
   if (failed != kOk) return failed;
   const auto status = base::read_json_or_discard(query(db, "SELECT hql_status('brief')", "", failed));
   if (failed != kOk || !status.is_object()) return failed != kOk ? failed : int{kFailed};
-  if (const int owner = status.value("pid", 0); owner != ::getpid()) {  // hql_start() has only attached to it
-    if (!parsed.has("while-used") && takes_the_place_of(owner, signals)) begin_anew();
-    std::fprintf(
-        stderr, "hiqlite: HQL_OWNED: data_dir \"%s\" is used by pid %d, node %d; another node needs its own data_dir\n",
-        status.value("data_dir", std::string()).c_str(), owner, status.value("node_id", 0));
-    return exit_code(base::Code::kOwned);
+  const auto owner = find_owner(status);
+  if (!owner) return report(owner.error());
+  if (*owner != ::getpid()) {  // hql_start() has only attached to it
+    if (!parsed.has("while-used") && takes_the_place_of(*owner, signals)) begin_anew();
+    return report_owner(*owner, status);
   }
   if (!parsed.has("while-used")) static_cast<void>(mark.set());
   announce(status, ready_fd);

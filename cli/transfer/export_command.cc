@@ -65,7 +65,7 @@ base::Result<std::uint64_t> export_to(Session& session, const transfer::ExportOp
 // Only a whole file gets the name.
 base::Result<std::uint64_t> export_to_file(Session& session, const transfer::ExportOptions& options,
                                            const std::string& path) {
-  const std::string partial = path + ".partial-" + std::to_string(::getpid());
+  const std::string partial = path + ".partial-" + base::hex16(base::posix_env().random());
   if (const std::string folder = path.substr(0, path.rfind('/') + 1);
       !folder.empty() && ::access(folder.c_str(), W_OK) != 0)
     return failure_of(folder);
