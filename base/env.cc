@@ -37,7 +37,11 @@ Result<std::vector<Rename>> set_aside(Env& env, const std::string& dir, std::vec
     const std::string to = dir + "/" + each.to;
     const Status renamed = env.rename(from, to);
     if (!renamed && renamed.error().code == Code::kNotFound) continue;
-    if (!renamed) return renamed.error();
+    if (!renamed) {
+      // A mount point cannot be renamed. An empty one is not in the way.
+      if (const auto inside = env.list(from); inside && inside->empty()) continue;
+      return renamed.error();
+    }
     log_warn(std::string(from).append(" was quarantined as ").append(to));
     done.push_back(std::move(each));
   }

@@ -7,6 +7,9 @@
 
 namespace base {
 
+// At the top of a volume, which any folder may be. It belongs to the file system, and only root can read it.
+inline constexpr std::string_view kLostAndFound = "lost+found";
+
 inline bool is_digits(std::string_view text) {
   return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
 }

@@ -16,6 +16,7 @@
 #include <system_error>
 
 #include "base/fault.h"
+#include "base/file_names.h"
 #include "base/os/descriptors.h"
 #include "base/text/c_locale.h"
 
@@ -182,8 +183,12 @@ class PosixEnv final : public Env {
 
   Status rename(const std::string& from, const std::string& to) override {
     if (const auto fault = HQL_FAULT_POINT("env.rename")) return fault->error("rename " + from + " to " + to);
-    if (::rename(from.c_str(), to.c_str()) != 0) return failed(errno, "rename", from + " to " + to);
-    return ok();
+    if (::rename(from.c_str(), to.c_str()) == 0) return ok();
+    const int error_number = errno;
+    Error error = failed(error_number, "rename", from + " to " + to);
+    if (error_number == EBUSY)
+      error.message += "; a mount point cannot be renamed: move the content yourself, and try again";
+    return error;
   }
 
   Status make_dir(const std::string& path) override {
@@ -219,7 +224,7 @@ class PosixEnv final : public Env {
       if (entry == nullptr && errno != 0) return failed_io(errno, "list", path);
       if (entry == nullptr) break;
       std::string name = entry->d_name;
-      if (name != "." && name != "..") names.push_back(std::move(name));
+      if (name != "." && name != ".." && name != kLostAndFound) names.push_back(std::move(name));
     }
     std::sort(names.begin(), names.end());
     return names;

@@ -16,6 +16,7 @@
 #include <system_error>
 #include <vector>
 
+#include "base/file_names.h"
 #include "base/log.h"
 #include "base/os/file_owner.h"
 #include "base/text/c_locale.h"
@@ -55,7 +56,7 @@ base::Result<bool> only_of_node(const std::string& data_dir) {
   std::error_code error;
   for (std::filesystem::directory_iterator at(data_dir, error), end; !error && at != end; at.increment(error)) {
     const std::string name = at->path().filename().string();
-    if (!of_node(name) && name != "lost+found") return false;
+    if (!of_node(name) && name != base::kLostAndFound) return false;
   }
   if (error)
     return base::make_error(Code::kPermission,
@@ -88,7 +89,8 @@ Status check_volume(const std::string& data_dir, mode_t mode) {
     if (::lstat(at->path().c_str(), &info) != 0) continue;  // it has just gone
     if (of_node(name) && info.st_uid != ::geteuid())
       return of_another_user(data_dir, "has \"" + name + "\", which belongs to", info.st_uid);
-    const bool of_file_system = name == "lost+found" || (info.st_uid == 0 && name.starts_with('.'));  // .snapshot
+    const bool of_file_system =
+        name == base::kLostAndFound || (info.st_uid == 0 && name.starts_with('.'));  // .snapshot
     // Such as those of Hiqlite. The sticky bit marks a directory for many users, such as /tmp.
     const bool of_this_user = info.st_uid == ::geteuid() && (mode & S_ISVTX) == 0;
     in_use = in_use || of_node(name);
@@ -116,6 +118,7 @@ Status set_mode(const std::string& path, mode_t mode, gid_t group) {
 Status set_entries(const std::filesystem::path& dir, gid_t readers) {
   std::error_code error;
   for (std::filesystem::directory_iterator at(dir, error), end; !error && at != end; at.increment(error)) {
+    if (at->path().filename() == base::kLostAndFound) continue;
     const std::string path = at->path().string();
     std::error_code gone;  // a plain reader may delete `-wal` and `-shm` when it closes
     const bool inside = at->is_directory(gone) && !at->is_symlink(gone);
