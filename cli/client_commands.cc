@@ -119,6 +119,15 @@ void print_rows(const Json& rows, const std::vector<const char*>& columns) {
   for (const auto& row : rows) line([&](std::size_t i) { return shown(row.value(columns[i], Json())); });
 }
 
+// Adds the likely cause of a failed wait, if the node knows that others cannot connect to it.
+base::Error with_raft_error(const node::Config& config, base::Error error) {
+  if (error.code != base::Code::kWaitingForNodes && error.code != base::Code::kNoQuorum) return error;
+  const auto status = rpc::brief_status(asker(config, kGraceMs));
+  const std::string cause = status ? status->value("raft_error", "") : "";
+  if (!cause.empty()) error.message += ". Also: " + cause;
+  return error;
+}
+
 // Nothing, when the node has no backups.
 void print_backup(const Json& backup) {
   if (!backup.is_object()) return;
@@ -207,6 +216,8 @@ void print_status(const Json& status) {
   if (!shown(status["api_addr"]).empty())
     std::printf("%s on %s\n", status.value("api_tls", false) ? "HTTPS" : "HTTP", shown(status["api_addr"]).c_str());
   if (!shown(status["api_error"]).empty()) std::printf("HTTP: %s\n", shown(status["api_error"]).c_str());
+  if (const std::string error = status.value("raft_error", ""); !error.empty())
+    std::printf("Raft: %s\n", error.c_str());
   print_quorum(status);
   if (const Json blocked = status.value("blocked", Json()); !blocked.is_null()) print_unending("blocked", blocked);
   for (const Json& runaway : status.value("runaways", Json::array())) print_unending("runaway", runaway);
@@ -239,9 +250,10 @@ int run_status(const Parsed& parsed) {
       return usage_error(*parsed.command, "--wait \"" + wanted + "\": expected \"healthy\" or \"redundant\"");
     const Deadline deadline(timeout);
     if (wanted == "healthy") {
-      if (const auto healthy = wait_healthy(*config, deadline); !healthy) return report(healthy.error());
+      if (const auto healthy = wait_healthy(*config, deadline); !healthy)
+        return report(with_raft_error(*config, healthy.error()));
     } else if (const auto redundant = wait_redundant(*config, deadline); !redundant) {
-      return report(redundant.error());
+      return report(with_raft_error(*config, redundant.error()));
     }
   }
   const bool wants_all = parsed.has("field") ? parsed.get("field") == "databases" : parsed.has("json");
@@ -282,7 +294,7 @@ int run_bootstrap(const Parsed& parsed) {
   }
   // The node has begun. It may still not become healthy, when other nodes refuse.
   const auto healthy = wait_healthy(*config, Deadline(kDefaultTimeoutMs));
-  if (!healthy) return report(healthy.error());
+  if (!healthy) return report(with_raft_error(*config, healthy.error()));
   std::puts(plan->empty() ? "cluster formed" : "done: this node takes writes");
   return kOk;
 }

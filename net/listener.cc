@@ -110,4 +110,12 @@ base::Status check_listener(const std::string& listen, const std::string& key, R
   return error;
 }
 
+std::string loopback_address_of(const Address& address) {
+  const auto found = look_up(address, "");
+  if (!found) return "";
+  const auto* const raw = reinterpret_cast<const sockaddr*>(&*found);
+  const std::string text = address_text(raw);
+  return is_loopback(raw) ? text.substr(0, text.rfind(':')) : "";
+}
+
 }  // namespace net

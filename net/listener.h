@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/result.h"
+#include "net/address.h"
 
 namespace net {
 
@@ -23,5 +24,7 @@ struct Listener {
 base::Result<Listener> open_listener(const std::string& listen, const std::string& key, Reach reach);
 // The errors of open_listener() that depend on a numeric host. Tries no port, because the node may be running, and looks up no name.
 base::Status check_listener(const std::string& listen, const std::string& key, Reach reach);
+// The loopback address that open_listener() would take for the host of `address`, without a port. Empty: another address, or an unknown host.
+std::string loopback_address_of(const Address& address);
 
 }  // namespace net

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/os/posix_env.h"
 #include "net/address.h"
 #include "server/api/admin/node_routes.h"
 #include "server/api/dashboard/dashboard.h"
@@ -16,11 +17,18 @@
 #include "server/service/backup/backups.h"
 #include "server/service/remote_service.h"
 #include "server/start/inputs.h"
+#include "server/start/own_name.h"
 
 namespace server {
 namespace {
 
 constexpr char kKey[] = "listen_addr_api";
+constexpr base::Micros kListenEvery = base::kSecond;
+
+void warn_of_api(node::Node& node, const std::string& what) {
+  base::log_warn("http: " + what);
+  node.note("api", what);
+}
 
 bool is_loopback(const net::Address& address) {
   if (address.host == "localhost") return true;
@@ -43,63 +51,82 @@ void add_unknown_database_routes(http::Routes& routes) {
 
 }  // namespace
 
-ApiServer::ApiServer(node::Node& node, const node::Config& config, std::shared_ptr<net::TlsContext> tls)
-    : watch_(node), feeds_(std::make_unique<changes::Feeds>(node)) {
-  const std::string wanted = api_listen_address(config);
-  if (!wanted.empty()) listen(node, config, wanted, std::move(tls));
-  if (!address_.trouble.empty()) {
-    base::log_warn("http: " + address_.trouble);
-    node.note("api", address_.trouble);
-  } else if (server_) {
-    node.note("api", "clients are served on " + server_->url());
-  }
-  const auto address = server_ ? net::parse_address(server_->address(), kKey) : net::Address();
-  if (server_ && !config.api_tls() && address && !is_loopback(*address)) {
-    const std::string open =
-        "clients of other machines send their password and their data unencrypted to " + server_->url() +
-        "; set tls_api_cert and tls_api_key, or tls_auto_certificates, or let a proxy in front do it";
-    base::log_warn("http: " + open);
-    node.note("api", open);
-  }
+ApiServer::ApiServer(node::Node& node, std::shared_ptr<net::TlsContext> tls)
+    : node_(node), tls_(std::move(tls)), watch_(node), feeds_(std::make_unique<changes::Feeds>(node)) {
+  if (!api_listen_address(node.config()).empty()) listen();
 }
 
-void ApiServer::listen(node::Node& node, const node::Config& config, std::string wanted,
-                       std::shared_ptr<net::TlsContext> tls) {
-  const auto parsed = net::parse_address(wanted, kKey);
-  if (!parsed) {
-    address_.trouble = parsed.error().message;
-    return;
+ApiAddress ApiServer::address() const {
+  const base::MutexLock lock(mutex_);
+  return address_;
+}
+
+void ApiServer::listen() {
+  const auto bound = bind_server();
+  const std::string trouble =
+      bound ? *bound
+            : "no HTTP client can reach this node: " + bound.error().message + ". The node tries again every second";
+  if (trouble.empty()) {
+    node_.note("api", "clients are served on " + server_->url());
+    const auto own = net::parse_address(server_->address(), kKey);
+    if (!tls_ && own && !is_loopback(*own))
+      warn_of_api(node_,
+                  "clients of other machines send their password and their data unencrypted to " + server_->url() +
+                      "; set tls_api_cert and tls_api_key, or tls_auto_certificates, or let a proxy in front do it");
+  } else if (trouble != address().trouble) {
+    warn_of_api(node_, trouble);
   }
-  if (config.secret_api.empty() && config.api_users_file.empty() && !is_loopback(*parsed)) {
-    const std::string own = net::to_string({"127.0.0.1", parsed->port});
-    address_.trouble = "without `secret_api` only programs of this machine are served, on " + own + " instead of " +
-                       wanted + "; set `secret_api` to 16 or more random characters, or `api_users_file`";
+  const base::MutexLock lock(mutex_);
+  address_ = {server_ ? server_->address() : "", trouble};
+}
+
+void ApiServer::listen_later(const base::Task& on_bound) {
+  retries_->post_at(base::posix_env().now() + kListenEvery, [this, on_bound] {
+    listen();
+    if (!server_) return listen_later(on_bound);
+    base::log_warn("http: the address is available now; clients are served on " + server_->url());
+    on_bound();
+  });
+}
+
+base::Result<std::string> ApiServer::bind_server() {
+  const node::Config& config = node_.config();
+  std::string wanted = api_listen_address(config);
+  HQL_ASSIGN(parsed, net::parse_address(wanted, kKey));
+  std::string limitation;
+  if (config.secret_api.empty() && config.api_users_file.empty() && !is_loopback(parsed)) {
+    const std::string own = net::to_string({"127.0.0.1", parsed.port});
+    limitation = "without `secret_api` only programs of this machine are served, on " + own + " instead of " + wanted +
+                 "; set `secret_api` to 16 or more random characters, or `api_users_file`";
     wanted = own;
   }
-  http::ServerOptions options{wanted, kKey, config.secret_api, {}, std::move(tls)};
+  http::ServerOptions options{wanted, kKey, config.secret_api, {}, tls_};
   options.limits.body_max = config.http_body_max;
   options.users_file = config.api_users_file;
   options.session_secrets = config.secret_raft + config.secret_api;
-  options.session_time = [&node] { return node.replicated_now(); };
-  options.tell = [&node](const std::string& what) {
-    base::log_warn("http: " + what);
-    node.note("api", what);
-  };
-  auto listening = http::Server::listen(options);
-  if (!listening) {
-    address_.trouble = "no HTTP client can reach this node: " + listening.error().message + ", and restart the node";
-    return;
-  }
-  server_ = std::move(*listening);
-  address_.address = server_->address();
+  options.session_time = [this] { return node_.replicated_now(); };
+  options.tell = [this](const std::string& what) { warn_of_api(node_, what); };
+  HQL_ASSIGN(listening, http::Server::listen(options));
+  server_ = std::move(listening);
+  return limitation.empty() ? api_name_trouble(config) : limitation;
 }
 
-void ApiServer::start(const Service& service, base::Lane& maintenance) {
-  node::Node& node = service.node;
+void ApiServer::start(const Service& service, base::Lane& maintenance, base::Task on_late_bind,
+                      base::ThreadLane::FailureHandler on_failure) {
   feeds_->watch(maintenance);
-  webhook_ = std::make_unique<changes::Webhook>(node, *feeds_);
+  webhook_ = std::make_unique<changes::Webhook>(node_, *feeds_);
   webhook_->start();
-  if (!server_) return;
+  if (server_) return serve_routes(service, maintenance);
+  if (api_listen_address(node_.config()).empty()) return;
+  retries_ = base::ThreadLane::start("hql-listen", std::move(on_failure));
+  listen_later([this, service, &maintenance, announce = std::move(on_late_bind)] {
+    announce();
+    serve_routes(service, maintenance);
+  });
+}
+
+void ApiServer::serve_routes(const Service& service, base::Lane& maintenance) {
+  node::Node& node = service.node;
   http::Routes routes;
   vitals_ = std::make_unique<http::Vitals>(node, *server_, maintenance);
   http::add_node_routes(routes, {node, *server_, [service] { return status_json(service); }, *vitals_,
@@ -132,6 +159,7 @@ void ApiServer::start(const Service& service, base::Lane& maintenance) {
 }
 
 void ApiServer::finish() {
+  if (retries_) retries_->stop();
   if (listeners_) listeners_->stop();
   if (webhook_) webhook_->stop();
   feeds_->stop();  // streams never end by themselves

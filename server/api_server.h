@@ -1,5 +1,5 @@
 // ApiServer: the HTTP server of an owned node (server/http/server.h): where it listens, and what it offers. A node starts also when its address
-// cannot be had: its databases matter more. Then the log, hql_events and hql_status() say why.
+// cannot be had: its databases matter more. Then the log, hql_events and hql_status() say why, and it tries again every second.
 // Called by server/owned_node.cc, on the thread that starts and stops the node.
 #pragma once
 
@@ -8,6 +8,8 @@
 #include <string>
 
 #include "base/ids.h"
+#include "base/lane.h"
+#include "base/mutex.h"
 #include "net/tls/tls_context.h"
 #include "node/config/config.h"
 #include "node/node.h"
@@ -28,22 +30,32 @@ class ApiServer {
  public:
   // Binds `listen_addr_api`, else the node's own API address in `nodes`. Without `secret_api` it takes the same port on 127.0.0.1 instead.
   // `tls`: null for plain HTTP.
-  ApiServer(node::Node& node, const node::Config& config, std::shared_ptr<net::TlsContext> tls);
-  [[nodiscard]] const ApiAddress& address() const { return address_; }
+  ApiServer(node::Node& node, std::shared_ptr<net::TlsContext> tls);
+  [[nodiscard]] ApiAddress address() const;  // any thread
   [[nodiscard]] const http::SqlWatch& watch() const { return watch_; }
   [[nodiscard]] const changes::Feeds& feeds() const { return *feeds_; }
   // Accepts clients, and tells what has changed. What `service` refers to must outlive stop().
   // `maintenance`: a lane that may wait for the disk; it must have stopped before this object goes.
-  void start(const Service& service, base::Lane& maintenance);
+  // `on_late_bind` runs when a later attempt gets the address. It and `on_failure` run on the lane of these attempts, until finish() returns.
+  void start(const Service& service, base::Lane& maintenance, base::Task on_late_bind,
+             base::ThreadLane::FailureHandler on_failure);
   // See server/http/server.h.
   void finish();
   // `reads`: the deadline for statements that run. False: as for http::SqlReaders::stop().
   bool stop(base::Micros deadline, base::Micros reads);
 
  private:
-  void listen(node::Node& node, const node::Config& config, std::string wanted, std::shared_ptr<net::TlsContext> tls);
+  // One attempt. It sets server_ if it succeeds, and reports what has changed.
+  void listen();
+  // Returns the limitation that applies to the new server_, or "".
+  base::Result<std::string> bind_server();
+  void listen_later(const base::Task& on_bound);
+  void serve_routes(const Service& service, base::Lane& maintenance);
 
-  ApiAddress address_;
+  node::Node& node_;
+  const std::shared_ptr<net::TlsContext> tls_;  // shared with whoever changes the certificate
+  mutable base::Mutex mutex_;
+  ApiAddress address_ GUARDED_BY(mutex_);
   http::SqlWatch watch_;
   std::unique_ptr<http::SqlApi> rqlite_;
   std::unique_ptr<http::hrana::Api> hrana_;
@@ -54,6 +66,8 @@ class ApiServer {
   std::unique_ptr<changes::Feeds> feeds_;
   std::unique_ptr<changes::Webhook> webhook_;
   std::unique_ptr<http::Server> server_;  // null: nobody listens
+  // Null unless the first attempt failed. This lane then creates server_ and the parts behind its routes, so finish() joins it first.
+  std::unique_ptr<base::ThreadLane> retries_;
 };
 
 }  // namespace server

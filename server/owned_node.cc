@@ -38,6 +38,7 @@
 #include "server/start/data_dir_lock.h"
 #include "server/start/hiqlite_data.h"
 #include "server/start/inputs.h"
+#include "server/start/own_name.h"
 #include "server/start/start_room.h"
 #include "vfs/image/images.h"
 #include "vfs/mapped/path_record.h"
@@ -122,11 +123,12 @@ class RealNode final : public OwnedNode {
     };
   }
   [[nodiscard]] Service service() const {
-    return {*node_, *scratch_, *writers_, *backups_, api_->address(), api_->watch(), api_->feeds()};
+    const auto api = [server = api_.get()] { return server->address(); };
+    return {*node_, *scratch_, *writers_, *backups_, api, raft_trouble_, api_->watch(), api_->feeds()};
   }
   Status listen(const node::Config& config);
   [[nodiscard]] exec::ExecutorParams executor_params();
-  Status write_node_json();
+  void write_node_json();
   void open_kv_file(const node::Config& config);
   Status serve_processes();
   void end_use();
@@ -135,6 +137,7 @@ class RealNode final : public OwnedNode {
   // Released by stop(). The object itself may live a little longer, because of a call in progress.
   std::optional<DataDirLock> lock_;
   base::NodeId id_;
+  std::string raft_trouble_;
   std::unique_ptr<net::LoopLane> loop_;
   std::unique_ptr<base::ThreadLane> log_;
   std::unique_ptr<base::ThreadLane> apply_;
@@ -185,10 +188,15 @@ Status RealNode::listen(const node::Config& config) {
   auto listening = net::TcpTransport::listen(*loop_, std::move(options));
   if (!listening) return listening.error();
   transport_ = std::move(*listening);
+  raft_trouble_ = raft_name_trouble(config);
+  if (raft_trouble_.empty()) return {};
+  base::log_warn("net: " + raft_trouble_);
+  node_->note("peer", raft_trouble_);
   return {};
 }
 
-Status RealNode::write_node_json() {
+// This file is only for people and scripts. A node whose disk is full must still start, so that it can be read.
+void RealNode::write_node_json() {
   const base::Json json = {{"node_id", id_.value},
                            {"pid", static_cast<std::int64_t>(::getpid())},
                            {"version", HQL_VERSION},
@@ -197,7 +205,8 @@ Status RealNode::write_node_json() {
                            {"incarnation", base::hex16(node_->self().incarnation.value)}};
   // An address is shown as it was configured, even if it is not valid UTF-8.
   const std::string text = base::dump_json_indented(json, 2) + "\n";
-  return base::write_file_atomic(base::posix_env(), data_dir(), "node.json", base::view_of(text));
+  const Status written = base::write_file_atomic(base::posix_env(), data_dir(), "node.json", base::view_of(text));
+  if (!written) base::log_warn(written.error().message);
 }
 
 // Without kv_file an old file goes out of the way. If it were read some day, keys that were removed meanwhile would come back, on all nodes.
@@ -295,10 +304,9 @@ Status RealNode::run(node::Config config) {
   HQL_TRY(writers_->hold_for_commits_in_doubt(data_dir()));  // before the node applies anything
   HQL_ASSIGN(backups, Backups::make(*node_, *loop_, failure_of("hql-backup")));
   backups_ = std::move(backups);
-  api_ = std::make_unique<ApiServer>(*node_, config, certificates_->api());
+  api_ = std::make_unique<ApiServer>(*node_, certificates_->api());
 
-  // This file is only for people and scripts. A node whose disk is full must still start, so that it can be read.
-  if (const auto written = write_node_json(); !written) base::log_warn(written.error().message);
+  write_node_json();
   vfs::bind_node({id_, data_dir(), node_.get(), [this](const std::string& name) { return images_->find(name); },
                   [this](const std::string& name, const std::string& at) { return backups_->past(name, at); }});
   bound_ = true;
@@ -306,7 +314,8 @@ Status RealNode::run(node::Config config) {
   HQL_TRY(serve_processes());
   certificates_->watch(*maintenance_, [this](const std::string& what) { node_->note("tls", what); });
   node_->start();
-  api_->start(service(), *maintenance_);
+  api_->start(
+      service(), *maintenance_, [this] { write_node_json(); }, failure_of("hql-listen"));
   backups_->start();
   const base::MutexLock lock(use_mutex_);
   used_ = node_.get();

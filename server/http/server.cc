@@ -188,8 +188,12 @@ base::Result<std::unique_ptr<Server>> Server::listen(const ServerOptions& option
   const auto reach = login ? net::Reach::kAnywhere : net::Reach::kLoopbackOnly;
   HQL_ASSIGN(address, net::parse_address(options.listen, options.key));
   HQL_ASSIGN(listener, net::open_listener(options.listen, options.key, reach));
+  const int fd = listener.fd;
   auto impl = std::make_unique<Impl>(options, std::move(listener), address.host);
-  HQL_TRY(impl->run());
+  if (const base::Status running = impl->run(); !running) {
+    base::close_tracked(fd);  // or the next attempt would find the port in use
+    return running.error();
+  }
   return std::unique_ptr<Server>(new Server(std::move(impl)));
 }
 

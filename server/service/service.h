@@ -43,7 +43,8 @@ struct Service {
   exec::Scratch& scratch;
   AttachedWriters& writers;
   Backups& backups;
-  const ApiAddress& api;
+  std::function<ApiAddress()> api;  // as it is now
+  const std::string& raft_trouble;  // server/start/own_name.h
   const http::SqlWatch& watch;
   const changes::Feeds& feeds;
 };

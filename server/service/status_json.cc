@@ -82,6 +82,7 @@ std::string status_json(const Service& service) {
   const node::NodeStatus status = service.node.status();
   const node::Config& config = service.node.config();
   const node::NodeAddress* self = config.self();
+  const ApiAddress api = service.api();
   Json json = {
       {"version", HQL_VERSION},
       {"format", status.format},
@@ -98,8 +99,9 @@ std::string status_json(const Service& service) {
       {"pid", static_cast<std::int64_t>(::getpid())},
       {"data_dir", config.data_dir},
       {"raft_addr", self != nullptr ? self->raft_addr : ""},
-      {"api_addr", service.api.address},
-      {"api_error", service.api.trouble},
+      {"raft_error", service.raft_trouble},
+      {"api_addr", api.address},
+      {"api_error", api.trouble},
       {"raft_tls", config.raft_tls()},
       {"api_tls", config.api_tls()},
       {"settings", settings_of(config)},

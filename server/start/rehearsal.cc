@@ -17,6 +17,7 @@
 #include "server/start/data_dir_access.h"
 #include "server/start/hiqlite_data.h"
 #include "server/start/inputs.h"
+#include "server/start/own_name.h"
 
 namespace server {
 namespace {
@@ -111,6 +112,8 @@ Findings rehearse_start(const node::Config& config) {
   const net::Reach peers = config.secret_raft.empty() ? net::Reach::kLoopbackOnly : net::Reach::kAnywhere;
   check_listener(raft_listen_address(config), "listen_addr_raft", peers, found);
   check_listener(api_listen_address(config), "listen_addr_api", net::Reach::kAnywhere, found);
+  for (const std::string& trouble : {raft_name_trouble(config), api_name_trouble(config)})
+    if (!trouble.empty()) found.warnings.push_back(trouble);
   const auto inputs = read_inputs(config);
   if (!inputs) {
     found.errors.push_back(inputs.error());
