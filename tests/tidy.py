@@ -52,6 +52,14 @@ def in_folder(path, *folders):
     return any(path == folder or path.startswith(folder + "/") for folder in folders)
 
 
+# The library runs in its host's locale. The command line sets none.
+IN_HOST_LOCALE = outside("base/text/c_locale.cc", "cli", "tests", "bench")
+LOCALE_CALLS = """tolower toupper towlower towupper isalpha isalnum islower isupper isspace isblank isprint isgraph ispunct iscntrl strcasecmp
+    strncasecmp strcasestr strcoll strxfrm fnmatch regcomp strtod strtof strtold stod stof stold atof strftime strptime strerror strerror_r
+    gai_strerror strsignal setlocale uselocale localeconv nl_langinfo mbstowcs wcstombs mbrtowc"""
+LOCALE_FIX = "it follows the host's locale: use base/text/ascii.h or base/text/c_locale.h"
+FLOAT_FORMAT = re.compile(r"""(?<!\w)v?(?:s|sn|f|d|as)?(?:printf|scanf)\s*\([^;]*?"[^"\n]*%(?:'|[-+#\d.*]*[lL]?[aefgAEFG])""")
+
 # (rule, pattern over code without comments and strings, where it holds, what to write instead)
 BANNED = [
     ("throw", r"\bthrow\b", everywhere, "return base::Result (base/result.h)"),
@@ -86,12 +94,13 @@ BANNED = [
              r"|(?<![\w.])_json\b|\bnlohmann::(?:json|ordered_json|basic_json|detail)\b|(?:\.|->)dump\s*\(",
      outside("base/text/json.h", "base/text/json.cc", "tests"),
      "base::Json, read_json() and dump_json() (base/text/json.h), or scan_json(): they have limits, and are compiled once"),
+    ("locale", rf"(?<![\w.>:])(?:std::|::)?(?:{'|'.join(LOCALE_CALLS.split())})\b", IN_HOST_LOCALE, LOCALE_FIX),
     ("cxx20", r"\bstd::(?:format|expected|ranges|views|source_location)\b", everywhere, "not in both g++ 12 and clang 14 with libstdc++ 12"),
 ]
 # Those patterns are slow, because they begin with no literal. Every match contains one of these texts, so a file without them is not searched.
 HINTS = {rule: texts.split() for rule, texts in {
     "throw": "throw", "sleep": "sleep", "sprintf": "sprintf", "strcpy": "strc strnc stpcpy gets", "rand": "rand", "time": "time",
-    "system": "system popen", "setjmp": "jmp", "assert": "assert", "namespace": "using",
+    "system": "system popen", "setjmp": "jmp", "assert": "assert", "namespace": "using", "locale": LOCALE_CALLS,
     "thread": "::thread ::jthread ::async pthread_create", "mutex": "::mutex _mutex ::lock_guard _lock ::condition_variable",
     "print": "printf puts putchar ::cout ::cerr ::clog", "exit": "exit Exit", "signal": "signal sigaction", "atexit": "exit", "atfork": "atfork",
     "json": "::parse ::accept ::from_ sax json_literals _json nlohmann dump", "cxx20": "::format ::expected ::ranges ::views ::source_location",
@@ -243,6 +252,11 @@ def check_code(report, path, text, lines):
                 continue
             found = match.group(0).rstrip("({ \t")
             report.add(path, number, rule, f"{found} is banned; {fix}", lines)
+    if IN_HOST_LOCALE(path) and ("printf" in stripped or "scanf" in stripped):
+        for match in FLOAT_FORMAT.finditer(text):
+            number = text.count("\n", 0, match.start()) + 1
+            if re.search("printf|scanf", stripped_lines[number - 1]):
+                report.add(path, number, "locale", f"this number format is banned; {LOCALE_FIX}", lines)
     if path.endswith(".h") and not re.search(r"^#pragma once$", text, re.MULTILINE):
         report.add(path, 1, "once", "a header without #pragma once; add it below the opening comment")
     if not re.match(r"//|/\*", text):

@@ -26,7 +26,7 @@ std::string utc_text(std::int64_t seconds, const char* format) {
   std::tm parts{};
   ::gmtime_r(&at, &parts);
   char text[40];
-  return {text, std::strftime(text, sizeof text, format, &parts)};
+  return {text, std::strftime(text, sizeof text, format, &parts)};  // tidy: allow(locale) numbers only
 }
 
 std::string time_text(Micros time) {
