@@ -81,8 +81,8 @@ BANNED = [
     ("mutex", r"\bstd::(?:(?:recursive_|shared_|timed_)*mutex|lock_guard|unique_lock|scoped_lock|shared_lock|condition_variable\w*)\b",
      outside("base/mutex.h"), "base::Mutex, MutexLock, CondVar (base/mutex.h): they carry thread-safety annotations"),
     ("print", r"(?<![\w.>:])(?:std::)?(?:printf|puts|putchar|vprintf)\s*\(|\bstd::(?:cout|cerr|clog)\b|\bfprintf\s*\(\s*std(?:out|err)\b",
-     outside("cli", "tests", "bench"), "return the error, or base::log (base/log.h): we are a guest in this process"),
-    ("exit", r"(?<![\w.>:])(?:std::|::)?(?:exit|_exit|quick_exit|_Exit)\s*\(", outside("cli", "tests", "bench"),
+     outside("cli", "tests", "bench", "packages/c/example.c"), "return the error, or base::log (base/log.h): we are a guest in this process"),
+    ("exit", r"(?<![\w.>:])(?:std::|::)?(?:exit|_exit|quick_exit|_Exit)\s*\(", outside("cli", "tests", "bench", "packages/c/example.c"),
      "return an error: the process is the host's"),
     ("signal", r"(?<![\w.>:])(?:std::|::)?(?:signal|sigaction)\s*\(", outside("cli", "tests", "bench"),
      "the host's handlers are never touched (R2); lanes block signals"),
@@ -108,7 +108,8 @@ HINTS = {rule: texts.split() for rule, texts in {
 
 # (rule, pattern of the included name, where it is banned, the fix)
 BANNED_INCLUDES = [
-    ("sqlite", r"sqlite3\.h", outside("tests", "bench", "cli"), "include base/sqlite.h: everything goes through the host's table of routines"),
+    ("sqlite", r"sqlite3\.h", outside("tests", "bench", "cli", "packages/c/example.c"),
+     "include base/sqlite.h: everything goes through the host's table of routines"),
     ("sqlite", r"sqlite3ext\.h", outside("base/sqlite.h", "tests"), "include base/sqlite.h"),
     ("seam", r"base/sqlite\.h|uv\.h|openssl/.*|thread|future|chrono|condition_variable|fstream|iostream|filesystem|fcntl\.h|unistd\.h"
              r"|sys/socket\.h|time\.h|ctime|base/thread_lane\.h", inside(*SIMULATED),
