@@ -34,7 +34,10 @@ def decimal_comma(workspace):
     assert any(float(line.split()[-1]) % 1 for line in metrics.splitlines() if not line.startswith("#"))
 
     def history_has_a_fraction():
-        history = json.loads(ask(address, "/history?node=1")[1])
+        code, text = ask(address, "/history?node=1")
+        if code == 404:  # nothing is measured yet
+            return False
+        history = json.loads(text)
         assert all(len(point) <= 1 + len(history["names"]) for point in history["points"]), history
         return any(number and number % 1 for point in history["points"] for number in point)
 
