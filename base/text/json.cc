@@ -33,8 +33,8 @@ char nlohmann::detail::lexer<base::Json, base::JsonInput>::get_decimal_point() n
   return '.';
 }
 template <>
-[[gnu::nonnull(2)]] void nlohmann::detail::lexer<base::Json, base::JsonInput>::strtof(double& f, const char* str,
-                                                                                      char** endptr) noexcept {
+[[gnu::nonnull]] void nlohmann::detail::lexer<base::Json, base::JsonInput>::strtof(double& f, const char* str,
+                                                                                   char** endptr) noexcept {
   f = base::parse_double(str, endptr);
 }
 
