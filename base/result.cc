@@ -13,5 +13,10 @@ std::string to_string(const Error& error) {
 }
 
 Error make_error(Code code, std::string message) { return Error{code, std::move(message), 0}; }
+Error make_error(Code code, const char* message) { return Error{code, message, 0}; }
+
+void detail::construct_error(Error* place, const Error& error) { ::new (place) Error(error); }
+void detail::construct_error(Error* place, Error&& error) noexcept { ::new (place) Error(std::move(error)); }
+void detail::destroy_error(Error* error) noexcept { error->~Error(); }
 
 }  // namespace base

@@ -63,6 +63,26 @@ TEST(Result, MoveOnlyValue_MovedOut_Intact) {
   EXPECT_EQ(*taken, 5);
 }
 
+TEST(Result, CopiedAndAssigned_BetweenValueAndError_EachValueEndsOnce) {
+  static_assert(!std::is_copy_constructible_v<Result<std::unique_ptr<int>>>);
+  const auto counted = std::make_shared<int>(7);
+  const std::string message(100, 'x');
+  {
+    const Result<std::shared_ptr<int>> value = counted;
+    Result<std::shared_ptr<int>> changing = value;
+    EXPECT_EQ(counted.use_count(), 3);
+    changing = make_error(Code::kIo, message);
+    EXPECT_EQ(counted.use_count(), 2);
+    changing = changing.error();  // from a part of itself
+    const auto failed = changing;
+    changing = value;
+    EXPECT_EQ(failed.error().message, message);
+    EXPECT_EQ(*changing, counted);
+    EXPECT_EQ(counted.use_count(), 3);
+  }
+  EXPECT_EQ(counted.use_count(), 1);
+}
+
 TEST(ResultDeathTest, Value_OfAnError_EndsTheProcess) {
   const Result<int> failed = make_error(Code::kIo, "gone");
   EXPECT_DEATH(static_cast<void>(failed.value()), "CHECK failed at .*result.h:[0-9]+: has_value");
