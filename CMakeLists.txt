@@ -71,6 +71,17 @@ set(is_test $<BOOL:$<TARGET_PROPERTY:HQL_TEST_CODE>>)
 target_compile_options(hql_flags INTERFACE $<${is_test}:$<IF:$<BOOL:$<TARGET_PROPERTY:HQL_COMPUTES>>,-O1,-O0>>)
 target_link_libraries(hql_flags INTERFACE Threads::Threads ${CMAKE_DL_LIBS})
 target_compile_definitions(hql_flags INTERFACE HQL_VERSION="${PROJECT_VERSION}" _GNU_SOURCE)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # g++ collects no garbage below 512 MiB, which is less than the large units need anyway.
+  target_compile_options(hql_flags INTERFACE --param=ggc-min-heapsize=524288)
+  if(CMAKE_CXX_FLAGS MATCHES "-O2")
+    # By default inlining may grow a unit by 40 %. g++ inlines the most useful calls first.
+    target_compile_options(hql_flags INTERFACE --param=inline-unit-growth=5 --param=large-unit-insns=20000)
+    # Passes that cost compile time, and gain nothing in bench/.
+    target_compile_options(hql_flags INTERFACE -fno-schedule-insns2 -fno-gcse -fno-rerun-cse-after-loop -fno-ipa-icf -fno-ipa-modref
+                           -fno-partial-inlining -fno-devirtualize-speculatively -fno-lifetime-dse -fno-thread-jumps -fno-tree-pta)
+  endif()
+endif()
 set(HQL_UNDEFINED -fsanitize=undefined -fno-sanitize-recover=undefined)
 if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
   list(APPEND HQL_UNDEFINED -fno-sanitize=vptr,function -fsanitize-ignorelist=${source_from_build}/tests/support/sanitizer_ignore.txt)
@@ -138,6 +149,7 @@ function(hql_together target)
   endif()
   get_target_property(others ${target} SOURCES)
   set(files ${others})
+  set(sources "")
   list(FILTER files INCLUDE REGEX "\\.cc$")
   list(FILTER others EXCLUDE REGEX "\\.cc$")
   foreach(file ${files})
@@ -156,12 +168,37 @@ function(hql_together target)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${sources} ${planted})  # a new name may part them
 endfunction()
 
-# For code that mostly waits for a disk, a socket or a library: g++ takes a third less time with -Os than with -O2.
-function(hql_compile_quickly target)
-  if(CMAKE_CXX_FLAGS MATCHES "-O2")
-    target_compile_options(${target} PRIVATE -Os)
-    set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)  # they were compiled with other flags
+# Cold code runs seldom, or mostly waits for a disk, a socket or a library. It is compiled with -O1, in units of its own.
+# Each word is the start of a path. No commit, query or cache command may spend its time here.
+set(HQL_COLD cli/ server/backup/ server/service/backup/ server/start/ server/api/admin/ server/api/dashboard/ server/api/files/
+    server/api_server server/new_owner server/owned_node server/service/status_json
+    node/config/ node/cluster/bootstrap node/cluster/formation node/cluster/hello node/cluster/leader_requests node/cluster/member_order
+    node/cluster/membership node/cluster/scaling node/cluster/takeover node/shutdown node/storage/format1 node/storage/held_data
+    node/storage/identity node/storage/listed node/storage/meta node/storage/migration node/storage/recovery)
+list(JOIN HQL_COLD "|" HQL_COLD)
+
+# Moves the cold files of a target into the target <target>_cold. Other flags need other precompiled headers; hql_node_cold makes them.
+function(hql_split_cold target)
+  get_target_property(sources ${target} SOURCES)
+  file(RELATIVE_PATH folder ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR})
+  set(cold "")
+  foreach(file ${sources})
+    if("${folder}/${file}" MATCHES "^(${HQL_COLD}).*\\.cc$")
+      list(APPEND cold ${file})
+    endif()
+  endforeach()
+  if(NOT cold OR NOT CMAKE_CXX_FLAGS MATCHES "-O2")
+    return()
   endif()
+  list(REMOVE_ITEM sources ${cold})
+  list(APPEND sources $<TARGET_OBJECTS:${target}_cold>)
+  set_target_properties(${target} PROPERTIES SOURCES "${sources}")
+  add_library(${target}_cold OBJECT ${cold})
+  target_include_directories(${target}_cold PRIVATE $<TARGET_PROPERTY:${target},INCLUDE_DIRECTORIES>)
+  target_compile_definitions(${target}_cold PRIVATE $<TARGET_PROPERTY:${target},COMPILE_DEFINITIONS>)
+  target_compile_options(${target}_cold PRIVATE $<TARGET_PROPERTY:${target},COMPILE_OPTIONS> -O1)
+  hql_common_headers(${target}_cold hql_node_cold <filesystem> <nlohmann/json.hpp>)
+  hql_together(${target}_cold)
 endfunction()
 
 # hql_library(<name> SOURCES a.cc ... DEPS base ... [LIBS ...]): the target hql_<name>. TEST: it is test code.
@@ -180,20 +217,21 @@ function(hql_library name)
     target_link_libraries(hql_${name} PUBLIC hql_${dep})
   endforeach()
   hql_common_headers(hql_${name} ${headers})
+  hql_split_cold(hql_${name})
   hql_together(hql_${name})
 endfunction()
 
 enable_testing()
 add_custom_target(unit_tests)
 # Ninja starts the units in this order. With the largest first, no processor waits at the end.
-set(folders base server node ext vfs exec cli net raft wal kv cache pages)
+set(folders base node server ext vfs exec cli net raft wal kv cache pages)
 if(HQL_TESTS)
   include(tests/tests.cmake)
   list(APPEND folders bench
        tests/support tests/base tests/raft tests/wal tests/pages tests/cache tests/kv tests/net tests/vfs tests/node tests/exec
        tests/server/http tests/server/api tests/server/backup tests/server/changes
        tests/sim tests/ext tests/cli tests/hosts tests/packages tests/cluster tests/faults tests/compat tests/power tests/fuzz tests/house
-       tests/docs tests/acceptance tests/machines tests/threads tests/examples)
+       tests/docs tests/acceptance tests/machines tests/threads tests/examples tests/systems)
 endif()
 foreach(folder ${folders})
   if(EXISTS ${CMAKE_SOURCE_DIR}/${folder}/CMakeLists.txt)

@@ -10,6 +10,6 @@ add_executable(hiqlite
 target_link_libraries(hiqlite PRIVATE hql_flags hql_ext hql_elf PkgConfig::SQLITE)
 target_compile_definitions(hiqlite PRIVATE HQL_ARCHITECTURE="${CMAKE_LIBRARY_ARCHITECTURE}")
 hql_common_headers(hiqlite hql_base)
+hql_split_cold(hiqlite)
 hql_together(hiqlite)
-hql_compile_quickly(hiqlite)
 add_dependencies(hiqlite hiqlite_stub hiqlite_core hiqlite_preload)

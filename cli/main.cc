@@ -52,7 +52,7 @@ const Option* find_option(const Command& command, const std::string& word) {
   return nullptr;
 }
 
-int run(int count, char** words) {
+int dispatch(int count, char** words) {
   const std::string name = count > 1 ? words[1] : "--help";
   if (name == "--help" || name == "-h" || name == "help") {
     print_help();
@@ -182,4 +182,4 @@ base::Result<node::Config> load_config(const Parsed& parsed) {
 
 }  // namespace cli
 
-int main(int count, char** words) { return cli::run(count, words); }
+int main(int count, char** words) { return cli::dispatch(count, words); }

@@ -29,15 +29,15 @@ bool holds(const std::vector<MemberInfo>& list, base::Member member) {
   return std::any_of(list.begin(), list.end(), [&](const MemberInfo& info) { return info.member == member; });
 }
 
-void put(base::Writer& out, base::Member member) {
+void write_part(base::Writer& out, base::Member member) {
   out.u64(member.id.value);
   out.u64(member.incarnation.value);
 }
 
-void put(base::Writer& out, const std::vector<MemberInfo>& list) {
+void write_part(base::Writer& out, const std::vector<MemberInfo>& list) {
   out.u32(static_cast<std::uint32_t>(list.size()));
   for (const MemberInfo& info : list) {
-    put(out, info.member);
+    write_part(out, info.member);
     out.text(info.raft_addr);
     out.text(info.api_addr);
     out.u8(info.stays_learner ? 1 : 0);
@@ -82,7 +82,7 @@ void put_weights(base::Writer& out, const Configuration& configuration) {
   if (other.empty()) return;
   out.u32(static_cast<std::uint32_t>(other.size()));
   for (const MemberInfo* const info : other) {
-    put(out, info->member);
+    write_part(out, info->member);
     out.u8(info->kv_weight);
   }
 }
@@ -124,10 +124,10 @@ base::Bytes encode(const Configuration& configuration) {
   out.u8(base::version_of(configuration.format));
   out.u8(0);
   out.u16(0);
-  put(out, configuration.voters);
+  write_part(out, configuration.voters);
   out.u32(static_cast<std::uint32_t>(configuration.outgoing.size()));
-  for (const base::Member member : configuration.outgoing) put(out, member);
-  put(out, configuration.learners);
+  for (const base::Member member : configuration.outgoing) write_part(out, member);
+  write_part(out, configuration.learners);
   out.u32(static_cast<std::uint32_t>(configuration.removed.size()));
   for (const base::NodeId id : configuration.removed) out.u64(id.value);
   put_weights(out, configuration);

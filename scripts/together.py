@@ -55,7 +55,7 @@ def declared(file):
         if match := IMPORTED.match(line):
             names[match[1].split("::")[-1]] = match[1]
         elif match := ALIAS.match(line) or MACRO.match(line):
-            names[match[1]] = None if depth else written
+            names[match[1]] = written
         elif (match := TYPE.match(line) or VALUE.search(line)) and "::" not in match[1]:
             if depth or line.startswith("static "):
                 names[match[1]] = None

@@ -107,15 +107,15 @@ void Proxy::stop() {
   nodes_.stop();
 }
 
-base::Result<std::string> text_of(const std::string& path) {
+base::Result<std::string> read_text(const std::string& path) {
   HQL_ASSIGN(bytes, base::read_file(base::posix_env(), path, std::size_t{1} << 20));
   return std::string(base::text_of(bytes));
 }
 
 base::Result<std::shared_ptr<net::TlsContext>> tls_for_clients(const Parsed& parsed) {
   if (!parsed.has("cert") && !parsed.has("key")) return std::shared_ptr<net::TlsContext>();
-  HQL_ASSIGN(chain, text_of(parsed.get("cert")));
-  HQL_ASSIGN(key, text_of(parsed.get("key")));
+  HQL_ASSIGN(chain, read_text(parsed.get("cert")));
+  HQL_ASSIGN(key, read_text(parsed.get("key")));
   HQL_ASSIGN(certificate, net::Certificate::read({"--cert", chain}, {"--key", key}, ""));
   return net::TlsContext::make({.certificate = certificate, .authorities = {}});
 }

@@ -107,7 +107,7 @@ Result<kv::Outcome> ask_here(server::OwnedNode& owned, Begin begin) {
   return std::move(*outcome);
 }
 
-Status put(Caller& caller, const std::string& key, rpc::KvRequest request) {
+Status store_entry(Caller& caller, const std::string& key, rpc::KvRequest request) {
   HQL_ASSIGN(owned, caller.node());
   if (owned == nullptr) {
     const rpc::Call request_there{.op = rpc::Op::kKvPut, .request = rpc::encode(request), .key = key};
@@ -134,7 +134,7 @@ void fn_kv_put(sqlite3_context* context, int count, sqlite3_value** values) noex
                               "hql_kv_put: the value is NULL, which is what a missing key has; use hql_kv_del()");
     HQL_ASSIGN(request, options_of(arguments, 2, "hql_kv_put", {"n", "w", "ttl_ms", "replaces"}));
     request.value = std::move(value);
-    HQL_TRY(put(Caller::of(context), key, std::move(request)));
+    HQL_TRY(store_entry(Caller::of(context), key, std::move(request)));
     sqlite3_result_int(context, 1);
     return {};
   });
@@ -147,7 +147,7 @@ void fn_kv_del(sqlite3_context* context, int count, sqlite3_value** values) noex
     HQL_TRY(arguments.expect(1, 2, "hql_kv_del(key[, options])"));
     HQL_ASSIGN(key, key_of(arguments));
     HQL_ASSIGN(request, options_of(arguments, 1, "hql_kv_del", {"n", "w", "replaces"}));
-    HQL_TRY(put(Caller::of(context), key, std::move(request)));
+    HQL_TRY(store_entry(Caller::of(context), key, std::move(request)));
     sqlite3_result_int(context, 1);
     return {};
   });

@@ -27,7 +27,7 @@ base::ForkedMutex g_in_child{g_mutex};
 bool g_loaded GUARDED_BY(g_mutex) = false;
 
 // `api` is the caller's own table. After a refusal, our copy of the table may belong to another SQLite.
-int fail(char** message, const sqlite3_api_routines* api, const base::Error& error) {
+int fail_load(char** message, const sqlite3_api_routines* api, const base::Error& error) {
   if (message != nullptr) *message = api->mprintf("%s", base::to_string(error).c_str());
   return SQLITE_ERROR;
 }
@@ -46,16 +46,16 @@ void tell_unreplicated(const std::string& path) {
 int open_connection(sqlite3* db, char** message, const sqlite3_api_routines* api) noexcept {
   try {
     if (auto opened = vfs::check_opened(db); !opened) {
-      fail(message, api, opened.error());
+      fail_load(message, api, opened.error());
       return vfs::connection_info(db).managed ? vfs::code_of(opened.error()) : SQLITE_ERROR;
     }
-    if (auto registered = register_functions(db); !registered) return fail(message, api, registered.error());
+    if (auto registered = register_functions(db); !registered) return fail_load(message, api, registered.error());
     if (const std::string file = vfs::unreplicated_file(db); !file.empty()) tell_unreplicated(file);
     if (g_foreign_keys_everywhere && vfs::connection_info(db).managed)
       sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, 1, nullptr);
     return SQLITE_OK;
   } catch (const std::exception& exception) {
-    return fail(message, api, base::make_error(base::Code::kInternal, exception.what()));
+    return fail_load(message, api, base::make_error(base::Code::kInternal, exception.what()));
   }
 }
 
@@ -106,16 +106,16 @@ int load(sqlite3* db, char** message, const sqlite3_api_routines* api) noexcept 
   try {
     const base::MutexLock lock(g_mutex);
     if (g_loaded) {
-      if (auto same = check_same_host(api); !same) return fail(message, api, same.error());
-      if (auto registered = ensure_functions(db); !registered) return fail(message, api, registered.error());
+      if (auto same = check_same_host(api); !same) return fail_load(message, api, same.error());
+      if (auto registered = ensure_functions(db); !registered) return fail_load(message, api, registered.error());
       // The host may have made the entry an automatic extension. After any other result SQLite skips the later ones, ours too.
       return SQLITE_OK;
     }
-    if (auto loaded = load_first(db, api); !loaded) return fail(message, api, loaded.error());
+    if (auto loaded = load_first(db, api); !loaded) return fail_load(message, api, loaded.error());
     g_loaded = true;
     return SQLITE_OK_LOAD_PERMANENTLY;
   } catch (const std::exception& exception) {
-    return fail(message, api, base::make_error(base::Code::kInternal, exception.what()));
+    return fail_load(message, api, base::make_error(base::Code::kInternal, exception.what()));
   }
 }
 

@@ -11,13 +11,13 @@ namespace {
 using base::Member;
 using base::NodeId;
 
-constexpr char kFile[] = "listed";
+constexpr char kListedFile[] = "listed";
 constexpr std::size_t kListedMax = 4 * raft::kMembersMax;  // older incarnations are forgotten
 constexpr base::Micros kRemovalTime = 5 * base::kSecond;   // then the node asks again
 
 Listed read_listed(Site& site) {
   if (!site.config.in_stateful_set()) return {};
-  const std::string path = site.config.data_dir + "/" + kFile;
+  const std::string path = site.config.data_dir + "/" + kListedFile;
   const auto bytes = base::read_file(*site.parts.env, path, 1 + kListedMax * sizeof(std::uint64_t));
   auto listed = bytes ? decode_listed(*bytes) : base::Result<Listed>(bytes.error());
   if (listed) return std::move(*listed);
@@ -69,7 +69,7 @@ void Scaling::remember(const std::vector<Member>& members) {
   stored_ = storing_ = true;
   driver_.with_log(
       [this, bytes = encode_listed(listed_)](wal::Log&) {
-        return base::write_file_atomic(*site_.parts.env, site_.config.data_dir, kFile, bytes);
+        return base::write_file_atomic(*site_.parts.env, site_.config.data_dir, kListedFile, bytes);
       },
       [this](const base::Status& written) {
         storing_ = false;

@@ -9,4 +9,3 @@ hql_library(backup
     store/catalog.cc store/download.cc store/folder_store.cc store/inventory.cc store/listing.cc store/manifest.cc store/own_keys.cc
     store/retention.cc store/succession.cc
   DEPS base pages cache net node LIBS PkgConfig::ZSTD PkgConfig::SSL PkgConfig::SODIUM)
-hql_compile_quickly(hql_backup)

@@ -6,8 +6,11 @@
 #include "server/api/hrana/results.h"
 
 namespace http::hrana {
+namespace {
 
 using Kind = StreamRequest::Kind;
+
+}  // namespace
 
 Statement* single_write(Body& body) {
   if (!body.baton.empty()) return nullptr;

@@ -1,4 +1,4 @@
-// Reads the body without a tree of it in memory: the parser calls Reader for each part.
+// Reads the body without a tree of it in memory: the parser calls BodyReader for each part.
 #include "server/api/rqlite/sql_body.h"
 
 #include <cstdint>
@@ -19,9 +19,9 @@ using exec::Value;
 enum class Place : std::uint8_t { kOutside, kList, kStatement, kNames, kBlob };
 
 // The functions are those of base::MsgpackHandler; false ends the parsing.
-class Reader final : public base::MsgpackHandler {
+class BodyReader final : public base::MsgpackHandler {
  public:
-  explicit Reader(Format format) : format_(format) {}
+  explicit BodyReader(Format format) : format_(format) {}
 
   base::Status read(const std::string& body) {
     return format_ == Format::kJsonText ? base::scan_json(body, "body", *this)
@@ -166,7 +166,7 @@ void decode_blob_literals(exec::Statement& statement) {
 }  // namespace
 
 base::Result<std::vector<exec::Statement>> statements_in(const std::string& body, Format format) {
-  Reader reader(format);
+  BodyReader reader(format);
   const base::Status parsed = reader.read(body);
   if (reader.statements.size() > exec::kStatementCountMax)
     return base::make_error(base::Code::kTooLarge,
