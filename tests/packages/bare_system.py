@@ -25,12 +25,21 @@ class BareSystem:
     def __exit__(self, *_):
         shutil.rmtree(self.root)
 
+    def command(self, script, folder, network):
+        # As on a booted system: the root is a mount point, and there are terminals and shared memory.
+        prepare = ('mount --bind "$0" "$0"; mount -t proc proc "$0/proc"; mkdir -p "$0/dev/pts" "$0/dev/shm"; '
+                   'mount -t devpts -o newinstance,ptmxmode=666 devpts "$0/dev/pts"; mount -t tmpfs tmpfs "$0/dev/shm"; '
+                   + ("" if network else "ip link set lo up; ") + 'exec "$@"')
+        return ["unshare", "--pid", "--kill-child", "--mount", *([] if network else ["--net"]), "sh", "-ec", prepare, self.root,
+                "chroot", f"--userspec={self.user}", self.root, "/usr/bin/env", "-i", "-C", folder, *self.environment, "sh", "-ec", script]
+
+    def show(self, script, folder):
+        """Runs a long script with the network, and lets it print."""
+        subprocess.run(self.command(script, folder, network=True), stdin=subprocess.DEVNULL, check=True)
+
     def run(self, script, folder="/user", network=False):
         """What a script of the shell prints. Every command of it must succeed."""
-        offline = [] if network else ["--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
-        words = ["unshare", "--pid", "--kill-child", f"--mount-proc={self.root}/proc", *offline, "chroot", f"--userspec={self.user}", self.root,
-                 "/usr/bin/env", "-i", "-C", folder, *self.environment, "sh", "-ec", script]
-        done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=3600, check=False)
+        done = subprocess.run(self.command(script, folder, network), stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
         assert done.returncode == 0, f"{script}: {done.stdout[-1000:]}{done.stderr[-2000:]}"
         return done.stdout
 

@@ -17,6 +17,7 @@ from installing import (
     attempt,
     built,
     check_command,
+    copy_checkout,
     minimal_debian,
     need,
     node22,
@@ -37,7 +38,7 @@ CARGO_TARGET = os.path.join(ROOT, "build", "release", "rust-from-source")  # kep
 def repository(folder):
     """The checkout as it is now, committed in a repository of its own. Returns its folder."""
     place = os.path.join(folder, CLONE)
-    shutil.copytree(ROOT, place, ignore=shutil.ignore_patterns(".git", "build", "target", "node_modules", "hiqlite-data"), symlinks=True)
+    copy_checkout(place)
     for words in (["init", "-q"], ["add", "-A"], ["-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "-qm", "test"]):
         run(["git", *words], place, GIT_CONFIG_GLOBAL=os.devnull)
     return place

@@ -53,6 +53,11 @@ def run(words, folder, **environment):
     return done.stdout
 
 
+def copy_checkout(place):
+    """The checkout as it is now, without its history and builds."""
+    shutil.copytree(ROOT, place, ignore=shutil.ignore_patterns(".git", "build", "target", "node_modules", "hiqlite-data"), symlinks=True)
+
+
 def program_of(language, block):
     """The program on the page of a package."""
     with open(os.path.join(ROOT, "packages", language, "README.md"), encoding="utf-8") as page:
