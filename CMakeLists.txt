@@ -77,9 +77,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   if(CMAKE_CXX_FLAGS MATCHES "-O2")
     # By default inlining may grow a unit by 40 %. g++ inlines the most useful calls first.
     target_compile_options(hql_flags INTERFACE --param=inline-unit-growth=5 --param=large-unit-insns=20000)
-    # Passes that cost compile time, and gain nothing in bench/.
-    target_compile_options(hql_flags INTERFACE -fno-schedule-insns2 -fno-gcse -fno-rerun-cse-after-loop -fno-ipa-icf -fno-ipa-modref
-                           -fno-partial-inlining -fno-devirtualize-speculatively -fno-lifetime-dse -fno-thread-jumps -fno-tree-pta)
+    # The processor reorders instructions itself, and identical functions only take room.
+    target_compile_options(hql_flags INTERFACE -fno-schedule-insns2 -fno-ipa-icf)
   endif()
 endif()
 set(HQL_UNDEFINED -fsanitize=undefined -fno-sanitize-recover=undefined)
