@@ -98,6 +98,13 @@ void readyz(const NodeView& view, const Request& request, const SharedAnswer& an
                });
 }
 
+// As that node has reported it. Empty while it is not connected.
+std::string version_of_peer(const node::Node& node, base::NodeId id) {
+  const Json vitals = base::read_json_or_discard(node.peer_vitals()[id]);
+  const auto version = vitals.find("version");
+  return version != vitals.end() && version->is_string() ? version->get<std::string>() : "";
+}
+
 Json node_json(const NodeView& view, const node::NodeStatus& status, const node::MemberStatus& member,
                base::Micros began) {
   // A node that only listens on a port of the system's choice has no configured address.
@@ -108,7 +115,7 @@ Json node_json(const NodeView& view, const node::NodeStatus& status, const node:
   return {{"id", std::to_string(member.id.value)},
           {"api_addr", address.empty() ? "" : view.server.scheme() + address},
           {"addr", member.raft_addr},
-          {"version", HQL_VERSION},
+          {"version", self ? Json(HQL_VERSION) : Json(version_of_peer(view.node, member.id))},
           {"voter", member.role == "voter"},
           {"reachable", self || member.reachable},
           {"leader", member.id == status.leader_id},

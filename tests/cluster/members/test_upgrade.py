@@ -3,6 +3,7 @@ plain SQL has a busy timeout and notices nothing. Every acknowledged write is on
 Then a backup is restored, and a machine replaced.
 
 HQL_PREVIOUS names a build of an earlier version (a folder with bin and lib). Without it the earlier version is this one with another number."""
+import json
 import os
 import re
 import shutil
@@ -13,6 +14,7 @@ from collections import Counter
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BUILD, PATIENCE, STEADY, Cluster, Server, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
+from harness.http_client import api, ask  # noqa: E402
 
 FILES = ("bin/hiqlite", "lib/libhiqlite.so", "lib/libhiqlite-core.so")
 PREVIOUS = os.environ.get("HQL_PREVIOUS")
@@ -137,6 +139,14 @@ def install(source, folder, version=None):
         os.replace(new, os.path.join(folder, name))
 
 
+def listed_versions(server):
+    with open(server.config, encoding="utf-8") as config:
+        secret = re.search(r'^secret_api = "(.*)"', config.read(), re.M)[1]
+    status, text = ask(api(server), "/nodes", headers={"Authorization": "Bearer " + secret})
+    assert status == 200, text
+    return {node: entry["version"] for node, entry in json.loads(text).items()}
+
+
 def version_of(program):
     return subprocess.run([program, "version"], capture_output=True, text=True, check=True, env=host_environment()).stdout.split()[1]
 
@@ -210,6 +220,7 @@ def node_by_node(workspace):
         applications.append(Application("new3", third, BUILD))
         wait_for_writes(applications, ROUNDS)
         restart(first, BUILD)  # an old leader with a new follower
+        wait_until(lambda: listed_versions(first) == {"1": VERSION, "2": before, "3": before}, "/nodes to show the version of each node")
         use_from_other_release(first, previous)
         use_from_other_release(third, BUILD)
         status = first.status()
