@@ -46,6 +46,7 @@ In a label, a byte that is not UTF-8 becomes U+FFFD and two hex digits.
 ERRORS = """# Errors
 
 An error reads `hiqlite: HQL_<NAME>: what happened, and what to do`. `sqlite3_extended_errcode()` returns `primary | (number << 8)`.
+SQLite's own errors keep their codes, without a number. A wait for another writer can end in a plain `SQLITE_BUSY` too.
 After `SQLITE_BUSY`, nothing was applied: retry. For remedies see [Troubleshooting](../operations/troubleshooting.md).
 
 """
