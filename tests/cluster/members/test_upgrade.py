@@ -140,9 +140,7 @@ def install(source, folder, version=None):
 
 
 def listed_versions(server):
-    with open(server.config, encoding="utf-8") as config:
-        secret = re.search(r'^secret_api = "(.*)"', config.read(), re.M)[1]
-    status, text = ask(api(server), "/nodes", headers={"Authorization": "Bearer " + secret})
+    status, text = ask(api(server), "/nodes")
     assert status == 200, text
     return {node: entry["version"] for node, entry in json.loads(text).items()}
 
