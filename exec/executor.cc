@@ -233,7 +233,7 @@ base::Status SqlExecutor::begin() {
     vfs::set_last_error({});
     const int rc = run_->control("BEGIN IMMEDIATE");
     if (rc == SQLITE_OK) return {};
-    const base::Error error = vfs_error(rc);
+    base::Error error = vfs_error(rc);
     // A local connection holds WRITER. The shim's busy handler has already waited once; try again until the deadline.
     const bool local = rc == SQLITE_BUSY && (error.code == base::Code::kBusy || error.code == base::Code::kSql);
     if (!local || interrupted_.load()) return error;

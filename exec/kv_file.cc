@@ -59,7 +59,7 @@ base::Status KvFile::open() {
   db_.reset(raw);
   if (rc == SQLITE_OK) sqlite3_busy_timeout(raw, kBusyMs);  // somebody may look at it
   if (rc == SQLITE_OK && sqlite3_exec(raw, kStoreSchema, nullptr, nullptr, nullptr) == SQLITE_OK) return {};
-  const base::Error why = error();
+  base::Error why = error();
   db_.reset();
   return why;
 }

@@ -34,7 +34,7 @@ std::string time_text(Micros time) {
 }
 
 Result<Micros> parse_time(const std::string& text) {
-  const auto wrong = make_error(Code::kArgument, "\"" + text + "\" is no time; write it as 2026-12-01T10:00:00Z");
+  auto wrong = make_error(Code::kArgument, "\"" + text + "\" is no time; write it as 2026-12-01T10:00:00Z");
   int year = 0;
   int month = 0;
   int day = 0;

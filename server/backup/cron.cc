@@ -45,7 +45,7 @@ int value_of(std::string text, const Field& field) {
 // Sets the bits of "1-5,10/20,*". Bit 0 is `field.low`; a crontab's weekday 7 wraps around to it.
 template <std::size_t Size>
 Status read(const std::string& text, const Field& field, std::bitset<Size>& out) {
-  const base::Error wrong = base::make_error(
+  base::Error wrong = base::make_error(
       Code::kConfig, std::string(field.name) + " \"" + text + "\": expected " + std::to_string(field.low) + " to " +
                          std::to_string(field.high) + ", *, a list (1,2), a range (1-5) or steps (*/10)");
   std::stringstream parts(text);

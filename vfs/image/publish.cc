@@ -314,8 +314,8 @@ base::Status DatabaseImpl::checked_page(pages::PageNo page, base::MutableByteVie
   if (page == pages::lock_byte_page(params_.page_size) || (!read && read.error().code != base::Code::kIo)) return read;
   const std::uint64_t hash = read ? pages::page_hash(page, out) : ~expected;  // unreadable: as bad as wrong
   if (hash == expected) return base::ok();
-  const base::Error error = diverged("page " + std::to_string(page) + " of " + params_.name +
-                                     (read ? " does not match its hash" : ": " + read.error().message));
+  base::Error error = diverged("page " + std::to_string(page) + " of " + params_.name +
+                               (read ? " does not match its hash" : ": " + read.error().message));
   const base::MutexLock lock(mutex_);
   found_rot(page, hash, error.message);
   return error;
@@ -335,8 +335,8 @@ base::Result<WalIndexHeader> DatabaseImpl::sound_header() {
   HQL_ASSIGN(header, index_->header());
   const FrameNo done = index_->backfilled();
   if (done <= header.max_frame) return header;
-  const base::Error error = diverged("the wal-index of " + params_.name + " counts " + std::to_string(done) +
-                                     " frames as backfilled of " + std::to_string(header.max_frame));
+  base::Error error = diverged("the wal-index of " + params_.name + " counts " + std::to_string(done) +
+                               " frames as backfilled of " + std::to_string(header.max_frame));
   const base::MutexLock lock(mutex_);
   set_state(pages::ImageState::kDiverged, error.message);
   return error;

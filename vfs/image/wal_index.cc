@@ -157,7 +157,7 @@ base::Result<std::byte*> WalIndex::region(std::size_t number) {
   if (memory == nullptr) return io_error("map");
   // A mapping keeps the open file alive, and with it the keeper's OFD locks. So a forked child must not inherit it.
   if (!place.hide_from_forks(memory)) {
-    const base::Error error = io_error("set up");
+    base::Error error = io_error("set up");
     place.unmap(memory);
     return error;
   }

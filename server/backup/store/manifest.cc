@@ -64,7 +64,7 @@ Result<Manifest> parse_manifest(const std::string& text, const std::string& wher
   const auto read = base::read_json(text, where);
   if (!read) return base::make_error(Code::kCorrupt, read.error().message);
   const Json& json = *read;
-  const base::Error damaged = base::make_error(Code::kCorrupt, where + " is no manifest of a backup");
+  base::Error damaged = base::make_error(Code::kCorrupt, where + " is no manifest of a backup");
   if (!json.is_object() || !json.contains("format") || !json["format"].is_number_integer()) return damaged;
   if (json["format"] != kVersion)
     return base::make_error(Code::kNewerFormat, where + ": a newer version has written this backup; use that one");
