@@ -58,6 +58,25 @@ void wait_for_event(int poll_fd, base::Micros time) {
   static_cast<void>(::epoll_wait(poll_fd, &event, 1, static_cast<int>(time / base::kMillisecond)));
 }
 
+// uv_loop_init() on a thread that ends at once. From libuv 1.45 on, a loop has an io_uring. When that closes, the kernel interrupts
+// the thread that made it, and a blocking call of the host would fail with EINTR (R2).
+int init_loop(uv_loop_t* loop) {
+  struct Call {
+    uv_loop_t* loop;
+    int rc;
+  } call{loop, 0};
+  const auto init = [](void* argument) noexcept -> void* {
+    auto* const own = static_cast<Call*>(argument);
+    own->rc = uv_loop_init(own->loop);
+    return nullptr;
+  };
+  const base::AllSignalsBlocked blocked;
+  pthread_t thread{};
+  if (const int rc = pthread_create(&thread, nullptr, init, &call); rc != 0) return -rc;
+  CHECK(pthread_join(thread, nullptr) == 0);
+  return call.rc;
+}
+
 }  // namespace
 
 LoopLane::LoopLane(FailureHandler on_failure)
@@ -68,7 +87,7 @@ base::Result<std::unique_ptr<LoopLane>> LoopLane::start(const std::string& name,
   CHECK(name.size() <= kNameSizeMax);
   std::unique_ptr<LoopLane> lane(new LoopLane(std::move(on_failure)));
   Handles& h = *lane->handles_;
-  if (const int rc = uv_loop_init(&h.loop); rc != 0) {
+  if (const int rc = init_loop(&h.loop); rc != 0) {
     return base::make_error(base::Code::kInternal, std::string("cannot make an event loop: ") + uv_strerror(rc));
   }
   h.loop.data = lane.get();

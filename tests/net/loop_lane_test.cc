@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 #include <signal.h>
+#include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -325,6 +326,17 @@ TEST(LoopLane, EndOfTurn_ComesAfterTheTasksOfTheTurnAlsoForAHelper) {
   }));
   lane->stop();
   EXPECT_EQ(order, (std::vector<std::string>{"task", "end"}));
+}
+
+// Only a libuv with io_uring can fail this, such as Debian 13's.
+TEST(LoopLane, Stop_InterruptsNoLaterCallOfTheStartingThread) {
+  const int nothing = ::epoll_create1(EPOLL_CLOEXEC);
+  auto lane = start_lane();
+  ask(*lane);
+  lane.reset();
+  epoll_event event{};
+  EXPECT_EQ(::epoll_wait(nothing, &event, 1, 500), 0);
+  ::close(nothing);
 }
 
 TEST(LoopLane, Stop_UnderHelpersEndsAndDropsOnlyWhatComesLater) {
