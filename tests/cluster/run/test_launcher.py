@@ -60,11 +60,12 @@ def wrong_arguments(workspace):
 def signals(workspace):
     program = """
 import os, signal, sys
-for number in signal.SIGHUP, signal.SIGUSR1, signal.SIGWINCH:
-    signal.signal(number, lambda number, _: print(signal.Signals(number).name, flush=True))
-signal.signal(signal.SIGINT, lambda *_: sys.exit(5))
+awaited = {signal.SIGHUP, signal.SIGUSR1, signal.SIGWINCH, signal.SIGINT}
+assert not awaited & signal.pthread_sigmask(signal.SIG_BLOCK, awaited)
 print(os.getpid(), flush=True)
-sys.stdin.read()
+while (number := signal.sigwait(awaited)) != signal.SIGINT:
+    print(number.name, flush=True)
+sys.exit(5)
 """
     with Machine(workspace) as machine:
         for last, code in ((signal.SIGINT, 5), (signal.SIGTERM, -signal.SIGTERM), (signal.SIGKILL, -signal.SIGKILL)):
