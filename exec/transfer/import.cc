@@ -23,6 +23,12 @@
 namespace exec::transfer {
 namespace {
 
+// Newer sqlite3 shells, such as 3.46, write a comment before a dump that has virtual tables.
+bool is_dump(std::string_view head) {
+  if (head.starts_with("/* WARNING: ")) head.remove_prefix(head.find('\n') + 1);
+  return head.starts_with(kDumpBeginning);
+}
+
 constexpr std::uint64_t kCopiesOnDisk = 3;                    // at one time: in the log, the -wal and the database
 constexpr std::uint64_t kSmallFile = std::uint64_t{1} << 20;  // needs no more room than any write
 constexpr std::uint64_t kRehearsedMax = std::uint64_t{16} << 20;
@@ -73,7 +79,7 @@ class Importer {
 
   base::Result<base::TextReader> open_text() {
     // A dump has the bytes of its database, whatever they are.
-    const bool keeps_bytes = options_.encoding.empty() && head_.starts_with(kDumpBeginning);
+    const bool keeps_bytes = options_.encoding.empty() && is_dump(head_);
     step_ = "checking the encoding";
     return base::TextReader::open(
         {size_, [this](std::uint64_t offset, base::MutableByteView out) { return read(offset, out); }},

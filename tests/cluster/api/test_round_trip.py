@@ -65,6 +65,15 @@ def whole_databases(workspace):
     cluster.stop()
 
 
+def dump_of_a_newer_shell_keeps_its_bytes(workspace):
+    cluster = Cluster(workspace, 1).start().wait_healthy()
+    files = Files(workspace, cluster, 1)
+    files.put(b"/* WARNING: Script requires that SQLITE_DBCONFIG_DEFENSIVE be disabled */\nPRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n"
+              b"CREATE TABLE t(a);\nINSERT INTO t VALUES('caf\xe9');\nCOMMIT;\n", db="dumped")
+    assert shell(files.copy("dumped"), "SELECT hex(a) FROM t") == b"636166E9\n"
+    cluster.stop()
+
+
 def judge_json(text, lines, names, rows):
     objects = [json.loads(line) for line in text.split(b"\n")[:-1]] if lines else json.loads(text)
     assert all(list(each) == names for each in objects)
@@ -137,4 +146,4 @@ def what_rows_cannot_hold(workspace):
 
 
 if __name__ == "__main__":
-    main(whole_databases, tables_as_rows, what_rows_cannot_hold)
+    main(whole_databases, dump_of_a_newer_shell_keeps_its_bytes, tables_as_rows, what_rows_cannot_hold)
