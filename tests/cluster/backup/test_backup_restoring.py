@@ -206,7 +206,7 @@ def verification_finds_what_sqlite_finds(workspace):
     server = started(workspace)
     server.execute("INSERT INTO t VALUES (NULL)")
     assert server.run("backup", "--verify").returncode == 0
-    script = "PRAGMA writable_schema = ON; UPDATE sqlite_master SET sql = 'CREATE TABLE t(v NOT NULL)';"
+    script = ".dbconfig defensive off\nPRAGMA writable_schema = ON; UPDATE sqlite_master SET sql = 'CREATE TABLE t(v NOT NULL)';"
     done = sqlite_shell(f".load {EXTENSION}\nSELECT hql_start('{server.config}');\n.open file:hiqlite.db?vfs=hiqlite\n{script}\n")
     assert done.returncode == 0, done
     done = server.run("backup", "--verify", check=False)
