@@ -59,7 +59,7 @@ class Importer {
     if (path.empty()) return {};
     HQL_ASSIGN(file, base::posix_env().open(path, base::OpenMode::kReadOnly));
     HQL_ASSIGN(size, file->size());
-    std::array<std::byte, 64> head{};
+    std::array<std::byte, 256> head{};  // enough for is_dump()
     HQL_ASSIGN(count, file->read(0, head));
     file_ = std::move(file);
     size_ = size;
