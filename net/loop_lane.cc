@@ -23,6 +23,7 @@ constexpr base::Micros kSliceTimeMax = 2 * base::kMillisecond;  // the same limi
 constexpr int kHelpRoundsMax = 16;                              // rounds of tasks that one helper runs
 constexpr base::Micros kWaitMax = base::kSecond * 3600;
 constexpr std::uint64_t kResolverWaitMs = 1000;  // how long stop() waits for a name look-up that hangs
+constexpr char kNoThread[] = "cannot start the thread of the event loop; allow the process more threads (ulimit -u)";
 
 thread_local const void* t_current_loop = nullptr;
 
@@ -60,7 +61,7 @@ void wait_for_event(int poll_fd, base::Micros time) {
 
 // uv_loop_init() on a thread that ends at once. From libuv 1.45 on, a loop has an io_uring. When that closes, the kernel interrupts
 // the thread that made it, and a blocking call of the host would fail with EINTR (R2).
-int init_loop(uv_loop_t* loop) {
+base::Status init_loop(uv_loop_t* loop) {
   struct Call {
     uv_loop_t* loop;
     int rc;
@@ -72,9 +73,10 @@ int init_loop(uv_loop_t* loop) {
   };
   const base::AllSignalsBlocked blocked;
   pthread_t thread{};
-  if (const int rc = pthread_create(&thread, nullptr, init, &call); rc != 0) return -rc;
+  if (pthread_create(&thread, nullptr, init, &call) != 0) return base::make_error(base::Code::kInternal, kNoThread);
   CHECK(pthread_join(thread, nullptr) == 0);
-  return call.rc;
+  if (call.rc == 0) return {};
+  return base::make_error(base::Code::kInternal, std::string("cannot make an event loop: ") + uv_strerror(call.rc));
 }
 
 }  // namespace
@@ -87,9 +89,7 @@ base::Result<std::unique_ptr<LoopLane>> LoopLane::start(const std::string& name,
   CHECK(name.size() <= kNameSizeMax);
   std::unique_ptr<LoopLane> lane(new LoopLane(std::move(on_failure)));
   Handles& h = *lane->handles_;
-  if (const int rc = init_loop(&h.loop); rc != 0) {
-    return base::make_error(base::Code::kInternal, std::string("cannot make an event loop: ") + uv_strerror(rc));
-  }
+  HQL_TRY(init_loop(&h.loop));
   h.loop.data = lane.get();
   h.bell_fd = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   if (const int rc = h.bell_fd < 0 ? -errno : uv_poll_init(&h.loop, &h.bell, h.bell_fd); rc != 0) {
@@ -109,7 +109,7 @@ base::Result<std::unique_ptr<LoopLane>> LoopLane::start(const std::string& name,
   if (rc != 0) {
     lane->begin_close();
     lane->finish_loop();
-    return base::make_error(base::Code::kInternal, "cannot start the thread of the event loop");
+    return base::make_error(base::Code::kInternal, kNoThread);
   }
   pthread_setname_np(lane->thread_, name.c_str());
   {
