@@ -114,6 +114,7 @@ Decision Databases::decide(const base::Entry& entry) {
     }
     case Effect::kDrop: {
       leases_.remove(decision.db);
+      dropping_.erase(decision.db);
       base::MutexLock lock(names_mutex_);
       names_.erase(decision.name);
       break;
@@ -277,10 +278,17 @@ bool Databases::creating(const std::string& name) const {
   return active_term_ && known != creating_.end() && known->second == active_term_;
 }
 
+bool Databases::dropping(DatabaseId db) const {
+  const auto known = dropping_.find(db);
+  return known != dropping_.end() && known->second == active_term_;
+}
+
+// A creation follows every proposed drop in the log, so those databases do not count.
 Status Databases::may_create() const {
-  const auto on_their_way = static_cast<std::size_t>(std::count_if(
-      creating_.begin(), creating_.end(), [this](const auto& each) { return each.second == active_term_; }));
-  const std::size_t count = ledger_.databases().size() + on_their_way;
+  const auto of_this_term = [this](const auto& each) { return each.second == active_term_; };
+  const auto on_their_way = static_cast<std::size_t>(std::count_if(creating_.begin(), creating_.end(), of_this_term));
+  const auto leaving = static_cast<std::size_t>(std::count_if(dropping_.begin(), dropping_.end(), of_this_term));
+  const std::size_t count = ledger_.databases().size() + on_their_way - leaving;
   const auto count_max = static_cast<std::size_t>(site_.config.databases_max);
   if (count >= count_max)
     return base::make_error(Code::kTooLarge,
@@ -289,7 +297,8 @@ Status Databases::may_create() const {
                                 "databases_max in the configuration of every node; nothing was created");
   if (count * kCatalogueRowMax < kCatalogueBytesMax) return base::ok();
   std::size_t bytes = on_their_way * kCatalogueRowMax;
-  for (const auto& [id, database] : ledger_.databases()) bytes += kCatalogueRow + database.name.size();
+  for (const auto& [id, database] : ledger_.databases())
+    if (!dropping(id)) bytes += kCatalogueRow + database.name.size();
   if (bytes + kCatalogueRowMax < kCatalogueBytesMax) return base::ok();
   return base::make_error(Code::kTooLarge, "the names of the " + std::to_string(count) +
                                                " databases fill the catalogue of a node; drop one, or use shorter "
@@ -323,6 +332,7 @@ Status Databases::drop(DatabaseId db) {
   const pages::DropDatabase drop{db, found->name, site_.next_origin()};
   const auto id = driver_.propose(base::share(pages::encode(drop)));
   if (!id) return id.error();
+  dropping_[db] = active_term_;
   driver_.pump();
   return base::ok();
 }

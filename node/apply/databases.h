@@ -73,6 +73,8 @@ class Databases {
   base::Status create_empty(const std::string& name);
   [[nodiscard]] bool creating(const std::string& name) const;
   base::Status drop(base::DatabaseId db);
+  // This leader has proposed the drop, and has not decided it. A follower with a faster disk may have decided it (R8).
+  [[nodiscard]] bool dropping(base::DatabaseId db) const;
 
   // --- what is there -------------------------------------------------------------------------------------------------------
   [[nodiscard]] const Ledger& ledger() const { return ledger_; }
@@ -129,8 +131,9 @@ class Databases {
   Origins origins_;
   ApplyQueue applying_;
   base::Term active_term_;
-  std::map<std::string, base::Term> creating_;  // proposed by this leader in that term
-  base::Index known_at_start_;                  // constant after restore()
+  std::map<std::string, base::Term> creating_;       // proposed by this leader in that term
+  std::map<base::DatabaseId, base::Term> dropping_;  // likewise
+  base::Index known_at_start_;                       // constant after restore()
   base::Index installed_;   // the newest transaction that a snapshot or a repair has put into a database
   base::Index installing_;  // the same for the installation that is running
   base::Index waiting_at_;  // what was applied at `waiting_since_`

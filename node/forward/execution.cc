@@ -226,10 +226,11 @@ void Execution::enqueue(const std::string& database, Queued queued) {
     return;
   }
   const Ledger::Database* found = hooks_.ledger().find(database);
-  if (found == nullptr) {
+  // The caller may have seen the drop succeed, so the request is for the next database of that name. dropped() creates it.
+  if (found == nullptr || hooks_.dropping(found->id)) {
     const auto [creation, first] = creating_.try_emplace(database);
     creation->second.waiting.push_back(std::move(queued));
-    if (first) ask_create(database);
+    if (first && found == nullptr) ask_create(database);
     return;
   }
   Line& line = lines_[found->id];
@@ -249,7 +250,8 @@ void Execution::progressed() {
   std::vector<std::string> there;
   for (const auto& [name, creation] : creating_) {
     const Ledger::Database* found = hooks_.ledger().find(name);
-    if (found != nullptr && (hooks_.ready(found->id) || hooks_.stopped(found->id))) there.push_back(name);
+    if (found == nullptr || hooks_.dropping(found->id)) continue;
+    if (hooks_.ready(found->id) || hooks_.stopped(found->id)) there.push_back(name);
   }
   for (const std::string& name : there) {
     std::deque<Queued> waiting = std::move(creating_[name].waiting);
@@ -439,8 +441,8 @@ void Execution::watch(DatabaseId db, Line& line) {
     refuse(
         line.batch[overdue->request],
         base::make_error(Code::kTimeout,
-                         "the statement ran longer than its limit (statement_timeout_ms, or timeout_ms of the call), "
-                         "and cannot be interrupted where it is; not applied"));
+                         "the statement ran longer than its limit (statement_timeout_ms, or timeout_ms or db_timeout "
+                         "of the call), and cannot be interrupted where it is; not applied"));
   }
   if (line.blocked || (overdue->spent < Executor::Overdue::kBlocksAfter && now - overdue->since < kAsleepAfter)) return;
   const Ledger::Database* database = hooks_.ledger().find(db);
@@ -492,9 +494,16 @@ void Execution::settle(DatabaseId db, base::Term term, std::vector<Queued> batch
     pump(db);
     return;
   }
+  const OutcomeKind kind = result.outcome.kind;
   if (hooks_.ledger().find(db) == nullptr) {
-    for (const Queued& queued : batch)
-      refuse(queued.request.origin, base::make_error(Code::kDropped, "the database was dropped"));
+    // What was committed before the drop, or may have been, is never refused: its commands of the shared state remain.
+    if (kind == OutcomeKind::kCommitted) {
+      for (ExecuteResult& each : result.results)
+        answer_result(std::move(each), result.outcome.id, result.outcome.id.index);
+    } else if (kind != OutcomeKind::kUnknown) {
+      for (const Queued& queued : batch)
+        refuse(queued.request.origin, base::make_error(Code::kDropped, "the database was dropped"));
+    }
     erase(it);
     return;
   }
@@ -507,7 +516,6 @@ void Execution::settle(DatabaseId db, base::Term term, std::vector<Queued> batch
     return;
   }
   const bool complete = result.results.size() == batch.size();
-  const OutcomeKind kind = result.outcome.kind;
   if (kind == OutcomeKind::kCommitted && complete) {
     for (ExecuteResult& each : result.results)
       answer_result(std::move(each), result.outcome.id, result.outcome.id.index);

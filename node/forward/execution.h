@@ -42,6 +42,7 @@ class Execution {
     std::function<std::optional<base::Error>(base::DatabaseId)> stopped;  // why it will not be, for people
     // Proposes the database, unless it has done so in this term; progressed() follows. Refused, it is asked again at the next tick.
     std::function<base::Status(const std::string& name)> create;
+    std::function<bool(base::DatabaseId)> dropping;  // as Databases::dropping()
     std::function<void(std::function<void(base::Result<base::Index>)>)> read_index;
     std::function<base::Status()> may_take;               // kFull, kStopped, ...
     std::function<bool()> another_can_lead;               // a voter whose disk is well
@@ -88,7 +89,7 @@ class Execution {
     ExecuteRequest request;
     base::Micros deadline = 0;
   };
-  struct Creation {  // a database that is not there yet
+  struct Creation {  // a database that is not there yet, or whose namesake is being dropped
     std::deque<Queued> waiting;
     std::optional<base::Error> refusal;  // the last one
   };

@@ -37,6 +37,40 @@ TEST(ThreeNodes, CreateAndDrop_OnAFollower) {
   EXPECT_EQ(cluster.image(follower)->operations(), std::vector<std::uint64_t>{again});
 }
 
+// The followers commit and apply the drop while the leader's own sync still runs.
+TEST(ThreeNodes, WriteAfterADropThatTheLeaderHasNotApplied_GoesToTheNextDatabase) {
+  Cluster cluster({.seed = 87, .databases_max = 2});
+  make_healthy(cluster);
+  const NodeId leader = cluster.leader();
+  const NodeId follower{1 + leader.value % 3};
+  cluster.write(follower, 5 * kSecond);
+  cluster.write(follower, 5 * kSecond, {.database = sim::kSideDatabase});
+  settle(cluster);
+  node::Node& node = *cluster.node(follower);
+  const auto drop_ahead_of_leader = [&](const char* name) {
+    cluster.disk(leader).set_latency(
+        [](sim::DiskOp op, std::size_t) { return op == sim::DiskOp::kSync ? kSecond / 4 : 0; });
+    std::optional<base::Status> dropped;
+    node.drop_database(name, node.now() + 10 * kSecond, [&](base::Status status) { dropped = status; });
+    ASSERT_TRUE(cluster.run_until([&] { return dropped.has_value(); }, 15 * kSecond)) << cluster.dump();
+    ASSERT_TRUE(dropped->has_value());
+    ASSERT_TRUE(cluster.node(leader)->database_id(name).has_value());
+  };
+  drop_ahead_of_leader(sim::kDatabase);
+  const auto next = cluster.write(follower, 10 * kSecond);
+  settle(cluster);
+  ASSERT_EQ(cluster.op(next), OpState::kAcked) << cluster.dump();
+  EXPECT_EQ(cluster.image(follower)->operations(), std::vector<std::uint64_t>{next});
+
+  // The drop has also made room for a database of another name.
+  drop_ahead_of_leader(sim::kSideDatabase);
+  std::optional<base::Result<base::DatabaseId>> created;
+  node.create_database(node::empty_database("new.db", {}, {}), node.now() + 10 * kSecond,
+                       [&](base::Result<base::DatabaseId> result) { created = result; });
+  ASSERT_TRUE(cluster.run_until([&] { return created.has_value(); }, 15 * kSecond)) << cluster.dump();
+  EXPECT_TRUE(created->has_value()) << base::to_string(created->error());
+}
+
 // The second asks for nothing of its own: the proposal under way serves it too, and may become true after its deadline.
 TEST(ThreeNodes, TwoCreationsOfOneNameWithoutAQuorum_AreBothUnknown) {
   Cluster cluster({.seed = 83});

@@ -74,6 +74,7 @@ class ExecutionTest : public ::testing::Test, public ExecutorFactory {
       creates_.push_back(name);
       return create_answer_;
     };
+    out.dropping = [](DatabaseId) { return false; };
     out.read_index = [this](auto done) { reads_.push_back(std::move(done)); };
     out.may_take = [] { return base::ok(); };
     out.another_can_lead = [this] { return another_can_lead_; };
@@ -88,6 +89,10 @@ class ExecutionTest : public ::testing::Test, public ExecutorFactory {
   DatabaseId create(const std::string& name) {
     const auto payload = base::share(pages::encode(empty_database(name, {kOrigin, 1, 1000}, {})));
     return append(base::EntryKind::kData, payload).db;
+  }
+  void drop(DatabaseId db) {
+    append(base::EntryKind::kData, base::share(pages::encode(pages::DropDatabase{db, "app.db", {}})));
+    execution_.dropped(db);
   }
   void take(std::uint64_t sequence, const std::string& database = "app.db", std::uint64_t lowest_pending = 1,
             std::uint32_t timeout_ms = 10'000, std::byte first = {}, std::uint8_t deaths = 0) {
@@ -252,14 +257,26 @@ TEST_F(ExecutionTest, ReadIndexFailedAndDatabaseDropped_IsRefused) {
   const DatabaseId db = create("app.db");
   take(1);
   end_unchanged(8);
-  pages::DropDatabase drop;
-  drop.db = db;
-  drop.name = "app.db";
-  append(base::EntryKind::kData, base::share(pages::encode(drop)));
-  execution_.dropped(db);
+  drop(db);
   answer_read(base::make_error(Code::kNoQuorum, "no leader confirmed the read"));
   ASSERT_TRUE(answered(1));
   EXPECT_EQ(answers_.at(1).error.code, Code::kDropped);
+}
+
+TEST_F(ExecutionTest, DatabaseDroppedUnderABatch_RefusesOnlyWhatIsSurelyNotApplied) {
+  std::uint64_t sequence = 0;
+  for (const auto kind : {vfs::OutcomeKind::kCommitted, vfs::OutcomeKind::kUnknown, vfs::OutcomeKind::kNotApplied}) {
+    const DatabaseId db =
+        append(base::EntryKind::kData, base::share(pages::encode(empty_database("app.db", {}, ledger_.at().index)))).db;
+    take(++sequence);
+    const base::LogId before_drop = ledger_.at();
+    drop(db);
+    ASSERT_EQ(runs_.size(), sequence);
+    runs_.back().done(result(runs_.back(), kind, before_drop, 8));
+  }
+  EXPECT_EQ(answers_.at(1).verdict, ForwardVerdict::kDone);
+  EXPECT_FALSE(answered(2));
+  EXPECT_EQ(answers_.at(3).error.code, Code::kDropped);
 }
 
 TEST_F(ExecutionTest, StoppedDatabase_RefusesByName_WaitingAndNew) {

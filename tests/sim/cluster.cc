@@ -202,6 +202,7 @@ node::Config Cluster::config_of(NodeId id) const {
   config.session_timeout_ms = 3000;
   config.cache_size_max = options_.cache_size_max;
   config.cache_full = options_.cache_full;
+  config.databases_max = options_.databases_max;
   if (options_.rot) config.scrub_interval_ms = 2000;
   if (options_.nodes > 1) config.nodes = host(id).nodes;
   return config;

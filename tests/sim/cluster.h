@@ -53,6 +53,7 @@ class Cluster {
     bool pipeline = false;           // ImageParts::pipeline
     std::uint64_t cache_size_max = std::uint64_t{256} << 20;
     std::string cache_full = "error";
+    int databases_max = node::Config().databases_max;
   };
   explicit Cluster(Options options);
   ~Cluster();
