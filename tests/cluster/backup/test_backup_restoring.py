@@ -2,6 +2,7 @@
 import base64
 import concurrent.futures
 import contextlib
+import ctypes
 import glob
 import json
 import os
@@ -13,7 +14,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_steps import Hold, now, pieces, ranges, refused, restorable, restored, spoil, state, write
-from harness import BIN, EXTENSION, PATIENCE, host_environment, main, sqlite_shell, wait_until
+from harness import BIN, EXTENSION, PATIENCE, host_environment, main, read_plain, sqlite_shell, wait_until
 from harness.s3 import S3, Way
 from s3_node import node
 
@@ -29,13 +30,24 @@ def fetches_a_database(request):
     return request.method == "GET" and "/databases/" in request.key
 
 
+def clock_of(piece):
+    """The field `clock` of a small piece of the log (server/backup/log/entries.h)."""
+    with open(piece, "rb") as file:
+        packed, plain = file.read(), ctypes.create_string_buffer(1 << 20)
+    ctypes.CDLL("libzstd.so.1").ZSTD_decompress(plain, ctypes.c_size_t(len(plain)), packed, ctypes.c_size_t(len(packed)))
+    assert plain[:4] == b"HQLG", piece
+    return plain[16:24]
+
+
 def beside_compaction(workspace):
     """The pieces of the plan are joined while the backup is fetched. Meanwhile the log is stored too."""
     s3 = S3(workspace)
     nodes_way = Way(s3)
     server = started(workspace, **s3.settings(nodes_way.url))
-    write(server, "randomblob(5000000)")
-    write(server, 1)
+    write(server, 0)
+    # Only pieces with the same clock are joined, and a slow commit changes the clock.
+    wait_until(lambda: write(server, 1) and len(set(map(clock_of, pieces(s3.folder)[-2:]))) == 1, "two pieces with one clock")
+    count = int(read_plain(server.file(), "SELECT count(*) FROM t")[0])
     moment, planned = now(), set(pieces(s3.folder)[-2:])
     hold = Hold(fetches_a_database)
     reader = node(workspace, s3.settings(Way(s3, hold).url), "reader")
@@ -44,16 +56,16 @@ def beside_compaction(workspace):
             rows = pool.submit(restored, reader, "--time", moment, sql="SELECT count(*) FROM t")
             hold.wait()
             nodes_way.rule = compaction = Hold(lambda request: request.method == "DELETE")
-            for _ in range(5):
-                write(server, "randomblob(5000000)")
+            for _ in range(5):  # together they make the run due, whatever lies before the planned pieces
+                write(server, "randomblob(5200000)")
             compaction.wait()
             write(server, 2)
             compaction.release()
             wait_until(lambda: not planned & set(pieces(s3.folder)), "the small pieces to go")
         finally:
             hold.release()
-        assert rows.result() == "2"
-    assert restored(server, sql="SELECT count(*) FROM t") == "8"
+        assert rows.result() == str(count)
+    assert restored(server, sql="SELECT count(*) FROM t") == str(count + 6)
     server.stop()
 
 
