@@ -9,6 +9,8 @@ endfunction()
 
 set(cluster ${CMAKE_SOURCE_DIR}/tests/cluster)
 hql_threads_test(http ${CMAKE_CURRENT_SOURCE_DIR}/test_http.py)
+hql_threads_test(interrupter ${CMAKE_SOURCE_DIR}/tests/hosts/test_omitted_routines.py outcomes_near_the_limit_are_true
+                 stop_ends_statements_and_the_thread)
 hql_threads_test(backup ${cluster}/backup/test_backup.py backup_under_load any_second)
 hql_threads_test(changes ${cluster}/api/test_changes.py other_node_after_the_leader_was_killed webhook_of_one_node_that_is_killed)
 hql_threads_test(session ${cluster}/sql/test_session.py)
