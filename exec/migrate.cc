@@ -8,6 +8,7 @@
 
 #include "base/text/json.h"
 #include "exec/connection.h"
+#include "exec/sandbox/sandbox.h"
 #include "exec/sandbox/sql_outline.h"
 #include "exec/transaction.h"
 #include "exec/violations.h"
@@ -77,6 +78,7 @@ class Migrating {
     HQL_ASSIGN(applied, was_applied());
     if (applied) return false;
     if (!migration_.readable) return titled(migration_.readable.error(), "; no migration was applied");
+    if (sqlite3_set_authorizer == nullptr) return titled(no_authorizer());
     HQL_ASSIGN(tables, tables_of(db_));
     unchanged_ = std::move(tables);
     sqlite3_set_authorizer(db_, authorize, this);

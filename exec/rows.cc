@@ -12,16 +12,17 @@
 namespace exec {
 namespace {
 
+void warn_once(std::atomic<bool>& warned, const char* text) {
+  if (!warned.exchange(true)) base::log_warn(text);
+}
+
 const char* table_name_of(sqlite3_stmt* statement, int column) {
-  if (sqlite3_column_table_name == nullptr) {
-    static std::atomic<bool> warned{false};
-    if (!warned.exchange(true))
-      base::log_warn(
-          "qualify_columns has no effect on this node; build the SQLite of this process with "
-          "SQLITE_ENABLE_COLUMN_METADATA");
-    return nullptr;
-  }
-  return sqlite3_column_table_name(statement, column);
+  if (sqlite3_column_table_name != nullptr) return sqlite3_column_table_name(statement, column);
+  static std::atomic<bool> warned{false};
+  warn_once(warned,
+            "qualify_columns has no effect on this node; build the SQLite of this process with "
+            "SQLITE_ENABLE_COLUMN_METADATA");
+  return nullptr;
 }
 
 }  // namespace
@@ -116,15 +117,12 @@ base::Status bind_all(sqlite3_stmt* statement, const Statement& source) {
 }
 
 const char* declared_type_of(sqlite3_stmt* statement, int column) {
-  if (sqlite3_column_decltype == nullptr) {
-    static std::atomic<bool> warned{false};
-    if (!warned.exchange(true))
-      base::log_warn(
-          "HTTP results of this node have no declared types; build the SQLite of this process without "
-          "SQLITE_OMIT_DECLTYPE");
-    return nullptr;
-  }
-  return sqlite3_column_decltype(statement, column);
+  if (sqlite3_column_decltype != nullptr) return sqlite3_column_decltype(statement, column);
+  static std::atomic<bool> warned{false};
+  warn_once(warned,
+            "HTTP results of this node have no declared types; build the SQLite of this process without "
+            "SQLITE_OMIT_DECLTYPE");
+  return nullptr;
 }
 
 std::vector<Column> columns_of(sqlite3_stmt* statement, ColumnNames names) {

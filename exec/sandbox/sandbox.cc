@@ -27,8 +27,14 @@ base::Error out_of_time(Confined how) {
   return base::make_error(
       base::Code::kTimeout,
       std::string("the statement ran longer than its limit ") +
-          (how == Confined::kForwarded ? "(statement_timeout_ms, or timeout_ms of the call)"
+          (how == Confined::kForwarded ? "(statement_timeout_ms, or timeout_ms or db_timeout of the call)"
                                        : "(db_timeout, statement_timeout_ms, or `time_ms` of the user)"));
+}
+
+base::Error no_authorizer() {
+  return base::make_error(base::Code::kRefused,
+                          "the node that would run this SQL has a SQLite built with SQLITE_OMIT_AUTHORIZATION; use "
+                          "plain SQL on a connection with vfs=hiqlite, or a SQLite built without that option");
 }
 
 base::Status refuse_zero_byte(const std::string& sql) {
@@ -56,7 +62,7 @@ class Sandbox::Inside {
 Sandbox::Sandbox(base::Connection db, Policy policy)
     : db_(std::move(db)), policy_(std::move(policy)), disarmed_(disarm(db_.get())) {
   sqlite3_extended_result_codes(db_.get(), 1);
-  sqlite3_set_authorizer(db_.get(), authorize, this);
+  if (sqlite3_set_authorizer != nullptr) sqlite3_set_authorizer(db_.get(), authorize, this);  // else next() refuses
   // These run in the process of their caller, who can harm only himself.
   if (policy_.how == Confined::kQuery || policy_.how == Confined::kOperator) return;
   sqlite3_limit(db_.get(), SQLITE_LIMIT_LENGTH, kValueSizeMax);
@@ -130,6 +136,7 @@ base::Result<bool> Sandbox::refresh_schema() {
 }
 
 base::Result<base::Compiled> Sandbox::next(const char*& sql, unsigned flags) {
+  if (sqlite3_set_authorizer == nullptr) return no_authorizer();
   if (!disarmed_) return base::Error{base::Code::kSql, "out of memory", SQLITE_NOMEM};
   forget_errors();
   const Inside inside(*this);  // some pragmas act while they are compiled

@@ -18,6 +18,8 @@ namespace exec {
 
 // kTimeout, with the names of the limits that such SQL has.
 base::Error out_of_time(Confined how);
+// kRefused, for SQL that needs the authorizer in a SQLite without it.
+base::Error no_authorizer();
 // kArgument if `sql` has a zero byte: SQLite would stop reading there, and ignore the rest without an error.
 base::Status refuse_zero_byte(const std::string& sql);
 

@@ -37,10 +37,10 @@ int begins(unsigned, void*, void* statement, void*) noexcept {
 
 base::Status explain_writes(sqlite3* db) {
   if (sqlite3_db_readonly(db, "main") != 1) return {};
-  if (sqlite3_trace_v2 == nullptr)
-    return base::make_error(
-        base::Code::kRefused,
-        "hql_remote(): explain_writes needs a SQLite built without SQLITE_OMIT_TRACE; leave the option out");
+  if (sqlite3_trace_v2 == nullptr || sqlite3_set_authorizer == nullptr)
+    return base::make_error(base::Code::kRefused,
+                            "hql_remote(): explain_writes needs a SQLite built without SQLITE_OMIT_TRACE and "
+                            "SQLITE_OMIT_AUTHORIZATION; leave the option out");
   sqlite3_set_authorizer(db, authorize, nullptr);
   sqlite3_trace_v2(db, SQLITE_TRACE_STMT, begins, nullptr);
   return {};

@@ -11,7 +11,7 @@ namespace ext {
 // which is open read-only, prints on standard error what to use instead.
 // A connection has only one authorizer and one trace, and this uses both. So use it only in a host that needs neither
 // (`hiqlite shell`), and for one connection of the process. Thread of the connection.
-// kRefused: this SQLite has no trace; `db` is unchanged.
+// kRefused: this SQLite has no trace or no authorizer; `db` is unchanged.
 base::Status explain_writes(sqlite3* db);
 
 }  // namespace ext

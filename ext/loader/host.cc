@@ -20,7 +20,6 @@ base::Error refused(std::string message) { return base::make_error(base::Code::k
 
 // The option that has removed routines which nothing can replace, or null. See sqlite3Apis in SQLite's loadext.c.
 const char* unsupported_option(const sqlite3_api_routines* api) {
-  if (api->set_authorizer == nullptr) return "SQLITE_OMIT_AUTHORIZATION";
   if (api->create_module_v2 == nullptr || api->declare_vtab == nullptr || api->vtab_config == nullptr)
     return "SQLITE_OMIT_VIRTUALTABLE";
   if (api->wal_hook == nullptr) return "SQLITE_OMIT_WAL";

@@ -11,7 +11,7 @@ namespace ext {
 inline constexpr int kSqliteVersionMin = 3035000;
 
 // kRefused says what was found and what to do: SQLite is too old, was
-// built with SQLITE_THREADSAFE=0, lacks the authorizer, virtual tables or WAL, or its default VFS is not "unix".
+// built with SQLITE_THREADSAFE=0, lacks virtual tables or WAL, or its default VFS is not "unix".
 // The table has no size field. So until the version is known, this reads only entries that every version has.
 base::Status check_host(const sqlite3_api_routines* api);
 // Keeps the library with this SQLite loaded until the process ends. PHP unloads its modules, and SQLite with them,

@@ -27,8 +27,8 @@ NULLABLE = {option: names.split() for option, names in {
     "SQLITE_OMIT_WAL": "wal_autocheckpoint wal_checkpoint wal_hook",
 }.items()}
 
-# The extension refuses to load with these (ext/loader/host.cc). It must work without the routines of all others.
-REFUSED = ["SQLITE_MUTEX_OMIT", "SQLITE_OMIT_AUTHORIZATION", "SQLITE_OMIT_VIRTUALTABLE", "SQLITE_OMIT_WAL"]
+# The extension refuses to load with these (ext/loader/host.cc). It must load without the routines of all others.
+REFUSED = ["SQLITE_MUTEX_OMIT", "SQLITE_OMIT_VIRTUALTABLE", "SQLITE_OMIT_WAL"]
 OPTIONAL = sorted({name for option, names in NULLABLE.items() if option not in REFUSED for name in names})
 
 

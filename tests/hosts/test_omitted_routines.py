@@ -80,8 +80,22 @@ def load_is_refused_without_required_routines(workspace):
 
 
 def features_work_without_optional_routines(workspace):
-    omit(workspace, OPTIONAL)
+    omit(workspace, [name for name in OPTIONAL if name != "set_authorizer"])
     check_features(PYTHON, workspace.path)
+
+
+def only_plain_sql_works_without_the_authorizer(workspace):
+    with host_without(workspace, "set_authorizer") as host:
+        expect_in("rows 1", host.value("1"))  # the program's own INSERT
+        expect(host.value("hql_counter_add('n', 5)"), "5")
+        insert = "INSERT INTO t(id) VALUES (2)"
+        for answer in (host.value(f"hql_execute('{insert}')"), host.value("SELECT row FROM hql_query('SELECT 1')"),
+                       host.value(f"""hql_migrate('[{{"id":1,"name":"init","sql":"{insert}"}}]')"""),
+                       host.results("/db/execute", insert), host.results("/db/query", "SELECT 1"), host.stream(insert),
+                       host.http("/db/import?format=sql", insert + ";"), host.http("/db/export?q=SELECT+1")):
+            expect_in("SQLITE_OMIT_AUTHORIZATION", answer)
+        expect(host.value("SELECT group_concat(id) FROM t"), "1")
+        host.finish()
 
 
 def missing_column_metadata_warns_once(workspace):
@@ -206,6 +220,7 @@ def host_with_the_handler_gets_no_thread(workspace):
 
 if __name__ == "__main__":
     main(optional_routines_are_guarded, load_is_refused_without_required_routines, features_work_without_optional_routines,
-         missing_column_metadata_warns_once, explain_writes_is_refused_without_trace, many_short_steps_keep_their_limit,
+         only_plain_sql_works_without_the_authorizer, missing_column_metadata_warns_once, explain_writes_is_refused_without_trace,
+         many_short_steps_keep_their_limit,
          interrupt_spares_the_next_statement, interrupted_write_ends_its_transaction, outcomes_near_the_limit_are_true,
          statement_ends_with_its_client, stop_ends_statements_and_the_thread, host_with_the_handler_gets_no_thread)
