@@ -47,7 +47,8 @@ ERRORS = """# Errors
 
 An error reads `hiqlite: HQL_<NAME>: what happened, and what to do`. `sqlite3_extended_errcode()` returns `primary | (number << 8)`.
 SQLite's own errors keep their codes, without a number. A wait for another writer can end in a plain `SQLITE_BUSY` too.
-After `SQLITE_BUSY`, nothing was applied: retry. For remedies see [Troubleshooting](../operations/troubleshooting.md).
+After `SQLITE_BUSY`, nothing was applied: retry. A statement that ran past its time limit needs a higher limit first.
+For remedies see [Troubleshooting](../operations/troubleshooting.md).
 
 """
 PRIMARY = {1: "ERROR", 3: "PERM", 5: "BUSY", 8: "READONLY", 9: "INTERRUPT", 10: "IOERR", 11: "CORRUPT", 13: "FULL", 14: "CANTOPEN", 18: "TOOBIG",

@@ -27,8 +27,9 @@ base::Error out_of_time(Confined how) {
   return base::make_error(
       base::Code::kTimeout,
       std::string("the statement ran longer than its limit ") +
-          (how == Confined::kForwarded ? "(statement_timeout_ms, or timeout_ms or db_timeout of the call)"
-                                       : "(db_timeout, statement_timeout_ms, or `time_ms` of the user)"));
+          (how == Confined::kForwarded
+               ? "(commit_timeout_ms, statement_timeout_ms, or the call's timeout_ms, db_timeout or timeout)"
+               : "(db_timeout, statement_timeout_ms, or `time_ms` of the user)"));
 }
 
 base::Error no_authorizer() {

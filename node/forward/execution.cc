@@ -438,11 +438,11 @@ void Execution::watch(DatabaseId db, Line& line) {
   if (!overdue || overdue->request >= line.batch.size()) return;
   if (!std::exchange(line.given_up, true)) {
     line.last->interrupt();
-    refuse(
-        line.batch[overdue->request],
-        base::make_error(Code::kTimeout,
-                         "the statement ran longer than its limit (statement_timeout_ms, or timeout_ms or db_timeout "
-                         "of the call), and cannot be interrupted where it is; not applied"));
+    refuse(line.batch[overdue->request],
+           base::make_error(
+               Code::kTimeout,
+               "the statement ran longer than its limit (commit_timeout_ms, statement_timeout_ms, or the call's "
+               "timeout_ms, db_timeout or timeout), and cannot be interrupted where it is; not applied"));
   }
   if (line.blocked || (overdue->spent < Executor::Overdue::kBlocksAfter && now - overdue->since < kAsleepAfter)) return;
   const Ledger::Database* database = hooks_.ledger().find(db);

@@ -203,7 +203,7 @@ void Api::execute(const Shared& call, Statement& write) {
     call->answer->send(200, kPlainJson, "{\"result\":" + *result + "}");
   };
   exec::submit(node_, scratch_, call->wishes.database, exec::encode(request),
-               node_.now() + std::max(node_.commit_timeout(), kWriterPatience),
+               node_.now() + wait_for_write(call->request, request, std::max(node_.commit_timeout(), kWriterPatience)),
                [this, call, reply_to](base::Result<node::ExecuteReply> reply) {
                  if (!reply || reply->body.size() <= kWrittenOnLoop) return reply_to(reply);
                  if (!call->answer->hold(reply->body.size())) return reply_to(no_room_for_rows());

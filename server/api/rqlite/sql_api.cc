@@ -160,7 +160,6 @@ void SqlApi::execute(const Shared& call) {
   if (const auto refusal = admit(call->request, Permission::kExecute, call->database, count_of(call->statements)))
     return send_refusal(*call->answer, *refusal);
   if (call->statements.empty()) return answer_write(call, node::ExecuteReply{}, SqlOutput::Flow::kNever);
-  const base::Micros timeout = options.timeout > 0 ? options.timeout : node_.commit_timeout();
   exec::Request request;
   request.kind = options.transaction ? exec::RequestKind::kAll : exec::RequestKind::kEach;
   request.foreign_keys = options.foreign_keys ? 1 : 0;
@@ -173,6 +172,8 @@ void SqlApi::execute(const Shared& call) {
       time_for_all(options, node_.config().statement_timeout_ms * base::kMillisecond) / base::kMillisecond);
   request.statements = std::move(call->statements);
   call->statements.resize(request.statements.size());  // their number is still needed
+  const base::Micros timeout =
+      options.timeout > 0 ? options.timeout : wait_for_write(call->request, request, node_.commit_timeout());
   const base::Micros deadline = node_.now() + std::min(timeout, kTimeoutMax);
   if (exec::is_vacuum(request)) return vacuum(call, deadline);
   exec::submit(node_, scratch_, options.database, exec::encode(request), deadline,

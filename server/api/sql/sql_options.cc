@@ -1,6 +1,8 @@
 // See sql_options.h.
 #include "server/api/sql/sql_options.h"
 
+#include <algorithm>
+
 #include "base/text/ascii.h"
 #include "base/text/base64.h"
 #include "net/crypto.h"
@@ -77,6 +79,10 @@ base::Result<SqlOptions> sql_options(const Request& request, const node::Config&
   HQL_ASSIGN(options, sql_options(request, config.learner_only));
   if (!request.has("foreign_keys")) options.foreign_keys = config.foreign_keys;
   return std::move(options);
+}
+
+base::Micros wait_for_write(const Request& request, const exec::Request& write, base::Micros standard) {
+  return request.has("db_timeout") ? std::max(standard, base::Micros{write.timeout_ms} * base::kMillisecond) : standard;
 }
 
 // Two users may choose the same key, and neither sees the other's answer. A digest, so that no user name is too long.

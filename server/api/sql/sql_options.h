@@ -42,6 +42,9 @@ struct SqlOptions {
 base::Result<SqlOptions> sql_options(const Request& request, bool learner);
 // The same on a node with this configuration: its key `foreign_keys` is the default of the parameter.
 base::Result<SqlOptions> sql_options(const Request& request, const node::Config& config);
+// How long the caller of a forwarded write waits, unless `timeout` says it. The leader ends the write before its caller gives up,
+// so a longer `db_timeout` lengthens the wait. `standard`: the wait without one.
+base::Micros wait_for_write(const Request& request, const exec::Request& write, base::Micros standard);
 // exec::Request::once for the header Idempotency-Key; "" without one. kArgument: it is empty.
 base::Result<std::string> once_of(const Request& request);
 

@@ -1,11 +1,15 @@
 """Requests that rqlite's clients rely on get rqlite's answers; where ours differ, they are those of docs/guides/from-rqlite.md."""
+import concurrent.futures
 import json
 import os
 import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main  # noqa: E402
+from harness import PATIENCE_MS, STEADY, Cluster, main, read_plain  # noqa: E402
+from harness.entry_points import execute, stream_body  # noqa: E402
+from harness.http_client import ask, single  # noqa: E402
+from harness.remote import process  # noqa: E402
 from harness.rqlite import Api, api_port  # noqa: E402
 
 WRITES = ("/db/execute", "/db/request")
@@ -166,5 +170,32 @@ def vacuum(workspace):
     cluster.stop()
 
 
+def db_timeout_outlasts_commit_timeout(workspace):
+    """Behind an open transaction, the writes with db_timeout still wait when later ones without it have failed."""
+    server, address = single(workspace, "commit_timeout_ms = 1000\ntransaction_timeout_ms = 0\n")
+    server.start().execute("CREATE TABLE t(a)", timeout_ms=PATIENCE_MS)
+    holder = process(workspace)
+    holder.ask("SELECT hql_start(?)", server.config)
+    holder.open("app", f"file:hiqlite.db?vfs=hiqlite&timeout_ms={PATIENCE_MS}")
+
+    def send(path, parameters, sql):
+        return ask(address, path + parameters, "POST", json.dumps([sql]) if path == "/db/execute" else stream_body(execute(sql)))[1]
+
+    paths = ("/db/execute", "/v3/pipeline")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        try:
+            holder.ask("BEGIN IMMEDIATE", on="app")
+            patient = [pool.submit(send, path, "?db_timeout=10m", "INSERT INTO t VALUES (1)") for path in paths]
+            for path in paths:
+                said = send(path, "", "DELETE FROM t WHERE 0")
+                assert "HQL_TIMEOUT" in said or "HQL_UNKNOWN_OUTCOME" in said, (path, said)
+        finally:
+            holder.kill()
+        for said in (each.result() for each in patient):
+            assert '"error"' not in said, said
+    assert read_plain(server.file(), "SELECT count(*) FROM t") == ["2"]
+    server.stop()
+
+
 if __name__ == "__main__":
-    main(forms, foreign_keys, vacuum)
+    main(forms, foreign_keys, vacuum, db_timeout_outlasts_commit_timeout)
