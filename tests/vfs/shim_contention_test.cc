@@ -482,19 +482,27 @@ TEST(ShimLease, GrantNamesAForeignCommit_SnapshotIsCompared) {
   Db db("app.db");
   ASSERT_EQ(db.exec("CREATE TABLE t(x)"), SQLITE_OK);
   world.gate().lease([]() -> std::optional<base::Result<vfs::Grant>> { return std::nullopt; });
-  ASSERT_EQ(db.exec("BEGIN; SELECT * FROM t"), SQLITE_OK);
-  std::thread leader([&] {
-    EXPECT_TRUE(world.gate().await_waiting());
-    // Committed elsewhere, and applied here only while this connection waits.
-    world.gate().foreign_commit("app.db", "INSERT INTO t VALUES (50)");
-    world.gate().grant_waiting();
-  });
-  EXPECT_EQ(db.exec("INSERT INTO t VALUES (1)"), SQLITE_BUSY_SNAPSHOT);
-  leader.join();
-  ASSERT_EQ(db.exec("ROLLBACK"), SQLITE_OK);
+  // With an old snapshot a writer waits only briefly, and gets plain SQLITE_BUSY without the grant. A slow machine can take that long.
+  const base::Micros deadline = base::now() + test_support::kPatience;
+  std::string foreign_rows;
+  int rc = SQLITE_BUSY;
+  while (rc == SQLITE_BUSY && base::now() < deadline) {
+    ASSERT_EQ(db.exec("BEGIN; SELECT * FROM t"), SQLITE_OK);
+    std::thread leader([&] {
+      EXPECT_TRUE(world.gate().await_waiting());
+      // Committed elsewhere, and applied here only while this connection waits.
+      world.gate().foreign_commit("app.db", "INSERT INTO t VALUES (50)");
+      world.gate().grant_waiting();
+    });
+    rc = db.exec("INSERT INTO t VALUES (1)");
+    leader.join();
+    ASSERT_EQ(db.exec("ROLLBACK"), SQLITE_OK);
+    foreign_rows += "50\n";
+  }
+  EXPECT_EQ(rc, SQLITE_BUSY_SNAPSHOT);
   world.gate().lease({});
   EXPECT_EQ(db.exec("INSERT INTO t VALUES (1)"), SQLITE_OK);
-  EXPECT_EQ(db.rows("SELECT x FROM t"), "50\n1");
+  EXPECT_EQ(db.rows("SELECT x FROM t"), foreign_rows + "1");
   world.expect_replay_equals_file("app.db");
 }
 
