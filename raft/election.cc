@@ -76,6 +76,7 @@ void Core::State::become_follower(Term new_term, Member new_leader) {
     transfer_to = {};
     own_term_committed = false;
     uncommitted_bytes = 0;
+    heartbeat_tick = now;  // it has had a leader until now: itself
   }
   if (leader != new_leader) {
     fail_forwarded_reads();
