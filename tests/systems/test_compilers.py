@@ -2,7 +2,7 @@
 
     test_compilers.py [gcc_unity] [gcc_files] [clang_unity] [clang_files]
 
-The compilers bring their own libstdc++. glibc and the libraries are this system's. Remove build/compilers to get newer compilers.
+g++ brings its own libstdc++. clang's, glibc and the libraries are this system's. Remove build/compilers to get newer compilers.
 """
 import functools
 import os
