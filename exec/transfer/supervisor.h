@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 
+#include "base/bytes.h"
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/sqlite.h"
