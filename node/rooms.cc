@@ -19,7 +19,7 @@ Rooms::Rooms(Site& site, Hub& hub, DataDir& dir, Meta known, const Outside& outs
       reads(site, hub, driver, databases),
       read_lease(site, driver, databases),
       statements(site, hub, driver, peers, databases, reads, outside.executors),
-      leadership(site, hub, driver, bootstrap, peers, members, databases, statements),
+      leadership(site, driver, bootstrap, members, databases, statements),
       lease_exchange(site, driver, peers, databases, statements),
       chain_turns(site, databases, lease_exchange),
       leader_requests(site, hub, driver, peers, members, databases, lease_exchange),

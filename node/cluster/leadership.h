@@ -3,7 +3,6 @@
 
 #include "node/apply/databases.h"
 #include "node/cluster/members.h"
-#include "node/cluster/peers.h"
 #include "node/forward/statements.h"
 #include "node/hub.h"
 
@@ -11,13 +10,11 @@ namespace node {
 
 class Leadership {
  public:
-  Leadership(Site& site, Hub& hub, Driver& driver, const Bootstrap& bootstrap, Peers& peers, Members& members,
-             Databases& databases, Statements& statements)
+  Leadership(Site& site, Driver& driver, const Bootstrap& bootstrap, Members& members, Databases& databases,
+             Statements& statements)
       : site_(site),
-        hub_(hub),
         driver_(driver),
         bootstrap_(bootstrap),
-        peers_(peers),
         members_(members),
         databases_(databases),
         statements_(statements) {}
@@ -32,10 +29,8 @@ class Leadership {
   void propose_formed();
 
   Site& site_;
-  Hub& hub_;
   Driver& driver_;
   const Bootstrap& bootstrap_;
-  Peers& peers_;
   Members& members_;
   Databases& databases_;
   Statements& statements_;

@@ -15,9 +15,9 @@ Index History::log_end() const {
 }
 
 const History& Inventory::of(std::uint64_t cluster) const {
-  static const History* const kNone = new History();  // never destroyed: threads may outlive the statics
+  static const History* const kEmptyHistory = new History();  // never destroyed: threads may outlive the statics
   const auto found = clusters.find(cluster);
-  return found == clusters.end() ? *kNone : found->second;
+  return found == clusters.end() ? *kEmptyHistory : found->second;
 }
 
 const StoredBackup* Inventory::find(const std::string& id) const {
