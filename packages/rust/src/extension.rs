@@ -22,8 +22,7 @@ pub fn path() -> rusqlite::Result<PathBuf> {
         return Ok(given);
     }
     if FILES.is_empty() {
-        let at_build = option_env!("HIQLITE_EXTENSION").map(PathBuf::from);
-        return Ok(at_build.filter(|path| path.is_absolute() && path.exists()).unwrap_or_else(|| "libhiqlite".into()));
+        return Ok(installed());
     }
     let cannot_open = rusqlite::ffi::Error::new(rusqlite::ffi::SQLITE_CANTOPEN);
     let folder = unpack().map_err(|error| rusqlite::Error::SqliteFailure(cannot_open, Some(format!("hiqlite: {error}"))))?;
@@ -35,7 +34,8 @@ pub fn command() -> io::Result<PathBuf> {
     if !FILES.is_empty() {
         return Ok(unpack()?.join("bin/hiqlite"));
     }
-    let extension = fs::canonicalize(path().map_err(io::Error::other)?).unwrap_or_default();
+    // Not path(): its error type links a part of the bundled SQLite into the command, and `hiqlite run` refuses such a program.
+    let extension = fs::canonicalize(variable("HIQLITE_EXTENSION").unwrap_or_else(installed)).unwrap_or_default();
     let this = env::current_exe()?;
     let beside = extension.ancestors().skip(2).take(2).map(|prefix| prefix.join("bin/hiqlite"));
     let other = |place: &PathBuf| fs::canonicalize(place).is_ok_and(|found| found != this);
@@ -43,6 +43,12 @@ pub fn command() -> io::Result<PathBuf> {
         let fix = "install the package hiqlite, or build again without HIQLITE_EXTENSION and the package libsqlite3-mod-hiqlite";
         io::Error::new(io::ErrorKind::NotFound, format!("this build has no command, and none is beside the extension; {fix}"))
     })
+}
+
+/// The extension of a build that embeds none.
+fn installed() -> PathBuf {
+    let at_build = option_env!("HIQLITE_EXTENSION").map(PathBuf::from);
+    at_build.filter(|path| path.is_absolute() && path.exists()).unwrap_or_else(|| "libhiqlite".into())
 }
 
 fn variable(name: &str) -> Option<PathBuf> {
