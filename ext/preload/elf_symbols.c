@@ -33,7 +33,8 @@ static uintptr_t* place_of(const char* name, size_t room, struct SqliteSymbols* 
     uintptr_t* place;
   } wanted[] = {{"sqlite3_vfs_find", &found->vfs_find}, {"sqlite3_auto_extension", &found->auto_extension},
                 {"sqlite3_open_v2", &found->open_v2},   {"sqlite3_initialize", &found->initialize},
-                {"sqlite3_config", &found->config},     {"sqlite3_shutdown", &found->shutdown}};
+                {"sqlite3_config", &found->config},     {"sqlite3_shutdown", &found->shutdown},
+                {"sqlite3_free", &found->free}};
   if (room < 2 || name[0] != 's' || name[1] != 'q') return NULL;
   for (size_t at = 0; at < sizeof wanted / sizeof wanted[0]; ++at) {
     const size_t size = strlen(wanted[at].name) + 1;
@@ -56,6 +57,26 @@ static void search_table(struct File file, const ElfW(Shdr) * table, const ElfW(
   }
 }
 
+// SQLite takes the address of sqlite3_free(), so that relocation is never lazy. Such relocations are in the first table.
+static uintptr_t find_binding(struct File file, const ElfW(Ehdr) * header, uintptr_t function) {
+  ElfW(Shdr) table = {0};
+  for (unsigned at = 0; table.sh_type != SHT_RELA; ++at)
+    if (at == header->e_shnum || !read_entry(file, header->e_shoff, at, &table, sizeof table)) return 0;
+  ElfW(Shdr) symbols;
+  if (!read_entry(file, header->e_shoff, table.sh_link, &symbols, sizeof symbols)) return 0;
+  ElfW(Rela) relocation;
+  ElfW(Sym) symbol;
+  for (uint64_t at = 0; at < table.sh_size / sizeof relocation; ++at) {
+    if (!read_entry(file, table.sh_offset, at, &relocation, sizeof relocation)) break;
+    const uint64_t index =
+        sizeof(void*) == 8 ? ELF64_R_SYM((uint64_t)relocation.r_info) : ELF32_R_SYM(relocation.r_info);
+    if (index != 0 && read_entry(file, symbols.sh_offset, index, &symbol, sizeof symbol) &&
+        ELF64_ST_TYPE(symbol.st_info) == STT_FUNC && symbol.st_value == function)
+      return relocation.r_offset;
+  }
+  return 0;
+}
+
 int find_sqlite_symbols(const void* bytes, size_t size, struct SqliteSymbols* found) {
   const struct File file = {bytes, size};
   memset(found, 0, sizeof *found);
@@ -71,6 +92,7 @@ int find_sqlite_symbols(const void* bytes, size_t size, struct SqliteSymbols* fo
     if (read_entry(file, header.e_shoff, section.sh_link, &names, sizeof names))
       search_table(file, &section, &names, found);
   }
+  if (found->free != 0) found->free_binding = find_binding(file, &header, found->free);
   return found->vfs_find != 0 && found->auto_extension != 0 && found->open_v2 != 0;
 }
 

@@ -18,6 +18,9 @@ struct SqliteSymbols {
   uintptr_t initialize;
   uintptr_t config;
   uintptr_t shutdown;
+  uintptr_t free;
+  // Not a function: a word in which the dynamic loader stores the sqlite3_free() that this file uses. 0: it always uses its own.
+  uintptr_t free_binding;
 };
 
 // Whether `file`, which may be any bytes, is an ELF file of this machine's kind that defines the first three.

@@ -184,10 +184,16 @@ static void add_copy(uintptr_t base, const struct SqliteSymbols* symbols, sqlite
   vfs->xFullPathname = x_full_pathname;
 }
 
+// An earlier copy exports the same names, as with LD_PRELOAD. The later copy then calls into it, is never initialised, and would crash.
+static int is_interposed(uintptr_t base, const struct SqliteSymbols* symbols, const struct Copy* earlier) {
+  if (symbols->free_binding == 0 || earlier->symbols.free == 0) return 0;
+  return *(const uintptr_t*)(base + symbols->free_binding) == earlier->base + earlier->symbols.free;
+}
+
 static void put_once(uintptr_t base, const struct SqliteSymbols* symbols) {
   const int count = atomic_load(&copy_count);
   for (int at = 0; at < count; ++at)
-    if (copies[at].base == base) return;
+    if (copies[at].base == base || is_interposed(base, symbols, &copies[at])) return;
   if (count == COPIES_MAX) return;
   sqlite3_mem_methods allocator;
   // sqlite3_config() fails once SQLite is initialised.

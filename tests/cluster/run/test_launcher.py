@@ -30,6 +30,15 @@ int main(void) {
   return library ? ((int (*)(void))dlsym(library, "write_row"))() : 4;
 }
 """
+# A real SQLite crashes only in some builds (tests/packages/portable.py has Debian 11's). This one exits whenever the launcher calls it.
+INTERPOSED = """
+#include <stdlib.h>
+void sqlite3_free(void* memory) { free(memory); }
+void (*destructor)(void*) = sqlite3_free;
+void sqlite3_vfs_find(void) { _Exit(9); }
+void sqlite3_auto_extension(void) {}
+void sqlite3_open_v2(void) {}
+"""
 
 
 def exit_codes_and_streams(workspace):
@@ -184,6 +193,18 @@ def library_found_by_runpath(workspace):
         assert machine.sql("SELECT count(*) FROM t") == ["1"]
 
 
+def interposed_copy(workspace):
+    with Machine(workspace) as machine:
+        machine.write("writer.c", WRITER)
+        machine.write("second.c", INTERPOSED)
+        machine.call("cc", "second.c", "-shared", "-fPIC", "-o", "libsecond.so")
+        machine.call("cc", "writer.c", "-o", "writer", "-Wl,--no-as-needed", "-lsqlite3", "-L.", "-lsecond", "-Wl,-rpath,$ORIGIN")
+        machine.run("./writer")
+        assert machine.sql("SELECT count(*) FROM t") == ["1"]
+        machine.call("cc", "second.c", "-shared", "-fPIC", "-Wl,-Bsymbolic", "-o", "libsecond.so")
+        machine.run("./writer", code=9)  # a copy that uses its own functions is still reached
+
+
 def installed_in_an_unusual_folder(workspace):
     with Machine(workspace, "it's [a] 100%: $HOME") as machine:
         lib = os.path.join(os.path.dirname(HIQLITE), "..", "lib")
@@ -200,4 +221,4 @@ def installed_in_an_unusual_folder(workspace):
 
 if __name__ == "__main__":
     main(exit_codes_and_streams, wrong_arguments, signals, node_is_restarted_for_a_reader, attaches_and_sets_modes, two_launchers_share_a_node,
-         waits_for_a_quorum, lost_quorum_has_a_code_of_sqlite, static_copies, library_found_by_runpath, installed_in_an_unusual_folder)
+         waits_for_a_quorum, lost_quorum_has_a_code_of_sqlite, static_copies, library_found_by_runpath, interposed_copy, installed_in_an_unusual_folder)
