@@ -64,7 +64,8 @@ def copy_libraries(folder, system, triplet):
     waiting = [folder / "lib/libhiqlite-core.so", folder / "bin/hiqlite"]
     if patchelf("--print-rpath", stub := folder / "lib/libhiqlite.so").strip():  # conda-forge's compiler puts its own folder there
         patchelf("--set-rpath", "$ORIGIN", stub)
-    patchelf("--remove-rpath", folder / "lib/libhiqlite-preload.so")  # it would count for the dlopen() calls of a program
+    patchelf("--set-rpath", "", preload := folder / "lib/libhiqlite-preload.so")  # overwrites the text, which --remove-rpath leaves in the file
+    patchelf("--remove-rpath", preload)  # it would count for the dlopen() calls of a program
     while waiting:
         file = waiting.pop()
         note = find_note(file)
