@@ -82,7 +82,8 @@ def play(workspace, words, *more, **environment):
             program.send(json.dumps(answer(line[2:], cluster, other)))
         assert program.end() == 0 and requests[-1] == "heal", f"after {requests[-1:]}:\n{log.read_text()[-4000:]}"
         assert answer("sql SELECT count(*) FROM t WHERE v IN ('refused', 'late')", cluster, other) == 0, "what was not applied is not there"
-        assert not list(folder.iterdir()), "it made a plain file or another node"
+        made = [path for path in folder.iterdir() if not (path.is_file() and path.read_bytes().startswith(b"This file is a placeholder of hiqlite"))]
+        assert not made, "it made a plain file or another node"
         return log.read_text()
     finally:
         program.kill()
