@@ -221,4 +221,5 @@ def installed_in_an_unusual_folder(workspace):
 
 if __name__ == "__main__":
     main(exit_codes_and_streams, wrong_arguments, signals, node_is_restarted_for_a_reader, attaches_and_sets_modes, two_launchers_share_a_node,
-         waits_for_a_quorum, lost_quorum_has_a_code_of_sqlite, static_copies, library_found_by_runpath, interposed_copy, installed_in_an_unusual_folder)
+         waits_for_a_quorum, lost_quorum_has_a_code_of_sqlite, static_copies, library_found_by_runpath, interposed_copy,
+         installed_in_an_unusual_folder)
