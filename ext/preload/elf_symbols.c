@@ -57,7 +57,7 @@ static void search_table(struct File file, const ElfW(Shdr) * table, const ElfW(
   }
 }
 
-// SQLite takes the address of sqlite3_free(), so that relocation is never lazy. Such relocations are in the first table.
+// For a function whose address SQLite takes. Such a relocation is never lazy, and is in the first table.
 static uintptr_t find_binding(struct File file, const ElfW(Ehdr) * header, uintptr_t function) {
   ElfW(Shdr) table = {0};
   for (unsigned at = 0; table.sh_type != SHT_RELA; ++at)
@@ -92,6 +92,7 @@ int find_sqlite_symbols(const void* bytes, size_t size, struct SqliteSymbols* fo
     if (read_entry(file, header.e_shoff, section.sh_link, &names, sizeof names))
       search_table(file, &section, &names, found);
   }
+  if (found->vfs_find != 0) found->vfs_find_binding = find_binding(file, &header, found->vfs_find);
   if (found->free != 0) found->free_binding = find_binding(file, &header, found->free);
   return found->vfs_find != 0 && found->auto_extension != 0 && found->open_v2 != 0;
 }

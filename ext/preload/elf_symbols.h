@@ -19,7 +19,8 @@ struct SqliteSymbols {
   uintptr_t config;
   uintptr_t shutdown;
   uintptr_t free;
-  // Not a function: a word in which the dynamic loader stores the sqlite3_free() that this file uses. 0: it always uses its own.
+  // Not functions: words in which the dynamic loader stores the function that this file uses. 0: the file has no such word.
+  uintptr_t vfs_find_binding;
   uintptr_t free_binding;
 };
 

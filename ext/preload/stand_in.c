@@ -184,10 +184,15 @@ static void add_copy(uintptr_t base, const struct SqliteSymbols* symbols, sqlite
   vfs->xFullPathname = x_full_pathname;
 }
 
+static int is_bound(uintptr_t base, uintptr_t binding, uintptr_t function) {
+  return binding != 0 && *(const uintptr_t*)(base + binding) == function;
+}
+
 // An earlier copy exports the same names, as with LD_PRELOAD. The later copy then calls into it, is never initialised, and would crash.
+// SQLITE_OMIT_LOAD_EXTENSION leaves no binding of sqlite3_vfs_find(). In a program without PIE, that of sqlite3_free() may lead to the program.
 static int is_interposed(uintptr_t base, const struct SqliteSymbols* symbols, const struct Copy* earlier) {
-  if (symbols->free_binding == 0 || earlier->symbols.free == 0) return 0;
-  return *(const uintptr_t*)(base + symbols->free_binding) == earlier->base + earlier->symbols.free;
+  return is_bound(base, symbols->vfs_find_binding, earlier->base + earlier->symbols.vfs_find) ||
+         is_bound(base, symbols->free_binding, earlier->base + earlier->symbols.free);
 }
 
 static void put_once(uintptr_t base, const struct SqliteSymbols* symbols) {

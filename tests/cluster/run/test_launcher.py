@@ -36,6 +36,7 @@ INTERPOSED = """
 void sqlite3_free(void* memory) { free(memory); }
 void (*destructor)(void*) = sqlite3_free;
 void sqlite3_vfs_find(void) { _Exit(9); }
+void (*routine)(void) = sqlite3_vfs_find;
 void sqlite3_auto_extension(void) {}
 void sqlite3_open_v2(void) {}
 """
@@ -198,9 +199,14 @@ def interposed_copy(workspace):
         machine.write("writer.c", WRITER)
         machine.write("second.c", INTERPOSED)
         machine.call("cc", "second.c", "-shared", "-fPIC", "-o", "libsecond.so")
-        machine.call("cc", "writer.c", "-o", "writer", "-Wl,--no-as-needed", "-lsqlite3", "-L.", "-lsecond", "-Wl,-rpath,$ORIGIN")
+        libraries = ["-Wl,--no-as-needed", "-lsqlite3", "-L.", "-lsecond", "-Wl,-rpath,$ORIGIN"]
+        machine.call("cc", "writer.c", "-o", "writer", *libraries)
         machine.run("./writer")
         assert machine.sql("SELECT count(*) FROM t") == ["1"]
+        machine.write("address.c", "void sqlite3_free(void*);\nvoid* destructor(void) { return sqlite3_free; }\n")
+        machine.call("cc", "writer.c", "address.c", "-fno-pie", "-no-pie", "-o", "without_pie", *libraries)
+        machine.run("./without_pie")
+        assert machine.sql("SELECT count(*) FROM t") == ["2"]
         machine.call("cc", "second.c", "-shared", "-fPIC", "-Wl,-Bsymbolic", "-o", "libsecond.so")
         machine.run("./writer", code=9)  # a copy that uses its own functions is still reached
 
