@@ -1,10 +1,11 @@
 // See csv_records.h. libcsv does not tell its callback whether a field was quoted, and its strict mode refuses a quote inside a plain field
-// (5" disk). So each quote goes to it alone, and its state is read afterwards.
+// (5" disk). So each quote goes to it alone, and its state is read afterwards. So does each line end: lines are counted in the text itself,
+// because libcsv drops spaces without a callback.
 #include "exec/transfer/csv/csv_records.h"
 
+#include <algorithm>
 #include <utility>
 
-#include "base/text/text_reader.h"
 #include "exec/transfer/report.h"
 #include "vfs/boundary.h"
 
@@ -12,23 +13,16 @@ namespace exec::transfer {
 namespace {
 
 constexpr unsigned char kStrict = CSV_STRICT | CSV_REPALL_NL;
-constexpr std::size_t kGrowth = std::size_t{1} << 20;  // of the buffer for one field
+constexpr std::size_t kGrowth = std::size_t{1} << 20;  // of the buffer for one field, at most
 constexpr std::size_t kFieldsMax = 32'768;             // a spreadsheet has half as many columns
 
-// LF, CR LF or CR, as skip_lines() counts them.
-std::size_t line_ends_in(std::string_view text) {
-  std::size_t count = base::lines_in(text);
-  for (std::size_t at = text.find('\r'); at != std::string_view::npos; at = text.find('\r', at + 1))
-    if (text.substr(at, 2) != "\r\n") ++count;
-  return count;
-}
+bool is_quote_or_line_end(char letter) { return letter == '"' || letter == '\r' || letter == '\n'; }
 
 }  // namespace
 
 CsvRecords::CsvRecords(const CsvDialect& dialect, Take take) : take_(std::move(take)), skip_(dialect.skip) {
   csv_init(&parser_, kStrict);
   csv_set_delim(&parser_, static_cast<unsigned char>(dialect.separator));
-  csv_set_blk_size(&parser_, kGrowth);
   if (!dialect.trims) csv_set_space_func(&parser_, [](unsigned char) { return 0; });
   record_.line = 1;
 }
@@ -42,11 +36,11 @@ void CsvRecords::on_field(void* text, std::size_t size, void* self) noexcept {
   });
 }
 
-void CsvRecords::on_end(int letter, void* self) noexcept {
+void CsvRecords::on_end(int /*letter*/, void* self) noexcept {
   auto& records = *static_cast<CsvRecords*>(self);
   if (!records.status_ || records.has_no_memory_) return;
   records.has_no_memory_ = vfs::boundary(true, [&] {
-    records.status_ = records.end_record(letter);
+    records.status_ = records.end_record();
     return false;
   });
 }
@@ -54,37 +48,40 @@ void CsvRecords::on_end(int letter, void* self) noexcept {
 base::Status CsvRecords::add_field(std::string_view text) {
   if (ends_.size() >= kFieldsMax)
     return wrong_line(record_.line, "it has more than " + std::to_string(kFieldsMax) + " fields");
-  if (is_quoted_) line_ += line_ends_in(text);
   texts_ += text;
   ends_.push_back(texts_.size());
   record_.fields.push_back({{}, std::exchange(is_quoted_, false)});
   return {};
 }
 
-base::Status CsvRecords::end_record(int letter) {
-  if (std::exchange(after_cr_, letter == '\r') && letter == '\n' && ends_.empty()) return {};
+base::Status CsvRecords::end_record() {
   for (std::size_t i = 0, begin = 0; i < ends_.size(); begin = ends_[i++])
     record_.fields[i].text = std::string_view(texts_).substr(begin, ends_[i] - begin);
   HQL_TRY(take_(record_));
   texts_.clear();
   ends_.clear();
   record_.fields.clear();
-  record_.line = ++line_;
+  record_.line = line_;
   return {};
+}
+
+bool CsvRecords::count_line(char letter) {
+  const bool follows_cr = std::exchange(after_cr_, letter == '\r');
+  const bool ends_line = letter == '\r' || (letter == '\n' && !follows_cr);
+  if (ends_line) ++line_;
+  return ends_line;
 }
 
 void CsvRecords::skip_lines(std::string_view& text) {
   for (; skip_ > 0 && !text.empty(); text.remove_prefix(1)) {
-    const char letter = text.front();
-    const bool follows_cr = std::exchange(after_cr_, letter == '\r');
-    if (letter != '\r' && (letter != '\n' || follows_cr)) continue;
-    --skip_;
-    record_.line = ++line_;
+    if (count_line(text.front())) --skip_;
+    record_.line = line_;
   }
 }
 
 void CsvRecords::parse(std::string_view text, unsigned char options) {
   csv_set_opts(&parser_, options);
+  csv_set_blk_size(&parser_, std::min(parser_.entry_size + text.size(), kGrowth));
   if (!status_ || csv_parse(&parser_, text.data(), text.size(), on_field, on_end, this) == text.size() || !status_)
     return;
   has_no_memory_ = has_no_memory_ || csv_error(&parser_) != CSV_EPARSE;
@@ -95,13 +92,18 @@ void CsvRecords::parse(std::string_view text, unsigned char options) {
 base::Status CsvRecords::add(std::string_view text) {
   skip_lines(text);
   while (!text.empty() && status_) {
-    const std::string_view plain = text.substr(0, text.find('"'));
-    if (!plain.empty()) parse(plain, kStrict);
-    text.remove_prefix(plain.size());
-    if (text.empty()) break;
-    parse("\"", parser_.quoted != 0 ? kStrict : CSV_REPALL_NL);
-    is_quoted_ = parser_.quoted != 0;
-    text.remove_prefix(1);
+    const char letter = text.front();
+    const bool ends_line = count_line(letter);
+    const std::string_view piece(text.begin(), is_quote_or_line_end(letter)
+                                                   ? text.begin() + 1
+                                                   : std::find_if(text.begin(), text.end(), is_quote_or_line_end));
+    text.remove_prefix(piece.size());
+    if (letter == '"') {
+      parse(piece, parser_.quoted != 0 ? kStrict : CSV_REPALL_NL);
+      is_quoted_ = parser_.quoted != 0;
+    } else if (letter != '\n' || ends_line || parser_.quoted != 0) {  // the LF of CR LF ends no further record
+      parse(piece, kStrict);
+    }
   }
   if (has_no_memory_) return base::make_error(base::Code::kTooLarge, "there is no memory for a row of the file");
   if (status_ && size() > kPieceMax)

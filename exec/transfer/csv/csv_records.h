@@ -47,7 +47,9 @@ class CsvRecords {
   static void on_field(void* text, std::size_t size, void* self) noexcept;
   static void on_end(int letter, void* self) noexcept;
   base::Status add_field(std::string_view text);
-  base::Status end_record(int letter);
+  base::Status end_record();
+  // Whether the next letter of the text ends a line: LF, CR, or the CR of CR LF.
+  bool count_line(char letter);
   void skip_lines(std::string_view& text);
   void parse(std::string_view text, unsigned char options);
 

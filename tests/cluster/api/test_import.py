@@ -77,6 +77,10 @@ def rows_as_saved(workspace):
         assert node.rows(f"SELECT id, größe, unit_price, code FROM new{number}") == ROWS, content
     said = node.put('"Stock\rof\rMay"\r\r' + written(lineterminator="\r"), table="item", replace="")
     assert said["header_line"] == 5 and len(said["warnings"]) == 1 and node.rows() == ROWS, said
+    for blank in " \t":  # between CR and LF it is a line of its own
+        said = node.put(f"Stock\r{blank}\n" + CLEAN, table="item", replace="")
+        assert said["header_line"] == 3 and len(said["warnings"]) == 1 and node.rows() == ROWS, said
+        assert "line 4" in node.refusal("import", f"id, code\n7, a\r{blank}\n8, b, c\n", table="item")
     for words in (["-csv", "-header"], ["-json"]):
         node.put(shell(":memory:", *words, SCRIPT + "SELECT * FROM item"), table="item", replace="")
         assert node.rows() == ROWS, words
