@@ -119,7 +119,8 @@ Status TextReader::survey() {
   std::uint64_t invalid = 0;  // the first line of each kind; 0: there is none
   std::uint64_t valid = begin_ > 0 ? 1 : 0;
   std::uint64_t foreign = 0;
-  for (std::uint64_t at = begin_, line = 1; at < source_.size && (invalid == 0 || (valid == 0 && foreign == 0));) {
+  LineCounter lines;
+  for (std::uint64_t at = begin_; at < source_.size && (invalid == 0 || (valid == 0 && foreign == 0));) {
     HQL_ASSIGN(bytes, bytes_at(at));
     const bool is_last = at + bytes.size() == source_.size;
     const std::string_view part = is_last && !options_.is_partial ? bytes : without_cut_character(bytes);
@@ -127,12 +128,13 @@ Status TextReader::survey() {
       const std::string_view good = rest.substr(0, utf8_prefix(rest));
       if (const auto high = valid == 0 ? std::find_if(good.begin(), good.end(), is_high) : good.end();
           high != good.end())
-        valid = line + lines_in({good.begin(), high});
-      line += lines_in(good);
+        valid = lines.line_behind({good.begin(), high});
+      lines.add(good);
       rest.remove_prefix(good.size());
       if (rest.empty()) break;
-      if (invalid == 0) invalid = line;
-      if (foreign == 0 && !is_western(part, part.size() - rest.size())) foreign = line;
+      if (invalid == 0) invalid = lines.line();
+      if (foreign == 0 && !is_western(part, part.size() - rest.size())) foreign = lines.line();
+      lines.add(rest.front());
       rest.remove_prefix(1);
     }
     at += is_last ? bytes.size() : part.size();
@@ -152,13 +154,13 @@ Status TextReader::survey() {
 
 void TextReader::rewind() {
   at_ = begin_;
-  line_ = 1;
+  lines_ = {};
   holds_cr_ = false;
   if (converter_) iconv(converter_.get(), nullptr, nullptr, nullptr, nullptr);
 }
 
 Error TextReader::error_behind(std::string_view text, const std::string& what) const {
-  return make_error(Code::kArgument, "line " + std::to_string(line_ + lines_in(text)) + ": " + what);
+  return make_error(Code::kArgument, "line " + std::to_string(lines_.line_behind(text)) + ": " + what);
 }
 
 Result<std::size_t> TextReader::decode(std::string& bytes, bool is_last, std::string& out) {
@@ -194,7 +196,7 @@ Result<bool> TextReader::read(std::string& out) {
     return error_behind({text.data(), zero},
                         "there is a zero byte, which no text file has; remove it, or check the encoding");
   at_ = is_last ? source_.size : at_ + taken;
-  line_ += lines_in(text);
+  lines_.add(text);
   if (is_last && text.ends_with("\n\x1a")) text.pop_back();  // MS-DOS marks the end so
   if (line_end_ == LineEnd::kCr) std::replace(text.begin(), text.end(), '\r', '\n');
   if (line_end_ == LineEnd::kCrLf) {

@@ -13,6 +13,7 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
+#include "base/text/line_counter.h"
 
 namespace base {
 
@@ -66,7 +67,7 @@ class TextReader {
   std::unique_ptr<void, CloseIconv> converter_;  // null for UTF-8
   std::uint64_t begin_ = 0;                      // behind the byte order mark
   std::uint64_t at_ = 0;
-  std::uint64_t line_ = 1;  // at `at_`
+  LineCounter lines_;  // at `at_`
   LineEnd line_end_ = LineEnd::kAsItIs;
   bool holds_cr_ = false;    // the last part ended with a CR, which was not given yet
   bool is_checked_ = false;  // all of it is known to be UTF-8

@@ -29,14 +29,14 @@ base::Status JsonObjects::add(std::string_view text) {
 }
 
 base::Status JsonObjects::between_objects(char letter) {
-  if (letter == '\n') ++line_;
+  lines_.add(letter);
   if (is_space(letter)) return {};
   const bool in_list = place_ == Place::kListBegun || place_ == Place::kAfterComma;
   if (letter == '{' && (in_list || place_ == Place::kBeginning || place_ == Place::kInLines)) {
     place_ = in_list ? Place::kAfterObject : Place::kInLines;
     object_.text.assign(1, letter);
     object_.nested.clear();
-    object_.line = line_;
+    object_.line = lines_.line();
     depth_ = 1;
   } else if (letter == '[' && place_ == Place::kBeginning) {
     place_ = Place::kListBegun;
@@ -45,7 +45,7 @@ base::Status JsonObjects::between_objects(char letter) {
   } else if (letter == ']' && (in_list || place_ == Place::kAfterObject)) {
     place_ = Place::kAfterList;
   } else {
-    return wrong_line(line_,
+    return wrong_line(lines_.line(),
                       cited({&letter, 1}) +
                           R"( is not expected here; JSON must be [{"name": "lamp"}, ...], or one object on each line)");
   }
@@ -64,7 +64,7 @@ std::size_t JsonObjects::in_string(std::string_view text) {
 }
 
 base::Status JsonObjects::in_object(char letter) {
-  if (letter == '\n') ++line_;
+  lines_.add(letter);
   const bool follows_space = std::exchange(after_space_, is_space(letter));
   if (after_space_) return {};
   if (follows_space && is_of_value(letter) && is_of_value(out().back())) out() += ' ';  // 1 2 must not become 12
@@ -84,7 +84,7 @@ base::Status JsonObjects::end() const {
     return wrong_line(object_.line,
                       "the file ends inside this object: it is cut off, or a quote or bracket is not closed");
   if (place_ == Place::kBeginning || place_ == Place::kInLines || place_ == Place::kAfterList) return {};
-  return wrong_line(line_, "the file ends inside its list: it is cut off");
+  return wrong_line(lines_.line(), "the file ends inside its list: it is cut off");
 }
 
 }  // namespace exec::transfer

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "base/text/line_counter.h"
 
 namespace exec::transfer {
 
@@ -42,7 +43,7 @@ class JsonObjects {
   const Take take_;
   JsonObject object_;
   Place place_ = Place::kBeginning;
-  std::uint64_t line_ = 1;
+  base::LineCounter lines_;
   std::size_t size_ = 0;
   std::size_t depth_ = 0;
   bool in_string_ = false;

@@ -61,21 +61,14 @@ base::Status CsvRecords::end_record() {
   texts_.clear();
   ends_.clear();
   record_.fields.clear();
-  record_.line = line_;
+  record_.line = lines_.line();
   return {};
-}
-
-bool CsvRecords::count_line(char letter) {
-  const bool follows_cr = std::exchange(after_cr_, letter == '\r');
-  const bool ends_line = letter == '\r' || (letter == '\n' && !follows_cr);
-  if (ends_line) ++line_;
-  return ends_line;
 }
 
 void CsvRecords::skip_lines(std::string_view& text) {
   for (; skip_ > 0 && !text.empty(); text.remove_prefix(1)) {
-    if (count_line(text.front())) --skip_;
-    record_.line = line_;
+    if (lines_.add(text.front())) --skip_;
+    record_.line = lines_.line();
   }
 }
 
@@ -93,7 +86,7 @@ base::Status CsvRecords::add(std::string_view text) {
   skip_lines(text);
   while (!text.empty() && status_) {
     const char letter = text.front();
-    const bool ends_line = count_line(letter);
+    const bool ends_line = lines_.add(letter);
     const std::string_view piece(text.begin(), is_quote_or_line_end(letter)
                                                    ? text.begin() + 1
                                                    : std::find_if(text.begin(), text.end(), is_quote_or_line_end));

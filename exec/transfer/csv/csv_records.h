@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "base/text/line_counter.h"
 
 namespace exec::transfer {
 
@@ -48,8 +49,6 @@ class CsvRecords {
   static void on_end(int letter, void* self) noexcept;
   base::Status add_field(std::string_view text);
   base::Status end_record();
-  // Whether the next letter of the text ends a line: LF, CR, or the CR of CR LF.
-  bool count_line(char letter);
   void skip_lines(std::string_view& text);
   void parse(std::string_view text, unsigned char options);
 
@@ -58,8 +57,7 @@ class CsvRecords {
   base::Status status_;
   bool has_no_memory_ = false;
   std::uint64_t skip_;
-  std::uint64_t line_ = 1;
-  bool after_cr_ = false;   // an LF now ends no further line
+  base::LineCounter lines_;
   bool is_quoted_ = false;  // the field at hand
   std::string texts_;       // of the fields so far
   std::vector<std::size_t> ends_;

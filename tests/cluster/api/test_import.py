@@ -122,6 +122,12 @@ def ambiguous_and_broken_rows(workspace):
             (SCRIPT, "`table`")]:
         said = node.refusal("import", content, table="item", replace="false")
         assert all(word in said for word in words) and said.endswith("nothing was changed"), (content[:80], said)
+    for end in (b"\n", b"\r\n", b"\r"):
+        for lines, options in [([b"id,code", b"7,a", "8,Café".encode("mac-roman")], {"table": "item"}),
+                               ([b"id,code", b"7,a", b"8,\0"], {"table": "item"}), ([b"id,code", b"7,a", b"8"], {"table": "item"}),
+                               ([b'[{"id":7,', b'"code":"a"},', b"8]"], {"table": "item"}), ([b"SELECT 1;", b"", b"SELECT '\0';"], {})]:
+            said = node.refusal("import", end.join(lines) + end, **options)
+            assert "line 3:" in said, (end, lines, said)
     for option, value in (("separator", "ab"), ("decimal", ";"), ("skip", "-1"), ("format", "xml"), ("encoding", "klingon"), ("raw", "maybe")):
         assert value in node.refusal("import", CLEAN, table="item", **{option: value}), option
     assert "`table`" in node.refusal("import", CLEAN) and "for CSV" in node.refusal("import", "[]", table="item", separator=";")
