@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "base/os/posix_env.h"
 #include "exec/connection.h"
 #include "exec/request.h"
 #include "exec/statements.h"
@@ -15,8 +16,8 @@ bool any_creates(const char* sql) { return sqlite3_strlike("%CREATE%", sql, 0) =
 
 }  // namespace
 
-Scratch::Scratch(vfs::Gate& gate, base::Lane& loop, base::ThreadLane::FailureHandler on_failure)
-    : gate_(gate), loop_(loop), on_failure_(std::move(on_failure)) {}
+Scratch::Scratch(base::Lane& loop, base::ThreadLane::FailureHandler on_failure)
+    : loop_(loop), on_failure_(std::move(on_failure)) {}
 
 void Scratch::would_write(base::ByteView request, base::Micros deadline, std::function<void(base::Result<bool>)> done) {
   const base::MutexLock lock(mutex_);
@@ -47,7 +48,7 @@ base::Result<bool> Scratch::examine(base::ByteView request, base::Micros deadlin
   for (const Statement& each : decoded.statements) {
     for (const char* at = each.sql.c_str(); *at != '\0';) {
       if (stopping_) return base::make_error(base::Code::kInterrupted, "the node is stopping; not applied");
-      if (gate_.now() > deadline)
+      if (base::now() > deadline)
         return base::make_error(base::Code::kTimeout, "the deadline passed before the statement was run; not applied");
       const char* const begin = at;
       const auto writes = statements.compile_next(at);

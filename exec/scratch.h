@@ -11,14 +11,13 @@
 #include "base/lane.h"
 #include "base/mutex.h"
 #include "base/result.h"
-#include "vfs/gate.h"
 
 namespace exec {
 
 class Scratch {
  public:
-  // `gate` and `loop` must outlive this object. `on_failure` is for its lane (base/lane.h).
-  Scratch(vfs::Gate& gate, base::Lane& loop, base::ThreadLane::FailureHandler on_failure);
+  // `loop` must outlive this object. `on_failure` is for its lane (base/lane.h).
+  Scratch(base::Lane& loop, base::ThreadLane::FailureHandler on_failure);
   ~Scratch() { stop(); }
   Scratch(const Scratch&) = delete;
   Scratch& operator=(const Scratch&) = delete;
@@ -33,7 +32,6 @@ class Scratch {
  private:
   base::Result<bool> examine(base::ByteView request, base::Micros deadline);
 
-  vfs::Gate& gate_;
   base::Lane& loop_;
   const base::ThreadLane::FailureHandler on_failure_;
   std::atomic<bool> stopping_{false};

@@ -52,6 +52,13 @@ vfs::Gate* attached_gate() {
   return all.attached_gate;
 }
 
+void note_owners_applied(base::Index index) {
+  NodeTable& all = node_table();
+  const base::MutexLock lock(all.mutex);
+  if (all.attached_node != nullptr && all.nodes.empty() && all.remote == nullptr)
+    all.attached_node->note_applied(index);
+}
+
 void tell(const std::string& kind, const std::string& text) {
   base::tell_once("hiqlite: " + text);
   std::vector<Owned> nodes;

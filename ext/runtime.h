@@ -55,6 +55,8 @@ void attach_later(const std::string& data_dir);
 base::Status use_remote(const std::string& addresses, const std::string& options);
 // The gate of that node, after attach_to_owner().
 vfs::Gate* attached_gate();
+// The owner of that node has answered with this applied index. Does nothing in other processes.
+void note_owners_applied(base::Index index);
 
 // Prints a text for the person at this program (base::tell_once()),
 // and adds an event of this kind to the nodes of the process.

@@ -151,7 +151,7 @@ struct BackupRecord {
   std::string shared;  // path of the file of the shared state (cache/saved.h); empty: nothing was in it
 };
 
-class Node : public vfs::Gate, public base::TransportHandler {
+class Node : public vfs::OwnerGate, public base::TransportHandler {
  public:
   // Start-up, blocking, before the lanes run: data directory, identity (R10), log, meta, catalogue, databases (recovery by digest).
   // kOwned, kCorrupt, kForeignWrite (that database only: it is marked, the node starts), kIo, kPermission, kConfig.
@@ -213,6 +213,8 @@ class Node : public vfs::Gate, public base::TransportHandler {
   // Adds, removes, promotes or demotes one member, by the leader. done when the committed configuration is so; a node that is added
   // then learns, and votes by itself when it has caught up. kMisuse, kNotFound: why it cannot be, and nothing was changed.
   virtual void change_member(MemberOrder order, base::Micros deadline, std::function<void(base::Status)> done) = 0;
+  // Gets a linearizable index (ReadIndex). `done` is called when this node has applied it for every database.
+  virtual void barrier(base::Micros deadline, std::function<void(base::Result<base::Index>)> done) = 0;
   // Also for everything that was known to be committed when the node started.
   virtual void wait_applied(base::Index index, base::Micros deadline, std::function<void(base::Status)> done) = 0;
   virtual void wait_healthy(base::Micros deadline, std::function<void(base::Status)> done) = 0;
@@ -242,6 +244,8 @@ class Node : public vfs::Gate, public base::TransportHandler {
   // Says for people what is done and what may be lost; kExplain changes nothing. kMisuse: not the time, or not the node, to do this.
   virtual void force_bootstrap(Force how, std::function<void(base::Result<std::string>)> done) = 0;
 
+  // The node keeps `page` up to date from now on. It shares the page with the caller.
+  virtual void share_lease_page(const std::shared_ptr<vfs::LeasePage>& page) = 0;
   // Any thread, a consistent copy.
   virtual NodeStatus status() = 0;
   // The store that needs no leader (node/key_values.h). After attach(), any thread.

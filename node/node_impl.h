@@ -81,7 +81,7 @@ class NodeImpl final : public Node, public Hub {
   void lane_failed(const std::string& lane, const std::string& what) noexcept override;
   void peer_trouble(const base::Error& why) override;
 
-  // vfs::Gate, any thread.
+  // vfs::OwnerGate, any thread.
   base::Status still_alive() override { return site_.life.still_alive(); }
   base::Status can_publish() override { return rooms_->disk_room.status(); }
   void acquire_lease(base::DatabaseId db, std::function<void(base::Result<vfs::Grant>)> done) override;

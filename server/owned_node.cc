@@ -298,7 +298,7 @@ Status RealNode::run(node::Config config) {
   params.group_reads = inputs.readers.has_value();
   images_ = vfs::Images::make(params);
   executors_ = exec::make_executors(executor_params());
-  scratch_ = std::make_unique<exec::Scratch>(*node_, *loop_, failure_of("hql-scratch"));
+  scratch_ = std::make_unique<exec::Scratch>(*loop_, failure_of("hql-scratch"));
   writers_ = std::make_unique<AttachedWriters>(*node_, *images_, *loop_, *apply_, *maintenance_);
   HQL_TRY(node_->attach(*images_, *executors_, transport_.get()));
   HQL_TRY(writers_->hold_for_commits_in_doubt(data_dir()));  // before the node applies anything

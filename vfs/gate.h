@@ -1,4 +1,4 @@
-// Gate: what the SQLite side asks of the node. node/ implements it; vfs/ calls it on SQL threads. No method blocks.
+// Gate and OwnerGate: what the SQLite side asks of the node. vfs/ calls them on SQL threads. No method of the node blocks.
 // Only vfs/ waits, with a deadline (R1): each method takes a callback, which is called exactly once, on any lane.
 #pragma once
 
@@ -73,29 +73,17 @@ struct LeasePage {
 };
 static_assert(sizeof(LeasePage) == 4096);
 
+// What every connection needs. The node implements it, and so does a process that is attached to one (vfs/process/attached.h).
 class Gate {
  public:
   virtual ~Gate() = default;
   // An error when nothing can be committed through this node any
   // more, whoever leads: kPoisoned, kDiverged, kSuperseded, kStopped.
   // Called before WRITER is asked for, because a lane that failed may still hold WRITER.
-  virtual base::Status still_alive() { return base::ok(); }
-  // kFull: this node cannot publish what others commit, because its disk is full. Who has the lease and waits for that gives it back. Any thread.
-  virtual base::Status can_publish() { return base::ok(); }
-  // A connection wants WRITER of a database that no local connection holds. Errors: kNoQuorum,
-  // kWaitingForNodes, kStopped, kPoisoned, kFull, kBusy (a transaction of another node comes first).
-  // If this node has the lease and it is free, `done` is called inside the call.
-  virtual void acquire_lease(base::DatabaseId db, std::function<void(base::Result<Grant>)> done) = 0;
-  // A transaction of another node has the lease: acquire_lease() would answer kBusy at once. Any thread.
-  virtual bool leased_elsewhere(base::DatabaseId /*db*/) { return false; }
-  // Another transaction wants to run under this lease, before the ones that have used it are decided. It may have been released since.
-  // True: it is in use again, until release_lease(). False: it has ended, or the turn of this node is over. Any thread; calls nothing back.
-  virtual bool resume_lease(base::DatabaseId /*db*/, base::LeaseId /*lease*/) { return false; }
-  // Nobody uses the lease any more. `wrote`: a transaction was proposed under it. That one may still be undecided.
-  virtual void release_lease(base::DatabaseId db, base::LeaseId lease, bool wrote) = 0;
-  // Proposes the transaction. The caller holds WRITER. Only the log decides the outcome (R7).
-  virtual void submit(Submission submission, std::function<void(Outcome)> done) = 0;
-  // A transaction that is too large for one entry is a chain (R15): first parts, then submit() with the final entry. All
+  virtual base::Status still_alive() = 0;
+  // A transaction of another node has the lease, so a question for the turn would get kBusy at once. Any thread.
+  virtual bool leased_elsewhere(base::DatabaseId db) = 0;
+  // A transaction that is too large for one entry is a chain (R15): first parts, then the final entry. All
   // of them carry the origin that new_origin() has given to the transaction.
   virtual base::Origin new_origin(base::DatabaseId db) = 0;
   // Proposes the next part. `done` is called when the log has committed it. After an error the
@@ -107,31 +95,44 @@ class Gate {
   // database of this name exists, that is a success too, with its id.
   virtual void create_database(pages::CreateDatabase create, base::Micros deadline,
                                std::function<void(base::Result<base::DatabaseId>)> done) = 0;
-  // Gets a linearizable index (ReadIndex). `done` is called when this node has applied it for every database.
-  virtual void barrier(base::Micros deadline, std::function<void(base::Result<base::Index>)> done) = 0;
   // Waits until everything that was acknowledged anywhere `age_max` ago can be read here; 0: until now. kNoQuorum, kTimeout.
   // If that is known already, `done` is called inside the call.
-  virtual void freshen(base::Micros /*age_max*/, base::Micros deadline, std::function<void(base::Status)> done) {
-    barrier(deadline, [done = std::move(done)](const base::Result<base::Index>& index) {
-      done(index ? base::ok() : base::Status(index.error()));
-    });
-  }
+  virtual void freshen(base::Micros age_max, base::Micros deadline, std::function<void(base::Status)> done) = 0;
   // True: a transaction may begin to read at once. False: it calls when_current() first. Any thread.
-  virtual bool is_current(base::DatabaseId /*db*/) { return true; }
+  virtual bool is_current(base::DatabaseId db) = 0;
   // Calls `done` when this node has published every transaction of the database that was acknowledged before the call.
   // It also calls `done` when the node has no leader, and after election_timeout_ms at the latest.
-  virtual void when_current(base::DatabaseId /*db*/,
-                            std::function<void()> done) {  // NOLINT(performance-unnecessary-value-param)
-    done();
-  }
-  // The node keeps `page` up to date from now on. It shares the page with the caller.
-  virtual void share_lease_page(const std::shared_ptr<LeasePage>& /*page*/) {}
+  virtual void when_current(base::DatabaseId db, std::function<void()> done) = 0;
   // Waits until this node has published everything of that database that it knew to be committed when it started; or
   // until that can never happen, because the database stopped. Needs no leader. Errors: kTimeout, kStopped, kPoisoned.
-  virtual void when_recovered(const std::string& /*database*/, base::Micros /*deadline*/,
-                              std::function<void(base::Status)> done) {  // NOLINT(performance-unnecessary-value-param)
-    done(base::ok());
-  }
+  virtual void when_recovered(const std::string& database, base::Micros deadline,
+                              std::function<void(base::Status)> done) = 0;
+  // Everything up to this log index can be read in the databases of this node. It may have applied more. Any thread.
+  [[nodiscard]] virtual base::Index applied() = 0;
+  // Tells the node that a write to a -wal failed because the disk is full. Any thread.
+  virtual void met_full_disk() = 0;
+  // The monotonic clock that the deadlines refer to.
+  virtual base::Micros now() = 0;
+  // How long a commit may wait: commit_timeout_ms.
+  virtual base::Micros commit_timeout() = 0;
+};
+
+// What the pipelines and images need besides. They exist only in the process that owns the node.
+class OwnerGate : public Gate {
+ public:
+  // kFull: this node cannot publish what others commit, because its disk is full. Who has the lease and waits for that gives it back. Any thread.
+  virtual base::Status can_publish() = 0;
+  // A connection wants WRITER of a database that no local connection holds. Errors: kNoQuorum,
+  // kWaitingForNodes, kStopped, kPoisoned, kFull, kBusy (a transaction of another node comes first).
+  // If this node has the lease and it is free, `done` is called inside the call.
+  virtual void acquire_lease(base::DatabaseId db, std::function<void(base::Result<Grant>)> done) = 0;
+  // Another transaction wants to run under this lease, before the ones that have used it are decided. It may have been released since.
+  // True: it is in use again, until release_lease(). False: it has ended, or the turn of this node is over. Any thread; calls nothing back.
+  virtual bool resume_lease(base::DatabaseId db, base::LeaseId lease) = 0;
+  // Nobody uses the lease any more. `wrote`: a transaction was proposed under it. That one may still be undecided.
+  virtual void release_lease(base::DatabaseId db, base::LeaseId lease, bool wrote) = 0;
+  // Proposes the transaction. The caller holds WRITER. Only the log decides the outcome (R7).
+  virtual void submit(Submission submission, std::function<void(Outcome)> done) = 0;
   // Makes sure that everything this node has applied is on the disk of its log, and stays so
   // until release_log(). Sync points and checkpoints happen in between (R8). With log_sync =
   // "immediate" it is always so. After an error nothing is held: kPoisoned, kStopped, kIo.
@@ -139,16 +140,8 @@ class Gate {
   virtual void release_log() = 0;
   // True: everything that was applied before the call is on the disk of the log. False: this is not known.
   [[nodiscard]] virtual bool log_synced() = 0;
-  // Everything up to this log index can be read in the databases of this node. Any thread.
-  [[nodiscard]] virtual base::Index applied() { return {}; }
-  // Tells the node that a write to a -wal failed because the disk is full. Any thread.
-  virtual void met_full_disk() {}
-  // The monotonic clock that the deadlines refer to.
-  virtual base::Micros now() = 0;
-  // How long a commit may wait: commit_timeout_ms.
-  virtual base::Micros commit_timeout() = 0;
   // The key `pipeline`.
-  virtual PipelineMode pipeline() { return PipelineMode::kSafe; }
+  virtual PipelineMode pipeline() = 0;
 };
 
 }  // namespace vfs

@@ -68,8 +68,11 @@ Result<std::shared_ptr<server::OwnedNode>> Caller::node() {
 
 // How new the data is that the connection reads next, at least: its snapshot when it has one, else what the node has applied.
 void Caller::missed(const std::string& cache, const std::string& key, Index seen) {
-  if (!seen)
-    if (const auto node = node_.lock()) node->use([&seen](node::Node& running) { seen = running.applied(); });
+  if (const auto node = node_.lock(); node == nullptr) {
+    note_owners_applied(seen);
+  } else if (!seen) {
+    node->use([&seen](node::Node& running) { seen = running.applied(); });
+  }
   if (const Index snapshot = vfs::snapshot_of(db_)) {
     seen = snapshot;
   } else if (reads_plain_file()) {

@@ -55,7 +55,7 @@ class Leases {
   // If this node has the lease and it is free, `done` is called inside the call. kBusy: a transaction of another node is open; this node keeps its
   // place in the leader's queue.
   void acquire(base::DatabaseId db, base::Micros deadline, Done done);
-  // As vfs::Gate::resume_lease(). It calls no hook but `now`.
+  // As vfs::OwnerGate::resume_lease(). It calls no hook but `now`.
   bool resume(base::DatabaseId db, base::LeaseId lease);
   // Ends the use. A lease that has ended meanwhile is ignored. `wrote`: a transaction was proposed.
   void release(base::DatabaseId db, base::LeaseId lease, bool wrote);

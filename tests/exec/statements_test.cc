@@ -15,26 +15,6 @@ namespace {
 
 using base::Code;
 
-class ClockGate final : public vfs::Gate {
- public:
-  void acquire_lease(base::DatabaseId, std::function<void(base::Result<vfs::Grant>)>) override { std::abort(); }
-  void release_lease(base::DatabaseId, base::LeaseId, bool) override { std::abort(); }
-  void submit(vfs::Submission, std::function<void(vfs::Outcome)>) override { std::abort(); }
-  base::Origin new_origin(base::DatabaseId) override { std::abort(); }
-  void submit_part(pages::TxPart, base::Micros, std::function<void(base::Status)>) override { std::abort(); }
-  void abort_chain(const pages::TxAbort&) override { std::abort(); }
-  void create_database(pages::CreateDatabase, base::Micros,
-                       std::function<void(base::Result<base::DatabaseId>)>) override {
-    std::abort();
-  }
-  void barrier(base::Micros, std::function<void(base::Result<base::Index>)>) override { std::abort(); }
-  void hold_log(std::function<void(base::Status)>) override { std::abort(); }
-  void release_log() override { std::abort(); }
-  bool log_synced() override { return true; }
-  base::Micros now() override { return base::posix_env().now(); }
-  base::Micros commit_timeout() override { return base::kSecond; }
-};
-
 struct Requests : ::testing::Test {
   Requests() {
     EXPECT_EQ(sqlite3_open_v2(":memory:", &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, nullptr), SQLITE_OK);
@@ -50,7 +30,7 @@ struct Requests : ::testing::Test {
     for (std::string& each : sql) request.statements.push_back({std::move(each), {}});
     sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, int{foreign_keys}, nullptr);
     EXPECT_EQ(statements->control("SAVEPOINT hql_request"), SQLITE_OK);
-    const auto answer = statements->run(request, gate.now() + test_support::kPatience);
+    const auto answer = statements->run(request, base::now() + test_support::kPatience);
     deferred = 0;
     int high = 0;
     sqlite3_db_status(db, SQLITE_DBSTATUS_DEFERRED_FKS, &deferred, &high, 0);
@@ -73,7 +53,6 @@ struct Requests : ::testing::Test {
     return names;
   }
 
-  ClockGate gate;
   sqlite3* db = nullptr;
   std::unique_ptr<Statements> statements;
   bool foreign_keys = false;
@@ -199,17 +178,17 @@ TEST_F(Requests, ScriptOfShortStatements_EndsAtItsDeadlineOrInterrupt) {
   Request request;
   request.kind = RequestKind::kBatch;
   request.statements.push_back({script, {}});
-  const auto late = statements->run(request, gate.now() + base::kMillisecond);
+  const auto late = statements->run(request, base::now() + base::kMillisecond);
   ASSERT_FALSE(late);
   EXPECT_EQ(late.error().code, Code::kTimeout) << late.error().message;
   statements->interrupt();
-  const auto stopped = statements->run(request, gate.now() + test_support::kPatience);
+  const auto stopped = statements->run(request, base::now() + test_support::kPatience);
   ASSERT_FALSE(stopped);
   EXPECT_EQ(stopped.error().code, Code::kInterrupted) << stopped.error().message;
   statements->clear_interrupt();
   request.kind = RequestKind::kTransaction;
   request.statements.assign(2, {"SELECT 1", {}});
-  EXPECT_EQ(statements->run(request, gate.now() - 1).error().code, Code::kTimeout);
+  EXPECT_EQ(statements->run(request, base::now() - 1).error().code, Code::kTimeout);
 }
 
 TEST_F(Requests, RowsOfAllItsStatements_HaveOneLimit) {
@@ -254,12 +233,11 @@ TEST_F(Requests, LongStatements_AreNotKept) {
 
 // Whether the request would create the database that it names: "yes", "no", or the error.
 std::string would_write(const std::string& sql) {
-  ClockGate gate;
   const auto loop = base::ThreadLane::start("loop");
-  Scratch scratch(gate, *loop, {});
+  Scratch scratch(*loop, {});
   const base::Bytes request = encode(Request{RequestKind::kBatch, 0, 0, {{sql, {}}}});
   std::promise<std::string> answer;
-  scratch.would_write(request, gate.now() + test_support::kPatience, [&](const base::Result<bool>& writes) {
+  scratch.would_write(request, base::now() + test_support::kPatience, [&](const base::Result<bool>& writes) {
     answer.set_value(!loop->is_current() ? "not on the loop"
                      : !writes           ? writes.error().message
                      : *writes           ? "yes"

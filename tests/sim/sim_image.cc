@@ -67,7 +67,7 @@ Result<Base> read_base(base::Env& env, const std::string& path, std::uint32_t pa
 
 }  // namespace
 
-SimImage::SimImage(const ImageParts& parts, vfs::Gate*& gate, std::string name, base::DatabaseId id,
+SimImage::SimImage(const ImageParts& parts, vfs::OwnerGate*& gate, std::string name, base::DatabaseId id,
                    std::uint32_t page_size)
     : parts_(parts),
       gate_(gate),

@@ -79,7 +79,8 @@ struct LocalResult {
 
 class SimImage final : public pages::DatabaseImage {
  public:
-  SimImage(const ImageParts& parts, vfs::Gate*& gate, std::string name, base::DatabaseId id, std::uint32_t page_size);
+  SimImage(const ImageParts& parts, vfs::OwnerGate*& gate, std::string name, base::DatabaseId id,
+           std::uint32_t page_size);
 
   void publish(pages::PublishJob job, std::function<void(base::Status)> done) override;
   void sync_point(std::function<void(base::Result<base::LogId>)> done) override;
@@ -218,7 +219,7 @@ class SimImage final : public pages::DatabaseImage {
   void show(base::LogId id);
 
   const ImageParts parts_;
-  vfs::Gate*& gate_;
+  vfs::OwnerGate*& gate_;
   const std::string name_;
   const base::DatabaseId id_;
   const std::uint32_t page_size_;
@@ -255,7 +256,7 @@ class SimImage final : public pages::DatabaseImage {
 class SimImages final : public pages::ImageFactory {
  public:
   explicit SimImages(ImageParts parts) : parts_(std::move(parts)) {}
-  void set_gate(vfs::Gate* gate) { gate_ = gate; }
+  void set_gate(vfs::OwnerGate* gate) { gate_ = gate; }
   base::Result<std::unique_ptr<pages::DatabaseImage>> create(const pages::CreateDatabase& create,
                                                              base::LogId id) override;
   base::Result<std::unique_ptr<pages::DatabaseImage>> open(const std::string& name, base::DatabaseId db,
@@ -270,7 +271,7 @@ class SimImages final : public pages::ImageFactory {
  private:
   std::unique_ptr<pages::DatabaseImage> keep(const std::string& name, std::unique_ptr<SimImage> image);
   ImageParts parts_;
-  vfs::Gate* gate_ = nullptr;
+  vfs::OwnerGate* gate_ = nullptr;
   std::map<std::string, SimImage*> images_;
   std::vector<std::unique_ptr<SimImage>> all_;
 };

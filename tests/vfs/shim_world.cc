@@ -370,9 +370,9 @@ void TestGate::create_database(pages::CreateDatabase create, base::Micros,
   });
 }
 
-void TestGate::barrier(base::Micros, std::function<void(base::Result<base::Index>)> done) {
+void TestGate::freshen(base::Micros, base::Micros, std::function<void(base::Status)> done) {
   base::MutexLock lock(mutex_);
-  loop_->post([done = std::move(done), index = index_] { done(base::Index(index)); });
+  loop_->post([done = std::move(done)] { done(base::ok()); });
 }
 
 void TestGate::decide(Decide decide) {

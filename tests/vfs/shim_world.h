@@ -59,7 +59,7 @@ void apply(PageArray& pages, const pages::Tx& tx);
 // Polls. False: it was not true within a time that only a hang takes.
 [[nodiscard]] bool eventually(const std::function<bool()>& condition);
 
-class TestGate final : public vfs::Gate {
+class TestGate final : public vfs::OwnerGate {
  public:
   using Decide = std::function<std::optional<vfs::Outcome>(const pages::Tx&)>;
   using Lease = std::function<std::optional<base::Result<vfs::Grant>>()>;
@@ -73,7 +73,18 @@ class TestGate final : public vfs::Gate {
   void abort_chain(const pages::TxAbort& chain) override;
   void create_database(pages::CreateDatabase create, base::Micros deadline,
                        std::function<void(base::Result<base::DatabaseId>)> done) override;
-  void barrier(base::Micros deadline, std::function<void(base::Result<base::Index>)> done) override;
+  void freshen(base::Micros age_max, base::Micros deadline, std::function<void(base::Status)> done) override;
+  // This node is healthy, alone and up to date.
+  base::Status still_alive() override { return base::ok(); }
+  base::Status can_publish() override { return base::ok(); }
+  bool leased_elsewhere(base::DatabaseId) override { return false; }
+  bool is_current(base::DatabaseId) override { return true; }
+  void when_current(base::DatabaseId, std::function<void()> done) override { done(); }
+  void when_recovered(const std::string&, base::Micros, std::function<void(base::Status)> done) override {
+    done(base::ok());
+  }
+  void met_full_disk() override {}
+  vfs::PipelineMode pipeline() override { return vfs::PipelineMode::kSafe; }
   void hold_log(std::function<void(base::Status)> held) override {
     ++log_holds_;
     log_synced_ = true;

@@ -45,7 +45,7 @@ void DatabaseImpl::checkpoint(std::function<void(base::Status)> done) {
 // Waits until the log is synced, at most until `deadline`. After an error
 // nothing is held: if the answer comes later, it is released at once.
 base::Status DatabaseImpl::hold_log(base::Micros deadline) {
-  Gate* const gate = params_.gate;
+  OwnerGate* const gate = params_.gate;
   if (gate == nullptr) return base::ok();
   const auto slot = std::make_shared<base::Future<base::Status>>([gate](const base::Status& late) {
     if (late) gate->release_log();

@@ -45,7 +45,7 @@ class Pipeline {
     base::DatabaseId db;
     std::string name;
     std::uint32_t page_size = 0;
-    Gate* gate = nullptr;
+    OwnerGate* gate = nullptr;
     base::Lane* loop = nullptr;
     // Runs a task under the owner's mutex, then advance(). Any thread. Does nothing once the pipeline is gone.
     std::function<void(const base::Task&)> enter;

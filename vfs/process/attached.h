@@ -67,6 +67,8 @@ class AttachedNode {
   virtual ~AttachedNode() = default;
   // For bind_node().
   virtual NodeBinding binding(base::NodeId id) = 0;
+  // An answer of the owner has said that its node has applied this index. Gate::applied() knows no more than that.
+  virtual void note_applied(base::Index index) = 0;
 };
 
 }  // namespace vfs

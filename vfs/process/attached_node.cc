@@ -17,6 +17,9 @@ class Attached final : public AttachedNode, private Gate {
   NodeBinding binding(base::NodeId id) override {
     return {id, data_dir_, this, [this](const std::string& name) { return find(name); }};
   }
+  void note_applied(base::Index index) override {
+    if (applied_.load() < index.value) applied_.store(index.value);  // a race only leaves an older index
+  }
 
  private:
   // Each id once: a database that was dropped and created again is another one, and old connections still have the first.
@@ -50,12 +53,9 @@ class Attached final : public AttachedNode, private Gate {
   }
 
   // --- Gate ---
-  // Only the pipeline of the owner uses leases and proposes.
-  void acquire_lease(base::DatabaseId, std::function<void(base::Result<Grant>)> done) override { done(no_write()); }
-  void release_lease(base::DatabaseId, base::LeaseId, bool) override {}
-  void submit(Submission, std::function<void(Outcome)> done) override {
-    done({OutcomeKind::kNotApplied, {}, no_write()});
-  }
+  // The owner says these two in its answer about the turn, and waits for the lease there.
+  base::Status still_alive() override { return base::ok(); }
+  bool leased_elsewhere(base::DatabaseId) override { return false; }
   // Without an answer the owner refuses the parts.
   base::Origin new_origin(base::DatabaseId db) override {
     OwnerLine* const line = line_of(db);
@@ -72,9 +72,6 @@ class Attached final : public AttachedNode, private Gate {
   void create_database(pages::CreateDatabase create, base::Micros deadline,
                        std::function<void(base::Result<base::DatabaseId>)> done) override {
     done(owner_->create(create, deadline));
-  }
-  void barrier(base::Micros deadline, std::function<void(base::Result<base::Index>)> done) override {
-    done(owner_->barrier(deadline));
   }
   // As the node itself does it (NodeImpl::freshen()).
   void freshen(base::Micros age_max, base::Micros deadline, std::function<void(base::Status)> done) override {
@@ -93,16 +90,15 @@ class Attached final : public AttachedNode, private Gate {
   void when_recovered(const std::string&, base::Micros deadline, std::function<void(base::Status)> done) override {
     done(owner_->when_recovered(deadline));
   }
-  // Only the owner makes sync points and checkpoints.
-  void hold_log(std::function<void(base::Status)> held) override { held(no_write()); }
-  void release_log() override {}
-  bool log_synced() override { return false; }
+  base::Index applied() override { return base::Index{applied_.load()}; }
+  void met_full_disk() override {}  // the owner finds that out with its own next write
   base::Micros now() override { return base::posix_env().now(); }
   base::Micros commit_timeout() override { return owner_->commit_timeout(); }
 
   const std::unique_ptr<Owner> owner_;
   const std::string data_dir_;
   std::atomic<base::Micros> fresh_at_{0};
+  std::atomic<std::uint64_t> applied_{0};
   base::Mutex mutex_;
   std::map<base::DatabaseId, std::unique_ptr<AttachedDatabase>> databases_ GUARDED_BY(mutex_);
 };

@@ -117,9 +117,17 @@ void BoundNode::add_writers(const sqlite3* db, const ShimConnection* except, std
 base::Index BoundNode::snapshot_of(const sqlite3* db) {
   base::MutexLock lock(mutex_);
   base::Index oldest;
-  for (const ShimConnection* const connection : connections_)
-    if (connection->db.load() == db && connection->view.open && (!oldest || connection->snapshot < oldest))
-      oldest = connection->snapshot;
+  for (ShimConnection* const connection : connections_) {
+    if (connection->db.load() != db || !connection->view.open) continue;
+    // An attached process may have heard the index only since. It counts if the files are still those of the snapshot.
+    if (connection->database != nullptr && connection->database->is_attached()) {
+      const base::Index applied = gate().applied();
+      if (connection->pin.look() == connection->pin.header())
+        connection->snapshot = std::max(connection->snapshot, applied);
+    }
+    const base::Index snapshot = std::max(connection->snapshot, base::Index{1});
+    if (!oldest || snapshot < oldest) oldest = snapshot;
+  }
   return oldest;
 }
 

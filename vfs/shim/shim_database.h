@@ -25,7 +25,7 @@ class OpenFiles;
 
 struct DatabaseParams {
   base::Env* env = nullptr;
-  Gate* gate = nullptr;
+  OwnerGate* gate = nullptr;  // null in an attached process
   base::Lane* loop = nullptr;
   base::Lane* apply = nullptr;
   base::Lane* maintenance = nullptr;

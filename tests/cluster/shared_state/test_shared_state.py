@@ -228,6 +228,37 @@ def late_fill_brings_nothing_back(workspace):
         "late 0 None", "old snapshot 0 None", "in time 1 0 120", "own write 1 140", "own hql_execute 1 150", "closed"], done.stdout
 
 
+def attached_process_fills_inside_a_read_transaction(workspace):
+    server = Cluster(workspace, 1).start().wait_healthy().servers[0]
+    server.execute("CREATE TABLE price(euro); INSERT INTO price VALUES (100)")
+    python = Python(workspace.path)
+    python.ask("SELECT hql_start(?)", server.config)
+    python.open("main", "file:hiqlite.db?vfs=hiqlite")
+    python.ask("ATTACH 'file:hiqlite.db?vfs=hiqlite' AS shop")
+
+    def fill(on, meanwhile=None):
+        python.ask("BEGIN", on=on)
+        euro = python.ask("SELECT euro FROM price", on=on)[0][0]
+        if meanwhile:
+            meanwhile()
+        assert python.ask("SELECT hql_cache_get('prices', 7)", on=on) == [[None]]
+        taken = python.ask("SELECT hql_cache_put('prices', 7, ?)", euro, on=on)[0][0]
+        python.ask("COMMIT", on=on)
+        return taken
+
+    def change():
+        server.execute("UPDATE price SET euro = euro + 1")
+        server.execute("SELECT hql_cache_del('prices', 7)")
+
+    for on in ("main", ""):
+        change()
+        assert fill(on) == 1, on
+        change()
+        assert fill(on, change) == 0, on  # its snapshot has the old price
+        assert fill(on, lambda: server.execute("UPDATE price SET euro = euro + 1")) == 1, on  # the key was deleted before
+    python.end()
+
+
 THREADS = r"""
 import json, sqlite3, sys, threading
 boot = sqlite3.connect(":memory:", isolation_level=None)
@@ -344,4 +375,5 @@ os.kill(os.getpid(), 9)
 
 if __name__ == "__main__":
     main(put_here_read_there, killed_client_frees_its_locks, killed_node_loses_its_locks, listeners_hear_all_in_order, late_fill_brings_nothing_back,
+         attached_process_fills_inside_a_read_transaction,
          threads_of_one_process, exits_while_others_wait, *without_sanitizer(forked_child_leaves_the_locks_alone))
