@@ -12,6 +12,33 @@ let Driver;
 
 const value = (db, sql, ...values) => Object.values(db.prepare(sql).get(...values))[0];
 
+const RETURNING = /\b(?:INSERT|REPLACE|UPDATE|DELETE)\b.*\bRETURNING\b/is;
+const COMPLETES_WRITES = Symbol.for('hiqlite.completesWrites');
+
+/**
+ * Outside a transaction, a write with RETURNING commits after its last row. Drivers ignore a failure when they stop before that, as get() does.
+ * So get() and iterate() of such a statement fetch all rows.
+ */
+function completeWrites(prototype) {
+  const { prepare } = prototype;
+  if (prepare[COMPLETES_WRITES]) return;
+  prototype.prepare = function (sql, ...more) {
+    const statement = prepare.call(this, sql, ...more);
+    if (!/returning/i.test(sql) || !RETURNING.test(sql)) return statement;
+    const noRow = process.versions.bun ? null : undefined;
+    const get = (...values) => {
+      const rows = statement.all(...values);
+      return rows.length > 0 ? rows[0] : noRow;
+    };
+    const iterate = (...values) => statement.all(...values).values();
+    return Object.defineProperties(statement, {
+      get: { value: get, writable: true, configurable: true },
+      iterate: { value: iterate, writable: true, configurable: true },
+    });
+  };
+  prototype.prepare[COMPLETES_WRITES] = true;
+}
+
 /**
  * Makes this process a node. `boot` is any open connection of your driver that may load extensions. `config` is the path of a TOML file or an
  * object of its keys; without it: $HQL_CONFIG, ./hiqlite.toml, else one embedded node. `plain` names the databases that are replicated although the
@@ -20,6 +47,7 @@ const value = (db, sql, ...values) => Object.values(db.prepare(sql).get(...value
 function start(boot, config, plain = []) {
   boot.loadExtension(extension);
   Driver = boot.constructor;
+  completeWrites(Driver.prototype);
   const all = (sql, ...values) => value(boot, sql, ...values);
   const text = config !== undefined && typeof config !== 'string' ? JSON.stringify(config) : config;
   const node = text === undefined ? all('SELECT hql_start()') : all('SELECT hql_start(?)', text);

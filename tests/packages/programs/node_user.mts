@@ -55,6 +55,12 @@ is(undefined)('not an error');
 // @ts-expect-error: there is no such code
 assert.ok(errorOf(committed)?.code !== 'HQL_COMITTED');
 
+// A deferred foreign key makes the commit fail after the rows.
+db.exec('PRAGMA foreign_keys = ON; CREATE TABLE late(v REFERENCES t(v) DEFERRABLE INITIALLY DEFERRED)');
+assert.throws(() => db.prepare('INSERT INTO late VALUES (?) RETURNING v').get('orphan'), /FOREIGN KEY/);
+assert.equal(db.prepare('INSERT INTO late VALUES (NULL), (NULL) RETURNING rowid AS id').get()?.id, 1);
+assert.equal(db.prepare('DELETE FROM late WHERE 0 RETURNING v').get() ?? undefined, undefined);
+
 const first = await lock('a');
 assert.equal(await ask("sql SELECT hql_try_lock('a')"), 'null');
 await assert.rejects(lock('a', { timeoutMs: 20 }), is('HQL_TIMEOUT', 'not_applied'));

@@ -65,6 +65,18 @@ def typed_errors(db: sqlite3.Connection) -> None:
         assert isinstance(typed, kind) and isinstance(typed, sqlite3.OperationalError) and hiqlite.outcome(raised) == outcome
 
 
+def returning() -> None:
+    """A deferred foreign key makes the commit fail after the rows."""
+    db = hiqlite.connect("app.db", isolation_level=None)
+    db.executescript("PRAGMA foreign_keys = ON; CREATE TABLE late(v REFERENCES t(v) DEFERRABLE INITIALLY DEFERRED)")
+    with raises(sqlite3.IntegrityError):
+        db.execute("INSERT INTO late VALUES ('orphan'), (NULL) RETURNING v").fetchone()
+    rows = db.execute("INSERT INTO late VALUES (NULL), (NULL), (NULL), (NULL), (NULL) RETURNING rowid")
+    assert (rows.fetchone(), next(rows), rows.fetchmany(2), rows.fetchall(), rows.fetchone()) == ((1,), (2,), [(3,), (4,)], [(5,)], None)
+    assert rows.execute("SELECT count(*) FROM late").fetchall() == [(5,)]
+    db.close()
+
+
 def locks(db: sqlite3.Connection) -> None:
     tokens: list[int] = []
 
@@ -124,6 +136,7 @@ def main() -> None:
     db = hiqlite.connect("app.db")
     db.executescript("SELECT hql_wait_healthy(); CREATE TABLE t(v UNIQUE)")
     typed_errors(db)
+    returning()
     locks(db)
     without_a_quorum(db)
     hiqlite.stop()

@@ -45,6 +45,13 @@ raises(Errors::Argument, SQLite3::SQLException) { Hiqlite.open('plain#.db') }
 equal raises(SQLite3::ConstraintException) { db.execute('INSERT INTO t VALUES (1), (1)') }.is_a?(Hiqlite::Error), false
 equal Hiqlite.outcome(Errors.mark(SQLite3::IOException.new, Errors.code_of(19_978))), :committed
 
+# A deferred foreign key makes the commit fail after the rows.
+db.execute_batch('PRAGMA foreign_keys = ON; CREATE TABLE late(v REFERENCES t(v) DEFERRABLE INITIALLY DEFERRED)')
+raises(SQLite3::ConstraintException) { db.get_first_value('INSERT INTO late VALUES (?) RETURNING v', ['orphan']) }
+db.prepare('INSERT INTO late VALUES (NULL), (NULL) RETURNING rowid') do |insert|
+  equal [insert.execute.next, insert.execute.to_a], [[1], [[3], [4]]]
+end
+
 waiter = nil
 first = Hiqlite.lock('a') do |lock|
   equal ask("sql SELECT hql_try_lock('a')"), 'null'

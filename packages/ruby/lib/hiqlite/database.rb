@@ -9,7 +9,28 @@ module Hiqlite
         @connection.with_typed_errors { super }
       end
     end
-    private_constant :Statement
+
+    # Outside a transaction, a write with RETURNING commits after its last row. The gem ignores a failure when it stops before that, as
+    # get_first_value does. So the first step fetches all rows.
+    class ReturningStatement < Statement
+      def step
+        @rows ||= [].tap { |rows| loop { rows << (super() || break) } }
+        row = @rows.shift
+        @ended = row.nil?
+        row
+      end
+
+      def done?
+        @rows ? @ended : super
+      end
+
+      def reset!
+        @rows = nil
+        super
+      end
+    end
+    RETURNING = /\b(?:INSERT|REPLACE|UPDATE|DELETE)\b.*\bRETURNING\b/im.freeze
+    private_constant :Statement, :ReturningStatement, :RETURNING
 
     def initialize(*)
       super
@@ -19,7 +40,8 @@ module Hiqlite
     end
 
     def prepare(sql)
-      statement = with_typed_errors { Statement.new(self, sql) }
+      kind = sql.to_s.b.match?(RETURNING) ? ReturningStatement : Statement
+      statement = with_typed_errors { kind.new(self, sql) }
       return statement unless block_given?
 
       begin
