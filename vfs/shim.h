@@ -65,6 +65,8 @@ base::Error last_error();
 bool has_last_error();
 void set_last_error(const base::Error& error);
 void clear_last_error();
+// A new write begins. HQL_COMMITTED of an earlier one is cleared, because the program would take it for this one's.
+void forget_committed_error();
 // How often the last error of this thread was set or cleared.
 std::uint64_t error_count();
 // Call it when the process ends: no more errors go to the host's

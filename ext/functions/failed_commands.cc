@@ -1,12 +1,9 @@
 // See failed_commands.h.
 #include "ext/functions/failed_commands.h"
 
-#include <algorithm>
-#include <cstddef>
 #include <cstdint>
 #include <nlohmann/json.hpp>
 #include <string>
-#include <vector>
 
 #include "base/text/json.h"
 #include "ext/runtime.h"
@@ -17,42 +14,32 @@
 namespace ext {
 namespace {
 
-constexpr std::size_t kRememberedMax = 256;  // a node keeps only its recent events anyway
 constexpr std::uint32_t kEventsMs = 1'000;
 
 struct Remembered {
-  std::vector<base::Index> commits;
-  std::uint64_t errors = 0;  // vfs::error_count() before all of them
+  base::Index commit;
+  std::uint64_t errors = 0;  // vfs::error_count() at its answer
 };
 thread_local Remembered remembered;
-
-void forget_before_last_error() {
-  if (remembered.errors != vfs::error_count()) remembered = {{}, vfs::error_count()};
-}
 
 }  // namespace
 
 void remember_commit(base::ByteView reply) {
-  const base::Index index{base::Reader(reply).u64()};
-  if (!index) return;
-  forget_before_last_error();
-  if (remembered.commits.size() == kRememberedMax) remembered.commits.erase(remembered.commits.begin());
-  remembered.commits.push_back(index);
+  vfs::forget_committed_error();
+  remembered = {base::Index{base::Reader(reply).u64()}, vfs::error_count()};
 }
 
 void look_for_failed_commands(sqlite3* db) {
-  forget_before_last_error();
-  if (remembered.commits.empty()) return;
+  if (!remembered.commit || remembered.errors != vfs::error_count()) return;
   const auto reply = call(db, {.op = rpc::Op::kEvents}, kEventsMs);
   if (!reply) return;  // the next call asks again
   for (const base::Json& event : base::read_json_or_discard(std::string(base::text_of(*reply)))) {
     if (!event.is_object() || event.value("kind", "") != node::kFailedCommandEvent) continue;
     const std::string text = event.value("text", "");
-    const auto is_of = [&text](base::Index index) { return text.starts_with(node::failed_commands_prefix(index)); };
-    if (std::any_of(remembered.commits.begin(), remembered.commits.end(), is_of))
+    if (text.starts_with(node::failed_commands_prefix(remembered.commit)))
       vfs::set_last_error(base::make_error(base::Code::kCommitted, text));
   }
-  remembered.commits.clear();
+  remembered = {};
 }
 
 }  // namespace ext

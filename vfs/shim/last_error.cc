@@ -32,6 +32,10 @@ void clear_last_error() {
   ++kept_count;
   kept = {};
 }
+void forget_committed_error() {
+  ++kept_count;
+  if (kept.any && kept.error.code == base::Code::kCommitted) kept = {};
+}
 std::uint64_t error_count() { return kept_count; }
 
 void forget_host_log() { host_log_gone.store(true); }

@@ -213,6 +213,12 @@ def a_command_that_fails_at_the_commit_is_reported(workspace):
             assert "HQL_COMMITTED" in text and "app.db" in text and words in text and text not in reports, text
             reports.append(text)
             assert row(program) == len(reports)
+            # The report does not outlast the next write, whichever way that takes.
+            if program is remote or len(reports) % 2 == 0:
+                program.ask("SELECT hql_batch('SELECT hql_counter_add(''fine'')')")
+            else:
+                program.ask("DELETE FROM t WHERE 0", on="app")
+            assert one(program, "SELECT hql_last_error()") is None
         for program in (owner, attached):
             program.open("app", "file:app.db?vfs=hiqlite")
             for sql in ("BEGIN IMMEDIATE", "SELECT hql_counter_add('fine')", "COMMIT", "SELECT hql_batch('SELECT hql_counter_add(''fine'')')"):
