@@ -36,6 +36,8 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
         {"--import", nullptr, nullptr, "adopt a SQLite file at PATH; the original stays as PATH.before-hiqlite"},
         {"--consistency", nullptr, "LEVEL", "of reads: linearizable, bounded:<ms> or local; default: linearizable"},
         {"--pipeline", nullptr, "MODE", "group commit: safe, full or off; default: the key pipeline"},
+        {"--lost-write", nullptr, "ACTION",
+         "when a commit fails after RETURNING has handed out rows: exit (status 74) or error; default: exit"},
         {"--init", nullptr, "COMMAND", "first run this shell command, such as a migration, on one node at a time"},
         {"--singleton", nullptr, "NAME", "run PROGRAM on one node at a time; the others with this NAME stand by"}},
        INT_MAX,

@@ -73,6 +73,7 @@ int x_delete(sqlite3_vfs* self, const char* path, int sync_dir) noexcept {
                     base::make_error(base::Code::kRefused,
                                      std::string(path) + " belongs to a node; hql_drop_database() removes a database"));
     sqlite3_vfs* const lower = lower_of_vfs(self);
+    if (const std::optional<int> rc = commit_before_deletion(lower, path)) return *rc;
     return lower->xDelete(lower, path, sync_dir);
   });
 }

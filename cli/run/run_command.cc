@@ -152,6 +152,7 @@ base::Result<std::vector<vfs::Mapping>> mappings_of(const Parsed& parsed, const 
   std::vector<vfs::Mapping> mappings;
   for (const MappedPath& mapped : paths) {
     vfs::Mapping mapping{mapped.path, mapped.name, true, {{"consistency", parsed.get("consistency", "linearizable")}}};
+    mapping.parameters["lost_write"] = parsed.get("lost-write", "exit");
     if (parsed.has("pipeline")) mapping.parameters["pipeline"] = parsed.get("pipeline");
     mappings.push_back(std::move(mapping));
   }
@@ -162,6 +163,8 @@ base::Result<std::vector<vfs::Mapping>> mappings_of(const Parsed& parsed, const 
   if (parsed.has("pipeline") && !vfs::parse_pipeline_mode(parsed.get("pipeline")))
     return base::make_error(base::Code::kArgument,
                             "--pipeline \"" + parsed.get("pipeline") + "\": expected safe, full or off");
+  if (const std::string action = parsed.get("lost-write", "exit"); action != "exit" && action != "error")
+    return base::make_error(base::Code::kArgument, "--lost-write \"" + action + "\": expected exit or error");
   return mappings;
 }
 

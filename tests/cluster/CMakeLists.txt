@@ -66,7 +66,7 @@ foreach(name compact)
 endforeach()
 # The launcher preloads its library into stock programs, which have no sanitizer. `scripts/soak applications` runs the long scenes.
 if(NOT HQL_SANITIZE)
-  foreach(name launcher paths start_up exclusive)
+  foreach(name launcher paths start_up exclusive commits)
     hql_python_test(run_${name} SCRIPT run/test_${name}.py LABELS cluster)
   endforeach()
   foreach(name applications suites)

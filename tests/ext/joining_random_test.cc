@@ -140,7 +140,7 @@ class RandomTransaction {
     }
     const int rc = run_sql(begun_ || chance(2) ? "COMMIT" : "RELEASE " + savepoints_[0].name);
     EXPECT_TRUE(rc == SQLITE_OK || (refuse_ && rc == SQLITE_BUSY)) << db_.message() << " after\n" << log_;
-    // A savepoint whose RELEASE fails stays open, with nothing in it.
+    // The transaction of a RELEASE that fails stays open.
     if (sqlite3_get_autocommit(db_.get()) == 0) exec("ROLLBACK");
     return rc == SQLITE_OK;
   }

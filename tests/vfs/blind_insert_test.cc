@@ -57,7 +57,7 @@ const std::string kCounted = "CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMEN
 const std::string kUnique = "CREATE TABLE t(id INTEGER PRIMARY KEY, a UNIQUE, b);";
 const std::string kKeyed = "CREATE TABLE t(a PRIMARY KEY, b) WITHOUT ROWID;";
 const std::string kOne = "INSERT INTO t(a, b) VALUES(?, ?)";
-const std::string kMany = "INSERT INTO t(a, b) VALUES(?, ?), (1, 'x'), (random(), ?)";
+const std::string kMany = "INSERT INTO t(a, b) VALUES(?, ?), (1, 'x'), (-2.5, ?)";
 
 std::string table_with(const std::string& more) {
   return "CREATE TABLE t(id INTEGER PRIMARY KEY, a, b, " + more + ");";
@@ -68,14 +68,12 @@ TEST(ShimBlindInsert, NoRowIsRead_Whole) {
       kPlain,
       kCounted,
       "CREATE TABLE t(a TEXT NOT NULL, b REAL)",
-      table_with(
-          "c DEFAULT CURRENT_TIMESTAMP, d NOT NULL ON CONFLICT REPLACE DEFAULT (hex(randomblob(4))), e DEFAULT 1.5"),
-      table_with(
-          "CHECK(a IN (1, 2, 3, 4) AND b NOT IN ('x', 'y', 'z')), CHECK(length(b) BETWEEN 1 AND 9 OR b LIKE 'a%')"),
-      table_with("CHECK(json_valid(b) AND (a, b) > (0, 0) AND a IS NOT TRUE)"),
-      table_with("c AS (a * 2) STORED, d TEXT AS (CASE WHEN a > b THEN upper(b) ELSE -a END) NOT NULL"),
-      kCounted + "CREATE INDEX i ON t(a, b DESC); CREATE INDEX j ON t(b COLLATE NOCASE, id)",
-      kPlain + "CREATE INDEX i ON t(lower(a)) WHERE b IS NOT NULL",
+      table_with("d NOT NULL ON CONFLICT REPLACE DEFAULT (1 + 2), e DEFAULT 1.5"),
+      table_with("CHECK(a IN (1, 2, 3, 4) AND b NOT IN ('x', 'y', 'z')), CHECK(b BETWEEN 1 AND 9)"),
+      table_with("CHECK((a, b) > (0, 0) AND a IS NOT TRUE)"),
+      table_with("c AS (a * 2) STORED, d TEXT AS (CASE WHEN a > b THEN b ELSE -a END) NOT NULL"),
+      kCounted + "CREATE INDEX i ON t(a, b DESC); CREATE INDEX j ON t(b, id)",
+      kPlain + "CREATE INDEX i ON t(a + 1) WHERE b IS NOT NULL",
       kPlain + "CREATE TRIGGER r AFTER DELETE ON t BEGIN SELECT 1; END",
   };
   if (sqlite3_libversion_number() >= 3037000)
@@ -86,8 +84,7 @@ TEST(ShimBlindInsert, NoRowIsRead_Whole) {
       {kPlain, "INSERT INTO t VALUES(NULL, :a, @b)", kWhole},
       {kCounted, "INSERT INTO main.t VALUES(NULL, x'00', 12345678901)", kWhole},
       {"CREATE TABLE t(a, b)", "INSERT INTO t VALUES(1, 2), (3, 4)", kWhole},
-      {kPlain, "INSERT INTO t(a, b) VALUES(coalesce(?, max(1, ?)) || 'x', CAST(strftime('%s', 'now') AS INT) % 7)",
-       kWhole},
+      {kPlain, "INSERT INTO t(a, b) VALUES(coalesce(?, 1) || 'x', CAST(? AS INT) % 7)", kWhole},
       {kPlain, "INSERT INTO t(a, b) VALUES((SELECT 1), ? = 2)", kWhole},
       {kPlain, " /* a */ -- b\n\tinsert into t(a) values(1); -- c", kWhole},
   });
@@ -96,7 +93,7 @@ TEST(ShimBlindInsert, NoRowIsRead_Whole) {
 TEST(ShimBlindInsert, UniquenessIsChecked_ButForKeys) {
   for (const std::string& schema :
        {kUnique, kKeyed, kKeyed + "CREATE UNIQUE INDEX i ON t(b)", std::string("CREATE TABLE t(a TEXT PRIMARY KEY, b)"),
-        kCounted + "CREATE UNIQUE INDEX i ON t(lower(a)) WHERE b > 0"}) {
+        kCounted + "CREATE UNIQUE INDEX i ON t(-a) WHERE b > 0"}) {
     expect({{schema, kOne, kButForKeys},
             {schema, kMany, kButForKeys},
             {schema, "INSERT OR IGNORE INTO t(a, b) VALUES(?, ?)", kButForKeys},
@@ -153,14 +150,18 @@ TEST(ShimBlindInsert, ForeignKeys_CountOnlyWhenEnforced) {
   expect({{child, kOne, kWhole}, {"PRAGMA foreign_keys = 1;" + parent, kOne, kWhole}}, false);
 }
 
-TEST(ShimBlindInsert, FunctionThatIsNotSqlites_None) {
-  const base::Connection db = open_with(kPlain);
-  const auto nothing = [](sqlite3_context*, int, sqlite3_value**) {};
-  for (const std::string name : {"hql_now", "low"}) {
-    ASSERT_EQ(sqlite3_create_function(db.get(), name.c_str(), 0, SQLITE_UTF8, nullptr, nothing, nullptr, nullptr),
-              SQLITE_OK);
-    EXPECT_EQ(blindness_of(db.get(), ("INSERT INTO t(a) VALUES(" + name + "())").c_str(), false), kNone);
-  }
+// The host can replace each function and each collation.
+TEST(ShimBlindInsert, CodeOfTheHostCouldRun_None) {
+  expect({
+      {kPlain, "INSERT INTO t(a) VALUES(lower(?))", kNone},
+      {kPlain, "INSERT INTO t(a) VALUES(? LIKE 'a%')", kNone},
+      {kPlain, "INSERT INTO t(a) VALUES(? < ? COLLATE NOCASE)", kNone},
+      {table_with("c DEFAULT CURRENT_TIMESTAMP"), kOne, kNone},
+      {table_with("CHECK(length(b) < 9)"), kOne, kNone},
+      {table_with("CHECK(b COLLATE RTRIM IN ('x', 'y', 'z'))"), kOne, kNone},
+      {kPlain + "CREATE INDEX i ON t(lower(a))", kOne, kNone},
+      {kPlain + "CREATE INDEX i ON t(a, b COLLATE NOCASE DESC)", kOne, kNone},
+  });
 }
 
 TEST(ShimBlindInsert, AnythingButOneInsert_NoneAndNoEffect) {
@@ -273,7 +274,7 @@ TEST(ShimBlindInsert, WholeOnOtherRows_SameOutcome) {
     different += on_empty != on_filled ? 1 : 0;
   }
   // The generator makes both kinds.
-  EXPECT_GT(whole, 300);
+  EXPECT_GT(whole, 200);
   EXPECT_GT(different, 100);
 }
 

@@ -140,7 +140,7 @@ TEST_F(ShimOutcome, NothingIsRecoverableBeforeTheOutcome) {
 }
 
 TEST_F(ShimOutcome, ReturningResetEarly_FailedCommitIsToldOnce) {
-  world_.gate().fail_all(OutcomeKind::kNotApplied, Code::kNoQuorum, "because of the test");
+  world_.gate().fail_all(OutcomeKind::kNotApplied, Code::kFull, "because of the test");
   sqlite3_stmt* insert = nullptr;
   ASSERT_EQ(sqlite3_prepare_v2(db_.get(), "INSERT INTO t VALUES (2) RETURNING x", -1, &insert, nullptr), SQLITE_OK);
   ASSERT_EQ(sqlite3_step(insert), SQLITE_ROW);
@@ -185,7 +185,7 @@ TEST_F(ShimOutcome, BlobClosed_FailedCommitIsToldOnce) {
     if (doomed)
       world_.database("app.db").doom_local_writer(base::make_error(Code::kLeaseLost, "because of the test"));
     else
-      world_.gate().fail_all(OutcomeKind::kNotApplied, Code::kNoQuorum, "because of the test");
+      world_.gate().fail_all(OutcomeKind::kNotApplied, Code::kFull, "because of the test");
     (void)sqlite3_blob_close(blob);
     world_.gate().commit_all();
     EXPECT_EQ(db_.exec("SELECT * FROM b"), code(SQLITE_IOERR, Code::kLostWrite));
@@ -257,10 +257,6 @@ TEST_F(ShimOutcome, ReturningSteppedToTheEnd_FailsInStepOnly) {
   EXPECT_EQ(sqlite3_step(insert), code(SQLITE_BUSY, Code::kNoQuorum));
   sqlite3_finalize(insert);
   world_.gate().commit_all();
-  // A statement of these versions still has its row then, as if it were reset early: the failure is told twice (docs/limitations.md).
-  if (sqlite3_libversion_number() >= 3041000) {
-    EXPECT_EQ(db_.exec("SELECT x FROM t"), code(SQLITE_IOERR, Code::kLostWrite));
-  }
   expect_only_first_row();
 }
 

@@ -1,4 +1,4 @@
-// BEGIN IMMEDIATE with two replicated databases: the commit waits for SQLite's second phase (vfs/shim/held_commit.cc).
+// BEGIN IMMEDIATE with two replicated databases: the commit of the first waits for SQLite's second phase (vfs/shim/other_databases.h).
 #include <gtest/gtest.h>
 
 #include <string>

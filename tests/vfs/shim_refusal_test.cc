@@ -182,7 +182,6 @@ TEST(ShimRefusal, TwoManagedDatabases_SecondWriterIsRefused) {
   EXPECT_EQ(db.rows("SELECT count(*) FROM two.t"), "1");
 }
 
-// Without sqlite3_db_name(): SQLite before 3.39.
 TEST(ShimRefusal, TwoAttachedDatabases_SecondWriterIsRefused) {
   World world;
   for (const char* name : {"one.db", "two.db"}) {
@@ -203,7 +202,6 @@ TEST(ShimRefusal, TwoAttachedDatabases_SecondWriterIsRefused) {
 }
 
 TEST(ShimRefusal, ManagedAndAnotherWalDatabase_AreRefusedInBothOrders) {
-  if (sqlite3_libversion_number() < 3039000) GTEST_SKIP() << "SQLite before 3.39 does not name its schemas";
   World world;
   Db db("app.db");
   ASSERT_EQ(db.exec("CREATE TABLE t(x); ATTACH 'other.db' AS o; PRAGMA o.journal_mode=WAL; CREATE TABLE o.t(x)"),

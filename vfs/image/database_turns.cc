@@ -102,7 +102,8 @@ void DatabaseImpl::watch_group(std::uint64_t group, std::function<void(bool)> do
 bool DatabaseImpl::await_group(Connection&, std::uint64_t group, base::Micros deadline, const GiveUp& give_up) {
   const auto slot = std::make_shared<base::Future<bool>>();
   watch_group(group, [slot](bool committed) { slot->set(committed); });
-  return slot->wait(deadline, base::now, give_up).value_or(false);
+  const auto now = [this] { return params_.gate->now(); };
+  return slot->wait(deadline, now, give_up).value_or(false);
 }
 
 // --- commits ------------------------------------------------------------------------------------------------------------

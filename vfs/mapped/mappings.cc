@@ -98,10 +98,11 @@ base::Status add_parameter(Mapping& mapping, const std::string& pair) {
   const std::string key = pair.substr(0, equals);
   std::string value;
   if (equals == std::string::npos || !base::decode_percent(pair.substr(equals + 1), false, value) || value.empty() ||
-      (key != "name" && key != "consistency" && key != "pipeline"))
+      (key != "name" && key != "consistency" && key != "pipeline" && key != "failed_commit" && key != "lost_write"))
     return base::make_error(
         base::Code::kArgument,
-        "\"" + pair + "\" in a mapped path: expected name=, consistency= or pipeline= with a value");
+        "\"" + pair +
+            "\" in a mapped path: expected name=, consistency=, pipeline=, failed_commit= or lost_write= with a value");
   (key == "name" ? mapping.name : mapping.parameters[key]) = value;
   return {};
 }

@@ -50,6 +50,8 @@ base::Status Group::add(Change change, std::uint64_t digest_after, Done done) {
   layer = std::move(next);
   bytes = size;
   others_wait = change.others_wait;
+  deadline = std::max(deadline, change.deadline);
+  published_by = std::max(published_by, change.published_by());
   header.digest_after = digest_after;
   header.size_after = change.tx.header.size_after;
   return base::ok();

@@ -249,6 +249,13 @@ void Pipeline::propose_first(const Files& files) {
   });
 }
 
+// The group in flight may have a later deadline than the one behind it, whose members must hear in time that nothing was written.
+void Pipeline::expire_successors() {
+  if (groups_.size() < 2 || groups_[1].deadline >= groups_[0].deadline) return;
+  if (parts_.gate->now() < groups_[1].deadline) return advance_at(groups_[1].deadline);
+  fail_from(1, error(Code::kNoQuorum, "no quorum confirmed the transaction before this one; nothing was written"));
+}
+
 void Pipeline::decided(std::uint64_t number, Outcome outcome) {
   if (groups_.empty() || groups_.front().number() != number) return;
   Group& group = groups_.front();
@@ -269,7 +276,7 @@ void Pipeline::decided(std::uint64_t number, Outcome outcome) {
   }
   if (PLANTED_BUG("unknown_is_not_applied")) group.outcome.kind = OutcomeKind::kNotApplied;
   const Outcome failure = group.outcome;
-  failed_through_ = number;
+  failed_through_ = std::max(failed_through_, number);  // its successors may have failed before it
   answer(group, {failure}, 0);
   groups_.pop_front();
   const bool unknown = failure.kind == OutcomeKind::kUnknown;
@@ -397,6 +404,7 @@ void Pipeline::advance_at(Micros time) {
 
 Pipeline::Calls Pipeline::advance(const Files& files) {
   if (!groups_.empty()) settle_first(files);
+  expire_successors();
   if (question_) serve_question(files);
   if (!groups_.empty()) {
     propose_first(files);

@@ -102,6 +102,7 @@ class Pipeline {
   void answer_question(base::Result<Tip> answer);
   base::Status may_wait(const Files& files) const;
   void propose_first(const Files& files);
+  void expire_successors();
   void decided(std::uint64_t group, Outcome outcome);
   void answer(Group& group, const Commit& commit, std::uint64_t digest_of_files);
   void fail_from(std::size_t first, const base::Error& why);

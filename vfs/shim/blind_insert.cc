@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/sqlite_handle.h"
+#include "vfs/shim/running_statement.h"
 
 namespace vfs {
 namespace {
@@ -53,7 +54,7 @@ struct Computation {
 constexpr Computation kComputations[] = {
     {false, false, false, " Goto Init Close Once Noop Explain ElseEq ElseNotEq TableLock Abortable ReleaseReg "},
     {true, false, false,
-     " SoftNull Affinity TypeCheck Yield InitCoroutine EndCoroutine If IfNot IsNull NotNull Cast RealAffinity CollSeq "
+     " SoftNull Affinity TypeCheck Yield InitCoroutine EndCoroutine If IfNot IsNull NotNull Cast RealAffinity "
      "AddImm Gosub Return"
      " DecrJumpZero ClrSubtype "},
     {false, true, false, " Variable Integer Int64 Real String8 String Blob BeginSubrtn "},
@@ -64,24 +65,6 @@ constexpr Computation kComputations[] = {
     {true, true, true,
      " Add Subtract Multiply Divide Remainder Concat BitAnd BitOr ShiftLeft ShiftRight And Or ZeroOrNull "},
 };
-
-// SQLite's functions that see nothing but their arguments, the clock and random bytes. Others read tables, as rtreecheck() does, or show
-// the new rowid, as last_insert_rowid() does in the second row.
-constexpr std::string_view kFunctions =
-    " abs char coalesce concat concat_ws format glob hex if ifnull iif instr length like likelihood likely lower ltrim "
-    "max min nullif"
-    " octet_length printf quote random randomblob replace round rtrim sign soundex substr substring trim typeof unhex "
-    "unicode unistr"
-    " unistr_quote unlikely upper zeroblob"
-    " current_date current_time current_timestamp date datetime julianday strftime time timediff unixepoch"
-    " acos acosh asin asinh atan atan2 atanh ceil ceiling cos cosh degrees exp floor ln log log10 log2 mod pi pow "
-    "power radians sin sinh sqrt"
-    " tan tanh trunc"
-    " -> ->> json json_array json_array_length json_error_position json_extract json_insert json_object json_patch "
-    "json_pretty json_quote"
-    " json_remove json_replace json_set json_type json_valid jsonb jsonb_array jsonb_extract jsonb_insert jsonb_object "
-    "jsonb_patch"
-    " jsonb_remove jsonb_replace jsonb_set ";
 
 // AUTOINCREMENT loads its counter from sqlite_sequence and stores it there (sqlite3AutoincrementBegin, autoIncrementEnd).
 constexpr std::array<std::string_view, 14> kLoadCounter = {"OpenRead", "String8", "Null",    "Rewind", "Column",
@@ -114,6 +97,21 @@ void remove_autoincrement(Program& program) {
       ++at;
     }
   }
+}
+
+// A collation may be the host's, whatever its name is. Keys without one are compared as bytes.
+// P4 of an index is "k(2,NOCASE,-N.)": a collation, or none, for each column. P4 of a comparison is "NOCASE-8".
+bool names_collation(const Instruction& step) {
+  const std::string_view p4 = step.p4;
+  if (is_in(" Eq Ne Lt Le Gt Ge ", step.opcode)) return !p4.empty() && !p4.starts_with("BINARY-");
+  if (!step.opcode.starts_with("Open") || !p4.starts_with("k(")) return false;
+  for (std::size_t comma = p4.find(','); comma != std::string_view::npos; comma = p4.find(',', comma + 1)) {
+    std::string_view name = p4.substr(comma + 1, p4.find_first_of(",)", comma + 1) - comma - 1);
+    for (const std::string_view order : {"-", "N."})
+      if (name.starts_with(order)) name.remove_prefix(order.size());
+    if (!name.empty() && name != "B") return true;  // B is BINARY
+  }
+  return false;
 }
 
 // Judges each instruction by itself, whatever the jumps are. That is enough, since SQLite uses the cursors and the registers of the rowid
@@ -166,6 +164,7 @@ class Judge {
 
   [[nodiscard]] bool allows(const Instruction& step) const {
     const std::string_view opcode = step.opcode;
+    if (names_collation(step)) return false;
     for (const Computation& kind : kComputations) {
       if (!is_in(kind.opcodes, opcode)) continue;
       return !(kind.p1 && has_rowid(step.p1)) && !(kind.p2 && has_rowid(step.p2)) && !(kind.p3 && has_rowid(step.p3));
@@ -174,11 +173,6 @@ class Judge {
     if (opcode == "Move") return !has_rowid(step.p1, step.p3) && !has_rowid(step.p2, step.p3);
     if (opcode == "IntCopy") return step.p1 == rowid_;
     if (opcode == "MakeRecord") return rowid_ < step.p1 || rowid_ >= step.p1 + step.p2;
-    // Arguments are copied into registers of their own. P4 is "name(number of arguments)".
-    if (opcode == "Function" || opcode == "PureFunc") {
-      return is_in(kFunctions, std::string_view(step.p4).substr(0, step.p4.find('('))) && !has_rowid(step.p2) &&
-             !has_rowid(step.p3);
-    }
     return allows_on_btree(step);
   }
 
@@ -201,21 +195,6 @@ class Judge {
   int rowid_ = 0;         // the register of the new rowid; registers start at 1
   std::set<int> rowids_;  // that one and its copies
 };
-
-// Skips white space and comments as sqlite3GetToken() does.
-const char* skip_space(const char* sql) {
-  for (;;) {
-    sql += std::strspn(sql, " \t\n\f\r");
-    if (sql[0] == '-' && sql[1] == '-') {
-      sql += std::strcspn(sql, "\n");
-    } else if (sql[0] == '/' && sql[1] == '*') {
-      const char* const end = std::strstr(sql + 2, "*/");
-      sql = end != nullptr ? end + 2 : sql + std::strlen(sql);
-    } else {
-      return sql;
-    }
-  }
-}
 
 // Empty after an error, or if another statement follows.
 Program explain(sqlite3* db, const char* sql) {
@@ -258,9 +237,8 @@ class ForeignKeys {
 Blindness blindness_of(sqlite3* db, const char* sql, bool foreign_keys) {
   if (db == nullptr || sql == nullptr) return Blindness::kNone;
   // Compile nothing else: a pragma acts when it is compiled, also behind EXPLAIN.
-  constexpr std::string_view kInsert = "INSERT";
   sql = skip_space(sql);
-  if (sqlite3_strnicmp(sql, kInsert.data(), static_cast<int>(kInsert.size())) != 0) return Blindness::kNone;
+  if (!begins_with(sql, "INSERT")) return Blindness::kNone;
   if (strnlen(sql, kSqlSizeMax + 1) > kSqlSizeMax) return Blindness::kNone;
   const ForeignKeys enforced(db, foreign_keys ? 1 : 0);
   Program program = explain(db, sql);

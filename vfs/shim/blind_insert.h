@@ -1,6 +1,7 @@
 // Blind inserts: the statements that may run on pending pages, because they cannot show what is in them (ARCHITECTURE 5.3).
 //
-// A statement is blind if no result, error or stored value but the new rowid depends on a row of a table b-tree. SQLite's own program for
+// A statement is blind if no result, error or stored value but the new rowid depends on a row of a table b-tree. It also runs no code of the host,
+// which could read: so it calls no function, since the host can replace each, and uses no collation but BINARY. SQLite's own program for
 // the statement decides that, so the answer holds for one schema. On the thread of the connection.
 #pragma once
 

@@ -49,6 +49,8 @@ class Capture {
   // size_after() are left out. Captured frames at or after the held one do not count any more.
   [[nodiscard]] std::vector<Page> last_frames() const;
 
+  // The commit has failed, and SQLite keeps the transaction. It may write the frames from the held one on again.
+  void release_hold() { held_frame_ = 0; }
   // The transaction is committed.
   void committed();
   [[nodiscard]] std::uint32_t committed_frame() const { return committed_frame_; }

@@ -5,14 +5,10 @@
 //                                                                          \-> parts of a large transaction (chain_writer.h)
 //     committed      SQLITE_OK
 //     absent         the lease, the leader or the owner of the node changed: the turn again, and once more from the patches on
-//     not applied    BUSY|(n<<8)
+//     not applied    a BUSY code (failed_commit.h)
 //     unknown        IOERR|(n<<8)
 //
-// BEGIN IMMEDIATE locks every attached database, and SQLite does not say which of them have changes. So while another replicated
-// database of the handle is locked, the commit is postponed to SQLite's second phase. A second commit frame before that refuses both.
-//
-// The code is never plain SQLITE_BUSY: after an explicit COMMIT, SQLite would keep
-// the transaction open, and with it the turn (docs/internals/sqlite.md, "Result codes").
+// If another database of the transaction can still make SQLite's commit fail, ours is postponed (other_databases.h).
 #include <algorithm>
 #include <cstring>
 #include <string>
@@ -22,6 +18,8 @@
 #include "vfs/boundary.h"
 #include "vfs/shim/chain_writer.h"
 #include "vfs/shim/last_error.h"
+#include "vfs/shim/other_databases.h"
+#include "vfs/shim/running_statement.h"
 #include "vfs/shim/shim_connection.h"
 
 namespace vfs {
@@ -29,20 +27,17 @@ namespace {
 
 // So often a commit gets a new lease. Leaders that come and go faster are trouble that the application should see.
 constexpr int kAttemptsMax = 8;
+// A commit whose failure a program cannot handle goes on trying for so many times commit_timeout_ms, with this pause.
+constexpr int kPersistentTimeouts = 6;
+constexpr base::Micros kPersistentPause = 20 * base::kMillisecond;
+
+// The last connection whose commit this thread has postponed, until that commit is made or dropped. The thread stays inside SQLite meanwhile.
+thread_local ShimConnection* postponed_here = nullptr;
 
 int commit_code(const base::Error& error) { return base::extended_code(error.code); }
 
 int refuse(ShimConnection& connection, const base::Error& error) {
   return report(&connection, error, commit_code(error));
-}
-
-// Why an operation on the WAL has failed: the error that was reported with it, or else SQLite's own code.
-base::Error cause_of(ShimConnection& connection, int code) {
-  constexpr int kFirstOfOurs = 64;  // SQLite's own extended codes have smaller numbers
-  if (code >> 8 >= kFirstOfOurs || code == SQLITE_BUSY_RECOVERY) return connection.last_error();
-  return base::make_error((code & 0xff) == SQLITE_FULL ? base::Code::kFull : base::Code::kIo,
-                          "database " + connection.name + ": its WAL cannot be written or read (SQLite code " +
-                              std::to_string(code) + "); nothing was written");
 }
 
 base::Status check_first_page(const ShimConnection& connection, base::ByteView page) {
@@ -182,16 +177,43 @@ Commit attempt(ShimConnection& connection, base::Micros& deadline) {
   return commit;
 }
 
+// The driver ignores the result; or a plain file would be rolled back while this part may still commit.
+bool must_persist(const ShimConnection& connection) {
+  if (connection.is_executor()) return false;
+  const CommitCaller caller = commit_caller(connection.db);
+  return caller == CommitCaller::kReset || caller == CommitCaller::kBlob || changes_plain_file(connection.db);
+}
+
+// Whether the same change can still commit after this error, which says that it is not applied.
+bool may_pass(const ShimConnection& connection, const base::Error& error) {
+  return base::code_info(error.code).sqlite == SQLITE_BUSY && !connection.doomed() && connection.view.state.digest;
+}
+
+base::Status renew_persistently(ShimConnection& connection, base::Micros deadline) {
+  for (;;) {
+    connection.queue->pause(kPersistentPause);
+    base::Status renewed = renew_turn(connection, deadline);
+    if (renewed || renewed.error().code == base::Code::kLeaseLost || !may_pass(connection, renewed.error()) ||
+        connection.node->gate().now() >= deadline)
+      return renewed;
+  }
+}
+
 // If the transaction is surely in no log and no other one came first, it is tried again, and the application notices nothing.
 // Not that of the executor: its requests come again by themselves (R7).
 Commit commit_until_decided(ShimConnection& connection) {
   Gate& gate = connection.node->gate();
-  base::Micros deadline = gate.now() + gate.commit_timeout();
+  const bool persists = must_persist(connection);
+  base::Micros deadline = gate.now() + gate.commit_timeout() * (persists ? kPersistentTimeouts : 1);
   for (int attempts = 1;; ++attempts) {
     Commit commit = attempt(connection, deadline);
-    if (commit.outcome.kind != OutcomeKind::kAbsent || connection.is_executor()) return commit;
-    if (attempts == kAttemptsMax || gate.now() >= deadline) return not_applied(commit.outcome.error);
-    if (const base::Status renewed = renew_turn(connection, deadline); !renewed) return not_applied(renewed.error());
+    const Outcome& outcome = commit.outcome;
+    const bool again = outcome.kind == OutcomeKind::kAbsent ||
+                       (persists && outcome.kind == OutcomeKind::kNotApplied && may_pass(connection, outcome.error));
+    if (!again || connection.is_executor()) return commit;
+    if ((attempts == kAttemptsMax && !persists) || gate.now() >= deadline) return not_applied(outcome.error);
+    const base::Status renewed = persists ? renew_persistently(connection, deadline) : renew_turn(connection, deadline);
+    if (!renewed) return not_applied(renewed.error());
   }
 }
 
@@ -229,24 +251,31 @@ int commit_now(ShimConnection& connection) {
   }
 }
 
-int postpone(ShimConnection& connection, const std::vector<ShimConnection*>& others) {
-  for (ShimConnection* const other : others) {
-    if (other->postponed == Postponed::kFrames) {
-      other->postponed = Postponed::kRefused;
-      return refuse(connection, two_databases(connection, other->name));
-    }
-  }
-  for (ShimConnection* const other : others)  // what the transaction has read there is old
-    if (other->doomed()) return refuse(connection, other->doom_reason());
-  connection.postponed = Postponed::kFrames;
-  return SQLITE_OK;
+int commit_postponed(ShimConnection& connection) {
+  postponed_here = nullptr;
+  const NodeUse use(*connection.node);
+  return final_commit_code(connection, use ? commit_now(connection) : report(&connection, connection.usable().error()));
 }
 
-int commit_postponed(ShimConnection& connection) {
-  const NodeUse use(*connection.node);
-  const int rc = use ? commit_now(connection) : report(&connection, connection.usable().error());
-  unlock_writer(connection);
-  return rc;
+// After ROLLBACK TO the savepoint that began the transaction, SQLite still commits page 1, with new counters.
+bool changes_nothing(ShimConnection& connection) {
+  const auto all = connection.capture.last_frames();
+  if (all.size() != 1 || all[0].number != 1 || !connection.joined.empty()) return false;
+  base::Bytes before(connection.page_size);
+  const auto after = read_base(connection, 1, before) == SQLITE_OK ? connection.own.image(all[0].frame)
+                                                                   : base::make_error(base::Code::kIo, "");
+  constexpr std::size_t kSizeAndFreeList = 28;
+  return after && !changes_schema(before, *after) &&
+         std::memcmp(&before[kSizeAndFreeList], &(*after)[kSizeAndFreeList], 40 - kSizeAndFreeList) == 0;
+}
+
+// The commit of this transaction has failed before, and SQLite has kept it open.
+int commit_again(ShimConnection& connection, const base::Error& cause) {
+  if (!writers_of(connection.db, &connection).empty() || !changes_nothing(connection))
+    return refuse_repeated_commit(connection, cause);
+  connection.view.state = {};  // SQLite's cache has those counters
+  connection.capture.committed();
+  return SQLITE_OK;
 }
 
 }  // namespace
@@ -268,30 +297,40 @@ base::Status join(void* db, base::Bytes joined) {
 }
 
 int commit_held_frame(ShimConnection& connection) {
-  if (connection.doomed()) return refuse(connection, connection.doom_reason());
-  if (auto single = check_single_database(connection); !single) return refuse(connection, single.error());
   // After the outcome nothing may fail because memory runs out. So allocate the region of the frame now.
   connection.own.region(WalIndex::region_of(connection.capture.held_frame()));
-  const auto others = writers_of(connection.db, &connection);
-  return others.empty() ? commit_now(connection) : postpone(connection, others);
+  if (connection.failure.cause) return commit_again(connection, *connection.failure.cause);
+  const auto time = choose_commit_time(connection);
+  if (!time) return refuse(connection, time.error());
+  if (connection.doomed()) return refuse(connection, connection.doom_reason());
+  if (*time == CommitTime::kNow) return commit_now(connection);
+  connection.postponed = Postponed::kFrames;
+  postponed_here = &connection;
+  return SQLITE_OK;
+}
+
+std::optional<int> commit_before_deletion(sqlite3_vfs* lower, const char* path) {
+  ShimConnection* const connection = postponed_here;
+  if (connection == nullptr || connection->postponed != Postponed::kFrames || path == nullptr ||
+      std::strstr(path, "-mj") == nullptr)
+    return std::nullopt;
+  const int rc = commit_postponed(*connection);
+  connection->postponed = rc == SQLITE_OK ? Postponed::kNo : Postponed::kRefused;
+  // The rollback of a changed file needs the super-journal, and deletes it.
+  if (rc != SQLITE_OK && changes_plain_file(connection->db)) return rc;
+  const int deleted = lower->xDelete(lower, path, 1);
+  if (rc != SQLITE_OK || deleted == SQLITE_OK) return rc;
+  return refuse(
+      *connection,
+      committed_error(*connection, std::string(path) + " cannot be deleted, so SQLite rolls the plain files back"));
+}
+
+void forget_postponed(const ShimConnection& connection) {
+  if (postponed_here == &connection) postponed_here = nullptr;
 }
 
 void drop_postponed(ShimConnection& connection) {
   if (connection.postponed == Postponed::kUnlocked) unlock_writer(connection);
-}
-
-int wal_code(ShimConnection& connection, int code) {
-  if (code == SQLITE_OK || connection.writer != WriterHold::kLeased) return code;
-  connection.wal_failed = true;
-  if (connection.db == nullptr || !commit_in_reset(connection.db)) return code;
-  const base::Error cause = cause_of(connection, code);
-  if (cause.code == base::Code::kCommitted) return code;
-  connection.untold = base::make_error(cause.code == base::Code::kUnknownOutcome ? cause.code : base::Code::kLostWrite,
-                                       "database " + connection.name +
-                                           ": a statement with RETURNING was reset before it ended, or a blob handle "
-                                           "closed, and its commit then failed: " +
-                                           base::to_string(cause));
-  return code;
 }
 
 void end_transaction(ShimConnection& connection) {
@@ -310,7 +349,7 @@ void end_transaction(ShimConnection& connection) {
     return;
   }
   // SQLite refuses another page size by itself, with a text that names neither the cause nor the remedy.
-  if (connection.backup_target && !connection.wal_failed && !connection.is_executor())
+  if (connection.backup_target && !connection.failure.told && !connection.is_executor())
     base::tell_once("hiqlite: database " + connection.name +
                     ": a backup into it has changed nothing. If SQLite calls the database read-only, the source has "
                     "another page size than " +
@@ -319,19 +358,23 @@ void end_transaction(ShimConnection& connection) {
   if (!snapshot.saw_pending || connection.turn.mode != PipelineMode::kFull || await_base(connection)) return;
   // Open cursors would go on in cached pages.
   if (has_open_cursor(connection.db)) sqlite3_interrupt(connection.db);
-  if (connection.wal_failed) return;  // its statement or its commit has said so
+  if (connection.failure.told) return;  // its statement or its commit has said so
   // Not a BUSY code: SQLite would take the lock again, and nobody would hear of it.
-  connection.untold = base::make_error(
+  connection.failure.untold = base::make_error(
       base::Code::kLostWrite, "database " + connection.name +
                                   ": the last transaction has seen one that then failed (pipeline=full), so its "
                                   "rows and errors do not count; run it again");
 }
 
 int confirm_commit(ShimConnection& connection) {
-  if (connection.postponed == Postponed::kUnlocked) return commit_postponed(connection);
-  if (!connection.view.base_failed || !connection.untold) return SQLITE_OK;
-  if (!commit_in_reset(connection.db)) connection.untold.reset();
-  return refuse(connection, base_failure(connection));
+  if (connection.postponed == Postponed::kUnlocked) {
+    const int rc = commit_postponed(connection);
+    unlock_writer(connection);
+    return rc;
+  }
+  if (!connection.view.base_failed || !connection.failure.untold) return SQLITE_OK;
+  connection.failure.untold.reset();
+  return final_commit_code(connection, refuse(connection, base_failure(connection)));
 }
 
 }  // namespace vfs

@@ -68,6 +68,14 @@ base::Result<OpenRequest> parse_parameters(OpenRequest request, const Lookup& lo
     request.pipeline = parse_pipeline_mode(*mode);
     if (!request.pipeline) return bad_value("pipeline", *mode, "safe, full or off");
   }
+  if (const auto what = lookup("failed_commit")) {
+    if (*what != "open" && *what != "rollback") return bad_value("failed_commit", *what, "open or rollback");
+    request.failed_commit = *what == "open" ? FailedCommit::kOpen : FailedCommit::kRollback;
+  }
+  if (const auto what = lookup("lost_write")) {
+    if (*what != "exit" && *what != "error") return bad_value("lost_write", *what, "exit or error");
+    request.lost_write = *what == "exit" ? LostWrite::kExit : LostWrite::kError;
+  }
   return request;
 }
 

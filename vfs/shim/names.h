@@ -1,6 +1,7 @@
 // From the name that a program opens to a database of a node (ARCHITECTURE 4);
 // and page 1 of a new database. Pure functions, except those that read URIs.
 //   file:app.db?vfs=hiqlite[&node=2][&page_size=4096][&auto_vacuum=full][&timeout_ms=3000][&consistency=linearizable][&pipeline=full]
+//              [&failed_commit=open][&lost_write=exit]
 // Drivers that open without SQLITE_OPEN_URI pass this text as a
 // file name. If our VFS is the default one, it means the same.
 #pragma once
@@ -26,6 +27,11 @@ inline constexpr std::string_view kPastSuffix = ".past";
 
 enum class AutoVacuum : std::uint8_t { kNone = 0, kFull = 1, kIncremental = 2 };
 
+// What a COMMIT that fails with a SQLITE_BUSY code does to its transaction (failed_commit.h).
+enum class FailedCommit : std::uint8_t { kRollback, kOpen };
+// What happens when a commit fails after its rows were handed out, in a call whose result drivers ignore.
+enum class LostWrite : std::uint8_t { kError, kExit };
+
 struct OpenRequest {
   bool ours = false;     // its own URI says vfs=hiqlite
   std::string name;      // as written; node and directory are not known yet
@@ -36,8 +42,10 @@ struct OpenRequest {
   AutoVacuum auto_vacuum = AutoVacuum::kNone;
   std::optional<base::Micros> timeout;
   ReadLevel level;
-  std::optional<PipelineMode> pipeline;  // empty: as the node is configured
-  std::string at;                        // a time: the database as it was then, to be read only; empty: as it is
+  std::optional<PipelineMode> pipeline;       // empty: as the node is configured
+  std::optional<FailedCommit> failed_commit;  // empty: kOpen on a mapped path, else kRollback
+  LostWrite lost_write = LostWrite::kError;
+  std::string at;  // a time: the database as it was then, to be read only; empty: as it is
   // hql_import: a plain file of that name is allowed, because it is the file to copy.
   bool importing = false;
   // The first parameter that a replicated database cannot have ("nolock=1"), or empty.

@@ -174,7 +174,10 @@ base::Status open_managed(const Opening& opening, sqlite3_file* file, int* out_f
   auto connection = std::make_unique<ShimConnection>(opening.node, *database, lower_file, executor_mark);
   if (request.timeout) connection->busy_timeout = *request.timeout;
   connection->writable = (opening.flags & SQLITE_OPEN_READWRITE) != 0;
-  connection->knows_only_sqlite = request.literal;
+  connection->knows_only_sqlite = request.literal || request.failed_commit == FailedCommit::kOpen;
+  connection->failure.keeps_open =
+      request.failed_commit ? *request.failed_commit == FailedCommit::kOpen : !request.plain.empty();
+  connection->failure.exits = request.lost_write == LostWrite::kExit;
   connection->level = request.level;
   connection->mode = executor_mark != nullptr ? PipelineMode::kOff : request.pipeline;
   if (auto attached = database->attach(*connection); !attached) {

@@ -15,6 +15,7 @@
 #include "vfs/shim.h"
 #include "vfs/shim/capture.h"
 #include "vfs/shim/connection_table.h"
+#include "vfs/shim/failed_commit.h"
 #include "vfs/shim/names.h"
 #include "vfs/shim/read_level.h"
 #include "vfs/shim/shim_database.h"
@@ -32,12 +33,12 @@ enum class WriterHold : std::uint8_t {
   kLeased,  // a write transaction
 };
 
-// A commit that waits until SQLite has shown that the other replicated databases of the transaction have no changes (held_commit.cc).
+// A commit that waits until SQLite has ended the first phase in the other databases of the transaction (other_databases.h).
 enum class Postponed : std::uint8_t {
   kNo,
   kFrames,    // SQLite has written them, and will release its write lock
   kUnlocked,  // it has. The turn stays, until the second phase of the commit or the end of the snapshot
-  kRefused,   // another database has changes, so SQLite rolls back
+  kRefused,   // SQLite rolls back
 };
 
 // What we know about the explicit transactions of one connection, and about the one that is open (read_turn.cc).
@@ -92,7 +93,7 @@ class ShimConnection final : public Connection {
   base::Micros busy_timeout = 0;  // for our busy handler
 
   bool writable = false;           // it was opened for writing
-  bool knows_only_sqlite = false;  // by a literal mapping
+  bool knows_only_sqlite = false;  // by a literal mapping, or failed_commit=open
 
   ReadPin pin;
   PrivateWal own;
@@ -107,18 +108,17 @@ class ShimConnection final : public Connection {
   Tip turn;  // what came with the turn, without the layers
   Postponed postponed = Postponed::kNo;
   bool passed_on = false;         // the commit has ended the turn; SQLite still has its write lock
-  bool wal_failed = false;        // for the open transaction, so SQLite rolls it back
   int early_refusal = SQLITE_OK;  // the turn was asked for early, and this is the answer for SQLite
   bool backup_target = false;     // of the open transaction: sqlite3_backup_step() began it
   bool was_busy = false;          // its last write lock
   bool committed_much = false;    // its last commit was more than the -wal may have, and no checkpoint came since
   bool holds_checkpoint = false;  // the virtual CKPT lock
   base::LogId last_commit;
-  std::optional<base::Error> untold;  // a failure that no call could report; the next lock call does
-  base::Micros refused_at = 0;        // when a lease was last refused; 0: not since the last grant
-  bool overdue = false;               // refused for longer than a busy timeout should have lasted
-  base::Micros busy_deadline = 0;     // for the present series of calls of the busy handler
-  bool busy_at_owner = false;         // WRITER is taken, and the owner of the node knows by whom
+  CommitFailure failure;
+  base::Micros refused_at = 0;     // when a lease was last refused; 0: not since the last grant
+  bool overdue = false;            // refused for longer than a busy timeout should have lasted
+  base::Micros busy_deadline = 0;  // for the present series of calls of the busy handler
+  bool busy_at_owner = false;      // WRITER is taken, and the owner of the node knows by whom
   Capture capture;
   base::Bytes joined;  // join(); of the transaction that has WRITER
 
@@ -171,6 +171,8 @@ void note_refusal(ShimConnection& connection, const base::Error& error);
 // Until when to wait for an answer of the cluster: commit_timeout_ms, or only briefly after a refusal.
 base::Micros answer_deadline(const ShimConnection& connection);
 void unlock_writer(ShimConnection& connection);
+// Lets the others write, although SQLite may still have its write lock. Idempotent.
+void end_turn(ShimConnection& connection);
 // Before the snapshot of a statement that is expected to write: takes the turn. If that fails, lock_writer() will say why.
 std::optional<Tip> take_early_turn(ShimConnection& connection);
 // The guess was wrong. Idempotent.
@@ -208,13 +210,16 @@ void read_wants_to_write(ShimConnection& connection);
 // Both parts of the commit frame have arrived. Hands the transaction to the pipeline, and waits until it is published.
 // Returns a SQLite code.
 int commit_held_frame(ShimConnection& connection);
-// Returns the code of an operation on the WAL. Where drivers ignore an error, it is noted as a lost write.
-int wal_code(ShimConnection& connection, int code);
 // Call it when SQLite releases its write lock. Reports a commit that SQLite could not finish. A transaction that has seen
 // pending rows and commits nothing waits for them here.
 void end_transaction(ShimConnection& connection);
 // For SQLITE_FCNTL_COMMIT_PHASETWO: makes a postponed commit, and fails one without changes whose base has failed.
 int confirm_commit(ShimConnection& connection);
+// For xDelete. SQLite ignores errors of the second phase when it has a super-journal, whose deletion is its commit. So
+// a postponed commit is made before that. Returns a SQLite code; nothing: `path` is no such file.
+std::optional<int> commit_before_deletion(sqlite3_vfs* lower, const char* path);
+// The first phase is over for the connection.
+void forget_postponed(const ShimConnection& connection);
 // SQLite has rolled a postponed commit back. Ends its turn. Idempotent.
 void drop_postponed(ShimConnection& connection);
 
@@ -223,18 +228,7 @@ void drop_postponed(ShimConnection& connection);
 int obey_first_pragma(ShimConnection& connection, char** arguments);
 
 // --- refusals (refusals.cc) -------------------------------------------------------------------------------------------
-// An error if another database of this connection has an open write transaction, which could not commit together with this one.
-// BEGIN IMMEDIATE opens one in every database, so there the commit decides between replicated ones.
-base::Status check_single_database(ShimConnection& connection);
-base::Error two_databases(const ShimConnection& connection, const std::string& other);
 // For SQLITE_FCNTL_PRAGMA, before SQLite runs the pragma: changes an argument that would stop replication.
 void restrict_pragma(char** arguments);
-// Whether a statement of the connection asked for the checkpoint, and not the hook for automatic checkpoints.
-bool checkpoint_by_statement(sqlite3* db);
-// Whether the running commit is inside sqlite3_reset() or sqlite3_finalize()
-// of a statement whose row was already read, or inside sqlite3_blob_close().
-bool commit_in_reset(sqlite3* db);
-// Whether a statement that only reads stands on a row.
-bool has_open_cursor(sqlite3* db);
 
 }  // namespace vfs

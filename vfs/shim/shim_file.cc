@@ -172,7 +172,7 @@ int before_lock(ShimConnection& connection) {
                                        " is attached by several connections with a shared cache, which would bypass "
                                        "the locks of the node; detach it from all of them and attach it "
                                        "without SQLITE_OPEN_SHAREDCACHE or cache=shared"));
-  const std::optional<base::Error> untold = std::exchange(connection.untold, std::nullopt);
+  const std::optional<base::Error> untold = std::exchange(connection.failure.untold, std::nullopt);
   return untold ? report(&connection, *untold) : SQLITE_OK;
 }
 

@@ -9,6 +9,7 @@
 
 #include "vfs/boundary.h"
 #include "vfs/shim/last_error.h"
+#include "vfs/shim/running_statement.h"
 #include "vfs/shim/shim_connection.h"
 #include "vfs/wal_frame.h"
 
@@ -24,14 +25,15 @@ base::Error unexpected(const ShimConnection& connection, int amount, sqlite3_int
 
 // R4: what a doomed transaction is told, and where. An overtaken one must get a BUSY code. But after BUSY in the middle
 // of a statement SQLite keeps an explicit transaction open, with half of that statement in its page cache. So an
-// overtaken transaction goes on with its snapshot, which nobody can change. It fails at the first
-// write after which SQLite rolls back: in autocommit mode, which a COMMIT has restored already.
+// overtaken transaction goes on with its snapshot, which nobody can change. An explicit transaction
+// fails at its commit frame, and an autocommit statement at its first write.
 enum class Access : std::uint8_t { kRead, kWrite };
 
 bool is_busy(const base::Error& error) { return base::code_info(error.code).sqlite == SQLITE_BUSY; }
 
 bool in_explicit_transaction(const ShimConnection& connection) {
-  return connection.db != nullptr && sqlite3_get_autocommit(connection.db) == 0;
+  if (connection.db == nullptr) return false;
+  return sqlite3_get_autocommit(connection.db) == 0 || running_commit_statement(connection.db) != CommitCaller::kOther;
 }
 
 // SQLITE_OK: the transaction goes on. The executor reads the reason itself, and IOERR ends its batch at once.

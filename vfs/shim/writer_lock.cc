@@ -9,6 +9,8 @@
 #include "vfs/boundary.h"
 #include "vfs/mapped/mapped_file.h"
 #include "vfs/shim/last_error.h"
+#include "vfs/shim/other_databases.h"
+#include "vfs/shim/running_statement.h"
 #include "vfs/shim/shim_connection.h"
 
 namespace vfs {
@@ -72,7 +74,8 @@ void begin_transaction(ShimConnection& connection) {
   owed = {};
   connection.writer = WriterHold::kLeased;
   connection.passed_on = false;
-  connection.wal_failed = false;
+  connection.failure.begin_transaction();
+  if (!connection.is_executor()) forget_committed_error();
 }
 
 // Turns a refusal of the gate into a SQLite code. After plain BUSY, SQLite calls the busy handler and asks again.
@@ -92,13 +95,6 @@ base::Result<Tip> ask_for_turn(ShimConnection& connection, TurnWish wish, bool m
   });
   if (!tip && connection.node->stopped()) return connection.node->stopped_error();
   return tip;
-}
-
-// Also clears a doom that came meanwhile, so that the next transaction does not inherit it.
-void end_turn(ShimConnection& connection) {
-  if (const NodeUse use(*connection.node); use) connection.database->end_turn(connection);
-  connection.clear_doom();
-  connection.queue->released(&connection);
 }
 
 // Sleeps until it is the turn of `wanted.who` and no transaction of another node is open, at most `timeout`. Who comes back too early finds
@@ -157,7 +153,9 @@ int take_turn(ShimConnection& connection, base::Micros patience) {
 // The snapshot was taken before the turn.
 int lock_leased(ShimConnection& connection) {
   if (const int rc = take_turn(connection, 0); rc != SQLITE_OK) return rc;
-  const bool current = is_at(connection, connection.turn);
+  // Pending transactions can lead back to the state of the snapshot. They are not published all the same.
+  const bool current =
+      (connection.turn.layers.empty() || is_fully_pipelined(connection)) && is_at(connection, connection.turn);
   connection.turn.layers.clear();
   if (current) return SQLITE_OK;
   drop_early_turn(connection);
@@ -202,6 +200,13 @@ int attempt_lock(ShimConnection& connection, const Attempt& attempt) {
 }
 
 }  // namespace
+
+// Also clears a doom that came meanwhile, so that the next transaction does not inherit it.
+void end_turn(ShimConnection& connection) {
+  if (const NodeUse use(*connection.node); use) connection.database->end_turn(connection);
+  connection.clear_doom();
+  connection.queue->released(&connection);
+}
 
 void note_refusal(ShimConnection& connection, const base::Error& error) {
   if (base::code_info(error.code).sqlite != SQLITE_BUSY) return;
@@ -285,11 +290,13 @@ int lock_writer(ShimConnection& connection) {
   if (rc != SQLITE_OK) return rc;
   begin_transaction(connection);
   connection.backup_target = by_backup;
+  guard_earlier_wal_databases(connection);
   return SQLITE_OK;
 }
 
 void unlock_writer(ShimConnection& connection) {
   if (connection.writer != WriterHold::kLeased) return;
+  forget_postponed(connection);
   if (connection.postponed == Postponed::kFrames) {
     connection.postponed = Postponed::kUnlocked;
     return;
@@ -302,7 +309,7 @@ void unlock_writer(ShimConnection& connection) {
   connection.writer = WriterHold::kNone;
   connection.postponed = Postponed::kNo;
   connection.passed_on = false;
-  connection.view.blindness.reset();
+  if (!is_fully_pipelined(connection)) connection.view.blindness = Blindness::kNone;
   connection.capture.reset();
   connection.joined = {};
 }

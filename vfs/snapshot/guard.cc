@@ -1,5 +1,5 @@
-// The pages of a snapshot, and the guard: who may not see uncommitted data waits at a pending page for its outcome
-// (ARCHITECTURE 5.3; vfs/snapshot/snapshot.h).
+// The pages of a snapshot, and who may begin on pending ones. The guard makes such a connection wait at a pending page
+// that it must not see (R23; ARCHITECTURE 5.3; vfs/snapshot/snapshot.h).
 #include <algorithm>
 #include <cstring>
 
@@ -10,17 +10,15 @@
 namespace vfs {
 namespace {
 
-// A transaction that was only expected to write waits no longer. Then it reads what is committed.
-constexpr base::Micros kReaderWaitMax = 250 * base::kMillisecond;
+// So long a connection waits for its predecessors before it has the write lock. Then it reads what is committed, and
+// a writer gets SQLITE_BUSY.
+constexpr base::Micros kBeforeLockWaitMax = 250 * base::kMillisecond;
 
-// In page 1.
-constexpr std::size_t kSizeOffset = 28;
-constexpr std::size_t kFreeListOffset = 32;
-constexpr std::size_t kFreeListEnd = 40;
-constexpr std::size_t kAutoVacuumOffset = 52;
-// The first byte of a page.
-constexpr std::byte kInteriorIndexPage{2};
-constexpr std::byte kLeafIndexPage{10};
+// The first byte of a page of a table b-tree. An overflow page begins with a page number, whose first byte is lower
+// while the database has fewer than kTypedPagesMax pages.
+constexpr std::byte kInteriorTablePage{5};
+constexpr std::byte kLeafTablePage{13};
+constexpr pages::PageNo kTypedPagesMax = 5 << 24;
 
 // The number of the newest layer that has the page, from 1. 0: none.
 std::size_t newest_with(const Snapshot& snapshot, pages::PageNo page) {
@@ -47,8 +45,9 @@ bool await_layers(ShimConnection& connection, std::size_t count) {
   if (count <= snapshot.committed_layers) return true;
   if (const NodeUse use(*connection.node); use && !snapshot.base_failed) {
     Gate& gate = connection.node->gate();
-    const base::Micros wait =
-        connection.writer == WriterHold::kLeased ? gate.commit_timeout() + kOutcomeGrace : kReaderWaitMax;
+    // What has the write lock, or has seen a layer, cannot begin again. The layer has an outcome by its own deadline.
+    const bool must_know = connection.writer == WriterHold::kLeased || snapshot.saw_pending;
+    const base::Micros wait = must_know ? gate.commit_timeout() + kOutcomeGrace : kBeforeLockWaitMax;
     if (connection.database->await_group(connection, snapshot.layers[count - 1]->group, gate.now() + wait,
                                          [&connection] { return connection.node->stopped(); })) {
       snapshot.committed_layers = count;
@@ -62,31 +61,19 @@ bool await_layers(ShimConnection& connection, std::size_t count) {
 }
 
 // Whether SQLite may have the pending page now.
-bool may_see(ShimConnection& connection, pages::PageNo page, base::ByteView image) {
+bool may_see(const ShimConnection& connection, pages::PageNo page, base::ByteView image) {
   if (connection.writer == WriterHold::kNone) return false;
-  // Another main database would commit before this one can refuse an empty commit.
-  if (connection.turn.mode == PipelineMode::kFull && connection_of(connection.db, "main") == &connection) return true;
-  Snapshot& snapshot = connection.view;
-  if (!snapshot.blindness) snapshot.blindness = blindness_of_running(connection);
-  if (*snapshot.blindness != Blindness::kButForKeys) return *snapshot.blindness == Blindness::kWhole;
-  return page == 1 || (image[0] != kInteriorIndexPage && image[0] != kLeafIndexPage);
-}
-
-// Every transaction reads page 1. If only its counters and the size are pending, it fits the committed pages too.
-// The size only for a writer: after a failure a reader would count, check and copy pages that belong to nothing.
-bool is_harmless_first_page(ShimConnection& connection, base::ByteView image) {
-  base::Bytes committed(image.size());
-  const std::size_t begin = connection.writer == WriterHold::kNone ? kSizeOffset : kFreeListOffset;
-  return base::load_be32(&image[kAutoVacuumOffset]) == 0 &&
-         assemble(connection, 1, connection.view.committed_layers, committed) == SQLITE_OK &&
-         std::memcmp(&image[begin], &committed[begin], kFreeListEnd - begin) == 0;
+  if (connection.view.blindness != Blindness::kButForKeys) return connection.view.blindness == Blindness::kWhole;
+  // Keys are in the pages of an index, and in their overflow pages.
+  const bool of_table = image[0] == kInteriorTablePage || image[0] == kLeafTablePage;
+  return page == 1 || (of_table && connection.turn.page_count < kTypedPagesMax);
 }
 
 int read_guarded(ShimConnection& connection, pages::PageNo page, base::MutableByteView out) {
   Snapshot& snapshot = connection.view;
   const std::size_t count = newest_with(snapshot, page);
   if (const int rc = assemble(connection, page, count, out); rc != SQLITE_OK) return rc;
-  if (count <= snapshot.committed_layers || (page == 1 && is_harmless_first_page(connection, out))) return SQLITE_OK;
+  if (count <= snapshot.committed_layers) return SQLITE_OK;
   if (may_see(connection, page, out)) {
     snapshot.saw_pending = true;
     return SQLITE_OK;
@@ -125,6 +112,25 @@ int read_base(ShimConnection& connection, pages::PageNo page, base::MutableByteV
   if (!image) return SQLITE_IOERR_READ;
   std::copy(image->begin(), image->end(), out.begin());
   return SQLITE_OK;
+}
+
+// Another main database would commit before this one can refuse an empty commit.
+bool is_fully_pipelined(const ShimConnection& connection) {
+  return connection.turn.mode == PipelineMode::kFull && connection_of(connection.db, "main") == &connection;
+}
+
+void admit_to_layers(ShimConnection& connection) {
+  Snapshot& snapshot = connection.view;
+  if (snapshot.layers.empty()) return;
+  if (is_fully_pipelined(connection)) {
+    snapshot.blindness = Blindness::kWhole;
+  } else if (connection.writer == WriterHold::kEarly) {
+    snapshot.blindness = blindness_of_running(connection);
+  }
+  if (snapshot.blindness != Blindness::kNone || await_base(connection)) return;
+  snapshot.state.header = connection.pin.header();
+  connection.own.show_new_state(connection.pin.header().page_count);
+  drop_early_turn(connection);
 }
 
 bool await_base(ShimConnection& connection) { return await_layers(connection, connection.view.layers.size()); }

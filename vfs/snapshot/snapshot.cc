@@ -90,6 +90,7 @@ int open_snapshot(ShimConnection& connection, std::optional<Tip> tip) {
   if (tip) {
     snapshot.layers = std::move(tip->layers);
     connection.turn = std::move(*tip);
+    admit_to_layers(connection);
   } else {
     drop_early_turn(connection);
   }

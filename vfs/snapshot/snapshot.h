@@ -34,7 +34,8 @@ struct Snapshot {
   FrameNo own_frames = 0;            // of the transactions that the connection has committed on it
   bool saw_pending = false;          // SQLite has pages of layers that may still fail
   bool base_failed = false;          // and they did
-  std::optional<Blindness> blindness;
+  // Which pending pages the holder of the turn gets without a wait. With pipeline=full: all.
+  Blindness blindness = Blindness::kNone;
 };
 
 // Waits until the real wal-index has a header, and has it recovered if none comes. Returns a SQLite code.
@@ -49,6 +50,11 @@ bool is_at(ShimConnection& connection, const Tip& tip);
 int read_for_sqlite(ShimConnection& connection, void* out, int amount, sqlite3_int64 offset);
 // A page as it was before the open transaction. Returns a SQLite code.
 int read_base(ShimConnection& connection, pages::PageNo page, base::MutableByteView out);
+// Whether every transaction of the connection may run on pending pages: pipeline=full.
+bool is_fully_pipelined(const ShimConnection& connection);
+// A new snapshot stays on pending layers only with pipeline=full, or for a blind insert. Everybody else waits here
+// until the layers are published. If they fail or take long, the snapshot is that of the files, without the turn.
+void admit_to_layers(ShimConnection& connection);
 // Waits for all layers. False: one has failed.
 bool await_base(ShimConnection& connection);
 // The transaction of the connection is committed.

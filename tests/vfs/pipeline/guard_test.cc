@@ -26,8 +26,8 @@ struct ShimGuard : ::testing::Test, Scene {
     return job.answer();
   }
   // Its next transaction is expected to write after it has read.
-  Db& expected_reader() {
-    Db& db = connect();
+  Db& expected_reader(const std::string& mode = "safe") {
+    Db& db = connect(mode);
     EXPECT_TRUE(eventually([&] {
       predict(db, "BEGIN; SELECT * FROM cold; DELETE FROM cold; COMMIT");
       return world.database("app.db").queue()->expected > 0;
@@ -66,6 +66,32 @@ TEST_F(ShimGuard, UniqueKeysInOtherIndexPages_ShareAnEntry) {
   Job& job = behind(db, "INSERT INTO u VALUES ('199')");
   decide(Fate::kCommits);
   EXPECT_EQ(job.answer().code, SQLITE_OK);
+  expect_sound();
+}
+
+// The end of a long key is in an overflow page.
+TEST_F(ShimGuard, LongKeyThatAFailedEntryHasWritten_IsNotTakenForStored) {
+  const std::string prefix = "'" + std::string(1500, 'x');
+  ASSERT_EQ(first.exec("CREATE TABLE u(k UNIQUE); INSERT INTO u VALUES (" + prefix + "A')"), SQLITE_OK);
+  const std::string sql = "INSERT OR IGNORE INTO u VALUES (" + prefix + "B')";
+  Db& db = writer(sql);
+  const Answer answer = behind_a_failure("UPDATE u SET k = " + prefix + "B'", db, sql);
+  EXPECT_TRUE(answer.code == kLeaseLost || answer.code == SQLITE_OK) << answer;
+  EXPECT_EQ(db.rows("SELECT count(*) FROM u"), answer.code == SQLITE_OK ? "2" : "1");
+  expect_sound();
+}
+
+TEST_F(ShimGuard, FunctionThatReplacesOneOfSqlite_ReadsNoPendingRow) {
+  ASSERT_EQ(first.exec("CREATE TABLE counted(id INTEGER PRIMARY KEY AUTOINCREMENT, v)"), SQLITE_OK);
+  Db& db = connect();
+  const auto count_rows = [](sqlite3_context* context, int, sqlite3_value**) {
+    const std::string rows = static_cast<Db*>(sqlite3_user_data(context))->rows("SELECT count(*) FROM counted");
+    EXPECT_EQ(rows, "0");
+  };
+  ASSERT_EQ(sqlite3_create_function(db.get(), "lower", 1, SQLITE_UTF8, &db, count_rows, nullptr, nullptr), SQLITE_OK);
+  const char* const sql = "INSERT INTO counted(v) VALUES (lower('Next'))";
+  predict(db, sql);
+  EXPECT_EQ(behind_a_failure("INSERT INTO counted(v) VALUES ('pending')", db, sql).code, SQLITE_OK);
   expect_sound();
 }
 
@@ -134,10 +160,47 @@ TEST_F(ShimGuard, BlindInsertThatFails_LeavesNoPendingPageInTheCache) {
   predict(db, count);
   in_flight(fill("strict", 3, "zeroblob(3000)"));
   EXPECT_EQ(db.exec(sql), SQLITE_CONSTRAINT_NOTNULL);
-  Job& job = start(db, count);  // on the same tip
+  Job& job = start(db, count);
   decide(Fate::kFails);
   EXPECT_EQ(job.answer(), (Answer{SQLITE_OK, "3"}));
   EXPECT_EQ(db.rows("SELECT count(*) FROM strict"), "3");
+  expect_sound();
+}
+
+// --- the write lock -----------------------------------------------------------------------------------------------------
+
+// As in SQLite, nothing commits while a connection has the write lock. So it may read through another connection.
+TEST_F(ShimGuard, WriteLock_ComesAfterThePublicationOfThePredecessors) {
+  for (const char* const sql :
+       {"BEGIN IMMEDIATE", "BEGIN; DELETE FROM cold", "SAVEPOINT s; INSERT INTO cold VALUES (4)"}) {
+    SCOPED_TRACE(sql);
+    ASSERT_EQ(first.exec("DELETE FROM t"), SQLITE_OK);
+    Db& db = writer(sql);
+    in_flight(kPending);
+    Job& job = start([&] { return Answer{db.exec(sql), plain.rows("SELECT v FROM t")}; });
+    decide(Fate::kCommits);
+    EXPECT_EQ(job.answer(), (Answer{SQLITE_OK, "pending"}));
+    EXPECT_EQ(db.exec("ROLLBACK"), SQLITE_OK);
+  }
+  expect_sound();
+}
+
+// The predecessor frees pages, so page 1 is pending. The clock passes every wait that is shorter than a commit may take.
+TEST_F(ShimGuard, SlowCommitThatSucceeds_FailsNoWriterBehindIt) {
+  for (const char* const mode : {"safe", "full", "off"})
+    for (const char* const sql : {"UPDATE cold SET n = n + 1", kNext, "BEGIN IMMEDIATE; DELETE FROM cold; COMMIT"}) {
+      SCOPED_TRACE(std::string(mode) + ": " + sql);
+      ASSERT_EQ(first.exec("INSERT INTO t(v) VALUES (zeroblob(10000))"), SQLITE_OK);
+      Db& db = writer(sql, mode);
+      Job& base = in_flight("DELETE FROM t");
+      Job& job = start(db, sql);
+      const base::Micros later = world.gate().now() + 400 * base::kMillisecond;
+      world.gate().let_clock_run();
+      ASSERT_TRUE(eventually([&] { return world.gate().now() > later; }));
+      decide(Fate::kCommits);
+      EXPECT_EQ(base.answer().code, SQLITE_OK);
+      EXPECT_EQ(job.answer().code, SQLITE_OK);
+    }
   expect_sound();
 }
 
@@ -209,10 +272,10 @@ TEST_F(ShimGuard, BackupIntoTheDatabase_FollowsItsBase) {
 
 // --- cursors and blobs --------------------------------------------------------------------------------------------------
 
-TEST_F(ShimGuard, CursorThatOutlivesItsTransaction_WaitsAtAPendingPage) {
-  Db& db = writer("BEGIN IMMEDIATE");
+TEST_F(ShimGuard, FullAndACursorOfAReader_WaitsAtAPendingPage) {
+  Db& db = expected_reader("full");
   in_flight(kPendingWide);
-  ASSERT_EQ(db.exec("BEGIN IMMEDIATE"), SQLITE_OK);
+  ASSERT_EQ(db.exec("BEGIN"), SQLITE_OK);
   {
     Cursor cursor(db, "SELECT v FROM wide");
     ASSERT_EQ(db.exec("COMMIT"), SQLITE_OK);
@@ -255,7 +318,7 @@ TEST_F(ShimGuard, FullAndOvertaken_IsToldOnce) {
 
 // Its snapshot stays, so each commit is computed on the frames of the ones before.
 TEST_F(ShimGuard, CommitsUnderAnOpenCursor_BuildOnEachOther) {
-  Db& db = writer("BEGIN IMMEDIATE");
+  Db& db = writer("BEGIN IMMEDIATE", "full");
   Job& base = in_flight(kPending);
   ASSERT_EQ(db.exec("BEGIN IMMEDIATE"), SQLITE_OK);
   {

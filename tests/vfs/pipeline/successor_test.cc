@@ -45,7 +45,7 @@ const Successor kSuccessors[] = {
     {"INSERT INTO log(v) VALUES ('s') RETURNING id", Joins::kFull},
     {"UPDATE hot SET n = n * 10", Joins::kFull},
     {"UPDATE hot SET n = 0 WHERE n = 1", Joins::kNever},
-    {"UPDATE cold SET n = n + 1", Joins::kSafeAndFull},
+    {"UPDATE cold SET n = n + 1", Joins::kFull},
     {"UPDATE cold SET n = (SELECT n * 10 FROM hot)", Joins::kFull},
     {"BEGIN; INSERT INTO log(v) VALUES ('s'); SELECT max(id) FROM log; COMMIT", Joins::kFull},
     {"BEGIN IMMEDIATE; SELECT n FROM hot; UPDATE hot SET n = 7; ROLLBACK", Joins::kNever},
@@ -116,9 +116,9 @@ class ShimSuccessor : public ::testing::TestWithParam<std::tuple<std::string, Fa
     const bool withdrawn = mode_ == "full" && told == kLostWrite;
     if (withdrawn) {
       EXPECT_FALSE(commits(fate_));
-      EXPECT_TRUE(!got.answer.is_busy() || successor.has("RETURNING")) << "it is told twice";  // docs/limitations.md
+      EXPECT_FALSE(got.answer.is_busy()) << "it is told twice";
       EXPECT_TRUE(got.answer.code != SQLITE_OK || successor.has("ROLLBACK")) << "a commit that has succeeded counts";
-    } else if (!got.answer.is_busy() || !successor.has("RETURNING")) {  // docs/limitations.md
+    } else {
       EXPECT_EQ(told, SQLITE_OK);
     }
     if (!withdrawn && !got.answer.is_busy()) {

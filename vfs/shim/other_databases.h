@@ -1,0 +1,37 @@
+// The other databases of a handle: a transaction commits in all of them, or is refused before any has committed
+// (docs/internals/sqlite.md, "Several databases in a transaction"). SQL threads, inside SQLite.
+//
+// SQLite commits in two phases, each in the order of the schemas: main, temp, then the attached ones. A WAL database is
+// committed in the first phase, every other one in the second.
+#pragma once
+
+#include <cstdint>
+
+#include "base/result.h"
+#include "base/sqlite.h"
+
+namespace vfs {
+
+class ShimConnection;
+
+// An error if another database of this connection has an open write transaction, which could not commit together with this one.
+// BEGIN IMMEDIATE opens one in every database, so there the commit decides between replicated ones.
+base::Status check_single_database(ShimConnection& connection);
+// The connection has got its write lock. SQLite would commit a plain WAL database with an earlier schema before it calls
+// our VFS again. So from now on, that database refuses its frames while a replicated one of the handle is locked.
+void guard_earlier_wal_databases(ShimConnection& connection);
+
+// When the commit frame of the connection has arrived.
+enum class CommitTime : std::uint8_t {
+  kNow,
+  // A later database can still make the commit fail: a replicated one may have changes, and a plain file may find its disk full.
+  kAfterFirstPhase,
+};
+// kRefused: neither time would do. Another error: a replicated database of the transaction was overtaken.
+base::Result<CommitTime> choose_commit_time(ShimConnection& connection);
+// Whether SQLite has ended the first phase in a database with changes before it comes to this one. That database takes no further statement.
+bool follows_changed_database(const ShimConnection& connection);
+// Whether the open transaction has changed a database file that is not replicated.
+bool changes_plain_file(sqlite3* db);
+
+}  // namespace vfs

@@ -1,0 +1,103 @@
+// See running_statement.h.
+#include "vfs/shim/running_statement.h"
+
+#include <unwind.h>
+
+#include <cstring>
+
+#include "base/text/ascii.h"
+#include "base/text/c_locale.h"
+
+namespace vfs {
+namespace {
+
+// Up to here sqlite3_step() forgets the last row before it continues. Later versions do so at its end.
+constexpr int kVersionRowStaysInStep = 3041000;
+// From the VFS up to sqlite3_step() there are about 15.
+constexpr int kFramesMax = 64;
+
+// Whether the innermost of SQLite's calls that end a statement is sqlite3_step(). False also when the stack does not tell.
+bool is_inside_step() {
+  struct Search {
+    int frames = 0;
+    bool found = false;
+  } search;
+  const auto look = [](_Unwind_Context* frame, void* argument) {
+    auto& state = *static_cast<Search*>(argument);
+    const auto is = [start = _Unwind_GetRegionStart(frame)](auto* routine) {
+      return start == reinterpret_cast<_Unwind_Ptr>(routine);
+    };
+    state.found = is(sqlite3_step);
+    const bool done = state.found || is(sqlite3_reset) || is(sqlite3_finalize) || ++state.frames == kFramesMax;
+    return done ? _URC_END_OF_STACK : _URC_NO_REASON;
+  };
+  _Unwind_Backtrace(look, &search);
+  return search.found;
+}
+
+// A writing statement that still has a row while its transaction commits is being reset.
+bool is_being_reset(sqlite3_stmt* statement) {
+  if (sqlite3_data_count(statement) == 0) return false;
+  return sqlite3_libversion_number() < kVersionRowStaysInStep || !is_inside_step();
+}
+
+}  // namespace
+
+const char* skip_space(const char* sql) {
+  for (;;) {
+    sql += std::strspn(sql, " \t\n\f\r");
+    if (sql[0] == '-' && sql[1] == '-') {
+      sql += std::strcspn(sql, "\n");
+    } else if (sql[0] == '/' && sql[1] == '*') {
+      const char* const end = std::strstr(sql + 2, "*/");
+      sql = end != nullptr ? end + 2 : sql + std::strlen(sql);
+    } else {
+      return sql;
+    }
+  }
+}
+
+bool begins_with(const char* sql, std::string_view keyword) {
+  return sqlite3_strnicmp(sql, keyword.data(), static_cast<int>(keyword.size())) == 0;
+}
+
+bool checkpoint_by_statement(sqlite3* db) {
+  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
+    if (sqlite3_stmt_busy(at) == 0) continue;
+    const char* const sql = sqlite3_sql(at);
+    if (sql != nullptr && base::contains_ignoring_case(sql, "wal_checkpoint")) return true;
+  }
+  return false;
+}
+
+bool has_open_cursor(sqlite3* db) {
+  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at))
+    if (sqlite3_stmt_busy(at) != 0 && sqlite3_stmt_readonly(at) != 0 && sqlite3_data_count(at) > 0) return true;
+  return false;
+}
+
+CommitCaller running_commit_statement(sqlite3* db) {
+  CommitCaller caller = CommitCaller::kOther;
+  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
+    const char* sql = sqlite3_stmt_busy(at) != 0 ? sqlite3_sql(at) : nullptr;
+    if (sql == nullptr) continue;
+    for (sql = skip_space(sql); *sql == ';';) sql = skip_space(sql + 1);
+    if (begins_with(sql, "RELEASE")) return CommitCaller::kRelease;
+    if (begins_with(sql, "COMMIT") || begins_with(sql, "END")) caller = CommitCaller::kCommit;
+  }
+  return caller;
+}
+
+// The statement behind a blob handle has no columns, and it is the only kind without SQL. While it is busy, a failure
+// is either returned by a blob function or by the close, or it also undoes the write of the blob.
+CommitCaller commit_caller(sqlite3* db) {
+  if (db == nullptr || sqlite3_get_autocommit(db) == 0) return CommitCaller::kOther;
+  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
+    if (sqlite3_stmt_busy(at) == 0 || sqlite3_stmt_readonly(at) != 0) continue;
+    if (sqlite3_sql(at) == nullptr) return CommitCaller::kBlob;
+    return is_being_reset(at) ? CommitCaller::kReset : CommitCaller::kOther;
+  }
+  return running_commit_statement(db);
+}
+
+}  // namespace vfs

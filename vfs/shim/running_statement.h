@@ -1,0 +1,34 @@
+// What SQLite is running on a handle while it calls the VFS (docs/internals/sqlite.md). On the thread that is inside that handle.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "base/sqlite.h"
+
+namespace vfs {
+
+// Skips white space and comments as sqlite3GetToken() does.
+const char* skip_space(const char* sql);
+// `keyword` is in upper case.
+bool begins_with(const char* sql, std::string_view keyword);
+
+// Whether a statement of the connection asked for the checkpoint, and not the hook for automatic checkpoints.
+bool checkpoint_by_statement(sqlite3* db);
+// Whether a statement that only reads stands on a row.
+bool has_open_cursor(sqlite3* db);
+
+// Who makes the running commit, and so who hears of its failure.
+enum class CommitCaller : std::uint8_t {
+  kOther,    // the end of an autocommit statement inside sqlite3_step(), or a backup; or no commit runs
+  kCommit,   // the statement COMMIT or END
+  kRelease,  // RELEASE of the savepoint that began the transaction
+  // Drivers ignore the results of these two.
+  kReset,  // sqlite3_reset() or sqlite3_finalize() of a statement whose row was handed out
+  kBlob,   // a blob handle
+};
+CommitCaller commit_caller(sqlite3* db);
+// kCommit, kRelease or kOther, also while a virtual table writes inside that statement. A COMMIT that was busy counts until it is reset.
+CommitCaller running_commit_statement(sqlite3* db);
+
+}  // namespace vfs
