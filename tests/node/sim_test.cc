@@ -15,12 +15,4 @@ TEST(Simulator, SameSeed_SameRun) {
   EXPECT_NE(sim::run_seed({.seed = 5, .steps = 20}).trace, first.trace);
 }
 
-// 35: a batch that waits for the lease over a change of leader must not be proposed in the next term.
-// 24: a learner whose admission was rolled back holds entries, and is taken in all the same.
-TEST(Simulator, SeedsThatFailedOnce_Pass) {
-  EXPECT_EQ(sim::run_seed({.seed = 24, .nodes = 5}).failure, "");
-  EXPECT_EQ(sim::run_seed({.seed = 35}).failure, "");
-  EXPECT_EQ(sim::run_seed({.seed = 34, .nodes = 5}).failure, "");
-}
-
 }  // namespace

@@ -99,7 +99,7 @@ class Hops : public testing::Test {
     const std::function<void(NodeId, int)> write = [&](NodeId id, int left) {
       if (left == 0) return;
       Cluster::Besides besides;
-      besides.manner = {.passes_on = true, .open = 0};
+      besides.manner = {.open = 0};
       besides.done = [&write, id, left](OpState, const base::Error&) { write(id, left - 1); };
       cluster_.local_write(id, 5 * kSecond, 1, besides);
     };

@@ -12,8 +12,8 @@ endif()
 # The cluster of real nodes over the seams: DEPS simcluster; and the program `sim`.
 if(TARGET hql_node)
   hql_library(simcluster SOURCES cluster.cc invariants.cc log_watch.cc losses.cc member_work.cc pipeline_work.cc rot_work.cc shared_client.cc
-    shared_listen_client.cc shared_lock_client.cc shared_watch.cc shared_work.cc sim_executor.cc sim_image.cc sim_run.cc sim_turns.cc sim_writer.cc
-    writer_work.cc DEPS simseams node vfs wal base)
+    shared_listen_client.cc shared_lock_client.cc shared_watch.cc shared_work.cc sim_executor.cc sim_image.cc sim_old_library.cc sim_run.cc
+    sim_turns.cc sim_writer.cc writer_work.cc DEPS simseams node vfs wal base)
   add_executable(sim sim_main.cc)
   target_link_libraries(sim PRIVATE hql_flags hql_simcluster)
   # The same with planted bugs: the files that have some are compiled once more, and found before those of the libraries.
@@ -26,26 +26,23 @@ if(TARGET hql_node)
     hql_add_test(sim_planted_${bug} COMMAND $<TARGET_FILE:sim_planted> ${bug} LABELS simulator)
   endforeach()
 
-  # sim_seeds(<name> <first seed> <seeds> <seeds of scripts/soak> [options of sim]). A seed is the same run in every build, so a sanitizer gets one.
-  function(sim_seeds name first seeds seeds_of_soak)
+  # sim_seeds(<name> <thousands of tasks> <seeds of scripts/soak> [options of sim]). The cost of a seed changes with each change
+  # of the nodes, so CI has a budget of tasks. A seed is the same run in every build, so a sanitizer gets one.
+  function(sim_seeds name tasks seeds_of_soak)
+    set(search --seeds 100 --tasks ${tasks}000)
     if(HQL_SANITIZE)
-      set(seeds 1)
+      set(search --seeds 1)
       math(EXPR seeds_of_soak "${seeds_of_soak} / 20")
     endif()
-    hql_add_test(${name} COMMAND $<TARGET_FILE:sim> --seed ${first} --seeds ${seeds} ${ARGN} LABELS unit)
+    hql_add_test(${name} COMMAND $<TARGET_FILE:sim> --seed 1 ${search} ${ARGN} LABELS unit)
     hql_add_test(${name}_soak COMMAND $<TARGET_FILE:sim> --seed 1 --seeds ${seeds_of_soak} ${ARGN} LABELS soak)
   endfunction()
-  sim_seeds(sim_seeds 1 30 200)
-  sim_seeds(sim_seeds_interval 1 10 60 --log-sync interval_200)
-  sim_seeds(sim_seeds_copies 1 10 60 --log-keep 2000)
+  sim_seeds(sim_seeds 1700 300)
+  sim_seeds(sim_seeds_five_nodes 400 60 --nodes 5)
+  sim_seeds(sim_seeds_old_libraries 600 100 --old-libraries)
+  sim_seeds(sim_seeds_interval 700 60 --log-sync interval_200)
+  sim_seeds(sim_seeds_copies 500 60 --log-keep 2000)
   # Members that come and go, and disks that change bytes.
-  sim_seeds(sim_seeds_years 4 3 60 --log-keep 2000 --spares 2 --rot)  # seed 1 alone takes a minute
-  sim_seeds(sim_seeds_rot 1 6 60 --rot)
-  # Group commit. The runs above have none, so the seeds that are named below and in planted_main.cc do not depend on it.
-  sim_seeds(sim_seeds_pipeline 1 12 200 --pipeline)
-  sim_seeds(sim_seeds_pipeline_copies 1 4 60 --pipeline --log-keep 2000 --rot)
-  # A database is repaired from a leader that has applied less than this node.
-  hql_add_test(sim_repair_from_a_slow_leader COMMAND $<TARGET_FILE:sim> --seed 18 --log-keep 2000 --spares 2 --rot)
-  # A write goes through a node whose database has stopped.
-  hql_add_test(sim_write_at_a_stopped_database COMMAND $<TARGET_FILE:sim> --seed 78 --log-keep 2000 --spares 2 --rot)
+  sim_seeds(sim_seeds_years 700 60 --log-keep 2000 --spares 2 --rot)
+  sim_seeds(sim_seeds_rot 700 60 --rot)
 endif()

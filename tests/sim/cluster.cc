@@ -249,7 +249,7 @@ void Cluster::boot(Host& host) {
     invariants_.published(id, db, at, digest);
   };
   image.rot = options_.rot;
-  if (options_.pipeline) image.pipeline = &pipeline_counts_;
+  image.counts = &pipeline_counts_;
   image.breach = [this, id](const std::string& what) {
     invariants_.breach("node " + std::to_string(id.value) + ": " + what);
   };
@@ -391,6 +391,8 @@ std::string Cluster::start_error(NodeId id) const { return host(id).error; }
 void Cluster::after_step() {
   graves_.clear();
   if (each_step_) each_step_();
+  for (const auto& [id, host] : hosts_)
+    if (host.process) host.process->images->check_invariants();
   if (scheduler_.steps() % kSampleSteps != 0) return;
   for (auto& [id, host] : hosts_) {
     if (!host.process || !host.process->node) continue;

@@ -50,7 +50,6 @@ class Cluster {
     int heartbeat_ms = 50;
     int transaction_timeout_ms = 60000;
     std::uint32_t chain_one_in = 0;  // ImageParts::chain_one_in
-    bool pipeline = false;           // ImageParts::pipeline
     std::uint64_t cache_size_max = std::uint64_t{256} << 20;
     std::string cache_full = "error";
     int databases_max = node::Config().databases_max;

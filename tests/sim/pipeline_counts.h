@@ -13,7 +13,8 @@ struct PipelineCounts {
   std::uint64_t waited = 0;             // at a pending page, until it was committed
   std::uint64_t proposed_again = 0;     // in a later term, and committed
   std::uint64_t unknown = 0;
-  std::uint64_t unpublished = 0;  // committed, and answered before the files had them
+  std::uint64_t unpublished = 0;       // committed, and answered before the files had them
+  std::uint64_t of_old_libraries = 0;  // bypassed the pipeline, and committed
   PipelineCounts& operator+=(const PipelineCounts& other) {
     committed += other.committed;
     companions += other.companions;
@@ -23,6 +24,7 @@ struct PipelineCounts {
     proposed_again += other.proposed_again;
     unknown += other.unknown;
     unpublished += other.unpublished;
+    of_old_libraries += other.of_old_libraries;
     return *this;
   }
 };

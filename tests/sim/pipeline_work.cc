@@ -33,7 +33,7 @@ void PipelineWork::write(NodeId id, const char* database, std::uint64_t left) {
   if (!working_ || left == 0 || cluster_.image(id, database) == nullptr) return;
   Cluster::Besides besides;
   besides.database = database;
-  besides.manner = {.takes_turn = true, .open = static_cast<Micros>(random_.below(kMillisecond))};
+  besides.manner = {.open = static_cast<Micros>(random_.below(kMillisecond))};
   besides.done = [this, id, database, left](OpState, const base::Error&) {
     cluster_.scheduler().lane(NodeId{}, "writers").post([=, this] { write(id, database, left - 1); });
   };
@@ -44,7 +44,7 @@ void PipelineWork::write(NodeId id, const char* database, std::uint64_t left) {
 void PipelineWork::write_once(NodeId id, Micros open, Micros timeout) {
   Cluster::Besides besides;
   besides.database = kDatabases[0];
-  besides.manner = {.takes_turn = true, .open = open};
+  besides.manner = {.open = open};
   if (cluster_.image(id, besides.database) != nullptr) cluster_.local_write(id, timeout, 1, besides);
 }
 

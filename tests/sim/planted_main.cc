@@ -1,10 +1,17 @@
 // sim_planted: plants each bug of its table into the nodes of the simulator, and passes when a run finds every one of them.
 //   sim_planted [bug [seed [count]]]      all, or only that one, from this seed, at most so many
-// Each row says how many seeds may be needed. Add a row with the code that a new part protects: its PLANTED_BUG() leaves the protection out.
+// The search begins at seed 1 and ends at the first failure. Each row says how many seeds it may take.
+// Add a row with the code that a new part protects: its PLANTED_BUG() leaves the protection out.
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
 #include <cstdio>
+#include <optional>
 #include <string>
 #include <string_view>
 
+#include "base/check.h"
 #include "base/log.h"
 #include "base/planted_bug.h"
 #include "tests/sim/sim_run.h"
@@ -15,24 +22,21 @@ struct PlantedBug {
   std::string_view name;
   std::string_view meaning;
   std::uint64_t seeds_max;
-  sim::RunOptions options;  // without the seed
-  std::uint64_t seed_first =
-      1;  // of a bug that shows seldom: somewhat before the seed that found it last, to save time
+  sim::RunOptions options;         // without the seed
+  std::string_view found_by = "";  // a part of the failure's first line, if the bug is to prove one check
 };
 
 const sim::RunOptions kShortLogs = {.log_keep = 2000};
 const sim::RunOptions kMembers = {.spares = 2};
+const sim::RunOptions kOldLibraries = {.old_libraries = true};
 const sim::RunOptions kRot = {.rot = true};
 const sim::RunOptions kAll = {.spares = 2, .rot = true, .log_keep = 2000};
-const sim::RunOptions kPipeline = {.pipeline = true};
-const sim::RunOptions kPipelineCopies = {.pipeline = true, .log_keep = 2000};
 
 const PlantedBug kBugs[] = {
     {"lease_ignored",
      "a transaction is taken under a lease that has ended, and its parent is not checked (R6)",
      600,
-     {},
-     20},
+     {}},
     {"lease_outlives_term", "a node keeps its lease when the leader changes", 30, {}},
     {"lease_given_to_two", "the leader gives a lease while another node has it", 30, {}},
     {"given_on_undecided", "a lease passes to the next node before the last transaction is decided", 30, {}},
@@ -46,20 +50,19 @@ const PlantedBug kBugs[] = {
     {"notice_ignores_read_lease", "a follower commits what the holder of a read lease lacks", 30, {}},
     {"leader_ignores_notice", "a transaction begins on the leader without what a follower has committed", 30, {}},
     {"read_ignores_notice", "a read index does not cover a conditional commit", 100, {}},
-    {"next_before_decided", "a lease passes to the next connection before the last transaction is decided", 300,
-     kPipeline, 180},
+    {"next_before_decided", "a lease passes to the next connection before the last transaction is decided", 300, {}},
     {"grant_of_old_state", "a connection begins to write before its node has what the grant names", 30, {}},
-    {"serves_on_old_state", "after a hand-over that failed a leader gives leases at once", 30, kPipeline},
+    {"serves_on_old_state", "after a hand-over that failed a leader gives leases at once", 30, {}},
     {"absent_too_early", "an outcome is told absent before the log shows the end of its term (R7)", 30, {}},
     {"late_is_absent", "a commit that is late is taken for absent, and made again (R7)", 30, {}},
-    {"repeat_is_refused", "a transaction that the leader has taken is refused when it comes again (R7)", 300, {}, 45},
+    {"repeat_is_refused", "a transaction that the leader has taken is refused when it comes again (R7)", 300, {}},
     {"numbers_used_again", "sequence numbers begin anew with each process of a node (R7)", 30, {}},
     {"stuck_keeps_lease", "a process that stands still keeps the others from writing", 30, {}},
     {"chain_left_open", "a large transaction that is given up does not end its chain (R15)", 30, {}},
     {"answer_before_sync", "a vote or an acknowledgement leaves before its sync (R9)", 20, {}},
     {"final_without_parts", "a chain takes effect although a part is missing (R15)", 100, {}},
     // A short log is recorded often.
-    {"floor_inside_chain", "a node begins again in the middle of a chain (R15)", 100, {.log_keep = 2000}},
+    {"floor_inside_chain", "a node begins again in the middle of a chain (R15)", 100, kShortLogs},
     {"fence_ignored", "a transaction commits although its lock was lost (R19)", 100, {}},
     {"sent_again_in_next_term", "a request goes to the next leader before it is known to be absent (R7)", 100, {}},
     {"ends_by_own_clock", "the leader ends what is due without an entry of the log (R17)", 100, {}},
@@ -67,36 +70,68 @@ const PlantedBug kBugs[] = {
     {"token_given_twice", "a lock passes on with the same token", 100, {}},
     {"late_put", "a put that fills a miss brings an old value back", 100, {}},
     {"message_before_row", "a listener hears of a row that it cannot read yet", 100, {}},
-    {"gap_not_told", "a listener does not hear that a copy has skipped messages", 100, {.log_keep = 2000}},
-    {"learner_counts", "what a learner holds counts for a majority", 300, kMembers, 405},
+    {"gap_not_told", "a listener does not hear that a copy has skipped messages", 100, kShortLogs},
+    {"learner_counts", "what a learner holds counts for a majority", 300, kMembers},
     {"old_copy_is_let_in", "a copy of a disk that is put back is let in (R10)", 20, kRot},
     {"rot_is_left", "a page that the scrub has found rotten is left so (R11)", 50, kRot},
     {"lost_state_is_empty", "a node whose locks and caches are lost goes on without them (R10)", 100, kAll},
     {"copy_counts_unsynced", "a copied state is acknowledged before the log begins after it", 100, kShortLogs},
     {"floor_before_sync_point", "the log forgets what the databases have not synced", 100, kShortLogs},
     {"log_is_kept", "the log grows beyond its budget", 20, kShortLogs},
-    {"joins_failed_base", "a transaction joins a group although what it began on has failed", 30, kPipeline},
-    {"successor_outlives_failure", "a group is proposed although the one before it has failed", 30, kPipeline},
-    {"answered_before_published", "a commit returns before its node can read it", 30, kPipeline},
-    {"proposed_on_old_parent", "a group is proposed again although another transaction came first", 30, kPipeline},
-    {"barrier_joins_group", "a transaction with commands or fences shares its entry", 30, kPipeline},
-    {"begins_on_barrier", "a transaction begins on a pending barrier", 30, kPipeline},
-    {"overtaken_in_flight", "an entry in flight is told not applied when something else is published", 100,
-     kPipelineCopies},
-    {"unknown_is_not_applied", "a group with an unknown outcome is told not applied (R7)", 30, kPipeline},
-    {"failure_passes_guard", "who waits at a pending page reads it although its group has failed (R23)", 30, kPipeline},
-    {"failure_is_forgotten", "who comes to a pending page after its group has failed reads it (R23)", 100, kPipeline},
+    {"joins_failed_base", "a transaction joins a group although what it began on has failed", 30, {}},
+    {"successor_outlives_failure", "a group is proposed although the one before it has failed", 30, {}},
+    {"answered_before_published", "a commit returns before its node can read it", 30, {}},
+    {"proposed_on_old_parent", "a group is proposed again although another transaction came first", 30, {}},
+    {"barrier_joins_group", "a transaction with commands or fences shares its entry", 30, {}},
+    {"begins_on_barrier", "a transaction begins on a pending barrier", 30, {}},
+    {"overtaken_in_flight", "an entry in flight is told not applied when something else is published", 100, kShortLogs},
+    {"unknown_is_not_applied", "a group with an unknown outcome is told not applied (R7)", 30, {}},
+    {"failure_passes_guard", "who waits at a pending page reads it although its group has failed (R23)", 30, {}},
+    {"failure_is_forgotten", "who comes to a pending page after its group has failed reads it (R23)", 100, {}},
 };
 
 std::string_view planted;
 
-// The seed that finds it; 0: none did.
-std::uint64_t find(const PlantedBug& bug, std::uint64_t first, std::uint64_t count) {
+// The run has a process of its own, because a failed CHECK ends the process. Returns the first line of the failure.
+std::optional<std::string> failure_of(const sim::RunOptions& options) {
+  int ends[2];
+  CHECK(::pipe(ends) == 0);
+  const pid_t child = ::fork();
+  CHECK(child >= 0);
+  if (child == 0) {
+    const rlimit no_core{0, 0};
+    ::setrlimit(RLIMIT_CORE, &no_core);
+    ::dup2(ends[1], STDERR_FILENO);
+    const std::string failure = sim::run_seed(options).failure;
+    std::fputs(failure.c_str(), stderr);
+    ::_exit(failure.empty() ? 0 : 1);
+  }
+  ::close(ends[1]);
+  std::string said;
+  char buffer[4096];
+  for (ssize_t size = 0; (size = ::read(ends[0], buffer, sizeof buffer)) > 0;)
+    said.append(buffer, static_cast<std::size_t>(size));
+  ::close(ends[0]);
+  int status = 0;
+  CHECK(::waitpid(child, &status, 0) == child);
+  if (status == 0) return std::nullopt;
+  CHECK(!said.empty());  // a process that was killed has found nothing
+  return said.substr(0, said.find('\n'));
+}
+
+// Tries one seed after the other, and says which is the first to fail.
+bool find(const PlantedBug& bug, std::uint64_t first, std::uint64_t count) {
   planted = bug.name;
   sim::RunOptions options = bug.options;
-  for (options.seed = first; options.seed < first + count; ++options.seed)
-    if (!sim::run_seed(options).failure.empty()) return options.seed;
-  return 0;
+  for (options.seed = first; options.seed < first + count; ++options.seed) {
+    const std::optional<std::string> failure = failure_of(options);
+    if (!failure || failure->find(bug.found_by) == std::string::npos) continue;
+    std::printf("%-26s seed %llu: %s\n", bug.name.data(), static_cast<unsigned long long>(options.seed),
+                failure->c_str());
+    return true;
+  }
+  std::printf("%-26s NOT FOUND: %s\n", bug.name.data(), bug.meaning.data());
+  return false;
 }
 
 }  // namespace
@@ -110,11 +145,7 @@ int main(int argc, char** argv) {
   for (const PlantedBug& bug : kBugs) {
     if (argc > 1 && bug.name != argv[1]) continue;
     ++tried;
-    const std::uint64_t seed =
-        find(bug, argc > 2 ? std::stoull(argv[2]) : bug.seed_first, argc > 3 ? std::stoull(argv[3]) : bug.seeds_max);
-    if (seed == 0) ++missed;
-    std::printf("%-24s %s  %s\n", bug.name.data(), seed == 0 ? "NOT FOUND" : ("seed " + std::to_string(seed)).c_str(),
-                bug.meaning.data());
+    if (!find(bug, argc > 2 ? std::stoull(argv[2]) : 1, argc > 3 ? std::stoull(argv[3]) : bug.seeds_max)) ++missed;
     std::fflush(stdout);
   }
   std::printf("%d planted bugs, %d not found\n", tried, missed);

@@ -541,6 +541,10 @@ Result<LogId> SimImages::recorded_base(const std::string& name) {
   return base.applied;
 }
 
+void SimImages::check_invariants() const {
+  for (const auto& image : all_) image->check_invariants();
+}
+
 SimImage* SimImages::find(const std::string& name) const {
   const auto it = images_.find(name);
   return it == images_.end() || it->second->dropped() ? nullptr : it->second;

@@ -7,8 +7,8 @@
 //
 // The content is a list of operation ids (8 bytes each from page 2 on), so that a test can count how often each operation was applied.
 // transact() is a local write transaction: what a connection through the shim does (sim_writer.cc). Some of them go into the log as chains (R15),
-// part by part over time; a few of these are given up in the middle, or leave out a part. With ImageParts::pipeline most take their turns from the
-// real vfs::Pipeline (sim_turns.cc); the others take WRITER when it is idle, as older libraries do. One thread; lanes as in reality.
+// part by part over time; a few of these are given up in the middle, or leave out a part. They take their turns from the real vfs::Pipeline
+// (sim_turns.cc). Only those of old attached libraries take WRITER while the pipeline is idle (sim_old_library.cc). One thread; lanes as in reality.
 #pragma once
 
 #include <deque>
@@ -45,7 +45,7 @@ struct ImageParts {
   base::Micros think_max = 3 * base::kMillisecond;  // how long a local transaction stays open
   std::uint32_t chain_one_in = 0;                   // so many transactions is a chain; 0: none
   std::uint64_t seed = 1;
-  PipelineCounts* pipeline = nullptr;  // null: no transaction goes through the pipeline
+  PipelineCounts* counts = nullptr;
 };
 
 // How the process behaves to which a local transaction belongs.
@@ -53,8 +53,7 @@ struct Manner {
   // Another process than the node's (server/service/attached_writers.h). Only such a one ends or stands still by itself.
   bool attached = false;
   bool careful = false;      // if its transaction is a chain, it is a good one, and not slow
-  bool passes_on = false;    // it releases the lease as soon as its proposal is sent; otherwise it does so by chance
-  bool takes_turn = false;   // it goes through the pipeline, if there is one; otherwise it does so by chance
+  bool old_library = false;  // it is attached, holds WRITER and bypasses the pipeline
   base::Micros open = -1;    // the transaction stays open for so long before it commits; below 0: a random short time
   base::Micros lingers = 0;  // it stands still for so long between the outcome and what SQLite does then
   base::Micros killed_after = 0;  // so long after it has asked for WRITER; 0: never
@@ -97,6 +96,8 @@ class SimImage final : public pages::DatabaseImage {
   // Appends the operations in one transaction. `done` is called on the sql lane: also when the process is killed, with what the node knows then.
   void transact(LocalWork work, std::function<void(LocalResult)> done);
   void interrupt_executor();
+  // Transactions that wait while another one has the turn.
+  [[nodiscard]] std::size_t queued() const { return queue_.size(); }
   // For so long a checkpoint waits for the pipeline to drain.
   void want_checkpoint(base::Micros patience);
   // The application's next transactions stay open for this long before they commit. 0: as ever, a random moment.
@@ -116,6 +117,7 @@ class SimImage final : public pages::DatabaseImage {
   [[nodiscard]] bool sound() const;
 
   // For SimImages.
+  void check_invariants() const;
   base::Status write_base();
   base::Status initialise(const pages::CreateDatabase& create, base::LogId id);
   base::Status recover(const std::vector<pages::RedoCandidate>& candidates, const pages::Adopt& adopt);
@@ -131,7 +133,6 @@ class SimImage final : public pages::DatabaseImage {
     bool killed = false;
     bool over = false;
     // The rest is for one that goes through the pipeline.
-    bool takes_turn = false;
     vfs::PipelineMode mode = vfs::PipelineMode::kSafe;  // kSafe waits at a pending page, kFull reads it
     vfs::Tip tip;
     Pages snapshot;
@@ -177,28 +178,36 @@ class SimImage final : public pages::DatabaseImage {
   void check_answer(const Transaction& transaction, const vfs::Commit& answer);
   void answered(const TransactionPtr& transaction, const vfs::Outcome& outcome);
 
+  // sim_old_library.cc
+  void take_lease(const TransactionPtr& transaction);
+  void wait_for_writer(TransactionPtr transaction);
+  void wake_waiters();
+  void begin_write(TransactionPtr transaction);
+  void unlock();
+  void kill_old_library(const TransactionPtr& transaction, const vfs::Outcome& killed);
+  void commit_under_new_lease(const TransactionPtr& transaction);
+  base::Result<Pages> change(const LocalWork& work, std::size_t at);
+  void commit(const TransactionPtr& transaction);
+  void part_refused(const CommitPtr& commit, const base::Error& why);
+  void send_final(const CommitPtr& commit);
+  void decided(const CommitPtr& commit, const vfs::Outcome& outcome);
+  void finish(const CommitPtr& commit);
+
+  // sim_writer.cc
+  static vfs::Outcome not_applied(base::Error why) { return {vfs::OutcomeKind::kNotApplied, {}, std::move(why)}; }
   // Who has WRITER or the turn.
   std::optional<Writer>& any_writer() { return writer_ ? writer_ : turn_; }
   base::Micros time_open(const LocalWork& work);
   void plan_chain(Commit& commit);
-  void wait_for_writer(TransactionPtr transaction);
-  void wake_waiters();
-  void begin_write(TransactionPtr transaction);
-  void commit(const TransactionPtr& transaction);
-  base::Result<Pages> change(const LocalWork& work, std::size_t at);
   void cut_into_parts(Commit& commit, std::uint32_t count);
   void make_careless(Commit& commit);
   void send_part(const CommitPtr& commit);
-  void part_refused(const CommitPtr& commit, const base::Error& why);
   void end_chain(Transaction& transaction);
-  void send_final(const CommitPtr& commit);
-  void decided(const CommitPtr& commit, const vfs::Outcome& outcome);
-  void finish(const CommitPtr& commit);
   void kill(const TransactionPtr& transaction);
-  void unlock();
-  void commit_under_new_lease(const TransactionPtr& transaction);
   void end(const TransactionPtr& transaction, vfs::Outcome outcome);
   void end_write(const TransactionPtr& transaction, vfs::Outcome outcome);
+
+  // sim_image.cc
   void try_publish();
   void publish_now();
   void take_parts(const base::Result<std::vector<base::SharedBytes>>& parts);
@@ -265,6 +274,8 @@ class SimImages final : public pages::ImageFactory {
                                                            const pages::Adopt& adopt) override;
   base::Status set_aside(const std::string& name, const std::string& suffix) override;
   base::Result<base::LogId> recorded_base(const std::string& name) override;
+  // CHECKs the write path of every image. Call it between two tasks.
+  void check_invariants() const;
   // The open image of that name, or null. Valid until it is dropped or the node goes.
   [[nodiscard]] SimImage* find(const std::string& name) const;
 

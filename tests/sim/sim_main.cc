@@ -1,78 +1,61 @@
 // sim: runs seeds of the simulator and prints the first failure with the command that repeats it.
-//   sim --seed N [--seeds K] [--nodes n] [--steps m] [--log-sync immediate|interval_<ms>] [--log-keep bytes]
-//       [--spares hosts] [--rot] [--pipeline] [--trace]
+// A search of 50 seeds or more also fails if it never reaches a case that its options are for.
+// With --tasks it ends early: when so many tasks have run, and each case is reached.
+#include <unistd.h>
+
+#include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <optional>
 #include <string>
+#include <tuple>
 
 #include "base/log.h"
 #include "tests/sim/sim_run.h"
 
 namespace {
 
-int usage() {
-  std::fprintf(stderr,
-               "usage: sim --seed N [--seeds K] [--nodes n] [--steps m] [--log-sync immediate|interval_<ms>] "
-               "[--log-keep bytes] [--spares hosts] [--rot] [--pipeline] [--trace]\n");
-  return 2;
-}
+using sim::RunOptions;
+using sim::RunResult;
 
-// False when something has never happened. `all`: there were seeds enough for what is rare.
-bool report_pipeline(const sim::PipelineCounts& counts, bool all) {
-  const struct {
-    std::uint64_t count;
-    const char* what;
-    bool rare;
-  } rows[] = {{counts.committed, "committed", false},
-              {counts.companions, "shared an entry", false},
-              {counts.successors, "began on pending pages", false},
-              {counts.waited, "waited for them", false},
-              {counts.failed_successors, "failed with them", true},
-              {counts.proposed_again, "were proposed again", true},
-              {counts.unknown, "unknown", true},
-              {counts.unpublished, "not published in time", true}};
-  bool enough = true;
-  std::printf("transactions in the pipeline");
-  for (const auto& row : rows) {
-    std::printf("%s %llu %s", &row == rows ? ":" : ",", static_cast<unsigned long long>(row.count), row.what);
-    if (row.count == 0 && (all || !row.rare)) enough = false;
-  }
-  std::printf(enough ? "\n" : "\none of these never happened: the run proves little\n");
-  return enough;
-}
+constexpr const char* kUsage =
+    "usage: sim --seed N [--seeds K] [--tasks T] [--nodes n] [--steps m] [--log-sync immediate|interval_<ms>] "
+    "[--log-keep bytes] [--spares hosts] [--rot] [--old-libraries] [--trace]\n";
+constexpr std::uint64_t kSeedsForCases = 50;
 
-}  // namespace
-
-int main(int argc, char** argv) {
-  base::set_level(base::Level::kOff);  // errors of nodes that die are part of the run
-  sim::RunOptions options;
+struct Search {
+  RunOptions options;  // with the first seed
   std::uint64_t seeds = 1;
+  std::optional<std::uint64_t> tasks;
+};
+
+std::optional<Search> parse(int argc, char** argv) {
+  Search search;
+  RunOptions& options = search.options;
   for (int i = 1; i < argc; ++i) {
     const std::string name = argv[i];
-    if (name == "--trace") {
-      options.trace = true;
+    bool* const flag = name == "--trace"           ? &options.trace
+                       : name == "--rot"           ? &options.rot
+                       : name == "--old-libraries" ? &options.old_libraries
+                                                   : nullptr;
+    if (flag != nullptr) {
+      *flag = true;
       continue;
     }
-    if (name == "--rot") {
-      options.rot = true;
-      continue;
-    }
-    if (name == "--pipeline") {
-      options.pipeline = true;
-      continue;
-    }
-    if (i + 1 >= argc) return usage();
+    if (i + 1 >= argc) return std::nullopt;
     if (name == "--log-sync") {
       options.log_sync = argv[++i];
       continue;
     }
     char* end = nullptr;
     const std::uint64_t value = std::strtoull(argv[++i], &end, 10);
-    if (end == argv[i] || *end != '\0') return usage();
+    if (end == argv[i] || *end != '\0') return std::nullopt;
     if (name == "--seed") {
       options.seed = value;
     } else if (name == "--seeds") {
-      seeds = value;
+      search.seeds = value;
+    } else if (name == "--tasks") {
+      search.tasks = value;
     } else if (name == "--log-keep") {
       options.log_keep = value;
     } else if (name == "--spares") {
@@ -82,71 +65,150 @@ int main(int argc, char** argv) {
     } else if (name == "--steps") {
       options.steps = static_cast<int>(value);
     } else {
-      return usage();
+      return std::nullopt;
     }
   }
-  if (options.nodes < 1 || options.nodes > 9) return usage();
-  sim::RunResult total;
-  const std::uint64_t last = options.seed + seeds;
-  for (; options.seed < last; ++options.seed) {
-    const sim::RunResult result = sim::run_seed(options);
+  return options.nodes >= 1 && options.nodes <= 9 ? std::optional(search) : std::nullopt;
+}
+
+// For the seed that runs now. A failed CHECK ends the process, so a signal handler may have to print it.
+std::string how_to_repeat;
+
+void prepare_how_to_repeat(const RunOptions& options) {
+  how_to_repeat = "repeat: sim --seed " + std::to_string(options.seed) + " --nodes " + std::to_string(options.nodes) +
+                  " --steps " + std::to_string(options.steps) + " --log-sync " + options.log_sync + " --log-keep " +
+                  std::to_string(options.log_keep) + " --spares " + std::to_string(options.spares) +
+                  (options.rot ? " --rot" : "") + (options.old_libraries ? " --old-libraries" : "") + " --trace\n";
+}
+
+void on_abort(int) { std::ignore = ::write(STDERR_FILENO, how_to_repeat.data(), how_to_repeat.size()); }
+
+// A case that the search is for and has not reached; null: there is none.
+const char* missing_case(const Search& search, const RunResult& total) {
+  const RunOptions& options = search.options;
+  const sim::PipelineCounts& pipeline = total.pipeline;
+  const bool short_logs = options.log_keep < RunOptions().log_keep;
+  const bool interval = options.log_sync != "immediate";
+  const bool plain =
+      options.nodes == 3 && options.spares == 0 && !options.rot && !options.old_libraries && !short_logs && !interval;
+  // A search with a budget leaves the rare cases to the plain mode, whose seeds are the cheapest.
+  const bool rare = options.nodes > 1 && (plain || !search.tasks);
+  const struct {
+    bool wanted;
+    std::uint64_t count;
+    const char* what;
+  } cases[] = {{true, pipeline.companions, "transactions share an entry"},
+               {true, pipeline.successors, "a transaction begins on pending pages"},
+               {true, pipeline.waited, "a transaction waits at a pending page"},
+               {rare, pipeline.failed_successors, "a transaction fails with the one before it"},
+               {rare, pipeline.proposed_again, "a group is proposed again"},
+               {rare, pipeline.unknown, "the outcome of a group is unknown"},
+               {rare, pipeline.unpublished, "a group is not published in time"},
+               {rare, total.promises, "a frame is held against the disk"},
+               {rare, total.lost, "a frame is lost"},
+               {rare, total.strays, "a frame is doubled or overtaken"},
+               {rare, total.belated, "a frame comes over a later connection"},
+               {options.old_libraries, pipeline.of_old_libraries, "an old library commits"},
+               {interval && options.nodes >= 3, total.ahead, "a database is ahead of its log"},
+               {short_logs && options.nodes > 1, total.copies, "a node installs a snapshot"},
+               {options.spares > 0, total.member_changes, "the members change"},
+               {options.rot && options.nodes >= 3, total.rot, "a disk changes a byte"}};
+  for (const auto& each : cases)
+    if (each.wanted && each.count == 0) return each.what;
+  return nullptr;
+}
+
+void add(RunResult& total, const RunResult& result) {
+  total.acked += result.acked;
+  total.refused += result.refused;
+  total.unknown += result.unknown;
+  total.tasks += result.tasks;
+  total.votes += result.votes;
+  total.ahead += result.ahead;
+  total.copies += result.copies;
+  total.member_changes += result.member_changes;
+  total.rot += result.rot;
+  total.promises += result.promises;
+  total.lost += result.lost;
+  total.strays += result.strays;
+  total.belated += result.belated;
+  total.trace ^= result.trace;
+  total.shared += result.shared;
+  total.pipeline += result.pipeline;
+}
+
+struct Count {
+  std::uint64_t count;
+  const char* what;
+};
+
+void print(const char* subject, std::initializer_list<Count> counts) {
+  std::printf("%s", subject);
+  for (const Count& each : counts)
+    std::printf("%s %llu %s", &each == counts.begin() ? ":" : ",", static_cast<unsigned long long>(each.count),
+                each.what);
+  std::printf("\n");
+}
+
+void report(std::uint64_t seeds, const RunResult& total) {
+  const sim::SharedCounts& shared = total.shared;
+  const sim::PipelineCounts& pipeline = total.pipeline;
+  print(("trace " + base::hex16(total.trace)).c_str(), {{seeds, "seeds"}, {total.tasks, "tasks"}});
+  print("writes", {{total.acked, "acknowledged"}, {total.refused, "refused"}, {total.unknown, "unknown"}});
+  print("transactions", {{pipeline.committed, "committed in the pipeline"},
+                         {pipeline.companions, "shared an entry"},
+                         {pipeline.successors, "began on pending pages"},
+                         {pipeline.waited, "waited for them"},
+                         {pipeline.failed_successors, "failed with them"},
+                         {pipeline.proposed_again, "were proposed again"},
+                         {pipeline.unknown, "unknown"},
+                         {pipeline.unpublished, "not published in time"},
+                         {pipeline.of_old_libraries, "committed by old libraries"}});
+  print("nodes", {{total.votes, "votes"},
+                  {total.ahead, "databases ahead of their log"},
+                  {total.copies, "copies"},
+                  {total.member_changes, "changes of members"},
+                  {total.rot, "bytes rotten"}});
+  print("frames", {{total.promises, "held against the disk"},
+                   {total.lost, "lost"},
+                   {total.strays, "doubled or overtaken"},
+                   {total.belated, "belated"}});
+  print("shared state", {{shared.calls, "calls"},
+                         {shared.guarded, "transactions had their lock"},
+                         {shared.fenced, "had lost it"},
+                         {shared.too_late, "puts came too late"},
+                         {shared.heard, "messages heard"},
+                         {shared.gaps, "gaps"},
+                         {shared.states, "states compared"},
+                         {shared.undecided, "histories were too hard to check"}});
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  base::set_level(base::Level::kOff);  // errors of nodes that die are part of the run
+  const std::optional<Search> search = parse(argc, argv);
+  if (!search) {
+    std::fputs(kUsage, stderr);
+    return 2;
+  }
+  std::signal(SIGABRT, on_abort);
+  RunResult total;
+  std::uint64_t seeds = 0;
+  for (RunOptions options = search->options; seeds < search->seeds; ++options.seed, ++seeds) {
+    if (search->tasks && total.tasks >= *search->tasks && missing_case(*search, total) == nullptr) break;
+    prepare_how_to_repeat(options);
+    const RunResult result = sim::run_seed(options);
     if (!result.failure.empty()) {
-      std::printf(
-          "seed %llu failed: %s\nrepeat: sim --seed %llu --nodes %d --steps %d --log-sync %s --log-keep %llu --spares "
-          "%d%s%s --trace\n",
-          static_cast<unsigned long long>(options.seed), result.failure.c_str(),
-          static_cast<unsigned long long>(options.seed), options.nodes, options.steps, options.log_sync.c_str(),
-          static_cast<unsigned long long>(options.log_keep), options.spares, options.rot ? " --rot" : "",
-          options.pipeline ? " --pipeline" : "");
+      std::printf("seed %llu failed: %s\n%s", static_cast<unsigned long long>(options.seed), result.failure.c_str(),
+                  how_to_repeat.c_str());
       return 1;
     }
-    total.acked += result.acked;
-    total.refused += result.refused;
-    total.unknown += result.unknown;
-    total.tasks += result.tasks;
-    total.votes += result.votes;
-    total.ahead += result.ahead;
-    total.copies += result.copies;
-    total.member_changes += result.member_changes;
-    total.rot += result.rot;
-    total.promises += result.promises;
-    total.lost += result.lost;
-    total.strays += result.strays;
-    total.belated += result.belated;
-    total.trace ^= result.trace;
-    total.shared += result.shared;
-    total.pipeline += result.pipeline;
+    add(total, result);
   }
-  std::printf(
-      "%llu seeds, %d nodes: %llu writes acknowledged, %llu refused, %llu unknown, %llu votes, %llu databases "
-      "ahead of their log, %llu copies, %llu tasks, trace %016llx\n"
-      "%llu promises held against the disk; %llu frames lost, %llu doubled or overtaken, %llu belated\n"
-      "%llu changes of members, %llu bytes rotten\n",
-      static_cast<unsigned long long>(seeds), options.nodes, static_cast<unsigned long long>(total.acked),
-      static_cast<unsigned long long>(total.refused), static_cast<unsigned long long>(total.unknown),
-      static_cast<unsigned long long>(total.votes), static_cast<unsigned long long>(total.ahead),
-      static_cast<unsigned long long>(total.copies), static_cast<unsigned long long>(total.tasks),
-      static_cast<unsigned long long>(total.trace), static_cast<unsigned long long>(total.promises),
-      static_cast<unsigned long long>(total.lost), static_cast<unsigned long long>(total.strays),
-      static_cast<unsigned long long>(total.belated), static_cast<unsigned long long>(total.member_changes),
-      static_cast<unsigned long long>(total.rot));
-  const sim::SharedCounts& shared = total.shared;
-  std::printf(
-      "%llu calls of the shared state; %llu transactions had their lock, %llu had lost it; %llu puts came too late; "
-      "%llu messages heard, %llu gaps; %llu states compared; %llu histories were too hard to check\n",
-      static_cast<unsigned long long>(shared.calls), static_cast<unsigned long long>(shared.guarded),
-      static_cast<unsigned long long>(shared.fenced), static_cast<unsigned long long>(shared.too_late),
-      static_cast<unsigned long long>(shared.heard), static_cast<unsigned long long>(shared.gaps),
-      static_cast<unsigned long long>(shared.states), static_cast<unsigned long long>(shared.undecided));
-  if (options.pipeline && !report_pipeline(total.pipeline, seeds >= 10 && options.nodes > 1)) return 1;
-  if (total.acked == 0) {
-    std::printf("nothing was acknowledged: the run proves nothing\n");
-    return 1;
-  }
-  if (seeds >= 50 && options.nodes > 1 &&
-      (total.promises == 0 || total.lost == 0 || total.strays == 0 || total.belated == 0)) {
-    std::printf("the network was too kind: the run proves little\n");
-    return 1;
-  }
-  return 0;
+  report(seeds, total);
+  const char* missing = search->seeds >= kSeedsForCases ? missing_case(*search, total) : nullptr;
+  if (total.acked == 0) missing = "a write is acknowledged";
+  if (missing != nullptr) std::printf("the search proves little, since it never reached this case: %s\n", missing);
+  return missing == nullptr ? 0 : 1;
 }

@@ -29,6 +29,7 @@ constexpr std::uint64_t kMemberStream = 4;
 constexpr std::uint64_t kRotStream = 5;
 constexpr std::uint64_t kWriterStream = 6;
 constexpr std::uint64_t kPipelineStream = 7;
+constexpr std::uint64_t kPollSteps = 16;
 constexpr int kTransactionTimeoutMs = 1000;  // some writers stand still for longer
 
 // The network of a run, by its seed: a quarter of the runs have clean connections, a quarter see what TCP does to a program, half see single
@@ -66,20 +67,20 @@ class Run {
              .log_keep = options.log_keep,
              .log_sync = options.log_sync,
              .transaction_timeout_ms = kTransactionTimeoutMs,
-             .chain_one_in = kChainOneIn,
-             .pipeline = options.pipeline}),
+             .chain_one_in = kChainOneIn}),
         workload_(cluster_.scheduler().stream(kWorkloadStream)),
         faults_(cluster_.scheduler().stream(kFaultStream)),
         calm_(cluster_.network().options()),
         rough_(rough_network(calm_, cluster_.scheduler().stream(kNetworkStream))),
         shared_(cluster_),
-        writers_(cluster_, cluster_.scheduler().stream(kWriterStream)),
+        writers_(cluster_, cluster_.scheduler().stream(kWriterStream),
+                 options.old_libraries ? WriterWork::Libraries::kAlsoOld : WriterWork::Libraries::kCurrent),
         bursts_(cluster_, cluster_.scheduler().stream(kPipelineStream)),
         members_(cluster_, cluster_.scheduler().stream(kMemberStream)),
         rot_(cluster_, cluster_.scheduler().stream(kRotStream),
              {[this] {
                 heal();
-                return ok() && cluster_.run_until([&] { return recovered(); }, 30 * kSecond);
+                return ok() && recovers(30 * kSecond);
               },
               [this] { cluster_.network().set_options(rough_); }}) {}
 
@@ -93,24 +94,22 @@ class Run {
     if (faults_.chance(2, 3)) cluster_.run_until([&] { return static_cast<bool>(cluster_.leader()); }, 30 * kSecond);
     for (int step = 0; step < options_.steps && ok(); ++step) {
       cluster_.run_for(static_cast<Micros>(faults_.below(400)) * kMillisecond);
-      if (options_.pipeline) bursts_.step();
+      bursts_.step();
       fault();
       if (ok() && options_.spares > 0) members_.step();
       if (ok() && options_.rot) rot_.step();
     }
     heal();
-    if (ok() && !cluster_.run_until([&] { return recovered(); }, 120 * kSecond))
-      fail("liveness: the healed cluster does not recover");
+    if (ok() && !recovers(120 * kSecond)) fail("liveness: the healed cluster does not recover");
     working_ = false;
     shared_.stop();
     writers_.stop();
     bursts_.stop();
     if (ok() && !cluster_.run_until([&] { return cluster_.all_answered() && shared_.idle(); }, 60 * kSecond))
       fail("liveness: an operation was never answered");
-    for (int count = 0; count < 3 && options_.pipeline && ok(); ++count)
+    for (int count = 0; count < 3 && ok(); ++count)
       if (!bursts_.strand()) fail("liveness: an operation behind a lost entry was never answered");
-    if (options_.pipeline && ok() && !bursts_.fail_transfer())
-      fail("liveness: an operation behind a failed transfer was never answered");
+    if (ok() && !bursts_.fail_transfer()) fail("liveness: an operation behind a failed transfer was never answered");
     // A node that is about to copy the databases could not tell what became of a write.
     if (ok()) cluster_.run_until([&] { return level(); }, 60 * kSecond);
     if (ok())
@@ -237,7 +236,7 @@ class Run {
       case 11:
         if (wiped_ < kWipesMax && faults_.chance(1, 4)) {
           heal();
-          cluster_.run_until([&] { return recovered(); }, 20 * kSecond);
+          recovers(20 * kSecond);
         }
         wipe(id, later);
         cluster_.network().set_options(rough_);
@@ -272,8 +271,7 @@ class Run {
   void cut_one(NodeId id, Micros later) {
     if (cluster_.ids().size() < 3) return;
     heal();
-    if (!ok() || !cluster_.run_until([&] { return recovered(); }, 20 * kSecond))
-      return cluster_.network().set_options(rough_);
+    if (!ok() || !recovers(20 * kSecond)) return cluster_.network().set_options(rough_);
     kept_down_ = id;
     cluster_.stop(id, Cluster::Stop::kPowerCut);
     cluster_.run_for(kSecond);  // what the node had sent arrives
@@ -351,6 +349,13 @@ class Run {
     return status.members.size() == cluster_.ids().size() &&
            std::all_of(status.members.begin(), status.members.end(),
                        [](const auto& member) { return member.role == "voter"; });
+  }
+  // recovered() asks every node for its status, which costs more than several tasks.
+  bool recovers(Micros within) {
+    bool well = false;
+    cluster_.run_until([&] { return well = well || (cluster_.scheduler().steps() % kPollSteps == 0 && recovered()); },
+                       within);
+    return well;
   }
   void final_writes() {
     if (!ok()) return;

@@ -13,10 +13,10 @@ namespace sim {
 struct RunOptions {
   std::uint64_t seed = 1;
   int nodes = 3;
-  int spares = 0;         // hosts for members that come and go (tests/sim/member_work.h)
-  bool rot = false;       // disks change bytes (tests/sim/rot_work.h)
-  bool pipeline = false;  // most transactions go through vfs::Pipeline (tests/sim/pipeline_work.h)
-  int steps = 60;         // faults in the first phase
+  int spares = 0;              // hosts for members that come and go (tests/sim/member_work.h)
+  bool rot = false;            // disks change bytes (tests/sim/rot_work.h)
+  bool old_libraries = false;  // most attached processes hold WRITER (tests/sim/sim_old_library.cc)
+  int steps = 60;              // faults in the first phase
   bool trace = false;
   std::string log_sync = "immediate";
   // Bytes of log that the nodes keep for each other. A small number makes them copy databases.

@@ -17,8 +17,6 @@ namespace {
 
 constexpr Micros kPreemptedMax = base::kMillisecond;
 
-vfs::Outcome refusal(base::Error why) { return {OutcomeKind::kNotApplied, {}, std::move(why)}; }
-
 }  // namespace
 
 // --- the owner ---------------------------------------------------------------------------------------------------------------
@@ -40,7 +38,6 @@ vfs::Pipeline::Files SimImage::files() const {
 }
 
 void SimImage::go_on() {
-  if (parts_.pipeline == nullptr) return;
   vfs::Pipeline::Calls calls = pipeline_.advance(files());
   if (!turn_ && pipeline_.writer() != nullptr) turn_ = Writer{.transaction = asker_, .since = parts_.env->now()};
   if (!std::exchange(was_idle_, pipeline_.is_idle()) && was_idle_) wake_waiters();
@@ -61,6 +58,12 @@ void SimImage::tell_pipeline_of_job() {
   doom_local_writer(why);
 }
 
+void SimImage::check_invariants() const {
+  pipeline_.check_invariants();
+  CHECK(!writer_ || pipeline_.is_idle());
+  CHECK(pipeline_.writer() == (turn_ ? turn_->transaction.get() : nullptr));
+}
+
 void SimImage::want_checkpoint(Micros patience) {
   ++checkpoints_waiting_;
   parts_.maintenance->post_at(parts_.env->now() + patience, [this] {
@@ -73,13 +76,12 @@ void SimImage::want_checkpoint(Micros patience) {
 
 // As vfs/shim/writer_queue.h: one asks the pipeline at a time.
 void SimImage::queue_for_turn(const TransactionPtr& transaction) {
-  transaction->takes_turn = true;
   transaction->mode = transaction->work.executor || random_.chance(1, 16) ? vfs::PipelineMode::kOff
                       : random_.chance(1, 2)                              ? vfs::PipelineMode::kSafe
                                                                           : vfs::PipelineMode::kFull;
   queue_.push_back(transaction);
   parts_.sql->post_at(transaction->work.deadline, [this, transaction] {
-    if (std::erase(queue_, transaction) != 0) end(transaction, refusal(base::make_error(Code::kBusy, name_)));
+    if (std::erase(queue_, transaction) != 0) end(transaction, not_applied(base::make_error(Code::kBusy, name_)));
   });
   if (!asker_) pass_turn_on();
 }
@@ -97,11 +99,11 @@ void SimImage::ask_turn(vfs::TurnWish wish) {
   pipeline_.ask(asker_.get(), wish, [this, transaction = asker_, wish](const Result<vfs::Tip>& tip) {
     parts_.sql->post([this, transaction, wish, tip] {
       if (transaction->over) return;
-      if (!tip) return end_turn(transaction, refusal(tip.error()));
+      if (!tip) return end_turn(transaction, not_applied(tip.error()));
       if (wish.only_looks) return ask_turn({.mode = wish.mode, .deadline = wish.deadline});
       // The layers fit only the files for which they were given.
       const Result<vfs::Tip> current = tip->published == applied_ ? tip : pipeline_.tip(files());
-      if (!current) return end_turn(transaction, refusal(current.error()));
+      if (!current) return end_turn(transaction, not_applied(current.error()));
       begin_on(transaction, *current);
     });
   });
@@ -147,8 +149,9 @@ void SimImage::begin_on(const TransactionPtr& transaction, const vfs::Tip& tip) 
   const std::uint64_t last = sound() ? there.back() : 0;
   const auto resume = [this, transaction, run, last](bool committed) {
     if (transaction->over) return;
-    if (!committed) return end_turn(transaction, refusal(base::make_error(Code::kLeaseLost, "its base has failed")));
-    ++parts_.pipeline->waited;
+    if (!committed)
+      return end_turn(transaction, not_applied(base::make_error(Code::kLeaseLost, "its base has failed")));
+    ++parts_.counts->waited;
     transaction->result.seen = last;
     // The parts of a chain need the lease of now (vfs/shim/chain_writer.cc).
     if (const Result<vfs::Tip> now = pipeline_.tip(files())) transaction->tip.grant = now->grant;
@@ -166,7 +169,8 @@ void SimImage::begin_on(const TransactionPtr& transaction, const vfs::Tip& tip) 
 
 void SimImage::commit_on_tip(const TransactionPtr& transaction, bool is_chain) {
   const LocalWork& work = transaction->work;
-  if (turn_->doomed || work.ops.empty()) return end_turn(transaction, refusal(turn_->doomed.value_or(base::Error{})));
+  if (turn_->doomed || work.ops.empty())
+    return end_turn(transaction, not_applied(turn_->doomed.value_or(base::Error{})));
   const Pages& snapshot = transaction->snapshot;
   const vfs::Tip& tip = transaction->tip;
   const auto commit = std::make_shared<Commit>();
@@ -210,7 +214,7 @@ void SimImage::join_group(const CommitPtr& commit) {
   if (const auto page = pipeline_.damaged_page(change, files(), hash_of)) {
     if (!parts_.rot) parts_.breach("page " + std::to_string(*page) + " of " + name_ + " is taken for damaged");
     if (pages_.contains(*page)) (void)check_page(*page);
-    return end_turn(transaction, refusal(base::make_error(Code::kDiverged, "a page does not match its hash")));
+    return end_turn(transaction, not_applied(base::make_error(Code::kDiverged, "a page does not match its hash")));
   }
   transaction->in_group = true;
   pipeline_.join(transaction.get(), std::move(change), files(), hash_of,
@@ -234,7 +238,7 @@ void SimImage::check_answer(const Transaction& transaction, const vfs::Commit& a
         there.end())
       parts_.breach(what + " is acknowledged and not in its database");
   }
-  PipelineCounts& counts = *parts_.pipeline;
+  PipelineCounts& counts = *parts_.counts;
   const bool on_pending = !transaction.tip.layers.empty();
   if (outcome.kind == OutcomeKind::kUnknown) ++counts.unknown;
   if (outcome.kind == OutcomeKind::kNotApplied && on_pending) ++counts.failed_successors;

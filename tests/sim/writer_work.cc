@@ -55,6 +55,8 @@ void WriterWork::write(NodeId id) {
   }
 }
 
+bool WriterWork::is_old_library() { return libraries_ == Libraries::kAlsoOld && random_.chance(3, 4); }
+
 Manner WriterWork::manner() {
   const auto some = [this](std::uint64_t ms_max) {
     return static_cast<Micros>(1 + random_.below(ms_max)) * kMillisecond;
@@ -62,6 +64,7 @@ Manner WriterWork::manner() {
   Manner out;
   out.attached = random_.chance(1, 2);
   if (!out.attached) return out;
+  out.old_library = is_old_library();
   switch (random_.below(40)) {
     case 0:
       out.open = some(4000);
@@ -99,7 +102,7 @@ std::string WriterWork::check_chains() {
     if (image == nullptr) continue;
     Cluster::Besides besides;
     besides.database = database;
-    besides.manner = {.attached = true, .killed_after = 200 * kMillisecond};
+    besides.manner = {.attached = true, .old_library = is_old_library(), .killed_after = 200 * kMillisecond};
     image->set_chain(10, 100 * kMillisecond);
     cluster_.local_write(id, 10 * kSecond, 1, besides);
     cluster_.run_until([this] { return cluster_.all_answered(); }, 10 * kSecond);
@@ -119,7 +122,8 @@ std::string WriterWork::check_chains() {
 void WriterWork::run(const Errand& errand) {
   Cluster::Besides besides;
   besides.database = errand.database;
-  besides.manner.careful = true;
+  besides.manner = {.attached = random_.chance(1, 2), .careful = true};
+  besides.manner.old_library = besides.manner.attached && is_old_library();
   besides.done = [this, errand](OpState state, const base::Error& why) {
     Errand next = errand;
     Micros pause = 0;
@@ -143,7 +147,7 @@ void WriterWork::run(const Errand& errand) {
 void WriterWork::write_void(NodeId id, const char* database) {
   Cluster::Besides besides;
   besides.database = database;
-  besides.manner = {.careful = true, .passes_on = true};
+  besides.manner = {.careful = true};
   besides.joined = [](std::uint64_t) { return cache::encode(cache::Joined{{{"never held", 1}}, {}}); };
   cluster_.local_write(id, 10 * kSecond, 1, besides);
 }
@@ -231,7 +235,7 @@ std::string WriterWork::check_stopped_writer() {
   if (cluster_.image(stopped, database) == nullptr) return "";
   Cluster::Besides besides;
   besides.database = database;
-  besides.manner = {.attached = true, .careful = true, .killed_after = kStopped};
+  besides.manner = {.attached = true, .careful = true, .old_library = is_old_library(), .killed_after = kStopped};
   (random_.chance(1, 2) ? besides.manner.open : besides.manner.lingers) = 2 * kStopped;
   const std::uint64_t op = cluster_.local_write(stopped, kStopped, 1, besides);
   cluster_.run_for(kSecond / 2);

@@ -14,7 +14,9 @@ namespace sim {
 
 class WriterWork {
  public:
-  WriterWork(Cluster& cluster, base::Random random) : cluster_(cluster), random_(random) {}
+  enum class Libraries : std::uint8_t { kCurrent, kAlsoOld };
+  WriterWork(Cluster& cluster, base::Random random, Libraries libraries)
+      : cluster_(cluster), random_(random), libraries_(libraries) {}
   void start();
   void stop() { working_ = false; }
   // After stop(), when all operations are answered, on a healed cluster, which it runs for some time. "" or what is wrong.
@@ -31,6 +33,7 @@ class WriterWork {
   void write_some();
   void write(base::NodeId id);
   Manner manner();
+  bool is_old_library();  // asked for each attached process
   void run(const Errand& errand);
   // A transaction whose fence does not hold: the next turn must begin without it.
   void write_void(base::NodeId id, const char* database);
@@ -51,6 +54,7 @@ class WriterWork {
 
   Cluster& cluster_;
   base::Random random_;
+  const Libraries libraries_;
   bool working_ = true;
   std::size_t errands_ = 0;  // that are not done
   std::map<base::NodeId, std::uint64_t> seen_events_;

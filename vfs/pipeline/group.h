@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <vector>
@@ -50,5 +51,8 @@ struct Group {
   int attempts = 0;
   Outcome outcome;  // of the last attempt
 };
+
+// CHECKs the groups of one pipeline, the oldest first (invariants.cc).
+void check_groups(const std::deque<Group>& groups);
 
 }  // namespace vfs

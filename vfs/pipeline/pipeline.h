@@ -81,6 +81,8 @@ class Pipeline {
   void not_published(const base::Error& why);
 
   Calls advance(const Files& files);
+  // CHECKs what holds after each advance(). The simulator calls it.
+  void check_invariants() const;
 
  private:
   struct Question {

@@ -1,0 +1,163 @@
+// A vfs::Pipeline that the test drives by hand, with a simulated node as its gate. And its invariant check, which must fail on each wrong state.
+#include "vfs/pipeline/pipeline.h"
+
+#include <gtest/gtest.h>
+
+#include <deque>
+#include <optional>
+
+#include "tests/node/whole_nodes.h"
+
+namespace node_test {
+namespace {
+
+using vfs::Group;
+
+constexpr std::uint32_t kPipelinePageSize = 512;
+
+// Fills a new page. Its digest fits no database of the node, so the log makes it void.
+vfs::Change change_of_page(pages::PageNo page, std::uint64_t digest_before) {
+  const base::Bytes image(kPipelinePageSize, std::byte{1});
+  vfs::Change change;
+  change.tx.header.digest_before = digest_before;
+  change.tx.header.size_after = page;
+  change.tx.patches.push_back(pages::make_patch(page, {}, image));
+  change.changed.push_back({page, 0, pages::page_hash(page, image)});
+  return change;
+}
+
+class PipelineByHand : public testing::Test {
+ protected:
+  void SetUp() override {
+    make_healthy(cluster_);
+    cluster_.write(kOne, 5 * kSecond);
+    settle(cluster_);
+    const auto enter = [this](const base::Task& task) {
+      task();
+      advance();
+    };
+    pipeline_.emplace(vfs::Pipeline::Parts{cluster_.image(kOne)->id(), sim::kDatabase, kPipelinePageSize,
+                                           cluster_.node(kOne), &cluster_.scheduler().lane(kOne, "loop"), enter},
+                      0);
+    files_.published = cluster_.image(kOne)->status().applied;
+    files_.page_count = 1;
+  }
+  void advance() {
+    for (const base::Task& call : pipeline_->advance(files_)) call();
+  }
+  base::Micros deadline() { return cluster_.node(kOne)->now() + 5 * kSecond; }
+  void ask() {
+    tip_.reset();
+    pipeline_->ask(this, {.mode = vfs::PipelineMode::kFull, .deadline = deadline()},
+                   [this](const base::Result<vfs::Tip>& tip) { tip_ = tip.value(); });
+  }
+  void take_turn() {
+    ask();
+    advance();
+    ASSERT_TRUE(cluster_.run_until([this] { return tip_.has_value(); }, kSecond));
+    pipeline_->check_invariants();
+  }
+  void join() {
+    vfs::Change change = change_of_page(tip_->page_count + 1, tip_->digest);
+    change.deadline = deadline();
+    pipeline_->join(
+        this, std::move(change), files_, [](pages::PageNo) { return 0; },
+        [this](const vfs::Commit& commit) { outcomes_.push_back(commit.outcome.kind); });
+  }
+
+  Cluster cluster_{{.nodes = 1}};
+  vfs::Pipeline::Files files_;
+  std::optional<vfs::Pipeline> pipeline_;
+  std::optional<vfs::Tip> tip_;
+  std::vector<vfs::OutcomeKind> outcomes_;
+};
+
+// R23. A transaction has begun on the second group, and reads a pending page only after both groups have failed.
+TEST_F(PipelineByHand, SuccessorFailsBeforeTheEntryInFlight_ItStaysFailed) {
+  files_.published.index = files_.published.index.next();  // a parent that the log does not have
+  for (int group = 0; group < 2; ++group) {
+    take_turn();
+    join();
+    advance();
+  }
+  take_turn();
+  ASSERT_EQ(tip_->layers.size(), 2u);
+  pipeline_->overtaken(base::make_error(base::Code::kLeaseLost, "another transaction came first"));
+  advance();
+  ASSERT_EQ(outcomes_.size(), 1u);
+  ASSERT_TRUE(cluster_.run_until([this] { return outcomes_.size() == 2; }, 10 * kSecond));
+  ASSERT_EQ(outcomes_, std::vector(2, vfs::OutcomeKind::kNotApplied));
+  for (const auto& layer : tip_->layers) {
+    std::optional<bool> committed;
+    pipeline_->watch(layer->group, [&committed](bool answer) { committed = answer; });
+    advance();
+    EXPECT_EQ(committed, false) << "group " << layer->group;
+  }
+}
+
+// An owner that forgets advance() leaves these states.
+TEST_F(PipelineByHand, AnswerIsNotDelivered_CheckFails) {
+  pipeline_->watch(1, [](bool) {});
+  EXPECT_DEATH(pipeline_->check_invariants(), "calls_.empty");
+}
+
+TEST_F(PipelineByHand, QuestionHasNoTimer_CheckFails) {
+  ask();
+  EXPECT_DEATH(pipeline_->check_invariants(), "!question_ .. !timers_.empty");
+}
+
+TEST_F(PipelineByHand, LeaseIsKeptForNobody_CheckFails) {
+  take_turn();
+  pipeline_->leave(this);
+  EXPECT_DEATH(pipeline_->check_invariants(), "needs_lease");
+}
+
+TEST_F(PipelineByHand, GroupIsNeverProposed_CheckFails) {
+  take_turn();
+  cluster_.run_for(kSecond);  // the timers of the question end
+  join();
+  EXPECT_DEATH(pipeline_->check_invariants(), "kSent .. !timers_.empty");
+}
+
+// An entry in flight, and an open group of two transactions behind it.
+std::deque<Group> two_groups() {
+  std::deque<Group> groups;
+  for (const std::uint64_t digest : {1U, 2U, 3U}) {
+    vfs::Change change = change_of_page(2, digest);
+    change.tx.header.page_size = kPipelinePageSize;
+    if (groups.size() < 2) groups.emplace_back(digest, change, 0);
+    EXPECT_TRUE(groups.back().add(change, digest + 1, {}));
+  }
+  groups[0].state = Group::State::kSent;
+  groups[0].attempts = 1;
+  return groups;
+}
+
+TEST(PipelineGroups, EachWrongState_CheckFails) {
+  using Groups = std::deque<Group>;
+  vfs::check_groups(two_groups());
+  const struct {
+    void (*spoil)(Groups&);
+    const char* condition;
+  } cases[] = {
+      {[](Groups& groups) { groups[0].members.clear(); }, "members.empty"},
+      {[](Groups& groups) { ++groups[1].header.digest_after; }, "digest == group.header.digest_after"},
+      {[](Groups& groups) { groups[1].state = Group::State::kProposed; }, "attempts > 0"},
+      {[](Groups& groups) { groups[1].of_executor = true; }, "needs_own_entry"},
+      {[](Groups& groups) { groups[1].alone = true; }, "members.size.. == 1"},
+      {[](Groups& groups) { groups[0].alone = true, groups[0].state = Group::State::kOpen; }, "group.state != "},
+      {[](Groups& groups) { groups[1].layer = groups[0].layer; }, "before.number"},
+      {[](Groups& groups) { groups[0].state = Group::State::kOpen; }, "before.state != "},
+      {[](Groups& groups) { groups[0].alone = true; }, "!before.alone"},
+      {[](Groups& groups) { ++groups[1].header.digest_before; }, "== group.header.digest_before"},
+      {[](Groups& groups) { groups[1].attempts = 1; }, "attempts == 0"},
+  };
+  for (const auto& each : cases) {
+    Groups groups = two_groups();
+    each.spoil(groups);
+    EXPECT_DEATH(vfs::check_groups(groups), each.condition);
+  }
+}
+
+}  // namespace
+}  // namespace node_test
