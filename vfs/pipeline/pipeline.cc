@@ -321,7 +321,7 @@ void Pipeline::answer(Group& group, const Commit& commit, std::uint64_t digest_o
 // None of these groups is in any log.
 void Pipeline::fail_from(std::size_t first, const base::Error& why) {
   for (std::size_t at = first; at < groups_.size(); ++at) {
-    failed_through_ = groups_[at].number();
+    failed_through_ = std::max(failed_through_, groups_[at].number());
     answer(groups_[at], {{OutcomeKind::kNotApplied, {}, why}}, 0);
   }
   groups_.erase(groups_.begin() + static_cast<std::ptrdiff_t>(std::min(first, groups_.size())), groups_.end());
