@@ -11,6 +11,7 @@ struct PipelineCounts {
   std::uint64_t successors = 0;         // began on pending pages, and committed
   std::uint64_t failed_successors = 0;  // began on pending pages, joined, and were not applied
   std::uint64_t waited = 0;             // at a pending page, until it was committed
+  std::uint64_t waited_to_begin = 0;    // until all pending pages were committed
   std::uint64_t proposed_again = 0;     // in a later term, and committed
   std::uint64_t unknown = 0;
   std::uint64_t unpublished = 0;       // committed, and answered before the files had them
@@ -21,6 +22,7 @@ struct PipelineCounts {
     successors += other.successors;
     failed_successors += other.failed_successors;
     waited += other.waited;
+    waited_to_begin += other.waited_to_begin;
     proposed_again += other.proposed_again;
     unknown += other.unknown;
     unpublished += other.unpublished;

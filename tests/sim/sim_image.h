@@ -133,9 +133,10 @@ class SimImage final : public pages::DatabaseImage {
     bool killed = false;
     bool over = false;
     // The rest is for one that goes through the pipeline.
-    vfs::PipelineMode mode = vfs::PipelineMode::kSafe;  // kSafe waits at a pending page, kFull reads it
+    vfs::PipelineMode mode = vfs::PipelineMode::kSafe;
     vfs::Tip tip;
     Pages snapshot;
+    bool awaits_pending = false;
     bool in_group = false;
     bool has_outcome = false;
   };
@@ -173,6 +174,8 @@ class SimImage final : public pages::DatabaseImage {
   void ask_turn(vfs::TurnWish wish);
   void end_turn(const TransactionPtr& transaction, vfs::Outcome outcome);
   void begin_on(const TransactionPtr& transaction, const vfs::Tip& tip);
+  enum class Wait : std::uint8_t { kToBegin, kAtTheGuard };
+  void await_pending(const TransactionPtr& transaction, Wait wait, const base::Task& then);
   void commit_on_tip(const TransactionPtr& transaction, bool is_chain);
   void join_group(const CommitPtr& commit);
   void check_answer(const Transaction& transaction, const vfs::Commit& answer);

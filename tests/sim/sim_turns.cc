@@ -16,6 +16,7 @@ using vfs::OutcomeKind;
 namespace {
 
 constexpr Micros kPreemptedMax = base::kMillisecond;
+constexpr Micros kWaitToBeginMax = 250 * base::kMillisecond;  // as in vfs/snapshot/guard.cc
 
 }  // namespace
 
@@ -134,9 +135,8 @@ void SimImage::begin_on(const TransactionPtr& transaction, const vfs::Tip& tip) 
     }
   if (!parts_.rot && digest_with(pending, tip.page_count) != tip.digest)
     parts_.breach("the layers of a tip of " + name_ + " do not give its digest");
-  const std::vector<std::uint64_t> there = operations_in(snapshot);
   transaction->result.snapshot = tip.published;
-  transaction->result.count = there.size();
+  transaction->result.count = operations_in(snapshot).size();
   const bool is_chain = (chain_ > 0 && !transaction->work.executor) ||
                         (parts_.chain_one_in > 0 && random_.chance(1, 2 * parts_.chain_one_in));
   const auto run = [this, transaction, is_chain] {
@@ -144,24 +144,40 @@ void SimImage::begin_on(const TransactionPtr& transaction, const vfs::Tip& tip) 
       if (!transaction->over) commit_on_tip(transaction, is_chain);
     });
   };
-  // Every transaction reads the last page, which is pending if any is.
-  if (tip.layers.empty() || (transaction->mode == vfs::PipelineMode::kFull && !is_chain)) return run();
-  const std::uint64_t last = sound() ? there.back() : 0;
-  const auto resume = [this, transaction, run, last](bool committed) {
+  if (tip.layers.empty()) return run();
+  // Every transaction reads the last page, which is pending. Under kSafe only a blind insert begins on it (R23).
+  const bool full = transaction->mode == vfs::PipelineMode::kFull;
+  const bool begins = full || random_.chance(1, 2);
+  const bool has_unique_index = !full && random_.chance(1, 2);
+  if (begins && !is_chain && !has_unique_index) return run();
+  await_pending(transaction, begins ? Wait::kAtTheGuard : Wait::kToBegin, run);
+}
+
+void SimImage::await_pending(const TransactionPtr& transaction, Wait wait, const base::Task& then) {
+  const std::uint64_t last = sound() ? operations_in(transaction->snapshot).back() : 0;
+  const auto resume = [this, transaction, wait, then, last](bool committed) {
     if (transaction->over) return;
+    transaction->awaits_pending = false;
     if (!committed)
       return end_turn(transaction, not_applied(base::make_error(Code::kLeaseLost, "its base has failed")));
-    ++parts_.counts->waited;
+    ++(wait == Wait::kToBegin ? parts_.counts->waited_to_begin : parts_.counts->waited);
     transaction->result.seen = last;
     // The parts of a chain need the lease of now (vfs/shim/chain_writer.cc).
     if (const Result<vfs::Tip> now = pipeline_.tip(files())) transaction->tip.grant = now->grant;
-    run();
+    then();
   };
+  transaction->awaits_pending = true;
   // Sometimes the group has its outcome before the page is read.
-  const Micros reads_after = random_.chance(1, 4) ? static_cast<Micros>(random_.below(20 * base::kMillisecond)) : 0;
-  parts_.sql->post_at(parts_.env->now() + reads_after, [this, resume, group = tip.layers.back()->group] {
+  const bool late = wait == Wait::kAtTheGuard && random_.chance(1, 2);
+  const Micros reads_after = late ? static_cast<Micros>(random_.below(20 * base::kMillisecond)) : 0;
+  parts_.sql->post_at(parts_.env->now() + reads_after, [this, resume, group = transaction->tip.layers.back()->group] {
     pipeline_.watch(group, [this, resume](bool committed) { parts_.sql->post([=] { resume(committed); }); });
     go_on();
+  });
+  if (wait == Wait::kAtTheGuard) return;
+  parts_.sql->post_at(parts_.env->now() + kWaitToBeginMax, [this, transaction] {
+    if (!transaction->over && transaction->awaits_pending)
+      end_turn(transaction, not_applied(base::make_error(Code::kBusy, "another transaction commits")));
   });
 }
 
