@@ -118,6 +118,10 @@ class SqlExecutor final : public node::Executor {
   void run(std::vector<ExecuteRequest> batch, std::function<void(BatchResult)> done) override {
     if (!lane_) lane_ = base::ThreadLane::start("hql-exec", params_.on_failure);
     interrupted_.store(false);
+    {
+      const base::MutexLock lock(mutex_);
+      claims_.assign(batch.size(), Claim::kNone);
+    }
     auto shared = std::make_shared<std::vector<ExecuteRequest>>(std::move(batch));
     lane_->post([this, shared, done = std::move(done)]() mutable {
       auto result = std::make_shared<BatchResult>(run_batch(std::move(*shared)));
@@ -137,6 +141,8 @@ class SqlExecutor final : public node::Executor {
     if (statements_) statements_->interrupt();
   }
 
+  bool withdraw(std::size_t request) override { return claim(request, Claim::kWithdrawn); }
+
   std::optional<Overdue> overdue(base::Micros now) override {
     const base::MutexLock lock(mutex_);
     auto overdue = running_ ? running_->overrun.look(now - kReactMax) : std::nullopt;
@@ -149,6 +155,13 @@ class SqlExecutor final : public node::Executor {
     std::size_t place;
     Overrun overrun;
   };
+  // Whether a request begins or is withdrawn: the first of the two counts.
+  enum class Claim : std::uint8_t { kNone, kBegun, kWithdrawn };
+  bool claim(std::size_t place, Claim what) {
+    const base::MutexLock lock(mutex_);
+    if (claims_.at(place) == Claim::kNone) claims_[place] = what;
+    return claims_[place] == what;
+  }
   void set_running(std::optional<Running> running) {
     const base::MutexLock lock(mutex_);
     running_ = running;
@@ -176,7 +189,8 @@ class SqlExecutor final : public node::Executor {
   base::Mutex mutex_;
   std::unique_ptr<Statements> statements_ GUARDED_BY(mutex_);  // other threads call interrupt()
   std::optional<Running> running_ GUARDED_BY(mutex_);
-  Statements* run_ = nullptr;  // the same object, for use on the lane without the mutex
+  std::vector<Claim> claims_ GUARDED_BY(mutex_);  // by place in the batch
+  Statements* run_ = nullptr;                     // the same object, for use on the lane without the mutex
   vfs::ExecutorMark mark_;
   std::vector<Job>* jobs_ = nullptr;         // of the commit in progress; mark_ reads them
   std::map<std::string, base::Bytes> kept_;  // answers that the open transaction keeps, by key
@@ -244,29 +258,19 @@ base::Status SqlExecutor::begin() {
 }
 
 // With an idempotency key: the answer of the first time, or the statements run and their answer is kept, in one transaction.
-//   u64 fingerprint of the request | the answer (exec/request.h); without what it returned when that is long
 base::Result<Answer> SqlExecutor::run_once(const Request& request, base::Micros deadline) {
   if (request.once.empty()) return run_->run(request, deadline);
-  const std::string key = std::to_string(database_id_.value) + " " + request.once;
-  const std::uint64_t same = fingerprint(request);
+  const std::string key = answer_key(database_id_, request);
   const auto kept_here = kept_.find(key);  // the request and its repeat may come together
   const auto before = kept_here != kept_.end() ? std::optional(kept_here->second) : params_.find_answer(key);
   if (before) {
-    constexpr std::size_t kFingerprintSize = 8;
-    if (before->size() > kFingerprintSize && base::load_u64(before->data()) == same)
-      return decode_answer(base::ByteView(*before).subspan(kFingerprintSize));
+    if (const auto answer = answer_kept_in(*before, request)) return decode_answer(*answer);
     return base::make_error(
         base::Code::kArgument,
         "this idempotency key was used for another request within the last hour; nothing was applied");
   }
   HQL_ASSIGN(answer, run_->run(request, deadline));
-  constexpr std::size_t kKeptMax = std::size_t{64} << 10;
-  Answer kept = answer;
-  if (kept.json.size() > kKeptMax) kept.json.clear();
-  base::Writer out;
-  out.u64(same);
-  out.raw(encode(kept));
-  base::Bytes bytes = out.take();
+  base::Bytes bytes = answer_to_keep(request, answer);
   if (auto put = params_.keep_answer(db_, key, bytes); !put) {
     if (put.error().code == base::Code::kTooLarge) vfs::set_last_error(put.error());  // beside others: run_jobs()
     return put.error();
@@ -334,12 +338,17 @@ base::Status SqlExecutor::run_jobs(std::vector<Job>& jobs) {
     bool ended = false;
     std::size_t answers_size = 0;
     for (Job& job : jobs) {
+      const auto place = static_cast<std::size_t>(&job - jobs.data());
+      if (!claim(place, Claim::kBegun)) {
+        job.answer = base::make_error(base::Code::kTimeout, "the request was withdrawn before it began; not applied");
+        job.settled = true;
+      }
       if (job.settled) continue;
       if (answers_size > kAnswersMax)
         return base::make_error(base::Code::kTooLarge, "the answers of a batch are too large");
       const bool careful = job.careful;
       vfs::set_last_error({});
-      run_job(job, static_cast<std::size_t>(&job - jobs.data()));
+      run_job(job, place);
       if (!job.answer && vfs::last_error().code == base::Code::kLeaseLost) return vfs::last_error();
       if (!job.answer && vfs::last_error().code == base::Code::kTooLarge && jobs.size() > 1) return vfs::last_error();
       if (job.answer) answers_size += job.answer->json.size();

@@ -2,6 +2,7 @@
 #include "exec/request.h"
 
 #include "base/checksum.h"
+#include "node/forward/executor.h"
 
 namespace exec {
 namespace {
@@ -140,5 +141,40 @@ std::uint64_t fingerprint(const Request& request) {
 }
 
 bool returns_rows(const Request& request) { return request.kind != RequestKind::kExecute; }
+
+std::string answer_key(base::DatabaseId db, const Request& request) {
+  return std::to_string(db.value) + " " + request.once;
+}
+
+base::Bytes answer_to_keep(const Request& request, Answer answer) {
+  constexpr std::size_t kKeptMax = std::size_t{64} << 10;
+  if (answer.json.size() > kKeptMax) answer.json.clear();
+  base::Writer out;
+  out.u64(fingerprint(request));
+  out.raw(encode(answer));
+  return out.take();
+}
+
+std::optional<base::ByteView> answer_kept_in(base::ByteView kept, const Request& request) {
+  constexpr std::size_t kFingerprintSize = 8;
+  if (kept.size() <= kFingerprintSize || base::load_u64(kept.data()) != fingerprint(request)) return std::nullopt;
+  return kept.subspan(kFingerprintSize);
+}
+
+base::Error without_results(RequestKind kind, const Answer& answer, const std::string& why) {
+  const std::int64_t mark = kind >= RequestKind::kTransaction ? answer.last_rowid : 0;
+  if (mark == node::kRolledBack)
+    return {base::Code::kSql,
+            "a statement failed, so the request was rolled back and nothing was changed; its error is not available: " +
+                why,
+            base::code_info(base::Code::kSql).sqlite};
+  if (mark == node::kPartlyRolledBack)
+    return base::make_error(
+        base::Code::kUnknownOutcome,
+        "the request has run, and some of its statements failed or were rolled back; read the data to "
+        "find out which, because its results are not available: " +
+            why);
+  return base::make_error(base::Code::kCommitted, "committed, but what it returned is not available: " + why);
+}
 
 }  // namespace exec

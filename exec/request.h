@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/ids.h"
 #include "base/result.h"
 #include "base/value.h"
 #include "cache/joined.h"
@@ -54,7 +55,7 @@ struct Request {
 
 struct Answer {
   std::int64_t rows_changed = 0;
-  std::int64_t last_rowid = 0;
+  std::int64_t last_rowid = 0;  // or, from kTransaction on, a mark: node::kRolledBack, node::kPartlyRolledBack
   // For kReturning, kTransaction, kBatch; results for kEach and kAll. Empty when it was too large for the log entry.
   std::string json;
 };
@@ -72,7 +73,20 @@ bool wants_own_batch(base::ByteView request);
 // Equal for requests that do the same, whatever time they have.
 std::uint64_t fingerprint(const Request& request);
 inline constexpr std::size_t kOnceSizeMax = 256;
+// The answer to a request with an idempotency key is kept under this key (cache/answers.h), as
+//   u64 fingerprint of the request | the answer; without what it returned when that is long
+std::string answer_key(base::DatabaseId db, const Request& request);
+base::Bytes answer_to_keep(const Request& request, Answer answer);
+// The encoded answer, a view of `kept`. Nothing: it is that of another request.
+std::optional<base::ByteView> answer_kept_in(base::ByteView kept, const Request& request);
 // Whether an answer to the request contains rows.
 bool returns_rows(const Request& request);
+// The error for a caller who cannot get the results of a request that has run. `why` they are not available, for people.
+// kCommitted only when no statement failed or rolled back; kSql when nothing was written; else kUnknownOutcome.
+base::Error without_results(RequestKind kind, const Answer& answer, const std::string& why);
+// Why an answer has no results. `rows_lost`: as in node::ExecuteReply; else the answer was kept under an idempotency key.
+inline std::string why_lost(bool rows_lost) {
+  return rows_lost ? "the leader that ran it has gone" : "it was too large to be kept for a repeat";
+}
 
 }  // namespace exec

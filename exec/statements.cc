@@ -9,6 +9,7 @@
 #include "exec/rows.h"
 #include "exec/sandbox/sql_outline.h"
 #include "exec/vacuum.h"
+#include "node/forward/executor.h"
 #include "vfs/shim.h"
 
 namespace exec {
@@ -193,6 +194,8 @@ base::Status Statements::run_control(const Control& control, sqlite3_stmt* state
   // The client's savepoints outlive this text, so they cannot be inside the savepoint of the text.
   if (std::exchange(guarded_, false)) HQL_TRY(own("RELEASE hql_statement"));
   base::Status applied = transaction_.apply(control);
+  if (control.verb == Control::Verb::kRollback || control.verb == Control::Verb::kRollbackTo)
+    mark_ = node::kPartlyRolledBack;
   if (applied && !transaction_.is_open()) leftovers_.end_deferral();
   answer.last_rowid = sqlite3_last_insert_rowid(db());
   return applied;
@@ -270,6 +273,7 @@ base::Result<Answer> Statements::run(const Request& request, base::Micros deadli
   sandbox_.set_deadline(deadline);
   answer_size_ = 0;
   triggers_ = guarded_ = false;
+  mark_ = 0;
   text_ = Text::kStatement;
   transaction_.forget();
   alone_ = request.kind != RequestKind::kBatch && request.kind != RequestKind::kDump && request.statements.size() == 1;
@@ -278,6 +282,10 @@ base::Result<Answer> Statements::run(const Request& request, base::Micros deadli
   sandbox_.set_sees(request.own_database ? Sees::kDatabase : Sees::kNode);
   auto answer = run_request(request);
   if (answer && transaction_.is_open()) answer = left_open();
+  // A real rowid must not look like a mark.
+  if (answer && request.kind >= RequestKind::kTransaction &&
+      (mark_ != 0 || answer->last_rowid <= node::kPartlyRolledBack))
+    answer->last_rowid = mark_;
   uncached_.reset();
   if (sqlite3_get_autocommit(db()) != 0) return answer;  // rolled back, together with its temporary objects
   const auto dropped = leftovers_.drop_temporary();
@@ -321,6 +329,7 @@ base::Result<Answer> Statements::run_for_results(const Request& request) {
   const bool each = several && request.kind == RequestKind::kEach;
   Answer answer;
   ResultWriter results(kRowsMax);
+  bool one_counts = false;
   if (several && !each) HQL_TRY(own("SAVEPOINT hql_statement"));
   for (const Statement& source : request.statements) {
     HQL_TRY(sandbox_.may_go_on());
@@ -336,20 +345,24 @@ base::Result<Answer> Statements::run_for_results(const Request& request) {
       answer.rows_changed += one.rows_changed;
       answer.last_rowid = one.last_rowid;
       results.done({one.rows_changed, one.last_rowid, base::now() - began});
+      one_counts = true;
     } else if (!several || concerns_all(status.error()) || (each && !fails_alone(source, status.error()))) {
       return status.error();
     } else {
       results.failed(base::to_string(status.error()));
+      mark_ = node::kPartlyRolledBack;
       if (guarded_ || !each) HQL_TRY(own("ROLLBACK TO hql_statement"));
       if (!each) {
         transaction_.forget();
         answer = {};
+        one_counts = false;
         break;
       }
     }
     if (guarded_) HQL_TRY(own("RELEASE hql_statement"));
   }
   if (several && !each) HQL_TRY(own("RELEASE hql_statement"));
+  if (!one_counts) mark_ = node::kRolledBack;
   answer.json = results.take();
   return answer;
 }

@@ -86,6 +86,7 @@ class Statements {
   std::optional<Control> asked_;  // the last prepared statement is this transaction control, and compiled to nothing
   Text text_ = Text::kStatement;  // what the last text of the request ran as
   bool guarded_ = false;          // kEach: the savepoint that can undo the present text is open
+  std::int64_t mark_ = 0;         // of the answer (node::kRolledBack); 0: no statement has failed or rolled back
   bool alone_ = false;            // the request has only one statement
   bool for_results_ = false;      // the request is kEach or kAll
   bool creates_ = false;          // the last prepared statement creates an object

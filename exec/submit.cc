@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "exec/request.h"
 #include "pages/tx.h"
 
 namespace exec {
@@ -53,6 +54,11 @@ void submit(node::Node& node, Scratch& scratch, std::string database, base::Byte
       return node.execute(kept->database, std::move(kept->request), kept->deadline, kept->done);
     look(node, scratch, kept);
   });
+}
+
+base::Error no_room_for_results(const node::ExecuteReply& reply) {
+  const auto answer = decode_answer(reply.body);
+  return answer ? without_results(RequestKind::kEach, *answer, "too many large answers are under way") : answer.error();
 }
 
 }  // namespace exec

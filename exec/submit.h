@@ -18,4 +18,7 @@ namespace exec {
 void submit(node::Node& node, Scratch& scratch, std::string database, base::Bytes request, base::Micros deadline,
             std::function<void(base::Result<node::ExecuteReply>)> done);
 
+// The error for an HTTP client when the server has no memory for the results in `reply`: without_results() of exec/request.h.
+base::Error no_room_for_results(const node::ExecuteReply& reply);
+
 }  // namespace exec

@@ -8,6 +8,7 @@
 #include "server/lease_page.h"
 #include "server/new_owner.h"
 #include "server/rpc/attached_call.h"
+#include "server/rpc/wait_readable.h"
 #include "server/service/ask.h"
 
 namespace ext {
@@ -37,11 +38,10 @@ class RealOwner final : public vfs::Owner {
     HQL_ASSIGN(id, rpc::decode_number(reply));
     return base::DatabaseId(id);
   }
-  Result<base::Index> barrier(Micros deadline) override {
+  Result<base::Index> barrier(const std::string& database, Micros deadline) override {
     const std::uint32_t timeout = ms_until(deadline);
-    HQL_ASSIGN(reply, server::ask_owner(place_, {.op = rpc::Op::kBarrier, .timeout_ms = timeout}, timeout));
-    HQL_ASSIGN(index, rpc::decode_number(reply));
-    return base::Index(index);
+    const auto ask = [this, timeout](const rpc::Call& call) { return server::ask_owner(place_, call, timeout); };
+    return rpc::wait_readable(ask, {database}, rpc::kAcknowledged, timeout);
   }
   bool is_current(base::DatabaseId db) override { return lease_.is_current(db); }
   void catch_up(base::DatabaseId db) override { lease_.catch_up(db); }

@@ -90,8 +90,11 @@ class Line final : public vfs::OwnerLine {
   }
   base::Status submit_part(const pages::TxPart& part, Micros deadline) override {
     const std::uint32_t timeout = ms_until(deadline);
-    HQL_TRY(ask_owner({.op = rpc::Op::kPart, .timeout_ms = timeout, .request = pages::encode(part)}, timeout));
-    return {};
+    const auto reply =
+        ask_owner({.op = rpc::Op::kPart, .timeout_ms = timeout, .request = pages::encode(part)}, timeout);
+    if (reply) return {};
+    return reply.error().code == Code::kUnknownOutcome ? ended()
+                                                       : reply.error();  // without its final entry no chain counts
   }
   void abort_chain(const pages::TxAbort& chain) override {
     static_cast<void>(ask_owner({.op = rpc::Op::kAbortChain, .request = pages::encode(chain)}, kEndMs));

@@ -297,9 +297,7 @@ Result<Bytes> Remote::ask_on(net::LocalClient& line, std::uint64_t& applied, con
 
 Result<Bytes> Remote::ask(const rpc::Call& request, std::uint32_t timeout_ms) {
   std::optional<base::Error> lost;  // the answer to an attempt that may have been applied
-  const auto failed = [&](const base::Error& error) {
-    return lost ? rpc::error_of_repeat(request, *lost, error) : error;
-  };
+  const auto failed = [&](const base::Error& error) { return rpc::final_error(request, lost, error); };
   const Micros deadline = now() + Micros{timeout_ms} * base::kMillisecond;
   rpc::Call again;  // with the time that is left
   const rpc::Call* call = &request;

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "ext/node_table.h"
+#include "ext/owner_writes.h"
 #include "server/service/ask.h"
 #include "vfs/shim.h"
 
@@ -88,7 +89,7 @@ Result<Bytes> call(sqlite3* db, const rpc::Call& request, std::uint32_t timeout_
   HQL_ASSIGN(target, target_of(db));
   if (target.remote != nullptr) return target.remote->ask(request, timeout_ms);
   return target.owned != nullptr ? server::ask(*target.owned, 0, request, timeout_ms)
-                                 : server::ask_owner(*target.place, request, timeout_ms);
+                                 : call_owner(*target.place, request, timeout_ms);
 }
 
 Result<std::optional<base::NodeId>> node_of(sqlite3* db) {

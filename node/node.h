@@ -122,6 +122,12 @@ struct ExecuteReply {
   cache::Applied applied;  // of a command of the shared state, which has no body
 };
 
+// Names a command before it is sent, so that its caller can ask the next run of the node what became of it (R16).
+struct CommandTicket {
+  base::Origin origin;
+  base::Index after;  // the command is in no entry up to here
+};
+
 // A connection wants a lock of the cluster (cache/locks.h). Times are of Env::now().
 struct LockWish {
   std::string key;
@@ -178,6 +184,13 @@ class Node : public vfs::OwnerGate, public base::TransportHandler {
   // execute().
   virtual void apply(cache::Command command, base::Micros deadline,
                      std::function<void(base::Result<cache::Applied>)> done) = 0;
+  // The same for a caller who may outlive this run of the node. A ticket serves one command, until `deadline`; else kTimeout.
+  virtual void reserve_command(base::Micros deadline, std::function<void(CommandTicket)> done) = 0;
+  virtual void apply_reserved(cache::Command command, CommandTicket ticket, base::Micros deadline,
+                              std::function<void(base::Result<cache::Applied>)> done) = 0;
+  // What became of the command with a ticket of an earlier run. Nothing: it is not applied, and never will be. After an error that is not known.
+  using FoundCommand = std::function<void(base::Result<std::optional<cache::Applied>>)>;
+  virtual void find_command(CommandTicket ticket, base::Micros deadline, FoundCommand done) = 0;
   // Call it when apply() has answered. Waits until the databases of this node have what was committed before the command.
   // kCommitted: they do not have it by the deadline.
   virtual void follow(const cache::Command& command, base::Micros deadline, std::function<void(base::Status)> done) = 0;
@@ -217,6 +230,10 @@ class Node : public vfs::OwnerGate, public base::TransportHandler {
   virtual void barrier(base::Micros deadline, std::function<void(base::Result<base::Index>)> done) = 0;
   // Also for everything that was known to be committed when the node started.
   virtual void wait_applied(base::Index index, base::Micros deadline, std::function<void(base::Status)> done) = 0;
+  // barrier() and wait_applied() pass over a database that has stopped. This waits until that database ("": every one) has `index`,
+  // also for its repair. kTimeout.
+  virtual void wait_readable(const std::string& database, base::Index index, base::Micros deadline,
+                             std::function<void(base::Status)> done) = 0;
   virtual void wait_healthy(base::Micros deadline, std::function<void(base::Status)> done) = 0;
   // Sync points of all databases; the index up to which SQLite's own files are durable.
   virtual void snapshot(std::function<void(base::Result<base::Index>)> done) = 0;
@@ -266,6 +283,9 @@ class Node : public vfs::OwnerGate, public base::TransportHandler {
   virtual const Config& config() const = 0;
   // Name or "" and the id of a database; for messages.
   virtual std::optional<base::DatabaseId> database_id(const std::string& name) = 0;
+  // Whether connections may use the image of that database. While a snapshot or a repair is installed, an image exists before it has its
+  // content, and before the node knows its database. Any thread.
+  virtual bool may_open(const std::string& name, base::DatabaseId db) = 0;
   // A task of the lane `lane` let a standard exception out (out of memory): what it worked on is half done. The node is at its end as with a
   // failed log (R13): from this call on it votes, acknowledges and answers nothing more, and every later call says why. Any thread; needs
   // little memory itself, and without that it is mute all the same.

@@ -147,14 +147,35 @@ void NodeImpl::execute(const std::string& database, base::Bytes body, Micros dea
 // --- the shared state --------------------------------------------------------------------------------------------------------
 
 void NodeImpl::apply(cache::Command command, Micros deadline, std::function<void(Result<cache::Applied>)> done) {
+  begin_command(std::move(command), std::nullopt, deadline, std::move(done));
+}
+
+void NodeImpl::reserve_command(Micros deadline, std::function<void(CommandTicket)> done) {
+  site_.post_and_help([this, deadline, done = std::move(done)] { done(rooms_->statements.reserve(deadline)); });
+}
+
+void NodeImpl::apply_reserved(cache::Command command, CommandTicket ticket, Micros deadline,
+                              std::function<void(Result<cache::Applied>)> done) {
+  begin_command(std::move(command), ticket, deadline, std::move(done));
+}
+
+void NodeImpl::find_command(CommandTicket ticket, Micros deadline, FoundCommand done) {
+  site_.post_and_help([this, ticket, deadline, done = std::move(done)]() mutable {
+    rooms_->statements.find(ticket, deadline, std::move(done));
+  });
+}
+
+void NodeImpl::begin_command(cache::Command command, std::optional<CommandTicket> ticket, Micros deadline,
+                             std::function<void(Result<cache::Applied>)> done) {
   if (const Status valid = cache::check(command); !valid)
     return site_.post([error = valid.error(), done = std::move(done)] { done(error); });
-  site_.post_and_help([this, command = std::move(command), deadline, done = std::move(done)]() mutable {
+  site_.post_and_help([this, command = std::move(command), ticket, deadline, done = std::move(done)]() mutable {
     const auto answer = [done](const Result<ExecuteReply>& reply) {
       if (reply) return done(reply->applied);
       done(reply.error());
     };
-    auto begin = [this, command = std::move(command), deadline, answer] {
+    auto begin = [this, command = std::move(command), ticket, deadline, answer] {
+      if (ticket) return rooms_->statements.begin(command, *ticket, deadline, answer);
       rooms_->statements.begin(command, deadline, answer);
     };
     paced(cache_rate_, deadline, std::move(begin), done);
@@ -214,6 +235,13 @@ void NodeImpl::wait_applied(Index index, Micros deadline, std::function<void(Sta
   });
 }
 
+void NodeImpl::wait_readable(const std::string& database, Index index, Micros deadline,
+                             std::function<void(Status)> done) {
+  site_.post_and_help([this, database, index, deadline, done = std::move(done)]() mutable {
+    rooms_->reads.wait_readable(database, index, deadline, std::move(done));
+  });
+}
+
 void NodeImpl::when_recovered(const std::string& database, Micros deadline, std::function<void(Status)> done) {
   const bool waits = door_.keeps_out();
   if (rooms_->databases.recovered() && !waits) return done(base::ok());
@@ -233,12 +261,16 @@ void NodeImpl::barrier(Micros deadline, std::function<void(Result<Index>)> done)
 }
 
 // What a barrier has shown counts from the moment it was asked for. So bounded reads need one message each `age_max`, however many they are.
-void NodeImpl::freshen(Micros age_max, Micros deadline, std::function<void(Status)> done) {
+// While a database lacks something, every read asks.
+void NodeImpl::freshen(const std::string& database, Micros age_max, Micros deadline, std::function<void(Status)> done) {
   const Micros asked = now();
   const Micros known = fresh_at_.load();
   if (known != 0 && age_max > 0 && asked - known <= age_max) return done(base::ok());
-  barrier(deadline, [this, asked, done = std::move(done)](const Result<Index>& index) {
+  barrier(deadline, [this, database, asked, deadline, done = std::move(done)](const Result<Index>& index) {
     if (!index) return done(index.error());
+    const Databases& databases = rooms_->databases;
+    if (databases.applying().applied() < *index || databases.stopped_before({}, *index) != nullptr)
+      return rooms_->reads.wait_readable(database, *index, deadline, done);
     if (fresh_at_.load() < asked) fresh_at_.store(asked);
     done(base::ok());
   });

@@ -111,6 +111,7 @@ Status NodeImpl::recover(pages::ImageFactory& images, bool belongs) {
   for (const base::Entry& entry : recovered.restored.entries)
     if (entry.id.index <= applied && entry.kind == base::EntryKind::kConfig) rooms_->members.committed(entry);
   rooms_->databases.restore(recovered);
+  rooms_->statements.restore(std::move(recovered.commands));
   rooms_->log_budget.begin(recovered.restored, data_dir_.opened.log->bytes());
   rooms_->shared_file.loaded(recovered.shared_file);
   if (applied > base::Index{}) rooms_->bootstrap.set_committed();

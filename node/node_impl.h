@@ -27,6 +27,10 @@ class NodeImpl final : public Node, public Hub {
                std::function<void(base::Result<ExecuteReply>)> done) override;
   void apply(cache::Command command, base::Micros deadline,
              std::function<void(base::Result<cache::Applied>)> done) override;
+  void reserve_command(base::Micros deadline, std::function<void(CommandTicket)> done) override;
+  void apply_reserved(cache::Command command, CommandTicket ticket, base::Micros deadline,
+                      std::function<void(base::Result<cache::Applied>)> done) override;
+  void find_command(CommandTicket ticket, base::Micros deadline, FoundCommand done) override;
   void follow(const cache::Command& command, base::Micros deadline, std::function<void(base::Status)> done) override {
     rooms_->reads.follow(command, deadline, std::move(done));
   }
@@ -51,6 +55,11 @@ class NodeImpl final : public Node, public Hub {
                        std::function<void(base::Result<base::NodeId>)> done) override;
   void change_member(MemberOrder order, base::Micros deadline, std::function<void(base::Status)> done) override;
   void wait_applied(base::Index index, base::Micros deadline, std::function<void(base::Status)> done) override;
+  void wait_readable(const std::string& database, base::Index index, base::Micros deadline,
+                     std::function<void(base::Status)> done) override;
+  bool may_open(const std::string& name, base::DatabaseId db) override {
+    return rooms_ && rooms_->databases.may_open(name, db);
+  }
   void wait_healthy(base::Micros deadline, std::function<void(base::Status)> done) override;
   void snapshot(std::function<void(base::Result<base::Index>)> done) override;
   void compact(std::uint64_t keep, base::Index read, std::function<void(base::Result<base::Index>)> done) override;
@@ -95,7 +104,8 @@ class NodeImpl final : public Node, public Hub {
   void create_database(pages::CreateDatabase create, base::Micros deadline,
                        std::function<void(base::Result<base::DatabaseId>)> done) override;
   void barrier(base::Micros deadline, std::function<void(base::Result<base::Index>)> done) override;
-  void freshen(base::Micros age_max, base::Micros deadline, std::function<void(base::Status)> done) override;
+  void freshen(const std::string& database, base::Micros age_max, base::Micros deadline,
+               std::function<void(base::Status)> done) override;
   bool is_current(base::DatabaseId db) override { return rooms_->read_lease.is_current(db); }
   void when_current(base::DatabaseId db, std::function<void()> done) override;
   void share_lease_page(const std::shared_ptr<vfs::LeasePage>& page) override;
@@ -143,6 +153,8 @@ class NodeImpl final : public Node, public Hub {
   void settle();
   void break_off(const std::string& lane, const std::string& what);
   // Runs `begin` when the rate allows it, or `refuse` when that is not before `deadline`.
+  void begin_command(cache::Command command, std::optional<CommandTicket> ticket, base::Micros deadline,
+                     std::function<void(base::Result<cache::Applied>)> done);
   void paced(RateLimit& rate, base::Micros deadline, base::Task begin,
              const std::function<void(const base::Error&)>& refuse, std::uint32_t count = 1);
 
@@ -150,7 +162,7 @@ class NodeImpl final : public Node, public Hub {
   Site site_;
   base::Transport* transport_ = nullptr;
   std::unique_ptr<Rooms> rooms_;           // from attach() on
-  std::atomic<base::Micros> fresh_at_{0};  // everything that was acknowledged before this time is applied here
+  std::atomic<base::Micros> fresh_at_{0};  // everything that was acknowledged before this time is in all databases here
   Door door_;
   PeerVitals vitals_;
   RateLimit database_rate_;

@@ -51,11 +51,6 @@ std::string absolute_program(const std::string& path) {
   return error ? path : whole;
 }
 
-void wait_a_moment() {
-  const timespec pause{0, kLookAgainNs};
-  ::nanosleep(&pause, nullptr);  // tidy: allow(sleep) another process cannot tell this one
-}
-
 std::uint32_t ms_left(base::Micros deadline) {
   return static_cast<std::uint32_t>(std::max<base::Micros>(1, (deadline - base::now()) / base::kMillisecond));
 }
@@ -89,6 +84,11 @@ void look_at_owner(OwnerWatch watch) {
 
 }  // namespace
 
+void wait_for_next_owner() {
+  const timespec pause{0, kLookAgainNs};
+  ::nanosleep(&pause, nullptr);  // tidy: allow(sleep) another process cannot tell this one
+}
+
 std::string find_program() {
   if (const char* const given = ::getenv("HQL_BIN")) return absolute_program(given);
   Dl_info info{};
@@ -109,7 +109,7 @@ base::Status find_new_owner(const NodePlace& place, base::Micros deadline) {
       HQL_TRY(start_server(program, place));
       start_at = base::now() + kStartAgain;
     }
-    wait_a_moment();
+    wait_for_next_owner();
   }
   return base::make_error(base::Code::kNotStarted,
                           "the process that owned the node of " + place.data_dir +
@@ -135,9 +135,7 @@ base::Result<base::Bytes> ask_owner(const NodePlace& place, const rpc::Call& req
   const base::Micros begin = base::now();
   const base::Micros deadline = begin + base::Micros{timeout_ms} * base::kMillisecond;
   std::optional<base::Error> lost;  // the answer to an attempt that may have been applied
-  const auto failed = [&](const base::Error& error) {
-    return lost ? rpc::error_of_repeat(request, *lost, error) : error;
-  };
+  const auto failed = [&](const base::Error& error) { return rpc::final_error(request, lost, error); };
   std::optional<rpc::Call> later;  // with the time that is left
   while (true) {
     const auto line = line_to_owner(place, later ? ms_left(deadline) : timeout_ms);
@@ -147,11 +145,14 @@ base::Result<base::Bytes> ask_owner(const NodePlace& place, const rpc::Call& req
     auto reply = later ? ask(**line, *later, ms_left(deadline)) : ask(**line, request, timeout_ms);
     if (reply) return reply;
     const bool unknown = reply.error().code == base::Code::kUnknownOutcome;
-    const bool goes_on = unknown ? rpc::may_repeat(request) : reply.error().code == base::Code::kNotStarted;
-    if ((*line)->connected() || !goes_on || base::now() >= deadline) return failed(reply.error());
+    // An owner that stops says that it does not know, and then that it has stopped. The next one knows.
+    const bool gone = (*line)->connected() ? lost && reply.error().code == base::Code::kStopped
+                                           : reply.error().code == base::Code::kNotStarted;
+    const bool goes_on = unknown ? rpc::may_repeat(request) : gone;
+    if (!goes_on || base::now() >= deadline) return failed(reply.error());
     if (unknown) lost = reply.error();
     if (!later) later = request;
-    wait_a_moment();
+    wait_for_next_owner();
   }
 }
 

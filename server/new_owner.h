@@ -35,4 +35,7 @@ base::Result<base::Bytes> ask_owner(const NodePlace& place, const rpc::Call& req
 // Null: this process cannot start an owner.
 std::unique_ptr<base::ThreadLane> watch_owner(const NodePlace& place);
 
+// The pause before the next question to an owner that is missing or stopping.
+void wait_for_next_owner();
+
 }  // namespace server

@@ -307,7 +307,8 @@ Status RealNode::run(node::Config config) {
   api_ = std::make_unique<ApiServer>(*node_, certificates_->api());
 
   write_node_json();
-  vfs::bind_node({id_, data_dir(), node_.get(), [this](const std::string& name) { return images_->find(name); },
+  vfs::bind_node({id_, data_dir(), node_.get(),
+                  [this](const std::string& name) { return find_usable(*node_, *images_, name); },
                   [this](const std::string& name, const std::string& at) { return backups_->past(name, at); }});
   bound_ = true;
   open_kv_file(config);  // before anybody can ask for a key

@@ -95,9 +95,10 @@ class Gate {
   // database of this name exists, that is a success too, with its id.
   virtual void create_database(pages::CreateDatabase create, base::Micros deadline,
                                std::function<void(base::Result<base::DatabaseId>)> done) = 0;
-  // Waits until everything that was acknowledged anywhere `age_max` ago can be read here; 0: until now. kNoQuorum, kTimeout.
-  // If that is known already, `done` is called inside the call.
-  virtual void freshen(base::Micros age_max, base::Micros deadline, std::function<void(base::Status)> done) = 0;
+  // Waits until everything that was acknowledged anywhere `age_max` ago can be read in that database here; 0: until now.
+  // A database that has stopped is waited for until its repair. kNoQuorum, kTimeout. If that is known already, `done` is called inside the call.
+  virtual void freshen(const std::string& database, base::Micros age_max, base::Micros deadline,
+                       std::function<void(base::Status)> done) = 0;
   // True: a transaction may begin to read at once. False: it calls when_current() first. Any thread.
   virtual bool is_current(base::DatabaseId db) = 0;
   // Calls `done` when this node has published every transaction of the database that was acknowledged before the call.

@@ -93,6 +93,8 @@ ConnectionInfo connection_info(void* db);
 // The handle has open read transactions on replicated databases, and everything up to this log index is in what they
 // read. {}: it has none. `db` is a sqlite3*; the caller is inside a call of it.
 base::Index snapshot_of(void* db);
+// The names of the replicated databases that the handle has open, as main or attached. `db` is a sqlite3*.
+std::vector<std::string> databases_of(void* db);
 // Whether the handle has an open write transaction on the replicated database `name`,
 // as main or attached. `db` is a sqlite3*; the caller is inside a call of it.
 bool writes_to(void* db, const std::string& name);

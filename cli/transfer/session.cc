@@ -9,6 +9,7 @@
 #include "cli/progress_line.h"
 #include "pages/tx.h"
 #include "server/http/copy_file.h"
+#include "server/rpc/wait_readable.h"
 
 namespace cli {
 namespace {
@@ -32,7 +33,12 @@ base::Result<std::string> work_with(sqlite3* host, const node::Config& config, c
   const http::CopyFile spare(config.data_dir);
   Session session{config, {parsed.get("db", config.filename_db)}, {}, spare.path()};
   HQL_TRY(pages::valid_database_name(session.place.database));
-  if (const auto fresh = ask_sql(host, parsed.has("local") ? "SELECT 1" : "SELECT hql_barrier('linearizable')"); !fresh)
+  const auto ask_node = [&config](const rpc::Call& call) { return ask(config, call, call.timeout_ms); };
+  const auto timeout_ms = static_cast<std::uint32_t>(config.commit_timeout_ms);
+  if (const auto fresh = parsed.has("local")
+                             ? base::Index()
+                             : rpc::wait_readable(ask_node, {session.place.database}, rpc::kAcknowledged, timeout_ms);
+      !fresh)
     return base::make_error(
         fresh.error().code,
         fresh.error().message + (parsed.command->run == run_export ? "; --local exports what this node has" : ""));

@@ -15,6 +15,7 @@
 #include "ext/lifecycle.h"
 #include "ext/runtime.h"
 #include "server/rpc/status_reply.h"
+#include "server/rpc/wait_readable.h"
 #include "server/service/answers.h"
 #include "vfs/shim.h"
 
@@ -193,6 +194,17 @@ void fn_last_index(sqlite3_context* context, int, sqlite3_value**) noexcept {
   });
 }
 
+// A database that has stopped holds up only the connections that have it open, and those that have no database of the node.
+Status give_readable(sqlite3_context* context, base::Index index, std::uint32_t timeout_ms) {
+  sqlite3* const db = db_of(context);
+  std::vector<std::string> databases = vfs::databases_of(db);
+  if (std::string plain = opened_plainly(db); !plain.empty()) databases.push_back(std::move(plain));
+  const auto ask = [db, timeout_ms](const rpc::Call& request) { return call(db, request, timeout_ms); };
+  HQL_ASSIGN(reached, rpc::wait_readable(ask, databases, index, timeout_ms));
+  sqlite3_result_int64(context, static_cast<std::int64_t>(reached.value));
+  return {};
+}
+
 // hql_wait_index(i[,ms]) -> i
 void fn_wait_index(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
   guarded(context, [&]() -> Status {
@@ -200,10 +212,7 @@ void fn_wait_index(sqlite3_context* context, int count, sqlite3_value** values) 
     HQL_TRY(arguments.expect(1, 2, "hql_wait_index(index[,ms])"));
     HQL_ASSIGN(index, arguments.integer(0, "index", 0, INT64_MAX));
     HQL_ASSIGN(timeout, arguments.milliseconds(1, "ms", kHealthyMs));
-    const auto number = static_cast<std::uint64_t>(index);
-    HQL_TRY(call(db_of(context), {.op = rpc::Op::kWaitIndex, .number = number, .timeout_ms = timeout}, timeout));
-    sqlite3_result_int64(context, index);
-    return {};
+    return give_readable(context, base::Index(static_cast<std::uint64_t>(index)), timeout);
   });
 }
 
@@ -219,7 +228,7 @@ void fn_barrier(sqlite3_context* context, int count, sqlite3_value** values) noe
                                                      "\" is not supported; use 'linearizable'");
     }
     const auto timeout = defaults_of(db_of(context)).timeout_ms;
-    return give_number(context, {.op = rpc::Op::kBarrier, .timeout_ms = timeout}, timeout);
+    return give_readable(context, rpc::kAcknowledged, timeout);
   });
 }
 

@@ -26,9 +26,10 @@ class Tickets {
   Tickets(const Tickets&) = delete;
   Tickets& operator=(const Tickets&) = delete;
 
-  // Sends the write to the node that the connection means. `write`: an operation kExecute with its timeout.
+  // Sends the write to the node that the connection means. `write`: an operation kExecute with its timeout. With `once` it is sent
+  // again when its answer is lost, and without its key when the cluster has no room for that.
   // Errors: kMisuse: there are kMax already; those of target_of() and ask_later(). Nothing was written then.
-  base::Result<std::int64_t> submit(const rpc::Call& write);
+  base::Result<std::int64_t> submit(rpc::Call write);
   // The node's answer (server/rpc/call.h); the ticket has ended then, also with the error of its write. Empty: the write is not decided after
   // `patience_ms`. Without a patience: waits until it is.
   // Other errors, which leave the ticket: kArgument: there is no such ticket; kInterrupted; kMisuse: the write waits for the open transaction
@@ -37,11 +38,19 @@ class Tickets {
 
  private:
   struct Open {
-    std::unique_ptr<server::Pending> answer;
+    rpc::Call write;  // without its request, unless it may be sent again
     base::Micros deadline = 0;
-    std::string database;
+    std::unique_ptr<server::Pending> answer;           // null: it is to be sent again, or has its outcome
+    std::optional<base::Error> lost;                   // the answer to an attempt that may have been applied
+    std::optional<base::Result<base::Bytes>> outcome;  // until it is collected
   };
-  base::Result<std::unique_ptr<server::Pending>> send(const rpc::Call& write);
+  // Waits for a node for `patience_ms` at most.
+  base::Result<std::unique_ptr<server::Pending>> send(const rpc::Call& write, std::uint32_t patience_ms);
+  void send_again(Open& ticket);
+  // Takes the answer if it comes until then. That gives the ticket its outcome, or leaves it to be sent again.
+  static void receive(Open& ticket, base::Micros until);
+  // One step toward the outcome. It lasts until that time at most, or a second when it has to find a node.
+  void advance(Open& ticket, base::Micros until);
   void leave_to_parent();
 
   sqlite3* const db_;

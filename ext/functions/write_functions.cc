@@ -121,16 +121,16 @@ bool surely_reads(const Request& request) {
 
 // A process that does not run the node sends a request again when the answer is lost: through another node, or to the next owner. It needs a key
 // for that, so that the request is applied once. But behind a fence the second one would fail because the lock went with the connection.
-// An attached process gives no key to a request with rows: they would use up the room for kept answers.
+// An attached process uses the key to find the answer of the first one then (ext/owner_writes.h).
 bool repeatable(sqlite3* db, const Request& request, Options& options) {
   const auto target = target_of(db);
-  if (!target || target->owned != nullptr || options.fence) return false;
+  if (!target || target->owned != nullptr || (options.fence && target->remote != nullptr)) return false;
   const std::uint32_t timeout_ms = options.timeout_ms != 0 ? options.timeout_ms : defaults_of(db).timeout_ms;
-  if (!options.once.empty() || surely_reads(request)) return true;
-  if (timeout_ms > server::kCallMs || (target->remote == nullptr && request.kind != RequestKind::kExecute))
-    return false;
-  options.once = server::key_of_call(timeout_ms);
-  return true;
+  if (options.once.empty() && !surely_reads(request)) {
+    if (timeout_ms > server::kCallMs) return false;
+    options.once = server::key_of_call(timeout_ms);
+  }
+  return !options.fence;
 }
 
 Result<Answer> send(sqlite3_context* context, Request request, const Options& given) {
@@ -186,8 +186,11 @@ void fn_submit(sqlite3_context* context, int count, sqlite3_value** values) noex
     HQL_ASSIGN(statement, statement_of(arguments, 0));
     Caller& caller = Caller::of(context);
     Request request = request_of(RequestKind::kExecute, std::move(statement));
-    HQL_ASSIGN(write, call_of(caller.db(), request, {}));
-    HQL_ASSIGN(ticket, caller.tickets().submit(write));
+    Options options;
+    const bool once = repeatable(caller.db(), request, options);
+    HQL_ASSIGN(write, call_of(caller.db(), request, options));
+    write.once = once;
+    HQL_ASSIGN(ticket, caller.tickets().submit(std::move(write)));
     sqlite3_result_int64(context, ticket);
     return {};
   });

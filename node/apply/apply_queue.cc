@@ -60,7 +60,7 @@ void ApplyQueue::enqueue(const Decision& decision) {
   if (!wanted) return;
   Database& database = databases_[decision.db];
   if (decision.effect == Effect::kCreate) {
-    if (database.image || database.stopped) return;  // recovered with the file
+    if (database.image || database.stopped) return show(decision.db);  // recovered with the file, or made for a copy
     database.name = decision.name;
     show(decision.db);
   }
@@ -169,6 +169,12 @@ std::vector<ImageRow> ApplyQueue::stopped_images() const {
   base::MutexLock lock(table_mutex_);
   for (const DatabaseId id : stopped_) out.push_back(table_.at(id));
   return out;
+}
+
+bool ApplyQueue::is_filled(DatabaseId id) const {
+  base::MutexLock lock(table_mutex_);
+  const auto row = table_.find(id);
+  return row != table_.end() && row->second.image != nullptr;
 }
 
 std::size_t ApplyQueue::count() const {
@@ -468,8 +474,8 @@ void ApplyQueue::make_way(const InstallingPtr& installing) {
   if (database.busy) return loop_.post_at(env_.now() + kRetry, again);
   database.name = installing->row.name;
   database.page_size = installing->row.page_size;
-  show(installing->row.id);
   if (database.image) return take_state(installing);
+  show(installing->row.id);
   make_files(installing);
 }
 

@@ -80,6 +80,8 @@ class ApplyQueue {
   [[nodiscard]] std::vector<ImageRow> images(base::DatabaseId after, std::size_t max) const;
   // Any thread: those that have stopped.
   [[nodiscard]] std::vector<ImageRow> stopped_images() const;
+  // Any thread: whether it has an image with its content. New files for a copy are empty until the copy is installed.
+  [[nodiscard]] bool is_filled(base::DatabaseId id) const;
   [[nodiscard]] std::size_t count() const;  // any thread
   void halt() { halted_ = true; }
 

@@ -229,6 +229,16 @@ bool Databases::shows(const std::string& name, Index index) const {
   return applying_.has_applied(name, index) && shown(name, index) == index;
 }
 
+const Ledger::Database* Databases::stopped_before(const std::string& name, Index index) const {
+  for (const ImageRow& row : applying_.stopped_images()) {
+    const Ledger::Database* const database = ledger_.find(row.id);
+    if (database == nullptr || (!name.empty() && name != row.name) || index.value < row.id.value) continue;
+    if (row.image == nullptr || row.image->status().applied.index < std::min(index, database->last.index))
+      return database;
+  }
+  return nullptr;
+}
+
 bool Databases::applied_or_stalled(Index index) const {
   return applying_.applied() >= index || (waiting_since_ && site_.now() - *waiting_since_ >= kStalledAfter);
 }

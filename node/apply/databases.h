@@ -93,6 +93,8 @@ class Databases {
   // Whether the rows of that database ("": of all) have everything up to `index`. Unlike applied(), this counts what a
   // stopped database lacks.
   [[nodiscard]] bool shows(const std::string& name, base::Index index) const;
+  // The database of that name ("": any) that has stopped before it got everything up to `index`, with or without files; or null.
+  [[nodiscard]] const Ledger::Database* stopped_before(const std::string& name, base::Index index) const;
   // Whether all databases have applied `index`, or one of them is stalled. The others do not wait for a stalled database.
   [[nodiscard]] bool applied_or_stalled(base::Index index) const;
   // Whether a local write transaction keeps that transaction of another node from its database (R4).
@@ -104,6 +106,10 @@ class Databases {
 
   // --- any thread ------------------------------------------------------------------------------------------------------------
   [[nodiscard]] std::optional<base::DatabaseId> find(const std::string& name) const;
+  // As Node::may_open().
+  [[nodiscard]] bool may_open(const std::string& name, base::DatabaseId db) const {
+    return find(name) == db && applying_.is_filled(db);
+  }
   [[nodiscard]] base::Index committed() const { return base::Index{commit_index_.load(std::memory_order_acquire)}; }
   // Since the start of this node: write transactions of the cluster that took effect, and commands of the shared state.
   [[nodiscard]] std::uint64_t transactions() const { return transactions_.load(std::memory_order_relaxed); }

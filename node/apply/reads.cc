@@ -63,6 +63,13 @@ void Reads::barrier(Micros deadline, IndexDone done) {
   });
 }
 
+void Reads::wait_readable(const std::string& database, Index index, Micros deadline, Done done) {
+  const auto readable = [this, database, index] {
+    return databases_.applying().has_applied(database, index) && databases_.stopped_before(database, index) == nullptr;
+  };
+  wait({index, deadline, std::move(done), database, readable});
+}
+
 void Reads::index(IndexDone done) {
   if (!driver_.has_core() || site_.life.over()) {
     site_.post([done = std::move(done), why = hub_.unavailable()] { done(why); });
@@ -122,6 +129,10 @@ Error Reads::late(const Wait& wait) const {
   std::string text = "index " + std::to_string(wait.index.value) + " is not applied here yet (" +
                      std::to_string(applying.applied().value) + " is)";
   if (!wait.until) return base::make_error(Code::kTimeout, text);
+  if (const Ledger::Database* const stopped = databases_.stopped_before(wait.database, wait.index))
+    return base::make_error(Code::kTimeout, "database " + stopped->name + " has not applied index " +
+                                                std::to_string(wait.index.value) +
+                                                " on this node; it awaits repair: hql_databases says why");
   for (const auto& [id, database] : databases_.ledger().databases()) {
     if (databases_.out_of_step() || databases_.shows(database.name, wait.index)) continue;
     text = "database " + database.name + " has not applied index " + std::to_string(wait.index.value) + " on this node";

@@ -25,7 +25,7 @@ class Reads {
     base::Micros deadline = 0;
     Done done;
     std::string database = {};         // "": of all databases
-    std::function<bool()> until = {};  // if set, it decides instead of `database`
+    std::function<bool()> until = {};  // if set, it decides
   };
 
   Reads(Site& site, Hub& hub, Driver& driver, Databases& databases)
@@ -36,6 +36,8 @@ class Reads {
   void index(IndexDone done);
   // That, once it is applied here. Asked again until the deadline.
   void barrier(base::Micros deadline, IndexDone done);
+  // As Node::wait_readable().
+  void wait_readable(const std::string& database, base::Index index, base::Micros deadline, Done done);
   void on_result(const raft::ReadResult& result);
   // Waits until the rows of all databases have everything that the ledger has decided by now.
   void catch_up(base::Micros deadline, Done done);

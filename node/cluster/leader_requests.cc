@@ -35,7 +35,7 @@ class CreateRequest : public LeaderRequest {
     if (const Ledger::Database* found = ledger.find(create_.name); !created_ && found != nullptr) created_ = found->id;
     if (!created_) return Seen::kNothing;
     const bool dropped = ledger.find(*created_) == nullptr;  // since then
-    return dropped || databases_.applying().image(*created_) != nullptr ? Seen::kDone : Seen::kDecided;
+    return dropped || databases_.may_open(create_.name, *created_) ? Seen::kDone : Seen::kDecided;
   }
   Status here() override {
     see_drops();
@@ -282,6 +282,9 @@ bool LeaderRequests::ask_leader(Key key, Asked& asked) {
   if (!driver_.has_core()) return false;
   const base::Member leader = driver_.core().leader();
   if (!leader || leader == site_.self || !peers_.reachable(leader)) return false;
+  // A node that is behind might not see the outcome in time.
+  const bool of_database = key.first == ControlKind::kCreate || key.first == ControlKind::kDrop;
+  if (of_database && !driver_.core().caught_up()) return false;
   const SharedBytes body = asked.request->question();
   const Control control{key.first, key.second, *body};
   if (!peers_.send(leader.id, base::Channel::kData, FrameKind::kControl, encode(control))) return false;

@@ -139,11 +139,15 @@ void CommandBatch::propose_due() {
 }
 
 // The next leader may not have what was proposed here last.
-void CommandBatch::clear() {
+std::vector<base::Origin> CommandBatch::clear() {
+  std::vector<base::Origin> not_proposed;
+  not_proposed.reserve(waiting_.size());
+  for (const Waiting& each : waiting_) not_proposed.push_back(each.request.origin);
   waiting_.clear();
   in_flight_.clear();
   gathering_ = {};
   due_proposed_at_ = {};
+  return not_proposed;
 }
 
 }  // namespace node

@@ -5,6 +5,7 @@
 
 #include <deque>
 #include <functional>
+#include <vector>
 
 #include "base/gathering.h"
 #include "cache/command.h"
@@ -32,8 +33,8 @@ class CommandBatch {
   void decided(const Decision& decision);
   // Proposes what could not be before, an empty batch when something in the state is due, and the limits of this node's configuration.
   void tick();
-  // This node leads no more: what was not proposed is absent, and its origins learn that from the log.
-  void clear();
+  // This node leads no more. Returns the origins of the commands that were not proposed.
+  std::vector<base::Origin> clear();
 
  private:
   struct Waiting {

@@ -72,11 +72,22 @@ void Execution::activate(base::Term term) {
   term_ = term;
 }
 
-void Execution::give_back() {
+void Execution::give_back(const std::vector<Origin>& commands) {
+  std::set<Origin> not_begun(commands.begin(), commands.end());
   std::set<Origin> suspects;
-  for (const auto& [db, line] : lines_)
-    if (line.running && hooks_.now() - line.since > kSuspectAfter)
-      suspects.insert(line.batch.begin(), line.batch.end());
+  for (const auto& [name, creation] : creating_)
+    for (const Queued& queued : creation.waiting) not_begun.insert(queued.request.origin);
+  for (const auto& [db, line] : lines_) {
+    for (const Queued& queued : line.queue) not_begun.insert(queued.request.origin);
+    if (line.running_term != term_) continue;  // this term may have run a request of that batch again
+    for (std::size_t place = 0; place < line.batch.size(); ++place) {
+      if (line.last->withdraw(place)) {
+        not_begun.insert(line.batch[place]);
+      } else if (hooks_.now() - line.since > kSuspectAfter) {
+        suspects.insert(line.batch[place]);
+      }
+    }
+  }
   std::vector<std::pair<Reply, ForwardReply>> words;  // sending them may change what is taken
   for (const auto& [origin, taken] : taken_) {
     if (taken.answered || suspects.count(origin) != 0) continue;
@@ -84,6 +95,8 @@ void Execution::give_back() {
     word.origin = origin;
     word.term = term_;
     word.verdict = ForwardVerdict::kNotYours;
+    if (not_begun.count(origin) != 0)
+      word.error = base::make_error(Code::kNotLeader, "the leader stepped down before the request began; not applied");
     words.emplace_back(taken.reply, std::move(word));
   }
   for (const auto& [reply, word] : words) reply(word);
@@ -159,6 +172,10 @@ void Execution::answer_result(ExecuteResult result, LogId committed, base::Index
     reply.error = result.body.error();
   }
   answer(result.origin, std::move(reply));
+}
+
+void Execution::answer_committed(BatchResult& result) {
+  for (ExecuteResult& each : result.results) answer_result(std::move(each), result.outcome.id, result.outcome.id.index);
 }
 
 bool Execution::forget_below(const Origin& origin, std::uint64_t lowest_pending) {
@@ -414,9 +431,11 @@ void Execution::run(const Ledger::Database& database, std::vector<Queued> batch)
   std::vector<ExecuteRequest> requests;
   requests.reserve(batch.size());
   line.batch.clear();
+  line.deadlines.clear();
   for (const Queued& queued : batch) {
     requests.push_back(queued.request);
     line.batch.push_back(queued.request.origin);
+    line.deadlines.push_back(queued.deadline);
   }
   const bool jailed = requests.front().deaths != 0;
   if (jailed && !line.jail) line.jail = factory_.make_jail(database.name, database.id);
@@ -451,6 +470,16 @@ void Execution::watch(DatabaseId db, Line& line) {
   if (hooks_.another_can_lead()) return;  // which runs the others of the batch
   const std::vector<Origin> batch = line.batch;
   for (const Origin& origin : batch) refuse(origin, blocked_by(*line.blocked));
+}
+
+// A batch may wait for the write lock, or for one of its statements, for longer than the callers of its other requests do.
+void Execution::withdraw_late(Line& line) {
+  if (line.running_term != term_) return;
+  const base::Micros now = hooks_.now();
+  std::vector<Origin> late;
+  for (std::size_t place = 0; place < line.batch.size(); ++place)
+    if (line.deadlines[place] <= now && line.last->withdraw(place)) late.push_back(line.batch[place]);
+  for (const Origin& origin : late) refuse(origin, not_run_in_time());
 }
 
 std::optional<Execution::Blocked> Execution::blocked() const {
@@ -498,8 +527,7 @@ void Execution::settle(DatabaseId db, base::Term term, std::vector<Queued> batch
   if (hooks_.ledger().find(db) == nullptr) {
     // What was committed before the drop, or may have been, is never refused: its commands of the shared state remain.
     if (kind == OutcomeKind::kCommitted) {
-      for (ExecuteResult& each : result.results)
-        answer_result(std::move(each), result.outcome.id, result.outcome.id.index);
+      answer_committed(result);
     } else if (kind != OutcomeKind::kUnknown) {
       for (const Queued& queued : batch)
         refuse(queued.request.origin, base::make_error(Code::kDropped, "the database was dropped"));
@@ -517,8 +545,7 @@ void Execution::settle(DatabaseId db, base::Term term, std::vector<Queued> batch
   }
   const bool complete = result.results.size() == batch.size();
   if (kind == OutcomeKind::kCommitted && complete) {
-    for (ExecuteResult& each : result.results)
-      answer_result(std::move(each), result.outcome.id, result.outcome.id.index);
+    answer_committed(result);
     expect_callers(db, line, batch, result.outcome.id.index);
   } else if (kind == OutcomeKind::kNotApplied && !result.changed && complete && result.outcome.error.message.empty()) {
     unchanged(db, std::move(batch), std::move(result));
@@ -630,6 +657,7 @@ void Execution::tick() {
   create_again();
   retire_idle(kExecutorIdle, lines_.size());
   for (auto& [db, line] : lines_) {
+    withdraw_late(line);
     const std::optional<Error> stopped = line.blocked ? blocked_by(*line.blocked) : hooks_.stopped(db);
     if (!expire(line.queue, stopped ? *stopped : not_run_in_time())) continue;
     line.queued_bytes = 0;

@@ -59,7 +59,8 @@ class Execution {
   void activate(base::Term term);
   void deactivate();
   // Before deactivate(), on a node that goes on: the origins learn that it is not their requests that ended this leader.
-  void give_back();
+  // They also learn which requests never began. `commands`: those that were not proposed.
+  void give_back(const std::vector<base::Origin>& commands = {});
   void take(Forward request, Reply reply);
   // The ledger or an image moved on: databases may be ready now, reads may be answerable.
   void progressed();
@@ -95,9 +96,10 @@ class Execution {
   };
   struct Line {
     std::unique_ptr<Executor> executor;
-    std::unique_ptr<Executor> jail;   // for what a leader may have died of (ARCHITECTURE 5.4)
-    Executor* last = nullptr;         // the one of them that runs, or ran last
-    std::vector<base::Origin> batch;  // what runs
+    std::unique_ptr<Executor> jail;       // for what a leader may have died of (ARCHITECTURE 5.4)
+    Executor* last = nullptr;             // the one of them that runs, or ran last
+    std::vector<base::Origin> batch;      // what runs
+    std::vector<base::Micros> deadlines;  // of `batch`
     base::Micros since = 0;
     bool given_up = false;           // a request of it does not end: the batch must not commit any more
     std::optional<Blocked> blocked;  // for so long that it may never end
@@ -128,6 +130,7 @@ class Execution {
   std::vector<Queued> next_batch(Line& line);
   void run(const Ledger::Database& database, std::vector<Queued> batch);
   void watch(base::DatabaseId db, Line& line);
+  void withdraw_late(Line& line);
   void ask_create(const std::string& name);
   void create_again();
   bool expire(std::deque<Queued>& queue, const base::Error& why);  // whether there was any
@@ -145,6 +148,7 @@ class Execution {
   void run_again(base::DatabaseId db, std::vector<Queued> batch, base::Micros delay);
   void answer(const base::Origin& origin, ForwardReply reply);
   void answer_result(ExecuteResult result, base::LogId committed, base::Index apply_through);
+  void answer_committed(BatchResult& result);
   void refuse(const base::Origin& origin, const base::Error& why);
   void keep(const base::Origin& origin, Taken& taken);
   void forget_body(Taken& taken);

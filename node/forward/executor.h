@@ -29,6 +29,11 @@ struct ExecuteResult {
   base::Result<base::Bytes> body = base::Bytes{};  // the answer (exec/request.h) or the request's own error
 };
 
+// A request of several statements can have an answer although its writes are gone. That answer has one of these marks as its last rowid
+// (formats.md, "Requests"), so the mark outlives the results.
+inline constexpr std::int64_t kRolledBack = INT64_MIN;            // a statement failed, and nothing was written
+inline constexpr std::int64_t kPartlyRolledBack = INT64_MIN + 1;  // a statement failed or rolled back; others may count
+
 struct BatchResult {
   // kCommitted: one entry carried all; kNotApplied with no error and empty id: the batch changed nothing (no entry was made).
   vfs::Outcome outcome;
@@ -52,6 +57,8 @@ class Executor {
   virtual void retire() {}
   // Rolls back a batch that has proposed nothing (a later term was seen, R7). A runaway statement is the executor's own to end.
   virtual void interrupt() = 0;
+  // Takes a request out of the batch that runs. True: it has not begun, and never will. Loop lane.
+  virtual bool withdraw(std::size_t /*request*/) { return false; }
   // A request of the batch that runs is past its time, and does not end: it is inside a function of SQLite that nobody can interrupt.
   struct Overdue {
     // After so much processor time it may never end.

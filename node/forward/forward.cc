@@ -15,11 +15,11 @@ using base::Code;
 constexpr base::Micros kRepeatAfter = 2 * base::kSecond;   // an unanswered request is sent again within its term
 constexpr base::Micros kRowsWait = 2 * base::kSecond;      // the full answer of a request that the log already shows
 constexpr base::Micros kMinimumTime = base::kMillisecond;  // the leader is told in these
+constexpr std::uint8_t kVersion = 1;                       // of requests and answers
 
 // Whether the result in an entry is all of the answer (formats.md, "Requests"). A leader leaves out the whole text of an answer
 // that is too long, and never a part of it. The answer to the kind "execute" has no text.
 bool is_whole(base::ByteView request, base::ByteView result) {
-  constexpr std::uint8_t kVersion = 1;
   constexpr std::uint8_t kExecute = 1;
   base::Reader asked(request);
   base::Reader answer(result);
@@ -28,6 +28,16 @@ bool is_whole(base::ByteView request, base::ByteView result) {
   answer.u64();  // last rowid
   const bool has_text = !answer.blob().empty();
   return answer.at_end() && (has_text || asked.u8() == kExecute);
+}
+
+// The mark of an answer (node/forward/executor.h), or any other number. The kinds "execute" and "returning" have a real rowid there.
+std::int64_t mark_of(base::ByteView request, base::ByteView result) {
+  constexpr std::uint8_t kReturning = 2;
+  base::Reader asked(request);
+  base::Reader answer(result);
+  if (asked.u8() != kVersion || answer.u8() != kVersion || asked.u8() <= kReturning) return 0;
+  answer.u64();  // rows changed
+  return static_cast<std::int64_t>(answer.u64());
 }
 
 }  // namespace
@@ -62,17 +72,24 @@ void Forwards::finish(Iterator it, base::Result<ExecuteReply> result) {
   done(std::move(result));
 }
 
-// Success promises that the next read on this node sees the write.
+// Success promises that the next read on this node sees the write. A request that was rolled back promises nothing.
 void Forwards::finish_unseen(Iterator it) {
   const base::Index at = it->second.result->committed.index;
   const base::Index needed = std::max(at, it->second.apply_through);
-  if (hooks_.applied(it->second.database, needed)) return finish(it, std::move(*it->second.result));
+  const std::int64_t mark = mark_of(it->second.body, it->second.result->body);
+  if (mark == kRolledBack || hooks_.applied(it->second.database, needed))
+    return finish(it, std::move(*it->second.result));
   if (!at)
     return finish(
         it, base::make_error(Code::kTimeout, "the statement changed nothing, but this node has not applied index " +
                                                  std::to_string(needed.value) +
                                                  " yet, which the leader has read; try again later"));
   const std::string index = std::to_string(at.value);
+  if (mark == kPartlyRolledBack)
+    return finish(it, base::make_error(Code::kUnknownOutcome,
+                                       "some statements of the request failed or were rolled back, and the others are "
+                                       "committed; this node has not applied them yet: call hql_wait_index(" +
+                                           index + "), then read the data"));
   finish(it,
          base::make_error(Code::kCommitted, "the statement is committed at index " + index +
                                                 ", but this node has not applied it yet, so reads here do not see it; "
@@ -84,7 +101,7 @@ void Forwards::try_send(Iterator it) {
   Pending& pending = it->second;
   if (pending.result || pending.error || pending.logged) return;
   const auto target = hooks_.target();
-  if (!target) return;
+  if (!target || target->term == pending.declined_in) return;
   // Sent in an earlier term: only the log says whether it is absent (R7).
   if (pending.sent && pending.term != target->term) return;
   const base::Micros left = pending.deadline - hooks_.now();
@@ -92,7 +109,7 @@ void Forwards::try_send(Iterator it) {
   Forward forward;
   forward.term = target->term;
   forward.origin = {incarnation_, boot_, it->first};
-  forward.lowest_pending = pending_.begin()->first;
+  forward.lowest_pending = std::min(pending_.begin()->first, reserved_.empty() ? UINT64_MAX : reserved_.begin()->first);
   forward.timeout_ms = static_cast<std::uint32_t>(std::min<base::Micros>(left / base::kMillisecond, UINT32_MAX));
   forward.database = pending.database;
   forward.body = pending.body;
@@ -133,14 +150,21 @@ void Forwards::on_reply(const ForwardReply& reply) {
       if (!pending.sent || pending.logged) return;
       // That node's stop is not ours: the next leader does it.
       if (reply.error.code == base::Code::kStopped && hooks_.no_leader().code != base::Code::kStopped)
-        pending.sent = false;
+        declined(pending);
       else
         finish(it, reply.error);
       return;
     case ForwardVerdict::kNotYours:
       pending.given_back = true;
+      if (pending.sent && !pending.logged && !reply.error.message.empty()) declined(pending);  // it never began
       return;
   }
+}
+
+// Another frame to that leader would make the outcome unknown again.
+void Forwards::declined(Pending& pending) {
+  pending.sent = false;
+  pending.declined_in = pending.term;
 }
 
 void Forwards::reached_term(base::Term term) {
@@ -237,6 +261,7 @@ void Forwards::peer_connected(base::NodeId peer) {
 
 void Forwards::tick() {
   const base::Micros now = hooks_.now();
+  std::erase_if(reserved_, [now](const auto& each) { return each.second <= now; });
   std::vector<std::uint64_t> sequences;
   for (const auto& [sequence, pending] : pending_) sequences.push_back(sequence);
   for (const std::uint64_t sequence : sequences) {

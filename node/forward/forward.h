@@ -39,6 +39,10 @@ class Forwards {
       : incarnation_(incarnation), boot_(boot), hooks_(std::move(hooks)) {}
 
   void begin(std::uint64_t sequence, std::string database, base::Bytes body, base::Micros deadline, Done done);
+  // A leader ignores the sequences below the lowest one that is pending. This keeps `sequence` usable until `deadline`.
+  void reserve(std::uint64_t sequence, base::Micros deadline) { reserved_[sequence] = deadline; }
+  // Ends the reservation; call begin() next. False: there was none.
+  [[nodiscard]] bool redeem(std::uint64_t sequence) { return reserved_.erase(sequence) != 0; }
   void on_reply(const ForwardReply& reply);
   // The committed entries, in order: first the term, then the decision.
   void reached_term(base::Term term);
@@ -61,6 +65,7 @@ class Forwards {
     Done done;
     bool sent = false;  // in `term`, outcome open
     base::Term term;
+    base::Term declined_in;  // its leader will not run it, so it waits for the next one
     base::NodeId leader;
     base::Micros sent_at = 0;
     bool given_back = false;             // that leader is none any more, and alive
@@ -73,6 +78,7 @@ class Forwards {
   };
   using Iterator = std::map<std::uint64_t, Pending>::iterator;
   void try_send(Iterator it);
+  static void declined(Pending& pending);
   void settle(Iterator it);  // answers it when its result may be seen
   void finish(Iterator it, base::Result<ExecuteReply> result);
   void commands_decided(const Decision& decision);
@@ -82,7 +88,8 @@ class Forwards {
   base::Incarnation incarnation_;
   std::uint64_t boot_;
   Hooks hooks_;
-  std::map<std::uint64_t, Pending> pending_;  // by sequence
+  std::map<std::uint64_t, Pending> pending_;        // by sequence
+  std::map<std::uint64_t, base::Micros> reserved_;  // deadlines, by sequence
 };
 
 }  // namespace node

@@ -3,6 +3,8 @@
 
 #include <memory>
 
+#include "cache/answers.h"
+
 namespace node {
 namespace {
 
@@ -87,6 +89,35 @@ void Statements::begin(const cache::Command& command, Micros deadline, Forwards:
   begin(std::string(), cache::encode(command), deadline, std::move(done));
 }
 
+CommandTicket Statements::reserve(Micros deadline) {
+  const CommandTicket ticket{site_.next_origin(), databases_.ledger().at().index};
+  forwards_.reserve(ticket.origin.sequence, deadline);
+  return ticket;
+}
+
+void Statements::begin(const cache::Command& command, const CommandTicket& ticket, Micros deadline,
+                       Forwards::Done done) {
+  if (site_.life.end() || site_.life.stopping()) return done(hub_.unavailable());
+  const bool own = ticket.origin.incarnation == site_.self.incarnation && ticket.origin.boot == site_.boot;
+  if (!own || !forwards_.redeem(ticket.origin.sequence))
+    return done(base::make_error(base::Code::kTimeout, "the ticket of the command is not valid any more; not applied"));
+  forwards_.begin(ticket.origin.sequence, {}, cache::encode(command), deadline, std::move(done));
+}
+
+// A leader keeps commands in order, and takes nothing of an earlier run once it has heard this one (Execution::forget_below). So when a
+// command of this run is decided, the lost one is in the log before it, or never will be.
+void Statements::find(const CommandTicket& ticket, Micros deadline, Node::FoundCommand done) {
+  if (ticket.origin.incarnation == site_.self.incarnation && ticket.origin.boot >= site_.boot)
+    return done(base::make_error(base::Code::kUnknownOutcome,
+                                 "the answer to the command was lost; whether it was applied is not known"));
+  if (auto found = earlier_.find(ticket.origin, ticket.after); found && *found) return done(std::move(found));
+  const cache::Remove nothing{cache::kAnswers, "nothing"};
+  begin(nothing, deadline, [this, ticket, done = std::move(done)](const base::Result<ExecuteReply>& decided) {
+    if (!decided) return done(decided.error());
+    done(earlier_.find(ticket.origin, ticket.after));
+  });
+}
+
 // The leader, when it is known and can be reached.
 std::optional<Forwards::Target> Statements::target() const {
   if (!driver_.has_core() || site_.life.over()) return std::nullopt;
@@ -135,8 +166,24 @@ void Statements::take(Forward forward, Execution::Reply reply) {
   if (early) {
     early_.emplace_back(std::move(forward), std::move(reply));
   } else {
+    refuse_in_time(Micros{forward.timeout_ms} * base::kMillisecond);
     execution_.take(std::move(forward), std::move(reply));
   }
+}
+
+// The leader gives a request up after nine tenths of its time, and its origin must hear that in the last tenth. For a short timeout
+// the next tick is too late. Requests share the timers.
+void Statements::refuse_in_time(Micros timeout) {
+  const Micros margin = timeout / 20;
+  if (margin >= site_.config.heartbeat_ms * base::kMillisecond) return;
+  const Micros earliest = site_.now() + timeout / 10 * 9;
+  const Micros at = earliest + margin;
+  if (const auto timer = timers_.upper_bound(earliest); timer != timers_.end() && *timer <= at) return;
+  timers_.insert(at);
+  site_.parts.loop->post_at(at, [this, at] {
+    timers_.erase(at);
+    if (!site_.life.over()) tick();
+  });
 }
 
 void Statements::activate(base::Term term) {
@@ -147,14 +194,20 @@ void Statements::activate(base::Term term) {
 void Statements::decided(const Decision& decision) {
   if (decision.effect == Effect::kCommands && execution_.active())
     for (const CommandAnswer& answer : decision.answers) execution_.applied(answer.origin);
+  earlier_.decided(decision, site_.boot);
   forwards_.decided(decision);
   commands_.decided(decision);
 }
 
+void Statements::jumped() {
+  earlier_.jumped(databases_.ledger().at().index);
+  forwards_.jumped();
+}
+
 void Statements::deactivate() {
-  commands_.clear();
+  const std::vector<base::Origin> not_proposed = commands_.clear();
   if (execution_.active()) {
-    if (!site_.life.over()) execution_.give_back();
+    if (!site_.life.over()) execution_.give_back(not_proposed);
     execution_.deactivate();
   }
   if (driver_.has_core() && driver_.core().is_leader()) return;
@@ -168,10 +221,11 @@ void Statements::progressed() {
   execution_.progressed();
 }
 
+// The leader's side goes first: it knows which requests of this node never began.
 void Statements::tick() {
-  forwards_.tick();
   execution_.tick();
   commands_.tick();
+  forwards_.tick();
 }
 
 }  // namespace node

@@ -5,6 +5,7 @@
 #include <deque>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -12,6 +13,7 @@
 #include "node/apply/reads.h"
 #include "node/cluster/peers.h"
 #include "node/forward/command_batch.h"
+#include "node/forward/earlier_commands.h"
 #include "node/forward/execution.h"
 #include "node/forward/forward.h"
 #include "node/hub.h"
@@ -27,6 +29,12 @@ class Statements {
   void begin(const std::string& database, base::Bytes body, base::Micros deadline, Forwards::Done done);
   // Runs at its place in the log, exactly once; the answer is ExecuteReply::applied. Without an answer by `deadline`: kUnknownOutcome.
   void begin(const cache::Command& command, base::Micros deadline, Forwards::Done done);
+  // As the calls of Node for commands with a ticket.
+  CommandTicket reserve(base::Micros deadline);
+  void begin(const cache::Command& command, const CommandTicket& ticket, base::Micros deadline, Forwards::Done done);
+  void find(const CommandTicket& ticket, base::Micros deadline, Node::FoundCommand done);
+  // Start-up: what recovery has decided.
+  void restore(EarlierCommands commands) { earlier_ = std::move(commands); }
   // Whether the batch that runs on `db` may still propose (R7).
   [[nodiscard]] bool may_propose(base::DatabaseId db) const { return execution_.may_propose(db); }
 
@@ -50,7 +58,7 @@ class Statements {
   void progressed();
 
   // The log begins anew after entries that were never seen here: requests that were sent may be among them.
-  void jumped() { forwards_.jumped(); }
+  void jumped();
 
   void tick();
   void abandon(const base::Error& why) { forwards_.abandon(why); }
@@ -62,6 +70,7 @@ class Statements {
   [[nodiscard]] bool applied(const std::string& database, base::Index index) const;
   bool send(base::NodeId leader, Forward forward);
   void take(Forward forward, Execution::Reply reply);
+  void refuse_in_time(base::Micros timeout);
 
   Site& site_;
   Hub& hub_;
@@ -71,8 +80,10 @@ class Statements {
   Reads& reads_;
   CommandBatch commands_;
   Forwards forwards_;
+  EarlierCommands earlier_;
   Execution execution_;
   std::deque<std::pair<Forward, Execution::Reply>> early_;  // for a term that this node leads and cannot serve yet
+  std::set<base::Micros> timers_;                           // of refuse_in_time()
 };
 
 }  // namespace node

@@ -43,9 +43,10 @@ struct Seen {
 };
 
 // Decides `entry`, and keeps what the applier has to do. The applier reads the bytes of a transaction from the log again.
-Decision replay(Ledger& ledger, Entry entry, std::vector<Decision>& to_apply) {
+Decision replay(Ledger& ledger, Entry entry, std::vector<Decision>& to_apply, EarlierCommands& commands) {
   if (!entry.payload) entry.payload = base::share({});
   Decision decision = ledger.decide(entry);
+  commands.decided(decision, UINT64_MAX);
   if (decision.effect != Effect::kPublish && decision.effect != Effect::kCreate && decision.effect != Effect::kDrop)
     return decision;
   Decision& kept = to_apply.emplace_back(decision);
@@ -57,12 +58,13 @@ Decision replay(Ledger& ledger, Entry entry, std::vector<Decision>& to_apply) {
 
 class Scanner {
  public:
-  Scanner(Ledger start, pages::ImageFactory& images) : ledger_(std::move(start)), images_(images) {
+  Scanner(Ledger start, base::Incarnation self, pages::ImageFactory& images)
+      : ledger_(std::move(start)), commands_(self, ledger_.at().index), images_(images) {
     for (const auto& [id, database] : ledger_.databases()) see(database);
   }
 
   void each(const Entry& entry) {
-    const Decision decision = replay(ledger_, entry, decisions_);
+    const Decision decision = replay(ledger_, entry, decisions_, commands_);
     if (decision.effect == Effect::kCreate) see(*ledger_.find(decision.db));
     if (decision.effect == Effect::kPublish) add_candidate(decision);
   }
@@ -70,6 +72,7 @@ class Scanner {
   // At the end of the log.
   Ledger& ledger() { return ledger_; }
   std::vector<Decision>& decisions() { return decisions_; }
+  EarlierCommands& commands() { return commands_; }
   // Parts whose payload the ledger did not keep are fetched with this.
   std::function<base::SharedBytes(LogId)> fetch;
 
@@ -108,6 +111,7 @@ class Scanner {
 
   Ledger ledger_;
   std::vector<Decision> decisions_;
+  EarlierCommands commands_;
   pages::ImageFactory& images_;
   std::map<base::DatabaseId, Seen> seen_;
   std::map<std::string, base::DatabaseId> owners_;  // of the files, by name
@@ -211,7 +215,7 @@ class Recovery {
   // `shared`: the shared state of `start`, or null.
   Result<RecoveredNode> run(std::shared_ptr<cache::State> shared) {
     HQL_TRY(take_log());
-    Scanner scanner(ledger_at(start_, std::move(shared)), images_);
+    Scanner scanner(ledger_at(start_, std::move(shared)), meta_.incarnation, images_);
     scanner.fetch = [this](LogId id) -> base::SharedBytes {
       auto entries = opened_.log->read(id.index, id.index, 1);
       return entries && !entries->empty() ? entries->front().payload : nullptr;
@@ -236,6 +240,7 @@ class Recovery {
     if (start_.at.index == from && last_ == found_ && scanner.ledger().at().index == std::max(committed_, from)) {
       out_.ledger = std::move(scanner.ledger());
       out_.decisions = std::move(scanner.decisions());
+      out_.commands = std::move(scanner.commands());
     } else {
       scanner.ledger() = Ledger();  // a large shared state is in memory only once
       HQL_TRY(decide());
@@ -345,8 +350,9 @@ class Recovery {
   // Up to the commit: the ledger there, and what the applier has to do.
   Status decide() {
     out_.ledger = ledger_at(start_, start_.shared && out_.shared_file ? load_shared_(start_.shared) : nullptr);
+    out_.commands = EarlierCommands(meta_.incarnation, start_.at.index);
     return scan(*opened_.log, start_.at.index, committed_,
-                [this](const Entry& entry) { replay(out_.ledger, entry, out_.decisions); });
+                [this](const Entry& entry) { replay(out_.ledger, entry, out_.decisions, out_.commands); });
   }
 
   wal::Opened& opened_;

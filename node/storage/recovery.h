@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "node/apply/ledger.h"
+#include "node/forward/earlier_commands.h"
 #include "node/storage/ahead.h"
 #include "node/storage/meta.h"
 #include "pages/image.h"
@@ -31,6 +32,7 @@ struct RecoveredNode {
   base::Index shared_file;  // from which its shared state was read; 0: from none
   std::vector<OpenedDatabase> databases;
   std::vector<Decision> decisions;    // up to restored.applied, in order, for the applier
+  EarlierCommands commands;           // likewise
   std::vector<std::string> warnings;  // databases that were ahead of the log, and what was done with them
 };
 

@@ -31,11 +31,6 @@ base::Error no_room_for_request() {
                           "too many large requests are under way; nothing was applied, try again later");
 }
 
-base::Error no_room_for_rows() {
-  return base::make_error(base::Code::kCommitted,
-                          "committed, but what it returned is not available: too many large answers are under way");
-}
-
 int status_of(base::Code code) {
   using base::Code;
   switch (code) {

@@ -22,9 +22,8 @@ std::string refusal_body(const std::string& why);
 void send_error(Answer& answer, int status, const std::string& why);
 // "hiqlite: HQL_...: ..." with the status that fits its code.
 void send_error(Answer& answer, const base::Error& error);
-// After Answer::hold() has said no: before anything ran, and after a commit.
+// After Answer::hold() has said no, before anything ran.
 base::Error no_room_for_request();
-base::Error no_room_for_rows();
 int status_of(base::Code code);
 void send_refusal(Answer& answer, const Refusal& refusal);
 

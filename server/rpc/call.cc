@@ -67,6 +67,10 @@ constexpr unsigned kArguments[] = {
     kText | kNumber | kTimeout,                     // kAwaitGroup
     kTimeout | kRequest,                            // kJoinGroup
     kRequest,                                       // kFindCommit
+    kTimeout,                                       // kReserveCommand
+    kTimeout | kRequest | kKey,                     // kApplyReserved
+    kTimeout | kRequest | kKey,                     // kFindCommand
+    kText | kNumber | kTimeout,                     // kWaitReadable
 };
 static_assert(std::size(kArguments) == static_cast<std::size_t>(kLastOp));
 
@@ -88,6 +92,8 @@ bool may_repeat(const Call& call) {
     case Op::kBootstrap:
     case Op::kMember:
     case Op::kApply:
+    case Op::kApplyReserved:
+    case Op::kFindCommand:  // its caller tells its errors from those of the way there
     case Op::kBackup:
     case Op::kRestore:
     case Op::kDeleteBackup:
@@ -98,13 +104,15 @@ bool may_repeat(const Call& call) {
   }
 }
 
-base::Error error_of_repeat(const Call& call, const base::Error& lost, const base::Error& later) {
+base::Error final_error(const Call& call, const std::optional<base::Error>& lost, const base::Error& last) {
+  const bool reads = may_repeat(call) && call.op != Op::kExecute && call.op != Op::kCreateDatabase;
+  if (reads && last.code == base::Code::kUnknownOutcome) return base::make_error(base::Code::kTimeout, last.message);
   // The executor looks for the first attempt's answer before it runs a statement.
-  const bool decided = later.code == base::Code::kSql || later.code == base::Code::kCommitted;
-  if (call.op != Op::kExecute || decided) return later;
+  const bool decided = last.code == base::Code::kSql || last.code == base::Code::kCommitted;
+  if (!lost || reads || decided || last.code == base::Code::kUnknownOutcome) return last;
   return base::make_error(base::Code::kUnknownOutcome,
-                          lost.message + "; whether it was applied is not known: asking again ended with HQL_" +
-                              std::string(base::code_info(later.code).name));
+                          lost->message + "; whether it was applied is not known: asking again ended with HQL_" +
+                              std::string(base::code_info(last.code).name));
 }
 
 base::Bytes encode(const Call& call) {
@@ -160,9 +168,8 @@ base::Result<Executed> decode_executed(base::ByteView bytes) {
 base::Result<exec::Answer> answer_in(base::ByteView reply, const exec::Request& request) {
   HQL_ASSIGN(executed, decode_executed(reply));
   HQL_ASSIGN(answer, exec::decode_answer(executed.answer));
-  if (executed.rows_lost && exec::returns_rows(request) && answer.json.empty())
-    return base::make_error(base::Code::kCommitted,
-                            "committed, but its rows are not available: the leader that ran it has gone");
+  if (exec::returns_rows(request) && answer.json.empty())
+    return exec::without_results(request.kind, answer, exec::why_lost(executed.rows_lost));
   return std::move(answer);
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "base/bytes.h"
@@ -80,8 +81,15 @@ enum class Op : std::uint8_t {
   kAwaitGroup = 55,  // text: database, number: group, timeout -> number: 1 when it is committed
   kJoinGroup = 56,   // timeout, request: the change -> what became of it
   kFindCommit = 57,  // request: the commit that a former owner did not answer -> outcome
+  // kApply for an attached process, which may outlive the owner (ext/owner_writes.h). The ticket is in `key`.
+  kReserveCommand = 58,  // timeout -> ticket
+  kApplyReserved = 59,   // timeout, request: a command, key -> value
+  kFindCommand =
+      60,  // the same, for the next owner -> what kApplyReserved would have answered; kNotFound: it is absent
+  // kBarrier and kWaitIndex, which also wait for a database that has stopped (server/rpc/wait_readable.h).
+  kWaitReadable = 61,  // text: databases, number: index, timeout -> number: index
 };
-inline constexpr Op kLastOp = Op::kFindCommit;
+inline constexpr Op kLastOp = Op::kWaitReadable;
 
 // Only the arguments that the operation has are sent.
 struct Call {
@@ -97,8 +105,9 @@ struct Call {
 };
 // Whether a call whose answer was lost may be sent again.
 bool may_repeat(const Call& call);
-// The error to report for a call that was sent again after `lost`, and then failed with `later`. The first attempt of a write may still count.
-base::Error error_of_repeat(const Call& call, const base::Error& lost, const base::Error& later);
+// The error to report for a call whose last attempt failed with `last`. `lost`: an earlier attempt got no answer, and a write may still count.
+// A call that changes nothing has no unknown outcome: it ends with kTimeout.
+base::Error final_error(const Call& call, const std::optional<base::Error>& lost, const base::Error& last);
 base::Bytes encode(const Call& call);
 base::Result<Call> decode_call(base::ByteView bytes);  // kProtocol; hostile input (R18)
 
@@ -110,7 +119,7 @@ struct Executed {
 };
 base::Bytes encode(const Executed& executed);
 base::Result<Executed> decode_executed(base::ByteView bytes);
-// The answer for the caller of `request`. kCommitted when there should be rows but they are lost.
+// The answer for the caller of `request`. When there should be rows but they are lost: exec::without_results().
 base::Result<exec::Answer> answer_in(base::ByteView reply, const exec::Request& request);
 base::Bytes encode_number(std::uint64_t number);
 base::Result<std::uint64_t> decode_number(base::ByteView bytes);

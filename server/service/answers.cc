@@ -17,10 +17,14 @@ namespace {
 constexpr std::string_view kOfCall = " call ";  // behind the number of the database; then come the seconds
 constexpr base::Micros kLonger = 30 * base::kSecond;
 
-base::Micros time_of(const std::string& key) {
+bool is_of_call(const std::string& key) {
   const std::size_t at = key.find(' ');
-  if (at == std::string::npos || key.compare(at, kOfCall.size(), kOfCall) != 0) return kAnswerTime;
-  const long long seconds = std::strtoll(key.c_str() + at + kOfCall.size(), nullptr, 10);
+  return at != std::string::npos && key.compare(at, kOfCall.size(), kOfCall) == 0;
+}
+
+base::Micros time_of(const std::string& key) {
+  if (!is_of_call(key)) return kAnswerTime;
+  const long long seconds = std::strtoll(key.c_str() + key.find(' ') + kOfCall.size(), nullptr, 10);
   return std::clamp<base::Micros>(seconds, 1, kAnswerTime / base::kSecond) * base::kSecond;
 }
 
@@ -49,8 +53,10 @@ std::optional<base::Bytes> find_answer(const std::string& data_dir, const std::s
 }
 
 base::Status keep_answer(node::Node& node, sqlite3* db, const std::string& key, base::Bytes answer) {
+  // A call can do without its key. Half of the room stays for the keys that users have asked for.
+  const std::uint64_t room = is_of_call(key) ? kAnswersBytesMax / 2 : kAnswersBytesMax;
   for (const cache::CacheInfo& each : node.shared()->caches().list())
-    if (cache::is_answers(each.name) && each.bytes > kAnswersBytesMax)
+    if (cache::is_answers(each.name) && each.bytes > room)
       return base::make_error(base::Code::kFull,
                               "the cluster remembers as many idempotency keys as it can; each is forgotten after an "
                               "hour; nothing was applied");

@@ -26,7 +26,7 @@ using Answer = base::Future<Result<Bytes>>;
 
 bool writes(rpc::Op op) {
   return op == rpc::Op::kExecute || op == rpc::Op::kDrop || op == rpc::Op::kApply || op == rpc::Op::kLock ||
-         op == rpc::Op::kKvPut;
+         op == rpc::Op::kKvPut || op == rpc::Op::kMember;
 }
 
 base::Error stopped_early(rpc::Op op) {

@@ -21,13 +21,18 @@ using base::Result;
 
 }  // namespace
 
+vfs::Database* find_usable(node::Node& node, vfs::Images& images, const std::string& name) {
+  vfs::Database* const database = images.find(name);
+  return database != nullptr && node.may_open(name, database->params().id) ? database : nullptr;
+}
+
 void AttachedWriters::serve(std::uint64_t line, rpc::Call call, Answered done) {
   const auto found = writers_.find(line);
   const WriterPtr writer = found == writers_.end() ? nullptr : found->second;
   const Micros deadline = deadline_in(node_, call.timeout_ms);
   switch (call.op) {
     case rpc::Op::kDatabase: {
-      if (vfs::Database* const database = images_.find(call.text))
+      if (vfs::Database* const database = find_usable(node_, images_, call.text))
         return done(rpc::encode(vfs::AttachedDatabaseInfo{database->params().id, database->params().page_size}));
       return done(base::make_error(Code::kNotFound, "no database \"" + call.text + "\"; hql_databases lists them"));
     }
@@ -134,9 +139,15 @@ void AttachedWriters::begin(std::uint64_t line, const rpc::Call& call, const Ans
   };
   if (finishing_)
     return later(base::make_error(Code::kBusy, "the node is stopping; the next one will take this write"));
-  vfs::Database* const database = images_.find(call.text);
-  if (database == nullptr || database->params().id.value != call.number)
+  const base::DatabaseId db(call.number);
+  vfs::Database* const database = find_usable(node_, images_, call.text);
+  if (database == nullptr || database->params().id != db) {
+    // The id of a database is the index of its creation.
+    if (node_.database_id(call.text) == db || node_.applied().value < db.value)
+      return later(
+          base::make_error(Code::kBusy, "database " + call.text + " is being copied to this node, or awaits repair"));
     return done(base::make_error(Code::kDropped, "database " + call.text + " was dropped; open it again"));
+  }
   std::shared_ptr<Place>& place = places_[line];
   if (place == nullptr || place->queue != database->queue()) place = std::make_shared<Place>(Place{database->queue()});
   const auto writer = std::make_shared<Writer>(line, *database, place);

@@ -17,6 +17,9 @@
 
 namespace server {
 
+// The database of that name, if connections may use it (Node::may_open()). Any thread.
+vfs::Database* find_usable(node::Node& node, vfs::Images& images, const std::string& name);
+
 class AttachedWriters {
  public:
   AttachedWriters(node::Node& node, vfs::Images& images, base::Lane& loop, base::Lane& apply, base::Lane& maintenance)

@@ -213,6 +213,7 @@ void RemoteCaller::query(rpc::Call call, const Done& done) {
     return done(base::make_error(Code::kBusy, "too many reads wait on this node; try again later"));
   const Micros deadline = deadline_in(service_.node, call.timeout_ms);
   const base::Index seen(call.number);
+  const std::string database = call.text.empty() ? service_.node.config().filename_db : call.text;
   // The node may keep this until its end, and must not be the last to hold a caller.
   const auto run = [weak = weak_from_this(), call = std::move(call), source = request->statements.front(),
                     done](const Status& fresh) {
@@ -225,12 +226,15 @@ void RemoteCaller::query(rpc::Call call, const Done& done) {
     });
     if (!taken) done(base::make_error(Code::kStopped, "the node is stopping"));
   };
-  service_.node.wait_applied(seen, deadline,
-                             [&node = service_.node, level = *level, deadline, run, done](const Status& applied) {
-                               if (!applied) return done(applied.error());
-                               if (level.local) return run({});
-                               node.freshen(level.age_max, deadline, run);
-                             });
+  service_.node.wait_applied(
+      seen, deadline,
+      [&node = service_.node, database, seen, level = *level, deadline, run, done](const Status& applied) {
+        if (!applied) return done(applied.error());
+        node.wait_readable(database, seen, deadline, [&node, database, level, deadline, run](const Status& readable) {
+          if (!readable || level.local) return run(readable);
+          node.freshen(database, level.age_max, deadline, run);
+        });
+      });
 }
 
 void RemoteCaller::send(std::uint64_t id, Result<Bytes> result) {

@@ -5,12 +5,14 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "base/fault.h"
 #include "base/text/json.h"
 #include "exec/request.h"
 #include "exec/submit.h"
 #include "node/cluster/member_order.h"
 #include "node/key_values.h"
 #include "server/changes/feeds.h"
+#include "server/rpc/wait_readable.h"
 #include "server/service/attached_writers.h"
 #include "server/service/backup/backups.h"
 #include "server/service/kv_put.h"
@@ -109,9 +111,50 @@ void order_member(node::Node& node, const node::MemberOrder& order, base::Micros
   });
 }
 
+// One database of the list after the other. An empty list means all.
+void wait_for_each(node::Node& node, const std::string& databases, base::Index index, base::Micros deadline,
+                   const Answered& done) {
+  const std::size_t end = databases.find(rpc::kBetweenDatabases);
+  const std::string rest = end != std::string::npos ? databases.substr(end + 1) : "";
+  node.wait_readable(databases.substr(0, end), index, deadline,
+                     [&node, rest, index, deadline, done](const base::Status& readable) {
+                       if (!readable) return done(readable.error());
+                       if (rest.empty()) return done(rpc::encode_number(index.value));
+                       wait_for_each(node, rest, index, deadline, done);
+                     });
+}
+
+void wait_readable(node::Node& node, const rpc::Call& call, base::Micros deadline, const Answered& done) {
+  // A connection has at most 125 attached databases.
+  constexpr std::ptrdiff_t kDatabasesMax = 126;
+  if (std::count(call.text.begin(), call.text.end(), rpc::kBetweenDatabases) >= kDatabasesMax)
+    return done(base::make_error(base::Code::kProtocol,
+                                 "a wait for more than " + std::to_string(kDatabasesMax) + " databases"));
+  const auto then = [&node, databases = call.text, deadline, done](const Result<base::Index>& index) {
+    if (!index) return done(index.error());
+    wait_for_each(node, databases, *index, deadline, done);
+  };
+  const base::Index index(call.number);
+  if (index == rpc::kAcknowledged) return node.barrier(deadline, then);
+  node.wait_applied(index, deadline, [then, index](const base::Status& applied) {
+    if (!applied) return then(applied.error());
+    then(index);
+  });
+}
+
 node::Force force_of(std::uint64_t number) {
   if (number == 1) return node::Force::kDo;
   return number == 2 ? node::Force::kFirstStartOnly : node::Force::kExplain;
+}
+
+// For the writes whose outcome an attached process learns from the next owner.
+Answered with_fault_points(rpc::Op op, Answered done) {
+  if (op != rpc::Op::kExecute && op != rpc::Op::kApplyReserved && op != rpc::Op::kDrop) return done;
+  static_cast<void>(HQL_FAULT_POINT("service.write"));
+  return [done = std::move(done)](Result<Bytes> reply) {
+    static_cast<void>(HQL_FAULT_POINT("service.answer"));
+    done(std::move(reply));
+  };
 }
 
 }  // namespace
@@ -132,6 +175,7 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
   auto call = rpc::decode_call(request);
   if (!call) return done(call.error());
   const base::Micros deadline = deadline_in(node, call->timeout_ms);
+  done = with_fault_points(call->op, std::move(done));
   switch (call->op) {
     case rpc::Op::kStatus:
       return done(text_bytes(status_json(service)));
@@ -149,6 +193,8 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
       return node.barrier(deadline, numbered<base::Index>(std::move(done)));
     case rpc::Op::kWaitIndex:
       return node.wait_applied(base::Index(call->number), deadline, plain(std::move(done)));
+    case rpc::Op::kWaitReadable:
+      return wait_readable(node, *call, deadline, done);
     case rpc::Op::kSnapshot:
       return node.snapshot(numbered<base::Index>(std::move(done)));
     case rpc::Op::kCompact:
@@ -170,6 +216,9 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
     case rpc::Op::kEvents:
       return done(text_bytes(events_json(node.events(call->number))));
     case rpc::Op::kApply:
+    case rpc::Op::kReserveCommand:
+    case rpc::Op::kApplyReserved:
+    case rpc::Op::kFindCommand:
     case rpc::Op::kCacheGet:
     case rpc::Op::kCacheTtl:
     case rpc::Op::kCounterGet:

@@ -42,20 +42,71 @@ bool of_node(const cache::Command& command) {
          std::holds_alternative<cache::Limits>(command);
 }
 
+// Whether the answer says that the command found another value than it wanted, or none.
+bool changed_nothing(const cache::Command& command, const Value& answer) {
+  if (std::holds_alternative<cache::CompareAndSet>(command)) return answer == Value(std::int64_t{0});
+  return base::is_null(answer) &&
+         (std::holds_alternative<cache::Take>(command) || std::holds_alternative<cache::Replace>(command));
+}
+
+// Answers a command once the databases of this node have what was committed before it. The callbacks share `command`.
+std::function<void(const Result<cache::Applied>&)> then_answer(node::Node& node,
+                                                               std::shared_ptr<const cache::Command> command,
+                                                               Micros deadline, Answered done) {
+  return
+      [&node, command = std::move(command), deadline, done = std::move(done)](const Result<cache::Applied>& applied) {
+        if (!applied) return done(applied.error());
+        if (!applied->answer) return done(applied->answer.error());
+        node.follow(*command, deadline, [done, command, answer = *applied->answer](const base::Status& followed) {
+          if (followed) return done(rpc::encode_value(answer));
+          if (!changed_nothing(*command, answer)) return done(followed.error());
+          done(base::make_error(base::Code::kTimeout,
+                                "the command changed nothing, but the databases of this node do not "
+                                "have yet what was committed before it; try again later"));
+        });
+      };
+}
+
+// A ticket:  u64 incarnation | u64 boot | u64 sequence | u64 index
+void reserve(node::Node& node, const rpc::Call& call, Answered done) {
+  node.reserve_command(deadline_in(node, call.timeout_ms), [done = std::move(done)](const node::CommandTicket& ticket) {
+    base::Writer out;
+    out.u64(ticket.origin.incarnation.value);
+    out.u64(ticket.origin.boot);
+    out.u64(ticket.origin.sequence);
+    out.u64(ticket.after.value);
+    done(out.take());
+  });
+}
+
+Result<node::CommandTicket> decode_ticket(const std::string& bytes) {
+  base::Reader in(base::view_of(bytes));
+  const node::CommandTicket ticket{{base::Incarnation{in.u64()}, in.u64(), in.u64()}, base::Index{in.u64()}};
+  if (!in.at_end()) return base::make_error(base::Code::kProtocol, "the ticket of a command is malformed");
+  return ticket;
+}
+
 void apply(node::Node& node, const rpc::Call& call, Answered done) {
   auto command = cache::decode_command(call.request);
   if (!command) return done(command.error());
   if (of_node(*command))
     return done(base::make_error(base::Code::kProtocol, "a command that only a node itself may write"));
   const Micros deadline = deadline_in(node, call.timeout_ms);
-  const auto kept = std::make_shared<const cache::Command>(std::move(*command));  // shared by copies of the callback
-  node.apply(*kept, deadline, [&node, kept, deadline, done = std::move(done)](const Result<cache::Applied>& applied) {
-    if (!applied) return done(applied.error());
-    if (!applied->answer) return done(applied->answer.error());
-    node.follow(*kept, deadline, [done, answer = *applied->answer](const base::Status& followed) {
-      if (!followed) return done(followed.error());
-      done(rpc::encode_value(answer));
-    });
+  const auto kept = std::make_shared<const cache::Command>(std::move(*command));
+  if (call.op == rpc::Op::kApply)
+    return node.apply(*kept, deadline, then_answer(node, kept, deadline, std::move(done)));
+  const auto ticket = decode_ticket(call.key);
+  if (!ticket) return done(ticket.error());
+  const auto answer = then_answer(node, kept, deadline, done);
+  if (call.op == rpc::Op::kApplyReserved) return node.apply_reserved(*kept, *ticket, deadline, answer);
+  node.find_command(*ticket, deadline, [answer, done](const Result<std::optional<cache::Applied>>& found) {
+    if (found && *found) return answer(**found);
+    if (found) return done(base::make_error(base::Code::kNotFound, "the command was not applied"));
+    if (found.error().code == base::Code::kUnknownOutcome) return done(found.error());
+    done(base::make_error(base::Code::kUnknownOutcome,
+                          "the owner of the node ended during the command; whether it was "
+                          "applied is not known: asking again ended with HQL_" +
+                              std::string(base::code_info(found.error().code).name)));
   });
 }
 
@@ -231,7 +282,11 @@ Bytes counter_value(const cache::SharedEntry& entry) {
 
 void serve_shared(node::Node& node, std::uint64_t asker, const rpc::Call& call, Answered done) {
   switch (call.op) {
+    case rpc::Op::kReserveCommand:
+      return reserve(node, call, std::move(done));
     case rpc::Op::kApply:
+    case rpc::Op::kApplyReserved:
+    case rpc::Op::kFindCommand:
       return apply(node, call, std::move(done));
     case rpc::Op::kCacheGet:
       return find(node, call, std::move(done));

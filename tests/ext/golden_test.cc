@@ -52,6 +52,21 @@ TEST(Golden, BackupRanges_IsVersion1) {
 
 TEST(Golden, TurnCalls_AreVersion1) { expect_golden_calls("turn_calls_v1", rpc::Op::kTakeTurn, rpc::Op::kFindCommit); }
 
+TEST(Golden, OutcomeCalls_AreVersion1) {
+  expect_golden_calls("outcome_calls_v1", rpc::Op::kReserveCommand, rpc::Op::kWaitReadable);
+}
+
+// A write that waits for such a call has not begun.
+TEST(Call, ReadWithoutAnAnswer_TimesOut_AWriteIsUnknown) {
+  const base::Error lost = base::make_error(base::Code::kUnknownOutcome, "no answer");
+  const base::Error gone = base::make_error(base::Code::kNotStarted, "no owner");
+  EXPECT_EQ(rpc::final_error({rpc::Op::kWaitReadable}, {}, lost).code, base::Code::kTimeout);
+  EXPECT_EQ(rpc::final_error({rpc::Op::kWaitReadable}, lost, gone).code, base::Code::kNotStarted);
+  EXPECT_EQ(rpc::final_error({rpc::Op::kExecute}, {}, gone).code, base::Code::kNotStarted);
+  EXPECT_EQ(rpc::final_error({rpc::Op::kExecute}, lost, gone).code, base::Code::kUnknownOutcome);
+  EXPECT_EQ(rpc::final_error({rpc::Op::kApply}, {}, lost).code, base::Code::kUnknownOutcome);
+}
+
 template <class Value>
 void expect_golden_value(const std::string& name, const Value& value, base::Result<Value> (*decode)(base::ByteView)) {
   base::Bytes bytes = check_golden(name, rpc::encode(value));

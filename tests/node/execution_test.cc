@@ -34,6 +34,7 @@ class ScriptedExecutor : public Executor {
     std::vector<ExecuteRequest> batch;
     std::function<void(BatchResult)> done;
     bool jailed = false;
+    std::size_t begun = SIZE_MAX;  // so many of its requests
   };
   ScriptedExecutor(std::deque<Run>& runs, const std::optional<Overdue>& overdue, bool jail)
       : runs_(runs), overdue_(overdue), jail_(jail) {}
@@ -42,6 +43,7 @@ class ScriptedExecutor : public Executor {
   }
   bool needs_own_batch(const ExecuteRequest& request) const override { return request.body.front() == kAlone; }
   void interrupt() override {}
+  bool withdraw(std::size_t request) override { return !runs_.empty() && request >= runs_.front().begun; }
   std::optional<Overdue> overdue(base::Micros) override { return overdue_; }
 
  private:
@@ -597,6 +599,39 @@ TEST_F(GatheringExecutionTest, LoneCaller_NeverWaits) {
     end_committed(8);
   }
   EXPECT_TRUE(tasks_.empty());
+}
+
+TEST_F(ExecutionTest, InABatchAndNotBegunAtItsDeadline_IsRefused) {
+  create("app.db");
+  take(1);
+  take(2);
+  take(3);
+  end_committed(0);
+  ASSERT_EQ(runs_.front().batch.size(), 2u);
+  runs_.front().begun = 1;
+  now_ += 9 * base::kSecond;
+  execution_.tick();
+  EXPECT_EQ(answers_.count(2), 0u);
+  EXPECT_EQ(answers_.at(3).error.code, base::Code::kTimeout);
+  end_committed(0);
+  EXPECT_EQ(answers_.at(2).verdict, ForwardVerdict::kDone);
+  EXPECT_EQ(answers_.at(3).verdict, ForwardVerdict::kRefused);
+}
+
+TEST_F(ExecutionTest, LeaderThatStepsDown_SaysWhichRequestsNeverBegan) {
+  create("app.db");
+  take(1);
+  take(2);
+  take(3);
+  end_committed(0);
+  runs_.front().begun = 1;
+  take(4);
+  take(5, "new.db");
+  execution_.give_back();
+  for (std::uint64_t sequence = 2; sequence <= 5; ++sequence) {
+    EXPECT_EQ(answers_.at(sequence).verdict, ForwardVerdict::kNotYours) << sequence;
+    EXPECT_EQ(answers_.at(sequence).error.message.empty(), sequence == 2) << sequence;
+  }
 }
 
 }  // namespace

@@ -35,7 +35,8 @@ class ForwardsTest : public ::testing::Test {
     out.origin = {kMe, 1, 1};
     out.term = base::Term{term};
     out.verdict = verdict;
-    if (verdict != ForwardVerdict::kDone) out.error = base::make_error(base::Code::kBusy, "refused");
+    if (verdict == ForwardVerdict::kFailed || verdict == ForwardVerdict::kRefused)
+      out.error = base::make_error(base::Code::kBusy, "refused");
     return out;
   }
   static ForwardReply refusal(std::uint64_t term) { return reply(term, ForwardVerdict::kRefused); }
@@ -168,6 +169,68 @@ TEST_F(ForwardsTest, CommittedAndNotAppliedHereAtTheDeadline_SaysSoWithTheIndex)
     EXPECT_EQ(outcome_->error().code, base::Code::kCommitted);
     EXPECT_NE(outcome_->error().message.find("hql_wait_index(101)"), std::string::npos);
   }
+}
+
+// Request and answer: formats.md, "Requests".
+TEST_F(ForwardsTest, RolledBackAndNotAppliedHereAtTheDeadline_IsNotCommitted) {
+  const struct {
+    std::uint8_t kind;
+    std::int64_t last_rowid;
+    std::optional<base::Code> code;
+  } cases[] = {{6, kRolledBack, std::nullopt},
+               {5, kPartlyRolledBack, base::Code::kUnknownOutcome},
+               {5, 7, base::Code::kCommitted},
+               {1, kRolledBack, base::Code::kCommitted}};
+  for (const auto& each : cases) {
+    now_ = base::kSecond;
+    outcome_.reset();
+    forwards_.begin(1, "app.db", {std::byte{1}, std::byte{each.kind}}, 10 * base::kSecond,
+                    [this](base::Result<ExecuteReply> result) { outcome_ = std::move(result); });
+    base::Writer answer;
+    answer.u8(1);
+    answer.u64(0);
+    answer.u64(static_cast<std::uint64_t>(each.last_rowid));
+    ForwardReply done = reply(1, ForwardVerdict::kDone);
+    done.committed = {base::Term{1}, base::Index{101}};
+    done.apply_through = base::Index{101};
+    done.body = answer.take();
+    forwards_.on_reply(done);
+    now_ = 11 * base::kSecond;
+    forwards_.tick();
+    ASSERT_TRUE(outcome_.has_value());
+    EXPECT_EQ(*outcome_ ? std::nullopt : std::optional(outcome_->error().code), each.code) << int{each.kind};
+  }
+}
+
+// No later term may come to show it absent. And a repeat to that leader would get an answer that says nothing.
+TEST_F(ForwardsTest, GivenBackBeforeItBegan_IsNotUnknown_AndNotSentThereAgain) {
+  begin();
+  ForwardReply word = reply(1, ForwardVerdict::kNotYours);
+  word.error = base::make_error(base::Code::kNotLeader, "it never began");
+  forwards_.on_reply(word);
+  now_ = 5 * base::kSecond;
+  forwards_.tick();
+  EXPECT_EQ(sent_.size(), 1u);
+  now_ = 11 * base::kSecond;
+  forwards_.tick();
+  ASSERT_TRUE(outcome_.has_value());
+  EXPECT_EQ(outcome_->error().code, base::Code::kNoQuorum);
+}
+
+TEST_F(ForwardsTest, ReservedSequence_CountsAsPending_UntilItsDeadline) {
+  const auto lowest_told_with = [this](std::uint64_t sequence) {
+    forwards_.begin(sequence, "app.db", base::Bytes(4), 10 * base::kSecond, [](const base::Result<ExecuteReply>&) {});
+    return sent_.back().lowest_pending;
+  };
+  forwards_.reserve(1, 2 * base::kSecond);
+  forwards_.reserve(2, 9 * base::kSecond);
+  EXPECT_EQ(lowest_told_with(3), 1u);
+  now_ = 2 * base::kSecond;
+  forwards_.tick();
+  EXPECT_EQ(lowest_told_with(4), 2u);
+  EXPECT_FALSE(forwards_.redeem(1));
+  EXPECT_TRUE(forwards_.redeem(2));
+  EXPECT_FALSE(forwards_.redeem(2));
 }
 
 // "0 rows changed" tells of rows that others wrote. The caller would look for them here in vain.

@@ -370,7 +370,7 @@ void TestGate::create_database(pages::CreateDatabase create, base::Micros,
   });
 }
 
-void TestGate::freshen(base::Micros, base::Micros, std::function<void(base::Status)> done) {
+void TestGate::freshen(const std::string&, base::Micros, base::Micros, std::function<void(base::Status)> done) {
   base::MutexLock lock(mutex_);
   loop_->post([done = std::move(done)] { done(base::ok()); });
 }

@@ -73,7 +73,8 @@ class TestGate final : public vfs::OwnerGate {
   void abort_chain(const pages::TxAbort& chain) override;
   void create_database(pages::CreateDatabase create, base::Micros deadline,
                        std::function<void(base::Result<base::DatabaseId>)> done) override;
-  void freshen(base::Micros age_max, base::Micros deadline, std::function<void(base::Status)> done) override;
+  void freshen(const std::string& database, base::Micros age_max, base::Micros deadline,
+               std::function<void(base::Status)> done) override;
   // This node is healthy, alone and up to date.
   base::Status still_alive() override { return base::ok(); }
   base::Status can_publish() override { return base::ok(); }

@@ -51,7 +51,8 @@ class Owner {
   virtual std::unique_ptr<OwnerLine> line(const std::string& database) = 0;
   virtual base::Result<AttachedDatabaseInfo> find(const std::string& name) = 0;  // kNotFound
   virtual base::Result<base::DatabaseId> create(const pages::CreateDatabase& create, base::Micros deadline) = 0;
-  virtual base::Result<base::Index> barrier(base::Micros deadline) = 0;
+  // Waits until the database has everything that was acknowledged before the call. Returns that index.
+  virtual base::Result<base::Index> barrier(const std::string& database, base::Micros deadline) = 0;
   // Gate::is_current() and when_current().
   virtual bool is_current(base::DatabaseId db) = 0;
   virtual void catch_up(base::DatabaseId db) = 0;

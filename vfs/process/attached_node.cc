@@ -1,4 +1,5 @@
 // The gate of an attached process: every question goes to the owner of the node, and the calling thread waits for the answer. It would wait anyway.
+#include <algorithm>
 #include <atomic>
 #include <map>
 #include <utility>
@@ -48,6 +49,12 @@ class Attached final : public AttachedNode, private Gate {
     AttachedDatabase* const database = find(id);
     return database == nullptr ? nullptr : database->writing_line();
   }
+  // The database has everything that was acknowledged before the time that this returns; 0: that is not known.
+  base::Micros raise_fresh_at(const std::string& database, base::Micros time) {
+    const base::MutexLock lock(mutex_);
+    base::Micros& known = fresh_at_[database];
+    return known = std::max(known, time);
+  }
   static base::Error no_write() {
     return base::make_error(base::Code::kLeaseLost, "there is no open write transaction; nothing was written");
   }
@@ -74,12 +81,13 @@ class Attached final : public AttachedNode, private Gate {
     done(owner_->create(create, deadline));
   }
   // As the node itself does it (NodeImpl::freshen()).
-  void freshen(base::Micros age_max, base::Micros deadline, std::function<void(base::Status)> done) override {
+  void freshen(const std::string& database, base::Micros age_max, base::Micros deadline,
+               std::function<void(base::Status)> done) override {
     const base::Micros asked = now();
-    const base::Micros known = fresh_at_.load();
-    if (known != 0 && age_max > 0 && asked - known <= age_max) return done(base::ok());
-    const auto index = owner_->barrier(deadline);
-    if (index && fresh_at_.load() < asked) fresh_at_.store(asked);
+    const base::Micros known = age_max > 0 ? raise_fresh_at(database, 0) : 0;
+    if (known != 0 && asked - known <= age_max) return done(base::ok());
+    const auto index = owner_->barrier(database, deadline);
+    if (index) raise_fresh_at(database, asked);
     done(index ? base::ok() : base::Status(index.error()));
   }
   bool is_current(base::DatabaseId db) override { return owner_->is_current(db); }
@@ -97,9 +105,9 @@ class Attached final : public AttachedNode, private Gate {
 
   const std::unique_ptr<Owner> owner_;
   const std::string data_dir_;
-  std::atomic<base::Micros> fresh_at_{0};
   std::atomic<std::uint64_t> applied_{0};
   base::Mutex mutex_;
+  std::map<std::string, base::Micros> fresh_at_ GUARDED_BY(mutex_);
   std::map<base::DatabaseId, std::unique_ptr<AttachedDatabase>> databases_ GUARDED_BY(mutex_);
 };
 

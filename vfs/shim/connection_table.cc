@@ -114,6 +114,12 @@ void BoundNode::add_writers(const sqlite3* db, const ShimConnection* except, std
       found.push_back(connection);
 }
 
+void BoundNode::add_names(const sqlite3* db, std::vector<std::string>& found) {
+  base::MutexLock lock(mutex_);
+  for (const ShimConnection* const connection : connections_)
+    if (connection->db.load() == db) found.push_back(connection->name);
+}
+
 base::Index BoundNode::snapshot_of(const sqlite3* db) {
   base::MutexLock lock(mutex_);
   base::Index oldest;
@@ -168,6 +174,15 @@ std::vector<ShimConnection*> writers_of(const sqlite3* db, const ShimConnection*
   base::MutexLock lock(all.mutex);
   for (const auto& node : all.nodes)
     if (!node->inherited()) node->add_writers(db, except, found);
+  return found;
+}
+
+std::vector<std::string> databases_of(void* db) {
+  std::vector<std::string> found;
+  Table& all = table();
+  base::MutexLock lock(all.mutex);
+  for (const auto& node : all.nodes)
+    if (!node->inherited()) node->add_names(static_cast<sqlite3*>(db), found);
   return found;
 }
 

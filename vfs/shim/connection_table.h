@@ -37,6 +37,7 @@ class BoundNode {
   // Call these inside a NodeUse.
   void add(ShimConnection& connection);
   void add_writers(const sqlite3* db, const ShimConnection* except, std::vector<ShimConnection*>& found);
+  void add_names(const sqlite3* db, std::vector<std::string>& found);
   base::Index snapshot_of(const sqlite3* db);
   // May be called at any time. After stop() there is nothing left to remove.
   void remove(ShimConnection& connection);

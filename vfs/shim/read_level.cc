@@ -14,7 +14,8 @@ int freshen(ShimConnection& connection) {
   Gate& gate = connection.node->gate();
   const base::Micros deadline = answer_deadline(connection);
   auto slot = std::make_shared<base::Future<base::Status>>();
-  gate.freshen(connection.level.age_max, deadline, [slot](base::Status status) { slot->set(std::move(status)); });
+  gate.freshen(connection.name, connection.level.age_max, deadline,
+               [slot](base::Status status) { slot->set(std::move(status)); });
   const auto answer = slot->wait(
       deadline + base::kWaitSlice, [&gate] { return gate.now(); },
       [&connection] { return connection.node->stopped(); });

@@ -50,6 +50,13 @@ struct ReadTurn {
   bool wrote_last = false;  // the transaction before it did, explicit or not
 };
 
+// How a file of the lower VFS was opened (vfs/process/moved_file.h).
+struct LowerOpening {
+  sqlite3_vfs* vfs = nullptr;
+  const char* filename = nullptr;  // SQLite keeps it until xClose
+  int flags = 0;
+};
+
 class ShimConnection final : public Connection {
  public:
   ShimConnection(std::shared_ptr<BoundNode> node, ShimDatabase& database, sqlite3_file* lower, ExecutorMark* mark);
@@ -84,6 +91,9 @@ class ShimConnection final : public Connection {
   const std::shared_ptr<WriterQueue> queue;  // shared with the other connections of the database
   sqlite3_file* const lower;
   sqlite3_file* wal = nullptr;  // the real -wal, while SQLite has its WAL open; it is only read
+  LowerOpening main_opening;
+  LowerOpening wal_opening;
+  bool file_has_moved = false;  // and the new one is not open yet
   ExecutorMark* const mark;
   std::atomic<bool> committing{false};
   // From SQLITE_FCNTL_PDB. Other connections use it to find theirs (connection_table.h).

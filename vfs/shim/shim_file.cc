@@ -1,16 +1,14 @@
 // The main database file of a connection to a replicated database: a table of methods over the lower unix VFS's file.
 // SQLite's wal-index is private, and so are its locks on it. They tell when a snapshot (vfs/snapshot/snapshot.h) and a write
 // transaction (writer_lock.cc) begin and end. Only the node's checkpoints write to the file itself. SQL threads.
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
 #include <string>
 #include <utility>
 
 #include "base/os/posix_env.h"
 #include "vfs/boundary.h"
 #include "vfs/process/child_file.h"
+#include "vfs/process/moved_file.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/names.h"
 #include "vfs/shim/shim_connection.h"
@@ -176,32 +174,15 @@ int before_lock(ShimConnection& connection) {
   return untold ? report(&connection, *untold) : SQLITE_OK;
 }
 
-// The owner's connections are told of a drop. An attached one would go on reading a file without a name, so it looks at the name.
-void notice_drop(ShimConnection& connection) {
-  // A look costs a system call. This is shorter than a drop takes from the removal of the file to its answer, which includes a sync.
-  constexpr base::Micros kLookEvery = 100;
-  struct Look {
-    const ShimConnection* who = nullptr;
-    base::Micros at = 0;
-  };
-  thread_local Look last;
-  const base::Micros now = base::now();
-  if (last.who == &connection && now - last.at < kLookEvery) return;
-  last = {&connection, now};
-  int moved = 0;
-  sqlite3_file* const lower = connection.lower;
-  if (lower->pMethods->xFileControl(lower, SQLITE_FCNTL_HAS_MOVED, &moved) != SQLITE_OK || moved == 0) return;
-  // SQLite says the same when this process has given up its right to the directory.
-  if (::access(connection.path.c_str(), F_OK) == 0 || errno == ENOENT)
-    connection.doom(base::make_error(base::Code::kDropped, "database " + connection.name + " was dropped"));
-}
-
 int begin_read(ShimConnection& connection) {
   if (const int rc = before_lock(connection); rc != SQLITE_OK) return rc;
   const NodeUse use(*connection.node);
   if (!use) return report(&connection, connection.usable().error());
   if (const int rc = freshen(connection); rc != SQLITE_OK) return rc;
-  if (connection.database->is_attached()) notice_drop(connection);
+  if (auto followed = connection.database->is_attached() ? follow_moved_file(connection) : base::ok(); !followed) {
+    note_refusal(connection, followed.error());
+    return report(&connection, followed.error());
+  }
   // The first look opens the -shm by name. After a drop that may belong to the next database of this name.
   if (auto usable = connection.usable(); !usable) return report(&connection, usable.error());
   if (const int rc = await_header(connection); rc != SQLITE_OK) return rc;

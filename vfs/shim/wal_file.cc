@@ -204,6 +204,7 @@ int open_wal_file(sqlite3_vfs* lower, const char* filename, sqlite3_file* file, 
   auto* const wal = reinterpret_cast<WalFile*>(file);
   wal->connection = &connection;
   connection.wal = lower_file;
+  connection.wal_opening = {lower, filename, flags};
   wal->base.pMethods = &kMethods;
   return SQLITE_OK;
 }

@@ -121,7 +121,7 @@ void FileApi::begin(Request request, std::shared_ptr<Answer> answer) {
       send_error(*call->answer, 503, kStopping);
   };
   if (!waits) return run();
-  node_.freshen(age_max, node_.now() + timeout, [call, run, writes](const base::Status& fresh) {
+  node_.freshen(database, age_max, node_.now() + timeout, [call, run, writes](const base::Status& fresh) {
     if (fresh) return run();
     send_error(*call->answer, 503,
                base::to_string(fresh.error()) +

@@ -206,7 +206,7 @@ void Api::execute(const Shared& call, Statement& write) {
                node_.now() + wait_for_write(call->request, request, std::max(node_.commit_timeout(), kWriterPatience)),
                [this, call, reply_to](base::Result<node::ExecuteReply> reply) {
                  if (!reply || reply->body.size() <= kWrittenOnLoop) return reply_to(reply);
-                 if (!call->answer->hold(reply->body.size())) return reply_to(no_room_for_rows());
+                 if (!call->answer->hold(reply->body.size())) return reply_to(exec::no_room_for_results(*reply));
                  const auto kept = std::make_shared<base::Result<node::ExecuteReply>>(std::move(reply));
                  readers_.run([reply_to, kept](SqlConnections&) { reply_to(*kept); }, call->request.caller->sharer());
                });

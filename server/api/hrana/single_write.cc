@@ -31,14 +31,12 @@ base::Result<std::string> result_of(const Statement& statement, const base::Resu
   if (!reply) return reply.error();
   HQL_ASSIGN(answer, exec::decode_answer(reply->body));
   if (answer.json.empty())
-    return base::make_error(base::Code::kCommitted,
-                            "committed, but what it returned is not available: the leader that ran it has gone");
+    return exec::without_results(exec::RequestKind::kEach, answer, exec::why_lost(reply->rows_lost));
   base::JsonText out;
   StatementResult result(out, statement.wants_rows ? StatementResult::Rows::kWanted : StatementResult::Rows::kNotWanted,
                          client);
   HQL_TRY(exec::read_results(answer.json, result));
-  if (!result.too_large().empty())
-    return base::make_error(base::Code::kCommitted, "committed, but " + result.too_large());
+  if (!result.too_large().empty()) return exec::without_results(exec::RequestKind::kEach, answer, result.too_large());
   result.end(reply->committed.index);
   return out.take();
 }

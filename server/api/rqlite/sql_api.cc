@@ -179,7 +179,8 @@ void SqlApi::execute(const Shared& call) {
   exec::submit(node_, scratch_, options.database, exec::encode(request), deadline,
                [this, call](base::Result<node::ExecuteReply> reply) {
                  if (is_short(*call, reply)) return answer_write(call, reply, SqlOutput::Flow::kNever);
-                 if (reply && !call->answer->hold(kCopiesOfReply * reply->body.size())) reply = no_room_for_rows();
+                 if (reply && !call->answer->hold(kCopiesOfReply * reply->body.size()))
+                   reply = exec::no_room_for_results(*reply);
                  const auto kept = std::make_shared<base::Result<node::ExecuteReply>>(std::move(reply));
                  // When the node is stopping, the client hears that the outcome is not known (~Answer).
                  readers_.run(
@@ -223,8 +224,7 @@ void SqlApi::answer_write(const Shared& call, const base::Result<node::ExecuteRe
     if (decoded) answer = std::move(*decoded);
     if (!decoded) status = decoded.error();
     if (decoded && answer.json.empty())
-      status = base::make_error(base::Code::kCommitted,
-                                "committed, but what it returned is not available: the leader that ran it has gone");
+      status = exec::without_results(exec::RequestKind::kEach, answer, exec::why_lost(reply->rows_lost));
   }
   if (!status && other_node_may_help(status.error().code))
     return send_error(*call->answer, 503, base::to_string(status.error()));
@@ -250,7 +250,7 @@ void SqlApi::query(const Shared& call) {
   };
   if (!call->options.age_max) return run();
   const base::Micros timeout = call->options.timeout > 0 ? call->options.timeout : node_.commit_timeout();
-  node_.freshen(*call->options.age_max, node_.now() + std::min(timeout, kTimeoutMax),
+  node_.freshen(call->database, *call->options.age_max, node_.now() + std::min(timeout, kTimeoutMax),
                 [call, run](const base::Status& fresh) {
                   if (fresh) return run();
                   send_error(*call->answer, 503,

@@ -188,7 +188,7 @@ def db_timeout_outlasts_commit_timeout(workspace):
             patient = [pool.submit(send, path, "?db_timeout=10m", "INSERT INTO t VALUES (1)") for path in paths]
             for path in paths:
                 said = send(path, "", "DELETE FROM t WHERE 0")
-                assert "HQL_TIMEOUT" in said or "HQL_UNKNOWN_OUTCOME" in said, (path, said)
+                assert "HQL_TIMEOUT" in said, (path, said)
         finally:
             holder.kill()
         for said in (each.result() for each in patient):
