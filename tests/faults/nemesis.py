@@ -5,14 +5,13 @@ After each fault, every client must work again on the connection that it had bef
 """
 import contextlib
 import dataclasses
-import os
 import signal
 import time
 
 from client import DOCUMENTED
 from harness import PATIENCE, wait_until
 from history import NEVER
-from nodes import DELAY_S
+from nodes import DELAY_S, send_signal, thread_states
 
 # These wait for no leader, so they can happen during another fault.
 OVERLAPPING = ("kill_attached", "kill_owner", "kill_node", "pause_attached", "pause_owner", "pause_node", "cut_node", "stall_node", "cut_one_link")
@@ -40,9 +39,11 @@ class Fault:
 
 
 class Nemesis:
+    RANDOM_KINDS = KINDS
+
     def __init__(self, nodes, follower, rng):
         self.nodes, self.rng, self.links, self.clock, self.report = nodes, rng, nodes.links, nodes.clock, nodes.report
-        self.follower, self.faults = follower, []
+        self.follower, self.faults = follower, []  # a run may have no follower
         self.rebuilt_at = 0  # from this index on, every node has the log
 
     def run(self, kinds, seconds):
@@ -52,7 +53,7 @@ class Nemesis:
         for kind in self.rng.sample(kinds, len(kinds)):
             self.round([kind], self.rng.uniform(*SHORT_S))
         while time.monotonic() < end:
-            first = self.rng.choice(KINDS)
+            first = self.rng.choice(self.RANDOM_KINDS)
             fitting = [kind for kind in OVERLAPPING if not (kind in USE_LINKS and first in USE_LINKS)]
             overlap = first != "kill_cluster" and self.rng.random() < 0.4
             self.round([first, self.rng.choice(fitting)] if overlap else [first], self.rng.uniform(*self.rng.choice(LONG_S)))
@@ -86,7 +87,10 @@ class Nemesis:
     def victim(self):
         """Any node that no other fault has hit at present."""
         taken = {node for fault in self.faults[-2:] if fault.end == NEVER for node in fault.nodes}
-        return self.hit(self.rng.choice([node for node in self.nodes.all if node.id not in taken]))
+        return self.hit(self.choose([node for node in self.nodes.all if node.id not in taken]))
+
+    def choose(self, candidates):
+        return self.rng.choice(candidates)
 
     def others(self, *nodes):
         return [node for node in self.nodes.all if node not in nodes]
@@ -126,7 +130,7 @@ class Nemesis:
     def kill_cluster(self):
         for node in self.nodes.all:
             for pid in self.hit(node).pids():
-                os.kill(pid, signal.SIGSTOP)  # all nodes end at one moment
+                send_signal(pid, signal.SIGSTOP)  # all nodes end at one moment
         for node in self.nodes.all:
             node.kill_all()
         yield
@@ -139,11 +143,11 @@ class Nemesis:
     @contextlib.contextmanager
     def paused(pids):
         for pid in pids:
-            os.kill(pid, signal.SIGSTOP)
-            os.waitid(os.P_PID, pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+            send_signal(pid, signal.SIGSTOP)
+            wait_until(lambda pid=pid: thread_states(pid) <= {"T", "Z"}, f"process {pid} to stand still")
         yield
         for pid in pids:
-            os.kill(pid, signal.SIGCONT)
+            send_signal(pid, signal.SIGCONT)
 
     def pause_attached(self):
         with self.paused([self.rng.choice(self.victim().attached())]):
@@ -202,7 +206,8 @@ class Nemesis:
 
     def wait_for_follower(self, index):
         """/changes promises only the log that some node still has. So its client must not lag when that log goes."""
-        wait_until(lambda: self.follower.position >= index, f"the client of /changes to reach entry {index}", 2 * PATIENCE)
+        if self.follower:
+            wait_until(lambda: self.follower.position >= index, f"the client of /changes to reach entry {index}", 2 * PATIENCE)
 
     def sync_points(self, nodes):
         """A leader measures the log from one sync point to another."""

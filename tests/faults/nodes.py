@@ -23,8 +23,22 @@ DELAY_S = 0.0004  # of a healthy link, each way
 PR_SET_CHILD_SUBREAPER = 36
 
 
-def children():
-    return [int(pid) for path in glob.glob("/proc/self/task/*/children") for pid in read_proc(path).split()]
+def children(parent="self"):
+    return [int(pid) for path in glob.glob(f"/proc/{parent}/task/*/children") for pid in read_proc(path).split()]
+
+
+def descendants(parent="self"):
+    return [pid for child in children(parent) for pid in (child, *descendants(child))]
+
+
+def thread_states(pid):
+    """The letters of proc(5), such as T for stopped and Z for ended. Empty if the process is gone."""
+    return {stat.rpartition(")")[2].split()[0] for path in glob.glob(f"/proc/{pid}/task/*/stat") if (stat := read_proc(path))}
+
+
+def send_signal(pid, number):
+    with contextlib.suppress(ProcessLookupError):  # a program of test_drivers.py may end by itself
+        os.kill(pid, number)
 
 
 class Node:
@@ -58,9 +72,9 @@ class Node:
 
     def owner(self):
         """The id of the process that runs the node."""
-        pid = wait_until(lambda: self.status().get("pid"), f"node {self.id} to answer")
-        assert pid in children(), f"process {pid} runs node {self.id}, but is no child of this test"
-        return pid
+        def own_pid():
+            return (pid := self.status().get("pid")) in descendants() and pid
+        return wait_until(own_pid, f"a process of this test to answer for node {self.id}")
 
     def attached(self):
         owner = self.owner()
@@ -98,6 +112,9 @@ class Node:
 
 
 class Nodes:
+    NODE = Node
+    ENDINGS = ()  # signals that may end an orphan without being a crash
+
     def __init__(self, workspace, count, pipeline, seed, clock, report):
         if ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
             raise OSError("prctl(PR_SET_CHILD_SUBREAPER) failed")
@@ -105,7 +122,7 @@ class Nodes:
         self.backup_dir = os.path.join(self.folder, "backup")
         self.cluster = Cluster(workspace, count, f'pipeline = "{pipeline}"\nbackup_continuous = true\nbackup_dir = "{self.backup_dir}"\n')
         self.links = Links(self.cluster, DELAY_S)
-        self.all = [Node(self, server) for server in self.cluster.servers]
+        self.all = [self.NODE(self, server) for server in self.cluster.servers]
         self.loaded = False
 
     def __enter__(self):
@@ -126,7 +143,7 @@ class Nodes:
             ended, status = os.waitpid(pid, os.WNOHANG)
             if not ended:
                 living.append(pid)
-            elif os.WIFSIGNALED(status):
+            elif os.WIFSIGNALED(status) and os.WTERMSIG(status) not in self.ENDINGS:
                 self.report.violation("a server crashed", f"process {pid}: signal {os.WTERMSIG(status)}, before {self.clock.now() / 1e9:.3f} s")
         return living
 

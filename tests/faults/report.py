@@ -1,6 +1,8 @@
 """What a run has counted, and every violation that it has found. A run goes on after a violation."""
 import collections
+import contextlib
 import os
+import traceback
 
 EXAMPLES_MAX = 3  # printed of each kind; violations.txt has all
 EXAMPLE_LENGTH_MAX = 700
@@ -14,6 +16,15 @@ class Report:
 
     def violation(self, kind, text):
         self.violations[kind].append(text)
+
+    @contextlib.contextmanager
+    def part(self, name):
+        """A part that fails is a violation. The other parts still run."""
+        try:
+            yield
+        except Exception as error:
+            traceback.print_exc()
+            self.violation(f"{name} failed", str(error) or repr(error))
 
     def require(self, minimums):
         for what, minimum in minimums.items():

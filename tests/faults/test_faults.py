@@ -5,12 +5,10 @@
 Without HQL_FAULTS_SECONDS the two scenes share one round of all kinds of faults. With it, each scene has all kinds, and then random ones
 until half of that time is over. Without HQL_PIPELINE three nodes run with `safe`, and five with `full`.
 """
-import contextlib
 import os
 import random
 import signal
 import sys
-import traceback
 
 import history
 import spoil
@@ -33,16 +31,6 @@ OF_FIVE = ("kill_node", "cut_one_link", "stall_node", "pause_attached", "pause_l
 OF_THREE = tuple(kind for kind in KINDS if kind not in OF_BOTH + OF_FIVE)
 GROUPED = "entry with several plain transactions"
 OPERATIONS_MIN = 3  # of each kind. The waits for every client after each fault make many more, however slow the machine is.
-
-
-@contextlib.contextmanager
-def part(name, report):
-    """A part that fails is a violation. The other parts still run."""
-    try:
-        yield
-    except Exception as error:
-        traceback.print_exc()
-        report.violation(f"{name} failed", str(error) or repr(error))
 
 
 def by_writers(change):
@@ -103,7 +91,7 @@ def run(workspace, count, pipeline, kinds):
     with Nodes(workspace, count, pipeline, seed, clock, report) as nodes:
         follower = start(nodes, rng)
         nemesis = Nemesis(nodes, follower, rng)
-        with part("the run", report):
+        with report.part("the run"):
             nemesis.run(kinds, SECONDS)
             for clients in nodes.late_clients("stop").values():
                 report.violation("a call did not return", "; ".join(clients))
@@ -111,9 +99,9 @@ def run(workspace, count, pipeline, kinds):
             nodes.all[0].ask("INSERT INTO lists VALUES ('last', '')")  # /changes tells of this commit at once
             state = agreed_state(nodes)
         if state:
-            with part("the check of /changes", report):
+            with report.part("the check of /changes"):
                 check_changes(follower, nodes, state)
-            with part("the restore", report):
+            with report.part("the restore"):
                 check_backup(nodes, state)
         else:
             for node in nodes.all:

@@ -1,0 +1,99 @@
+"""The rule for drivers: what a program was told is stored, is stored. What it was told has failed, has left nothing.
+
+Each write inserts rows (id, token, part, counted) with a token of its own, into a table without a unique index. Its parts count from 1.
+Part 0 is a row that it rolls back to a savepoint. An increment also stores the counter's new value in `counted`.
+"""
+import collections
+import dataclasses
+
+from history import FAILED, OK, UNKNOWN
+
+SCHEMA = ("CREATE TABLE entries (id INTEGER PRIMARY KEY, token TEXT, part INTEGER, counted INTEGER)",
+          "CREATE TABLE counter (n INTEGER)", "INSERT INTO counter VALUES (0)")
+# How many rows each idiom stores.
+PARTS = {"insert": 1, "returning": 1, "increment": 1, "transaction": 2, "savepoints": 2, "commit_again": 2, "release_again": 2,
+         "read": 0, "read_and_roll_back": 0}
+REPEAT_A_COMMIT = ("commit_again", "release_again")
+SQLITE_BUSY, SQLITE_IOERR = 5, 10
+
+NOT_STORED = "told stored, but not stored once with its ids"
+LEFT_ROWS = "told failed, but rows are left"
+NOT_WHOLE = "a transaction is not whole"
+NOBODY_WROTE = "rows that nobody wrote"
+LOST_INCREMENT = "an increment was lost"
+DIRTY_READ = "read a row that never committed"
+PARTIAL_READ = "read a part of a transaction"
+STALE_READ = "a linearizable read was stale"
+ODD_ERROR = "an error that no fault explains"
+
+Row = collections.namedtuple("Row", "id token part counted")
+
+
+@dataclasses.dataclass(slots=True)
+class Call:
+    """A request, and what the application saw. Without an answer its process has ended."""
+
+    token: str
+    idiom: str
+    client: str = ""
+    at_s: float = 0
+    took_s: float | None = None
+    fresh_id: int = 0  # a read must see this row, or a later one
+    ids: list | None = None
+    counted: int | None = None
+    rows: list | None = None  # the newest ones, as [id, token, part]; the newest first
+    error: str | None = None
+    code: int = 0
+
+    @property
+    def outcome(self):
+        if self.error is not None:
+            return UNKNOWN if self.code & 0xFF == SQLITE_IOERR else FAILED
+        return UNKNOWN if self.ids is None and self.rows is None else OK
+
+
+def check_outcome(call, rows):
+    parts = [row.part for row in rows]
+    if call.outcome == OK and [(row.id, row.counted) for row in rows] != [(row_id, call.counted) for row_id in call.ids or []]:
+        yield NOT_STORED
+    elif call.outcome == FAILED and rows:
+        yield LEFT_ROWS
+    elif (rows or call.outcome == OK) and parts != list(range(1, PARTS[call.idiom] + 1)):
+        yield NOT_WHOLE
+    if call.outcome == FAILED and call.code & 0xFF != SQLITE_BUSY and call.idiom not in REPEAT_A_COMMIT:
+        yield ODD_ERROR
+
+
+def check_read(call, by_id):
+    newest = call.rows[0] if call.rows else [0, "", 0]
+    if any(by_id.get(row[0], ())[:3] != tuple(row) for row in call.rows):
+        yield DIRTY_READ
+    elif (following := by_id.get(newest[0] + 1)) and following.token == newest[1]:
+        yield PARTIAL_READ
+    if newest[0] < call.fresh_id:
+        yield STALE_READ
+
+
+def check_increments(rows, counter):
+    last = 0
+    for row in (row for row in rows if row.counted is not None):
+        if row.counted != last + 1:
+            yield f"{row} follows the value {last}"
+        last = row.counted
+    if counter != last:
+        yield f"the counter is {counter}, but the last increment stored {last}"
+
+
+def violations(calls, rows, counter):
+    """Yields (kind, text). `rows` and `counter` are the final state; the rows are in the order of their ids."""
+    by_id, by_token = {row.id: row for row in rows}, collections.defaultdict(list)
+    for row in rows:
+        by_token[row.token].append(row)
+    for call in calls:
+        stored = by_token.pop(call.token, [])
+        for kind in (*check_outcome(call, stored), *(check_read(call, by_id) if call.rows is not None else ())):
+            yield kind, f"{call}; stored: {stored}"
+    for stored in by_token.values():
+        yield NOBODY_WROTE, str(stored)
+    for text in check_increments(rows, counter):
+        yield LOST_INCREMENT, text

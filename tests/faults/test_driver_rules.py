@@ -1,0 +1,108 @@
+"""Each check of driver_rules.py can fail: a legal history is spoiled in one place."""
+import unittest
+
+import driver_rules as rules
+from driver_rules import Call, Row
+
+BUSY = {"error": "database is locked", "code": 5}
+UNKNOWN_OUTCOME = {"error": "disk I/O error", "code": 19466}
+
+
+class Rules(unittest.TestCase):
+    def setUp(self):
+        self.calls = {call.token: call for call in (
+            Call("one", "returning", ids=[1]),
+            Call("two", "savepoints", ids=[2, 3]),
+            Call("first", "increment", ids=[4], counted=1),
+            Call("ended", "increment"),
+            Call("third", "increment", ids=[6], counted=3),
+            Call("busy", "transaction", **BUSY),
+            Call("unknown", "transaction", **UNKNOWN_OUTCOME),
+            Call("repeated", "commit_again", error="cannot commit - no transaction is active", code=1),
+            Call("read", "read", rows=[[3, "two", 2], [2, "two", 1], [1, "one", 1]], fresh_id=3))}
+        self.rows = [Row(1, "one", 1, None), Row(2, "two", 1, None), Row(3, "two", 2, None), Row(4, "first", 1, 1), Row(5, "ended", 1, 2),
+                     Row(6, "third", 1, 3)]
+        self.counter = 3
+
+    def store(self, token, *parts):
+        for part in parts:
+            self.rows.append(Row(len(self.rows) + 1, token, part, None))
+
+    def assert_finds(self, *kinds):
+        self.assertEqual([kind for kind, _ in rules.violations(self.calls.values(), self.rows, self.counter)], list(kinds))
+
+    def test_History_ThatIsLegal_IsAccepted(self):
+        self.assert_finds()
+
+    def test_Unknown_StoredWhole_IsAccepted(self):
+        self.store("unknown", 1, 2)
+        self.assert_finds()
+
+    def test_Stored_ButMissing_IsRejected(self):
+        self.calls["lost"] = Call("lost", "returning", ids=[6])
+        self.assert_finds(rules.NOT_STORED)
+
+    def test_Stored_Twice_IsRejected(self):
+        self.store("one", 1)
+        self.assert_finds(rules.NOT_STORED)
+
+    def test_Stored_WithAnotherId_IsRejected(self):
+        self.calls["one"].ids = [7]
+        self.assert_finds(rules.NOT_STORED)
+
+    def test_Stored_WithAnotherValue_IsRejected(self):
+        self.calls["third"].counted = 2
+        self.assert_finds(rules.NOT_STORED)
+
+    def test_Stored_WithTheRowOfARolledBackSavepoint_IsRejected(self):
+        self.calls["nested"] = Call("nested", "savepoints", ids=[7, 8])
+        self.store("nested", 1, 0)
+        self.assert_finds(rules.NOT_WHOLE)
+
+    def test_Failed_ButStored_IsRejected(self):
+        self.store("busy", 1, 2)
+        self.store("repeated", 2)
+        self.assert_finds(rules.LEFT_ROWS, rules.LEFT_ROWS)
+
+    def test_Unknown_StoredInPart_IsRejected(self):
+        self.store("unknown", 1)
+        self.assert_finds(rules.NOT_WHOLE)
+
+    def test_Unknown_StoredTwice_IsRejected(self):
+        self.store("unknown", 1, 2, 1, 2)
+        self.assert_finds(rules.NOT_WHOLE)
+
+    def test_Row_OfNoCall_IsRejected(self):
+        self.store("stranger", 1)
+        self.assert_finds(rules.NOBODY_WROTE)
+
+    def test_Increment_OfAStaleValue_IsRejected(self):
+        self.calls["stale"] = Call("stale", "increment", ids=[7], counted=3)
+        self.rows.append(Row(7, "stale", 1, 3))
+        self.assert_finds(rules.LOST_INCREMENT)
+
+    def test_Counter_ThatMissesAnIncrement_IsRejected(self):
+        self.counter = 2
+        self.assert_finds(rules.LOST_INCREMENT)
+
+    def test_Read_OfARowThatNeverCommits_IsRejected(self):
+        for row_id in (4, 7):  # another row has taken its id, or none has
+            self.calls["read"].rows = [[row_id, "busy", 2]]
+            self.assert_finds(rules.DIRTY_READ)
+
+    def test_Read_OfHalfATransaction_IsRejected(self):
+        self.calls["read"] = Call("read", "read", rows=[[2, "two", 1], [1, "one", 1]])
+        self.assert_finds(rules.PARTIAL_READ)
+
+    def test_Read_ThatMissesAnAcknowledgedRow_IsRejected(self):
+        for rows in ([[1, "one", 1]], []):
+            self.calls["read"].rows = rows
+            self.assert_finds(rules.STALE_READ)
+
+    def test_Error_ThatIsNeitherBusyNorUnknown_IsRejected(self):
+        self.calls["busy"].code = 11
+        self.assert_finds(rules.ODD_ERROR)
+
+
+if __name__ == "__main__":
+    unittest.main()
