@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "node/invariants.h"
 
 namespace node {
 namespace {
@@ -308,6 +309,13 @@ void NodeImpl::settle() {
 }
 
 Error NodeImpl::unavailable() const { return rooms_->board.unavailable(); }
+
+void NodeImpl::check_invariants() const {
+  if (rooms_) rooms_->lease_exchange.check_invariants();
+}
+
+// Node::open() makes no other kind of node.
+void check_invariants(const Node& node) { static_cast<const NodeImpl&>(node).check_invariants(); }
 
 // --- the end -----------------------------------------------------------------------------------------------------------------
 

@@ -89,6 +89,7 @@ class NodeImpl final : public Node, public Hub {
   std::optional<base::DatabaseId> database_id(const std::string& name) override;
   void lane_failed(const std::string& lane, const std::string& what) noexcept override;
   void peer_trouble(const base::Error& why) override;
+  void check_invariants() const;  // node/invariants.h
 
   // vfs::OwnerGate, any thread.
   base::Status still_alive() override { return site_.life.still_alive(); }

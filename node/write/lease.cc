@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/planted_bug.h"
 
 namespace node {
@@ -334,6 +335,28 @@ void Leases::close(const base::Error& why) {
     for (auto& [db, cell] : cells_) refuse_waiters(cell, why, calls);
   }
   run(calls);
+}
+
+void Leases::check_invariants() const {
+  const MutexLock lock(mutex_);
+  for (const auto& [db, cell] : cells_) {
+    if (cell.lease) {
+      CHECK(cell.lease == cell.newest);
+      CHECK(cell.asked_at == 0);
+      CHECK(cell.since || cell.proposed);  // only an undecided proposal delays a turn
+    } else {
+      CHECK(!cell.since);
+      CHECK(!cell.called_back);
+    }
+    CHECK(cell.since || !cell.used);
+    CHECK(!cell.since || !cell.queued);
+    if (cell.queued) CHECK(wanting_.contains(db));
+    if (cell.waiters.empty()) continue;
+    CHECK(!closed_);
+    CHECK(!cell.is_elsewhere());
+    CHECK(wanting_.contains(db));
+    CHECK(!cell.lease || cell.used || cell.proposed || cell.called_back);  // nobody waits for a free lease
+  }
 }
 
 }  // namespace node

@@ -100,6 +100,9 @@ class Leases {
   // Everybody who waits, and who comes later, gets this answer.
   void close(const base::Error& why);
 
+  // CHECKs the state of every lease (node/invariants.h).
+  void check_invariants() const;
+
  private:
   struct Waiter {
     base::Micros deadline = 0;

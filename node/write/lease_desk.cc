@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
 #include "base/planted_bug.h"
 
 namespace node {
@@ -178,6 +179,31 @@ void LeaseDesk::tick(base::Micros now) {
     if (now - cell.called_back_at < kCallAgain) continue;
     cell.called_back_at = now;
     hooks_.call_back(cell.holder, db, cell.lease);
+  }
+}
+
+void LeaseDesk::check_invariants() const {
+  CHECK(!term_ || term_ == served_last_);
+  CHECK(paused_ || awaited_.empty());
+  for (const DatabaseId db : awaited_) {
+    const auto it = cells_.find(db);
+    CHECK(it != cells_.end());
+    CHECK(it->second.holder || it->second.undecided);
+  }
+  for (const auto& [db, cell] : cells_) {
+    if (cell.holder) {
+      CHECK(term_);
+      CHECK(cell.lease.value > term_.value << 32);
+      CHECK(cell.lease.value <= last_lease_);
+    } else {
+      CHECK(!cell.chain);
+      CHECK(cell.queue.empty() || cell.undecided || !term_ || paused_);  // nobody waits for a free lease
+    }
+    for (const Asker& asker : cell.queue) {
+      const auto is_same = [&](const Asker& other) { return other.member == asker.member; };
+      CHECK(asker.member != cell.holder);
+      CHECK(std::count_if(cell.queue.begin(), cell.queue.end(), is_same) == 1);
+    }
   }
 }
 

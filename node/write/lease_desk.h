@@ -76,6 +76,9 @@ class LeaseDesk {
   void decided(base::DatabaseId db, base::Index index, base::LogId last);
   void tick(base::Micros now);
 
+  // CHECKs the state of every lease (node/invariants.h). Not from inside a hook.
+  void check_invariants() const;
+
  private:
   struct Asker {
     base::Member member;

@@ -363,4 +363,9 @@ void LeaseExchange::tick() {
   send();
 }
 
+void LeaseExchange::check_invariants() const {
+  databases_.leases().check_invariants();
+  desk_.check_invariants();
+}
+
 }  // namespace node

@@ -56,6 +56,8 @@ class LeaseExchange {
   // The committed entries, in order.
   void decided(const Decision& decision);
   void tick();
+  // Of this node's leases, and of those that it has granted.
+  void check_invariants() const;
 
  private:
   // On its way to the leader, until its outcome is known.

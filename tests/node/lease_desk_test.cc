@@ -25,7 +25,10 @@ class LeaseDeskTest : public testing::Test {
     desk_.activate(kTerm);
   }
   // What was said since the last call: "grant 1", "call back 1", "queued 2".
-  std::vector<std::string> said() { return std::exchange(said_, {}); }
+  std::vector<std::string> said() {
+    desk_.check_invariants();
+    return std::exchange(said_, {});
+  }
   using Said = std::vector<std::string>;
 
   Said said_;

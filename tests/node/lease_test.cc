@@ -25,6 +25,7 @@ struct Asked {
 class LeasesTest : public testing::Test {
  protected:
   LeasesTest() { leases_.add(kDb, at(7)); }
+  void TearDown() override { leases_.check_invariants(); }
   std::shared_ptr<Asked> ask(base::Micros deadline = base::kSecond) {
     auto asked = std::make_shared<Asked>();
     leases_.acquire(kDb, deadline, [asked](base::Result<vfs::Grant> grant) { asked->answer = std::move(grant); });

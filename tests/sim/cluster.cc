@@ -7,6 +7,7 @@
 
 #include "node/cluster/hello.h"
 #include "node/forward/first_page.h"
+#include "node/invariants.h"
 
 namespace sim {
 namespace {
@@ -390,6 +391,8 @@ std::string Cluster::start_error(NodeId id) const { return host(id).error; }
 
 void Cluster::after_step() {
   graves_.clear();
+  for (const auto& [id, host] : hosts_)
+    if (host.process && host.process->node) node::check_invariants(*host.process->node);
   if (each_step_) each_step_();
   for (const auto& [id, host] : hosts_)
     if (host.process) host.process->images->check_invariants();
