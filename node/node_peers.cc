@@ -83,7 +83,10 @@ void NodeImpl::on_frame(base::NodeId from, base::Channel, base::ByteView bytes) 
   const Peer peer = known->second;  // it may be gone before this call ends
   const auto frame = parse_frame(bytes);
   if (!frame) return rooms_->peers.reject(from, frame.error().message);
-  if (frame->kind == FrameKind::kAnnouncement) return rooms_->formats.on_announcement(peer, *frame);
+  if (frame->kind == FrameKind::kAnnouncement) {
+    rooms_->formats.on_announcement(peer, *frame);
+    return rooms_->lease_exchange.leader_changed();  // the leader may wait for claims
+  }
   if (frame->kind == FrameKind::kBootstrap) {
     const auto message = decode_bootstrap(frame->body);
     if (!message) return rooms_->peers.reject(from, *frame);
@@ -139,6 +142,7 @@ void NodeImpl::on_raft(const Peer& from, const Frame& frame) {
   auto message = raft::decode_message(frame.body);
   if (!message || message->from != from.member) return rooms_->peers.reject(from.member.id, frame);
   if (message->to != site_.self) return;
+  rooms_->peers.heard(from.member.id);
   // A node that holds no entry of the cluster has no voice in it.
   if (!rooms_->bootstrap.belongs() && std::holds_alternative<raft::VoteRequest>(message->body)) return;
   if (raft::says_durable_term(*message)) rooms_->peers.has_term(message->from, message->term);

@@ -120,7 +120,9 @@ Decision Databases::decide(const base::Entry& entry) {
       break;
     }
     case Effect::kPublish:
-      leases_.decided(decision.db, decision.id);
+      leases_.decided(decision.db, decision.id,
+                      decision.origin.incarnation == site_.self.incarnation ? Leases::Author::kThisNode
+                                                                            : Leases::Author::kOtherNode);
       break;
     case Effect::kVoid:
       site_.events.add_from_log(decision.id.index, "void",

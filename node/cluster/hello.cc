@@ -166,7 +166,7 @@ Result<base::Format> decode_announcement(const Frame& frame) {
 }
 
 Level announced_level(const Frame& frame) {
-  return frame.body.size() > 1 && frame.body[1] != std::byte{0} ? Level::kOneRoundTrip : Level::kBase;
+  return frame.body.size() > 1 ? std::min(static_cast<Level>(frame.body[1]), Level::kClaims) : Level::kBase;
 }
 
 base::Bytes encode(const Forward& forward) {

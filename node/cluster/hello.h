@@ -85,6 +85,7 @@ std::optional<std::string_view> decode_vitals(base::ByteView bytes);
 enum class Level : std::uint8_t {
   kBase = 0,
   kOneRoundTrip = 1,  // raft::ConditionalCommit, LeaseWord::Kind::kEarlyGrant
+  kClaims = 2,        // LeaseWord::Kind::kClaim and kClaimsSent
 };
 // The newest format that the sender understands, and its level. A node that has never heard of announcements ignores this frame.
 base::SharedBytes make_announcement(base::Format known, Level level = Level::kBase);

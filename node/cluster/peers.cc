@@ -118,8 +118,7 @@ void Peers::waits_for(Member member, base::Index index) {
 void Peers::announce() {
   for (auto& [id, peer] : peers_)
     if (!peer.told)
-      peer.told =
-          transport_->send(id, base::Channel::kControl, make_announcement(site_.parts.format, Level::kOneRoundTrip));
+      peer.told = transport_->send(id, base::Channel::kControl, make_announcement(site_.parts.format, Level::kClaims));
 }
 
 void Peers::reject(NodeId id, const std::string& why) {

@@ -23,6 +23,7 @@ struct Peer {
   base::Micros since = 0;                   // when it connected
   bool told = false;                        // this node has sent it its announcement
   Level level = Level::kBase;
+  base::Micros heard_at = 0;  // its last Raft message
 };
 
 class Peers {
@@ -41,6 +42,7 @@ class Peers {
   // Of a node that disconnects: what the core knows of the committed entries on its disk (R10).
   void remember_held(base::Member member);
   void has_term(base::Member member, base::Term term) { lives_.has_term(member, term); }
+  void heard(base::NodeId id) { peers_.at(id).heard_at = site_.now(); }
   // A connected node has announced the newest format that it understands, and its level.
   void understands(base::NodeId id, base::Format format, Level level);
   // While this node leads: somebody on that member waits for the commit of this entry. Driver::pump() is due.

@@ -31,11 +31,17 @@ void Leases::begin_turn(Cell& cell) const {
   const bool told_busy = std::exchange(cell.queued, false);
   const bool passes = cell.called_back && cell.waiters.empty();
   cell.since = now;
-  cell.keep_until = now + (told_busy ? kComeBack : passes ? 0 : kTurn);
+  cell.keep_until = std::max(cell.keep_until, now + (told_busy ? kComeBack : passes ? 0 : kTurn));
 }
 
 bool Leases::is_turn_over(const Cell& cell) const {
-  return cell.called_back && cell.since && hooks_.now() >= cell.keep_until;
+  return cell.called_back && cell.since && hooks_.now() >= std::max(cell.keep_until, cell.retry_until);
+}
+
+// keep_until stands for a transaction that reads before it writes.
+bool Leases::has_claim(const Cell& cell) const {
+  return cell.interrupted && (cell.used || cell.proposed || !cell.waiters.empty() ||
+                              hooks_.now() < std::max(cell.keep_until, cell.retry_until));
 }
 
 // Gives the lease to the next connection, or sees to it that this node gets it or gives it back.
@@ -44,12 +50,14 @@ void Leases::serve(DatabaseId db, Cell& cell, Calls& calls) {
   if (begins) begin_turn(cell);
   const bool free = cell.since && !cell.used;
   if (free && !cell.proposed && !cell.waiters.empty() && (begins || !is_turn_over(cell))) {
-    cell.used = true;
+    cell.used = cell.lease;
+    cell.base = cell.last.index;
+    cell.retry_until = 0;
     const vfs::Grant grant{cell.term, cell.lease, cell.last};
     calls.push_back([done = std::move(cell.waiters.front().done), grant] { done(grant); });
     cell.waiters.pop_front();
   } else if (free && cell.called_back) {
-    calls.push_back([this, db, at = cell.keep_until] { hooks_.review_at(db, at); });
+    calls.push_back([this, db, at = std::max(cell.keep_until, cell.retry_until)] { hooks_.review_at(db, at); });
   } else if (!cell.lease && !cell.waiters.empty() && cell.asked_at == 0) {
     calls.push_back([this, db] { hooks_.missing(db); });
   }
@@ -89,7 +97,7 @@ bool Leases::resume(DatabaseId db, base::LeaseId lease) {
     cell.turned_away = true;
     return false;
   }
-  cell.used = true;
+  cell.used = lease;
   return true;
 }
 
@@ -98,10 +106,11 @@ void Leases::release(DatabaseId db, base::LeaseId lease, bool wrote) {
   {
     const MutexLock lock(mutex_);
     const auto it = cells_.find(db);
-    if (it == cells_.end() || !it->second.since || it->second.lease != lease) return;
+    if (it == cells_.end() || !lease || it->second.used != lease) return;
     Cell& cell = it->second;
-    cell.used = false;
-    cell.keep_until = wrote ? 0 : std::min(hooks_.now() + kRetry, *cell.since + kTurnMax);
+    const base::Micros now = hooks_.now();
+    cell.used = {};
+    cell.keep_until = wrote ? 0 : std::min(now + kRetry, cell.since.value_or(now) + kTurnMax);
     serve(db, cell, calls);
   }
   run(calls);
@@ -120,8 +129,14 @@ bool Leases::wanted(DatabaseId db) const {
 }
 
 void Leases::add(DatabaseId db, base::LogId last) {
-  const MutexLock lock(mutex_);
-  cells_[db].last = last;
+  Calls calls;
+  {
+    const MutexLock lock(mutex_);
+    Cell& cell = cells_[db];
+    cell.last = last;
+    if (last.index > cell.base) end_use(db, cell, calls);  // a snapshot has brought it
+  }
+  run(calls);
 }
 
 void Leases::remove(DatabaseId db) {
@@ -136,11 +151,20 @@ void Leases::remove(DatabaseId db) {
   run(calls);
 }
 
-void Leases::decided(DatabaseId db, base::LogId last) {
-  const MutexLock lock(mutex_);
-  const auto it = cells_.find(db);
-  // A grant may have named a later one, which this node has not seen yet.
-  if (it != cells_.end() && last.index > it->second.last.index) it->second.last = last;
+void Leases::decided(DatabaseId db, base::LogId last, Author author) {
+  Calls calls;
+  {
+    const MutexLock lock(mutex_);
+    const auto it = cells_.find(db);
+    if (it == cells_.end()) return;
+    Cell& cell = it->second;
+    // A grant may have named a later one, which this node has not seen yet.
+    if (last.index > cell.last.index) cell.last = last;
+    if (last.index <= cell.base) return;
+    cell.base = last.index;
+    if (author == Author::kOtherNode) end_use(db, cell, calls);
+  }
+  run(calls);
 }
 
 bool Leases::holds(DatabaseId db, base::Term term, base::LeaseId lease) const {
@@ -156,7 +180,7 @@ bool Leases::begin_proposal(DatabaseId db, base::Term term, base::LeaseId lease)
   Cell& cell = it->second;
   if (cell.proposed) return false;
   cell.proposed = !PLANTED_BUG("next_before_decided");
-  cell.keep_until = 0;
+  cell.keep_until = cell.retry_until = 0;
   return true;
 }
 
@@ -171,6 +195,32 @@ void Leases::end_proposal(DatabaseId db) {
   run(calls);
 }
 
+void Leases::expect_retry(DatabaseId db) {
+  const MutexLock lock(mutex_);
+  const auto it = cells_.find(db);
+  if (it == cells_.end()) return;
+  it->second.retry_until = hooks_.now() + kProposeAgain;
+  if (!it->second.lease) interrupt(db, it->second);
+}
+
+void Leases::interrupt(DatabaseId db, Cell& cell) {
+  cell.interrupted = true;
+  if (has_claim(cell)) wanting_.insert(db);
+}
+
+base::LeaseId Leases::claim(DatabaseId db) const {
+  const MutexLock lock(mutex_);
+  const auto it = cells_.find(db);
+  return it != cells_.end() && has_claim(it->second) ? it->second.newest : base::LeaseId{};
+}
+
+bool Leases::has_claims() const {
+  const MutexLock lock(mutex_);
+  for (const DatabaseId db : wanting_)
+    if (const auto it = cells_.find(db); it != cells_.end() && has_claim(it->second)) return true;
+  return false;
+}
+
 std::vector<DatabaseId> Leases::to_ask() {
   std::vector<DatabaseId> out;
   const base::Micros now = hooks_.now();
@@ -179,7 +229,7 @@ std::vector<DatabaseId> Leases::to_ask() {
     const auto it = cells_.find(db);
     if (it == cells_.end()) continue;
     Cell& cell = it->second;
-    if (cell.lease || (cell.waiters.empty() && !cell.queued && !cell.turned_away)) continue;
+    if (cell.lease || (cell.waiters.empty() && !cell.queued && !cell.turned_away && !has_claim(cell))) continue;
     cell.turned_away = false;
     if (cell.asked_at != 0 && now - cell.asked_at < kAskAgain) continue;
     cell.asked_at = now;
@@ -199,6 +249,7 @@ bool Leases::granted(DatabaseId db, const vfs::Grant& grant, bool others_wait) {
     const bool told_busy = cell.queued;
     drop_lease(cell);
     cell.queued = told_busy;  // until its turn begins
+    cell.interrupted = false;
     cell.term = grant.term;
     cell.lease = cell.newest = grant.lease;
     if (grant.apply_through.index > cell.last.index && !PLANTED_BUG("grant_of_old_state"))
@@ -213,7 +264,7 @@ bool Leases::granted(DatabaseId db, const vfs::Grant& grant, bool others_wait) {
 void Leases::drop_lease(Cell& cell) {
   cell.lease = {};
   cell.since.reset();
-  cell.used = cell.called_back = cell.queued = cell.turned_away = false;
+  cell.called_back = cell.queued = cell.turned_away = false;
   cell.asked_at = 0;
 }
 
@@ -250,6 +301,7 @@ void Leases::lose(DatabaseId db, base::LeaseId lease) {
     const auto it = cells_.find(db);
     if (it == cells_.end() || it->second.lease != lease) return;
     drop_lease(it->second);
+    interrupt(db, it->second);
     serve(db, it->second, calls);
   }
   run(calls);
@@ -277,15 +329,20 @@ std::optional<base::LeaseId> Leases::review(DatabaseId db) {
   return back;
 }
 
+void Leases::end_use(DatabaseId db, Cell& cell, Calls& calls) {
+  if (!cell.used && !cell.interrupted && cell.retry_until == 0) return;
+  cell.used = {};
+  cell.interrupted = false;
+  cell.keep_until = cell.retry_until = 0;
+  serve(db, cell, calls);
+}
+
 void Leases::forsake(DatabaseId db) {
   Calls calls;
   {
     const MutexLock lock(mutex_);
     const auto it = cells_.find(db);
-    if (it == cells_.end() || !it->second.used) return;
-    it->second.used = false;
-    it->second.keep_until = 0;
-    serve(db, it->second, calls);
+    if (it != cells_.end()) end_use(db, it->second, calls);
   }
   run(calls);
 }
@@ -293,7 +350,10 @@ void Leases::forsake(DatabaseId db) {
 void Leases::lose_all() {
   if (PLANTED_BUG("lease_outlives_term")) return;
   const MutexLock lock(mutex_);
-  for (auto& [db, cell] : cells_) drop_lease(cell);
+  for (auto& [db, cell] : cells_) {
+    if (cell.lease || cell.proposed) interrupt(db, cell);
+    drop_lease(cell);
+  }
 }
 
 void Leases::expire(base::Micros now, const std::function<base::Error()>& no_leader) {
@@ -303,7 +363,7 @@ void Leases::expire(base::Micros now, const std::function<base::Error()>& no_lea
     const MutexLock lock(mutex_);
     for (auto each = wanting_.begin(); each != wanting_.end();) {
       const auto it = cells_.find(*each);
-      if (it == cells_.end() || (it->second.waiters.empty() && !it->second.queued)) {
+      if (it == cells_.end() || (it->second.waiters.empty() && !it->second.queued && !has_claim(it->second))) {
         each = wanting_.erase(each);
         continue;
       }
@@ -343,14 +403,16 @@ void Leases::check_invariants() const {
     if (cell.lease) {
       CHECK(cell.lease == cell.newest);
       CHECK(cell.asked_at == 0);
+      CHECK(!cell.interrupted);
       CHECK(cell.since || cell.proposed);  // only an undecided proposal delays a turn
     } else {
       CHECK(!cell.since);
       CHECK(!cell.called_back);
+      CHECK(!cell.used || cell.interrupted);
     }
-    CHECK(cell.since || !cell.used);
+    CHECK(cell.used <= cell.newest);
     CHECK(!cell.since || !cell.queued);
-    if (cell.queued) CHECK(wanting_.contains(db));
+    if (cell.queued || has_claim(cell)) CHECK(wanting_.contains(db));
     if (cell.waiters.empty()) continue;
     CHECK(!closed_);
     CHECK(!cell.is_elsewhere());

@@ -11,10 +11,14 @@
 //
 // A turn ends with its proposal: the lease goes back while the log still decides. This node has at most one undecided proposal for each database.
 //
+// A lease ends with its leader, but the transactions that use it go on. This node then *claims* the lease: the next leader grants it before it
+// serves any other node. The claim ends when nothing is left to commit, or when another node has written first.
+//
 // A lost lease does no harm: the log takes no transaction without a valid one, and none that was made on an old state (R6).
 // acquire(), resume(), release() and wanted() from any thread; the rest on the loop lane. Callbacks and hooks run outside the mutex.
 #pragma once
 
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <map>
@@ -48,6 +52,8 @@ class Leases {
   static constexpr base::Micros kRetry = 50 * base::kMillisecond;
   static constexpr base::Micros kTurnMax = 200 * base::kMillisecond;
   static constexpr base::Micros kAskAgain = base::kSecond;
+  // After an absent proposal the lease stays until its writer comes to propose it again, or for this time.
+  static constexpr base::Micros kProposeAgain = base::kSecond;
 
   explicit Leases(Hooks hooks) : hooks_(std::move(hooks)) {}
 
@@ -57,7 +63,7 @@ class Leases {
   void acquire(base::DatabaseId db, base::Micros deadline, Done done);
   // As vfs::OwnerGate::resume_lease(). It calls no hook but `now`.
   bool resume(base::DatabaseId db, base::LeaseId lease);
-  // Ends the use. A lease that has ended meanwhile is ignored. `wrote`: a transaction was proposed.
+  // Ends the use, also if that lease has ended meanwhile. `wrote`: a transaction was proposed.
   void release(base::DatabaseId db, base::LeaseId lease, bool wrote);
   // Whether an open transaction of another node has the lease, so that acquire() is kBusy at once.
   [[nodiscard]] bool is_elsewhere(base::DatabaseId db) const;
@@ -67,7 +73,8 @@ class Leases {
   // --- the log -------------------------------------------------------------------------------------------------------------------
   void add(base::DatabaseId db, base::LogId last);
   void remove(base::DatabaseId db);
-  void decided(base::DatabaseId db, base::LogId last);  // an effective transaction
+  enum class Author : std::uint8_t { kThisNode, kOtherNode };
+  void decided(base::DatabaseId db, base::LogId last, Author author);  // an effective transaction
   // Whether this node has the lease.
   [[nodiscard]] bool holds(base::DatabaseId db, base::Term term, base::LeaseId lease) const;
   // A transaction is proposed under the lease. acquire() waits until end_proposal(), also when the lease has gone and come again.
@@ -75,10 +82,15 @@ class Leases {
   bool begin_proposal(base::DatabaseId db, base::Term term, base::LeaseId lease);
   // It has its outcome.
   void end_proposal(base::DatabaseId db);
+  // A proposal is absent, and its writer will come to acquire() again. Before end_proposal().
+  void expect_retry(base::DatabaseId db);
 
   // --- the leader ------------------------------------------------------------------------------------------------------------------
-  // Which leases to ask for: somebody waits, and the leader has not been asked, or has not answered for kAskAgain.
+  // Which leases to ask for: somebody waits or this node has a claim, and the leader has not been asked, or has not answered for kAskAgain.
   std::vector<base::DatabaseId> to_ask();
+  // The lease that has ended while this node still needed it. 0: this node has no claim.
+  [[nodiscard]] base::LeaseId claim(base::DatabaseId db) const;
+  [[nodiscard]] bool has_claims() const;
   // False: the database is not here; give the lease back.
   bool granted(base::DatabaseId db, const vfs::Grant& grant, bool others_wait);
   // An open transaction elsewhere has it.
@@ -109,16 +121,19 @@ class Leases {
     Done done;
   };
   struct Cell {
-    base::Term term;        // of the lease
-    base::LeaseId lease;    // 0: this node does not have it
-    base::LeaseId newest;   // of all that it had; frames that name an older one are late
-    base::LogId last;       // the last effective transaction that is known here
-    bool used = false;      // by a connection
-    bool proposed = false;  // under this lease or an earlier one, and without an outcome
+    base::Term term;           // of the lease
+    base::LeaseId lease;       // 0: this node does not have it
+    base::LeaseId newest;      // of all that it had; frames that name an older one are late
+    base::LogId last;          // the last effective transaction that is known here
+    base::LeaseId used;        // the lease that a connection uses; it may have ended since. 0: none
+    base::Index base;          // a later transaction of another node overtakes that connection
+    bool interrupted = false;  // the last lease or its proposal has ended against the will of this node
+    bool proposed = false;     // under this lease or an earlier one, and without an outcome
     bool called_back = false;
     bool turned_away = false;           // resume() has refused a transaction, which will come to acquire()
     std::optional<base::Micros> since;  // the turn began: a connection could use the lease
     base::Micros keep_until = 0;        // once called back, the turn ends then
+    base::Micros retry_until = 0;       // but not before this time: expect_retry()
     base::Micros asked_at = 0;          // the leader; 0: it does not know that this node wants the lease
     bool queued = false;                // the leader has said that it takes a while
     std::deque<Waiter> waiters;
@@ -127,15 +142,19 @@ class Leases {
   using Calls = std::vector<std::function<void()>>;
   void begin_turn(Cell& cell) const;
   [[nodiscard]] bool is_turn_over(const Cell& cell) const;
+  [[nodiscard]] bool has_claim(const Cell& cell) const;
   void serve(base::DatabaseId db, Cell& cell, Calls& calls) REQUIRES(mutex_);
   void refuse_waiters(Cell& cell, const base::Error& why, Calls& calls) REQUIRES(mutex_);
   void drop_lease(Cell& cell) REQUIRES(mutex_);
+  void interrupt(base::DatabaseId db, Cell& cell) REQUIRES(mutex_);
+  void end_use(base::DatabaseId db, Cell& cell, Calls& calls) REQUIRES(mutex_);
 
   const Hooks hooks_;
   mutable base::Mutex mutex_;
   std::optional<base::Error> closed_ GUARDED_BY(mutex_);
   std::map<base::DatabaseId, Cell> cells_ GUARDED_BY(mutex_);
-  std::set<base::DatabaseId> wanting_ GUARDED_BY(mutex_);  // all cells that have waiters or are queued, and others
+  std::set<base::DatabaseId> wanting_
+      GUARDED_BY(mutex_);  // all cells that have waiters or a claim, or are queued, and others
 };
 
 }  // namespace node

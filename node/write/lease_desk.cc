@@ -12,6 +12,18 @@ namespace node {
 using base::DatabaseId;
 using base::Member;
 
+// A node keeps its place when it asks again, unless its claim gives it a better one.
+void LeaseDesk::enqueue(Cell& cell, Asker asker) {
+  const auto is_same = [&](const Asker& other) { return other.member == asker.member; };
+  if (const auto known = std::find_if(cell.queue.begin(), cell.queue.end(), is_same); known != cell.queue.end()) {
+    known->told = false;
+    if (asker.claim <= known->claim) return;
+    cell.queue.erase(known);
+  }
+  const auto comes_later = [&](const Asker& other) { return other.claim < asker.claim; };
+  cell.queue.insert(std::find_if(cell.queue.begin(), cell.queue.end(), comes_later), asker);
+}
+
 // Nobody else can commit before an open chain is decided (R15).
 void LeaseDesk::end_lease(DatabaseId db, Cell& cell) {
   if (cell.chain && term_) hooks_.abort(db, *cell.chain, cell.lease);
@@ -35,11 +47,15 @@ void LeaseDesk::grant_next(DatabaseId db, Cell& cell) {
   hooks_.grant(cell.holder, db, {term_, cell.lease, cell.last}, others_wait);
 }
 
-void LeaseDesk::activate(base::Term term) {
+void LeaseDesk::activate(base::Term term, base::Micros now) {
   term_ = term;
-  if (std::exchange(served_last_, term) != term) {
-    last_lease_ = term.value << 32;  // later leases have higher numbers, also those of other leaders
-    for (auto& [db, cell] : cells_) cell.taken.clear();
+  const bool is_new = std::exchange(served_last_, term) != term;
+  if (is_new) last_lease_ = term.value << 32;  // later leases have higher numbers, also those of other leaders
+  for (auto& [db, cell] : cells_) {
+    const Member former = std::exchange(cell.former_holder, {});
+    if (is_new) cell.taken.clear();
+    // A follower has not noticed the hand-over, so it makes no claim itself.
+    if (!is_new && former) enqueue(cell, {former, now, cell.lease});
   }
   for (auto& [db, cell] : cells_) grant_next(db, cell);
 }
@@ -48,7 +64,8 @@ void LeaseDesk::deactivate() {
   term_ = {};
   for (auto& [db, cell] : cells_) {
     auto taken = std::move(cell.taken);  // it is in the log of this term
-    cell = Cell{.last = cell.last};
+    cell =
+        Cell{.last = cell.last, .former_holder = cell.holder ? cell.holder : cell.former_holder, .lease = cell.lease};
     cell.taken = std::move(taken);
     stop_awaiting(db);
   }
@@ -81,19 +98,13 @@ void LeaseDesk::resume() {
   for (auto& [db, cell] : cells_) grant_next(db, cell);
 }
 
-void LeaseDesk::ask(DatabaseId db, Member member, base::Micros now) {
+void LeaseDesk::ask(DatabaseId db, Member member, base::Micros now, base::LeaseId claim) {
   const auto it = cells_.find(db);
   if (it == cells_.end()) return;
   Cell& cell = it->second;
   // A node that asks for what it has has lost the grant on the way.
   if (cell.holder == member) end_lease(db, cell);
-  const auto known =
-      std::find_if(cell.queue.begin(), cell.queue.end(), [&](const Asker& asker) { return asker.member == member; });
-  if (known == cell.queue.end()) {
-    cell.queue.push_back({member, now});
-  } else {
-    known->told = false;
-  }
+  enqueue(cell, {member, now, claim});
   if (cell.holder && cell.called_back_at == 0) {
     cell.called_back_at = now;
     hooks_.call_back(cell.holder, db, cell.lease);
@@ -111,6 +122,7 @@ void LeaseDesk::give_back(DatabaseId db, Member member, base::LeaseId lease) {
 void LeaseDesk::gone(Member member) {
   for (auto& [db, cell] : cells_) {
     std::erase_if(cell.queue, [&](const Asker& asker) { return asker.member == member; });
+    if (cell.former_holder == member) cell.former_holder = {};
     if (cell.holder == member) end_lease(db, cell);
     grant_next(db, cell);
   }
@@ -199,6 +211,8 @@ void LeaseDesk::check_invariants() const {
       CHECK(!cell.chain);
       CHECK(cell.queue.empty() || cell.undecided || !term_ || paused_);  // nobody waits for a free lease
     }
+    const auto has_newer_claim = [](const Asker& a, const Asker& b) { return a.claim > b.claim; };
+    CHECK(std::is_sorted(cell.queue.begin(), cell.queue.end(), has_newer_claim));
     for (const Asker& asker : cell.queue) {
       const auto is_same = [&](const Asker& other) { return other.member == asker.member; };
       CHECK(asker.member != cell.holder);

@@ -40,8 +40,8 @@ class LeaseDesk {
   explicit LeaseDesk(Hooks hooks) : hooks_(std::move(hooks)) {}
 
   // This node leads `term` and knows the last transaction of every database. Who has asked before is served now. It may be the same term
-  // again, after a hand-over that failed.
-  void activate(base::Term term);
+  // again, after a hand-over that failed. Then the former holders come first.
+  void activate(base::Term term, base::Micros now);
   void deactivate();
   [[nodiscard]] bool active() const { return static_cast<bool>(term_); }
   // `last`: its last effective transaction.
@@ -52,7 +52,8 @@ class LeaseDesk {
   void pause(base::Micros now);
   void resume();
 
-  void ask(base::DatabaseId db, base::Member member, base::Micros now);
+  // `claim`: the lease that has ended under a transaction of that node. Claims come first in the queue, the newest lease before the others.
+  void ask(base::DatabaseId db, base::Member member, base::Micros now, base::LeaseId claim = {});
   void give_back(base::DatabaseId db, base::Member member, base::LeaseId lease);
   // Not connected any more: its leases are free.
   void gone(base::Member member);
@@ -83,11 +84,13 @@ class LeaseDesk {
   struct Asker {
     base::Member member;
     base::Micros since = 0;
+    base::LeaseId claim;
     bool told = false;  // queued
   };
   struct Cell {
     base::LogId last;
     base::Member holder;
+    base::Member former_holder;  // of `lease`, at deactivate()
     base::LeaseId lease;
     base::Micros called_back_at = 0;
     std::optional<base::LogId> undecided;  // the last transaction in the log, until it is decided here
@@ -95,6 +98,7 @@ class LeaseDesk {
     std::deque<Asker> queue;
     std::map<base::Incarnation, base::Origin> taken;  // the latest of each node, in this term
   };
+  static void enqueue(Cell& cell, Asker asker);
   void end_lease(base::DatabaseId db, Cell& cell);
   void grant_next(base::DatabaseId db, Cell& cell);
   void stop_awaiting(base::DatabaseId db);

@@ -69,7 +69,8 @@ void LeaseExchange::tell_leader(const LeaseWord& word) {
   if (leads()) return take_word(site_.self, word);
   const bool follows =
       std::any_of(sent_.begin(), sent_.end(), [&](const auto& each) { return each.second.proposal.db == word.db; });
-  if (follows && !PLANTED_BUG("give_back_overtakes")) {
+  // A claim must arrive before kClaimsSent. The lease of that proposal has ended already.
+  if (follows && word.kind != Kind::kClaim && !PLANTED_BUG("give_back_overtakes")) {
     behind_.push_back(word);
     return send();
   }
@@ -86,13 +87,17 @@ void LeaseExchange::take_word(Member from, const LeaseWord& word) {
   const bool from_leader = leader_ && leader_->leader == from.id;
   switch (word.kind) {
     case Kind::kAsk:
+    case Kind::kClaim:
       if (!driver_.core().is_leader()) return;
       // It may ask before this node serves. Then it waits here.
       if (const Ledger::Database* database = databases_.ledger().find(word.db)) {
         desk_.add(word.db, database->last);
-        desk_.ask(word.db, from, site_.now());
+        desk_.ask(word.db, from, site_.now(), word.kind == Kind::kClaim ? word.lease : base::LeaseId{});
       }
       return;
+    case Kind::kClaimsSent:
+      reported_[from.id] = word.term;
+      return serve();
     case Kind::kGiveBack:
       return desk_.give_back(word.db, from, word.lease);
     case Kind::kGrant:
@@ -146,7 +151,21 @@ bool LeaseExchange::call_back(DatabaseId db, base::LeaseId lease) {
 void LeaseExchange::ask() {
   if (!leader_) return;
   const base::Term term = leader_->term;
-  for (const DatabaseId db : databases_.leases().to_ask()) tell_leader({Kind::kAsk, term, db, {}, {}, false});
+  for (const DatabaseId db : databases_.leases().to_ask()) {
+    const bool takes_claims = leads() || peers_.level_of(driver_.core().leader()) >= Level::kClaims;
+    const base::LeaseId claim = takes_claims ? databases_.leases().claim(db) : base::LeaseId{};
+    tell_leader({claim ? Kind::kClaim : Kind::kAsk, term, db, claim, {}, false});
+  }
+}
+
+// ask() sends the claims, but only when this node has caught up. Without a claim it need not keep the leader waiting for that.
+void LeaseExchange::report_claims() {
+  const raft::Core& core = driver_.core();
+  if (reported_term_ == core.term() || peers_.level_of(core.leader()) < Level::kClaims) return;
+  if (!leader_ && databases_.leases().has_claims()) return;
+  const LeaseWord word{Kind::kClaimsSent, core.term(), {}, {}, {}, false};
+  if (peers_.send(core.leader().id, base::Channel::kControl, FrameKind::kLease, encode(word)))
+    reported_term_ = word.term;
 }
 
 void LeaseExchange::review(DatabaseId db) {
@@ -164,11 +183,16 @@ void LeaseExchange::propose(Proposal proposal) {
       peers_.send(leader_->leader, base::Channel::kData, FrameKind::kProposal, encode(proposal));
     return;
   }
-  if (!databases_.may_write(proposal)) return proposal.done({vfs::OutcomeKind::kAbsent, {}, lease_ended()});
+  if (!databases_.may_write(proposal)) {
+    if (!proposal.of_executor) databases_.leases().expect_retry(proposal.db);
+    return proposal.done({vfs::OutcomeKind::kAbsent, {}, lease_ended()});
+  }
   const Origins::Key key = Databases::key_of(proposal);
-  proposal.done = [this, key, db = proposal.db, lease = proposal.lease,
+  // The executor proposes no batch again (R7).
+  proposal.done = [this, key, db = proposal.db, lease = proposal.lease, retries = !proposal.of_executor,
                    done = std::move(proposal.done)](vfs::Outcome outcome) {
     if (outcome.kind == vfs::OutcomeKind::kUnknown) give_up(db, lease);
+    if (outcome.kind == vfs::OutcomeKind::kAbsent && retries) databases_.leases().expect_retry(db);
     sent_.erase(key);
     if (key.part == Origins::kWhole) databases_.leases().end_proposal(db);
     done(std::move(outcome));
@@ -191,6 +215,7 @@ void LeaseExchange::append_own(const Proposal& proposal) {
 // Nobody sends the transaction again, and it may still commit. So the next one needs a new lease, which begins after its decision.
 void LeaseExchange::give_up(DatabaseId db, base::LeaseId lease) {
   databases_.leases().lose(db, lease);
+  databases_.leases().forsake(db);  // its successors fail with it
   if (leader_ && !site_.life.over()) tell_leader({Kind::kGiveBack, leader_->term, db, lease, {}, false});
 }
 
@@ -300,8 +325,13 @@ void LeaseExchange::leader_changed() {
   if (driver_.core().transfers()) target.reset();  // the next leader gives the leases anew
   const bool same = target.has_value() == leader_.has_value() &&
                     (!target || (target->term == leader_->term && target->leader == leader_->leader));
-  if (same) return;
+  if (!same) change_leader(target);
+  report_claims();
+}
+
+void LeaseExchange::change_leader(const std::optional<Forwards::Target>& target) {
   if (desk_.active() || !driver_.core().is_leader()) desk_.deactivate();
+  if (leader_) former_leader_ = leader_->leader;
   leader_ = target;
   inactive_since_.clear();
   early_.clear();
@@ -310,20 +340,43 @@ void LeaseExchange::leader_changed() {
   if (target && PLANTED_BUG("absent_too_early")) databases_.reached_term(target->term);
   if (leads()) {
     serves_after_ = driver_.core().status().last.index;
-    serve();
+    claims_until_ = site_.now() + site_.config.election_timeout_ms * base::kMillisecond / 2;
   }
   for (auto& [key, sent] : sent_) sent.gone = false;  // whoever has it already takes it once
   send();
   ask();
+  serve();
+}
+
+void LeaseExchange::peer_down(Member peer) {
+  desk_.gone(peer);
+  if (driver_.has_core() && peer == driver_.core().leader()) reported_term_ = {};  // the report may be lost
+  serve();
+}
+
+// A leader that stands still, or has lost its power, stays connected. Its silence has caused the election.
+bool LeaseExchange::awaits_claims() const {
+  const base::Micros now = site_.now();
+  if (now >= claims_until_) return false;
+  const base::Micros silence = site_.config.election_timeout_ms * base::kMillisecond / 2;
+  const raft::Configuration configuration = driver_.core().status().configuration;
+  return std::any_of(peers_.all().begin(), peers_.all().end(), [&](const auto& each) {
+    const auto& [id, peer] = each;
+    if (peer.level < Level::kClaims || !configuration.contains(peer.member)) return false;
+    if (id == former_leader_ && now - peer.heard_at >= silence) return false;
+    const auto reported = reported_.find(id);
+    return reported == reported_.end() || reported->second != leader_->term;
+  });
 }
 
 // After a hand-over that failed the log has transactions of this very term that are not decided yet. Whoever got a lease before that would
 // write on an old state.
 void LeaseExchange::serve() {
-  if (!leads()) return;
+  if (!leads() || desk_.active() || !driver_.has_core()) return;
   if (databases_.ledger().at().index < serves_after_ && !PLANTED_BUG("serves_on_old_state")) return;
+  if (awaits_claims()) return;
   for (const auto& [db, database] : databases_.ledger().databases()) desk_.add(db, database.last);
-  desk_.activate(leader_->term);
+  desk_.activate(leader_->term, site_.now());
 }
 
 void LeaseExchange::decided(const Decision& decision) {
@@ -352,6 +405,7 @@ void LeaseExchange::look_for_silent_holders() {
 
 void LeaseExchange::tick() {
   leader_changed();
+  serve();
   if (desk_.active()) {
     look_for_silent_holders();
     desk_.tick(site_.now());

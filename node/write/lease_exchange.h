@@ -12,6 +12,9 @@
 // A word about a database follows the undecided proposal for that database on the data channel. Otherwise it could overtake the proposal, and end
 // the lease under which that was made.
 //
+// A new leader grants nothing before the connected nodes have sent their claims (node/write/lease.h). A follower sends them unasked, when it
+// learns of the leader. So they arrive while the leader still commits its first entry.
+//
 // The leader's own connections take the same way, without frames.
 #pragma once
 
@@ -44,7 +47,7 @@ class LeaseExchange {
   void on_word(const Peer& from, const Frame& frame);
   void on_proposal(const Peer& from, const Frame& frame);
   void on_refusal(const Peer& from, const Frame& frame);
-  void peer_down(base::Member peer) { desk_.gone(peer); }
+  void peer_down(base::Member peer);
 
   // Before a planned leadership transfer, which ends all leases. The next leader could give the lease of an open transaction to another node.
   // So the leader calls all leases back and grants no new one. `then` runs, never inside this call, when all are back or after `longest`.
@@ -67,6 +70,9 @@ class LeaseExchange {
     base::Micros at = 0;  // then
   };
   LeaseDesk::Hooks desk_hooks();
+  void change_leader(const std::optional<Forwards::Target>& target);
+  void report_claims();
+  [[nodiscard]] bool awaits_claims() const;
   void serve();
   void end_drain(std::uint64_t number);
   void look_for_silent_holders();
@@ -94,7 +100,11 @@ class LeaseExchange {
   Statements& statements_;
   LeaseDesk desk_;
   std::optional<Forwards::Target> leader_;  // whose leases are valid here
-  base::Index serves_after_;  // while this node leads: the first lease waits for the decision of this entry
+  base::Index serves_after_;       // while this node leads: the first lease waits for the decision of this entry
+  base::Micros claims_until_ = 0;  // and for the claims of the other nodes, until this time at most
+  std::map<base::NodeId, base::Term> reported_;  // the last term for which each node has sent all its claims here
+  base::Term reported_term_;                     // the last term whose leader has the claims of this node
+  base::NodeId former_leader_;
   std::map<base::NodeId, base::Micros> inactive_since_;  // while this node leads: the members that Raft misses
   std::map<base::DatabaseId, LeaseWord> early_;          // grants of leader_
   std::map<Origins::Key, Sent> sent_;

@@ -20,6 +20,9 @@ struct LeaseWord {
     kGiveBack = 5,  // to the leader
     // By the leader, to a node of Level::kOneRoundTrip: `lease` is yours once you have decided the transaction `last`.
     kEarlyGrant = 6,
+    // To a leader of Level::kClaims: as kAsk, but `lease` has ended while a transaction here still needed it.
+    kClaim = 7,
+    kClaimsSent = 8,  // to a leader of Level::kClaims: it need not wait for further claims of this node
   };
   Kind kind = Kind::kAsk;
   base::Term term;

@@ -52,7 +52,7 @@ void check_frame(ByteView bytes) {
   }
   if (frame->kind != node::FrameKind::kAnnouncement) return;
   FUZZ_REQUIRE(frame->body.size() > 1 || node::announced_level(*frame) == node::Level::kBase);
-  FUZZ_REQUIRE(node::announced_level(*frame) <= node::Level::kOneRoundTrip);
+  FUZZ_REQUIRE(node::announced_level(*frame) <= node::Level::kClaims);
   const auto format = node::decode_announcement(*frame);
   FUZZ_REQUIRE(format ? *format >= base::kFormatBase : format.error().code == base::Code::kProtocol);
 }
@@ -141,11 +141,14 @@ std::vector<fuzz::Seed> fuzz::seeds() {
   const node::ControlReply refusal{5, base::make_error(base::Code::kExists, "it is there")};
   const node::LeaseWord grant{
       node::LeaseWord::Kind::kEarlyGrant, base::Term(3), base::DatabaseId(2), base::LeaseId(5), id, true};
+  const node::LeaseWord claim{
+      node::LeaseWord::Kind::kClaim, base::Term(3), base::DatabaseId(2), base::LeaseId(5), {}, false};
   return {{"valid-meta", chosen(0, node::encode(meta))},
           {"valid-meta-empty", chosen(0, node::encode(empty))},
           {"valid-hello", chosen(1, node::encode(hello))},
           {"valid-frame", chosen(2, *frame)},
           {"valid-early-grant", chosen(2, *node::make_frame(node::FrameKind::kLease, 77, node::encode(grant)))},
+          {"valid-claim", chosen(2, *node::make_frame(node::FrameKind::kLease, 77, node::encode(claim)))},
           {"valid-announcement", chosen(2, *node::make_announcement(2, node::Level::kOneRoundTrip))},
           {"valid-forward", chosen(3, node::encode(forward))},
           {"valid-forward-command", chosen(3, node::encode(command))},

@@ -1,7 +1,8 @@
 # Parts of the node alone, and whole nodes over the simulated seams.
 hql_test(node
   SOURCES
-    apply_queue_test.cc bootstrap_test.cc catchup_test.cc commit_hint_test.cc data_dir_test.cc databases_test.cc driver_test.cc earlier_commands_test.cc
+    apply_queue_test.cc bootstrap_test.cc catchup_test.cc claims_test.cc commit_hint_test.cc data_dir_test.cc databases_test.cc driver_test.cc
+    earlier_commands_test.cc
     embedded_test.cc execution_test.cc failover_test.cc first_start_test.cc formats_test.cc forward_test.cc golden_test.cc health_test.cc interval_test.cc
     lease_desk_test.cc lease_test.cc ledger_test.cc lives_test.cc lock_keeper_test.cc membership_test.cc meta_test.cc pipeline_test.cc rare_cases_test.cc
     shared_limits_test.cc sim_test.cc stuck_writer_test.cc transfer_test.cc

@@ -151,6 +151,8 @@ TEST(Golden, AnnouncementWithALevel_HasTheSameFormat) {
   EXPECT_EQ(announced_level(*frame), Level::kOneRoundTrip);
   const base::SharedBytes without = make_announcement(2);
   EXPECT_EQ(announced_level(parse_frame(*without).value()), Level::kBase);
+  const base::SharedBytes later = make_announcement(2, static_cast<Level>(9));
+  EXPECT_EQ(announced_level(parse_frame(*later).value()), Level::kClaims);
 }
 
 TEST(Golden, Forward_IsVersion1) {

@@ -22,7 +22,7 @@ class LeaseDeskTest : public testing::Test {
  protected:
   LeaseDeskTest() {
     desk_.add(kDb, at(7));
-    desk_.activate(kTerm);
+    desk_.activate(kTerm, 0);
   }
   // What was said since the last call: "grant 1", "call back 1", "queued 2".
   std::vector<std::string> said() {
@@ -84,8 +84,10 @@ TEST_F(LeaseDeskTest, Paused_CallsBackAndIsDrainedAfterTheLastDecision) {
 TEST_F(LeaseDeskTest, Paused_IsDrainedHoweverTheLeaseEnds) {
   const std::vector<std::function<void()>> ends = {[this] { desk_.gone(kA); }, [this] { desk_.deactivate(); },
                                                    [this] { desk_.remove(kDb); }};
+  base::Term term = kTerm;
   for (const auto& end : ends) {
-    desk_.activate(kTerm);
+    term = term.next();
+    desk_.activate(term, 0);
     desk_.ask(kDb, kA, 0);
     desk_.pause(1);
     end();
@@ -100,8 +102,31 @@ TEST_F(LeaseDeskTest, AskedBeforeItServes_IsGrantedThen) {
   desk_.deactivate();
   desk_.ask(kDb, kB, 0);
   EXPECT_TRUE(said().empty());
-  desk_.activate(kTerm.next());
+  desk_.activate(kTerm.next(), 0);
   EXPECT_EQ(said(), Said{"grant 2"});
+}
+
+TEST_F(LeaseDeskTest, Claims_ComeFirstAndTheNewestBeforeTheOthers) {
+  desk_.deactivate();
+  for (const base::Member member : {kA, kB, kC}) desk_.ask(kDb, member, 1);
+  desk_.ask(kDb, kB, 2, base::LeaseId{8});
+  desk_.ask(kDb, kC, 3, base::LeaseId{9});
+  desk_.ask(kDb, kC, 4);
+  desk_.activate(kTerm.next(), 5);
+  desk_.give_back(kDb, kC, last_.lease);
+  desk_.give_back(kDb, kB, last_.lease);
+  EXPECT_EQ(said(), (Said{"grant 3, others wait", "grant 2, others wait", "grant 1"}));
+}
+
+TEST_F(LeaseDeskTest, FormerHolder_ComesFirstOnlyInTheSameTerm) {
+  desk_.ask(kDb, kA, 0);
+  desk_.deactivate();
+  desk_.ask(kDb, kB, 1);
+  desk_.activate(kTerm, 2);
+  EXPECT_EQ(said(), (Said{"grant 1", "grant 1, others wait"}));
+  desk_.deactivate();
+  desk_.activate(kTerm.next(), 3);
+  EXPECT_TRUE(said().empty());
 }
 
 TEST_F(LeaseDeskTest, Transaction_IsTakenOnceAndOnlyFromTheHolder) {
@@ -186,10 +211,9 @@ TEST_F(LeaseDeskTest, ServesTheSameTermAgain_KnowsWhatItTookAndGivesNewNumbers) 
   const base::LeaseId first = last_.lease;
   EXPECT_EQ(desk_.take(kDb, kA, first, origin(kA, 1)), LeaseDesk::Take::kNew);
   desk_.deactivate();
-  desk_.activate(kTerm);
+  desk_.activate(kTerm, 0);
   EXPECT_EQ(desk_.take(kDb, kA, first, origin(kA, 1)), LeaseDesk::Take::kRepeat) << "it is in the log";
   EXPECT_EQ(desk_.take(kDb, kA, first, origin(kA, 2)), LeaseDesk::Take::kEnded);
-  desk_.ask(kDb, kB, 0);
   EXPECT_GT(last_.lease, first);
 }
 

@@ -76,7 +76,7 @@ TEST_F(LeasesTest, UndecidedProposal_HoldsBackTheNextConnection) {
   const auto second = ask();
   leases_.release(kDb, first->lease(), false);
   EXPECT_FALSE(second->answer.has_value());
-  leases_.decided(kDb, at(9));
+  leases_.decided(kDb, at(9), Leases::Author::kOtherNode);
   EXPECT_FALSE(second->answer.has_value()) << "that may be the transaction of another node";
   leases_.end_proposal(kDb);
   ASSERT_TRUE(second->granted());
@@ -196,6 +196,65 @@ TEST_F(LeasesTest, LeaderGone_TheLeaseHasEndedAndTheNextOneIsAsked) {
   EXPECT_TRUE(second->granted());
   leases_.release(kDb, first->lease(), false);  // late: it changes nothing
   EXPECT_FALSE(ask()->answer.has_value());
+}
+
+TEST_F(LeasesTest, LeaderGone_AnOpenTransactionClaimsTheLeaseAndKeepsIt) {
+  leases_.granted(kDb, grant(1, 7), false);
+  const auto open = ask();
+  leases_.lose_all();
+  EXPECT_EQ(leases_.claim(kDb), open->lease());
+  EXPECT_EQ(leases_.to_ask(), std::vector<base::DatabaseId>{kDb});
+  leases_.granted(kDb, grant(2, 7), true);
+  now_ += 10 * base::kSecond;
+  EXPECT_FALSE(leases_.review(kDb).has_value()) << "in use";
+  leases_.expect_retry(kDb);  // its commit has named the old lease
+  leases_.release(kDb, open->lease(), true);
+  now_ += Leases::kProposeAgain - 1;
+  EXPECT_FALSE(leases_.review(kDb).has_value());
+  const auto again = ask();
+  ASSERT_TRUE(again->granted());
+  leases_.release(kDb, again->lease(), true);
+  EXPECT_EQ(leases_.review(kDb), std::optional(base::LeaseId{2}));
+}
+
+TEST_F(LeasesTest, LeaderGone_AProposalClaimsTheLeaseThatHasGoneBack) {
+  const auto first = ask();
+  leases_.granted(kDb, grant(1, 7), true);
+  leases_.begin_proposal(kDb, kTerm, first->lease());
+  leases_.release(kDb, first->lease(), true);
+  ASSERT_TRUE(leases_.review(kDb).has_value());
+  EXPECT_FALSE(leases_.has_claims());
+  leases_.lose_all();
+  EXPECT_TRUE(leases_.has_claims());
+  leases_.expect_retry(kDb);
+  leases_.end_proposal(kDb);
+  EXPECT_TRUE(leases_.has_claims());
+  now_ += Leases::kProposeAgain;
+  EXPECT_FALSE(leases_.has_claims()) << "its writer has not come back";
+}
+
+TEST_F(LeasesTest, LeaderGone_AReaderThatWillWriteClaimsTheLease) {
+  const auto look = ask();
+  leases_.granted(kDb, grant(1, 7), false);
+  leases_.release(kDb, look->lease(), false);
+  leases_.lose_all();
+  EXPECT_TRUE(leases_.has_claims());
+  now_ += Leases::kRetry;
+  EXPECT_FALSE(leases_.has_claims()) << "an idle holder";
+  ask();
+  EXPECT_TRUE(leases_.has_claims());
+}
+
+TEST_F(LeasesTest, Claim_EndsWithATransactionOfAnotherNode) {
+  leases_.granted(kDb, grant(1, 8), false);
+  ask();
+  leases_.lose_all();
+  leases_.decided(kDb, at(8), Leases::Author::kOtherNode);  // the connection has begun on it
+  leases_.decided(kDb, at(9), Leases::Author::kThisNode);
+  EXPECT_TRUE(leases_.has_claims());
+  leases_.decided(kDb, at(10), Leases::Author::kOtherNode);
+  EXPECT_FALSE(leases_.has_claims());
+  EXPECT_TRUE(leases_.to_ask().empty());
 }
 
 TEST_F(LeasesTest, GrantThatComesTwiceOrLate_IsIgnored) {

@@ -41,12 +41,17 @@ void transfer(Cluster& cluster, NodeId from, NodeId to) {
   ASSERT_TRUE(moved->has_value()) << base::to_string(moved->error());
 }
 
-// The open transaction of `id` can no longer commit, because another one has come first.
+// The open transaction of `id` can no longer commit, because another one has come first while `id` was cut off.
 void overtake(Cluster& cluster, NodeId id) {
   ASSERT_TRUE(cluster.run_until([&] { return static_cast<bool>(cluster.leader()); }, 10 * kSecond)) << cluster.dump();
+  std::vector<NodeId> others = cluster.ids();
+  std::erase(others, id);
+  cluster.network().partition({id}, others);
   const std::uint64_t op = cluster.write(cluster.leader(), 10 * kSecond);
   ASSERT_TRUE(cluster.run_until([&] { return cluster.op(op) != OpState::kPending; }, 15 * kSecond)) << cluster.dump();
   EXPECT_EQ(cluster.op(op), OpState::kAcked) << cluster.dump();
+  cluster.network().heal_all();
+  cluster.run_for(2 * kSecond);  // the leader hears it again
   ASSERT_TRUE(cluster.run_until([&] { return cluster.image(id)->status().doomed_since != 0; }, 10 * kSecond))
       << cluster.dump();
 }

@@ -1,6 +1,7 @@
 """A Python program that leaves a write transaction open while it leads: others go on after transaction_timeout_ms, and it is told why its
 commit failed (ARCHITECTURE 5.2); re-elected with such a transaction, it hands leadership over (R4)."""
 import os
+import signal
 import sys
 import threading
 
@@ -88,7 +89,10 @@ def reelected_with_a_doomed_transaction(workspace):
     with Trio(workspace) as trio:
         trio.leave_open()
         trio.lead(2)
+        trio.program.process.send_signal(signal.SIGSTOP)  # a node that answers would keep its lease
         assert trio.servers[0].execute("INSERT INTO t VALUES ('first')", db="app.db").stdout == "1\n"
+        trio.program.process.send_signal(signal.SIGCONT)
+        trio.program.ask("SELECT hql_barrier()")
         trio.lead(1)
         wait_until(lambda: trio.leader() in (2, 3), "node 1 to hand leadership over")
         done = trio.servers[1].execute("INSERT INTO t VALUES ('forwarded')", db="app.db")
