@@ -101,9 +101,8 @@ TEST_F(ShimGroup, AbsentAndNoNewLease_NothingIsApplied) {
   expect_sound();
 }
 
-// It has read no pending page, so only the pipeline can know.
 TEST_F(ShimGroup, BaseFailsUnderAnOpenTransaction_ItsCommitIsRefused) {
-  Db& db = writer("BEGIN IMMEDIATE");
+  Db& db = writer("BEGIN IMMEDIATE", "full");
   Job& base = in_flight("INSERT INTO t(v) VALUES (zeroblob(9000))");
   ASSERT_EQ(db.exec("BEGIN IMMEDIATE; INSERT INTO cold VALUES (zeroblob(9000))"), SQLITE_OK);
   decide(Fate::kFails);
@@ -117,7 +116,7 @@ TEST_F(ShimGroup, BaseFailsUnderAnOpenTransaction_ItsCommitIsRefused) {
 
 TEST_F(ShimGroup, BaseIsPublishedUnderAnOpenTransaction_ItCommitsOnIt) {
   for (const Fate fate : {Fate::kCommits, Fate::kAbsent}) {
-    Db& db = writer("BEGIN IMMEDIATE");
+    Db& db = writer("BEGIN IMMEDIATE", "full");
     Job& base = in_flight(kFirst);
     ASSERT_EQ(db.exec(std::string("BEGIN IMMEDIATE;") + kCold), SQLITE_OK);
     decide(fate);
@@ -128,9 +127,9 @@ TEST_F(ShimGroup, BaseIsPublishedUnderAnOpenTransaction_ItCommitsOnIt) {
   expect_sound();
 }
 
-TEST_F(ShimGroup, ReadFirstTransaction_JoinsOnceItIsExpected) {
+TEST_F(ShimGroup, FullAndAReadFirstTransaction_JoinsOnceItIsExpected) {
   const std::string sql = std::string("BEGIN; SELECT n FROM cold;") + kCold + "; COMMIT";
-  Db& db = connect();
+  Db& db = connect("full");
   ASSERT_TRUE(eventually([&] {
     predict(db, sql);
     return world.database("app.db").queue()->expected > 0;
@@ -223,7 +222,7 @@ TEST_F(ShimGroup, Barrier_NothingBeginsOnIt) {
 }
 
 TEST_F(ShimGroup, Barrier_SharesItsEntryWithNobody) {
-  Db& db = writer("PRAGMA user_version=5");
+  Db& db = writer("PRAGMA user_version=5", "full");
   const auto jobs = pending(2);
   Job& barrier = behind(db, "PRAGMA user_version=5");
   decide(Fate::kCommits);
@@ -234,7 +233,7 @@ TEST_F(ShimGroup, Barrier_SharesItsEntryWithNobody) {
 }
 
 TEST_F(ShimGroup, JoinedCommands_AreABarrierAndStayWithTheirTransaction) {
-  Db& db = writer("BEGIN IMMEDIATE");
+  Db& db = writer("BEGIN IMMEDIATE", "full");
   const auto jobs = pending(1);
   const base::Bytes commands = base::copy_of(base::view_of("commands"));
   ASSERT_EQ(db.exec(std::string("BEGIN IMMEDIATE;") + kCold), SQLITE_OK);
@@ -280,7 +279,7 @@ TEST_F(ShimGroup, ChainOnAPendingBase_SendsNoPartBeforeTheBaseIsCommitted) {
   for (const Fate fate : {Fate::kFails, Fate::kOvertaken, Fate::kAbsent, Fate::kCommits}) {
     SCOPED_TRACE(static_cast<int>(fate));
     const bool commits = fate == Fate::kAbsent || fate == Fate::kCommits;
-    Db& db = writer("BEGIN IMMEDIATE");
+    Db& db = writer("BEGIN IMMEDIATE", "full");
     const int parts = world.gate().parts();
     Job& base = in_flight(kFirst);
     ASSERT_EQ(db.exec("BEGIN IMMEDIATE;" + large), SQLITE_OK);

@@ -68,7 +68,7 @@ TEST_F(ShimPrivateWal, SpillsBeyondMemoryWithRollbackTo_GiveWhatStockSqliteGives
       "SELECT count(*), sum(length(n)), group_concat(substr(n, 1, 1) || substr(n, -1), '') FROM cold";
   Db model(":memory:");
   ASSERT_EQ(model.exec("CREATE TABLE cold(n);" + sql + "; COMMIT"), SQLITE_OK);
-  Db& db = connect();
+  Db& db = connect("full");
   ASSERT_EQ(db.exec("PRAGMA cache_size=10; PRAGMA temp_store=MEMORY"), SQLITE_OK);
   predict(db, sql);
   const std::size_t open = files();
