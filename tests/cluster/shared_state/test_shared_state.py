@@ -230,7 +230,7 @@ def late_fill_brings_nothing_back(workspace):
 
 def attached_process_fills_inside_a_read_transaction(workspace):
     server = Cluster(workspace, 1).start().wait_healthy().servers[0]
-    server.execute("CREATE TABLE price(euro); INSERT INTO price VALUES (100)")
+    server.execute("CREATE TABLE price AS SELECT 100 AS euro")
     python = Python(workspace.path)
     python.ask("SELECT hql_start(?)", server.config)
     python.open("main", "file:hiqlite.db?vfs=hiqlite")
