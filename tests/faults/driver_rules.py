@@ -15,6 +15,7 @@ PARTS = {"insert": 1, "returning": 1, "increment": 1, "transaction": 2, "savepoi
          "read": 0, "read_and_roll_back": 0}
 REPEAT_A_COMMIT = ("commit_again", "release_again")
 SQLITE_BUSY, SQLITE_IOERR = 5, 10
+LOST_WRITE = 19722  # an I/O error that says "not applied" to a driver that shows extended codes
 
 NOT_STORED = "told stored, but not stored once with its ids"
 LEFT_ROWS = "told failed, but rows are left"
@@ -48,7 +49,7 @@ class Call:
     @property
     def outcome(self):
         if self.error is not None:
-            return UNKNOWN if self.code & 0xFF == SQLITE_IOERR else FAILED
+            return UNKNOWN if self.code & 0xFF == SQLITE_IOERR and self.code != LOST_WRITE else FAILED
         return UNKNOWN if self.ids is None and self.rows is None else OK
 
 
@@ -60,7 +61,7 @@ def check_outcome(call, rows):
         yield LEFT_ROWS
     elif (rows or call.outcome == OK) and parts != list(range(1, PARTS[call.idiom] + 1)):
         yield NOT_WHOLE
-    if call.outcome == FAILED and call.code & 0xFF != SQLITE_BUSY and call.idiom not in REPEAT_A_COMMIT:
+    if call.outcome == FAILED and call.code & 0xFF not in (SQLITE_BUSY, SQLITE_IOERR) and call.idiom not in REPEAT_A_COMMIT:
         yield ODD_ERROR
 
 

@@ -64,6 +64,12 @@ class Rules(unittest.TestCase):
         self.store("repeated", 2)
         self.assert_finds(rules.LEFT_ROWS, rules.LEFT_ROWS)
 
+    def test_LostWrite_ButStored_IsRejected(self):
+        self.calls["unknown"].code = rules.LOST_WRITE
+        self.assert_finds()
+        self.store("unknown", 1, 2)
+        self.assert_finds(rules.LEFT_ROWS)
+
     def test_Unknown_StoredInPart_IsRejected(self):
         self.store("unknown", 1)
         self.assert_finds(rules.NOT_WHOLE)

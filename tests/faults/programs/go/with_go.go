@@ -52,10 +52,9 @@ func work(token string, ms int) string {
 	return token
 }
 
-func codeOf(err error) sqlite3.ErrNo {
-	var cause sqlite3.Error
+func causeOf(err error) (cause sqlite3.Error) {
 	errors.As(err, &cause)
-	return cause.Code
+	return cause
 }
 
 // A writer keeps its first error, and then does nothing more.
@@ -111,7 +110,7 @@ func repeatingWhileBusy(r request, begin, commit string) (message, error) {
 	w := writer{on: conn, token: r.Token}
 	w.exec(begin)
 	if w.addTwo(r); w.err == nil {
-		for w.exec(commit); codeOf(w.err) == sqlite3.ErrBusy; w.exec(commit) {
+		for w.exec(commit); causeOf(w.err).Code == sqlite3.ErrBusy; w.exec(commit) {
 			time.Sleep(50 * time.Millisecond)
 			w.err = nil
 		}
@@ -189,11 +188,11 @@ var idioms = map[string]func(request) (message, error){
 
 func answer(r request) {
 	result, err := idioms[r.Idiom](r)
-	for attempt := 1; attempt < r.Attempts && codeOf(err) == sqlite3.ErrBusy; attempt++ {
+	for attempt := 1; attempt < r.Attempts && causeOf(err).Code == sqlite3.ErrBusy; attempt++ {
 		result, err = idioms[r.Idiom](r)
 	}
 	if err != nil {
-		result = message{"error": err.Error(), "code": int(codeOf(err))}
+		result = message{"error": err.Error(), "code": int(causeOf(err).ExtendedCode)}
 	}
 	result["token"] = r.Token
 	say(result)
