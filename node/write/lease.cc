@@ -111,7 +111,7 @@ void Leases::release(DatabaseId db, base::LeaseId lease, bool wrote) {
     const base::Micros now = hooks_.now();
     cell.used = {};
     cell.keep_until = wrote ? 0 : std::min(now + kRetry, cell.since.value_or(now) + kTurnMax);
-    serve(db, cell, calls);
+    if (!PLANTED_BUG("released_lease_stays")) serve(db, cell, calls);
   }
   run(calls);
 }

@@ -116,7 +116,7 @@ void LeaseDesk::give_back(DatabaseId db, Member member, base::LeaseId lease) {
   const auto it = cells_.find(db);
   if (it == cells_.end() || it->second.holder != member || it->second.lease != lease) return;
   end_lease(db, it->second);
-  grant_next(db, it->second);
+  if (!PLANTED_BUG("returned_lease_stays")) grant_next(db, it->second);
 }
 
 void LeaseDesk::gone(Member member) {

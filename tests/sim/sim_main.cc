@@ -10,6 +10,7 @@
 #include <string>
 #include <tuple>
 
+#include "base/bytes.h"
 #include "base/log.h"
 #include "tests/sim/sim_run.h"
 
