@@ -109,19 +109,28 @@ TEST(Claims, CommitInFlight_Commits) {
   }
 }
 
-// The proposal never reaches the leader, so it is absent. Its successors have begun on it.
+// The proposal never reaches the leader, so it is absent. Its successors have begun on it. A writer that has not begun may
+// hear kBusy after a slow election, and its busy handler would ask again.
 TEST(Claims, AbsentCommit_IsProposedAgainBeforeOthersWrite) {
+  int successors = 0;
+  Cluster::Besides successor;
+  successor.done = [&successors](OpState state, const base::Error& error) {
+    if (state == OpState::kAcked) ++successors;
+    EXPECT_TRUE(state == OpState::kAcked || error.code == base::Code::kBusy) << base::to_string(error);
+  };
   for (std::uint64_t seed = 30; seed < 36; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     Failover scene({.seed = seed});
-    std::vector<std::uint64_t> ops{scene.open(10 * kMillisecond)};
+    const std::uint64_t absent = scene.open(10 * kMillisecond);
     scene.cluster.network().clog(scene.holder, scene.leader, 10 * kSecond);
-    for (int i = 0; i < 3; ++i) ops.push_back(scene.cluster.local_write(scene.holder, 20 * kSecond));
+    for (int i = 0; i < 3; ++i) scene.cluster.local_write(scene.holder, 20 * kSecond, 1, successor);
     scene.cluster.run_for(30 * kMillisecond);
-    ops.push_back(scene.compete());
+    const std::uint64_t other = scene.compete();
+    ASSERT_EQ(scene.cluster.op(absent), OpState::kPending);
     scene.kill_leader();
-    scene.expect_committed(ops);
+    scene.expect_committed({absent, other});
   }
+  EXPECT_GE(successors, 6);
 }
 
 TEST(Claims, SecondFailoverRightBehindTheFirst_TheTransactionCommits) {

@@ -9,6 +9,7 @@ import os
 import sqlite3
 import sys
 import threading
+import time
 
 COMMAND = ["/usr/bin/python3", "-B", os.path.abspath(__file__)]
 BUSY_TIMEOUT_S = 5
@@ -55,12 +56,13 @@ def write(name, loads, idiom, report):
     db = sqlite3.connect(f"file:{path}?vfs=hiqlite" if loads else path, BUSY_TIMEOUT_S, isolation_level=None, uri=True)
     who = f"{name} {idiom.__name__}"
     while not stopping.wait(PAUSE_S):
+        began = time.monotonic()
         try:
             idiom(db, who)
             report["done"][who] += 1
         except sqlite3.Error as error:
             cause = db.execute("SELECT hql_last_error()").fetchone()[0] if loads else ""
-            report["errors"].append(f"{who}: {error} ({error.sqlite_errorcode}) {cause}")
+            report["errors"].append(f"{time.strftime('%T')} {who}, after {time.monotonic() - began:.2f} s: {error} ({error.sqlite_errorcode}) {cause}")
             db.rollback()
 
 
