@@ -78,7 +78,8 @@ void note_ignored_failure(ShimConnection& connection, CommitCaller caller, int c
 }  // namespace
 
 int wal_code(ShimConnection& connection, int code) {
-  if (code == SQLITE_OK || connection.writer != WriterHold::kLeased) return code;
+  // In a forked child the transaction is the parent's, which may still commit it.
+  if (code == SQLITE_OK || connection.writer != WriterHold::kLeased || connection.node->inherited()) return code;
   connection.failure.told = true;
   const bool stays_open = is_busy_code(code) && expects_open_transaction(connection, commit_caller(connection.db)) &&
                           !follows_changed_database(connection);

@@ -74,10 +74,10 @@ int obey_first_pragma(ShimConnection& connection, char** arguments) {
   if (!base::equals_ignoring_case(pragma, "auto_vacuum") || changes_auto_vacuum) return SQLITE_NOTFOUND;
   const AutoVacuum wanted = parse_auto_vacuum(value).value_or(AutoVacuum::kNone);
   if (wanted == AutoVacuum::kNone || !may_be_empty(connection)) return SQLITE_NOTFOUND;
-  const std::uint64_t errors = error_count();
+  clear_last_error();
   const base::Status set = set_auto_vacuum(connection, wanted);
   if (set) return SQLITE_NOTFOUND;
-  const std::string why = base::to_string(error_count() != errors ? last_error() : set.error());
+  const std::string why = base::to_string(has_last_error() ? last_error() : set.error());
   arguments[0] = sqlite3_mprintf("PRAGMA auto_vacuum of %s: %s", connection.name.c_str(), why.c_str());
   return set.error().sqlite_code;
 }

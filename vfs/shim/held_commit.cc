@@ -191,11 +191,11 @@ bool may_pass(const ShimConnection& connection, const base::Error& error) {
 
 base::Status renew_persistently(ShimConnection& connection, base::Micros deadline) {
   for (;;) {
-    connection.queue->pause(kPersistentPause);
     base::Status renewed = renew_turn(connection, deadline);
     if (renewed || renewed.error().code == base::Code::kLeaseLost || !may_pass(connection, renewed.error()) ||
         connection.node->gate().now() >= deadline)
       return renewed;
+    connection.queue->pause(kPersistentPause);
   }
 }
 
@@ -214,6 +214,7 @@ Commit commit_until_decided(ShimConnection& connection) {
     if ((attempts == kAttemptsMax && !persists) || gate.now() >= deadline) return not_applied(outcome.error);
     const base::Status renewed = persists ? renew_persistently(connection, deadline) : renew_turn(connection, deadline);
     if (!renewed) return not_applied(renewed.error());
+    if (attempts >= kAttemptsMax) connection.queue->pause(kPersistentPause);  // with the turn, so nobody overtakes it
   }
 }
 
