@@ -121,6 +121,11 @@ Result<Bytes> execute(const NodePlace& place, const rpc::Call& call, std::uint32
   const auto request = exec::decode_request(call.request);
   if (!request || !request->fence || request->once.empty() || base::now() >= deadline) return first;
   auto again = ask_until(place, call, deadline);
+  // An owner that ends may still accept a connection.
+  while ((failed_with(again, Code::kUnknownOutcome) || failed_with(again, Code::kStopped)) && base::now() < deadline) {
+    server::wait_for_next_owner();
+    again = ask_until(place, call, deadline);
+  }
   if (again) return again;
   if (!failed_with(again, Code::kFenced)) return rpc::final_error(call, first.error(), again.error());
   // The lock is lost for ever, so the first attempt cannot commit any more.

@@ -212,18 +212,28 @@ def damaged_database_blocks_only_its_readers(workspace):
         program.open("good", uri(more="&consistency=linearizable"))
         assert program.ask("SELECT count(*), hql_wait_index(hql_barrier()) > 0 FROM t", on="good") == [[0, 1]]
         assert '"values":[[0]]' in post(address, "/db/query?level=linearizable", ["SELECT count(*) FROM t"])
-        assert "CREATE TABLE t" in server.run("export", "--format", "sql", "-").stdout
+        assert "CREATE TABLE t" in server.run("export", "--format", "sql").stdout
         assert "HQL_TIMEOUT: database bad.db" in (answer := said(program, "SELECT hql_barrier()")), answer
         assert "awaits repair" in (answer := post(address, "/db/bad.db/query?level=linearizable&timeout=50ms", ["SELECT 1"])), answer
 
 
-def owner_dies(server, program, point, sql, *parameters, before=lambda: ()):
-    """What `sql` gives when the owner is killed at that fault point, and the next one starts."""
+INSERT = "INSERT INTO t VALUES (NULL)"
+POINTS = ("service.write", "service.answer")  # the owner dies before a write is sent, or before its answer is told
+
+
+def arm(server, point):
     server.kill()
     server.start(HQL_FAULT=f"{point}:kill")
-    program.send(json.dumps({"on": "", "sql": sql, "parameters": [*parameters, *before()]}))
-    assert server.process.wait(timeout=PATIENCE) == -signal.SIGKILL, (point, sql)
+
+
+def outcome(server, program, sql, *parameters, meanwhile=lambda: None):
+    """What `sql` gives when it kills the armed owner. The program stands still until the next owner runs, and `meanwhile` is done."""
+    program.send(json.dumps({"on": "", "sql": sql, "parameters": parameters}))
+    assert server.process.wait(timeout=PATIENCE) == -signal.SIGKILL, sql
+    program.process.send_signal(signal.SIGSTOP)
     server.start()
+    meanwhile()
+    program.process.send_signal(signal.SIGCONT)
     try:
         return program.take_answer()
     except Refused as refused:
@@ -231,35 +241,46 @@ def owner_dies(server, program, point, sql, *parameters, before=lambda: ()):
 
 
 def outcomes_after_the_owners_death(workspace):
-    """The owner dies before each write is sent, and before its answer is told. The write counts once, and has its result."""
-    cluster = Cluster(workspace, 3, STEADY + PATIENT).start().wait_healthy()
-    alone = single(workspace, PATIENT)[0].start()
-    insert = "INSERT INTO t VALUES (NULL)"
-    for server in (alone, cluster.followers()[0]):
-        server.execute("CREATE TABLE t(a INTEGER PRIMARY KEY)")
-        with programs(workspace) as start:
-            program, rows = start(server), 0
-            for number, point in enumerate(("service.write", "service.answer"), 1):
-                def lose(sql, *parameters, point=point, server=server, program=program, **how):
-                    return owner_dies(server, program, point, sql, *parameters, **how)
-                assert lose("SELECT hql_counter_add('c', 1)") == [[number]], point
-                assert lose("SELECT hql_txn(?) ->> '$[0].rows[0].a'", json.dumps([insert + " RETURNING a"])) == [[rows + 1]], point
-                assert lose("SELECT hql_collect(hql_submit(?1)) + hql_collect(hql_submit(?1))", insert) == [[2]], point
-                rows += 3
-                if server is alone:
-                    program.ask("SELECT hql_cache_put('jobs', 'k', ?)", point)
-                    assert lose("SELECT hql_cache_take('jobs', 'k')") == [[point]]
-                    server.execute("CREATE TABLE t(a)", db="gone.db")
-                    assert lose("SELECT hql_drop_database('gone.db')") == [[1]], point
-                    fenced = lose("SELECT hql_execute_opts(json_object('fence', json_array(?2, ?3)), ?1)", insert, point,
-                                  before=lambda point=point, program=program: program.ask("SELECT hql_lock(?)", point)[0])
-                    print(point, fenced)
-                    assert fenced == [[1]] or (point == "service.write" and "HQL_FENCED" in fenced), fenced
-                    rows += fenced == [[1]]
-                assert server.execute("SELECT count(*) FROM t").stdout == f"{rows}\n", point
-            assert program.ask("SELECT hql_counter_get('c'), (SELECT count(*) FROM hql_databases)") == [[2, 1]]
+    """Each write counts once, and has its result. A fenced one loses its lock before it can be repeated."""
+    server = single(workspace, PATIENT)[0].start()
+    server.execute("CREATE TABLE t(a INTEGER PRIMARY KEY)")
+    with programs(workspace) as start:
+        program, other = start(server), start(server)
+        for before, point in enumerate(POINTS):
+            program.ask("SELECT hql_cache_put('jobs', 'k', ?)", point)
+            server.execute("CREATE TABLE t(a)", db="gone.db")
+            for sql, parameters, expected in (("hql_counter_add('c', 1)", (), before + 1), ("hql_cache_take('jobs', 'k')", (), point),
+                                              ("json_extract(hql_txn(json_array(?)), '$[0].rows[0].a')", (INSERT + " RETURNING a",), 2 * before + 1),
+                                              ("hql_collect(hql_submit(?))", (INSERT,), 1), ("hql_drop_database('gone.db')", (), 1)):
+                arm(server, point)
+                assert (answer := outcome(server, program, f"SELECT {sql}", *parameters)) == [[expected]], (point, sql, answer)
+            arm(server, point)
+            [[token]] = program.ask("SELECT hql_lock('job')")
+            fenced = outcome(server, program, "SELECT hql_execute_opts(?, ?)", json.dumps({"fence": ["job", token]}), INSERT,
+                             meanwhile=lambda token=token: other.ask("SELECT hql_unlock('job', ?)", token))
+            assert "HQL_FENCED" in fenced if point == "service.write" else fenced == [[1]], (point, fenced)
+        assert program.ask("SELECT hql_counter_get('c'), (SELECT count(*) FROM hql_databases)") == [[2, 1]]
+        assert server.execute("SELECT count(*) FROM t").stdout == "5\n"
+
+
+def outcomes_after_the_death_of_a_follower(workspace):
+    """The leader lives on. Of the submitted writes it has none, or all."""
+    cluster = Cluster(workspace, 3, PATIENT).start().wait_healthy()
+    server = cluster.followers()[0]
+    server.execute("CREATE TABLE t(a INTEGER PRIMARY KEY)")
+    submit = ("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 20), "
+              "tickets AS MATERIALIZED (SELECT hql_submit(?) AS ticket FROM n) SELECT sum(hql_collect(ticket)) FROM tickets")
+    with programs(workspace) as start:
+        program = start(server)
+        for before, point in enumerate(POINTS):
+            arm(server, point)
+            assert (answer := outcome(server, program, "SELECT hql_counter_add('c', 1)")) == [[before + 1]], (point, answer)
+            arm(server, point)
+            assert (answer := outcome(server, program, submit, INSERT)) == [[20]], (point, answer)
+    assert server.execute("SELECT count(*) FROM t").stdout == "40\n"
 
 
 if __name__ == "__main__":
     main(rolled_back_on_a_node_that_lags, rolled_back_without_its_results, writes_that_never_began, writes_during_a_snapshot_install,
-         fresh_reads_wait_for_a_repair, damaged_database_blocks_only_its_readers, outcomes_after_the_owners_death)
+         fresh_reads_wait_for_a_repair, damaged_database_blocks_only_its_readers, outcomes_after_the_owners_death,
+         outcomes_after_the_death_of_a_follower)
