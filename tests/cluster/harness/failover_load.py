@@ -2,7 +2,8 @@
 
 usage: failover_load.py NAME [EXTENSION CONFIG]     without EXTENSION it runs under `hiqlite run`
 
-It answers each line of its input with the number of successful requests for each idiom, and with the errors. "stop" ends the threads first.
+It answers each line of its input with the number of successful requests for each idiom, the errors, and the longest time that a request took.
+"stop" ends the threads first.
 """
 import json
 import os
@@ -60,9 +61,11 @@ def write(name, loads, idiom, report):
         try:
             idiom(db, who)
             report["done"][who] += 1
+            report["slowest"] = max(report["slowest"], time.monotonic() - began)
         except sqlite3.Error as error:
             cause = db.execute("SELECT hql_last_error()").fetchone()[0] if loads else ""
-            report["errors"].append(f"{time.strftime('%T')} {who}, after {time.monotonic() - began:.2f} s: {error} ({error.sqlite_errorcode}) {cause}")
+            when = f"at {time.strftime('%T')}, after {time.monotonic() - began:.2f} s"
+            report["errors"].append(f"{who} {when}: {error} ({error.sqlite_errorcode}) {cause}")
             db.rollback()
 
 
@@ -75,7 +78,7 @@ def main(name, extension=None, config=None):
     print("started", flush=True)
     input()
     idioms = [autocommit, returning, immediate, deferred, *([forwarded] if extension else [])]
-    report = {"done": {f"{name} {idiom.__name__}": 0 for idiom in idioms}, "errors": []}
+    report = {"done": {f"{name} {idiom.__name__}": 0 for idiom in idioms}, "errors": [], "slowest": 0}
     threads = [threading.Thread(target=write, args=(name, bool(extension), idiom, report), daemon=True) for idiom in idioms]
     for thread in threads:
         thread.start()

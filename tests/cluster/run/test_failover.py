@@ -32,18 +32,19 @@ def start_applications(workspace, cluster, stack):
 
 
 def reports(applications, word="report"):
-    """The successful requests of each writer, and all errors."""
-    done, errors = {}, []
+    """The successful requests of each writer, all errors, and the seconds of the slowest request."""
+    done, errors, slowest = {}, [], 0
     for application in applications.values():
         application.send(word)
         report = json.loads(application.line())
         done.update(report["done"])
         errors += report["errors"]
-    return done, errors
+        slowest = max(slowest, report["slowest"])
+    return done, errors, slowest
 
 
 def wait_for_progress(applications):
-    before, _ = reports(applications)
+    before = reports(applications)[0]
     wait_until(lambda: all(count > before[who] + 1 for who, count in reports(applications)[0].items()), "every writer to go on")
 
 
@@ -79,8 +80,8 @@ def kill_leader_under_load(workspace, kills):
             victim.kill()
             wait_for_progress(applications)
             victim.start()
-        done, errors = reports(applications, "stop")
-        print(f"{kills} kills, {sum(done.values())} successful requests, {len(errors)} failed")
+        done, errors, slowest = reports(applications, "stop")
+        print(f"{kills} kills, {sum(done.values())} successful requests, {len(errors)} failed; the slowest took {slowest:.2f} s")
         assert not errors, "\n".join(errors)
         check_rows(cluster, done)
 
