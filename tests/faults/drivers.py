@@ -16,7 +16,9 @@ DATABASE = "app.db"
 # The ways. With the extension they differ in what a failed commit leaves: no transaction, or an open one, as under the launcher.
 LAUNCHER, ROLLED_BACK, LEFT_OPEN = "launcher", "extension", "extension-open"
 WAYS = (LAUNCHER, ROLLED_BACK, LEFT_OPEN)
-PARAMETERS = {ROLLED_BACK: "lost_write=exit", LEFT_OPEN: "lost_write=exit&failed_commit=open"}
+# Each names failed_commit only where that is not the default.
+URI_PARAMETERS = {ROLLED_BACK: "lost_write=exit", LEFT_OPEN: "lost_write=exit&failed_commit=open"}
+MAPPING_PARAMETERS = {ROLLED_BACK: "lost_write=exit&failed_commit=rollback", LEFT_OPEN: "lost_write=exit"}
 
 
 @dataclasses.dataclass
@@ -37,9 +39,9 @@ class Program:
             return [*launcher, *self.words], self.environment | {"DATABASE": path}
         start = f"SELECT hql_start('{config}'); SELECT hql_barrier();"  # a new node has the tables after the barrier
         if self.takes_uri:
-            path = f"file:{DATABASE}?vfs=hiqlite&{PARAMETERS[way]}"
+            path = f"file:{DATABASE}?vfs=hiqlite&{URI_PARAMETERS[way]}"
         else:
-            start += f"SELECT hql_default_vfs(1, 'file:{path}?{PARAMETERS[way]}');"
+            start += f"SELECT hql_default_vfs(1, 'file:{path}?{MAPPING_PARAMETERS[way]}');"
         return self.words, self.environment | {"DATABASE": path, "EXTENSION": os.path.abspath(EXTENSION), "START": start}
 
 
