@@ -5,6 +5,8 @@
 
 #include <deque>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "tests/node/whole_nodes.h"
 
@@ -32,20 +34,23 @@ class PipelineByHand : public testing::Test {
     make_healthy(cluster_);
     cluster_.write(kOne, 5 * kSecond);
     settle(cluster_);
+    check(cluster_);
+    follower_ = cluster_.leader() == kOne ? kTwo : kOne;
     const auto enter = [this](const base::Task& task) {
       task();
       advance();
     };
-    pipeline_.emplace(vfs::Pipeline::Parts{cluster_.image(kOne)->id(), sim::kDatabase, kPipelinePageSize,
-                                           cluster_.node(kOne), &cluster_.scheduler().lane(kOne, "loop"), enter},
-                      0);
-    files_.published = cluster_.image(kOne)->status().applied;
+    pipeline_.emplace(
+        vfs::Pipeline::Parts{cluster_.image(follower_)->id(), sim::kDatabase, kPipelinePageSize,
+                             cluster_.node(follower_), &cluster_.scheduler().lane(follower_, "loop"), enter},
+        0);
+    files_.published = cluster_.image(follower_)->status().applied;
     files_.page_count = 1;
   }
   void advance() {
     for (const base::Task& call : pipeline_->advance(files_)) call();
   }
-  base::Micros deadline() { return cluster_.node(kOne)->now() + 5 * kSecond; }
+  base::Micros deadline() { return cluster_.node(follower_)->now() + 5 * kSecond; }
   void ask() {
     tip_.reset();
     pipeline_->ask(this, {.mode = vfs::PipelineMode::kFull, .deadline = deadline()},
@@ -62,37 +67,59 @@ class PipelineByHand : public testing::Test {
     change.deadline = deadline();
     pipeline_->join(
         this, std::move(change), files_, [](pages::PageNo) { return 0; },
-        [this](const vfs::Commit& commit) { outcomes_.push_back(commit.outcome.kind); });
+        [this](const vfs::Commit& commit) {
+          outcomes_.push_back(commit.outcome.kind);
+          last_error_ = commit.outcome.error.message;
+        });
+  }
+  // A third transaction has begun on the second group, and has read no page yet.
+  void overtake_two_groups() {
+    for (int group = 0; group < 2; ++group) {
+      take_turn();
+      join();
+      advance();
+    }
+    take_turn();
+    ASSERT_EQ(tip_->layers.size(), 2u);
+    pipeline_->overtaken(base::make_error(base::Code::kLeaseLost, "overtaken"));
+    advance();
+    ASSERT_EQ(outcomes_.size(), 1u);
+  }
+  // R23: the third transaction must not read their pages.
+  void expect_both_failed() {
+    ASSERT_TRUE(cluster_.run_until([this] { return outcomes_.size() == 2; }, 10 * kSecond));
+    ASSERT_EQ(outcomes_, std::vector(2, vfs::OutcomeKind::kNotApplied));
+    for (const auto& layer : tip_->layers) {
+      std::optional<bool> committed;
+      pipeline_->watch(layer->group, [&committed](bool answer) { committed = answer; });
+      advance();
+      EXPECT_EQ(committed, false) << "group " << layer->group;
+    }
   }
 
-  Cluster cluster_{{.nodes = 1}};
+  Cluster cluster_{{.nodes = 3}};
+  NodeId follower_;
+  std::string last_error_;
   vfs::Pipeline::Files files_;
   std::optional<vfs::Pipeline> pipeline_;
   std::optional<vfs::Tip> tip_;
   std::vector<vfs::OutcomeKind> outcomes_;
 };
 
-// R23. A transaction has begun on the second group, and reads a pending page only after both groups have failed.
-TEST_F(PipelineByHand, SuccessorFailsBeforeTheEntryInFlight_ItStaysFailed) {
+TEST_F(PipelineByHand, SuccessorFailsBeforeTheEntryInFlightIsVoid_ItStaysFailed) {
   files_.published.index = files_.published.index.next();  // a parent that the log does not have
-  for (int group = 0; group < 2; ++group) {
-    take_turn();
-    join();
-    advance();
-  }
-  take_turn();
-  ASSERT_EQ(tip_->layers.size(), 2u);
-  pipeline_->overtaken(base::make_error(base::Code::kLeaseLost, "another transaction came first"));
-  advance();
-  ASSERT_EQ(outcomes_.size(), 1u);
-  ASSERT_TRUE(cluster_.run_until([this] { return outcomes_.size() == 2; }, 10 * kSecond));
-  ASSERT_EQ(outcomes_, std::vector(2, vfs::OutcomeKind::kNotApplied));
-  for (const auto& layer : tip_->layers) {
-    std::optional<bool> committed;
-    pipeline_->watch(layer->group, [&committed](bool answer) { committed = answer; });
-    advance();
-    EXPECT_EQ(committed, false) << "group " << layer->group;
-  }
+  ASSERT_NO_FATAL_FAILURE(overtake_two_groups());
+  expect_both_failed();
+}
+
+// The entry in flight is absent in the next term, and cannot be proposed again.
+TEST_F(PipelineByHand, SuccessorFailsBeforeTheEntryInFlightIsAbsent_ItStaysFailed) {
+  ASSERT_NO_FATAL_FAILURE(overtake_two_groups());
+  files_.published.index = files_.published.index.next();
+  cluster_.stop(cluster_.leader(), Cluster::Stop::kKill);
+  expect_both_failed();
+  EXPECT_NE(last_error_.find("the leader changed, and another transaction came first"), std::string::npos)
+      << last_error_;
 }
 
 // An owner that forgets advance() leaves these states.

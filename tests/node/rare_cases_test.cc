@@ -49,6 +49,9 @@ struct Scenario {
 TEST(RareCase, RepairFromALeaderThatHasAppliedLess_WaitsForTheLeader) {
   Scenario scene({.rot = true});
   Cluster& cluster = scene.cluster;
+  bool recorded = false;  // a node serves no copy before its first record
+  cluster.node(scene.leader)->snapshot([&](const base::Result<base::Index>& index) { recorded = index.has_value(); });
+  ASSERT_TRUE(scene.until([&] { return recorded; }));
   scene.stall(scene.leader, "apply", 10 * kSecond);
   const std::uint64_t op = cluster.local_write(scene.follower, 5 * kSecond);
   settle(cluster);

@@ -11,9 +11,10 @@ endif()
 
 # The cluster of real nodes over the seams: DEPS simcluster; and the program `sim`.
 if(TARGET hql_node)
-  hql_library(simcluster SOURCES cluster.cc invariants.cc log_watch.cc losses.cc member_work.cc pipeline_work.cc rot_work.cc shared_client.cc
-    shared_listen_client.cc shared_lock_client.cc shared_watch.cc shared_work.cc sim_executor.cc sim_image.cc sim_old_library.cc sim_run.cc
-    sim_turns.cc sim_writer.cc writer_work.cc DEPS simseams node vfs wal base)
+  hql_library(simcluster SOURCES cluster.cc invariants.cc log_watch.cc losses.cc member_work.cc pipeline_work.cc rare_work.cc
+    rot_work.cc shared/shared_client.cc shared/shared_listen_client.cc shared/shared_lock_client.cc shared/shared_watch.cc
+    shared/shared_work.cc sim_executor.cc sim_image.cc sim_old_library.cc sim_run.cc sim_turns.cc sim_writer.cc writer_work.cc DEPS
+    simseams node vfs wal base)
   add_executable(sim sim_main.cc)
   target_link_libraries(sim PRIVATE hql_flags hql_simcluster)
   # The same with planted bugs: the files that have some are compiled once more, and found before those of the libraries.
@@ -22,7 +23,8 @@ if(TARGET hql_node)
   target_link_libraries(sim_planted PRIVATE hql_flags hql_simcluster)
   hql_together(sim_planted)
   hql_add_test(sim_planted COMMAND $<TARGET_FILE:sim_planted> LABELS soak)
-  foreach(bug answer_before_sync lease_given_to_two absent_too_early fence_ignored log_is_kept successor_outlives_failure)
+  foreach(bug answer_before_sync lease_given_to_two absent_too_early fence_ignored log_is_kept successor_outlives_failure
+      begins_on_barrier released_lease_stays returned_lease_stays)
     hql_add_test(sim_planted_${bug} COMMAND $<TARGET_FILE:sim_planted> ${bug} LABELS simulator)
   endforeach()
 
@@ -37,12 +39,13 @@ if(TARGET hql_node)
     hql_add_test(${name} COMMAND $<TARGET_FILE:sim> --seed 1 ${search} ${ARGN} LABELS unit)
     hql_add_test(${name}_soak COMMAND $<TARGET_FILE:sim> --seed 1 --seeds ${seeds_of_soak} ${ARGN} LABELS soak)
   endfunction()
-  sim_seeds(sim_seeds 1700 300)
+  sim_seeds(sim_seeds 1500 300)
   sim_seeds(sim_seeds_five_nodes 400 60 --nodes 5)
   sim_seeds(sim_seeds_old_libraries 600 100 --old-libraries)
   sim_seeds(sim_seeds_interval 700 60 --log-sync interval_200)
   sim_seeds(sim_seeds_copies 500 60 --log-keep 2000)
   # Members that come and go, and disks that change bytes.
-  sim_seeds(sim_seeds_years 700 60 --log-keep 2000 --spares 2 --rot)
-  sim_seeds(sim_seeds_rot 700 60 --rot)
+  sim_seeds(sim_seeds_members 300 60 --spares 2)
+  sim_seeds(sim_seeds_years 600 60 --log-keep 2000 --spares 2 --rot)
+  sim_seeds(sim_seeds_rot 600 60 --rot)
 endif()

@@ -6,7 +6,7 @@
 #include <numeric>
 
 #include "base/random.h"
-#include "tests/sim/shared_models.h"
+#include "tests/sim/shared/shared_models.h"
 
 namespace sim {
 namespace {

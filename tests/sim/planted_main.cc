@@ -1,6 +1,6 @@
 // sim_planted: plants each bug of its table into the nodes of the simulator, and passes when a run finds every one of them.
 //   sim_planted [bug [seed [count]]]      all, or only that one, from this seed, at most so many
-// The search begins at seed 1 and ends at the first failure. Each row says how many seeds it may take.
+// The search begins at seed 1 and ends at the first failure.
 // Add a row with the code that a new part protects: its PLANTED_BUG() leaves the protection out.
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -21,10 +21,12 @@ namespace {
 struct PlantedBug {
   std::string_view name;
   std::string_view meaning;
-  std::uint64_t seeds_max;
   sim::RunOptions options;         // without the seed
   std::string_view found_by = "";  // a part of the failure's first line, if the bug is to prove one check
 };
+
+// Far more than any bug needs, because each change of the nodes moves the first failure to another seed.
+constexpr std::uint64_t kSeedsMax = 600;
 
 const sim::RunOptions kShortLogs = {.log_keep = 2000};
 const sim::RunOptions kMembers = {.spares = 2};
@@ -33,64 +35,62 @@ const sim::RunOptions kRot = {.rot = true};
 const sim::RunOptions kAll = {.spares = 2, .rot = true, .log_keep = 2000};
 
 const PlantedBug kBugs[] = {
-    {"lease_ignored",
-     "a transaction is taken under a lease that has ended, and its parent is not checked (R6)",
-     600,
-     {}},
-    {"lease_outlives_term", "a node keeps its lease when the leader changes", 30, {}},
-    {"lease_given_to_two", "the leader gives a lease while another node has it", 30, {}},
-    {"given_on_undecided", "a lease passes to the next node before the last transaction is decided", 30, {}},
-    {"own_entry_not_counted", "the leader passes its lease on as if its own transaction were decided", 30, {}},
-    {"give_back_overtakes", "a lease goes back ahead of the transaction that was made under it", 30, {}},
-    {"early_grant_used_at_once", "a turn begins before the transaction that its grant names is decided", 30, {}},
-    {"early_grant_trusted", "a turn waits for the transaction that its grant names, which is void", 100, {}},
-    {"released_lease_stays", "a connection waits for a lease that its node has free", 30, kOldLibraries,
+    {"lease_ignored", "a transaction is taken under a lease that has ended, and its parent is not checked (R6)", {}},
+    {"lease_outlives_term", "a node keeps its lease when the leader changes", {}},
+    {"lease_given_to_two", "the leader gives a lease while another node has it", {}},
+    {"given_on_undecided", "a lease passes to the next node before the last transaction is decided", {}},
+    {"own_entry_not_counted", "the leader passes its lease on as if its own transaction were decided", {}},
+    {"give_back_overtakes", "a lease goes back ahead of the transaction that was made under it", {}},
+    {"early_grant_used_at_once", "a turn begins before the transaction that its grant names is decided", {}},
+    {"early_grant_trusted", "a turn waits for the transaction that its grant names, which is void", {}},
+    {"released_lease_stays", "a connection waits for a lease that its node has free", kOldLibraries,
      "node/write/lease.cc"},
-    {"returned_lease_stays", "a node waits for a lease that the leader has free", 30, {}, "node/write/lease_desk.cc"},
-    {"notice_before_sync", "a conditional commit leaves before the leader's sync", 30, {}},
-    {"notice_without_majority", "a conditional commit goes to a learner, or to one of five voters", 100, kMembers},
-    {"notice_during_change", "a conditional commit leaves while the members change", 300, kMembers},
-    {"notice_ignores_read_lease", "a follower commits what the holder of a read lease lacks", 30, {}},
-    {"leader_ignores_notice", "a transaction begins on the leader without what a follower has committed", 30, {}},
-    {"read_ignores_notice", "a read index does not cover a conditional commit", 100, {}},
-    {"next_before_decided", "a lease passes to the next connection before the last transaction is decided", 300, {}},
-    {"grant_of_old_state", "a connection begins to write before its node has what the grant names", 30, {}},
-    {"serves_on_old_state", "after a hand-over that failed a leader gives leases at once", 30, {}},
-    {"absent_too_early", "an outcome is told absent before the log shows the end of its term (R7)", 30, {}},
-    {"late_is_absent", "a commit that is late is taken for absent, and made again (R7)", 30, {}},
-    {"repeat_is_refused", "a transaction that the leader has taken is refused when it comes again (R7)", 300, {}},
-    {"numbers_used_again", "sequence numbers begin anew with each process of a node (R7)", 30, {}},
-    {"stuck_keeps_lease", "a process that stands still keeps the others from writing", 30, {}},
-    {"chain_left_open", "a large transaction that is given up does not end its chain (R15)", 30, {}},
-    {"answer_before_sync", "a vote or an acknowledgement leaves before its sync (R9)", 20, {}},
-    {"final_without_parts", "a chain takes effect although a part is missing (R15)", 100, {}},
+    {"returned_lease_stays", "a node waits for a lease that the leader has free", {}, "node/write/lease_desk.cc"},
+    {"notice_before_sync", "a conditional commit leaves before the leader's sync", {}},
+    {"notice_without_majority", "a conditional commit goes to a learner, or to one of five voters", kMembers},
+    {"notice_during_change", "a conditional commit leaves while the members change", kMembers},
+    {"notice_ignores_read_lease", "a follower commits what the holder of a read lease lacks", {}},
+    {"leader_ignores_notice", "a transaction begins on the leader without what a follower has committed", {}},
+    {"read_ignores_notice", "a read index does not cover a conditional commit", {}},
+    {"next_before_decided", "a lease passes to the next connection before the last transaction is decided",
+     kOldLibraries},
+    {"grant_of_old_state", "a connection begins to write before its node has what the grant names", {}},
+    {"serves_on_old_state", "after a hand-over that failed a leader gives leases at once", {}},
+    {"absent_too_early", "an outcome is told absent before the log shows the end of its term (R7)", {}},
+    {"late_is_absent", "a commit that is late is taken for absent, and made again (R7)", {}},
+    {"repeat_is_refused", "a transaction that the leader has taken is refused when it comes again (R7)", {}},
+    {"numbers_used_again", "sequence numbers begin anew with each process of a node (R7)", {}},
+    {"stuck_keeps_lease", "a process that stands still keeps the others from writing", {}},
+    {"chain_left_open", "a large transaction that is given up does not end its chain (R15)", {}},
+    {"answer_before_sync", "a vote or an acknowledgement leaves before its sync (R9)", {}},
+    {"final_without_parts", "a chain takes effect although a part is missing (R15)", {}},
     // A short log is recorded often.
-    {"floor_inside_chain", "a node begins again in the middle of a chain (R15)", 100, kShortLogs},
-    {"fence_ignored", "a transaction commits although its lock was lost (R19)", 100, {}},
-    {"sent_again_in_next_term", "a request goes to the next leader before it is known to be absent (R7)", 100, {}},
-    {"ends_by_own_clock", "the leader ends what is due without an entry of the log (R17)", 100, {}},
-    {"second_in_line", "a lock passes to the second in its queue", 100, {}},
-    {"token_given_twice", "a lock passes on with the same token", 100, {}},
-    {"late_put", "a put that fills a miss brings an old value back", 100, {}},
-    {"message_before_row", "a listener hears of a row that it cannot read yet", 100, {}},
-    {"gap_not_told", "a listener does not hear that a copy has skipped messages", 100, kShortLogs},
-    {"learner_counts", "what a learner holds counts for a majority", 300, kMembers},
-    {"old_copy_is_let_in", "a copy of a disk that is put back is let in (R10)", 20, kRot},
-    {"rot_is_left", "a page that the scrub has found rotten is left so (R11)", 50, kRot},
-    {"lost_state_is_empty", "a node whose locks and caches are lost goes on without them (R10)", 100, kAll},
-    {"copy_counts_unsynced", "a copied state is acknowledged before the log begins after it", 100, kShortLogs},
-    {"floor_before_sync_point", "the log forgets what the databases have not synced", 100, kShortLogs},
-    {"log_is_kept", "the log grows beyond its budget", 20, kShortLogs},
-    {"joins_failed_base", "a transaction joins a group although what it began on has failed", 30, {}},
-    {"successor_outlives_failure", "a group is proposed although the one before it has failed", 30, {}},
-    {"answered_before_published", "a commit returns before its node can read it", 30, {}},
-    {"proposed_on_old_parent", "a group is proposed again although another transaction came first", 30, {}},
-    {"barrier_joins_group", "a transaction with commands or fences shares its entry", 30, {}},
-    {"begins_on_barrier", "a transaction begins on a pending barrier", 30, {}, "vfs/pipeline/invariants.cc"},
-    {"overtaken_in_flight", "an entry in flight is told not applied when something else is published", 100, kShortLogs},
-    {"unknown_is_not_applied", "a group with an unknown outcome is told not applied (R7)", 30, {}},
-    {"failure_passes_guard", "who waits at a pending page reads it although its group has failed (R23)", 30, {}},
-    {"failure_is_forgotten", "who comes to a pending page after its group has failed reads it (R23)", 100, {}},
+    {"floor_inside_chain", "a node begins again in the middle of a chain (R15)", kShortLogs},
+    {"fence_ignored", "a transaction commits although its lock was lost (R19)", {}},
+    {"sent_again_in_next_term", "a request goes to the next leader before it is known to be absent (R7)", {}},
+    {"ends_by_own_clock", "the leader ends what is due without an entry of the log (R17)", {}},
+    {"second_in_line", "a lock passes to the second in its queue", {}},
+    {"token_given_twice", "a lock passes on with the same token", {}},
+    {"late_put", "a put that fills a miss brings an old value back", {}},
+    {"message_before_row", "a listener hears of a row that it cannot read yet", {}},
+    {"gap_not_told", "a listener does not hear that a copy has skipped messages", kShortLogs},
+    {"learner_counts", "what a learner holds counts for a majority", kMembers},
+    {"old_copy_is_let_in", "a copy of a disk that is put back is let in (R10)", kRot},
+    {"rot_is_left", "a page that the scrub has found rotten is left so (R11)", kRot},
+    {"lost_state_is_empty", "a node whose locks and caches are lost goes on without them (R10)", kAll},
+    {"copy_counts_unsynced", "a copied state is acknowledged before the log begins after it", kShortLogs},
+    {"floor_before_sync_point", "the log forgets what the databases have not synced", kShortLogs},
+    {"log_is_kept", "the log grows beyond its budget", kShortLogs},
+    {"joins_failed_base", "a transaction joins a group although what it began on has failed", {}},
+    {"successor_outlives_failure", "a group is proposed although the one before it has failed", {}},
+    {"answered_before_published", "a commit returns before its node can read it", {}},
+    {"proposed_on_old_parent", "a group is proposed again although another transaction came first", {}},
+    {"barrier_joins_group", "a transaction with commands or fences shares its entry", {}},
+    {"begins_on_barrier", "a transaction begins on a pending barrier", {}, "vfs/pipeline/invariants.cc"},
+    {"overtaken_in_flight", "an entry in flight is told not applied when something else is published", kShortLogs},
+    {"unknown_is_not_applied", "a group with an unknown outcome is told not applied (R7)", {}},
+    {"failure_passes_guard", "who waits at a pending page reads it although its group has failed (R23)", {}},
+    {"failure_is_forgotten", "who comes to a pending page after its group has failed reads it (R23)", {}},
 };
 
 std::string_view planted;
@@ -148,7 +148,7 @@ int main(int argc, char** argv) {
   for (const PlantedBug& bug : kBugs) {
     if (argc > 1 && bug.name != argv[1]) continue;
     ++tried;
-    if (!find(bug, argc > 2 ? std::stoull(argv[2]) : 1, argc > 3 ? std::stoull(argv[3]) : bug.seeds_max)) ++missed;
+    if (!find(bug, argc > 2 ? std::stoull(argv[2]) : 1, argc > 3 ? std::stoull(argv[3]) : kSeedsMax)) ++missed;
     std::fflush(stdout);
   }
   std::printf("%d planted bugs, %d not found\n", tried, missed);

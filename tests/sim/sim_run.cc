@@ -8,8 +8,9 @@
 #include "tests/sim/losses.h"
 #include "tests/sim/member_work.h"
 #include "tests/sim/pipeline_work.h"
+#include "tests/sim/rare_work.h"
 #include "tests/sim/rot_work.h"
-#include "tests/sim/shared_work.h"
+#include "tests/sim/shared/shared_work.h"
 #include "tests/sim/writer_work.h"
 
 namespace sim {
@@ -29,6 +30,7 @@ constexpr std::uint64_t kMemberStream = 4;
 constexpr std::uint64_t kRotStream = 5;
 constexpr std::uint64_t kWriterStream = 6;
 constexpr std::uint64_t kPipelineStream = 7;
+constexpr std::uint64_t kRareStream = 8;
 constexpr std::uint64_t kPollSteps = 16;
 constexpr int kTransactionTimeoutMs = 1000;  // some writers stand still for longer
 
@@ -76,6 +78,7 @@ class Run {
         writers_(cluster_, cluster_.scheduler().stream(kWriterStream),
                  options.old_libraries ? WriterWork::Libraries::kAlsoOld : WriterWork::Libraries::kCurrent),
         bursts_(cluster_, cluster_.scheduler().stream(kPipelineStream)),
+        rare_(cluster_, cluster_.scheduler().stream(kRareStream)),
         members_(cluster_, cluster_.scheduler().stream(kMemberStream)),
         rot_(cluster_, cluster_.scheduler().stream(kRotStream),
              {[this] {
@@ -107,9 +110,7 @@ class Run {
     bursts_.stop();
     if (ok() && !cluster_.run_until([&] { return cluster_.all_answered() && shared_.idle(); }, 60 * kSecond))
       fail("liveness: an operation was never answered");
-    for (int count = 0; count < 3 && ok(); ++count)
-      if (!bursts_.strand()) fail("liveness: an operation behind a lost entry was never answered");
-    if (ok() && !bursts_.fail_transfer()) fail("liveness: an operation behind a failed transfer was never answered");
+    rare_cases();
     // A node that is about to copy the databases could not tell what became of a write.
     if (ok()) cluster_.run_until([&] { return level(); }, 60 * kSecond);
     if (ok())
@@ -357,6 +358,17 @@ class Run {
                        within);
     return well;
   }
+  void rare_cases() {
+    for (int count = 0; count < 3 && ok(); ++count)
+      if (!bursts_.strand()) fail("liveness: an operation behind a lost entry was never answered");
+    if (ok() && !bursts_.fail_transfer()) fail("liveness: an operation behind a failed transfer was never answered");
+    if (ok() && !rare_.disturb_lease()) fail("liveness: an operation with a disturbed lease was never answered");
+    if (ok() && options_.old_libraries && !(rare_.fail_publication() && recovers(120 * kSecond)))
+      fail("liveness: the cluster does not recover after a failed publication");
+    // With rot the voter that stays might have the only damaged copy.
+    if (ok() && options_.spares > 0 && !options_.rot && !(rare_.isolate_with_learner() && recovers(120 * kSecond)))
+      fail("liveness: the cluster does not recover after its leader reached only a learner");
+  }
   void final_writes() {
     if (!ok()) return;
     std::vector<std::uint64_t> last;
@@ -389,6 +401,7 @@ class Run {
   SharedWork shared_;
   WriterWork writers_;
   PipelineWork bursts_;
+  RareWork rare_;
   MemberWork members_;
   RotWork rot_;
   bool working_ = true;

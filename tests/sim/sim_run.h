@@ -6,7 +6,7 @@
 #include <string>
 
 #include "tests/sim/pipeline_counts.h"
-#include "tests/sim/shared_record.h"
+#include "tests/sim/shared/shared_record.h"
 
 namespace sim {
 

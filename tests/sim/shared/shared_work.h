@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "tests/sim/cluster.h"
-#include "tests/sim/shared_client.h"
-#include "tests/sim/shared_record.h"
-#include "tests/sim/shared_watch.h"
+#include "tests/sim/shared/shared_client.h"
+#include "tests/sim/shared/shared_record.h"
+#include "tests/sim/shared/shared_watch.h"
 
 namespace sim {
 

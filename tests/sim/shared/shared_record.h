@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "tests/sim/linearizable.h"
-#include "tests/sim/shared_models.h"
+#include "tests/sim/shared/shared_models.h"
 
 namespace sim {
 

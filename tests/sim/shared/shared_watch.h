@@ -6,7 +6,7 @@
 #include <map>
 
 #include "tests/sim/cluster.h"
-#include "tests/sim/shared_record.h"
+#include "tests/sim/shared/shared_record.h"
 
 namespace sim {
 

@@ -3,7 +3,7 @@
 #include <memory>
 #include <utility>
 
-#include "tests/sim/shared_client.h"
+#include "tests/sim/shared/shared_client.h"
 
 namespace sim {
 namespace {

@@ -1,5 +1,5 @@
 // What all clients have, and those of caches, counters and transactions (shared_client.h).
-#include "tests/sim/shared_client.h"
+#include "tests/sim/shared/shared_client.h"
 
 #include <algorithm>
 #include <memory>

@@ -11,7 +11,7 @@
 
 #include "cache/joined.h"
 #include "tests/sim/cluster.h"
-#include "tests/sim/shared_record.h"
+#include "tests/sim/shared/shared_record.h"
 
 namespace sim {
 

@@ -1,5 +1,5 @@
 // The workload of the shared state, and its checks (shared_work.h).
-#include "tests/sim/shared_work.h"
+#include "tests/sim/shared/shared_work.h"
 
 #include <algorithm>
 

@@ -1,11 +1,11 @@
 // Invariants of the shared state (shared_watch.h).
-#include "tests/sim/shared_watch.h"
+#include "tests/sim/shared/shared_watch.h"
 
 #include <algorithm>
 #include <vector>
 
 #include "base/checksum.h"
-#include "tests/sim/shared_client.h"
+#include "tests/sim/shared/shared_client.h"
 
 namespace sim {
 namespace {
