@@ -3,7 +3,12 @@ export const extension: string;
 /** Makes this process a node; returns its number. `plain`: databases that are replicated although the driver takes no URI. */
 export function start(boot: object, config?: string | Record<string, unknown>, plain?: string[]): number;
 /** The name under which drivers that know URIs open the replicated database `name`. */
-export function uri(name: string, options?: { consistency?: string | undefined; at?: string | undefined }): string;
+export function uri(name: string, options?: {
+  consistency?: string | undefined;
+  at?: string | undefined;
+  failed_commit?: 'open' | 'rollback' | undefined;
+  lost_write?: 'exit' | 'error' | undefined;
+}): string;
 
 /** The number of each error: SQLite's extended result code is `primary | (number << 8)`. */
 export const codes: {

@@ -133,6 +133,24 @@ TEST(ShimAttach, CommitUnderASuperJournal_ReportsItsFailure) {
     EXPECT_EQ(file.path().string().find("-mj"), std::string::npos) << file.path();
 }
 
+// BEGIN IMMEDIATE locks the plain database too.
+TEST(ShimAttach, PlainWalDatabaseWithoutChanges_HindersNoCommit) {
+  World world;
+  ASSERT_EQ(Db("file:plain.db").exec("PRAGMA journal_mode = WAL; CREATE TABLE p(x)"), SQLITE_OK);
+  Db first("app.db");
+  Db last("file:plain.db");
+  ASSERT_EQ(first.exec("CREATE TABLE t(x); ATTACH 'plain.db' AS plain"), SQLITE_OK);
+  ASSERT_EQ(last.exec("ATTACH 'file:app.db?vfs=hiqlite' AS app"), SQLITE_OK);
+  for (Db* const db : {&first, &last}) {
+    EXPECT_EQ(db->exec("BEGIN IMMEDIATE; INSERT INTO t VALUES (1); COMMIT"), SQLITE_OK);
+    EXPECT_EQ(db->exec("BEGIN IMMEDIATE; INSERT INTO t VALUES (2); INSERT INTO p VALUES (2); COMMIT"),
+              code(SQLITE_ERROR, Code::kRefused));
+    EXPECT_EQ(db->exec("INSERT INTO p VALUES (3)"), SQLITE_OK);
+  }
+  EXPECT_EQ(first.exec("BEGIN IMMEDIATE; INSERT INTO p VALUES (4); COMMIT"), SQLITE_OK);
+  EXPECT_EQ(last.rows("SELECT group_concat(x) FROM t UNION ALL SELECT group_concat(x) FROM p"), "1,1\n3,3,4");
+}
+
 // SQLite has ended the first phase in the database in memory, so it cannot keep the transaction open.
 TEST(ShimAttach, BusyCommitBehindAChangedDatabase_IsAHardError) {
   World world;

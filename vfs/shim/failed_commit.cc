@@ -7,6 +7,7 @@
 #include <string>
 #include <tuple>
 
+#include "base/log.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/other_databases.h"
 #include "vfs/shim/running_statement.h"
@@ -38,7 +39,7 @@ int report_rollback(ShimConnection& connection, const base::Error& cause) {
   return report(&connection, base::make_error(base::Code::kLostWrite,
                                               "database " + connection.name +
                                                   ": the transaction cannot commit and was rolled back; run all of it "
-                                                  "again, not only its COMMIT. Cause: " +
+                                                  "again, and after a RELEASE send ROLLBACK first. Cause: " +
                                                   base::to_string(cause)));
 }
 
@@ -50,7 +51,9 @@ int keep_open(ShimConnection& connection, const base::Error& cause) {
     writer->capture.release_hold();
     end_turn(*writer);
   }
-  return SQLITE_BUSY;
+  const base::Error told = base::make_error(
+      cause.code, cause.message + ". This transaction can no longer commit: send ROLLBACK, and run all of it again");
+  return note(&connection, told, SQLITE_BUSY);
 }
 
 // The text is written whatever the log level is. No exit handler runs, because this thread is inside SQLite.
@@ -72,6 +75,7 @@ void note_ignored_failure(ShimConnection& connection, CommitCaller caller, int c
       cause.code == base::Code::kUnknownOutcome ? cause.code : base::Code::kLostWrite,
       "database " + connection.name + ": " + what + ", and its commit then failed: " + base::to_string(cause));
   if (caller == CommitCaller::kReset && connection.failure.exits) end_process(loss);
+  base::tell_once(base::to_string(loss));  // the connection may be closed before its next statement
   connection.failure.untold = loss;
 }
 

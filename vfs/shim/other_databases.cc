@@ -67,9 +67,10 @@ bool is_plain_wal_database(sqlite3* db, const char* schema) {
 
 bool is_locked(sqlite3* db, const char* schema) { return sqlite3_txn_state(db, schema) == SQLITE_TXN_WRITE; }
 
-// Of a database that is not in WAL mode. SQLite opens its journal at the first change.
+// SQLite opens a journal at the first change. Of a database in WAL mode we learn it only from its frames.
 bool has_changes(sqlite3* db, const char* schema) {
-  return is_locked(db, schema) && file_of(db, schema, SQLITE_FCNTL_JOURNAL_POINTER) != nullptr;
+  return is_locked(db, schema) && file_of(db, schema, SQLITE_FCNTL_JOURNAL_POINTER) != nullptr &&
+         !is_plain_wal_database(db, schema);
 }
 
 base::Error two_databases(const std::string& name, const std::string& other) {
@@ -83,15 +84,20 @@ struct GuardedWal {
   sqlite3_io_methods methods;  // first, so that sqlite3_file::pMethods leads here
   const sqlite3_io_methods* original;
   const sqlite3* db;  // only compared
+  bool is_earlier;    // than a replicated database, which may have changes that we do not know of yet
 
   static GuardedWal& of(sqlite3_file* file) {
     return *reinterpret_cast<GuardedWal*>(const_cast<sqlite3_io_methods*>(file->pMethods));
   }
   static int write(sqlite3_file* file, const void* data, int amount, sqlite3_int64 offset) noexcept {
     return boundary(SQLITE_IOERR_NOMEM, [&] {
-      const auto writers = writers_of(of(file).db, nullptr);
-      if (writers.empty()) return of(file).original->xWrite(file, data, amount, offset);
-      return report(writers.front(), two_databases(writers.front()->name, "a plain database in WAL mode"));
+      const GuardedWal& guard = of(file);
+      for (ShimConnection* const writer : writers_of(guard.db, nullptr)) {
+        if (writer->postponed == Postponed::kFrames) writer->postponed = Postponed::kRefused;
+        if (guard.is_earlier || writer->postponed == Postponed::kRefused)
+          return report(writer, two_databases(writer->name, "a plain database in WAL mode"));
+      }
+      return guard.original->xWrite(file, data, amount, offset);
     });
   }
   static int close(sqlite3_file* file) noexcept {
@@ -102,7 +108,11 @@ struct GuardedWal {
   }
 };
 
-void guard_wal(sqlite3* db, sqlite3_file* wal) {
+// Null: the schema is no plain database in WAL mode.
+GuardedWal* guard_wal(sqlite3* db, const char* schema) {
+  sqlite3_file* const wal =
+      is_plain_wal_database(db, schema) ? file_of(db, schema, SQLITE_FCNTL_JOURNAL_POINTER) : nullptr;
+  if (wal == nullptr) return nullptr;
   if (wal->pMethods->xWrite != GuardedWal::write) {
     const sqlite3_io_methods& original = *wal->pMethods;
     // SQLite calls only the methods of version 1 on a WAL file.
@@ -111,10 +121,12 @@ void guard_wal(sqlite3* db, sqlite3_file* wal) {
                         original.xFileSize, original.xLock, original.xUnlock, original.xCheckReservedLock,
                         original.xFileControl, original.xSectorSize, original.xDeviceCharacteristics},
                        &original,
-                       nullptr};
+                       db,
+                       false};
     wal->pMethods = &guard->methods;
   }
   GuardedWal::of(wal).db = db;
+  return &GuardedWal::of(wal);
 }
 
 // `other` is another replicated database that the transaction has locked.
@@ -131,12 +143,12 @@ base::Status check_beside(const ShimConnection& connection, ShimConnection& othe
 
 base::Status check_single_database(ShimConnection& connection) {
   sqlite3* const db = connection.db;
+  if (schema_name(db, kFirstAttached) == nullptr || sqlite3_get_autocommit(db) != 0) return base::ok();
   for (int at = 0; const char* const schema = schema_name(db, at); ++at) {
-    if (!is_locked(db, schema)) continue;
     const ShimConnection* const other = connection_of(db, schema);
-    if (other == nullptr && is_plain_wal_database(db, schema)) return two_databases(connection.name, schema);
-    if (other != nullptr && other != &connection && sqlite3_get_autocommit(db) == 0)
-      return two_databases(connection.name, other->name);
+    if (other == &connection || !is_locked(db, schema)) continue;
+    if (other != nullptr) return two_databases(connection.name, other->name);
+    if (is_plain_wal_database(db, schema)) return two_databases(connection.name, schema);
   }
   return base::ok();
 }
@@ -145,15 +157,13 @@ void guard_earlier_wal_databases(ShimConnection& connection) {
   sqlite3* const db = connection.db;
   for (int at = 0; const char* const schema = schema_name(db, at); ++at) {
     if (connection_of(db, schema) == &connection) return;
-    if (!is_plain_wal_database(db, schema)) continue;
-    if (sqlite3_file* const wal = file_of(db, schema, SQLITE_FCNTL_JOURNAL_POINTER)) guard_wal(db, wal);
+    if (GuardedWal* const guard = guard_wal(db, schema)) guard->is_earlier = true;
   }
 }
 
 base::Result<CommitTime> choose_commit_time(ShimConnection& connection) {
   sqlite3* const db = connection.db;
   if (schema_name(db, kFirstAttached) == nullptr) return CommitTime::kNow;
-  HQL_TRY(check_single_database(connection));
   const char* earlier_change = nullptr;
   const char* later_risk = nullptr;
   int plain_files = 0;
@@ -162,8 +172,8 @@ base::Result<CommitTime> choose_commit_time(ShimConnection& connection) {
     ShimConnection* const other = connection_of(db, schema);
     is_later = is_later || other == &connection;
     if (other == &connection || !is_locked(db, schema)) continue;
-    if (other != nullptr) {
-      HQL_TRY(check_beside(connection, *other));
+    if (other != nullptr) HQL_TRY(check_beside(connection, *other));
+    if (other != nullptr || guard_wal(db, schema) != nullptr) {
       if (is_later) later_risk = schema;
       continue;
     }

@@ -15,7 +15,7 @@ namespace vfs {
 class ShimConnection;
 
 // An error if another database of this connection has an open write transaction, which could not commit together with this one.
-// BEGIN IMMEDIATE opens one in every database, so there the commit decides between replicated ones.
+// BEGIN IMMEDIATE opens one in every database, so there the commit decides.
 base::Status check_single_database(ShimConnection& connection);
 // The connection has got its write lock. SQLite would commit a plain WAL database with an earlier schema before it calls
 // our VFS again. So from now on, that database refuses its frames while a replicated one of the handle is locked.
@@ -24,7 +24,7 @@ void guard_earlier_wal_databases(ShimConnection& connection);
 // When the commit frame of the connection has arrived.
 enum class CommitTime : std::uint8_t {
   kNow,
-  // A later database can still make the commit fail: a replicated one may have changes, and a plain file may find its disk full.
+  // A later database can still make the commit fail: one in WAL mode may have changes, and a plain file may find its disk full.
   kAfterFirstPhase,
 };
 // kRefused: neither time would do. Another error: a replicated database of the transaction was overtaken.

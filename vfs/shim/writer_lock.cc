@@ -234,7 +234,7 @@ base::Status renew_turn(ShimConnection& connection, base::Micros deadline) {
   connection.turn.grant = tip.grant;
   if (tip.digest == connection.turn.digest) return base::ok();
   return base::make_error(base::Code::kLeaseLost, "database " + connection.name +
-                                                      ": the leader changed, and another transaction came first; "
+                                                      ": the write lease ended, and another transaction came first; "
                                                       "nothing was written, run the transaction again");
 }
 
