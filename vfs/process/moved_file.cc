@@ -70,7 +70,7 @@ base::Status follow_moved_file(ShimConnection& connection) {
     base::Status current;
     gate.freshen(connection.name, 0, answer_deadline(connection),
                  [&current](base::Status status) { current = std::move(status); });
-    HQL_TRY(current);
+    if (!current) return current;
     present = node.find(connection.name);
   }
   if (present != connection.database) {
