@@ -48,7 +48,7 @@ class Rows:
     """The numbers of all rows, and what their writers were told."""
 
     def __init__(self):
-        self.mutex, self.last, self.acknowledged, self.unknown = threading.Lock(), 0, set(), set()
+        self.mutex, self.last, self.acknowledged, self.unknown, self.refused = threading.Lock(), 0, set(), set(), {}
 
     def next(self):
         with self.mutex:
@@ -56,11 +56,13 @@ class Rows:
             self.unknown.add(self.last)  # until an answer comes
             return self.last
 
-    def answered(self, number, applied):
+    def answered(self, number, refusal=None):
         with self.mutex:
             self.unknown.remove(number)
-            if applied:
+            if refusal is None:
                 self.acknowledged.add(number)
+            else:
+                self.refused[number] = refusal
 
     def check(self, ask, who):
         """`ask` runs a query on one node and returns its rows."""
@@ -70,7 +72,7 @@ class Rows:
         if len(there) != len(set(there)):
             raise Lost(f"{who}: rows are there twice: {sorted(row for row in set(there) if there.count(row) > 1)[:20]}")
         if refused := sorted(set(there) - self.acknowledged - self.unknown):
-            raise Lost(f"{who}: refused rows are there: {refused[:20]}")
+            raise Lost(f"{who}: refused rows are there: {[(number, self.refused.get(number)) for number in refused[:20]]}")
         total = [int(value) for value in ask("SELECT rows, numbers FROM total")[0]]
         if total != [len(there), sum(there)]:
             raise Lost(f"{who}: a transaction is there in part: {total}, not {[len(there), sum(there)]}")
@@ -127,10 +129,12 @@ class Node:
             on, sql = self.chance.choice(ways)
             try:
                 self.program.ask(sql, number, self.chance.choice((10, 100, 1000, 20000)), on=on)
-                rows.answered(number, applied=True)
+                rows.answered(number)
             except Refused as refused:
-                if "HQL_UNKNOWN_OUTCOME" not in str(refused):
-                    rows.answered(number, applied=False)
+                if "HQL_COMMITTED" in str(refused):  # the disk failed after the sync of the log
+                    rows.answered(number)
+                elif "HQL_UNKNOWN_OUTCOME" not in str(refused):
+                    rows.answered(number, f"{sql}: {refused}")
             except (AssertionError, OSError):
                 return
             if self.chance.random() < 0.3:
