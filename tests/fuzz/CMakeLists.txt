@@ -52,7 +52,7 @@ add_library(fuzz_disk ALIAS fuzz_tests_wal)
 fuzz_code(tests/sim SOURCES seams/sim_disk.cc seams/sim_env.cc seams/sim_file.cc DEPS base)
 add_library(fuzz_sim ALIAS fuzz_tests_sim)
 fuzz_code(vfs APART SOURCES mapped/mappings.cc mapped/path_record.cc mapped/placeholder.cc pipeline/group.cc shim/blind_insert.cc shim/names.cc
-          shim/read_level_name.cc sqlite_api.cc DEPS pages base)
+          shim/read_level_name.cc shim/running_statement.cc sqlite_api.cc DEPS pages base)
 add_library(fuzz_elf STATIC EXCLUDE_FROM_ALL ${CMAKE_SOURCE_DIR}/ext/preload/elf_symbols.c)
 target_include_directories(fuzz_elf PRIVATE ${CMAKE_SOURCE_DIR})
 target_compile_options(fuzz_elf PRIVATE -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all)
