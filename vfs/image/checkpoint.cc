@@ -6,6 +6,7 @@
 // - the header of the new WAL before its first frame: publish.cc and the shim do it.
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <memory>
 
 #include "base/future.h"
@@ -79,8 +80,16 @@ base::Status DatabaseImpl::checkpoint_now(base::Micros writer_deadline) {
   if (left == Backfill::kNothing && !is_too_long) return base::ok();
   if (left == Backfill::kSome && (!wal_is_long() || much_is_left())) {
     HQL_ASSIGN(all, backfill(SQLITE_CHECKPOINT_PASSIVE));
+    const bool nobody_writes = [this] {
+      const base::MutexLock lock(mutex_);
+      return is_free();
+    }();
     // `all` does not include what a writer has appended in the meantime.
-    if (all && backfill_left() == Backfill::kNothing && !is_too_long) return base::ok();
+    if (all && backfill_left() == Backfill::kNothing && !is_too_long) {
+      if (nobody_writes) return base::ok();
+      // The read lock of an open write transaction lets no restart happen, and its commit leaves more to copy.
+      writer_deadline = std::min(writer_deadline, params_.env->now() + kWriterWaitMax);
+    }
   }
   // Under load a PASSIVE checkpoint never reaches the end, and the WAL would grow
   // for ever. So do the rest while nobody can append. Do not wait for readers.
