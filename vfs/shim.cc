@@ -15,6 +15,7 @@
 #include "vfs/mapped/mappings.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/names.h"
+#include "vfs/shim/postponed_commit.h"
 #include "vfs/shim/shim_connection.h"
 
 namespace vfs {

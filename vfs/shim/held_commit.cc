@@ -8,7 +8,9 @@
 //     not applied    a BUSY code (failed_commit.h)
 //     unknown        IOERR|(n<<8)
 //
-// If another database of the transaction can still make SQLite's commit fail, ours is postponed (other_databases.h).
+// If another database of the transaction can still make SQLite's commit fail, ours is postponed (postponed_commit.h).
+#include "vfs/shim/held_commit.h"
+
 #include <algorithm>
 #include <cstring>
 #include <string>
@@ -19,6 +21,7 @@
 #include "vfs/shim/chain_writer.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/other_databases.h"
+#include "vfs/shim/postponed_commit.h"
 #include "vfs/shim/running_statement.h"
 #include "vfs/shim/shim_connection.h"
 
@@ -30,15 +33,6 @@ constexpr int kAttemptsMax = 8;
 // A commit whose failure a program cannot handle goes on trying for so many times commit_timeout_ms, with this pause.
 constexpr int kPersistentTimeouts = 6;
 constexpr base::Micros kPersistentPause = 20 * base::kMillisecond;
-
-// The last connection whose commit this thread has postponed, until that commit is made or dropped. The thread stays inside SQLite meanwhile.
-thread_local ShimConnection* postponed_here = nullptr;
-
-int commit_code(const base::Error& error) { return base::extended_code(error.code); }
-
-int refuse(ShimConnection& connection, const base::Error& error) {
-  return report(&connection, error, commit_code(error));
-}
 
 base::Status check_first_page(const ShimConnection& connection, base::ByteView page) {
   const unsigned write_version = std::to_integer<unsigned>(page[18]);
@@ -180,13 +174,12 @@ Commit attempt(ShimConnection& connection, base::Micros& deadline) {
 // The driver ignores the result; or a plain file would be rolled back while this part may still commit.
 bool must_persist(const ShimConnection& connection) {
   if (connection.is_executor()) return false;
-  const CommitCaller caller = commit_caller(connection.db);
-  return caller == CommitCaller::kReset || caller == CommitCaller::kBlob || changes_plain_file(connection.db);
+  return driver_ignores_commit(connection.db) || changes_plain_file(connection.db);
 }
 
 // Whether the same change can still commit after this error, which says that it is not applied.
 bool may_pass(const ShimConnection& connection, const base::Error& error) {
-  return base::code_info(error.code).sqlite == SQLITE_BUSY && !connection.doomed() && connection.view.state.digest;
+  return is_busy(error) && !connection.doomed() && connection.view.state.digest;
 }
 
 base::Status renew_persistently(ShimConnection& connection, base::Micros deadline) {
@@ -218,44 +211,22 @@ Commit commit_until_decided(ShimConnection& connection) {
   }
 }
 
-base::Error committed_error(const ShimConnection& connection, const std::string& but) {
-  return base::make_error(base::Code::kCommitted, "database " + connection.name +
-                                                      ": the transaction was committed at index " +
-                                                      std::to_string(connection.last_commit.index.value) + ", but " +
-                                                      but + ". Do not repeat it");
-}
-
 int commit_and_tell(ShimConnection& connection) {
   Capture& capture = connection.capture;
   const Commit commit = commit_until_decided(connection);
   const Outcome& outcome = commit.outcome;
-  if (outcome.kind == OutcomeKind::kUnknown) return refuse(connection, unknown_error(connection, outcome));
+  if (outcome.kind == OutcomeKind::kUnknown) return refuse_commit(connection, unknown_error(connection, outcome));
   if (outcome.kind != OutcomeKind::kCommitted)
-    return refuse(connection, connection.doomed() ? connection.doom_reason() : outcome.error);
+    return refuse_commit(connection, connection.doomed() ? connection.doom_reason() : outcome.error);
   connection.last_commit = outcome.id;
   if (!commit.published)
-    return refuse(connection,
-                  committed_error(connection, "this node cannot show it yet (" + outcome.error.message + ")"));
+    return refuse_commit(connection,
+                         committed_error(connection, "this node cannot show it yet (" + outcome.error.message + ")"));
   connection.committed_much = capture.frame_count() * connection.page_size > connection.database->params().wal_file_max;
   note_commit(connection, commit, capture.held_frame());
   capture.committed();
   if (!outcome.error.message.empty() && !connection.is_executor()) report_failed_commands(connection, outcome.error);
   return SQLITE_OK;
-}
-
-int commit_now(ShimConnection& connection) {
-  const Committing committing(connection);
-  try {
-    return commit_and_tell(connection);
-  } catch (const std::bad_alloc&) {
-    return connection.passed_on ? base::extended_code(base::Code::kUnknownOutcome) : SQLITE_IOERR_NOMEM;
-  }
-}
-
-int commit_postponed(ShimConnection& connection) {
-  postponed_here = nullptr;
-  const NodeUse use(*connection.node);
-  return final_commit_code(connection, use ? commit_now(connection) : report(&connection, connection.usable().error()));
 }
 
 // After ROLLBACK TO the savepoint that began the transaction, SQLite still commits page 1, with new counters.
@@ -281,6 +252,26 @@ int commit_again(ShimConnection& connection, const base::Error& cause) {
 
 }  // namespace
 
+int refuse_commit(ShimConnection& connection, const base::Error& error) {
+  return report(&connection, error, base::extended_code(error.code));
+}
+
+base::Error committed_error(const ShimConnection& connection, const std::string& but) {
+  return base::make_error(base::Code::kCommitted, "database " + connection.name +
+                                                      ": the transaction was committed at index " +
+                                                      std::to_string(connection.last_commit.index.value) + ", but " +
+                                                      but + ". Do not repeat it");
+}
+
+int commit_now(ShimConnection& connection) {
+  const Committing committing(connection);
+  try {
+    return commit_and_tell(connection);
+  } catch (const std::bad_alloc&) {
+    return connection.passed_on ? base::extended_code(base::Code::kUnknownOutcome) : SQLITE_IOERR_NOMEM;
+  }
+}
+
 base::Status join(void* db, base::Bytes joined) {
   ShimConnection* const connection = connection_of(static_cast<sqlite3*>(db), "main");
   if (connection == nullptr || connection->writer != WriterHold::kLeased) {
@@ -302,36 +293,11 @@ int commit_held_frame(ShimConnection& connection) {
   connection.own.region(WalIndex::region_of(connection.capture.held_frame()));
   if (connection.failure.cause) return commit_again(connection, *connection.failure.cause);
   const auto time = choose_commit_time(connection);
-  if (!time) return refuse(connection, time.error());
-  if (connection.doomed()) return refuse(connection, connection.doom_reason());
+  if (!time) return refuse_commit(connection, time.error());
+  if (connection.doomed()) return refuse_commit(connection, connection.doom_reason());
   if (*time == CommitTime::kNow) return commit_now(connection);
-  connection.postponed = Postponed::kFrames;
-  postponed_here = &connection;
+  postpone_commit(connection);
   return SQLITE_OK;
-}
-
-std::optional<int> commit_before_deletion(sqlite3_vfs* lower, const char* path) {
-  ShimConnection* const connection = postponed_here;
-  if (connection == nullptr || connection->postponed != Postponed::kFrames || path == nullptr ||
-      std::strstr(path, "-mj") == nullptr)
-    return std::nullopt;
-  const int rc = commit_postponed(*connection);
-  connection->postponed = rc == SQLITE_OK ? Postponed::kNo : Postponed::kRefused;
-  // The rollback of a changed file needs the super-journal, and deletes it.
-  if (rc != SQLITE_OK && changes_plain_file(connection->db)) return rc;
-  const int deleted = lower->xDelete(lower, path, 1);
-  if (rc != SQLITE_OK || deleted == SQLITE_OK) return rc;
-  return refuse(
-      *connection,
-      committed_error(*connection, std::string(path) + " cannot be deleted, so SQLite rolls the plain files back"));
-}
-
-void forget_postponed(const ShimConnection& connection) {
-  if (postponed_here == &connection) postponed_here = nullptr;
-}
-
-void drop_postponed(ShimConnection& connection) {
-  if (connection.postponed == Postponed::kUnlocked) unlock_writer(connection);
 }
 
 void end_transaction(ShimConnection& connection) {
@@ -375,7 +341,7 @@ int confirm_commit(ShimConnection& connection) {
   }
   if (!connection.view.base_failed || !connection.failure.untold) return SQLITE_OK;
   connection.failure.untold.reset();
-  return final_commit_code(connection, refuse(connection, base_failure(connection)));
+  return final_commit_code(connection, refuse_commit(connection, base_failure(connection)));
 }
 
 }  // namespace vfs

@@ -9,11 +9,15 @@
 #pragma once
 
 #include "base/result.h"
+#include "base/sqlite.h"
 #include "vfs/shim.h"
 
 namespace vfs {
 
 class ShimConnection;
+
+// Whether SQLite gets the error as a BUSY code: nothing was written, and another attempt may succeed.
+inline bool is_busy(const base::Error& error) { return base::code_info(error.code).sqlite == SQLITE_BUSY; }
 
 // Keeps the error for this thread and for the connection (unless null), sends it to the host's log, and returns `code`.
 int note(ShimConnection* connection, const base::Error& error, int code);

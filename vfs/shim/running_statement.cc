@@ -4,6 +4,7 @@
 #include <unwind.h>
 
 #include <cstring>
+#include <optional>
 
 #include "base/text/ascii.h"
 #include "base/text/c_locale.h"
@@ -39,6 +40,20 @@ bool is_inside_step() {
 bool is_being_reset(sqlite3_stmt* statement) {
   if (sqlite3_data_count(statement) == 0) return false;
   return sqlite3_libversion_number() < kVersionRowStaysInStep || !is_inside_step();
+}
+
+bool commits(sqlite3* db) { return db != nullptr && sqlite3_get_autocommit(db) != 0; }
+
+// Nothing: no statement writes.
+// The statement behind a blob handle has no columns, and it is the only kind without SQL. While it is busy, a failure
+// is either returned by a blob function or by the close, or it also undoes the write of the blob.
+std::optional<CommitCaller> running_writer(sqlite3* db) {
+  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
+    if (sqlite3_stmt_busy(at) == 0 || sqlite3_stmt_readonly(at) != 0) continue;
+    if (sqlite3_sql(at) == nullptr) return CommitCaller::kBlob;
+    return is_being_reset(at) ? CommitCaller::kReset : CommitCaller::kOther;
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -88,16 +103,14 @@ CommitCaller running_commit_statement(sqlite3* db) {
   return caller;
 }
 
-// The statement behind a blob handle has no columns, and it is the only kind without SQL. While it is busy, a failure
-// is either returned by a blob function or by the close, or it also undoes the write of the blob.
 CommitCaller commit_caller(sqlite3* db) {
-  if (db == nullptr || sqlite3_get_autocommit(db) == 0) return CommitCaller::kOther;
-  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
-    if (sqlite3_stmt_busy(at) == 0 || sqlite3_stmt_readonly(at) != 0) continue;
-    if (sqlite3_sql(at) == nullptr) return CommitCaller::kBlob;
-    return is_being_reset(at) ? CommitCaller::kReset : CommitCaller::kOther;
-  }
-  return running_commit_statement(db);
+  if (!commits(db)) return CommitCaller::kOther;
+  const std::optional<CommitCaller> writer = running_writer(db);
+  return writer ? *writer : running_commit_statement(db);
+}
+
+bool driver_ignores_commit(sqlite3* db) {
+  return commits(db) && running_writer(db).value_or(CommitCaller::kOther) != CommitCaller::kOther;
 }
 
 }  // namespace vfs

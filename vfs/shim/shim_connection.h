@@ -216,23 +216,6 @@ void after_read(ShimConnection& connection);
 // The transaction asks for WRITER.
 void read_wants_to_write(ShimConnection& connection);
 
-// --- the held commit (held_commit.cc) ---------------------------------------------------------------------------------
-// Both parts of the commit frame have arrived. Hands the transaction to the pipeline, and waits until it is published.
-// Returns a SQLite code.
-int commit_held_frame(ShimConnection& connection);
-// Call it when SQLite releases its write lock. Reports a commit that SQLite could not finish. A transaction that has seen
-// pending rows and commits nothing waits for them here.
-void end_transaction(ShimConnection& connection);
-// For SQLITE_FCNTL_COMMIT_PHASETWO: makes a postponed commit, and fails one without changes whose base has failed.
-int confirm_commit(ShimConnection& connection);
-// For xDelete. SQLite ignores errors of the second phase when it has a super-journal, whose deletion is its commit. So
-// a postponed commit is made before that. Returns a SQLite code; nothing: `path` is no such file.
-std::optional<int> commit_before_deletion(sqlite3_vfs* lower, const char* path);
-// The first phase is over for the connection.
-void forget_postponed(const ShimConnection& connection);
-// SQLite has rolled a postponed commit back. Ends its turn. Idempotent.
-void drop_postponed(ShimConnection& connection);
-
 // --- first_pragmas.cc -------------------------------------------------------------------------------------------------
 // For SQLITE_FCNTL_PRAGMA, whose result it returns.
 int obey_first_pragma(ShimConnection& connection, char** arguments);

@@ -9,8 +9,10 @@
 #include "vfs/boundary.h"
 #include "vfs/process/child_file.h"
 #include "vfs/process/moved_file.h"
+#include "vfs/shim/held_commit.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/names.h"
+#include "vfs/shim/postponed_commit.h"
 #include "vfs/shim/shim_connection.h"
 
 namespace vfs {

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "vfs/boundary.h"
+#include "vfs/shim/held_commit.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/running_statement.h"
 #include "vfs/shim/shim_connection.h"
@@ -28,8 +29,6 @@ base::Error unexpected(const ShimConnection& connection, int amount, sqlite3_int
 // overtaken transaction goes on with its snapshot, which nobody can change. An explicit transaction
 // fails at its commit frame, and an autocommit statement at its first write.
 enum class Access : std::uint8_t { kRead, kWrite };
-
-bool is_busy(const base::Error& error) { return base::code_info(error.code).sqlite == SQLITE_BUSY; }
 
 bool in_explicit_transaction(const ShimConnection& connection) {
   if (connection.db == nullptr) return false;

@@ -8,8 +8,10 @@
 #include "base/os/posix_env.h"
 #include "vfs/boundary.h"
 #include "vfs/mapped/mapped_file.h"
+#include "vfs/shim/held_commit.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/other_databases.h"
+#include "vfs/shim/postponed_commit.h"
 #include "vfs/shim/running_statement.h"
 #include "vfs/shim/shim_connection.h"
 
@@ -209,7 +211,7 @@ void end_turn(ShimConnection& connection) {
 }
 
 void note_refusal(ShimConnection& connection, const base::Error& error) {
-  if (base::code_info(error.code).sqlite != SQLITE_BUSY) return;
+  if (!is_busy(error)) return;
   connection.refused_at = connection.node->gate().now();
   last_refused = true;
   waited_in_vain = 0;  // lock_writer() knows better
