@@ -19,8 +19,8 @@
   X(kTimeout, "TIMEOUT", 5, 73, "a deadline passed; surely not applied")                                            \
   X(kBusy, "BUSY", 5, 74, "another transaction holds the database's write lease")                                   \
   X(kLeaseLost, "LEASE_LOST", 5, 75, "the write lease ended before the commit; surely not applied")                 \
-  X(kUnknownOutcome, "UNKNOWN_OUTCOME", 10, 76, "the deadline passed while the outcome was not known")              \
-  X(kLostWrite, "LOST_WRITE", 10, 77, "a statement was reset early and not committed, or saw a failed commit")      \
+  X(kUnknownOutcome, "UNKNOWN_OUTCOME", 10, 76, "the write may or may not be committed; look before a repeat")      \
+  X(kLostWrite, "LOST_WRITE", 10, 77, "work that seemed done was not stored, or saw a failed commit; run it again") \
   X(kCommitted, "COMMITTED", 10, 78, "the write is committed although an error was reported; do not repeat it")     \
   X(kNotLeader, "NOT_LEADER", 8, 79, "this node may not write; the message names the node that may")                \
   X(kLearner, "LEARNER", 8, 80, "this node is a learner; the message names a node that may write")                  \

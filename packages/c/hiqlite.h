@@ -28,9 +28,9 @@ enum {
   HQL_BUSY = 74,
   // The write lease ended before the commit; surely not applied.
   HQL_LEASE_LOST = 75,
-  // The deadline passed while the outcome was not known.
+  // The write may or may not be committed; look before a repeat.
   HQL_UNKNOWN_OUTCOME = 76,
-  // A statement was reset early and not committed, or saw a failed commit.
+  // Work that seemed done was not stored, or saw a failed commit; run it again.
   HQL_LOST_WRITE = 77,
   // The write is committed although an error was reported; do not repeat it.
   HQL_COMMITTED = 78,

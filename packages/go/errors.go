@@ -35,9 +35,9 @@ const (
 	CodeBusy Code = 74
 	// The write lease ended before the commit; surely not applied.
 	CodeLeaseLost Code = 75
-	// The deadline passed while the outcome was not known.
+	// The write may or may not be committed; look before a repeat.
 	CodeUnknownOutcome Code = 76
-	// A statement was reset early and not committed, or saw a failed commit.
+	// Work that seemed done was not stored, or saw a failed commit; run it again.
 	CodeLostWrite Code = 77
 	// The write is committed although an error was reported; do not repeat it.
 	CodeCommitted Code = 78

@@ -54,9 +54,9 @@ codes! {
     Busy = 74, "HQL_BUSY";
     /// The write lease ended before the commit; surely not applied.
     LeaseLost = 75, "HQL_LEASE_LOST";
-    /// The deadline passed while the outcome was not known.
+    /// The write may or may not be committed; look before a repeat.
     UnknownOutcome = 76, "HQL_UNKNOWN_OUTCOME";
-    /// A statement was reset early and not committed, or saw a failed commit.
+    /// Work that seemed done was not stored, or saw a failed commit; run it again.
     LostWrite = 77, "HQL_LOST_WRITE";
     /// The write is committed although an error was reported; do not repeat it.
     Committed = 78, "HQL_COMMITTED";

@@ -81,12 +81,12 @@ class LeaseLost(Error, sqlite3.OperationalError):
 
 
 class UnknownOutcome(Error, sqlite3.OperationalError):
-    """The deadline passed while the outcome was not known."""
+    """The write may or may not be committed; look before a repeat."""
     code, number = "HQL_UNKNOWN_OUTCOME", 76
 
 
 class LostWrite(Error, sqlite3.OperationalError):
-    """A statement was reset early and not committed, or saw a failed commit."""
+    """Work that seemed done was not stored, or saw a failed commit; run it again."""
     code, number = "HQL_LOST_WRITE", 77
 
 

@@ -49,8 +49,8 @@ module Hiqlite
     Timeout = define('HQL_TIMEOUT', 73) # a deadline passed; surely not applied
     Busy = define('HQL_BUSY', 74) # another transaction holds the database's write lease
     LeaseLost = define('HQL_LEASE_LOST', 75) # the write lease ended before the commit; surely not applied
-    UnknownOutcome = define('HQL_UNKNOWN_OUTCOME', 76) # the deadline passed while the outcome was not known
-    LostWrite = define('HQL_LOST_WRITE', 77) # a statement was reset early and not committed, or saw a failed commit
+    UnknownOutcome = define('HQL_UNKNOWN_OUTCOME', 76) # the write may or may not be committed; look before a repeat
+    LostWrite = define('HQL_LOST_WRITE', 77) # work that seemed done was not stored, or saw a failed commit; run it again
     Committed = define('HQL_COMMITTED', 78) # the write is committed although an error was reported; do not repeat it
     NotLeader = define('HQL_NOT_LEADER', 79) # this node may not write; the message names the node that may
     Learner = define('HQL_LEARNER', 80) # this node is a learner; the message names a node that may write
