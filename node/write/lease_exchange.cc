@@ -24,6 +24,12 @@ base::Error lease_ended() {
   return base::make_error(Code::kLeaseLost, "the write lease ended before the commit; the transaction was not applied");
 }
 
+vfs::Outcome never_sent() {
+  return {vfs::OutcomeKind::kNotApplied,
+          {},
+          base::make_error(Code::kNoQuorum, "the transaction could not be sent to the leader; it was not applied")};
+}
+
 }  // namespace
 
 LeaseExchange::LeaseExchange(Site& site, Driver& driver, Peers& peers, Databases& databases, Statements& statements)
@@ -191,7 +197,10 @@ void LeaseExchange::propose(Proposal proposal) {
   // The executor proposes no batch again (R7).
   proposal.done = [this, key, db = proposal.db, lease = proposal.lease, retries = !proposal.of_executor,
                    done = std::move(proposal.done)](vfs::Outcome outcome) {
-    if (outcome.kind == vfs::OutcomeKind::kUnknown) give_up(db, lease);
+    if (outcome.kind == vfs::OutcomeKind::kUnknown) {
+      if (const auto it = sent_.find(key); it != sent_.end() && !it->second.ever_gone) outcome = never_sent();
+      give_up(db, lease);
+    }
     if (outcome.kind == vfs::OutcomeKind::kAbsent && retries) databases_.leases().expect_retry(db);
     sent_.erase(key);
     if (key.part == Origins::kWhole) databases_.leases().end_proposal(db);
@@ -230,6 +239,7 @@ void LeaseExchange::send() {
     sent.at = site_.now();
     full = !sent.gone;
     if (full) break;
+    sent.ever_gone = true;
     if (sent.proposal.sent) reports.push_back(std::exchange(sent.proposal.sent, nullptr));
   }
   while (!full && !behind_.empty()) {

@@ -68,6 +68,7 @@ class LeaseExchange {
     Proposal proposal;
     bool gone = false;    // it has left
     base::Micros at = 0;  // then
+    bool ever_gone = false;
   };
   LeaseDesk::Hooks desk_hooks();
   void change_leader(const std::optional<Forwards::Target>& target);

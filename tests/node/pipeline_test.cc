@@ -62,9 +62,9 @@ class PipelineByHand : public testing::Test {
     ASSERT_TRUE(cluster_.run_until([this] { return tip_.has_value(); }, kSecond));
     pipeline_->check_invariants();
   }
-  void join() {
+  void join(base::Micros more_time = 0) {
     vfs::Change change = change_of_page(tip_->page_count + 1, tip_->digest);
-    change.deadline = deadline();
+    change.deadline = deadline() + more_time;
     pipeline_->join(
         this, std::move(change), files_, [](pages::PageNo) { return 0; },
         [this](const vfs::Commit& commit) {
@@ -120,6 +120,23 @@ TEST_F(PipelineByHand, SuccessorFailsBeforeTheEntryInFlightIsAbsent_ItStaysFaile
   expect_both_failed();
   EXPECT_NE(last_error_.find("the leader changed, and another transaction came first"), std::string::npos)
       << last_error_;
+}
+
+// The two commits that go on trying have the later deadlines. The first is in flight, and the second has an open group.
+TEST_F(PipelineByHand, OrdinaryCommitBehindPersistentCommits_IsNotAppliedAtItsOwnDeadline) {
+  take_turn();
+  cluster_.network().partition({follower_}, {cluster_.leader(), NodeId{6 - follower_.value - cluster_.leader().value}});
+  for (int persistent = 0; persistent < 2; ++persistent) {
+    join(5 * cluster_.node(follower_)->commit_timeout());
+    advance();
+    take_turn();
+  }
+  const base::Micros own_deadline = deadline();
+  join();
+  advance();
+  ASSERT_TRUE(cluster_.run_until([this] { return !outcomes_.empty(); }, 60 * kSecond));
+  EXPECT_EQ(outcomes_, std::vector{vfs::OutcomeKind::kNotApplied}) << last_error_;
+  EXPECT_LT(cluster_.node(follower_)->now(), own_deadline + kSecond);  // simulated time
 }
 
 // An owner that forgets advance() leaves these states.

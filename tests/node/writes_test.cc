@@ -275,5 +275,29 @@ TEST(ThreeNodes, QuorumAgeOfAHeartbeat_IsInTicksOfTheConfiguration) {
   EXPECT_EQ(age % kTick, 0) << age;
 }
 
+// Every send queue is full from the moment when the transaction is open.
+TEST(ThreeNodes, CommitThatNeverLeavesItsNode_IsNotApplied) {
+  Cluster cluster({.seed = 91});
+  make_healthy(cluster);
+  cluster.write(cluster.leader(), 5 * kSecond);
+  settle(cluster);
+  check(cluster);
+  const NodeId follower{1 + cluster.leader().value % 3};
+  Cluster::Besides slow;
+  slow.manner.open = 10 * base::kMillisecond;
+  const auto op = cluster.local_write(follower, 5 * kSecond, 1, slow);
+  const auto is_open = [&] { return cluster.image(follower)->status().writer == "local connection"; };
+  ASSERT_TRUE(cluster.run_until(is_open, kSecond)) << cluster.dump();
+  const sim::NetworkOptions usual = cluster.network().options();
+  sim::NetworkOptions full = usual;
+  full.refuse_ppm = 1'000'000;
+  cluster.network().set_options(full);
+  settle(cluster);
+  EXPECT_EQ(cluster.op(op), OpState::kRefused) << cluster.dump();
+  cluster.network().set_options(usual);
+  make_healthy(cluster);
+  check(cluster);
+}
+
 }  // namespace
 }  // namespace node_test

@@ -2,6 +2,7 @@
 #include "vfs/pipeline/pipeline.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include "base/planted_bug.h"
@@ -189,7 +190,8 @@ void Pipeline::join(Writer who, Change change, const Files& files, const HashOf&
   const Micros now = parts_.gate->now();
   const bool open = !groups_.empty() && groups_.back().state == State::kOpen;
   base::Status added;
-  if (open && !change.alone) {
+  // Members wait for the deadline of their group. So a commit that goes on trying shares no group with an ordinary commit.
+  if (open && !change.alone && std::abs(change.deadline - groups_.back().deadline) <= parts_.gate->commit_timeout()) {
     added = groups_.back().add(std::move(change), digest, done);
   } else {
     if (open) groups_.back().state = State::kClosed;
@@ -249,11 +251,16 @@ void Pipeline::propose_first(const Files& files) {
   });
 }
 
-// The group in flight may have a later deadline than the one behind it, whose members must hear in time that nothing was written.
+// A group may have a later deadline than the group behind it, whose members must hear in time that nothing was written.
 void Pipeline::expire_successors() {
-  if (groups_.size() < 2 || groups_[1].deadline >= groups_[0].deadline) return;
-  if (parts_.gate->now() < groups_[1].deadline) return advance_at(groups_[1].deadline);
-  fail_from(1, error(Code::kNoQuorum, "no quorum confirmed the transaction before this one; nothing was written"));
+  for (std::size_t at = 1; at < groups_.size(); ++at) {
+    const Micros deadline = groups_[at].deadline;
+    if (deadline >= groups_[at - 1].deadline) continue;
+    if (parts_.gate->now() >= deadline)
+      return fail_from(
+          at, error(Code::kNoQuorum, "no quorum confirmed the transaction before this one; nothing was written"));
+    advance_at(deadline);
+  }
 }
 
 void Pipeline::decided(std::uint64_t number, Outcome outcome) {
