@@ -46,7 +46,7 @@ const std::vector<FaultPointInfo>& table() {
        "an attached process asks for the turn; an error makes the owner answer as one without a pipeline"},
       {"attached.commit", "the commit of an attached process has arrived, it is not yet proposed"},
       {"attached.outcome", "the log has decided the commit of an attached process, which is not yet told"},
-      {"service.write", "a forwarded write, a command with a ticket or a drop has arrived, it is not yet sent"},
+      {"service.write", "a forwarded write, a command with a ticket, a drop or a part has arrived, it is not yet sent"},
       {"service.answer", "such a write has its answer, which is not yet told"},
       {"image.wal_restart", "the salts of a new WAL are recorded, its header is not yet written"},
   };

@@ -147,9 +147,10 @@ node::Force force_of(std::uint64_t number) {
   return number == 2 ? node::Force::kFirstStartOnly : node::Force::kExplain;
 }
 
-// For the writes whose outcome an attached process learns from the next owner.
+// For the writes of an attached process that outlive the owner.
 Answered with_fault_points(rpc::Op op, Answered done) {
-  if (op != rpc::Op::kExecute && op != rpc::Op::kApplyReserved && op != rpc::Op::kDrop) return done;
+  if (op != rpc::Op::kExecute && op != rpc::Op::kApplyReserved && op != rpc::Op::kDrop && op != rpc::Op::kPart)
+    return done;
   static_cast<void>(HQL_FAULT_POINT("service.write"));
   return [done = std::move(done)](Result<Bytes> reply) {
     static_cast<void>(HQL_FAULT_POINT("service.answer"));

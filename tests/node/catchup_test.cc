@@ -2,7 +2,9 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <vector>
 
+#include "node/forward/first_page.h"
 #include "tests/node/whole_nodes.h"
 #include "tests/support/scale.h"
 
@@ -60,6 +62,33 @@ TEST_F(ShortLogs, FollowerThatWasAwayForLonger_CopiesAndGoesOn) {
   cluster.stop(away, Cluster::Stop::kPowerCut);
   cluster.start(away);
   check();
+}
+
+// The node asks while a snapshot is on its way, which hides the entries that the leader has appended meanwhile.
+TEST_F(ShortLogs, CreationAndDropOnANodeThatIsBehind_AreRefusedAndNotUnknown) {
+  cluster.write(cluster.leader(), 10 * kSecond, {.database = sim::kSideDatabase});
+  write(20);
+  const NodeId away = cluster.leader() == kThree ? kTwo : kThree;
+  const base::Index had = cluster.node(away)->status().commit_index;
+  cluster.stop(away, Cluster::Stop::kKill);
+  forget(had);
+  cluster.start(away);
+  ASSERT_TRUE(
+      cluster.run_until([&] { return cluster.up(away) && cluster.node(away)->status().leader_id; }, 10 * kSecond));
+  ASSERT_FALSE(copied(away));
+  cluster.network().clog(cluster.leader(), away, 400 * base::kMillisecond);
+  node::Node& behind = *cluster.node(away);
+  const base::Micros deadline = behind.now() + 200 * base::kMillisecond;
+  std::vector<base::Code> codes;
+  const auto note = [&codes](const auto& result) { codes.push_back(result ? base::Code{} : result.error().code); };
+  behind.create_database(node::empty_database("new.db", {}, {}), deadline, note);
+  behind.drop_database(sim::kSideDatabase, deadline, note);
+  check();
+  ASSERT_EQ(codes.size(), 2u);
+  for (const base::Code code : codes)
+    EXPECT_EQ(base::code_info(code).sqlite, base::code_info(base::Code::kBusy).sqlite) << base::code_info(code).name;
+  EXPECT_FALSE(cluster.exists("new.db"));
+  EXPECT_TRUE(cluster.exists(sim::kSideDatabase));
 }
 
 TEST_F(ShortLogs, WipedNode_TwiceInARow_ComesBackAsAVoter) {

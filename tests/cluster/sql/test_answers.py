@@ -218,6 +218,8 @@ def damaged_database_blocks_only_its_readers(workspace):
 
 
 INSERT = "INSERT INTO t VALUES (NULL)"
+UP_TO = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {})".format
+SUBMIT_20 = UP_TO(20) + ", tickets AS MATERIALIZED (SELECT hql_submit(?) AS ticket FROM n) SELECT sum(hql_collect(ticket)) FROM tickets"
 POINTS = ("service.write", "service.answer")  # the owner dies before a write is sent, or before its answer is told
 
 
@@ -226,9 +228,9 @@ def arm(server, point):
     server.start(HQL_FAULT=f"{point}:kill")
 
 
-def outcome(server, program, sql, *parameters, meanwhile=lambda: None):
+def outcome(server, program, sql, *parameters, meanwhile=lambda: None, on=""):
     """What `sql` gives when it kills the armed owner. The program stands still until the next owner runs, and `meanwhile` is done."""
-    program.send(json.dumps({"on": "", "sql": sql, "parameters": parameters}))
+    program.send(json.dumps({"on": on, "sql": sql, "parameters": parameters}))
     assert server.process.wait(timeout=PATIENCE) == -signal.SIGKILL, sql
     program.process.send_signal(signal.SIGSTOP)
     server.start()
@@ -268,19 +270,58 @@ def outcomes_after_the_death_of_a_follower(workspace):
     cluster = Cluster(workspace, 3, PATIENT).start().wait_healthy()
     server = cluster.followers()[0]
     server.execute("CREATE TABLE t(a INTEGER PRIMARY KEY)")
-    submit = ("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 20), "
-              "tickets AS MATERIALIZED (SELECT hql_submit(?) AS ticket FROM n) SELECT sum(hql_collect(ticket)) FROM tickets")
     with programs(workspace) as start:
         program = start(server)
         for before, point in enumerate(POINTS):
             arm(server, point)
             assert (answer := outcome(server, program, "SELECT hql_counter_add('c', 1)")) == [[before + 1]], (point, answer)
             arm(server, point)
-            assert (answer := outcome(server, program, submit, INSERT)) == [[20]], (point, answer)
+            assert (answer := outcome(server, program, SUBMIT_20, INSERT)) == [[20]], (point, answer)
     assert server.execute("SELECT count(*) FROM t").stdout == "40\n"
+
+
+def submitted_writes_of_a_remote_client(workspace):
+    """Its server dies with none of them, or after the first commit."""
+    server, address = single(workspace, PATIENT)
+    server.start().execute("CREATE TABLE t(a INTEGER PRIMARY KEY)")
+    with programs(workspace) as start:
+        for point in POINTS:
+            arm(server, point)
+            assert (answer := outcome(server, start(server, remote=address), SUBMIT_20, INSERT)) == [[20]], (point, answer)
+    assert server.execute("SELECT count(*) FROM t").stdout == "40\n"
+
+
+def submitted_writes_without_room_for_their_keys(workspace):
+    """Large answers use up the room for the keys of calls, which is 128 MiB."""
+    server = single(workspace, PATIENT)[0].start()
+    server.execute("CREATE TABLE t(a INTEGER PRIMARY KEY)")
+    server.execute("CREATE TABLE c AS SELECT 0 AS n")
+    with programs(workspace) as start:
+        program = start(server)
+        program.ask(UP_TO(2200) + " SELECT count(hql_txn(json_array(?, 'SELECT ' || i))) FROM n", "UPDATE c SET n = n + 1 RETURNING hex(zeroblob(32000))")
+        assert program.ask(SUBMIT_20, INSERT) == [[20]]
+        # With room for its key, this write would be repeated.
+        arm(server, "service.answer")
+        assert "HQL_" in (answer := outcome(server, program, "SELECT hql_collect(hql_submit(?))", INSERT)), answer
+    assert server.execute("SELECT count(*), (SELECT n FROM c) FROM t").stdout == "20|2200\n"
+
+
+def owner_dies_with_a_part_of_a_large_transaction(workspace):
+    """Without its final entry the transaction is in no log. So it goes to the next owner, and counts once."""
+    server = single(workspace, PATIENT)[0].start()
+    server.execute("CREATE TABLE t(a)")
+    with programs(workspace) as start:
+        program = start(server)
+        program.open("app", uri())
+        for before, point in enumerate(POINTS):
+            arm(server, point)
+            answer = outcome(server, program, UP_TO(30) + " INSERT INTO t SELECT randomblob(100000) FROM n", on="app")
+            assert answer == [], (point, answer)
+            assert program.ask("SELECT count(*) FROM t", on="app") == [[30 * (before + 1)]]
 
 
 if __name__ == "__main__":
     main(rolled_back_on_a_node_that_lags, rolled_back_without_its_results, writes_that_never_began, writes_during_a_snapshot_install,
          fresh_reads_wait_for_a_repair, damaged_database_blocks_only_its_readers, outcomes_after_the_owners_death,
-         outcomes_after_the_death_of_a_follower)
+         outcomes_after_the_death_of_a_follower, submitted_writes_of_a_remote_client, submitted_writes_without_room_for_their_keys,
+         owner_dies_with_a_part_of_a_large_transaction)
