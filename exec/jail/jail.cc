@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <optional>
 #include <utility>
 
 #include "base/lane.h"
@@ -54,6 +55,7 @@ class Jail final : public node::Executor {
   void run(std::vector<ExecuteRequest> batch, std::function<void(BatchResult)> done) override {
     if (!lane_) lane_ = base::ThreadLane::start("hql-jail", params_.on_failure);
     interrupted_.store(false);
+    runs_here_ = false;
     const auto shared = std::make_shared<std::vector<ExecuteRequest>>(std::move(batch));
     lane_->post([this, shared, done = std::move(done)]() mutable { run_batch(std::move(*shared), std::move(done)); });
   }
@@ -62,6 +64,7 @@ class Jail final : public node::Executor {
     end(false);
     here_->interrupt();
   }
+  bool withdraw(std::size_t request) override { return runs_here_ && here_->withdraw(request); }
   std::optional<Overdue> overdue(base::Micros now) override { return here_->overdue(now); }
 
  private:
@@ -87,6 +90,7 @@ class Jail final : public node::Executor {
   const base::DatabaseId id_;
   const std::unique_ptr<node::Executor> here_;
   std::unique_ptr<base::ThreadLane> lane_;
+  bool runs_here_ = false;  // the batch does; loop lane
   std::atomic<bool> interrupted_{false};
   base::Mutex mutex_;
   JailProcess* process_ GUARDED_BY(mutex_) = nullptr;  // at work for this database
@@ -114,8 +118,10 @@ void Jail::run_here(std::vector<ExecuteRequest> batch, const base::Error& why, s
                  base::to_string(why));
   if (suspect == batch.end()) {
     const auto shared = std::make_shared<std::vector<ExecuteRequest>>(std::move(batch));
-    return params_.loop->post(
-        [this, shared, done = std::move(done)]() mutable { here_->run(std::move(*shared), std::move(done)); });
+    return params_.loop->post([this, shared, done = std::move(done)]() mutable {
+      runs_here_ = true;
+      here_->run(std::move(*shared), std::move(done));
+    });
   }
   auto result = std::make_shared<BatchResult>(refused(
       vfs::OutcomeKind::kNotApplied,
@@ -130,25 +136,30 @@ BatchResult Jail::run_in(JailProcess& process, std::vector<ExecuteRequest> batch
   const std::size_t count = batch.size();
   const base::Micros patience = 2 * params_.gate->commit_timeout();
   Progress last{Stage::kReady, 0, params_.gate->now() + patience};
+  // A request cannot be withdrawn from the process. So the wait for the write lock ends with the first deadline, and
+  // that caller hears that nothing was applied.
+  for (const ExecuteRequest& request : batch)
+    if (request.deadline != 0) last.until = std::min(last.until, request.deadline);
   ended = !process.send({database_, id_, std::move(batch)});
-  bool late = false;
+  std::optional<Stage> late_in;
   while (!ended) {
-    const bool limited = !late && last.stage <= Stage::kRuns;
-    auto word = process.receive(limited ? last.until + kReactMax : kNever);
+    const bool limited = !late_in && last.stage <= Stage::kRuns;
+    auto word = process.receive(limited ? last.until + (last.stage == Stage::kRuns ? kReactMax : 0) : kNever);
     if (word && word->result && word->result->results.size() == count) return explained(std::move(*word->result));
     if (word && !word->result) {
       last = word->progress;
       const base::MutexLock lock(mutex_);
       proposes_ = last.stage == Stage::kProposes;
     } else if (!word && word.error().code == Code::kTimeout) {
-      late = true;  // what it has said until then counts
+      late_in = last.stage;  // what it has said until then counts
       process.kill();
     } else {
       ended = true;
     }
   }
   process.kill();  // if it is alive and says what nobody understands
-  return after_end(process, count, last, late);
+  if (late_in == Stage::kReady && last.stage != Stage::kProposes) last.stage = Stage::kReady;  // no request is to blame
+  return after_end(process, count, last, late_in.has_value());
 }
 
 BatchResult Jail::after_end(JailProcess& process, std::size_t count, const Progress& last, bool late) {

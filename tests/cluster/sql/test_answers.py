@@ -113,6 +113,24 @@ def writes_that_never_began(workspace):
             assert server.execute("DELETE FROM t").stdout == "0\n"
 
 
+def write_that_never_began_across_a_failover(workspace):
+    """It waits behind an open transaction when its leader dies. So the next leader gives it a process of its own, where it waits again."""
+    cluster = Cluster(workspace, 3, PATIENT).start().wait_healthy()
+    leader, followers = cluster.leader(), cluster.followers()
+    leader.execute("CREATE TABLE t(a)")
+    cluster.wait_equal()
+    with programs(workspace) as start, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        holder, writer = start(followers[0]), start(followers[1])
+        holder.open("app", uri())
+        holder.ask("BEGIN IMMEDIATE", on="app")
+        asked = pool.submit(said, writer, """SELECT hql_execute_opts('{"timeout_ms":10000}', 'INSERT INTO t VALUES (1)')""")
+        assert not concurrent.futures.wait([asked], timeout=0.5).done
+        leader.kill()
+        assert "HQL_TIMEOUT" in (answer := asked.result()), answer
+        holder.ask("ROLLBACK", on="app")
+        assert followers[1].execute("DELETE FROM t").stdout == "0\n"
+
+
 def write_until_stored(program, database, sql):
     def stored():
         try:
@@ -321,7 +339,7 @@ def owner_dies_with_a_part_of_a_large_transaction(workspace):
 
 
 if __name__ == "__main__":
-    main(rolled_back_on_a_node_that_lags, rolled_back_without_its_results, writes_that_never_began, writes_during_a_snapshot_install,
-         fresh_reads_wait_for_a_repair, damaged_database_blocks_only_its_readers, outcomes_after_the_owners_death,
+    main(rolled_back_on_a_node_that_lags, rolled_back_without_its_results, writes_that_never_began, write_that_never_began_across_a_failover,
+         writes_during_a_snapshot_install, fresh_reads_wait_for_a_repair, damaged_database_blocks_only_its_readers, outcomes_after_the_owners_death,
          outcomes_after_the_death_of_a_follower, submitted_writes_of_a_remote_client, submitted_writes_without_room_for_their_keys,
          owner_dies_with_a_part_of_a_large_transaction)
