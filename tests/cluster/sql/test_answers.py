@@ -316,7 +316,8 @@ def submitted_writes_without_room_for_their_keys(workspace):
     server.execute("CREATE TABLE c AS SELECT 0 AS n")
     with programs(workspace) as start:
         program = start(server)
-        program.ask(UP_TO(2200) + " SELECT count(hql_txn(json_array(?, 'SELECT ' || i))) FROM n", "UPDATE c SET n = n + 1 RETURNING hex(zeroblob(32000))")
+        large_answer = "UPDATE c SET n = n + 1 RETURNING hex(zeroblob(32000))"
+        program.ask(UP_TO(2200) + " SELECT count(hql_txn(json_array(?, 'SELECT ' || i))) FROM n", large_answer)
         assert program.ask(SUBMIT_20, INSERT) == [[20]]
         # With room for its key, this write would be repeated.
         arm(server, "service.answer")
