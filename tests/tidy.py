@@ -154,6 +154,7 @@ MACHINE = re.compile(r"/(?<![\w.~-]/)(?:work|root|home)/\w")
 
 # Citations of the documentation: `ARCHITECTURE 6.1 and 7`, `formats.md, "Wire", "Local socket"`. They may go on in the next line of a comment.
 ARCHITECTURE = "docs/internals/architecture.md"
+SUBSYSTEM = re.compile(r"^\| \d[\d., ]* \| \[[^]]+\]\(([\w-]+\.md)\)", re.MULTILINE)  # a row of its table of pages
 GAP = r"[\s/#*]+"
 SECTIONS = re.compile(rf"\bARCHITECTURE{GAP}(\d+(?:\.\d+)?(?:(?:,|{GAP}and){GAP}\d+(?:\.\d+)?)*)")
 PAGES = re.compile(rf"(?<![\w/-])((?:\w+/)*[\w-]+\.md)(?:,{GAP}(\"[^\"]+\"(?:(?:,|{GAP}and){GAP}\"[^\"]+\")*))?")
@@ -299,7 +300,8 @@ def check_citations(report, tree):
     """Every cited page exists, with the headings that are cited by name; so does every section of the architecture that is cited by number."""
     headings = {path: {title.replace("`", "") for title in re.findall(r"^#+ (.*)$", text, re.MULTILINE)}
                 for path, text in tree.items() if path.endswith(".md")}
-    numbers = {title.split(" ")[0].rstrip(".") for title in headings.get(ARCHITECTURE, ())}
+    subsystems = [f"{os.path.dirname(ARCHITECTURE)}/{name}" for name in SUBSYSTEM.findall(tree.get(ARCHITECTURE, ""))]
+    numbers = {title.split(" ")[0].rstrip(".") for page in (ARCHITECTURE, *subsystems) for title in headings.get(page, ())}
 
     for path, text in sorted(tree.items()):
         lines = text.splitlines()

@@ -78,3 +78,18 @@ nav:
       - docs/internals/testing.md
       - CONTRIBUTING.md
       - Security policy: SECURITY.md
+  - Subsystems:
+      - Code structure: docs/internals/code-structure.md
+      - Host process: docs/internals/host-process.md
+      - Databases: docs/internals/databases.md
+      - Write path: docs/internals/write-path.md
+      - Runaway statements: docs/internals/runaway-statements.md
+      - Raft: docs/internals/raft.md
+      - Raft log: docs/internals/raft-log.md
+      - Storage: docs/internals/storage.md
+      - Reads: docs/internals/reads.md
+      - Processes: docs/internals/attached-processes.md
+      - Shared state: docs/internals/shared-state.md
+      - Backups and CDC: docs/internals/backups-cdc.md
+      - Threads: docs/internals/threads.md
+      - Security and configuration: docs/internals/security-configuration.md

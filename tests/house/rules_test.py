@@ -36,9 +36,10 @@ class Rules(unittest.TestCase):
         self.assertEqual([row[0].split()[0] for row in rows()], [f"R{number}" for number in range(1, RULES + 1)])
 
     def test_Architecture_HasEveryRule(self):
-        text = read("docs/internals/architecture.md")
-        for number in range(1, RULES + 1):
-            self.assertRegex(text, rf"\*\*R{number}\b")
+        index = re.findall(r"^\| R(\d+) \|.*\]\(([\w-]+\.md)", read("docs/internals/architecture.md"), re.MULTILINE)
+        self.assertEqual([int(number) for number, _ in index], list(range(1, RULES + 1)))
+        for number, page in index:
+            self.assertRegex(read(f"docs/internals/{page}"), rf"\*\*R{number}\b")
 
     def test_Files_Named_Exist(self):
         for row in rows():

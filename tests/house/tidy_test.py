@@ -166,10 +166,12 @@ class Tidy(unittest.TestCase):
     def test_Citation_OfASectionThatIsNotThere_IsReported(self):
         # Cut in two, so that they are no citations of this file.
         architecture, formats = "ARCHI" "TECTURE", "internals/formats." "md"
-        pages = {tidy.ARCHITECTURE: "# Architecture\n\n## 6. Raft\n\n### 6.1 Core\n",
+        pages = {tidy.ARCHITECTURE: "# Architecture\n\n## 3. Layers\n\n| 6, 6.1 | [Raft](raft.md) | the core |\n",
+                 "docs/internals/raft.md": "# 6. Raft\n\n## 6.1 Core\n",
+                 "docs/internals/tour.md": "# Tour\n\n## 7. A step, on a page that the table does not list\n",
                  f"docs/{formats}": "# Formats\n\n## Wire\n\n### Local socket\n"}
         for comment, cited in [
-                (f"// A file ({architecture} 6, {architecture} 6.1 and 6).", []),
+                (f"// A file ({architecture} 6, {architecture} 6.1 and 3).", []),
                 (f"// A file ({architecture}\n// 6.1).", []),
                 (f"// A file ({architecture} 6.2).", ["6.2"]),
                 (f"// A file ({architecture} 6.1 and 7).", ["7"]),
