@@ -1,8 +1,8 @@
 #!/usr/bin/python3 -B
 """Commits per second of three nodes with a delay between them, beside PostgreSQL with two synchronous quorum standbys behind the same relay.
 
-Prints a Markdown table for each round trip, and its progress on standard error. The systems take turns in each round. After each row, every node
-must have one row for each acknowledged commit; else the exit code is 1. PostgreSQL and Django are installed if they are missing.
+Prints Markdown tables for each round trip, and its progress on standard error. The systems take turns in each round. After each row, every node
+must have the rows of each acknowledged commit; else the exit code is 1. PostgreSQL and Django are installed if they are missing.
 """
 import argparse
 import contextlib
@@ -15,12 +15,13 @@ import sys
 import tempfile
 from pathlib import Path
 
+from latency_large import Plain
 from latency_load import Measure, Result, System
 from latency_ours import Ours
 from latency_peers import Hiqlite, Rqlite, comparable
 from latency_plot import chart
 from latency_postgres import Postgres
-from latency_rows import ON_REQUEST, ROWS, Row
+from latency_rows import GOALS, INSERT, ON_REQUEST, ROWS, Row
 from latency_table import OURS, PREVIOUS, Line, errors, latencies, table
 from loopback import REPO, Failed
 
@@ -48,16 +49,17 @@ def executable(text: str) -> Path:
 
 
 def parse_options() -> argparse.Namespace:
-    rows = "".join(f"\n  {name:17}{row.title}{' (only when named)' if name in ON_REQUEST else ''}" for name, row in ALL_ROWS.items())
+    rows = "".join(f"\n  {name:24}{row.title}{' (only when named)' if name in ON_REQUEST else ''}" for name, row in ALL_ROWS.items())
     parser = argparse.ArgumentParser(description=__doc__, epilog="rows:" + rows, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build", nargs="?", type=build_folder, default=os.environ.get("HQL_BUILD", str(REPO / "build/release")),
                         help="default: $HQL_BUILD, else build/release")
     parser.add_argument("--rtt-ms", nargs="+", type=float, default=[0, 0.4, 2], metavar="MS", help="round trips between nodes; default: 0 0.4 2")
     parser.add_argument("--rows", nargs="+", choices=ALL_ROWS, default=list(ROWS), metavar="ROW")
+    parser.add_argument("--goals", dest="rows", action="store_const", const=list(GOALS), help=f"the rows {' '.join(GOALS)}")
     parser.add_argument("--rounds", type=int, default=3, help="default: 3")
     parser.add_argument("--seconds", type=int, default=2, help="of each measurement; default: 2")
     parser.add_argument("--pipeline", choices=("safe", "full", "off"), help="sets this key on the nodes; no row then has a mode of its own")
-    parser.add_argument("--previous", type=build_folder, metavar="BUILD", help="adds another build, with its default settings")
+    parser.add_argument("--previous", type=build_folder, metavar="BUILD", help="adds another build, which --pipeline does not change")
     parser.add_argument("--no-peers", action="store_true", help="leaves out PostgreSQL")
     parser.add_argument("--rqlite", type=executable, metavar="RQLITED", help="adds rqlite")
     parser.add_argument("--hiqlite", type=executable, metavar="PROGRAM", help="adds the Rust crate; latency_peers.py describes the program")
@@ -66,6 +68,7 @@ def parse_options() -> argparse.Namespace:
     options = parser.parse_args()
     if min(options.rounds, options.seconds) < 1 or min(options.rtt_ms) < 0:
         parser.error("--rounds and --seconds must be at least 1, and --rtt-ms at least 0")
+    options.rows = list(dict.fromkeys(options.rows))
     if options.no_peers and (options.chart or options.rqlite or options.hiqlite):
         parser.error("--no-peers excludes --chart, --rqlite and --hiqlite")
     return options
@@ -78,6 +81,8 @@ def start_systems(stack: contextlib.ExitStack, folder: Path, rtt_ms: float, opti
         systems.append(Postgres(stack, folder / "postgres", delay_s))
     if options.previous:
         systems.append(Ours(stack, folder / PREVIOUS, delay_s, PREVIOUS, options.previous, {}))
+    if any(row.figure == "scan" for row in rows):
+        systems.append(Plain(folder / "plain.db"))
     if options.rqlite and any(map(comparable, rows)):
         systems.append(Rqlite(stack, folder / "rqlite", delay_s, options.rqlite))
     if options.hiqlite and any(map(comparable, rows)):
@@ -86,10 +91,10 @@ def start_systems(stack: contextlib.ExitStack, folder: Path, rtt_ms: float, opti
 
 
 def check_counts(system: System, row: Row, before: list[int], results: list[Result]) -> None:
-    inserts = row.inserts or not isinstance(system, Ours)  # PostgreSQL inserts where we put into a cache
-    least, unknown = (sum(each.commits for each in results), sum(each.unknown for each in results)) if inserts else (0, 0)
+    inserts = row.postgres.count(INSERT) if isinstance(system, Postgres) else row.inserts  # PostgreSQL inserts where we put into a cache
+    least, unknown = sum(each.commits for each in results), sum(each.unknown for each in results)
     added = [now - then for now, then in zip(system.counts(row), before, strict=True)]
-    if len(set(added)) != 1 or not least <= added[0] <= least + unknown:
+    if len(set(added)) != 1 or not least * inserts <= added[0] <= (least + unknown) * inserts:
         raise Failed(f"{row.title}: {system.name} acknowledged {least} commits and left {unknown} unknown, but its nodes have {added} new rows")
 
 
@@ -97,7 +102,7 @@ def measure_row(systems: list[System], name: str, options: argparse.Namespace) -
     row = ALL_ROWS[name]
     modes = ("",) if options.pipeline else row.modes
     with contextlib.ExitStack() as stack:
-        contenders = [Contender(system, mode, measure) for system in systems for mode in (modes if system.name == OURS else ("",))
+        contenders = [Contender(system, mode, measure) for system in systems for mode in (modes if isinstance(system, Ours) else ("",))
                       if (measure := system.prepare(stack, row, mode))]
         before = {system: system.counts(row) for system in {each.system for each in contenders}}
         for number in range(1, options.rounds + 1):
@@ -108,8 +113,9 @@ def measure_row(systems: list[System], name: str, options: argparse.Namespace) -
                       f"p50, p99: {latencies([result])} ms  {errors([result]).total()} errors", file=sys.stderr)
         for system, counts in before.items():
             check_counts(system, row, counts, [result for each in contenders if each.system is system for result in each.rounds])
-    return [Line(name, shown := mode or options.pipeline or "", row.title + (f", `pipeline={shown}`" if shown else ""),
-                 {each.system.name: each.rounds for each in contenders if each.mode == mode or each.system.name != OURS}) for mode in modes]
+    return [Line(name, shown := mode or options.pipeline or "", row.title + (f", `pipeline={shown}`" if shown else ""), row.figure,
+                 {each.system.name: each.rounds for each in contenders if each.mode == mode or not isinstance(each.system, Ours)})
+            for mode in modes]
 
 
 def measure_delay(rtt_ms: float, options: argparse.Namespace) -> list[Line]:

@@ -1,4 +1,7 @@
-"""The Django row of latency.py: the project in latency_site/ under three gunicorn servers, with one client for each worker."""
+"""The Django rows of latency.py: the project in latency_site/ under three gunicorn servers.
+
+Each worker has one client. A lone client sends its requests to the three servers in turn.
+"""
 import contextlib
 import functools
 import json
@@ -31,13 +34,19 @@ def site_environment(folder: Path, site: Mapping[str, object]) -> dict[str, str]
                        PYTHONDONTWRITEBYTECODE="1", HOME=str(folder))
 
 
+def sqlite_site(name: object, row: Row) -> dict[str, object]:
+    """The same settings for a plain file and for a mapped one."""
+    return {"database": {"ENGINE": "django.db.backends.sqlite3", "NAME": str(name), "ATOMIC_REQUESTS": row.atomic_requests,
+                         "OPTIONS": {"timeout": 30, "transaction_mode": row.django, "init_command": "PRAGMA journal_mode = WAL"}}}
+
+
 def start_sites(stack: contextlib.ExitStack, folder: Path, row: Row, sites: Sequence[Mapping[str, object]],
                 launchers: Sequence[Sequence[object]] = ()) -> Callable[[str, int], Result]:
     """`sites` has LATENCY_SITE (latency_site/settings.py) for each node, and `launchers` the words in front of each node's commands.
     The returned function measures a view's path for some seconds."""
     launchers = launchers or [()] * len(sites)
     run(*launchers[0], python(), "-m", "latency_site.create", env=site_environment(folder, sites[0]))
-    ports, workers = free_ports(len(sites)), row.clients // len(sites)
+    ports, workers = free_ports(len(sites)), max(1, row.clients // len(sites))
     log = folder / f"gunicorn-{ports[0]}.log"
     servers = [start_server(stack, log, *launcher, python(), "-m", "gunicorn", "--workers", workers, "--bind", f"{HOST}:{port}", "latency_site.wsgi",
                             env=site_environment(folder, site), cwd=folder) for port, site, launcher in zip(ports, sites, launchers, strict=True)]
@@ -45,10 +54,13 @@ def start_sites(stack: contextlib.ExitStack, folder: Path, row: Row, sites: Sequ
     def ready() -> bool:
         if any(server.poll() is not None for server in servers):
             raise Failed(f"gunicorn has ended: {log.read_text()[-2000:]}")
-        return log.read_text().count("worker is ready") >= row.clients
+        return log.read_text().count("worker is ready") >= workers * len(sites)
     wait_until(ready, "the workers of gunicorn")
-    return lambda path, seconds: generate((program("load_http"), workers, seconds, port, path, "?1") for port in ports)
+    targets = [",".join(map(str, ports))] if row.clients == 1 else list(map(str, ports))
+    read = (row.read, "?1") if row.read else ()
+    return lambda path, seconds: generate((program("load_http"), workers, seconds, row.pause_ms, target, path, "?1", *read) for target in targets)
 
 
-def serve(stack: contextlib.ExitStack, folder: Path, row: Row, sites: Sequence[Mapping[str, object]]) -> Measure:
-    return functools.partial(start_sites(stack, folder, row, sites), "/buy")
+def serve(stack: contextlib.ExitStack, folder: Path, row: Row, sites: Sequence[Mapping[str, object]],
+          launchers: Sequence[Sequence[object]] = ()) -> Measure:
+    return functools.partial(start_sites(stack, folder, row, sites, launchers), "/buy")

@@ -8,17 +8,19 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Protocol
 
 from latency_rows import Row
-from loopback import Failed, expect_ready, start
+from loopback import Failed, expect_ready, program, start
 
 
 @dataclasses.dataclass
 class Result:
-    commits: int
-    rate: float  # per second
+    commits: int  # requests that succeeded, without the reads of a mix
+    rate: float  # of all requests that succeeded, per second
     p50_ms: float | None  # None: nothing succeeded
     p99_ms: float | None
     errors: dict[str, int] = dataclasses.field(default_factory=dict)  # by message
     unknown: int = 0  # errors that may have committed
+    mean_ms: float | None = None
+    entries: int | None = None  # that the Raft log grew by
 
 
 Measure = Callable[[int], Result]  # takes the seconds
@@ -39,29 +41,41 @@ def percentile(times_ms: collections.Counter[float], share: float) -> float | No
     return next((ms for ms, count in zip(ordered, itertools.accumulate(times_ms[ms] for ms in ordered), strict=True) if count > rank), None)
 
 
+def summary(times_ms: collections.Counter[float], seconds: float, commits: int) -> Result:
+    mean_ms = sum(ms * count for ms, count in times_ms.items()) / times_ms.total() if times_ms else None
+    return Result(commits, times_ms.total() / seconds, percentile(times_ms, 0.5), percentile(times_ms, 0.99), mean_ms=mean_ms)
+
+
 def result_of(outputs: Iterable[Iterable[str]]) -> Result:
     """Percentiles are over the requests of all generators."""
     times_ms: collections.Counter[float] = collections.Counter()
     errors: collections.Counter[str] = collections.Counter()
-    seconds, unknown = 0.0, 0
+    seconds, reads, unknown = 0.0, 0, 0
     for line in itertools.chain.from_iterable(outputs):
         match line.split(maxsplit=2):
             case ["seconds", elapsed]:
                 seconds = max(seconds, float(elapsed))
             case ["took", ms, count]:
                 times_ms[float(ms)] += int(count)
+            case ["reads", count]:
+                reads += int(count)
             case ["refused" | "unknown" as outcome, count, message]:
                 errors[message.strip()] += int(count)
                 unknown += int(count) if outcome == "unknown" else 0
             case _:
                 raise Failed(f"a load generator printed {line!r}; bench/load.h has the format")
-    return Result(times_ms.total(), times_ms.total() / seconds, percentile(times_ms, 0.5), percentile(times_ms, 0.99), dict(errors), unknown)
+    return dataclasses.replace(summary(times_ms, seconds, times_ms.total() - reads), errors=dict(errors), unknown=unknown)
 
 
-def generate(commands: Iterable[Sequence[object]], when_ready: Callable[[], None] = lambda: None) -> Result:
-    """Runs load generators side by side."""
+def sql_load(row: Row, clients: int, seconds: int, uri: object, extension: object = "", config: object = "") -> list[object]:
+    """The command of load_sql.cc."""
+    return [program("load_sql"), clients, seconds, row.pause_ms, extension, config, uri, row.setup, row.read, *row.statements]
+
+
+def generate(commands: Iterable[Sequence[object]], when_ready: Callable[[], None] = lambda: None, poller: Sequence[object] = ()) -> Result:
+    """Runs load generators side by side. Of the generator `poller`, only the errors count."""
     with contextlib.ExitStack() as stack:
-        processes = [start(stack, *words, stdin=subprocess.PIPE, stdout=subprocess.PIPE) for words in commands]
+        processes = [start(stack, *words, stdin=subprocess.PIPE, stdout=subprocess.PIPE) for words in (*commands, poller) if words]
         for process in processes:
             expect_ready(process)
         when_ready()
@@ -70,4 +84,7 @@ def generate(commands: Iterable[Sequence[object]], when_ready: Callable[[], None
         outputs = [process.communicate()[0].splitlines() for process in processes]
         if failed := [process for process in processes if process.returncode != 0]:
             raise Failed(f"{failed[0].args!r} ended with {failed[0].returncode}")
-    return result_of(outputs)
+    beside = result_of([outputs.pop()]).errors if poller else {}
+    result = result_of(outputs)
+    result.errors |= {f"the poller: {message}": count for message, count in beside.items()}
+    return result

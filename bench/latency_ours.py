@@ -1,105 +1,76 @@
 """libhiqlite in latency.py: three `hiqlite serve` behind the relay, and a single node for the embedded rows."""
 import contextlib
+import dataclasses
 import functools
-import json
-import os
-import sqlite3
-import subprocess
 from pathlib import Path
 
 import latency_django
-from latency_load import Measure, Result, generate
-from latency_rows import SCHEMA, Row
-from loopback import DOOR, HOST, PATIENCE_S, Failed, free_ports, program, run, start_relay, start_server, stop, wait_until
+from latency_large import measure_snapshot, start_scan_node, start_snapshot_nodes
+from latency_load import Measure, Result, generate, sql_load
+from latency_nodes import Nodes, start_cluster
+from latency_rows import POLLER, Row
+from loopback import stop
 
 
-class Nodes:
-    def __init__(self, stack: contextlib.ExitStack, folder: Path, build: Path, settings: list[dict[str, object]]) -> None:
-        self.stack, self.folder, self.build = stack, folder, build
-        self.ids = range(1, len(settings) + 1)
-        self.servers: dict[int, subprocess.Popen[str]] = {}
-        folder.mkdir(parents=True)
-        for node, keys in enumerate(settings, 1):
-            self.config(node).touch(0o600)
-            self.config(node).write_text(toml({"data_dir": str(folder / f"data{node}"), **keys}))
-            self.serve(node)
-        self.settle()
-        for statement in SCHEMA:
-            self.ask(1, "exec", statement)
-
-    def config(self, node: int) -> Path:
-        return self.folder / f"node{node}.toml"
-
-    def serve(self, node: int) -> None:
-        log = self.folder / f"node{node}.log"
-        log.touch()
-        starts = log.read_text().count("hiqlite: ready")
-        server = self.servers[node] = start_server(self.stack, log, self.build / "bin/hiqlite", "serve", "-c", self.config(node), "--ready-fd", 1)
-        wait_until(lambda: log.read_text().count("hiqlite: ready") > starts or server.poll() is not None, f"node {node} to start")
-        if server.poll() is not None:
-            raise Failed(f"node {node} of {self.build} did not start: {log.read_text()[-1000:]}")
-
-    def ask(self, node: int, command: str, *words: object) -> str:
-        return run(self.build / "bin/hiqlite", command, "-c", self.config(node), *words)
-
-    def settle(self) -> None:
-        for node in self.ids:
-            self.ask(node, "status", "--wait", "redundant" if len(self.ids) > 1 else "healthy", "--timeout", PATIENCE_S * 1000)
-
-    def leader(self) -> int:
-        return int(self.ask(1, "status", "--wait", "healthy", "--field", "leader_id"))
-
-    def make_leader(self, node: int) -> None:
-        self.settle()
-        if self.leader() != node:
-            self.ask(node, "exec", f"SELECT hql_transfer_leader({node})")
-            wait_until(lambda: self.leader() == node, f"node {node} to lead")
-
-    def count(self, node: int, table: str) -> int:
-        """As stock SQLite reads it from the node's file."""
-        self.ask(node, "exec", "SELECT hql_barrier()")
-        with contextlib.closing(sqlite3.connect(f"file:{self.folder}/data{node}/db/hiqlite.db?mode=ro", uri=True, timeout=PATIENCE_S)) as db:
-            return int(db.execute(f"SELECT count(*) FROM {table}").fetchone()[0])
+def uri(mode: str) -> str:
+    return "file:hiqlite.db?vfs=hiqlite" + (f"&pipeline={mode}" if mode else "")
 
 
-def toml(keys: dict[str, object]) -> str:
-    return "".join(f"{key} = {json.dumps(value)}\n" for key, value in keys.items())
+def launcher(nodes: Nodes, node: int, mode: str) -> list[object]:
+    return nodes.launcher(node, *(("--pipeline", mode) if mode else ()))
+
+
+def count_entries(nodes: Nodes, measure: Measure, seconds: int) -> Result:
+    before = nodes.commit_index()
+    result = measure(seconds)
+    return dataclasses.replace(result, entries=nodes.commit_index() - before)
 
 
 class Ours:
     def __init__(self, stack: contextlib.ExitStack, folder: Path, delay_s: float, name: str, build: Path, settings: dict[str, object]) -> None:
         self.stack, self.folder, self.delay_s, self.name, self.build, self.settings = stack, folder, delay_s, name, build, settings
         self.extension = build / "lib/libhiqlite"
+        self.own_nodes: dict[Row, Nodes] = {}  # of a row with large data, so that it slows no other row
 
     @functools.cached_property
     def cluster(self) -> Nodes:
-        raft, api = free_ports(3), free_ports(3)
-        start_relay(self.stack, self.delay_s, raft)
-        shared = {"nodes": [f"{at + 1} {DOOR}:{raft[at]} {HOST}:{api[at]}" for at in range(3)], "secret_raft": os.urandom(32).hex(), **self.settings}
-        return Nodes(self.stack, self.folder / "cluster", self.build,
-                     [{"node_id": at + 1, "listen_addr_raft": f"{HOST}:{raft[at]}", **shared} for at in range(3)])
+        return start_cluster(self.stack, self.folder / "cluster", self.build, self.delay_s, self.settings)
 
     @functools.cached_property
     def single(self) -> Nodes:
         return Nodes(self.stack, self.folder / "single", self.build, [{"listen_addr_api": "none", **self.settings}])
 
     def nodes(self, row: Row) -> Nodes:
-        return self.single if row.place == "embedded" else self.cluster
+        return self.own_nodes.get(row) or (self.single if row.place == "embedded" else self.cluster)
 
     def prepare(self, stack: contextlib.ExitStack, row: Row, mode: str) -> Measure:
-        nodes, uri = self.nodes(row), "file:hiqlite.db?vfs=hiqlite" + (f"&pipeline={mode}" if mode else "")
-        if row.django:
-            database = {"ENGINE": "django.db.backends.sqlite3", "NAME": uri, "OPTIONS": {"timeout": 30, "transaction_mode": row.django}}
-            sites = [{"database": database, "extension": str(self.extension), "config": str(nodes.config(node))} for node in nodes.ids]
-            return latency_django.serve(stack, self.folder, row, sites)
-        return functools.partial(self.measure, nodes, row, uri)
+        if row.figure == "snapshot":
+            self.own_nodes[row] = start_snapshot_nodes(stack, self.folder / "snapshot", self.build, self.delay_s)
+            return lambda _: measure_snapshot(self.nodes(row))
+        if row.figure == "scan":
+            self.own_nodes[row] = start_scan_node(stack, self.folder / "scan", self.build)
+        nodes = self.nodes(row)
+        measure = self.serve_django(stack, nodes, row, mode) if row.django else functools.partial(self.measure, nodes, row, mode)
+        return functools.partial(count_entries, nodes, measure) if row.per_entry else measure
 
-    def measure(self, nodes: Nodes, row: Row, uri: str, seconds: int) -> Result:
+    def serve_django(self, stack: contextlib.ExitStack, nodes: Nodes, row: Row, mode: str) -> Measure:
+        if row.launcher:
+            return latency_django.serve(stack, self.folder, row, [latency_django.sqlite_site(nodes.mapped_path(node), row) for node in nodes.ids],
+                                        [launcher(nodes, node, mode) for node in nodes.ids])
+        database = {"ENGINE": "django.db.backends.sqlite3", "NAME": uri(mode), "OPTIONS": {"timeout": 30, "transaction_mode": row.django}}
+        sites = [{"database": database, "extension": str(self.extension), "config": str(nodes.config(node))} for node in nodes.ids]
+        return latency_django.serve(stack, self.folder, row, sites)
+
+    def measure(self, nodes: Nodes, row: Row, mode: str, seconds: int) -> Result:
+        def command(work: Row, node: int, clients: int) -> list[object]:
+            if work.launcher:
+                return [*launcher(nodes, node, mode), *sql_load(work, clients, seconds, nodes.mapped_path(node))]
+            return sql_load(work, clients, seconds, uri(mode), self.extension, nodes.config(node))
+
         leader = nodes.leader()
-        commands = [(program("load_sql"), clients, seconds, self.extension, nodes.config(node), uri, *row.statements)
-                    for node, clients in row.shares(leader)]
+        commands = [command(row, *share) for share in row.shares(leader)]
         if row.place not in ("owner", "embedded"):
-            return generate(commands)
+            return generate(commands, poller=command(POLLER, *POLLER.shares(leader)[0]) if row.poller else ())
         stop(nodes.servers[leader])  # so the load generator runs the node
         result = generate(commands, lambda: nodes.make_leader(leader))
         nodes.serve(leader)

@@ -1,4 +1,7 @@
-"""rqlite and Hiqlite (the Rust crate) in latency.py: three nodes with default settings behind the relay. They take part in the INSERT rows."""
+"""rqlite and Hiqlite (the Rust crate) in latency.py: three nodes with default settings behind the relay.
+
+They take part in the INSERT rows and in the mixes. There they read with their linearizable call, as our launcher does.
+"""
 import base64
 import contextlib
 import functools
@@ -10,14 +13,14 @@ from pathlib import Path
 from typing import Any
 
 from latency_load import Measure, Result, generate, result_of
-from latency_ours import toml
+from latency_nodes import toml
 from latency_rows import INSERT, SCHEMA, Row
 from loopback import DOOR, HOST, PATIENCE_S, Failed, free_ports, program, start, start_relay, start_server, wait_until
 
 
 def comparable(row: Row) -> bool:
     """Neither has interactive transactions, or processes that share a node."""
-    return row.postgres == (INSERT,) and row.inserts and not row.django and not row.process_each
+    return row.postgres == (INSERT,) and row.inserts > 0 and not row.django and not row.process_each
 
 
 class Rqlite:
@@ -64,7 +67,8 @@ class Rqlite:
         return functools.partial(self.measure, row) if comparable(row) else None
 
     def measure(self, row: Row, seconds: int) -> Result:
-        return generate((program("load_http"), clients, seconds, self.http[node], "/db/execute", json.dumps([INSERT]))
+        read = ("/db/query?level=linearizable", json.dumps([row.read])) if row.read else ()
+        return generate((program("load_http"), clients, seconds, row.pause_ms, self.http[node], "/db/execute", json.dumps([INSERT]), *read)
                         for node, clients in row.shares(self.leader()))
 
     def counts(self, row: Row) -> list[int]:
@@ -80,7 +84,9 @@ class Hiqlite:
         leader                      waits until the cluster is healthy; prints the id of the leader
         execute SQL                 runs the statement; prints the number of changed rows
         count                       prints the number of rows of the table t on this node
-        load CLIENTS SECONDS SQL    runs the statement as load.h says, with a random key as $1; prints the result, and then an empty line
+        load CLIENTS SECONDS PAUSE_MS SQL;READ
+                                    runs SQL with `execute`, and READ, which may be empty, with `query_consistent`, as load.h says. $1 is
+                                    a random key. Prints the result, and then an empty line
     """
 
     name = "Hiqlite"
@@ -125,7 +131,7 @@ class Hiqlite:
     def measure(self, row: Row, seconds: int) -> Result:
         shares = row.shares(self.ask(1, "leader"))
         for node, clients in shares:
-            self.send(node, f"load {clients} {seconds} {INSERT.replace('?1', '$1')}")
+            self.send(node, f"load {clients} {seconds} {row.pause_ms} {INSERT};{row.read}".replace("?1", "$1"))
         return result_of(iter(functools.partial(self.line, node), "") for node, _ in shares)
 
     def counts(self, row: Row) -> list[int]:

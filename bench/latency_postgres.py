@@ -1,22 +1,25 @@
 """PostgreSQL in latency.py: a primary, and two standbys behind the relay, of which any one must have flushed a commit.
 
-All else is Debian's default. Clients use the primary's Unix socket, so only the commit pays for the delay.
+All else is Debian's default. Where our clients sit on all three nodes, a third of PostgreSQL's use the primary's Unix socket, and the others dial it
+through the relay. So does the poller. In the other rows all use the socket, and only the commit pays for the delay.
 """
 import collections
 import contextlib
+import dataclasses
 import functools
 import os
-import re
 import shutil
 import subprocess
 from pathlib import Path
 
 import latency_django
-from latency_load import Measure, Result, percentile
-from latency_rows import KEYS, SCHEMA, Row
-from loopback import DOOR, HOST, REPO, Failed, free_ports, run, start_relay, wait_until
+from latency_load import Measure, Result, summary
+from latency_rows import KEYS, POLLER, REQUESTS_PER_WRITE, SCHEMA, Row
+from loopback import DOOR, HOST, REPO, Failed, environment, free_ports, run, start, start_relay, wait_until
 
 USER = "postgres" if os.geteuid() == 0 else None  # the server refuses to run as root
+PRIMARY = 1  # as a node of Row.shares()
+CONNECT_S = 1  # pgbench's duration includes the logins, which take several round trips each
 
 
 @functools.cache
@@ -26,6 +29,33 @@ def programs() -> Path:
     if not installed() and subprocess.run([REPO / "scripts/setup", "bench"], stdout=2, check=False).returncode != 0:
         raise Failed("could not install Debian's package postgresql; install it, or pass --no-peers")
     return installed()[-1].parent
+
+
+@dataclasses.dataclass
+class Request:
+    """A line of pgbench's log."""
+    client: tuple[str, str]
+    is_read: bool
+    took_ms: float
+    end_s: float
+
+
+def take_log(path: Path) -> list[Request]:
+    """With --rate a line ends with the time that the request waited for its client. That is no latency of the server."""
+    lines = [line.split() for line in path.read_text().splitlines()]
+    path.unlink()
+    return [Request((path.name, client), script == "1", (int(took_us) - sum(map(int, lag_us))) / 1000, int(end_s) + int(end_us) / 1e6)
+            for client, _, took_us, script, end_s, end_us, *lag_us in lines]
+
+
+def result_of_logs(logs: list[list[Request]]) -> Result:
+    """Processes of pgbench cannot start together. So the figures are from the time in which all clients ran."""
+    requests = [request for log in logs for request in log]
+    first_end_s = {request.client: request.end_s for request in reversed(requests)}
+    if not all(logs) or (begin_s := max(first_end_s.values())) >= (end_s := min(log[-1].end_s for log in logs)):
+        raise Failed("a process of pgbench ended before all clients had begun; raise --seconds")
+    times_ms = collections.Counter(request.took_ms for request in requests if begin_s < request.end_s <= end_s)
+    return summary(times_ms, end_s - begin_s, sum(not request.is_read for request in requests))
 
 
 class Postgres:
@@ -39,12 +69,12 @@ class Postgres:
         if USER:
             shutil.chown(folder, USER)
         start_relay(stack, delay_s, self.ports[:1])
-        password = os.urandom(16).hex()  # other users of the machine can reach the TCP port
-        (folder / "password").write_text(password)
+        self.password = os.urandom(16).hex()  # other users of the machine can reach the TCP port
+        (folder / "password").write_text(self.password)
         self.run("initdb", "-U", "postgres", "--auth-local=trust", "--auth-host=scram-sha-256", "--pwfile=password", "--no-sync", "data0")
         self.serve(0)
         for standby in self.standbys:
-            primary = f"host={DOOR} port={self.ports[0]} user=postgres password={password}"
+            primary = f"host={DOOR} port={self.ports[0]} user=postgres password={self.password}"
             self.run("pg_basebackup", "-d", primary, "-D", f"data{standby}", "--write-recovery-conf", "--checkpoint=fast")
             self.serve(standby)
         if self.standbys:
@@ -68,26 +98,47 @@ class Postgres:
     def ask(self, sql: str, server: int = 0) -> str:
         return self.run("psql", *self.address(server), "-XAtc", sql)
 
-    def site(self) -> dict[str, object]:
+    def host(self, node: int) -> str:
+        """Where a client on this node finds the primary."""
+        return str(self.folder) if node == PRIMARY else DOOR
+
+    def site(self, row: Row, node: int = PRIMARY) -> dict[str, object]:
         """LATENCY_SITE (latency_site/settings.py)."""
-        return {"database": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres", "USER": "postgres", "HOST": str(self.folder),
-                             "PORT": self.ports[0]}}
+        return {"database": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres", "USER": "postgres", "PASSWORD": self.password,
+                             "HOST": self.host(node), "PORT": self.ports[0], "ATOMIC_REQUESTS": row.atomic_requests}}
 
     def prepare(self, stack: contextlib.ExitStack, row: Row, mode: str) -> Measure | None:
         if row.django:
-            return latency_django.serve(stack, self.folder, row, [self.site()] * 3)
+            return latency_django.serve(stack, self.folder, row, [self.site(row, node) for node in (1, 2, 3)])
         return functools.partial(self.measure, row) if row.postgres else None
+
+    def script(self, name: str, statements: tuple[str, ...]) -> str:
+        lines = [statement if statement.startswith("\\") else f"{statement.replace('?1', ':k')};" for statement in statements]
+        (self.folder / name).write_text("\n".join([f"\\set k random(1, {KEYS})", *lines, ""]))
+        return name
+
+    def start_pgbench(self, stack: contextlib.ExitStack, row: Row, node: int, clients: int, seconds: int) -> "subprocess.Popen[str]":
+        words: list[object] = ["-f", self.script(f"main{node}.sql", row.postgres)]
+        if row.read:
+            words += ["-f", f"{self.script(f'read{node}.sql', (row.read,))}@{REQUESTS_PER_WRITE - 1}"]
+        if row.pause_ms:
+            words += ["--rate", clients * 1000 / row.pause_ms]
+        return start(stack, programs() / "pgbench", "-h", self.host(node), "-p", self.ports[0], "-U", "postgres", "-n", "-M", "prepared", "--log",
+                     "-c", clients, "-T", seconds, *words, user=USER, cwd=self.folder, env=environment(PGPASSWORD=self.password),
+                     stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
 
     def measure(self, row: Row, seconds: int) -> Result:
         """An error ends pgbench, and with it the benchmark."""
-        script = "".join(f"{statement.replace('?1', ':k')};\n" for statement in row.postgres)
-        (self.folder / "script.sql").write_text(f"\\set k random(1, {KEYS})\n{script}")
-        said = self.run("pgbench", *self.address(0), "-n", "-M", "prepared", "-c", row.clients, "-T", seconds, "-f", "script.sql", "--log")
-        (log,) = self.folder.glob("pgbench_log.*")
-        times_ms = collections.Counter(int(line.split()[2]) / 1000 for line in log.read_text().splitlines())
-        log.unlink()
-        (rate,) = re.findall(r"tps = ([\d.]+)", said)
-        return Result(times_ms.total(), float(rate), percentile(times_ms, 0.5), percentile(times_ms, 0.99))
+        shares = row.shares(PRIMARY) if row.place == "all" else [(PRIMARY, row.clients)]
+        jobs = [(row, *share) for share in shares] + ([(POLLER, *POLLER.shares(PRIMARY)[0])] if row.poller else [])
+        with contextlib.ExitStack() as stack:
+            processes = [self.start_pgbench(stack, *job, seconds + (CONNECT_S if len(shares) > 1 else 0)) for job in jobs]
+            for process in processes:
+                said = process.communicate()[1]
+                if process.returncode != 0:
+                    raise Failed(f"{process.args!r} ended with {process.returncode}: {said}")
+        logs = [take_log(self.folder / f"pgbench_log.{process.pid}") for process in processes]
+        return result_of_logs(logs[:len(shares)])
 
     def counts(self, row: Row) -> list[int]:
         end = self.ask("SELECT pg_current_wal_flush_lsn()")

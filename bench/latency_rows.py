@@ -3,10 +3,14 @@ import dataclasses
 from typing import Literal
 
 KEYS = 10_000  # ?1 is a random number from 1 to this; kKeys in load.h
+REQUESTS_PER_WRITE = 5  # in a row that has `read`; kRequestsPerWrite in load.h
 VALUE = "'a value of about forty characters, as rows are'"
 INSERT = f"INSERT INTO t(k, v) VALUES (?1, {VALUE})"
 READ = "SELECT n FROM account WHERE id = ?1"
 TRANSACTION = ("BEGIN IMMEDIATE", READ, "UPDATE account SET n = n + 1 WHERE id = ?1", INSERT, "COMMIT")
+WORK = r"\sleep 300 us"  # what an ORM spends around a statement
+ORM = ("BEGIN IMMEDIATE", READ, WORK, INSERT, WORK, INSERT, WORK, "COMMIT")
+POLL = "DELETE FROM t WHERE id < 0"  # a worker finds its queue empty
 EXECUTE = f"SELECT hql_execute('INSERT INTO t(k, v) VALUES (?1, ?2)', ?1, {VALUE})"
 CACHE_PUT = f"SELECT hql_cache_put('c', ?1, {VALUE})"
 SCHEMA = (
@@ -14,6 +18,8 @@ SCHEMA = (
     "CREATE TABLE account(id INTEGER PRIMARY KEY, n INTEGER)",
     f"WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < {KEYS}) INSERT INTO account SELECT i, 0 FROM s",
 )
+
+Figure = Literal["rate", "latency", "scan", "snapshot"]  # what a row reports; each has a table of its own
 
 
 @dataclasses.dataclass(frozen=True)
@@ -27,10 +33,20 @@ class Row:
     modes: tuple[str, ...] = ("",)  # of the URI parameter `pipeline`; "" leaves it out
     process_each: bool = False  # else the clients of a node are threads of one process
     django: str = ""  # the transaction_mode of the Django project, which then replaces the statements
-    inserts: bool = True  # each commit adds a row to each of `tables`
+    atomic_requests: bool = False  # Django's setting
+    inserts: int = 1  # each commit adds so many rows to each of `tables`
+    launcher: bool = False  # our clients run under `hiqlite run`, so their reads are linearizable
+    read: str = ""  # four requests out of five run this instead; with Django it is a view's path
+    setup: str = ""  # each of our connections runs this first
+    pause_ms: int = 0  # of a client between its requests, on average
+    poller: bool = False  # POLLER runs beside the clients
+    per_entry: bool = False  # also reports the transactions per log entry
+    figure: Figure = "rate"
 
     @property
     def tables(self) -> tuple[str, ...]:
+        if self.figure in ("scan", "snapshot"):
+            return ("big",)
         return ("latency_site_purchase", "latency_site_item") if self.django else ("t",)
 
     def shares(self, leader: int) -> list[tuple[int, int]]:
@@ -41,6 +57,10 @@ class Row:
         return [(node, 1)] * self.clients if self.process_each else [(node, self.clients)]
 
 
+POLLER = Row("the poller", 1, "follower", statements=(POLL,), postgres=(POLL,), inserts=0, launcher=True, pause_ms=20)
+ORM_ROW = Row("ORM, 4 writers on the leader", 4, statements=ORM, postgres=("BEGIN", *ORM[1:]), inserts=2, launcher=True)
+DJANGO_LIGHT = Row("Django, `ATOMIC_REQUESTS`, 20 % writes, 1 client", 1, "all", django="DEFERRED", atomic_requests=True, launcher=True,
+                   read="/look", figure="latency")
 ROWS = {
     "leader1": Row("INSERT, 1 writer on the leader", 1),
     "follower1": Row("INSERT, 1 writer on a follower", 1, "follower"),
@@ -51,15 +71,28 @@ ROWS = {
     "spread64": Row("INSERT, 64 writers on three nodes", 64, "all"),
     "transaction": Row("read, update, insert; 16 writers", 16, statements=TRANSACTION, postgres=("BEGIN", *TRANSACTION[1:]), modes=("", "full")),
     "execute": Row("`hql_execute`, 16 callers", 16, statements=(EXECUTE,)),
-    "cache": Row("`hql_cache_put`, 16 callers", 16, statements=(CACHE_PUT,), inserts=False),
-    "django": Row("Django, 12 workers on three nodes", 12, "all", modes=("", "full"), django="IMMEDIATE"),
+    "cache": Row("`hql_cache_put`, 16 callers", 16, statements=(CACHE_PUT,), inserts=0),
+    "django": Row("Django, 12 workers on three nodes", 12, "all", modes=("", "full"), django="IMMEDIATE", per_entry=True),
+    "mix": Row("80 % reads, 20 % INSERT; 16 clients on three nodes", 16, "all", launcher=True, read=READ),
+    "orm": ORM_ROW,
+    "orm_poller": dataclasses.replace(ORM_ROW, title=f"{ORM_ROW.title}, a {POLLER.pause_ms} ms poller on a follower", poller=True),
+    "orm_spread": dataclasses.replace(ORM_ROW, title="ORM, 12 writers on three nodes", clients=12, place="all", modes=("", "full"), per_entry=True),
+    "mix_light": Row("80 % reads, 20 % INSERT; light load", 3, "all", launcher=True, read=READ, pause_ms=50, figure="latency"),
+    "orm_light": dataclasses.replace(ORM_ROW, title="ORM, light load", clients=3, place="all", pause_ms=50, figure="latency"),
+    "django_light": DJANGO_LIGHT,
     "owner1": Row("INSERT, 1 writer in the leader's process", 1, "owner", postgres=()),
     "embedded1": Row("INSERT, 1 writer, embedded node", 1, "embedded", postgres=()),
-    "read": Row("point read, 1 reader on the leader", 1, statements=(READ,), postgres=(), inserts=False),
-    "embedded_read": Row("point read, 1 reader, embedded node", 1, "embedded", statements=(READ,), postgres=(), inserts=False),
+    "read": Row("point read, 1 reader on the leader", 1, statements=(READ,), postgres=(), inserts=0),
+    "embedded_read": Row("point read, 1 reader, embedded node", 1, "embedded", statements=(READ,), postgres=(), inserts=0),
 }
 ON_REQUEST = {
     "leader4": Row("INSERT, 4 writers on the leader", 4),
     "execute4": Row("`hql_execute`, 4 callers", 4, statements=(EXECUTE,)),
     "django_deferred": Row("Django without `IMMEDIATE`, 12 workers", 12, "all", modes=("", "full"), django="DEFERRED"),
+    "django_light_immediate": dataclasses.replace(DJANGO_LIGHT, title=f"{DJANGO_LIGHT.title}, `IMMEDIATE`", django="IMMEDIATE"),
+    "scan": Row("scan of 32 MB with `mmap_size`", 1, statements=("SELECT sum(k) FROM big",), postgres=(), inserts=0,
+                setup="PRAGMA mmap_size = 268435456", figure="scan"),
+    "snapshot": Row("snapshot transfer of 256 MB", 0, statements=(), postgres=(), inserts=0, figure="snapshot"),
 }
+GOALS = ("leader1", "follower1", "leader16", "leader64", "spread16", "spread64", "mix", "orm", "orm_poller", "orm_spread", "mix_light",
+         "django_light", "scan", "snapshot")

@@ -1,10 +1,14 @@
 // What the load generators share: a thread for each client, which sends its next request when it has the answer to the last one.
 //
+// A generator's arguments begin with CLIENTS SECONDS PAUSE_MS. Before each request a client pauses for 0.5 to 1.5 times PAUSE_MS. A client that
+// has a reading request sends it four times out of five.
+//
 // A generator prints "ready" when its clients are connected, and starts when it gets a line. So several of them start together.
 // At the end it prints these lines, which bench/latency_load.py reads:
 //
 //   seconds S               from the start to the last answer
 //   took MS COUNT           so many requests succeeded in about this time
+//   reads COUNT             so many of those were the reading request
 //   refused COUNT MESSAGE   so many failed without an effect
 //   unknown COUNT MESSAGE   so many failed, and may have had an effect
 #pragma once
@@ -28,9 +32,21 @@ namespace load {
 
 using Clock = std::chrono::steady_clock;
 
-constexpr int kKeys = 10'000;            // KEYS in latency_rows.py
-constexpr double kBucketsPerE = 200;     // times are rounded to half a percent
-constexpr std::size_t kBuckets = 6'000;  // up to hours, in nanoseconds
+constexpr int kKeys = 10'000;              // KEYS in latency_rows.py
+constexpr double kBucketsPerE = 200;       // times are rounded to half a percent
+constexpr std::size_t kBuckets = 6'000;    // up to hours, in nanoseconds
+constexpr unsigned kRequestsPerWrite = 5;  // REQUESTS_PER_WRITE in latency_rows.py
+
+enum class Request { kMain, kRead };
+
+struct Plan {
+  explicit Plan(char** words)
+      : clients(std::stoul(words[1])), duration(std::stod(words[2])), pause(std::stod(words[3])) {}
+
+  std::size_t clients;
+  std::chrono::duration<double> duration;
+  std::chrono::duration<double, std::milli> pause;
+};
 
 struct Failure {
   const char* outcome;  // "refused" or "unknown"
@@ -40,6 +56,7 @@ struct Failure {
 struct Tally {
   std::vector<long> buckets = std::vector<long>(kBuckets);
   std::map<std::pair<std::string, std::string>, long> failures;
+  long reads = 0;
 };
 
 [[noreturn]] inline void fail(const std::string& message) {
@@ -47,19 +64,28 @@ struct Tally {
   std::exit(1);
 }
 
-// A Client has `std::optional<Failure> request(int key)`.
+// A Client has `bool has_read()` and `std::optional<Failure> request(Request, int key)`.
 template <typename Client>
-void drive(Client& client, Clock::time_point end, unsigned seed, Tally& tally) {
+void drive(Client& client, const Plan& plan, Clock::time_point end, unsigned seed, Tally& tally) {
   std::mt19937 random(seed);
-  for (auto begin = Clock::now(); begin < end;) {
-    std::optional<Failure> failure = client.request(1 + static_cast<int>(random() % kKeys));
+  std::uniform_real_distribution<double> jitter(0.5, 1.5);
+  auto begin = Clock::now();
+  for (auto number = random();; ++number) {
+    if (plan.pause.count() > 0) {
+      std::this_thread::sleep_for(plan.pause * jitter(random));  // tidy: allow(sleep) the load is light
+      begin = Clock::now();
+    }
+    if (begin >= end) return;
+    const Request request = client.has_read() && number % kRequestsPerWrite != 0 ? Request::kRead : Request::kMain;
+    std::optional<Failure> failure = client.request(request, 1 + static_cast<int>(random() % kKeys));
     const auto now = Clock::now();
     if (failure) {
       std::replace(failure->message.begin(), failure->message.end(), '\n', ' ');
-      ++tally.failures[{failure->outcome, failure->message}];
+      ++tally.failures[{request == Request::kRead ? "refused" : failure->outcome, failure->message}];
     } else {
       const double ns = std::chrono::duration<double, std::nano>(now - begin).count();
       ++tally.buckets.at(static_cast<std::size_t>(std::lround(std::log(ns + 1) * kBucketsPerE)));
+      if (request == Request::kRead) ++tally.reads;
     }
     begin = now;
   }
@@ -72,23 +98,24 @@ inline void print(const std::vector<Tally>& tallies) {
     if (count > 0) std::printf("took %.6f %ld\n", std::exp(static_cast<double>(bucket) / kBucketsPerE) / 1e6, count);
   }
   for (const Tally& tally : tallies) {
+    std::printf("reads %ld\n", tally.reads);
     for (const auto& [what, count] : tally.failures)
       std::printf("%s %ld %s\n", what.first.c_str(), count, what.second.c_str());
   }
 }
 
 template <typename Clients>
-void run(Clients& clients, double seconds) {
+void run(Clients& clients, const Plan& plan) {
   std::vector<Tally> tallies(clients.size());
   std::puts("ready");
   std::fflush(stdout);
   if (std::getchar() == EOF) fail("the input ended before the start");
   const auto begin = Clock::now();
-  const auto end = begin + std::chrono::duration_cast<Clock::duration>(std::chrono::duration<double>(seconds));
+  const auto end = begin + std::chrono::duration_cast<Clock::duration>(plan.duration);
   std::vector<std::thread> threads;
   for (unsigned at = 0; at < clients.size(); ++at) {
     threads.emplace_back(
-        [&, at] { drive(clients[at], end, static_cast<unsigned>(getpid()) * 1000 + at, tallies[at]); });
+        [&, at] { drive(clients[at], plan, end, static_cast<unsigned>(getpid()) * 1000 + at, tallies[at]); });
   }
   for (std::thread& thread : threads) thread.join();
   std::printf("seconds %f\n", std::chrono::duration<double>(Clock::now() - begin).count());

@@ -1,9 +1,10 @@
 // A load generator (load.h) for an HTTP server on loopback. Unlike wrk it waits for its last answers, so every commit is counted.
 //
-//   load_http CLIENTS SECONDS PORT PATH BODY
+//   load_http CLIENTS SECONDS PAUSE_MS PORT[,PORT...] PATH BODY [READ_PATH READ_BODY]
 //
 // A request is a POST, with a random key in place of each "?1" of the body. It has succeeded if the status is 200 and the answer has no member
-// "error". Status 409 means that it had no effect. A client keeps its connection unless the server closes it.
+// "error". Status 409 means that it had no effect. A client keeps its connection unless the server closes it. It then dials the next port, as a
+// load balancer does.
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -11,6 +12,7 @@
 #include <cstdint>
 #include <cstring>
 #include <optional>
+#include <sstream>
 #include <string>
 #include <vector>
 
@@ -20,15 +22,30 @@ namespace {
 
 constexpr std::size_t kMessageMax = 120;
 
-struct Client {
-  int port;
+struct Post {
   std::string path;
   std::string body;
+
+  std::string text(int key) const {
+    std::string json = body;
+    for (std::size_t at = 0; (at = json.find("?1")) != std::string::npos;) json.replace(at, 2, std::to_string(key));
+    return "POST " + path + " HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\nContent-Length: " +
+           std::to_string(json.size()) + "\r\n\r\n" + json;
+  }
+};
+
+struct Client {
+  std::vector<int> ports;
+  Post main_post;
+  Post read_post;
+  std::size_t dials = 0;
   int fd = -1;
 
-  std::optional<load::Failure> request(int key) {
+  bool has_read() const { return !read_post.path.empty(); }
+
+  std::optional<load::Failure> request(load::Request which, int key) {
     if (fd < 0 && !dial()) return load::Failure{"refused", "no connection"};
-    const std::string text = post(key);
+    const std::string text = (which == load::Request::kRead ? read_post : main_post).text(key);
     std::string head, content;
     if (send(fd, text.data(), text.size(), MSG_NOSIGNAL) != static_cast<ssize_t>(text.size()) ||
         !receive(head, content)) {
@@ -39,13 +56,6 @@ struct Client {
     const std::string status = head.substr(std::strlen("HTTP/1.1 "), 3);
     if (status == "200" && content.find("\"error\"") == std::string::npos) return std::nullopt;
     return load::Failure{status == "409" ? "refused" : "unknown", status + " " + content.substr(0, kMessageMax)};
-  }
-
-  std::string post(int key) const {
-    std::string json = body;
-    for (std::size_t at = 0; (at = json.find("?1")) != std::string::npos;) json.replace(at, 2, std::to_string(key));
-    return "POST " + path + " HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\nContent-Length: " +
-           std::to_string(json.size()) + "\r\n\r\n" + json;
   }
 
   bool receive(std::string& head, std::string& content) const {
@@ -74,7 +84,7 @@ struct Client {
   bool dial() {
     sockaddr_in server{};
     server.sin_family = AF_INET;
-    server.sin_port = htons(static_cast<std::uint16_t>(port));
+    server.sin_port = htons(static_cast<std::uint16_t>(ports[dials++ % ports.size()]));
     server.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     fd = socket(AF_INET, SOCK_STREAM, 0);
     if (connect(fd, reinterpret_cast<const sockaddr*>(&server), sizeof server) != 0) hang_up();
@@ -90,7 +100,12 @@ struct Client {
 }  // namespace
 
 int main(int count, char** words) {
-  if (count != 6) load::fail("usage: load_http CLIENTS SECONDS PORT PATH BODY");
-  std::vector<Client> clients(std::stoul(words[1]), Client{std::stoi(words[3]), words[4], words[5]});
-  load::run(clients, std::stod(words[2]));
+  if (count != 7 && count != 9)
+    load::fail("usage: load_http CLIENTS SECONDS PAUSE_MS PORT[,PORT...] PATH BODY [READ_PATH READ_BODY]");
+  const load::Plan plan(words);
+  Client client{{}, {words[5], words[6]}, count == 9 ? Post{words[7], words[8]} : Post{}};
+  std::istringstream ports(words[4]);
+  for (std::string port; std::getline(ports, port, ',');) client.ports.push_back(std::stoi(port));
+  std::vector<Client> clients(plan.clients, client);
+  load::run(clients, plan);
 }

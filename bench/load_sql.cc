@@ -1,14 +1,19 @@
-// A load generator (load.h) that loads the extension, and runs or attaches to a node. Each client has a connection.
+// A load generator (load.h) for SQLite. Each client has a connection.
 //
-//   load_sql CLIENTS SECONDS EXTENSION CONFIG URI STATEMENT...
+//   load_sql CLIENTS SECONDS PAUSE_MS EXTENSION CONFIG URI SETUP READ STATEMENT...
 //
-// A request runs the prepared statements in order, with a random key as ?1.
+// It loads EXTENSION, and runs or attaches to the node of CONFIG. Each connection runs SETUP once. READ is the reading request. These four may be
+// empty. The main request runs the prepared statements in order, with a random key as ?1. As in pgbench, "\sleep N us" stands for the
+// application's own work between two statements.
 #include <sqlite3.h>
 
+#include <chrono>
+#include <cstdio>
 #include <deque>
 #include <optional>
 #include <span>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "bench/load.h"
@@ -23,30 +28,35 @@ void must(sqlite3* db, int rc) {
 
 class Connection {
  public:
-  Connection(const char* uri, std::span<char*> texts) {
+  Connection(const char* uri, const char* setup, const char* read, std::span<char*> texts) {
     const int rc = sqlite3_open_v2(uri, &db_, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI, nullptr);
     must(db_, rc);
     sqlite3_busy_timeout(db_, kBusyTimeoutMs);
-    for (const char* text : texts) must(db_, sqlite3_prepare_v2(db_, text, -1, &statements_.emplace_back(), nullptr));
+    must(db_, sqlite3_exec(db_, setup, nullptr, nullptr, nullptr));
+    must(db_, sqlite3_prepare_v2(db_, read, -1, &read_, nullptr));
+    for (const char* text : texts) {
+      Step& step = steps_.emplace_back();
+      if (std::sscanf(text, "\\sleep %d us", &step.sleep_us) != 1)
+        must(db_, sqlite3_prepare_v2(db_, text, -1, &step.statement, nullptr));
+    }
   }
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
   ~Connection() {
-    for (sqlite3_stmt* statement : statements_) sqlite3_finalize(statement);
+    for (const Step& step : steps_) sqlite3_finalize(step.statement);
+    sqlite3_finalize(read_);
     sqlite3_close(db_);
   }
 
-  std::optional<load::Failure> request(int key) {
-    for (sqlite3_stmt* statement : statements_) {
-      if (sqlite3_bind_parameter_count(statement) > 0) sqlite3_bind_int(statement, 1, key);
-      while (sqlite3_step(statement) == SQLITE_ROW) {
-      }
-      if (const int rc = sqlite3_reset(statement); rc != SQLITE_OK) {
-        load::Failure failure{
-            rc == SQLITE_BUSY ? "refused" : "unknown",
-            std::string(sqlite3_errmsg(db_)) + " (code " + std::to_string(sqlite3_extended_errcode(db_)) + ")"};
-        if (sqlite3_get_autocommit(db_) == 0) sqlite3_exec(db_, "ROLLBACK", nullptr, nullptr, nullptr);
+  bool has_read() const { return read_ != nullptr; }
+
+  std::optional<load::Failure> request(load::Request which, int key) {
+    if (which == load::Request::kRead) return execute(read_, key);
+    for (const Step& step : steps_) {
+      if (step.statement == nullptr) {
+        std::this_thread::sleep_for(std::chrono::microseconds(step.sleep_us));  // tidy: allow(sleep) the work
+      } else if (auto failure = execute(step.statement, key)) {
         return failure;
       }
     }
@@ -54,8 +64,27 @@ class Connection {
   }
 
  private:
+  struct Step {
+    sqlite3_stmt* statement = nullptr;
+    int sleep_us = 0;
+  };
+
+  std::optional<load::Failure> execute(sqlite3_stmt* statement, int key) {
+    if (sqlite3_bind_parameter_count(statement) > 0) sqlite3_bind_int(statement, 1, key);
+    while (sqlite3_step(statement) == SQLITE_ROW) {
+    }
+    const int rc = sqlite3_reset(statement);
+    if (rc == SQLITE_OK) return std::nullopt;
+    load::Failure failure{
+        rc == SQLITE_BUSY ? "refused" : "unknown",
+        std::string(sqlite3_errmsg(db_)) + " (code " + std::to_string(sqlite3_extended_errcode(db_)) + ")"};
+    if (sqlite3_get_autocommit(db_) == 0) sqlite3_exec(db_, "ROLLBACK", nullptr, nullptr, nullptr);
+    return failure;
+  }
+
   sqlite3* db_ = nullptr;
-  std::vector<sqlite3_stmt*> statements_;
+  sqlite3_stmt* read_ = nullptr;
+  std::vector<Step> steps_;
 };
 
 void start_node(const char* extension, const char* config) {
@@ -72,10 +101,11 @@ void start_node(const char* extension, const char* config) {
 }  // namespace
 
 int main(int count, char** words) {
-  if (count < 7) load::fail("usage: load_sql CLIENTS SECONDS EXTENSION CONFIG URI STATEMENT...");
-  start_node(words[3], words[4]);
+  if (count < 10) load::fail("usage: load_sql CLIENTS SECONDS PAUSE_MS EXTENSION CONFIG URI SETUP READ STATEMENT...");
+  const load::Plan plan(words);
+  if (*words[4] != '\0') start_node(words[4], words[5]);
   std::deque<Connection> clients;
-  for (int left = std::stoi(words[1]); left > 0; --left)
-    clients.emplace_back(words[5], std::span(words + 6, words + count));
-  load::run(clients, std::stod(words[2]));
+  while (clients.size() < plan.clients)
+    clients.emplace_back(words[6], words[7], words[8], std::span(words + 9, words + count));
+  load::run(clients, plan);
 }

@@ -20,8 +20,10 @@ from pathlib import Path
 
 import latency_django
 from latency import build_folder
+from latency_django import sqlite_site
 from latency_load import Result
-from latency_ours import Nodes, Ours
+from latency_nodes import Nodes
+from latency_ours import Ours
 from latency_postgres import Postgres
 from latency_rows import INSERT, READ, ROWS, SCHEMA
 from latency_table import OURS, errors, latencies, rate
@@ -55,15 +57,6 @@ def table(head: Sequence[str], lines: Iterable[Sequence[str]]) -> str:
     return "\n".join([f"| {' | '.join(head)} |", "|---" * len(head) + "|", *(f"| {' | '.join(line)} |" for line in lines), ""])
 
 
-def mapped_path(nodes: Nodes, node: int) -> Path:
-    return nodes.folder / f"app{node}.db"
-
-
-def launcher(nodes: Nodes, node: int, *options: str) -> list[object]:
-    """The words in front of a program. Its mapped_path() is the database that has SCHEMA."""
-    return [nodes.build / "bin/hiqlite", "run", "-c", nodes.config(node), "--db", f"{mapped_path(nodes, node)}=hiqlite.db", *options, "--"]
-
-
 def plain_file(folder: Path) -> Path:
     path = folder / "plain.db"
     with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as db:
@@ -84,10 +77,10 @@ def measure_starts(stack: contextlib.ExitStack, ours: Ours, options: argparse.Na
     for place, nodes, node in places(ours):
         programs: dict[str, tuple[list[object], list[object]]] = {
             "`/bin/true`": (["/bin/true"], ["/bin/true"]),
-            "Python reads one row": ([PYTHON, "-c", READ_ONE_ROW, plain], [PYTHON, "-c", READ_ONE_ROW, mapped_path(nodes, node)]),
+            "Python reads one row": ([PYTHON, "-c", READ_ONE_ROW, plain], [PYTHON, "-c", READ_ONE_ROW, nodes.mapped_path(node)]),
         }
         for title, (alone, launched) in programs.items():
-            pairs = [(elapsed_ms(alone), elapsed_ms([*launcher(nodes, node), *launched])) for _ in range(options.starts)]
+            pairs = [(elapsed_ms(alone), elapsed_ms([*nodes.launcher(node), *launched])) for _ in range(options.starts)]
             before, after = (statistics.median(times) for times in zip(*pairs, strict=True))
             lines.append([f"{title}, {place}", f"{before:.1f}", f"{after:.1f}", f"{after - before:.1f}"])
     return table(["program", "alone (ms)", "`hiqlite run` (ms)", "added (ms)"], lines)
@@ -121,11 +114,11 @@ def measure_statements(stack: contextlib.ExitStack, ours: Ours, options: argpars
     path = plain_file(ours.folder)
     plain, pairs = Client(stack, path, (), path), {}
     for place, nodes, node in places(ours):
-        file = nodes.folder / f"data{node}/db/hiqlite.db"
+        file = nodes.file(node)
         for level in LEVELS:
             pairs[f"{place}, `{level}`"] = (
                 Client(stack, file, (), f"file:hiqlite.db?vfs=hiqlite&consistency={level}", ours.extension, nodes.config(node)),
-                Client(stack, file, launcher(nodes, node, "--consistency", level), mapped_path(nodes, node)))
+                Client(stack, file, nodes.launcher(node, "--consistency", level), nodes.mapped_path(node)))
     clients, lines = [plain, *(client for pair in pairs.values() for client in pair)], []
     for title, statement in STATEMENTS.items():
         for _ in range(options.rounds * TURNS_PER_ROUND):
@@ -136,12 +129,6 @@ def measure_statements(stack: contextlib.ExitStack, ours: Ours, options: argpars
             alone, loaded, launched = (statistics.median(client.times_us[statement]) for client in (plain, *pair))
             lines.append([f"{title}, {name}", f"{alone:,.1f}", f"{loaded:,.1f}", f"{launched:,.1f}", f"{launched / loaded:.2f}"])
     return table(["statement from Python", "plain SQLite (µs)", "loads the extension (µs)", "`hiqlite run` (µs)", "ratio of the last two"], lines)
-
-
-def sqlite_site(path: Path) -> dict[str, object]:
-    """The same settings for a plain file and for a mapped one."""
-    return {"database": {"ENGINE": "django.db.backends.sqlite3", "NAME": str(path),
-                         "OPTIONS": {"timeout": 30, "transaction_mode": DJANGO.django, "init_command": "PRAGMA journal_mode = WAL"}}}
 
 
 def check_purchases(name: str, nodes: Nodes, results: Sequence[Result]) -> None:
@@ -155,15 +142,15 @@ def measure_django(stack: contextlib.ExitStack, ours: Ours, options: argparse.Na
     """Each system has three gunicorn servers with four workers and four clients each. The launcher's reads are linearizable, its default."""
     folder, replicated = ours.folder, {"`hiqlite run`, one node": ours.single, "`hiqlite run`, three nodes": ours.cluster}
     systems: dict[str, Callable[[str, int], Result]] = {
-        "plain SQLite": latency_django.start_sites(stack, folder, DJANGO, [sqlite_site(plain_file(folder))] * 3)}
+        "plain SQLite": latency_django.start_sites(stack, folder, DJANGO, [sqlite_site(plain_file(folder), DJANGO)] * 3)}
     for name, nodes in replicated.items():
         ids = [at % len(nodes.ids) + 1 for at in range(3)]
-        systems[name] = latency_django.start_sites(stack, folder, DJANGO, [sqlite_site(mapped_path(nodes, node)) for node in ids],
-                                                   [launcher(nodes, node) for node in ids])
+        systems[name] = latency_django.start_sites(stack, folder, DJANGO, [sqlite_site(nodes.mapped_path(node), DJANGO) for node in ids],
+                                                   [nodes.launcher(node) for node in ids])
     if not options.no_peers:
         for name, servers in ("PostgreSQL, one server", 1), ("PostgreSQL, two quorum standbys", 3):
             postgres = Postgres(stack, folder.parent / f"postgres{servers}", 0, servers)
-            systems[name] = latency_django.start_sites(stack, folder, DJANGO, [postgres.site()] * 3)
+            systems[name] = latency_django.start_sites(stack, folder, DJANGO, [postgres.site(DJANGO)] * 3)
     results: dict[tuple[str, str], list[Result]] = {(name, view): [] for name in systems for view in VIEWS}
     for number in range(1, options.rounds + 1):
         for (name, view), rounds in results.items():
