@@ -1,0 +1,90 @@
+"""Locks behave as in SQLite: random interleavings of several connections give the same on a replicated database as on a plain WAL file.
+
+It compares rows, primary result codes, who blocks, how long a busy timeout lasts at least, and each connection's transaction state.
+lock_contract/comparison.py has the differences that are allowed.
+
+    HQL_SEED                the first seed
+    HQL_SEEDS               how many seeds each scene runs
+    HQL_PATIENCE_SECONDS    when a step counts as blocked for ever; make it small to get through a build with many hangs
+    HQL_SHRINK_SECONDS      how long the script of each kind of mismatch is shrunk
+"""
+import os
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from harness import BUILD, Cluster, Workspace, host_environment, main, new_seed, scaled  # noqa: E402
+from lock_contract.host import host_main  # noqa: E402
+
+SCENES = ("owner_safe", "owner_full", "attached_safe", "attached_full", "plain")
+QUICK_SEEDS = 16
+SOAK_SEEDS = scaled(400, 1500, 6000)
+# Without a limit, a transaction that wrongly holds the write lock is not ended for the one that waits.
+CONFIG = "transaction_timeout_ms = 0\n"
+
+
+def run_host(workspace: Workspace, scene: str, count: int, *node: str) -> None:
+    env = host_environment(HQL_BUILD=os.path.abspath(BUILD), HQL_LOG_LEVEL="error")
+    env |= {name: os.environ[name] for name in ("HQL_PATIENCE_SECONDS", "HQL_SHRINK_SECONDS") if name in os.environ}
+    first_seed = new_seed() + (0 if os.environ.get("HQL_SEED") else SCENES.index(scene) * count)  # each scene has scripts of its own
+    words = [scene, str(first_seed), os.environ.get("HQL_SEEDS", str(count)), *node]
+    done = subprocess.run([sys.executable, "-B", "-u", os.path.abspath(__file__), "--host", *words], cwd=workspace.path, env=env, check=False)
+    assert done.returncode == 0, f"the host ended with {done.returncode}; its output is above"
+
+
+def plain(workspace: Workspace, count: int = QUICK_SEEDS // 2) -> None:
+    """The control: SQLite with real timeouts agrees with its own record."""
+    run_host(workspace, "plain", count)
+
+
+def as_owner(workspace: Workspace, pipeline: str, count: int) -> None:
+    run_host(workspace, f"owner_{pipeline}", count, Cluster(workspace, 1, CONFIG).config(1), pipeline)
+
+
+def as_attached(workspace: Workspace, pipeline: str, count: int) -> None:
+    cluster = Cluster(workspace, 1, CONFIG).start().wait_healthy()
+    run_host(workspace, f"attached_{pipeline}", count, cluster.config(1), pipeline)
+    cluster.stop()
+
+
+def owner_safe(workspace: Workspace) -> None:
+    as_owner(workspace, "safe", QUICK_SEEDS)
+
+
+def owner_full(workspace: Workspace) -> None:
+    as_owner(workspace, "full", QUICK_SEEDS)
+
+
+def attached_safe(workspace: Workspace) -> None:
+    as_attached(workspace, "safe", QUICK_SEEDS)
+
+
+def attached_full(workspace: Workspace) -> None:
+    as_attached(workspace, "full", QUICK_SEEDS)
+
+
+def plain_long(workspace: Workspace) -> None:
+    plain(workspace, SOAK_SEEDS)
+
+
+def owner_safe_long(workspace: Workspace) -> None:
+    as_owner(workspace, "safe", SOAK_SEEDS)
+
+
+def owner_full_long(workspace: Workspace) -> None:
+    as_owner(workspace, "full", SOAK_SEEDS)
+
+
+def attached_safe_long(workspace: Workspace) -> None:
+    as_attached(workspace, "safe", SOAK_SEEDS)
+
+
+def attached_full_long(workspace: Workspace) -> None:
+    as_attached(workspace, "full", SOAK_SEEDS)
+
+
+if __name__ == "__main__":
+    if sys.argv[1:2] == ["--host"]:
+        host_main(*sys.argv[2:])
+    main(plain, owner_safe, owner_full, attached_safe, attached_full,
+         soak=(plain_long, owner_safe_long, owner_full_long, attached_safe_long, attached_full_long))
