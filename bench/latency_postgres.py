@@ -19,7 +19,7 @@ from loopback import DOOR, HOST, REPO, Failed, environment, free_ports, run, sta
 
 USER = "postgres" if os.geteuid() == 0 else None  # the server refuses to run as root
 PRIMARY = 1  # as a node of Row.shares()
-CONNECT_S = 1  # pgbench's duration includes the logins, which take several round trips each
+LOGINS_PER_S = 32  # on a slow machine. pgbench's duration includes the logins
 
 
 @functools.cache
@@ -34,7 +34,6 @@ def programs() -> Path:
 @dataclasses.dataclass
 class Request:
     """A line of pgbench's log."""
-    client: tuple[str, str]
     is_read: bool
     took_ms: float
     end_s: float
@@ -44,18 +43,18 @@ def take_log(path: Path) -> list[Request]:
     """With --rate a line ends with the time that the request waited for its client. That is no latency of the server."""
     lines = [line.split() for line in path.read_text().splitlines()]
     path.unlink()
-    return [Request((path.name, client), script == "1", (int(took_us) - sum(map(int, lag_us))) / 1000, int(end_s) + int(end_us) / 1e6)
-            for client, _, took_us, script, end_s, end_us, *lag_us in lines]
+    return [Request(script == "1", (int(took_us) - sum(map(int, lag_us))) / 1000, int(end_s) + int(end_us) / 1e6)
+            for _, _, took_us, script, end_s, end_us, *lag_us in lines]
 
 
 def result_of_logs(logs: list[list[Request]]) -> Result:
-    """Processes of pgbench cannot start together. So the figures are from the time in which all clients ran."""
+    """Processes of pgbench cannot start together. So the figures are from the time in which all of them ran."""
     requests = [request for log in logs for request in log]
-    first_end_s = {request.client: request.end_s for request in reversed(requests)}
-    if not all(logs) or (begin_s := max(first_end_s.values())) >= (end_s := min(log[-1].end_s for log in logs)):
-        raise Failed("a process of pgbench ended before all clients had begun; raise --seconds")
+    commits = sum(not request.is_read for request in requests)
+    if not all(logs) or (begin_s := max(log[0].end_s for log in logs)) >= (end_s := min(log[-1].end_s for log in logs)):
+        return Result(commits, 0, None, None, {"the processes of pgbench never ran together; raise --seconds": 1})
     times_ms = collections.Counter(request.took_ms for request in requests if begin_s < request.end_s <= end_s)
-    return summary(times_ms, end_s - begin_s, sum(not request.is_read for request in requests))
+    return summary(times_ms, end_s - begin_s, commits)
 
 
 class Postgres:
@@ -131,8 +130,9 @@ class Postgres:
         """An error ends pgbench, and with it the benchmark."""
         shares = row.shares(PRIMARY) if row.place == "all" else [(PRIMARY, row.clients)]
         jobs = [(row, *share) for share in shares] + ([(POLLER, *POLLER.shares(PRIMARY)[0])] if row.poller else [])
+        login_s = row.clients // LOGINS_PER_S + (1 if row.place == "all" else 0)  # a remote login takes several round trips
         with contextlib.ExitStack() as stack:
-            processes = [self.start_pgbench(stack, *job, seconds + (CONNECT_S if len(shares) > 1 else 0)) for job in jobs]
+            processes = [self.start_pgbench(stack, *job, seconds + login_s) for job in jobs]
             for process in processes:
                 said = process.communicate()[1]
                 if process.returncode != 0:
