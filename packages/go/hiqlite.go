@@ -78,6 +78,9 @@ type Options struct {
 	Consistency string
 	// At is a time, such as "2026-12-01T10:00:00Z": the database as it was then.
 	At string
+	// Pipeline sets group commit: "safe", "full" or "off"; "" means the node's key pipeline. With "full", what a transaction reads counts only
+	// once its Commit has succeeded.
+	Pipeline string
 }
 
 // OpenWith is Open with options.
@@ -91,6 +94,9 @@ func OpenWith(name string, options Options) (*sql.DB, error) {
 	}
 	if options.At != "" {
 		uri += "&at=" + escape(options.At)
+	}
+	if options.Pipeline != "" {
+		uri += "&pipeline=" + escape(options.Pipeline)
 	}
 	return sql.Open("sqlite3", uri)
 }

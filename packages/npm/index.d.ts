@@ -6,6 +6,8 @@ export function start(boot: object, config?: string | Record<string, unknown>, p
 export function uri(name: string, options?: {
   consistency?: string | undefined;
   at?: string | undefined;
+  /** Group commit. With `full`, what a transaction reads counts only once its `COMMIT` has succeeded. Default: the node's key `pipeline`. */
+  pipeline?: 'safe' | 'full' | 'off' | undefined;
   failed_commit?: 'open' | 'rollback' | undefined;
   lost_write?: 'exit' | 'error' | undefined;
 }): string;

@@ -25,10 +25,11 @@ module Hiqlite
   end
 
   # Opens a replicated database. Starts the node if nobody has. consistency: the read consistency, 'local', 'bounded:500' or 'linearizable'.
-  # at: a time, such as '2026-12-01T10:00:00Z': the database as it was then. options: those of SQLite3::Database.new.
-  def self.open(name, consistency: nil, at: nil, **options)
+  # at: a time, such as '2026-12-01T10:00:00Z': the database as it was then. pipeline: group commit, 'safe', 'full' or 'off'; with 'full',
+  # what a transaction reads counts only once its COMMIT has succeeded. options: those of SQLite3::Database.new.
+  def self.open(name, consistency: nil, at: nil, pipeline: nil, **options)
     start unless @node
-    extra = { consistency: consistency, at: at }.compact.map { |key, value| "&#{key}=#{escape(value)}" }.join
+    extra = { consistency: consistency, at: at, pipeline: pipeline }.compact.map { |key, value| "&#{key}=#{escape(value)}" }.join
     Database.new("file:#{escape(name)}?vfs=hiqlite#{extra}", options)
   end
 

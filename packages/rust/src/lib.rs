@@ -28,16 +28,34 @@ pub struct Client {
     uri: String,
 }
 
+/// The settings of a [`Client`] and its clones.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ClientOptions<'a> {
+    /// Group commit: `"safe"`, `"full"` or `"off"`; `None`: the node's key `pipeline`. With `"full"`, what a transaction reads counts only once it
+    /// has committed.
+    pub pipeline: Option<&'a str>,
+}
+
 /// Unescaped, a name with `?` or `#` would open a plain file.
-fn uri_of(database: &str) -> String {
+fn escaped(text: &str) -> String {
     let escape = |byte: u8| if byte.is_ascii_alphanumeric() { char::from(byte).to_string() } else { format!("%{byte:02X}") };
-    format!("file:{}?vfs=hiqlite", database.bytes().map(escape).collect::<String>())
+    text.bytes().map(escape).collect()
+}
+
+fn uri_of(database: &str, options: ClientOptions<'_>) -> String {
+    let pipeline = options.pipeline.map(|mode| format!("&pipeline={}", escaped(mode))).unwrap_or_default();
+    format!("file:{}?vfs=hiqlite{pipeline}", escaped(database))
 }
 
 impl Client {
     /// Makes this process a node and opens a replicated database. `config`: the path of a TOML file or JSON text with its keys; `None`:
     /// `$HQL_CONFIG`, `./hiqlite.toml`, else one embedded node.
     pub fn start(config: Option<&str>, database: &str) -> Result<Self> {
+        Self::start_with(config, database, ClientOptions::default())
+    }
+
+    /// [`start`](Self::start) with options.
+    pub fn start_with(config: Option<&str>, database: &str, options: ClientOptions<'_>) -> Result<Self> {
         let boot = Connection::open_in_memory()?;
         let extension = extension::path()?;
         unsafe {
@@ -48,7 +66,7 @@ impl Client {
             Some(text) => boot.query_row("SELECT hql_start(?1)", [text], |_| Ok(()))?,
             None => boot.query_row("SELECT hql_start()", [], |_| Ok(()))?,
         }
-        Self::open(boot, uri_of(database))
+        Self::open(boot, uri_of(database, options))
     }
 
     /// Another client of the same node and database, with its own connections.

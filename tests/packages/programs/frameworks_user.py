@@ -41,10 +41,15 @@ def with_sqlalchemy(*statements, then=lambda: None):
 
 hiqlite.start(sys.argv[1])
 hiqlite.connect("app.db").executescript("SELECT hql_wait_healthy(); CREATE TABLE t(v)")
-settings.configure(DATABASES={"default": {"ENGINE": "hiqlite.django", "NAME": "app.db"}})
+DATABASE = {"ENGINE": "hiqlite.django", "NAME": "app.db"}
+settings.configure(DATABASES={"default": DATABASE, "wrong": {**DATABASE, "OPTIONS": {"pipeline": "fast"}}})
 django.setup()
 sqlalchemy.dialects.registry.register("hiqlite", "hiqlite.sqlalchemy", "Dialect")
 engine = sqlalchemy.create_engine("hiqlite:///app.db?timeout=30", connect_args={"check_same_thread": False})
+
+for connect, kinds in ((django.db.connections["wrong"].ensure_connection, django.db),
+                       (sqlalchemy.create_engine("hiqlite:///app.db?pipeline=fast").connect, sqlalchemy.exc)):
+    assert failure(kinds.OperationalError, connect) == (errors.Argument, None)
 
 with engine.connect().execution_options(isolation_level="AUTOCOMMIT") as db:
     db.execute(text("INSERT INTO t VALUES ('autocommit')"))

@@ -48,6 +48,12 @@ const db = open();
 db.exec('PRAGMA busy_timeout = 30000; SELECT hql_wait_healthy(); CREATE TABLE t(v UNIQUE)');
 
 assert.throws(() => db.exec('SELECT hql_lock()'), is('HQL_ARGUMENT'));
+if (driver === 'node:sqlite') {
+  const { DatabaseSync } = await import('node:sqlite');
+  // @ts-expect-error: there is no such mode
+  const wrong = uri('app.db', { pipeline: 'fast' });
+  assert.throws(() => new DatabaseSync(wrong), (error) => /safe, full or off/.test(errorOf(error)?.message ?? ''));
+}
 assert.throws(() => db.exec('INSERT INTO t VALUES (1), (1)'), is(undefined));
 const committed = Object.assign(new Error('disk I/O error'), { code: 'ERR_SQLITE_ERROR', errcode: 10 | (codes.HQL_COMMITTED << 8) });
 is('HQL_COMMITTED', 'committed')(new Error('of an ORM', { cause: committed }));

@@ -48,6 +48,9 @@ def typed_errors(db: sqlite3.Connection) -> None:
         db.executescript("SELECT hql_lock()")
     with raises(errors.Argument if HAS_CODES else sqlite3.OperationalError):
         hiqlite.connect("plain#.db")
+    with raises(errors.Argument if HAS_CODES else sqlite3.OperationalError) as caught:
+        hiqlite.connect("app.db", pipeline="fast")
+    assert not HAS_CODES or (isinstance(caught[0], hiqlite.Error) and "safe, full or off" in caught[0].detail)
     with raises(errors.Misuse, sqlite3.InterfaceError if HAS_CODES else sqlite3.ProgrammingError) as caught:
         db.execute("SELECT hql_fence('a', 1)")
     copy = pickle.loads(pickle.dumps(caught[0]))

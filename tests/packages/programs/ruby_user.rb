@@ -42,6 +42,7 @@ error = raises(Errors::Argument, Hiqlite::Error, SQLite3::SQLException) { db.exe
 equal [error.hql_code, error.code], ['HQL_ARGUMENT', 1]
 raises(Errors::Argument) { db.prepare('SELECT hql_lock()') { |statement| statement.execute.to_a } }
 raises(Errors::Argument, SQLite3::SQLException) { Hiqlite.open('plain#.db') }
+equal raises(Errors::Argument) { Hiqlite.open('app.db', pipeline: 'fast') }.detail.include?('safe, full or off'), true
 equal raises(SQLite3::ConstraintException) { db.execute('INSERT INTO t VALUES (1), (1)') }.is_a?(Hiqlite::Error), false
 equal Hiqlite.outcome(Errors.mark(SQLite3::IOException.new, Errors.code_of(19_978))), :committed
 

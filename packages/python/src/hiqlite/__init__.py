@@ -86,11 +86,13 @@ def start_once() -> None:
         start()
 
 
-def connect(database: str, *, consistency: str | None = None, at: str | None = None, **options: Any) -> sqlite3.Connection:
+def connect(database: str, *, consistency: str | None = None, at: str | None = None, pipeline: str | None = None,
+            **options: Any) -> sqlite3.Connection:
     """Opens a replicated database. `consistency`: the read consistency, "local", "bounded:500" or "linearizable". `at`: a time, such as
-    "2026-12-01T10:00:00Z": the database as it was then. `options`: those of sqlite3.connect()."""
+    "2026-12-01T10:00:00Z": the database as it was then. `pipeline`: group commit, "safe", "full" or "off"; with "full", what a
+    transaction reads counts only once its COMMIT has succeeded. `options`: those of sqlite3.connect()."""
     start_once()
-    parameters = [("consistency", consistency), ("at", at)]
+    parameters = [("consistency", consistency), ("at", at), ("pipeline", pipeline)]
     extra = "".join(f"&{name}={quote(value, safe=':')}" for name, value in parameters if value is not None)
     options.setdefault("factory", Connection)
     connection: sqlite3.Connection = sqlite3.connect(f"file:{quote(database)}?vfs=hiqlite{extra}", uri=True, **options)

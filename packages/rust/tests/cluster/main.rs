@@ -4,7 +4,7 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::time::Duration;
 
 use libhiqlite::rusqlite::{self, ffi, Connection, Error, Result};
-use libhiqlite::{params, Client, Code, ErrorExt, LockOptions, Outcome, Params, Row};
+use libhiqlite::{params, Client, ClientOptions, Code, ErrorExt, LockOptions, Outcome, Params, Row};
 use serde::Deserialize;
 
 #[derive(rust_embed::Embed)]
@@ -192,6 +192,8 @@ fn main() -> Result<()> {
     let mut client = Client::start(config.as_deref(), "app.db")?;
     client.wait_until_healthy_db()?;
     assert_eq!(code(Client::start(config.as_deref(), "plain#.db").map(drop)), Some(Code::Argument));
+    let wrong = Client::start_with(config.as_deref(), "app.db", ClientOptions { pipeline: Some("fast") }).map(drop).unwrap_err();
+    assert!(wrong.to_string().contains("safe, full or off"), "{wrong}");
     let committed = Error::SqliteFailure(ffi::Error::new(19978), None);
     assert_eq!((committed.hql_code().map(Code::name), committed.outcome()), (Some("HQL_COMMITTED"), Some(Outcome::Committed)));
     first_release(&mut client)?;

@@ -117,6 +117,7 @@ func main() {
 	if must(hiqlite.Open("plain#.db")).Ping() == nil {
 		log.Panic("a wrong name was opened")
 	}
+	failed(must(hiqlite.OpenWith("app.db", hiqlite.Options{Pipeline: "fast"})).Ping(), hiqlite.CodeArgument, hiqlite.OutcomeNone)
 	_, err := db.Exec("INSERT INTO t VALUES (1), (1)")
 	failed(err, 0, hiqlite.OutcomeNone)
 	failed(errors.New("another"), 0, hiqlite.OutcomeNone)

@@ -22,6 +22,10 @@ class DatabaseWrapper(base.DatabaseWrapper):
             parameters["database"] = f"file:{quote(name)}?vfs=hiqlite"
             parameters.setdefault("timeout", 30)
             hiqlite.start_once()
+        pipeline = parameters.pop("pipeline", None)  # of OPTIONS; sqlite3.connect() does not know it
+        if pipeline is not None:
+            uri = str(parameters["database"])
+            parameters["database"] = f"{uri}{'&' if '?' in uri else '?'}pipeline={quote(pipeline)}"
         return parameters
 
     def create_cursor(self, name: str | None = None) -> Any:
