@@ -16,7 +16,8 @@ using base::Result;
 using base::Status;
 
 constexpr std::size_t kCommittedReadMax = std::size_t{4} << 20;  // payload bytes of one read for the applier
-constexpr base::Micros kFullRetry = 200 * base::kMillisecond;    // a full log is asked again this often
+constexpr Index kAnyIndex{UINT64_MAX};
+constexpr base::Micros kFullRetry = 200 * base::kMillisecond;  // a full log is asked again this often
 
 wal::Append to_append(const raft::PersistJob& job) {
   wal::Append append;
@@ -42,6 +43,7 @@ void Driver::release() {
   pending_.clear();
   writing_.clear();
   committed_.clear();
+  answer_recorded(kAnyIndex);
 }
 
 void Driver::pump() {
@@ -100,7 +102,7 @@ void Driver::take(raft::Ready ready) {
 void Driver::flush() {
   if (in_flight_ || pending_.empty() || halted_) return;
   const std::uint64_t bytes_max = hooks_.batch_max();
-  if (bytes_max == 0) return;
+  if (bytes_max == 0) return answer_recorded(kAnyIndex);
   auto appends = std::make_shared<std::vector<wal::Append>>();
   std::uint64_t bytes = 0;
   for (raft::PersistJob& job : pending_) {
@@ -139,6 +141,7 @@ void Driver::persisted(const Status& status) {
   if (halted_) return;
   if (!status && status.error().code == Code::kFull) {
     if (!std::exchange(full_, true)) hooks_.full_changed(true);
+    answer_recorded(kAnyIndex);
     // Nothing was remembered: the same batch again, until there is space. Nothing later may overtake it.
     loop_.post_at(env_.now() + kFullRetry, [this] {
       if (!halted_) write(appends_);
@@ -156,6 +159,7 @@ void Driver::persisted(const Status& status) {
     core_->persisted(job.sequence);
     for (const raft::Message& message : job.then_send) hooks_.send(message);
   }
+  answer_recorded(core_->recorded_commit());
   pump();
 }
 
@@ -193,6 +197,18 @@ void Driver::hold_synced(std::function<void(Status)> held) {
              if (!status && !halted_) fail(status.error());
              held(status);
            });
+}
+
+void Driver::record_commit(base::Task done) {
+  if (!core_ || full_) return done();
+  recording_.emplace(core_->record_commit(), std::move(done));
+  answer_recorded(core_->recorded_commit());
+  loop_.post([this] { pump(); });
+}
+
+void Driver::answer_recorded(Index recorded) {
+  while (!recording_.empty() && recording_.begin()->first <= recorded)
+    loop_.post(std::move(recording_.extract(recording_.begin()).mapped()));
 }
 
 void Driver::release_synced() {

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -60,6 +61,8 @@ class Driver {
   // meanwhile. What is made durable from applied entries needs it (R8): sync points, checkpoints, the catalogue. Nests. An error holds nothing.
   void hold_synced(std::function<void(base::Status)> held);
   void release_synced();
+  // Writes the commit index, so that a restart knows it without a leader. `done` also runs when the log has no room for it.
+  void record_commit(base::Task done);
 
   // No more inputs reach the core and no completion is passed on (stop, poison).
   void halt() { halted_ = true; }
@@ -76,6 +79,7 @@ class Driver {
   void write(std::shared_ptr<std::vector<wal::Append>> appends);
   void persisted(const base::Status& status);
   void sync_later();
+  void answer_recorded(base::Index recorded);
   void fail(const base::Error& why);
   void drain_committed();
 
@@ -94,6 +98,7 @@ class Driver {
   std::vector<raft::PersistJob> pending_;  // collected while a batch is in flight
   std::vector<raft::PersistJob> writing_;
   std::shared_ptr<std::vector<wal::Append>> appends_;
+  std::multimap<base::Index, base::Task> recording_;  // record_commit()
   bool in_flight_ = false;
   bool sync_due_ = false;  // its timer runs, or the sync itself
   int holds_ = 0;          // hold_synced() without release_synced()

@@ -281,6 +281,14 @@ void Core::campaign() {
   if (!state_->is_leader() && state_->may_campaign()) state_->pre_campaign();
 }
 void Core::persisted(std::uint64_t sequence) { state_->persisted(sequence); }
+Index Core::record_commit() {
+  const Index commit = std::min(state_->commit, state_->log.durable());
+  if (state_->hard_handed.commit < commit) state_->commit_hint_due = true;
+  return commit;
+}
+
+Index Core::recorded_commit() const { return state_->hard_durable.commit; }
+
 void Core::disk_stalled(bool stalled) {
   state_->disk_stalled = stalled;
   state_->watch_disk();

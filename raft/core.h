@@ -220,6 +220,10 @@ class Core {
   // Job `sequence` and all before it are on the disk. It is harmless if
   // a truncation has removed entries of that job in the meantime (ABA).
   void persisted(std::uint64_t sequence);
+  // Has the next job write the commit index, as far as this node has its entries. Returns that index.
+  Index record_commit();
+  // The commit index in the hard state on the disk.
+  [[nodiscard]] Index recorded_commit() const;
   // Whether the disk has been slow for too long. A leader then hands
   // leadership to a peer with a better disk, but not too often.
   void disk_stalled(bool stalled);

@@ -25,7 +25,7 @@ bool Core::State::committed_waiting() const { return handed_to_apply < std::min(
 
 bool Core::State::has_ready() const {
   return pump_due || !out.empty() || log.has_unstable() || !held_new.empty() || hard.term != hard_handed.term ||
-         hard.voted_for != hard_handed.voted_for || committed_waiting();
+         hard.voted_for != hard_handed.voted_for || commit_hint_due || committed_waiting();
 }
 
 Ready Core::State::take_ready() {
@@ -33,7 +33,8 @@ Ready Core::State::take_ready() {
   pump_due = false;
   Ready ready = std::exchange(out, Ready{});
 
-  const bool hard_changed = hard.term != hard_handed.term || hard.voted_for != hard_handed.voted_for;
+  const bool hard_changed =
+      std::exchange(commit_hint_due, false) || hard.term != hard_handed.term || hard.voted_for != hard_handed.voted_for;
   if (log.has_unstable() || hard_changed) {
     PersistJob job;
     job.sequence = ++sequence;

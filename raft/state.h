@@ -168,6 +168,7 @@ struct Core::State {
   HardState hard_handed;   // as given to a persist job (`commit` is written only now and then)
   HardState hard_durable;  // on the disk
   std::deque<std::pair<std::uint64_t, HardState>> hard_jobs;
+  bool commit_hint_due = false;  // Core::record_commit()
   LogCache log;
   std::vector<std::pair<Index, Configuration>> configurations;  // ascending; the first is the one in force at the floor
   Index commit;

@@ -220,9 +220,13 @@ void ApplyQueue::pump(DatabaseId id) {
         if (!halted_) create(id, databases_[id].items.front());
       });
       return;
+    // A restart that found no files and did not know of the drop would take the database for damaged.
     case Effect::kDrop:
-      hooks_.sync_log([this, id] {
-        if (!halted_) drop(id);
+      hooks_.record_commit([this, id] {
+        if (halted_) return;
+        hooks_.sync_log([this, id] {
+          if (!halted_) drop(id);
+        });
       });
       return;
     default:

@@ -36,8 +36,9 @@ class ApplyQueue {
                        std::function<void(base::Result<std::vector<base::Entry>>)>)>
         read_log;
     std::function<void(std::function<void()> done)> sync_log;  // everything committed so far is on the disk of the log
-    std::function<void()> progressed;                          // applied() or a database changed
-    std::function<void()> met_full_disk;                       // what could not be published is tried again
+    std::function<void(std::function<void()> done)> record_commit;  // and a restart knows that it is committed
+    std::function<void()> progressed;                               // applied() or a database changed
+    std::function<void()> met_full_disk;                            // what could not be published is tried again
     std::function<void(const std::string& name, const base::Error&)> stopped;  // this database applies no more
   };
   ApplyQueue(base::Env& env, base::Lane& loop, base::Lane& apply, pages::ImageFactory& factory, Hooks hooks);

@@ -56,6 +56,7 @@ ApplyQueue::Hooks apply_hooks(Site& site, Hub& hub, Driver& driver, DiskRoom& ro
       done();
     });
   };
+  hooks.record_commit = [&driver](std::function<void()> done) { driver.record_commit(std::move(done)); };
   hooks.progressed = [&hub] { hub.progressed(); };
   hooks.met_full_disk = [&room] { room.met_full(); };
   hooks.stopped = [&site](const std::string& name, const Error& why) {

@@ -37,6 +37,26 @@ TEST(ThreeNodes, CreateAndDrop_OnAFollower) {
   EXPECT_EQ(cluster.image(follower)->operations(), std::vector<std::uint64_t>{again});
 }
 
+TEST(ThreeNodes, RestartRightAfterADrop_KnowsOfItWithoutAQuorum) {
+  Cluster cluster({.seed = 84});
+  make_healthy(cluster);
+  const NodeId leader = cluster.leader();
+  cluster.write(leader, 5 * kSecond);
+  settle(cluster);
+  ASSERT_TRUE(cluster.stop_cleanly(leader));  // so its catalogue has the database
+  cluster.start(leader);
+  settle(cluster);
+  std::optional<base::Status> dropped;
+  cluster.node(leader)->drop_database(sim::kDatabase, cluster.node(leader)->now() + 10 * kSecond,
+                                      [&](base::Status status) { dropped = status; });
+  ASSERT_TRUE(cluster.run_until([&] { return dropped.has_value(); }, 15 * kSecond)) << cluster.dump();
+  ASSERT_TRUE(dropped->has_value());
+  for (const NodeId id : cluster.ids()) cluster.stop(id, Cluster::Stop::kKill);
+  cluster.start(leader);
+  cluster.run_for(3 * kSecond);
+  EXPECT_TRUE(cluster.node(leader)->status().databases.empty()) << cluster.dump();
+}
+
 // The followers commit and apply the drop while the leader's own sync still runs.
 TEST(ThreeNodes, WriteAfterADropThatTheLeaderHasNotApplied_GoesToTheNextDatabase) {
   Cluster cluster({.seed = 87, .databases_max = 2});
