@@ -20,6 +20,8 @@ constexpr Micros kAskAgain = 3 * base::kSecond;
 constexpr Micros kGiveUp = 30 * base::kSecond;
 constexpr std::uint64_t kFewPages = 4096;  // a round that moved less is short enough to be repeated as the last one
 constexpr int kRoundsMax = 6;
+// Requests for pages at a time. So the sender reads and compresses, the network carries, and this node stores side by side.
+constexpr std::size_t kWindow = 4;
 
 std::string folder_of(const std::string& data_dir) { return data_dir + "/copy"; }
 
@@ -64,25 +66,28 @@ void CopyFetch::ask(CopyRequest request, OnBody on_body) {
   request.fixed = fixed_;
   request.number = ++last_number_;
   peers_.send(source_, base::Channel::kData, FrameKind::kCopy, encode(request));
-  asked_ = {std::move(request), std::move(on_body), site_.now(), site_.now()};
+  if (asked_.empty()) silent_since_ = site_.now();
+  asked_[last_number_] = {std::move(request), std::move(on_body)};
 }
 
 void CopyFetch::on_reply(const Peer& from, const Frame& frame) {
   auto reply = decode_copy_reply(frame.body);
   if (!reply) return peers_.reject(from.member.id, frame);
-  if (!asked_ || from.member.id != source_ || reply->copy != copy_ || reply->number != asked_->request.number) return;
-  const OnBody on_body = std::move(asked_->on_body);
-  asked_.reset();
+  if (from.member.id != source_ || reply->copy != copy_) return;
+  const auto asked = asked_.extract(reply->number);
+  if (asked.empty()) return;
+  silent_since_ = site_.now();
   if (!reply->body) return finish(reply->body.error());
-  on_body(*reply->body);
+  asked.mapped().on_body(*reply->body);
 }
 
 void CopyFetch::tick() {
-  if (!asked_ || site_.now() - asked_->at < kAskAgain) return;
-  if (site_.now() - asked_->first_at > kGiveUp || !peers_.connected(source_))
+  if (asked_.empty() || site_.now() - std::max(silent_since_, repeated_at_) < kAskAgain) return;
+  if (site_.now() - silent_since_ > kGiveUp || !peers_.connected(source_))
     return finish(base::make_error(Code::kTimeout, site_.node_name(source_) + " does not answer"));
-  asked_->at = site_.now();
-  peers_.send(source_, base::Channel::kData, FrameKind::kCopy, encode(asked_->request));
+  repeated_at_ = site_.now();
+  for (const auto& [number, asked] : asked_)
+    peers_.send(source_, base::Channel::kData, FrameKind::kCopy, encode(asked.request));
 }
 
 void CopyFetch::peer_down(base::NodeId peer) {
@@ -95,7 +100,10 @@ void CopyFetch::cancel() {
 }
 
 void CopyFetch::finish(Result<Copied> result) {
-  asked_.reset();
+  asked_.clear();
+  received_.clear();
+  unstored_ = 0;
+  storing_ = false;
   if (result) spools_.clear();  // the result has them
   if (peers_.connected(source_)) {
     CopyRequest end;
@@ -184,23 +192,31 @@ void CopyFetch::take_hashes(std::uint64_t first, const CopyHashes& hashes) {
 }
 
 void CopyFetch::ask_pages() {
-  if (wanted_.empty()) return next_hash_ != 0 ? ask_hashes(next_hash_) : database_done();
+  if (wanted_.empty() && unstored_ == 0) return next_hash_ != 0 ? ask_hashes(next_hash_) : database_done();
   const CatalogueRow& row = left_.front();
-  const std::size_t count = std::min(wanted_.size(), kCopyPageBytesMax / row.page_size);
-  std::vector<Wanted> asked(wanted_.begin(), wanted_.begin() + static_cast<std::ptrdiff_t>(count));
-  wanted_.erase(wanted_.begin(), wanted_.begin() + static_cast<std::ptrdiff_t>(count));
-  CopyRequest request;
-  request.kind = CopyRequest::Kind::kPages;
-  request.db = row.id;
-  for (const Wanted& each : asked) request.pages.push_back(each.page);
-  ask(std::move(request), [this, asked](const Bytes& body) { take_pages(asked, body); });
+  for (; !wanted_.empty() && unstored_ < kWindow; ++unstored_) {
+    const std::size_t count = std::min(wanted_.size(), kCopyPageBytesMax / row.page_size);
+    std::vector<Wanted> asked(wanted_.begin(), wanted_.begin() + static_cast<std::ptrdiff_t>(count));
+    wanted_.erase(wanted_.begin(), wanted_.begin() + static_cast<std::ptrdiff_t>(count));
+    CopyRequest request;
+    request.kind = CopyRequest::Kind::kPages;
+    request.db = row.id;
+    for (const Wanted& each : asked) request.pages.push_back(each.page);
+    ask(std::move(request), [this, asked](const Bytes& body) {
+      received_.push_back({asked, body});
+      store_next();
+    });
+  }
 }
 
 // In a round that is not the last one a page may have changed since its hash was sent: the next round asks for it again.
-void CopyFetch::take_pages(const std::vector<Wanted>& asked, Bytes compressed) {
+void CopyFetch::store_next() {
+  if (received_.empty() || std::exchange(storing_, true)) return;
+  Received next = std::move(received_.front());
+  received_.pop_front();
   const CatalogueRow row = left_.front();
-  site_.parts.maintenance->post([this, copy = copy_, fixed = fixed_, row, spool = spool_of(row.id), asked,
-                                 compressed = std::move(compressed)]() mutable {
+  site_.parts.maintenance->post([this, copy = copy_, fixed = fixed_, row, spool = spool_of(row.id),
+                                 asked = std::move(next.pages), compressed = std::move(next.compressed)]() mutable {
     base::Env& env = *site_.parts.env;
     const std::string folder = folder_of(site_.config.data_dir);
     const auto store = [&]() -> Result<std::shared_ptr<PageSpool>> {
@@ -228,6 +244,9 @@ void CopyFetch::take_pages(const std::vector<Wanted>& asked, Bytes compressed) {
       moved_ += count;
       progress_.pages_done += count;
       progress_.pages_moved += count;
+      --unstored_;
+      storing_ = false;
+      store_next();
       ask_pages();
     });
   });

@@ -59,13 +59,17 @@ class CopyFetch {
     pages::PageNo page = 0;
     std::uint64_t hash = 0;
   };
+  struct Received {
+    std::vector<Wanted> pages;
+    base::Bytes compressed;
+  };
   void ask(CopyRequest request, OnBody on_body);
   void begin_round(bool fixed);
   void next_database();
   void ask_hashes(std::uint64_t first);
   void take_hashes(std::uint64_t first, const CopyHashes& hashes);
   void ask_pages();
-  void take_pages(const std::vector<Wanted>& asked, base::Bytes compressed);
+  void store_next();
   void database_done();
   void round_done();
   void ask_shared();
@@ -93,19 +97,21 @@ class CopyFetch {
   pages::Replacement state_;
   std::uint64_t next_hash_ = 0;  // the page from which on hashes are still to be asked for; 0: none
   std::deque<Wanted> wanted_;
+  std::size_t unstored_ = 0;       // requests for pages, from their sending until their pages are in the spool
+  std::deque<Received> received_;  // their replies; one is stored at a time
+  bool storing_ = false;
   std::map<base::DatabaseId, std::shared_ptr<PageSpool>> spools_;  // shared with tasks, and with the result
 
   std::vector<CopiedDatabase> copied_;
   std::uint64_t shared_bytes_ = 0;
 
-  // The request that is not answered yet.
   struct Asked {
     CopyRequest request;
     OnBody on_body;
-    base::Micros first_at = 0;
-    base::Micros at = 0;
   };
-  std::optional<Asked> asked_;
+  std::map<std::uint64_t, Asked> asked_;  // by number: the requests that are not answered yet
+  base::Micros silent_since_ = 0;         // the last reply, or the request that came after all replies
+  base::Micros repeated_at_ = 0;
   std::uint64_t last_number_ = 0;
 };
 
