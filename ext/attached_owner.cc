@@ -5,6 +5,7 @@
 
 #include "base/os/posix_env.h"
 #include "ext/owner_line.h"
+#include "server/idle_lines.h"
 #include "server/lease_page.h"
 #include "server/new_owner.h"
 #include "server/rpc/attached_call.h"
@@ -21,6 +22,9 @@ class RealOwner final : public vfs::Owner {
  public:
   RealOwner(server::NodePlace place, Micros commit_timeout)
       : place_(std::move(place)), commit_timeout_(commit_timeout) {}
+  ~RealOwner() override { server::close_idle_lines(place_.data_dir); }
+  RealOwner(const RealOwner&) = delete;
+  RealOwner& operator=(const RealOwner&) = delete;
 
   std::unique_ptr<vfs::OwnerLine> line(const std::string& database) override {
     return make_owner_line(place_, database);
@@ -50,9 +54,13 @@ class RealOwner final : public vfs::Owner {
     HQL_TRY(server::ask_owner(place_, {.op = rpc::Op::kWaitIndex, .number = 0, .timeout_ms = timeout}, timeout));
     return {};
   }
-  base::Status checkpoint(const std::string& database, Micros deadline) override {
-    HQL_TRY(server::ask_owner(place_, {.op = rpc::Op::kCheckpoint, .text = database}, ms_until(deadline)));
-    return {};
+  base::Status checkpoint(const std::string& database, vfs::CheckpointMode mode, Micros deadline) override {
+    const auto ask = [&](rpc::Op op) {
+      return server::ask_owner(place_, {.op = op, .text = database}, ms_until(deadline));
+    };
+    auto reply = ask(mode == vfs::CheckpointMode::kTruncate ? rpc::Op::kTruncateWal : rpc::Op::kCheckpoint);
+    if (!reply && reply.error().code == base::Code::kProtocol) reply = ask(rpc::Op::kCheckpoint);  // an earlier release
+    return reply ? base::ok() : reply.error();
   }
   Micros commit_timeout() override { return commit_timeout_; }
 

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "ext/old_owner.h"
 #include "server/mark.h"
 #include "server/rpc/attached_call.h"
 #include "server/service/ask.h"
@@ -16,6 +17,7 @@ using base::Code;
 using base::Micros;
 using base::Result;
 using vfs::OutcomeKind;
+using GiveUp = vfs::ShimDatabase::GiveUp;
 
 constexpr std::uint32_t kEndMs = 5000;
 constexpr Micros kNewOwnerMax = 10 * base::kSecond;
@@ -39,18 +41,19 @@ class Line final : public vfs::OwnerLine {
   Line(server::NodePlace place, std::string database)
       : place_(std::move(place)), database_(std::move(database)), mark_(place_.data_dir, server::kWriters) {}
 
-  Result<vfs::Tip> take_turn(base::DatabaseId db, const vfs::TurnWish& wish) override {
+  Result<vfs::Tip> lock(base::DatabaseId db, const vfs::LockRequest& request, const GiveUp& give_up) override {
     // After a refusal the deadline is near. That is no time to find a new owner.
-    const Micros owner_by = std::max(wish.deadline, base::now() + kNewOwnerMax);
-    const Micros time = wish.deadline - base::now();
-    auto turn = ask_for_turn(db, wish, time);
-    while (!turn && is_gone(turn.error()) && !wish.only_looks && base::now() < owner_by) {
+    const Micros owner_by = std::max(request.deadline, base::now() + kNewOwnerMax);
+    const Micros time = request.deadline - base::now();
+    held_ = Held::kNothing;
+    auto turn = ask_for_lock(db, request, time, give_up);
+    while (!turn && is_gone(turn.error()) && !request.reserves && base::now() < owner_by) {
       HQL_TRY(server::find_new_owner(place_, owner_by));
-      turn = ask_for_turn(db, wish, time);
+      turn = ask_for_lock(db, request, time, give_up);
     }
     if (!turn) return turn.error();
-    owed_end_ = true;
-    if (!wish.only_looks) static_cast<void>(mark_.set_beside_owner());
+    held_ = request.reserves ? Held::kReservation : Held::kLock;
+    if (!request.reserves) static_cast<void>(mark_.set_beside_owner());
     lost_ = {db, turn->ticket, turn->tip.published, {}};
     size_ = turn->tip.page_count;
     return std::move(turn->tip);
@@ -60,9 +63,12 @@ class Line final : public vfs::OwnerLine {
     HQL_ASSIGN(turn, rpc::decode_turn(reply));
     return std::move(turn.tip);
   }
-  void end_turn() override {
+  // When a ROLLBACK returns, no other connection may find the lock taken. Nobody is refused because of a reservation.
+  void unlock() override {
     mark_.clear();
-    if (std::exchange(owed_end_, false) && line_ != nullptr)
+    const Held held = std::exchange(held_, Held::kNothing);
+    if (held == Held::kLock) static_cast<void>(ask_owner({.op = rpc::Op::kEndWrite}, kEndMs));
+    if (held == Held::kReservation && line_ != nullptr)
       static_cast<void>(line_->tell(rpc::encode(rpc::Call{.op = rpc::Op::kEndWrite}), kEndMs));
   }
   bool await_group(std::uint64_t group, Micros deadline) override {
@@ -72,12 +78,16 @@ class Line final : public vfs::OwnerLine {
     const auto committed = reply ? rpc::decode_number(*reply) : reply.error();
     return committed && *committed != 0;
   }
-  vfs::Commit commit(const vfs::Change& change, const base::Task& pass_on) override {
-    if (old_owner_) return commit_at_old_owner(change);
+  vfs::Commit commit(const vfs::Change& change) override {
+    if (old_owner_) {
+      vfs::Commit commit = commit_at_old_owner(
+          asker(), place_, change, [this] { unlock(); }, unanswered());
+      if (commit.outcome.kind == OutcomeKind::kCommitted) commit.digest = digest_after(change, size_);
+      return commit;
+    }
     const rpc::Call call{
         .op = rpc::Op::kJoinGroup, .timeout_ms = ms_until(change.deadline), .request = rpc::encode(change)};
-    owed_end_ = false;
-    pass_on();
+    held_ = Held::kNothing;
     const auto reply = ask_owner(call, ms_until(change.published_by()));
     if (!reply && reply.error().code != Code::kUnknownOutcome) return {{OutcomeKind::kNotApplied, {}, reply.error()}};
     if (!reply && line_ == nullptr) return find_commit(change);
@@ -101,8 +111,11 @@ class Line final : public vfs::OwnerLine {
   }
 
  private:
-  Result<rpc::Turn> ask_for_turn(base::DatabaseId db, const vfs::TurnWish& wish, Micros time) {
-    const std::uint32_t timeout = ms_of(std::max(time, wish.patience));
+  enum class Held : std::uint8_t { kNothing, kReservation, kLock };  // what the owner keeps for this line
+
+  Result<rpc::Turn> ask_for_lock(base::DatabaseId db, const vfs::LockRequest& request, Micros time,
+                                 const GiveUp& give_up) {
+    const std::uint32_t timeout = ms_of(std::max(time, request.patience));
     HQL_TRY(connect(timeout));
     const auto gone_if_cut = [this](const base::Error& why) {
       const bool cut = line_ == nullptr && (why.code == Code::kUnknownOutcome || why.code == Code::kLeaseLost);
@@ -113,14 +126,14 @@ class Line final : public vfs::OwnerLine {
                                     .text = database_,
                                     .number = db.value,
                                     .timeout_ms = ms_of(time),
-                                    .request = rpc::encode(wish),
-                                    .wait_ms = ms_of(wish.patience + base::kMillisecond - 1)},
-                                   timeout);
+                                    .request = rpc::encode(request),
+                                    .wait_ms = ms_of(request.patience + base::kMillisecond - 1)},
+                                   timeout, give_up);
       if (reply) return rpc::decode_turn(*reply);
       if (reply.error().code != Code::kProtocol) return gone_if_cut(reply.error());
       old_owner_ = true;
     }
-    auto turn = turn_at_old_owner(db, wish, time);
+    auto turn = lock_at_old_owner(asker(), database_, db, request, time);
     return turn ? std::move(turn) : gone_if_cut(turn.error());
   }
 
@@ -131,8 +144,8 @@ class Line final : public vfs::OwnerLine {
     const pages::PageNo size_before = size_;
     while (base::now() < change.deadline && server::find_new_owner(place_, change.deadline)) {
       const auto tip =
-          take_turn(lost.db, {vfs::PipelineMode::kOff, true, change.deadline, change.deadline - base::now()});
-      end_turn();
+          lock(lost.db, {vfs::PipelineMode::kOff, true, change.deadline, change.deadline - base::now()}, {});
+      unlock();
       if (!tip &&
           (is_gone(tip.error()) || base::code_info(tip.error().code).sqlite == base::code_info(Code::kBusy).sqlite))
         continue;
@@ -151,44 +164,8 @@ class Line final : public vfs::OwnerLine {
                                                        "other one did in time; the transaction may still be committed");
   }
 
-  // --- an owner without a pipeline: the turn is WRITER, and its applier publishes what this line leaves unpublished ---
-
-  Result<rpc::Turn> turn_at_old_owner(base::DatabaseId db, const vfs::TurnWish& wish, Micros time) {
-    rpc::Call call{.op = rpc::Op::kBeginWrite, .text = database_, .number = db.value, .wait_ms = ms_of(time)};
-    auto reply = wish.only_looks ? base::make_error(Code::kBusy, "") : ask_owner(call, call.wait_ms);
-    if (!reply && reply.error().code == Code::kBusy) {
-      const rpc::Call expect{
-          .op = rpc::Op::kExpectWrite, .text = database_, .number = db.value, .wait_ms = ms_of(wish.patience)};
-      HQL_ASSIGN(answer, ask_owner(expect, expect.wait_ms));
-      HQL_ASSIGN(reserved, rpc::decode_number(answer));
-      if (reserved == 0) return base::make_error(Code::kBusy, "another transaction writes to " + database_);
-      if (wish.only_looks) return rpc::Turn{};
-      reply = ask_owner(call, call.wait_ms);
-    }
-    HQL_ASSIGN(begun, reply ? rpc::decode_write_begun(*reply) : reply.error());
-    return rpc::Turn{
-        {},
-        {begun.grant, vfs::PipelineMode::kOff, begun.state.last, {}, {}, begun.state.digest, begun.state.page_count}};
-  }
-
-  vfs::Commit commit_at_old_owner(const vfs::Change& change) {
-    const std::uint32_t timeout = ms_until(change.deadline);
-    const auto reply = ask_owner(
-        {.op = rpc::Op::kCommit, .timeout_ms = timeout, .request = rpc::encode_commit(change.tx, change.changed)},
-        timeout);
-    end_turn();
-    if (!reply && reply.error().code != Code::kUnknownOutcome) return {{OutcomeKind::kNotApplied, {}, reply.error()}};
-    const auto outcome = reply ? rpc::decode_outcome(*reply) : unanswered();
-    if (!outcome) return {{OutcomeKind::kUnknown, {}, outcome.error()}};
-    vfs::Commit commit{*outcome};
-    if (outcome->kind != OutcomeKind::kCommitted) return commit;
-    const std::uint32_t wait = std::max(ms_until(change.published_by()), kEndMs);
-    const auto published = server::ask_owner(
-        place_, {.op = rpc::Op::kWaitIndex, .number = outcome->id.index.value, .timeout_ms = wait}, wait);
-    if (!published) commit.outcome.error = published.error();
-    commit.published = published.has_value();
-    commit.digest = digest_after(change, size_);
-    return commit;
+  AskOnLine asker() {
+    return [this](const rpc::Call& call, std::uint32_t timeout_ms) { return ask_owner(call, timeout_ms); };
   }
 
   base::Status connect(std::uint32_t timeout_ms) {
@@ -200,9 +177,9 @@ class Line final : public vfs::OwnerLine {
   }
 
   // A line that was cut is not made again inside a transaction: the owner has ended that one.
-  Result<Bytes> ask_owner(const rpc::Call& call, std::uint32_t timeout_ms) {
+  Result<Bytes> ask_owner(const rpc::Call& call, std::uint32_t timeout_ms, const GiveUp& give_up = {}) {
     if (line_ == nullptr) return ended();
-    auto reply = server::ask(*line_, call, timeout_ms);
+    auto reply = line_->call_unless(give_up, rpc::encode(call), server::answer_time(timeout_ms) / base::kMillisecond);
     if (reply || line_->connected()) return reply;
     line_.reset();
     return reply.error().code == Code::kNotStarted ? ended() : reply;
@@ -213,8 +190,8 @@ class Line final : public vfs::OwnerLine {
   server::Mark mark_;
   std::unique_ptr<net::LocalClient> line_;
   bool old_owner_ = false;  // it does not know kTakeTurn
-  bool owed_end_ = false;   // the owner keeps a turn or a reservation for this line
-  // Of the last turn.
+  Held held_ = Held::kNothing;
+  // Of the last lock.
   rpc::LostCommit lost_;
   pages::PageNo size_ = 0;
 };

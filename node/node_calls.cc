@@ -26,6 +26,8 @@ void NodeImpl::acquire_lease(DatabaseId db, std::function<void(Result<vfs::Grant
 
 bool NodeImpl::leased_elsewhere(DatabaseId db) { return rooms_->databases.leases().is_elsewhere(db); }
 
+bool NodeImpl::lease_is_called_back(DatabaseId db) { return rooms_->databases.leases().is_called_back(db); }
+
 bool NodeImpl::resume_lease(DatabaseId db, base::LeaseId lease) { return rooms_->databases.leases().resume(db, lease); }
 
 void NodeImpl::release_lease(DatabaseId db, base::LeaseId lease, bool wrote) {

@@ -41,8 +41,9 @@ struct ImageStatus {
   PageNo page_count = 0;
   std::string writer;  // "", "local connection", "executor", "applier"
   std::string apply_blocked_by;
-  // Env::now() at the moment since which the local transaction that holds WRITER is doomed, or overdue although it is committed. 0: neither.
+  // Since when (Env::now()) an attached library that writes the -wal itself holds WRITER with a transaction that is doomed or overdue. 0: none does.
   base::Micros doomed_since = 0;
+  std::uint64_t commit_waits = 0;  // how often a transaction has waited for the commit before it (ARCHITECTURE 5.3)
 };
 
 // An open write transaction that keeps others from writing (ARCHITECTURE 5.2).

@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "base/os/spawn.h"
+#include "server/idle_lines.h"
 #include "server/mark.h"
 #include "server/service/ask.h"
 
@@ -138,18 +139,26 @@ base::Result<base::Bytes> ask_owner(const NodePlace& place, const rpc::Call& req
   const auto failed = [&](const base::Error& error) { return rpc::final_error(request, lost, error); };
   std::optional<rpc::Call> later;  // with the time that is left
   while (true) {
-    const auto line = line_to_owner(place, later ? ms_left(deadline) : timeout_ms);
+    base::Result<std::unique_ptr<net::LocalClient>> line = take_idle_line(place.data_dir);
+    const bool was_idle = *line != nullptr;
+    if (!was_idle) line = line_to_owner(place, later ? ms_left(deadline) : timeout_ms);
     if (!line) return failed(line.error());
     if (!later && base::now() - begin >= kWatchEvery) later = request;
     if (later) later->timeout_ms = std::min(later->timeout_ms, ms_left(deadline));
     auto reply = later ? ask(**line, *later, ms_left(deadline)) : ask(**line, request, timeout_ms);
-    if (reply) return reply;
+    if (reply) {
+      // Locks and topics belong to the connection, and must end with it.
+      if (request.op != rpc::Op::kLock && request.op != rpc::Op::kListen)
+        keep_idle_line(place.data_dir, std::move(*line));
+      return reply;
+    }
     const bool unknown = reply.error().code == base::Code::kUnknownOutcome;
     // An owner that stops says that it does not know, and then that it has stopped. The next one knows.
-    const bool gone = (*line)->connected() ? lost && reply.error().code == base::Code::kStopped
+    const bool gone = (*line)->connected() ? (lost || was_idle) && reply.error().code == base::Code::kStopped
                                            : reply.error().code == base::Code::kNotStarted;
     const bool goes_on = unknown ? rpc::may_repeat(request) : gone;
     if (!goes_on || base::now() >= deadline) return failed(reply.error());
+    close_idle_lines(place.data_dir);
     if (unknown) lost = reply.error();
     if (!later) later = request;
     wait_for_next_owner();

@@ -3,19 +3,20 @@
 hql_library(vfs
   SOURCES
     shim.cc sqlite_api.cc
-    image/checkpoint.cc image/database_digest.cc image/database_impl.cc image/database_turns.cc image/database_view.cc
-    image/database_writer.cc image/held_file.cc
+    image/backfill.cc image/checkpoint.cc image/database_digest.cc image/database_impl.cc
+    image/database_pipeline.cc image/database_view.cc image/database_writer.cc image/held_file.cc
     image/images.cc image/internal_vfs.cc image/keeper.cc image/lock_file.cc image/open_files.cc image/page_view.cc image/publish.cc image/recovery.cc
     image/rest.cc image/rot.cc image/sync_point.cc image/wal_index.cc image/wal_room.cc image/wal_writer.cc image/writeback.cc
+    lock/busy_wait.cc lock/connection_lock.cc old_library/access.cc
     mapped/empty_file.cc mapped/mapped_open.cc mapped/mappings.cc mapped/path_record.cc mapped/placeholder.cc
-    pipeline/group.cc pipeline/invariants.cc pipeline/pipeline.cc
+    pipeline/group.cc pipeline/invariants.cc pipeline/pipeline.cc pipeline/pipeline_lock.cc pipeline/write_lock.cc
     process/attached_database.cc process/attached_node.cc process/child_file.cc process/fork.cc process/moved_file.cc
     shim/blind_insert.cc
     shim/capture.cc shim/chain_writer.cc shim/connection_table.cc shim/failed_commit.cc shim/first_pragmas.cc
     shim/held_commit.cc shim/interrupt.cc shim/last_error.cc
     shim/names.cc shim/open_check.cc shim/open_file.cc shim/other_databases.cc shim/postponed_commit.cc
-    shim/read_level.cc shim/read_level_name.cc shim/read_turn.cc
+    shim/read_level.cc shim/read_level_name.cc
     shim/refusals.cc shim/running_statement.cc shim/shim_connection.cc shim/shim_file.cc
-    shim/wal_file.cc shim/writer_lock.cc shim/writer_queue.cc
+    shim/wal_file.cc shim/user_checkpoint.cc
     snapshot/blind_statements.cc snapshot/guard.cc snapshot/private_wal.cc snapshot/read_pin.cc snapshot/snapshot.cc snapshot/write_guess.cc
   DEPS pages base)

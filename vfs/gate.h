@@ -79,18 +79,8 @@ class Gate {
   virtual ~Gate() = default;
   // An error when nothing can be committed through this node any
   // more, whoever leads: kPoisoned, kDiverged, kSuperseded, kStopped.
-  // Called before WRITER is asked for, because a lane that failed may still hold WRITER.
+  // Called before the write lock is asked for, because a lane that failed may never grant it.
   virtual base::Status still_alive() = 0;
-  // A transaction of another node has the lease, so a question for the turn would get kBusy at once. Any thread.
-  virtual bool leased_elsewhere(base::DatabaseId db) = 0;
-  // A transaction that is too large for one entry is a chain (R15): first parts, then the final entry. All
-  // of them carry the origin that new_origin() has given to the transaction.
-  virtual base::Origin new_origin(base::DatabaseId db) = 0;
-  // Proposes the next part. `done` is called when the log has committed it. After an error the
-  // transaction is surely not applied, and nothing but abort_chain() may follow.
-  virtual void submit_part(pages::TxPart part, base::Micros deadline, std::function<void(base::Status)> done) = 0;
-  // Ends a chain that was not committed. The caller still holds WRITER.
-  virtual void abort_chain(const pages::TxAbort& chain) = 0;
   // Creates a database on all nodes. `done` gets its id when this node has applied the creation and opened it. If a
   // database of this name exists, that is a success too, with its id.
   virtual void create_database(pages::CreateDatabase create, base::Micros deadline,
@@ -123,8 +113,8 @@ class OwnerGate : public Gate {
  public:
   // kFull: this node cannot publish what others commit, because its disk is full. Who has the lease and waits for that gives it back. Any thread.
   virtual base::Status can_publish() = 0;
-  // A connection wants WRITER of a database that no local connection holds. Errors: kNoQuorum,
-  // kWaitingForNodes, kStopped, kPoisoned, kFull, kBusy (a transaction of another node comes first).
+  // A connection waits for the write lock. Errors: kNoQuorum, kWaitingForNodes, kStopped, kPoisoned, kFull, and kBusy: the deadline
+  // has passed, or leased_elsewhere() has just become true. The node keeps its place in the leader's queue.
   // If this node has the lease and it is free, `done` is called inside the call.
   virtual void acquire_lease(base::DatabaseId db, std::function<void(base::Result<Grant>)> done) = 0;
   // Another transaction wants to run under this lease, before the ones that have used it are decided. It may have been released since.
@@ -132,7 +122,19 @@ class OwnerGate : public Gate {
   virtual bool resume_lease(base::DatabaseId db, base::LeaseId lease) = 0;
   // Nobody uses the lease any more. `wrote`: a transaction was proposed under it. That one may still be undecided.
   virtual void release_lease(base::DatabaseId db, base::LeaseId lease, bool wrote) = 0;
-  // Proposes the transaction. The caller holds WRITER. Only the log decides the outcome (R7).
+  // The leader has said that this node will not get the lease soon. Any thread; calls nothing back.
+  virtual bool leased_elsewhere(base::DatabaseId db) = 0;
+  // This node has the lease, and another node waits for it. Any thread; calls nothing back.
+  virtual bool lease_is_called_back(base::DatabaseId db) = 0;
+  // A transaction that is too large for one entry is a chain (R15): first parts, then the final entry. All
+  // of them carry the origin that new_origin() has given to the transaction.
+  virtual base::Origin new_origin(base::DatabaseId db) = 0;
+  // Proposes the next part. `done` is called when the log has committed it. After an error the
+  // transaction is surely not applied, and nothing but abort_chain() may follow.
+  virtual void submit_part(pages::TxPart part, base::Micros deadline, std::function<void(base::Status)> done) = 0;
+  // Ends a chain that was not committed.
+  virtual void abort_chain(const pages::TxAbort& chain) = 0;
+  // Proposes the transaction. Only the log decides the outcome (R7).
   virtual void submit(Submission submission, std::function<void(Outcome)> done) = 0;
   // Makes sure that everything this node has applied is on the disk of its log, and stays so
   // until release_log(). Sync points and checkpoints happen in between (R8). With log_sync =

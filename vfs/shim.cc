@@ -149,10 +149,10 @@ int x_randomness(sqlite3_vfs* self, int size, char* out) noexcept {
 }
 
 // sqliteDefaultBusyCallback() sleeps through this function. A thread that
-// waits for WRITER sleeps in our queue instead, until it is its turn.
+// waits for the write lock spends that time in the queue instead (vfs/lock/busy_wait.h).
 int x_sleep(sqlite3_vfs* self, int microseconds) noexcept {
   return boundary(microseconds, [&] {
-    if (const int left = sleep_in_queue(microseconds); left > 0) lower_of_vfs(self)->xSleep(lower_of_vfs(self), left);
+    if (!defer_sleep(microseconds)) lower_of_vfs(self)->xSleep(lower_of_vfs(self), microseconds);
     return microseconds;
   });
 }

@@ -91,9 +91,11 @@ base::Error LocalClient::refusal_or(std::uint64_t id, base::Error error) {
 }
 
 // Returns when a reply has begun to arrive, or at the deadline.
-base::Status LocalClient::await_reply(base::Micros deadline, const Meanwhile& meanwhile) {
+base::Status LocalClient::await_reply(base::Micros deadline, const Meanwhile& meanwhile,
+                                      const std::function<bool()>& give_up) {
   while (socket_->wait(std::min(deadline, now() + kMeanwhileEvery)) == ClientSocket::Io::kLate && now() < deadline) {
-    const base::Bytes more = meanwhile();
+    if (give_up && give_up()) return base::make_error(base::Code::kInterrupted, "the request was given up");
+    const base::Bytes more = meanwhile ? meanwhile() : base::Bytes();
     if (!more.empty()) HQL_TRY(send_request(next_id_++, more, deadline));
   }
   return base::ok();
@@ -101,12 +103,22 @@ base::Status LocalClient::await_reply(base::Micros deadline, const Meanwhile& me
 
 base::Result<base::Bytes> LocalClient::call(base::ByteView request, std::int64_t timeout_ms,
                                             const Meanwhile& meanwhile) {
+  return exchange(request, timeout_ms, meanwhile, {});
+}
+
+base::Result<base::Bytes> LocalClient::call_unless(const std::function<bool()>& give_up, base::ByteView request,
+                                                   std::int64_t timeout_ms) {
+  return exchange(request, timeout_ms, {}, give_up);
+}
+
+base::Result<base::Bytes> LocalClient::exchange(base::ByteView request, std::int64_t timeout_ms,
+                                                const Meanwhile& meanwhile, const std::function<bool()>& give_up) {
   if (request.size() > kLocalRequestMax) return too_large(request.size());
   const base::Micros deadline = now() + timeout_ms * base::kMillisecond;
   if (!connected()) HQL_TRY(open_socket(deadline));
   const std::uint64_t id = next_id_++;
   auto sent = send_request(id, request, deadline);
-  if (sent && meanwhile) sent = await_reply(deadline, meanwhile);
+  if (sent && (meanwhile || give_up)) sent = await_reply(deadline, meanwhile, give_up);
   if (!sent) {
     close_socket();
     return sent.error();

@@ -41,6 +41,9 @@ class LocalClient {
   // that it returns are sent as another request, whose reply nobody gets.
   using Meanwhile = std::function<base::Bytes()>;
   base::Result<base::Bytes> call(base::ByteView request, std::int64_t timeout_ms, const Meanwhile& meanwhile = {});
+  // As call(), but asks `give_up` in the place of `meanwhile`, if there is one. True closes the connection, and the error is kInterrupted.
+  base::Result<base::Bytes> call_unless(const std::function<bool()>& give_up, base::ByteView request,
+                                        std::int64_t timeout_ms);
   // Sends a request whose reply nobody wants. Errors as for call(): then the server did not get it.
   base::Status tell(base::ByteView request, std::int64_t timeout_ms);
   // Several requests at once. send() does not wait for the reply, but returns the number for take(). call() must not be used on this client.
@@ -61,7 +64,9 @@ class LocalClient {
   base::Status read_all(base::MutableByteView out, base::Micros deadline);
   base::Status send_request(std::uint64_t id, base::ByteView request, base::Micros deadline);
   base::Error refusal_or(std::uint64_t id, base::Error error);
-  base::Status await_reply(base::Micros deadline, const Meanwhile& meanwhile);
+  base::Status await_reply(base::Micros deadline, const Meanwhile& meanwhile, const std::function<bool()>& give_up);
+  base::Result<base::Bytes> exchange(base::ByteView request, std::int64_t timeout_ms, const Meanwhile& meanwhile,
+                                     const std::function<bool()>& give_up);
   base::Result<base::Bytes> read_reply(std::uint64_t id, base::Micros deadline);
   // The next reply of any request.
   base::Result<LocalHeader> read_any(base::Bytes& payload, base::Micros deadline);

@@ -31,17 +31,20 @@ void Leases::begin_turn(Cell& cell) const {
   const bool told_busy = std::exchange(cell.queued, false);
   const bool passes = cell.called_back && cell.waiters.empty();
   cell.since = now;
-  cell.keep_until = std::max(cell.keep_until, now + (told_busy ? kComeBack : passes ? 0 : kTurn));
+  cell.keep_until = now + (told_busy ? kTurnMax : passes ? 0 : kTurn);
+  cell.idle_until = told_busy || cell.waiters.empty() ? cell.keep_until : now;
 }
 
 bool Leases::is_turn_over(const Cell& cell) const {
   return cell.called_back && cell.since && hooks_.now() >= std::max(cell.keep_until, cell.retry_until);
 }
 
-// keep_until stands for a transaction that reads before it writes.
+base::Micros Leases::give_back_at(const Cell& cell) {
+  return std::max(std::min(cell.keep_until, cell.idle_until), cell.retry_until);
+}
+
 bool Leases::has_claim(const Cell& cell) const {
-  return cell.interrupted && (cell.used || cell.proposed || !cell.waiters.empty() ||
-                              hooks_.now() < std::max(cell.keep_until, cell.retry_until));
+  return cell.interrupted && (cell.used || cell.proposed || !cell.waiters.empty() || hooks_.now() < cell.retry_until);
 }
 
 // Gives the lease to the next connection, or sees to it that this node gets it or gives it back.
@@ -57,7 +60,7 @@ void Leases::serve(DatabaseId db, Cell& cell, Calls& calls) {
     calls.push_back([done = std::move(cell.waiters.front().done), grant] { done(grant); });
     cell.waiters.pop_front();
   } else if (free && cell.called_back) {
-    calls.push_back([this, db, at = std::max(cell.keep_until, cell.retry_until)] { hooks_.review_at(db, at); });
+    calls.push_back([this, db, at = give_back_at(cell)] { hooks_.review_at(db, at); });
   } else if (!cell.lease && !cell.waiters.empty() && cell.asked_at == 0) {
     calls.push_back([this, db] { hooks_.missing(db); });
   }
@@ -77,8 +80,6 @@ void Leases::acquire(DatabaseId db, base::Micros deadline, Done done) {
       calls.push_back([done, why = *closed_] { done(why); });
     } else if (it == cells_.end()) {
       calls.push_back([done] { done(dropped()); });
-    } else if (it->second.is_elsewhere()) {
-      calls.push_back([done] { done(busy_elsewhere()); });
     } else {
       it->second.waiters.push_back({deadline, std::move(done)});
       wanting_.insert(db);
@@ -110,7 +111,8 @@ void Leases::release(DatabaseId db, base::LeaseId lease, bool wrote) {
     Cell& cell = it->second;
     const base::Micros now = hooks_.now();
     cell.used = {};
-    cell.keep_until = wrote ? 0 : std::min(now + kRetry, cell.since.value_or(now) + kTurnMax);
+    cell.idle_until = std::max(cell.idle_until, std::min(now + kLinger, cell.since.value_or(now) + kTurnMax));
+    cell.keep_until = wrote ? 0 : std::max(cell.keep_until, cell.idle_until);
     if (!PLANTED_BUG("released_lease_stays")) serve(db, cell, calls);
   }
   run(calls);
@@ -120,6 +122,12 @@ bool Leases::is_elsewhere(DatabaseId db) const {
   const MutexLock lock(mutex_);
   const auto it = cells_.find(db);
   return it != cells_.end() && it->second.is_elsewhere();
+}
+
+bool Leases::is_called_back(DatabaseId db) const {
+  const MutexLock lock(mutex_);
+  const auto it = cells_.find(db);
+  return it != cells_.end() && it->second.called_back;
 }
 
 bool Leases::wanted(DatabaseId db) const {
@@ -316,7 +324,7 @@ std::optional<base::LeaseId> Leases::review(DatabaseId db) {
     if (it == cells_.end()) return std::nullopt;
     Cell& cell = it->second;
     if (!cell.lease || cell.used || !cell.called_back) return std::nullopt;
-    if (is_turn_over(cell)) {
+    if (cell.since && hooks_.now() >= give_back_at(cell)) {
       back = cell.lease;
       const bool asks_again = cell.turned_away;
       drop_lease(cell);
@@ -415,7 +423,6 @@ void Leases::check_invariants() const {
     if (cell.queued || has_claim(cell)) CHECK(wanting_.contains(db));
     if (cell.waiters.empty()) continue;
     CHECK(!closed_);
-    CHECK(!cell.is_elsewhere());
     CHECK(wanting_.contains(db));
     CHECK(!cell.lease || cell.used || cell.proposed || cell.called_back);  // nobody waits for a free lease
   }

@@ -45,12 +45,10 @@ class Leases {
   };
   // While other nodes wait, transactions may join the proposal of this node for so long.
   static constexpr base::Micros kTurn = 5 * base::kMillisecond;
-  // An application that was told kBusy has so long to come back, once the lease is here.
-  static constexpr base::Micros kComeBack = 10 * base::kMillisecond;
-  // Who took the lease and committed nothing has probably read an old state (SQLITE_BUSY_SNAPSHOT) and tries again. So the lease stays for
-  // this time, but not again and again: a turn ends after kTurnMax.
-  static constexpr base::Micros kRetry = 50 * base::kMillisecond;
-  static constexpr base::Micros kTurnMax = 200 * base::kMillisecond;
+  // After a transaction without a commit, a lease that is called back waits so long for the next transaction of this node.
+  static constexpr base::Micros kLinger = base::kMillisecond;
+  // No turn lingers beyond this time. An application that was told kBusy has all of it to come back.
+  static constexpr base::Micros kTurnMax = 2 * kTurn;
   static constexpr base::Micros kAskAgain = base::kSecond;
   // After an absent proposal the lease stays until its writer comes to propose it again, or for this time.
   static constexpr base::Micros kProposeAgain = base::kSecond;
@@ -58,15 +56,16 @@ class Leases {
   explicit Leases(Hooks hooks) : hooks_(std::move(hooks)) {}
 
   // --- connections -----------------------------------------------------------------------------------------------------------
-  // If this node has the lease and it is free, `done` is called inside the call. kBusy: a transaction of another node is open; this node keeps its
-  // place in the leader's queue.
+  // If this node has the lease and it is free, `done` is called inside the call. kBusy: queued() came meanwhile, or the deadline.
+  // This node keeps its place in the leader's queue.
   void acquire(base::DatabaseId db, base::Micros deadline, Done done);
   // As vfs::OwnerGate::resume_lease(). It calls no hook but `now`.
   bool resume(base::DatabaseId db, base::LeaseId lease);
   // Ends the use, also if that lease has ended meanwhile. `wrote`: a transaction was proposed.
   void release(base::DatabaseId db, base::LeaseId lease, bool wrote);
-  // Whether an open transaction of another node has the lease, so that acquire() is kBusy at once.
+  // Whether an open transaction of another node has the lease.
   [[nodiscard]] bool is_elsewhere(base::DatabaseId db) const;
+  [[nodiscard]] bool is_called_back(base::DatabaseId db) const;
   // Whether anybody, here or on another node, waits for the lease of this database.
   [[nodiscard]] bool wanted(base::DatabaseId db) const;
 
@@ -133,6 +132,7 @@ class Leases {
     bool turned_away = false;           // resume() has refused a transaction, which will come to acquire()
     std::optional<base::Micros> since;  // the turn began: a connection could use the lease
     base::Micros keep_until = 0;        // once called back, the turn ends then
+    base::Micros idle_until = 0;        // or then, if no transaction uses the lease
     base::Micros retry_until = 0;       // but not before this time: expect_retry()
     base::Micros asked_at = 0;          // the leader; 0: it does not know that this node wants the lease
     bool queued = false;                // the leader has said that it takes a while
@@ -143,6 +143,7 @@ class Leases {
   void begin_turn(Cell& cell) const;
   [[nodiscard]] bool is_turn_over(const Cell& cell) const;
   [[nodiscard]] bool has_claim(const Cell& cell) const;
+  [[nodiscard]] static base::Micros give_back_at(const Cell& cell);
   void serve(base::DatabaseId db, Cell& cell, Calls& calls) REQUIRES(mutex_);
   void refuse_waiters(Cell& cell, const base::Error& why, Calls& calls) REQUIRES(mutex_);
   void drop_lease(Cell& cell) REQUIRES(mutex_);

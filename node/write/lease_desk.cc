@@ -24,6 +24,16 @@ void LeaseDesk::enqueue(Cell& cell, Asker asker) {
   cell.queue.insert(std::find_if(cell.queue.begin(), cell.queue.end(), comes_later), asker);
 }
 
+bool LeaseDesk::can_write(const Cell& cell, Member member) const {
+  const auto lags = lagging_.find(member);
+  return lags == lagging_.end() || lags->second >= cell.last.index;
+}
+
+std::deque<LeaseDesk::Asker>::const_iterator LeaseDesk::next_asker(const Cell& cell) const {
+  return std::find_if(cell.queue.begin(), cell.queue.end(),
+                      [&](const Asker& asker) { return can_write(cell, asker.member); });
+}
+
 // Nobody else can commit before an open chain is decided (R15).
 void LeaseDesk::end_lease(DatabaseId db, Cell& cell) {
   if (cell.chain && term_) hooks_.abort(db, *cell.chain, cell.lease);
@@ -33,16 +43,18 @@ void LeaseDesk::end_lease(DatabaseId db, Cell& cell) {
 
 void LeaseDesk::grant_next(DatabaseId db, Cell& cell) {
   if (!cell.holder && !cell.undecided) stop_awaiting(db);
-  if (!term_ || paused_ || cell.queue.empty()) return;
+  const auto next = next_asker(cell);
+  if (!term_ || paused_ || next == cell.queue.end()) return;
   if (cell.holder && !PLANTED_BUG("lease_given_to_two")) return;
   const bool early = cell.undecided && !PLANTED_BUG("given_on_undecided");
-  if (early && !hooks_.takes_early(cell.queue.front().member)) return;
-  cell.holder = cell.queue.front().member;
-  cell.queue.pop_front();
+  if (early && !hooks_.takes_early(next->member)) return;
+  cell.holder = next->member;
+  cell.queue.erase(next);
   cell.lease = base::LeaseId{++last_lease_};
-  const bool others_wait = !cell.queue.empty();
+  const bool others_wait = is_wanted(cell);
   cell.called_back_at = 0;
-  for (const Asker& asker : cell.queue) cell.called_back_at = std::max(cell.called_back_at, asker.since);
+  if (others_wait)
+    for (const Asker& asker : cell.queue) cell.called_back_at = std::max(cell.called_back_at, asker.since);
   if (early) return hooks_.grant_early(cell.holder, db, {term_, cell.lease, *cell.undecided}, others_wait);
   hooks_.grant(cell.holder, db, {term_, cell.lease, cell.last}, others_wait);
 }
@@ -62,6 +74,7 @@ void LeaseDesk::activate(base::Term term, base::Micros now) {
 
 void LeaseDesk::deactivate() {
   term_ = {};
+  lagging_.clear();
   for (auto& [db, cell] : cells_) {
     auto taken = std::move(cell.taken);  // it is in the log of this term
     cell =
@@ -105,7 +118,7 @@ void LeaseDesk::ask(DatabaseId db, Member member, base::Micros now, base::LeaseI
   // A node that asks for what it has has lost the grant on the way.
   if (cell.holder == member) end_lease(db, cell);
   enqueue(cell, {member, now, claim});
-  if (cell.holder && cell.called_back_at == 0) {
+  if (cell.holder && cell.called_back_at == 0 && is_wanted(cell)) {
     cell.called_back_at = now;
     hooks_.call_back(cell.holder, db, cell.lease);
   }
@@ -133,6 +146,16 @@ void LeaseDesk::silent(Member member) {
   for (auto& [db, cell] : cells_) {
     if (cell.holder != member || cell.queue.empty()) continue;
     end_lease(db, cell);
+    grant_next(db, cell);
+  }
+}
+
+void LeaseDesk::set_lagging(std::map<Member, base::Index> lagging) {
+  if (lagging.empty() && lagging_.empty()) return;
+  lagging_ = std::move(lagging);
+  for (auto& [db, cell] : cells_) {
+    if (cell.holder && cell.called_back_at != 0 && !can_write(cell, cell.holder) && is_wanted(cell))
+      end_lease(db, cell);
     grant_next(db, cell);
   }
 }
@@ -182,13 +205,13 @@ void LeaseDesk::decided(DatabaseId db, base::Index index, base::LogId last) {
 
 void LeaseDesk::tick(base::Micros now) {
   for (auto& [db, cell] : cells_) {
-    if (!cell.holder || cell.queue.empty()) continue;
     for (Asker& asker : cell.queue) {
+      if (!cell.holder && can_write(cell, asker.member)) continue;
       if (asker.told || now - asker.since < kQueuedAfter) continue;
       asker.told = true;
       hooks_.queued(asker.member, db);
     }
-    if (now - cell.called_back_at < kCallAgain) continue;
+    if (!cell.holder || !is_wanted(cell) || now - cell.called_back_at < kCallAgain) continue;
     cell.called_back_at = now;
     hooks_.call_back(cell.holder, db, cell.lease);
   }
@@ -209,7 +232,7 @@ void LeaseDesk::check_invariants() const {
       CHECK(cell.lease.value <= last_lease_);
     } else {
       CHECK(!cell.chain);
-      CHECK(cell.queue.empty() || cell.undecided || !term_ || paused_);  // nobody waits for a free lease
+      CHECK(!is_wanted(cell) || cell.undecided || !term_ || paused_);  // nobody waits for a free lease
     }
     const auto has_newer_claim = [](const Asker& a, const Asker& b) { return a.claim > b.claim; };
     CHECK(std::is_sorted(cell.queue.begin(), cell.queue.end(), has_newer_claim));

@@ -60,6 +60,10 @@ class LeaseDesk {
   // Still connected, but it does not answer: those of its leases end that were called back.
   void silent(base::Member member);
 
+  // The members whose logs have lagged for long, each with the end of its log. Such a member cannot begin a transaction on a database
+  // whose last one it lacks. So it gets no lease for that database, and loses the one that it has when another node waits.
+  void set_lagging(std::map<base::Member, base::Index> lagging);
+
   enum class Take : std::uint8_t {
     kNew,     // to be proposed; appended() follows, unless the log refuses it
     kRepeat,  // it was taken before: the log decides
@@ -99,6 +103,9 @@ class LeaseDesk {
     std::map<base::Incarnation, base::Origin> taken;  // the latest of each node, in this term
   };
   static void enqueue(Cell& cell, Asker asker);
+  [[nodiscard]] bool can_write(const Cell& cell, base::Member member) const;
+  [[nodiscard]] std::deque<Asker>::const_iterator next_asker(const Cell& cell) const;  // the first that can write
+  [[nodiscard]] bool is_wanted(const Cell& cell) const { return next_asker(cell) != cell.queue.end(); }
   void end_lease(base::DatabaseId db, Cell& cell);
   void grant_next(base::DatabaseId db, Cell& cell);
   void stop_awaiting(base::DatabaseId db);
@@ -108,6 +115,7 @@ class LeaseDesk {
   base::Term served_last_;  // last_lease_ and Cell::taken are of this term
   std::uint64_t last_lease_ = 0;
   std::map<base::DatabaseId, Cell> cells_;
+  std::map<base::Member, base::Index> lagging_;
   bool paused_ = false;
   std::set<base::DatabaseId> awaited_;  // while paused: a lease is out, or a transaction is undecided
 };

@@ -344,6 +344,7 @@ void LeaseExchange::change_leader(const std::optional<Forwards::Target>& target)
   if (leader_) former_leader_ = leader_->leader;
   leader_ = target;
   inactive_since_.clear();
+  lag_ = {};
   early_.clear();
   behind_.clear();
   databases_.leases().lose_all();
@@ -400,7 +401,7 @@ void LeaseExchange::decided(const Decision& decision) {
 }
 
 // The connection of a node that stands still ends much later than writers want to wait.
-void LeaseExchange::look_for_silent_holders() {
+void LeaseExchange::watch_followers() {
   const raft::Status status = driver_.core().status();
   const base::Micros now = site_.now();
   for (const raft::PeerStatus& peer : status.peers) {
@@ -411,13 +412,16 @@ void LeaseExchange::look_for_silent_holders() {
     const base::Micros since = inactive_since_.try_emplace(peer.member.id, now).first->second;
     if (now - since >= kSilenceGrace) desk_.silent(peer.member);
   }
+  auto lagging = lag_.look(status, now, site_.config.election_timeout_ms * base::kMillisecond);
+  lagging.erase(site_.self);
+  desk_.set_lagging(std::move(lagging));
 }
 
 void LeaseExchange::tick() {
   leader_changed();
   serve();
   if (desk_.active()) {
-    look_for_silent_holders();
+    watch_followers();
     desk_.tick(site_.now());
   }
   use_early_grants();  // a snapshot decides entries too

@@ -26,6 +26,7 @@
 #include "node/apply/databases.h"
 #include "node/cluster/peers.h"
 #include "node/forward/statements.h"
+#include "node/write/lag_watch.h"
 #include "node/write/lease_desk.h"
 #include "node/write/lease_frames.h"
 
@@ -76,7 +77,7 @@ class LeaseExchange {
   [[nodiscard]] bool awaits_claims() const;
   void serve();
   void end_drain(std::uint64_t number);
-  void look_for_silent_holders();
+  void watch_followers();
   void tell(base::Member member, const LeaseWord& word);
   void take_word(base::Member from, const LeaseWord& word);
   void take_grant(const LeaseWord& word);
@@ -100,6 +101,7 @@ class LeaseExchange {
   Databases& databases_;
   Statements& statements_;
   LeaseDesk desk_;
+  LagWatch lag_;
   std::optional<Forwards::Target> leader_;  // whose leases are valid here
   base::Index serves_after_;       // while this node leads: the first lease waits for the decision of this entry
   base::Micros claims_until_ = 0;  // and for the claims of the other nodes, until this time at most

@@ -49,7 +49,8 @@ void StuckWriters::tick() {
       const base::Error why = base::make_error(base::Code::kLeaseLost, what + "; it was not applied");
       if (image->doom_overdue_writer(overdue, why)) {
         site_.events.add("doomed", what);
-        if (!PLANTED_BUG("stuck_keeps_lease")) databases_.leases().forsake(db);
+        // Every other transaction has lost the write lock, and the next one may use the lease already.
+        if (image->status().doomed_since != 0 && !PLANTED_BUG("stuck_keeps_lease")) databases_.leases().forsake(db);
       }
     }
     const Micros since = image->status().doomed_since;

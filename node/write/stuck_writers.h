@@ -1,9 +1,9 @@
 // StuckWriters: local transactions that keep others from writing (ARCHITECTURE 5.2, R4). Loop lane.
 //
 // A write transaction of the application that is older than transaction_timeout_ms while somebody waits is doomed: it can no longer
-// commit. WRITER is still its own until the application ends it, which may be never: so a leader with a doomed transaction hands leadership
-// over, and the database can be written elsewhere. A follower only gives the lease back. The same for a statement of the executor that nobody
-// can interrupt (Execution::Blocked).
+// commit, and loses the write lock. But an attached library that writes the -wal itself keeps WRITER until its application ends the
+// transaction, which may be never. Then a leader transfers leadership, so that the database can be written elsewhere, and a follower gives the
+// lease back. The same holds for a statement of the executor that nobody can interrupt (Execution::Blocked).
 #pragma once
 
 #include "node/apply/databases.h"

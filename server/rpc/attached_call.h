@@ -12,8 +12,8 @@
 namespace rpc {
 
 // Without its times, which are arguments of the call.
-base::Bytes encode(const vfs::TurnWish& wish);
-base::Result<vfs::TurnWish> decode_turn_wish(base::ByteView bytes);
+base::Bytes encode(const vfs::LockRequest& wish);
+base::Result<vfs::LockRequest> decode_lock_request(base::ByteView bytes);
 
 struct Turn {
   base::Origin ticket;  // names the transaction in its log entry

@@ -71,6 +71,7 @@ constexpr unsigned kArguments[] = {
     kTimeout | kRequest | kKey,                     // kApplyReserved
     kTimeout | kRequest | kKey,                     // kFindCommand
     kText | kNumber | kTimeout,                     // kWaitReadable
+    kText,                                          // kTruncateWal
 };
 static_assert(std::size(kArguments) == static_cast<std::size_t>(kLastOp));
 

@@ -88,8 +88,9 @@ enum class Op : std::uint8_t {
       60,  // the same, for the next owner -> what kApplyReserved would have answered; kNotFound: it is absent
   // kBarrier and kWaitIndex, which also wait for a database that has stopped (server/rpc/wait_readable.h).
   kWaitReadable = 61,  // text: databases, number: index, timeout -> number: index
+  kTruncateWal = 62,   // for attached processes. text: database -> (nothing); kBusy: a transaction needs the -wal
 };
-inline constexpr Op kLastOp = Op::kWaitReadable;
+inline constexpr Op kLastOp = Op::kTruncateWal;
 
 // Only the arguments that the operation has are sent.
 struct Call {

@@ -41,21 +41,21 @@ Result<std::shared_ptr<const vfs::Layer>> read_layer(Reader& in) {
 
 }  // namespace
 
-base::Bytes encode(const vfs::TurnWish& wish) {
+base::Bytes encode(const vfs::LockRequest& wish) {
   Writer out;
   out.u8(wish.mode ? static_cast<std::uint8_t>(*wish.mode) : kNoMode);
-  out.u8(wish.only_looks ? 1 : 0);
+  out.u8(wish.reserves ? 1 : 0);
   return out.take();
 }
 
-Result<vfs::TurnWish> decode_turn_wish(base::ByteView bytes) {
+Result<vfs::LockRequest> decode_lock_request(base::ByteView bytes) {
   Reader in(bytes);
   const std::uint8_t mode = in.u8();
-  const std::uint8_t only_looks = in.u8();
-  if (!in.at_end() || (mode > kModeMax && mode != kNoMode) || only_looks > 1) return malformed();
-  vfs::TurnWish wish;
+  const std::uint8_t reserves = in.u8();
+  if (!in.at_end() || (mode > kModeMax && mode != kNoMode) || reserves > 1) return malformed();
+  vfs::LockRequest wish;
   if (mode != kNoMode) wish.mode = static_cast<vfs::PipelineMode>(mode);
-  wish.only_looks = only_looks == 1;
+  wish.reserves = reserves == 1;
   return wish;
 }
 

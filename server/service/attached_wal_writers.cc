@@ -31,74 +31,61 @@ struct AttachedWriters::Doubt {
   std::optional<base::LogId> last_at_grant;
 };
 
-void AttachedWriters::take_lease(const WriterPtr& writer, Micros busy_at, Micros deadline, const Answered& done) {
-  writer->heard = false;
-  node_.acquire_lease(writer->database.params().id,
-                      [this, writer, busy_at, deadline, done](const Result<vfs::Grant>& grant) {
-                        writer->heard = true;
-                        loop_.post([this, writer, busy_at, deadline, done, grant] {
-                          if (stopped_) return;
-                          if (grant) writer->grant = *grant;
-                          if (writer->gone) return release(*writer);
-                          if (grant) return lock(writer, deadline, done);
-                          refuse_turn(writer, grant.error(), busy_at, deadline, done);
-                        });
-                      });
-  if (writer->heard) return;
-  // Without a leader the lease can take longer than the caller waits.
-  loop_.post_at(deadline, [this, waits = std::weak_ptr(writer), done] {
-    const WriterPtr late = waits.lock();
-    if (stopped_ || late == nullptr || late->gone || late->locked || late->grant.lease) return;
-    end(late->line);
-    done(base::make_error(Code::kNoQuorum, "database " + late->database.params().name +
-                                               ": no answer about the write lease in time; nothing was written"));
-  });
+// kBeginWrite. The library has read already, so it does not wait for another transaction. It gets WRITER on top of the write lock.
+void AttachedWriters::begin(std::uint64_t line, const rpc::Call& call, const Answered& done) {
+  const Micros deadline = std::min(deadline_in(node_, call.wait_ms), node_.now() + node_.commit_timeout());
+  ask_lock(line, call, {.mode = vfs::PipelineMode::kOff, .deadline = deadline}, done,
+           [this, done](const WriterPtr& writer, const vfs::Tip& tip) {
+             if (auto locked = writer->database.lock_writer_after(*writer, {}, node_.now()); !locked) {
+               end(writer->line);
+               const base::Error& why = locked.error();
+               return done(why.code == Code::kTimeout ? base::make_error(Code::kBusy, why.message) : why);
+             }
+             writer->old = std::make_unique<Writer::OldLibrary>(Writer::OldLibrary{.grant = tip.grant});
+             done(rpc::encode(rpc::WriteBegun{tip.grant, writer->database.committed_state()}));
+           });
 }
 
-// Takes WRITER and gives it back: then the files here have all that was committed before, and the node keeps the lease for a moment
-// (Leases::kRetry). From then on WRITER is reserved for the line (WriterQueue).
+// kExpectWrite: a reservation.
 void AttachedWriters::expect(std::uint64_t line, const rpc::Call& call, const Answered& done) {
-  begin(line, call, [this, line, done](const Result<Bytes>& begun) {
-    if (const auto found = writers_.find(line); begun && found != writers_.end()) {
-      const std::shared_ptr<Place> place = found->second->place;
-      place->queue->reserve_for(place.get(), {});
-      end(line);  // may give the lease to the next one at once, who then finds the reservation
-    }
-    done(rpc::encode_number(begun ? 1 : 0));  // who was too late keeps its place: it will come again
+  const Micros wait = call.wait_ms * base::kMillisecond;
+  ask_lock(
+      line, call, {.mode = vfs::PipelineMode::kOff, .reserves = true, .deadline = node_.now() + wait, .patience = wait},
+      [done](const Result<Bytes>&) { done(rpc::encode_number(0)); },
+      [done](const WriterPtr&, const vfs::Tip&) { done(rpc::encode_number(1)); });
+}
+
+void AttachedWriters::serve_old_library(const WriterPtr& writer, const rpc::Call& call, Answered done) {
+  if (call.op == rpc::Op::kRenewLease) return renew(writer, std::move(done));
+  if (call.op == rpc::Op::kCommit) return commit(writer, call, std::move(done));
+  if (call.op != rpc::Op::kNewWal)
+    return done(base::make_error(Code::kProtocol, "an operation that is none of a write transaction"));
+  // Not on the maintenance lane: there a checkpoint may be waiting for WRITER, which this transaction has.
+  apply_.post([this, writer, salts = call.number, done] {
+    const base::Status recorded =
+        writer->database.wal_restarted(static_cast<std::uint32_t>(salts >> 32), static_cast<std::uint32_t>(salts));
+    loop_.post([done, recorded] { plain(done)(recorded); });
   });
 }
 
-// A transaction that is open in this process may have WRITER, and the applier needs it for every foreign one.
-void AttachedWriters::lock(const WriterPtr& writer, Micros deadline, const Answered& done) {
-  if (stopped_) return;
-  if (writer->gone) return release(*writer);
-  const auto locked = writer->database.lock_writer_after(*writer, writer->grant.apply_through, node_.now());
-  if (locked) {
-    writer->locked = true;
-    writer->place->queue->took(writer->place.get(), {});
-    return done(rpc::encode(rpc::WriteBegun{writer->grant, writer->database.committed_state()}));
-  }
-  base::Error why = locked.error();
-  if (why.code == Code::kTimeout) {
-    const base::Status useful = node_.can_publish();
-    if (useful && node_.now() < deadline)
-      return loop_.post_at(node_.now() + kLookAgain, [this, writer, deadline, done] { lock(writer, deadline, done); });
-    why = useful ? busy(writer->database) : useful.error();
-  }
-  end(writer->line);
-  done(why);
+void AttachedWriters::release_own_lease(Writer& writer) {
+  Writer::OldLibrary& old = *writer.old;
+  if (std::exchange(old.owns_lease, false))
+    node_.release_lease(writer.database.params().id, old.grant.lease, old.committed != base::LogId{});
 }
 
-void AttachedWriters::renew(const WriterPtr& writer, const rpc::Call&, Answered done) {
-  if (writer->grant.lease) node_.release_lease(writer->database.params().id, writer->grant.lease, false);
-  writer->grant = {};
+// The pipeline asks for no lease while this writer has WRITER. So the writer asks by itself.
+void AttachedWriters::renew(const WriterPtr& writer, Answered done) {
+  writer->database.unlock(*writer);
+  release_own_lease(*writer);
   node_.acquire_lease(writer->database.params().id,
                       [this, writer, done = std::move(done)](const Result<vfs::Grant>& grant) {
                         loop_.post([this, writer, done, grant] {
                           if (stopped_) return;
                           if (!grant) return done(grant.error());
-                          writer->grant = *grant;
-                          if (writer->gone) return release(*writer);
+                          writer->old->grant = *grant;
+                          writer->old->owns_lease = true;
+                          if (writer->gone) return release_own_lease(*writer);
                           done(rpc::encode(rpc::WriteBegun{*grant, writer->database.committed_state()}));
                         });
                       });
@@ -109,11 +96,11 @@ void AttachedWriters::commit(const WriterPtr& writer, const rpc::Call& call, Ans
   if (!commit) return done(commit.error());
   vfs::Database& database = writer->database;
   writer->committing = true;
-  writer->answer = std::move(done);
+  writer->old->answer = std::move(done);
   for (const vfs::ChangedPage& page : commit->changed) {
     // R11: a patch that was made on other bytes would give other pages on the other nodes.
     if (page.before != 0 && page.before != database.page_hash(page.page)) return refuse_damaged(writer, page.page);
-    writer->changed.emplace_back(page.page, page.after);
+    writer->old->changed.emplace_back(page.page, page.after);
   }
   vfs::Submission submission;
   submission.tx = std::move(commit->tx);
@@ -122,13 +109,13 @@ void AttachedWriters::commit(const WriterPtr& writer, const rpc::Call& call, Ans
   header.db = database.params().id;
   header.page_size = database.params().page_size;
   const vfs::CommittedState state = database.committed_state();
-  writer->size_after = header.size_after;
-  writer->digest_after = database.digest_with(writer->changed, header.size_after);
+  writer->old->size_after = header.size_after;
+  writer->old->digest_after = database.digest_with(writer->old->changed, header.size_after);
   header.parent = state.last;
   header.digest_before = state.digest;
-  header.digest_after = writer->digest_after;
-  header.lease_term = writer->grant.term;
-  header.lease = writer->grant.lease;
+  header.digest_after = writer->old->digest_after;
+  header.lease_term = writer->old->grant.term;
+  header.lease = writer->old->grant.lease;
   static_cast<void>(HQL_FAULT_POINT("attached.commit"));
   node_.submit(std::move(submission), [this, writer](const vfs::Outcome& outcome) {
     if (loop_.is_current()) return decided(writer, outcome);
@@ -155,15 +142,15 @@ base::Status AttachedWriters::hold_for_commits_in_doubt(const std::string& data_
   for (const std::string& name : names) {
     vfs::Database* const database = images_.find(name);
     if (database == nullptr) continue;  // the node does not use the files that the process has open
-    const auto writer = std::make_shared<Writer>(0, *database, std::make_shared<Place>(Place{database->queue()}));
+    const auto writer = std::make_shared<Writer>(0, *database);
+    writer->old = std::make_unique<Writer::OldLibrary>();
     held_[name] = writer;
     base::Status held = database->attach(*writer);
     if (held) held = database->lock_writer_after(*writer, {}, node_.now());
     if (!held)
       return base::make_error(Code::kOwned, "another process still commits to " + name + " (" + held.error().message +
                                                 "); start again when its commit has failed");
-    writer->locked = writer->in_turn = true;
-    writer->place->queue->took(writer->place.get(), {});
+    writer->state = Writer::State::kLocked;
   }
   if (!held_.empty()) loop_.post([this, data_dir] { watch_held(data_dir); });
   return {};
@@ -190,16 +177,15 @@ void AttachedWriters::resume(std::uint64_t line, const rpc::Call& call, Answered
   ended(line);
   writer->line = line;
   writers_[line] = writer;
-  places_[line] = writer->place;
   const pages::TxHeader& header = commit->tx.header;
   const vfs::CommittedState state = writer->database.committed_state();
   if (header.db != writer->database.params().id || header.parent != state.last || header.digest_before != state.digest)
     return done(base::make_error(Code::kUnknownOutcome, "the next owner recovered the database to another log entry"));
-  for (const vfs::ChangedPage& page : commit->changed) writer->changed.emplace_back(page.page, page.after);
-  writer->size_after = header.size_after;
-  writer->digest_after = writer->database.digest_with(writer->changed, header.size_after);
+  for (const vfs::ChangedPage& page : commit->changed) writer->old->changed.emplace_back(page.page, page.after);
+  writer->old->size_after = header.size_after;
+  writer->old->digest_after = writer->database.digest_with(writer->old->changed, header.size_after);
   writer->committing = true;
-  writer->answer = std::move(done);
+  writer->old->answer = std::move(done);
   look_for_outcome(writer, std::make_shared<Doubt>(Doubt{header, deadline_in(node_, call.timeout_ms)}));
 }
 
@@ -214,7 +200,7 @@ void AttachedWriters::look_for_outcome(const WriterPtr& writer, const std::share
   };
   if (const auto next = writer->database.next_transaction()) {
     const bool own = next->header.lease_term == proposed.lease_term && next->header.lease == proposed.lease &&
-                     next->header.digest_after == writer->digest_after;
+                     next->header.digest_after == writer->old->digest_after;
     if (own) return decided(writer, {vfs::OutcomeKind::kCommitted, next->id, {}});
     return decided(writer, {vfs::OutcomeKind::kNotApplied, {}, lost(", and another transaction came first")});
   }
@@ -248,13 +234,13 @@ void AttachedWriters::decided(const WriterPtr& writer, const vfs::Outcome& outco
   static_cast<void>(HQL_FAULT_POINT("attached.outcome"));
   writer->committing = false;
   if (outcome.kind == vfs::OutcomeKind::kCommitted) {
-    writer->database.commit_allowed(*writer, outcome.id, writer->digest_after, writer->size_after,
-                                    std::move(writer->changed));
-    writer->committed = outcome.id;
+    writer->database.commit_allowed(*writer, outcome.id, writer->old->digest_after, writer->old->size_after,
+                                    std::move(writer->old->changed));
+    writer->old->committed = outcome.id;
     writer->chain.reset();
   }
-  writer->changed.clear();
-  const Answered answer = std::exchange(writer->answer, nullptr);
+  writer->old->changed.clear();
+  const Answered answer = std::exchange(writer->old->answer, nullptr);
   if (writer->gone) return release(*writer);  // the applier publishes what was committed
   answer(rpc::encode(outcome));
 }

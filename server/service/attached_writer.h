@@ -12,7 +12,7 @@
 
 namespace server {
 
-// Somebody else has WRITER or the lease: look again after this time.
+// For what nothing announces: the end of the last transaction at a stop, and the outcome of a commit in doubt.
 inline constexpr base::Micros kLookAgain = base::kMillisecond;
 
 inline base::Error no_write() {
@@ -21,26 +21,31 @@ inline base::Error no_write() {
                           "applied, run it again");
 }
 
-inline base::Error busy(const vfs::Database& database) {
-  return base::make_error(base::Code::kBusy, "another transaction writes to " + database.params().name);
-}
-
-// The name of a line in the queue of its database is the address of its place. A writer keeps it until its end.
-struct AttachedWriters::Place {
-  std::shared_ptr<vfs::WriterQueue> queue;
-};
-
 class AttachedWriters::Writer final : public vfs::Connection {
  public:
-  Writer(std::uint64_t of_line, vfs::Database& of, std::shared_ptr<Place> at)
-      : line(of_line), database(of), place(std::move(at)) {}
+  enum class State : std::uint8_t {
+    kAsking,
+    kReserved,
+    kLocked,  // it has got the write lock. A doomed transaction has lost it since
+  };
+  // Of a library that writes the -wal itself.
+  struct OldLibrary {
+    vfs::Grant grant;
+    bool owns_lease = false;  // else the pipeline has the lease for it
+    base::LogId committed;
+    std::uint64_t digest_after = 0;  // of the commit that is under way
+    pages::PageNo size_after = 0;
+    vfs::ChangedPages changed;
+    Answered answer;
+  };
+
+  Writer(std::uint64_t of_line, vfs::Database& of) : line(of_line), database(of) {}
   void doom(const base::Error& reason) override {
     const base::MutexLock lock(mutex_);
     if (!doomed_) doomed_ = reason;
   }
   bool is_executor() const override { return false; }
   bool is_committing() const override { return committing.load(); }
-  bool others_wait() override { return place->queue->is_waited_for(); }
   const char* kind() const override { return "attached process"; }
   std::optional<base::Error> doomed() {
     const base::MutexLock lock(mutex_);
@@ -49,24 +54,12 @@ class AttachedWriters::Writer final : public vfs::Connection {
 
   std::uint64_t line;  // 0: it is held for a commit in doubt
   vfs::Database& database;
-  const std::shared_ptr<Place> place;
-  std::optional<vfs::TurnWish> wish;  // empty: its library writes the -wal itself
+  State state = State::kAsking;
   base::Origin ticket;
   std::optional<pages::TxAbort> chain;  // what ends the parts that it has sent (R15)
-  unsigned rounds = 0;                  // of take_turn()
-  bool in_turn = false;                 // the others of the queue wait until it ends
-  bool locked = false;                  // it has the turn, or WRITER
   bool gone = false;                    // the line was closed
   std::atomic<bool> committing{false};
-
-  // --- of a library that writes the -wal itself ---
-  vfs::Grant grant;
-  base::LogId committed;
-  std::atomic<bool> heard{false};  // the node has answered about the lease
-  std::uint64_t digest_after = 0;  // of the commit that is under way
-  pages::PageNo size_after = 0;
-  std::vector<std::pair<pages::PageNo, std::uint64_t>> changed;
-  Answered answer;
+  std::unique_ptr<OldLibrary> old;
 
  private:
   base::Mutex mutex_;

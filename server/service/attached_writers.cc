@@ -44,14 +44,9 @@ void AttachedWriters::serve(std::uint64_t line, rpc::Call call, Answered done) {
         done(rpc::encode_number(id->value));
       });
     }
-    case rpc::Op::kCheckpoint: {
-      vfs::Database* const database = images_.find(call.text);
-      if (database == nullptr) return done(base::make_error(Code::kNotFound, "no database \"" + call.text + "\""));
-      return maintenance_.post([this, database, done] {
-        database->checkpoint(
-            [this, done](const base::Status& status) { loop_.post([done, status] { plain(done)(status); }); });
-      });
-    }
+    case rpc::Op::kCheckpoint:
+    case rpc::Op::kTruncateWal:
+      return checkpoint(call, done);
     case rpc::Op::kBeginWrite:
       return when_open(line, std::move(call), done, &AttachedWriters::begin);
     case rpc::Op::kExpectWrite:
@@ -62,7 +57,7 @@ void AttachedWriters::serve(std::uint64_t line, rpc::Call call, Answered done) {
     case rpc::Op::kTakeTurn:
       if (HQL_FAULT_POINT("attached.take_turn"))  // as an owner without a pipeline answers
         return done(base::make_error(Code::kProtocol, "an unknown operation"));
-      return when_open(line, std::move(call), done, &AttachedWriters::begin);
+      return when_open(line, std::move(call), done, &AttachedWriters::lock);
     case rpc::Op::kTip:
     case rpc::Op::kAwaitGroup:
       return look(call, done);
@@ -74,45 +69,33 @@ void AttachedWriters::serve(std::uint64_t line, rpc::Call call, Answered done) {
       return find_commit(node_, *lost, [done](const vfs::Outcome& outcome) { done(rpc::encode(outcome)); });
     }
     case rpc::Op::kEndWrite:
-      leave_queue(line);
       end(line);
       return done(Bytes());
     default:
       break;
   }
-  if (writer == nullptr || !writer->locked || writer->committing) return done(no_write());
+  if (writer == nullptr || writer->state != Writer::State::kLocked || writer->committing) return done(no_write());
   if (call.op == rpc::Op::kAbortChain) {
     if (const auto chain = pages::decode_tx_abort(call.request)) node_.abort_chain(*chain);
     writer->chain.reset();
     return done(Bytes());
   }
   if (const auto doomed = writer->doomed()) return done(*doomed);
-  if (writer->wish && call.op != rpc::Op::kNewOrigin && call.op != rpc::Op::kPart) return done(no_write());
-  switch (call.op) {
-    case rpc::Op::kRenewLease:
-      return renew(writer, call, std::move(done));
-    case rpc::Op::kNewWal: {
-      const std::uint64_t salts = call.number;
-      // Not on the maintenance lane: there a checkpoint may be waiting for WRITER, which this transaction has.
-      return apply_.post([this, writer, salts, done] {
-        const base::Status recorded =
-            writer->database.wal_restarted(static_cast<std::uint32_t>(salts >> 32), static_cast<std::uint32_t>(salts));
-        loop_.post([done, recorded] { plain(done)(recorded); });
-      });
-    }
-    case rpc::Op::kNewOrigin:
-      return done(rpc::encode(node_.new_origin(writer->database.params().id)));
-    case rpc::Op::kPart: {
-      auto part = pages::decode_tx_part(call.request);
-      if (!part) return done(part.error());
-      writer->chain = {part->db, part->origin, part->lease_term, part->lease};
-      return node_.submit_part(std::move(*part), deadline, plain(std::move(done)));
-    }
-    case rpc::Op::kCommit:
-      return commit(writer, call, std::move(done));
-    default:
-      return done(base::make_error(Code::kProtocol, "an operation that is none of a write transaction"));
-  }
+  if (call.op == rpc::Op::kNewOrigin) return done(rpc::encode(node_.new_origin(writer->database.params().id)));
+  if (call.op != rpc::Op::kPart)
+    return writer->old ? serve_old_library(writer, call, std::move(done)) : done(no_write());
+  auto part = pages::decode_tx_part(call.request);
+  if (!part) return done(part.error());
+  writer->chain = {part->db, part->origin, part->lease_term, part->lease};
+  node_.submit_part(std::move(*part), deadline, plain(std::move(done)));
+}
+
+void AttachedWriters::checkpoint(const rpc::Call& call, const Answered& done) {
+  vfs::Database* const database = images_.find(call.text);
+  if (database == nullptr) return done(base::make_error(Code::kNotFound, "no database \"" + call.text + "\""));
+  database->ask_checkpoint(
+      call.op == rpc::Op::kTruncateWal ? vfs::CheckpointMode::kTruncate : vfs::CheckpointMode::kPassive,
+      [this, done](const base::Status& status) { loop_.post([done, status] { plain(done)(status); }); });
 }
 
 // The files of a database are opened on a lane that may wait. Its line may be closed before that is done.
@@ -130,55 +113,63 @@ void AttachedWriters::when_open(std::uint64_t line, rpc::Call call, const Answer
   });
 }
 
-void AttachedWriters::begin(std::uint64_t line, const rpc::Call& call, const Answered& done) {
-  end(line);  // what is left of a transaction whose end was lost
-  // SQLite's busy handler counts what it was going to wait, so "busy" may not come earlier. kBeginWrite has read already, and hears it at once.
-  const Micros busy_at = call.op == rpc::Op::kBeginWrite ? node_.now() : deadline_in(node_, call.wait_ms);
-  const auto later = [this, busy_at, &done](const base::Error& why) {
-    loop_.post_at(busy_at, [done, why] { done(why); });
-  };
-  if (finishing_)
-    return later(base::make_error(Code::kBusy, "the node is stopping; the next one will take this write"));
+// A line with a reservation keeps its writer, by which the write lock knows it.
+Result<AttachedWriters::WriterPtr> AttachedWriters::writer_for(std::uint64_t line, const rpc::Call& call) {
   const base::DatabaseId db(call.number);
   vfs::Database* const database = find_usable(node_, images_, call.text);
+  const auto found = writers_.find(line);
+  if (found != writers_.end() && found->second->state == Writer::State::kReserved &&
+      &found->second->database == database && !finishing_)
+    return found->second;
+  end(line);  // what is left of a transaction whose end was lost
+  if (finishing_) return base::make_error(Code::kBusy, "the node is stopping; the next one will take this write");
   if (database == nullptr || database->params().id != db) {
     // The id of a database is the index of its creation.
     if (node_.database_id(call.text) == db || node_.applied().value < db.value)
-      return later(
-          base::make_error(Code::kBusy, "database " + call.text + " is being copied to this node, or awaits repair"));
-    return done(base::make_error(Code::kDropped, "database " + call.text + " was dropped; open it again"));
+      return base::make_error(Code::kBusy, "database " + call.text + " is being copied to this node, or awaits repair");
+    return base::make_error(Code::kDropped, "database " + call.text + " was dropped; open it again");
   }
-  std::shared_ptr<Place>& place = places_[line];
-  if (place == nullptr || place->queue != database->queue()) place = std::make_shared<Place>(Place{database->queue()});
-  const auto writer = std::make_shared<Writer>(line, *database, place);
-  Micros deadline = std::min(deadline_in(node_, call.wait_ms), node_.now() + node_.commit_timeout());
-  if (call.op == rpc::Op::kTakeTurn) {
-    const auto wish = rpc::decode_turn_wish(call.request);
-    if (!wish) return done(wish.error());
-    writer->wish = *wish;
-    writer->wish->deadline = deadline = deadline_in(node_, call.timeout_ms);
-  }
-  if (const auto attached = database->attach_open(*writer); !attached)
-    return attached.error().code == Code::kBusy ? later(attached.error()) : done(attached.error());
-  writers_[line] = writer;
-  take_turn(writer, busy_at, deadline, done);
+  const auto writer = std::make_shared<Writer>(line, *database);
+  HQL_TRY(database->attach_open(*writer));
+  return writers_[line] = writer;
 }
 
-void AttachedWriters::take_turn(const WriterPtr& writer, Micros busy_at, Micros deadline, const Answered& done) {
-  if (stopped_ || writer->gone) return;
-  const auto again = [this, writer, busy_at, deadline, done, round = ++writer->rounds] {
-    if (writer->rounds == round) take_turn(writer, busy_at, deadline, done);
+void AttachedWriters::ask_lock(std::uint64_t line, const rpc::Call& call, vfs::LockRequest request,
+                               const Answered& refused, std::function<void(const WriterPtr&, vfs::Tip)> granted) {
+  const auto found = writer_for(line, call);
+  if (!found) {
+    if (found.error().code != Code::kBusy) return refused(found.error());
+    // The library counts its patience as time that it has waited.
+    return loop_.post_at(node_.now() + request.patience, [refused, why = found.error()] { refused(why); });
+  }
+  const WriterPtr& writer = *found;
+  writer->state = Writer::State::kAsking;
+  if (const auto since = waits_since_.extract(line)) request.since = since.mapped();
+  if (request.since == 0) request.since = node_.now();
+  const auto answered = [this, writer, request, refused, granted = std::move(granted)](Result<vfs::Tip>& tip) {
+    if (stopped_ || writer->gone) return;
+    if (!tip) {
+      if (!request.reserves) waits_since_[writer->line] = request.since;
+      end(writer->line);
+      return refused(tip.error());
+    }
+    writer->state = request.reserves ? Writer::State::kReserved : Writer::State::kLocked;
+    granted(writer, std::move(*tip));
   };
-  std::function<void()> turn;
-  if (node_.now() < busy_at) turn = [this, again] { loop_.post(again); };
-  const Micros wait = writer->place->queue->may_ask_in_line(writer->place.get(), std::move(turn));
-  if (wait != 0) return wait_for_others(writer, std::min(busy_at, node_.now() + wait), busy_at, again, done);
-  writer->in_turn = true;
-  if (!writer->wish) return take_lease(writer, busy_at, deadline, done);
-  writer->database.ask_turn(*writer, *writer->wish, [this, writer, busy_at, done](Result<vfs::Tip> tip) {
-    on_loop([this, writer, busy_at, done, tip = std::move(tip)]() mutable {
-      got_turn(writer, std::move(tip), busy_at, done);
-    });
+  writer->database.ask_lock(*writer, request, [this, answered](Result<vfs::Tip> tip) {
+    if (loop_.is_current()) return answered(tip);
+    loop_.post_and_help([answered, tip = std::move(tip)]() mutable { answered(tip); });
+  });
+}
+
+void AttachedWriters::lock(std::uint64_t line, const rpc::Call& call, const Answered& done) {
+  auto request = rpc::decode_lock_request(call.request);
+  if (!request) return done(request.error());
+  request->patience = call.wait_ms * base::kMillisecond;
+  request->deadline = deadline_in(node_, std::max(call.timeout_ms, call.wait_ms));
+  ask_lock(line, call, *request, done, [this, done](const WriterPtr& writer, vfs::Tip tip) {
+    writer->ticket = node_.new_origin(writer->database.params().id);
+    done(rpc::encode(rpc::Turn{writer->ticket, std::move(tip)}));
   });
 }
 
@@ -187,34 +178,7 @@ void AttachedWriters::on_loop(base::Task task) {
   loop_.post_and_help(std::move(task));
 }
 
-void AttachedWriters::got_turn(const WriterPtr& writer, Result<vfs::Tip> tip, Micros busy_at, const Answered& done) {
-  if (stopped_ || writer->gone) return;
-  if (!tip) return refuse_turn(writer, tip.error(), busy_at, writer->wish->deadline, done);
-  vfs::WriterQueue& queue = *writer->place->queue;
-  writer->ticket = node_.new_origin(writer->database.params().id);
-  done(rpc::encode(rpc::Turn{writer->ticket, std::move(*tip)}));
-  if (writer->gone) return;
-  if (writer->wish->only_looks) {
-    queue.reserve_for(writer->place.get(), {});
-    return end(writer->line);
-  }
-  writer->locked = true;
-  queue.took(writer->place.get(), {});
-}
-
-void AttachedWriters::refuse_turn(const WriterPtr& writer, const base::Error& why, Micros busy_at, Micros deadline,
-                                  const Answered& done) {
-  if (why.code != Code::kBusy) {
-    end(writer->line);
-    return done(why);
-  }
-  writer->place->queue->got_nothing(writer->place.get());
-  writer->in_turn = false;
-  const auto again = [this, writer, busy_at, deadline, done] { take_turn(writer, busy_at, deadline, done); };
-  wait_for_others(writer, std::min(busy_at, node_.now() + kLookAgain), busy_at, again, done);
-}
-
-// These need no turn: a cursor may outlive it.
+// These need no lock: a cursor may outlive it.
 void AttachedWriters::look(const rpc::Call& call, const Answered& done) {
   vfs::Database* const database = images_.find(call.text);
   if (database == nullptr) return done(base::make_error(Code::kDropped, "database " + call.text + " was dropped"));
@@ -233,18 +197,16 @@ void AttachedWriters::look(const rpc::Call& call, const Answered& done) {
 }
 
 void AttachedWriters::join(const WriterPtr& writer, const rpc::Call& call, const Answered& done) {
-  if (writer == nullptr || !writer->wish || !writer->locked || writer->committing) return done(no_write());
+  if (writer == nullptr || writer->old || writer->state != Writer::State::kLocked || writer->committing)
+    return done(no_write());
   auto change = rpc::decode_change(call.request);
   if (const auto doomed = writer->doomed(); doomed || !change) {
     end(writer->line);
     return done(doomed ? *doomed : change.error());
   }
-  vfs::WriterQueue& queue = *writer->place->queue;
   change->deadline = deadline_in(node_, call.timeout_ms);
-  change->others_wait = change->others_wait || queue.has_sleepers();
   change->tx.requests.push_back({writer->ticket, {}});
   writer->committing = true;
-  const bool alone = change->alone;
   static_cast<void>(HQL_FAULT_POINT("attached.commit"));
   writer->database.join_group(*writer, std::move(*change), [this, writer, done](vfs::Commit commit) {
     on_loop([this, writer, done, commit = std::move(commit)] {
@@ -257,14 +219,6 @@ void AttachedWriters::join(const WriterPtr& writer, const rpc::Call& call, const
       if (!writer->gone) end(writer->line);
     });
   });
-  if (!alone && std::exchange(writer->in_turn, false)) queue.released(writer->place.get());
-}
-
-void AttachedWriters::wait_for_others(const WriterPtr& writer, Micros at, Micros busy_at, std::function<void()> again,
-                                      const Answered& done) {
-  if (node_.now() < busy_at) return loop_.post_at(at, std::move(again));
-  end(writer->line);
-  done(busy(writer->database));
 }
 
 void AttachedWriters::catch_up(base::DatabaseId db, Answered done) {
@@ -276,10 +230,6 @@ void AttachedWriters::catch_up(base::DatabaseId db, Answered done) {
     }
   }
   node_.when_current(db, [done = std::move(done)] { done(rpc::encode_number(0)); });
-}
-
-void AttachedWriters::leave_queue(std::uint64_t line) {
-  if (const auto found = places_.find(line); found != places_.end()) found->second->queue->forget(found->second.get());
 }
 
 void AttachedWriters::end(std::uint64_t line) {
@@ -294,31 +244,21 @@ void AttachedWriters::end(std::uint64_t line) {
 void AttachedWriters::release(Writer& writer) {
   // Its process was killed in the middle of a large transaction. An open chain would keep the log from being shortened.
   if (writer.chain) node_.abort_chain(*std::exchange(writer.chain, std::nullopt));
-  writer.database.detach(writer);  // ends its turn too
-  writer.locked = false;
-  if (writer.grant.lease)
-    node_.release_lease(writer.database.params().id, writer.grant.lease, writer.committed != base::LogId{});
-  writer.grant = {};
-  if (std::exchange(writer.in_turn, false)) writer.place->queue->released(writer.place.get());
+  if (writer.old) release_own_lease(writer);
+  writer.database.detach(writer);  // releases its lock too
 }
 
 void AttachedWriters::ended(std::uint64_t line) {
   waking_.erase(line);
-  leave_queue(line);
-  places_.erase(line);
+  waits_since_.erase(line);
   end(line);
 }
 
 void AttachedWriters::finish(Micros deadline, std::function<void()> done) {
   finishing_ = true;
-  if (writers_.empty() || node_.now() >= deadline) return done();
+  const auto writes = [](const auto& each) { return each.second->state != Writer::State::kReserved; };
+  if (std::none_of(writers_.begin(), writers_.end(), writes) || node_.now() >= deadline) return done();
   loop_.post_at(node_.now() + kLookAgain, [this, deadline, done = std::move(done)] { finish(deadline, done); });
-}
-
-void AttachedWriters::stop() {
-  stopped_ = true;
-  for (const auto& [name, writer] : held_) writer->place->queue->forget(writer->place.get());
-  for (const auto& [line, place] : places_) place->queue->forget(place.get());  // it would tell a turn to what is gone
 }
 
 }  // namespace server

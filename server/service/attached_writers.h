@@ -1,5 +1,5 @@
 // AttachedWriters: the write transactions of attached processes, on the side of the node's owner (vfs/process/attached.h). For each line of the
-// local socket there is at most one. It takes turns as a connection of this process would. Loop lane: nothing here waits.
+// local socket there is at most one. It waits for the write lock as a connection of this process would. Loop lane: nothing here waits.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +28,7 @@ class AttachedWriters {
   // Before the node starts, on the starting thread. Takes WRITER of each database whose writer waits for the outcome of a commit that it sent to the
   // former owner (R16). Its frames stay in the -wal until it sends kResumeCommit, gives up or ends. kOwned: a database cannot be held.
   base::Status hold_for_commits_in_doubt(const std::string& data_dir);
-  // The operations kDatabase to kExpectWrite, kResumeCommit, and kTakeTurn to kFindCommit of server/rpc/call.h.
+  // The operations kDatabase to kExpectWrite, kResumeCommit, kTakeTurn to kFindCommit, and kTruncateWal of server/rpc/call.h.
   void serve(std::uint64_t line, rpc::Call call, Answered done);
   // The line was closed. Its process has ended, or the connection was closed: nobody writes frames or the wal-index any more, because the system
   // closes the descriptors of a process after its memory. A commit that is under way is waited for.
@@ -36,37 +36,34 @@ class AttachedWriters {
   // The node is about to stop: no transaction begins any more, and those that have begun may end. `done` when none is left, or at `deadline`.
   void finish(base::Micros deadline, std::function<void()> done);
   // The node stops: outcomes that come later are ignored.
-  void stop();
+  void stop() { stopped_ = true; }
 
  private:
-  struct Place;
   struct Doubt;
   class Writer;
   using Micros = base::Micros;
   using WriterPtr = std::shared_ptr<Writer>;  // shared by the table and by answers of the node that are under way
   using Begin = void (AttachedWriters::*)(std::uint64_t line, const rpc::Call& call, const Answered& done);
   void when_open(std::uint64_t line, rpc::Call call, const Answered& done, Begin what);
-  void begin(std::uint64_t line, const rpc::Call& call, const Answered& done);
+  void checkpoint(const rpc::Call& call, const Answered& done);
   void catch_up(base::DatabaseId db, Answered done);
-  void take_turn(const WriterPtr& writer, Micros busy_at, Micros deadline, const Answered& done);
-  // `again` at that time, or "busy" when it is too late.
-  void wait_for_others(const WriterPtr& writer, Micros at, Micros busy_at, std::function<void()> again,
-                       const Answered& done);
-  void got_turn(const WriterPtr& writer, base::Result<vfs::Tip> tip, Micros busy_at, const Answered& done);
-  void refuse_turn(const WriterPtr& writer, const base::Error& why, Micros busy_at, Micros deadline,
-                   const Answered& done);
+  void lock(std::uint64_t line, const rpc::Call& call, const Answered& done);
+  // `granted` or `refused` runs on the loop, unless the line ends first.
+  void ask_lock(std::uint64_t line, const rpc::Call& call, vfs::LockRequest request, const Answered& refused,
+                std::function<void(const WriterPtr&, vfs::Tip)> granted);
+  base::Result<WriterPtr> writer_for(std::uint64_t line, const rpc::Call& call);
   void look(const rpc::Call& call, const Answered& done);
   void join(const WriterPtr& writer, const rpc::Call& call, const Answered& done);
   void on_loop(base::Task task);  // any thread
   void end(std::uint64_t line);
-  void leave_queue(std::uint64_t line);
   void release(Writer& writer);
 
   // attached_wal_writers.cc
   void expect(std::uint64_t line, const rpc::Call& call, const Answered& done);
-  void take_lease(const WriterPtr& writer, Micros busy_at, Micros deadline, const Answered& done);
-  void lock(const WriterPtr& writer, base::Micros deadline, const Answered& done);
-  void renew(const WriterPtr& writer, const rpc::Call& call, Answered done);
+  void begin(std::uint64_t line, const rpc::Call& call, const Answered& done);
+  void serve_old_library(const WriterPtr& writer, const rpc::Call& call, Answered done);
+  void release_own_lease(Writer& writer);
+  void renew(const WriterPtr& writer, Answered done);
   void commit(const WriterPtr& writer, const rpc::Call& call, Answered done);
   void refuse_damaged(const WriterPtr& writer, pages::PageNo page);
   void watch_held(const std::string& data_dir);
@@ -81,10 +78,9 @@ class AttachedWriters {
   base::Lane& apply_;
   base::Lane& maintenance_;
   std::map<std::uint64_t, WriterPtr> writers_;
-  std::map<std::string, WriterPtr> held_;  // by database: for a commit in doubt, until its process has a line
-  // Of lines that have written, in the queue of their database.
-  std::map<std::uint64_t, std::shared_ptr<Place>> places_;
-  std::set<std::uint64_t> waking_;  // lines whose database is being opened
+  std::map<std::string, WriterPtr> held_;        // by database: for a commit in doubt, until its process has a line
+  std::map<std::uint64_t, Micros> waits_since_;  // of lines whose last request was refused (vfs::LockRequest::since)
+  std::set<std::uint64_t> waking_;               // lines whose database is being opened
   bool lease_page_made_ = false;
   bool finishing_ = false;
   bool stopped_ = false;

@@ -42,6 +42,7 @@ std::string needs_files(rpc::Op op) {
     case rpc::Op::kCreateDatabase:
       return "create database";
     case rpc::Op::kCheckpoint:
+    case rpc::Op::kTruncateWal:
       return "checkpoint";
     case rpc::Op::kBeginWrite:
       return "begin write";

@@ -248,6 +248,7 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
     case rpc::Op::kDatabase:
     case rpc::Op::kCreateDatabase:
     case rpc::Op::kCheckpoint:
+    case rpc::Op::kTruncateWal:
     case rpc::Op::kBeginWrite:
     case rpc::Op::kRenewLease:
     case rpc::Op::kNewWal:

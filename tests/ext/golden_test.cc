@@ -52,6 +52,10 @@ TEST(Golden, BackupRanges_IsVersion1) {
 
 TEST(Golden, TurnCalls_AreVersion1) { expect_golden_calls("turn_calls_v1", rpc::Op::kTakeTurn, rpc::Op::kFindCommit); }
 
+TEST(Golden, TruncateWal_IsVersion1) {
+  expect_golden_calls("truncate_wal_v1", rpc::Op::kTruncateWal, rpc::Op::kTruncateWal);
+}
+
 TEST(Golden, OutcomeCalls_AreVersion1) {
   expect_golden_calls("outcome_calls_v1", rpc::Op::kReserveCommand, rpc::Op::kWaitReadable);
 }
@@ -79,9 +83,9 @@ void expect_golden_value(const std::string& name, const Value& value, base::Resu
   EXPECT_FALSE(decode(bytes)) << name;
 }
 
-TEST(Golden, TurnWish_IsVersion1) {
-  expect_golden_value("turn_wish_v1", turn_samples::wish(), rpc::decode_turn_wish);
-  expect_golden_value("turn_wish_default_v1", vfs::TurnWish(), rpc::decode_turn_wish);
+TEST(Golden, LockRequest_IsVersion1) {
+  expect_golden_value("turn_wish_v1", turn_samples::wish(), rpc::decode_lock_request);
+  expect_golden_value("turn_wish_default_v1", vfs::LockRequest(), rpc::decode_lock_request);
 }
 
 TEST(Golden, Turn_IsVersion1) { expect_golden_value("turn_v1", turn_samples::turn(), rpc::decode_turn); }

@@ -22,7 +22,7 @@ inline pages::Patch patch(pages::PageNo page, pages::PatchKind kind) {
   return {page, kind, {std::byte{24}, std::byte{2}, std::byte{0xab}, std::byte{0xcd}}};
 }
 
-inline vfs::TurnWish wish() { return {.mode = vfs::PipelineMode::kFull, .only_looks = true}; }
+inline vfs::LockRequest wish() { return {.mode = vfs::PipelineMode::kFull, .reserves = true}; }
 
 inline rpc::Turn turn() {
   const auto page = [](pages::PageNo number, pages::PatchKind kind) {

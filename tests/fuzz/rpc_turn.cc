@@ -58,7 +58,7 @@ void fuzz::run(base::ByteView input) {
   Input in(input);
   const int choice = in.u8() % 6;
   if (choice == 0) check_plain(in.rest(), rpc::decode_call);
-  if (choice == 1) check_plain(in.rest(), rpc::decode_turn_wish);
+  if (choice == 1) check_plain(in.rest(), rpc::decode_lock_request);
   if (choice == 2) check_turn(in.rest());
   if (choice == 3) check_change(in.rest());
   if (choice == 4) check_commit(in.rest());

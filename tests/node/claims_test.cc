@@ -219,7 +219,7 @@ TEST(Claims, OvertakenTransaction_HoldsUpNobody) {
   scene.cluster.network().partition({scene.holder}, scene.all_but(scene.holder));
   scene.time_to_write();
   scene.cluster.network().heal_all();
-  scene.until([&] { return scene.cluster.image(scene.holder)->status().doomed_since != 0; });
+  scene.until([&] { return scene.cluster.image(scene.holder)->status().writer.empty(); });
   scene.kill_leader();
   const std::uint64_t other = scene.cluster.write(scene.rival, 20 * kSecond);
   scene.until([&] { return scene.cluster.op(other) == OpState::kAcked; });

@@ -53,6 +53,28 @@ class LeaseDeskTest : public testing::Test {
        [this] { said_.emplace_back("drained"); }}};
 };
 
+TEST_F(LeaseDeskTest, LaggingNode_GetsTheLeaseOnlyWhenItHasTheLastTransaction) {
+  desk_.set_lagging({{kB, base::Index{6}}});
+  desk_.ask(kDb, kB, 0);
+  desk_.ask(kDb, kA, 1);
+  desk_.tick(LeaseDesk::kCallAgain);
+  EXPECT_EQ(said(), (Said{"grant 1", "queued 2"}));
+  desk_.set_lagging({{kB, base::Index{7}}});
+  desk_.tick(LeaseDesk::kCallAgain);
+  EXPECT_EQ(said(), Said{"call back 1"});
+  desk_.give_back(kDb, kA, last_.lease);
+  EXPECT_EQ(said(), Said{"grant 2"});
+}
+
+TEST_F(LeaseDeskTest, LaggingHolder_LosesOnlyALeaseThatItCannotUse) {
+  desk_.ask(kDb, kB, 0);
+  desk_.ask(kDb, kA, 1);
+  desk_.set_lagging({{kB, base::Index{7}}});
+  EXPECT_EQ(said(), (Said{"grant 2", "call back 2"})) << "it may have an open transaction";
+  desk_.set_lagging({{kB, base::Index{6}}});
+  EXPECT_EQ(said(), Said{"grant 1"});
+}
+
 TEST_F(LeaseDeskTest, Held_IsCalledBackOnceAndGoesOnInOrder) {
   desk_.ask(kDb, kA, 0);
   EXPECT_EQ(said(), Said{"grant 1"});

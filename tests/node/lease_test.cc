@@ -134,13 +134,13 @@ TEST_F(LeasesTest, Resume_CalledBack_EndsWithTheProposalAndAsksAgain) {
   EXPECT_EQ(leases_.to_ask(), std::vector<base::DatabaseId>{kDb});
 }
 
-TEST_F(LeasesTest, Resume_CalledBack_EndsAfterATurnButNotForARetry) {
+TEST_F(LeasesTest, Resume_CalledBack_EndsAfterATurnUnlessTheLeaseLingers) {
   const auto first = ask();
   leases_.granted(kDb, grant(1, 7), true);
   now_ += Leases::kTurn;
   EXPECT_FALSE(leases_.resume(kDb, first->lease()));
   leases_.release(kDb, first->lease(), false);
-  now_ += Leases::kRetry - 1;
+  now_ += Leases::kLinger - 1;
   EXPECT_TRUE(leases_.resume(kDb, first->lease()));
   now_ += Leases::kTurnMax;
   leases_.release(kDb, first->lease(), false);
@@ -162,24 +162,49 @@ TEST_F(LeasesTest, CalledBackAndIdle_IsGivenBack) {
   EXPECT_FALSE(leases_.call_back(kDb, base::LeaseId{1})) << "it is gone";
 }
 
-// It has read an old state (SQLITE_BUSY_SNAPSHOT) and comes again at once.
-TEST_F(LeasesTest, NothingCommitted_TheLeaseStaysForTheRetry) {
+// An UPDATE that matches nothing, a rollback, a failed constraint, a transaction that only reads.
+TEST_F(LeasesTest, NothingCommitted_TheLeaseLeavesAfterAMillisecond) {
   const auto first = ask();
   leases_.granted(kDb, grant(1, 7), true);
   leases_.release(kDb, first->lease(), false);
-  now_ += Leases::kRetry / 2;
+  EXPECT_EQ(review_at_, now_ + kMillisecond);
+  now_ += kMillisecond - 1;
   EXPECT_FALSE(leases_.review(kDb).has_value());
-  EXPECT_TRUE(ask()->granted());
+  now_ += 1;
+  EXPECT_EQ(leases_.review(kDb), std::optional(base::LeaseId{1}));
 }
 
-TEST_F(LeasesTest, OpenTransactionElsewhere_IsBusyAtOnceUntilTheGrantComes) {
+TEST_F(LeasesTest, NothingCommittedAgainAndAgain_TheTurnEnds) {
+  auto asked = ask();
+  leases_.granted(kDb, grant(1, 7), true);
+  const base::Micros began = now_;
+  while (asked->granted()) {
+    ASSERT_LT(now_ - began, Leases::kTurnMax);
+    leases_.release(kDb, asked->lease(), false);
+    now_ += Leases::kLinger / 2;
+    asked = ask();
+  }
+  EXPECT_EQ(leases_.review(kDb), std::optional(base::LeaseId{1}));
+}
+
+TEST_F(LeasesTest, OpenTransactionElsewhere_IsToldOnceAndThenAwaited) {
   const auto first = ask();
   leases_.to_ask();
   leases_.queued(kDb);
   EXPECT_EQ(first->refusal(), base::Code::kBusy);
-  EXPECT_EQ(ask()->refusal(), base::Code::kBusy);
+  EXPECT_TRUE(leases_.is_elsewhere(kDb));
+  const auto patient = ask();
+  EXPECT_FALSE(patient->answer.has_value());
   leases_.granted(kDb, grant(1, 8), true);
-  now_ += Leases::kComeBack - kMillisecond;
+  EXPECT_TRUE(patient->granted());
+}
+
+TEST_F(LeasesTest, OpenTransactionElsewhere_TheLeaseWaitsForWhoComesBack) {
+  ask();
+  leases_.to_ask();
+  leases_.queued(kDb);
+  leases_.granted(kDb, grant(1, 8), true);
+  now_ += Leases::kTurnMax - kMillisecond;
   EXPECT_FALSE(leases_.review(kDb).has_value());
   EXPECT_TRUE(ask()->granted()) << "it was kept for whoever comes back";
 }
@@ -236,10 +261,9 @@ TEST_F(LeasesTest, LeaderGone_AProposalClaimsTheLeaseThatHasGoneBack) {
 TEST_F(LeasesTest, LeaderGone_AReaderThatWillWriteClaimsTheLease) {
   const auto look = ask();
   leases_.granted(kDb, grant(1, 7), false);
-  leases_.release(kDb, look->lease(), false);
   leases_.lose_all();
-  EXPECT_TRUE(leases_.has_claims());
-  now_ += Leases::kRetry;
+  EXPECT_TRUE(leases_.has_claims()) << "a reservation uses the lease";
+  leases_.release(kDb, look->lease(), false);
   EXPECT_FALSE(leases_.has_claims()) << "an idle holder";
   ask();
   EXPECT_TRUE(leases_.has_claims());

@@ -51,13 +51,13 @@ class PipelineByHand : public testing::Test {
     for (const base::Task& call : pipeline_->advance(files_)) call();
   }
   base::Micros deadline() { return cluster_.node(follower_)->now() + 5 * kSecond; }
-  void ask() {
+  void ask(bool reserves = false) {
     tip_.reset();
-    pipeline_->ask(this, {.mode = vfs::PipelineMode::kFull, .deadline = deadline()},
-                   [this](const base::Result<vfs::Tip>& tip) { tip_ = tip.value(); });
+    pipeline_->lock(this, {.mode = vfs::PipelineMode::kFull, .reserves = reserves, .deadline = deadline()}, files_,
+                    [this](const base::Result<vfs::Tip>& tip) { tip_ = tip.value(); });
   }
-  void take_turn() {
-    ask();
+  void take_turn(bool reserves = false) {
+    ask(reserves);
     advance();
     ASSERT_TRUE(cluster_.run_until([this] { return tip_.has_value(); }, kSecond));
     pipeline_->check_invariants();
@@ -139,26 +139,53 @@ TEST_F(PipelineByHand, OrdinaryCommitBehindPersistentCommits_IsNotAppliedAtItsOw
   EXPECT_LT(cluster_.node(follower_)->now(), own_deadline + kSecond);  // simulated time
 }
 
+TEST_F(PipelineByHand, Reservation_KeepsTheLeaseUntilItsTimeIsOver) {
+  take_turn(true);
+  const std::uint64_t other = cluster_.local_write(cluster_.leader(), 5 * kSecond);
+  cluster_.run_for(vfs::kReservationMax - base::kMillisecond);
+  EXPECT_EQ(pipeline_->write_lock().state(), vfs::WriteLock::State::kReserved);
+  EXPECT_EQ(cluster_.op(other), OpState::kPending);
+  EXPECT_TRUE(cluster_.run_until([&] { return cluster_.op(other) == OpState::kAcked; }, kSecond));
+  EXPECT_TRUE(pipeline_->is_idle());
+}
+
+TEST_F(PipelineByHand, LeaseIsCalledBack_TheGroupWaitsForAFullWriterButNotForLong) {
+  take_turn();
+  cluster_.local_write(cluster_.leader(), 5 * kSecond);
+  const base::DatabaseId db = cluster_.image(follower_)->id();
+  ASSERT_TRUE(cluster_.run_until([&] { return cluster_.node(follower_)->lease_is_called_back(db); }, kSecond));
+  join();
+  take_turn();
+  ASSERT_EQ(tip_->layers.size(), 1U);
+  pages::TxHeader group;
+  group.parent = files_.published;
+  group.digest_after = tip_->digest;
+  cluster_.run_for(base::Gathering::kTimeMax - 1);
+  EXPECT_FALSE(pipeline_->is_own(group)) << "it is proposed";
+  cluster_.run_for(2);
+  EXPECT_TRUE(pipeline_->is_own(group));
+}
+
 // An owner that forgets advance() leaves these states.
 TEST_F(PipelineByHand, AnswerIsNotDelivered_CheckFails) {
   pipeline_->watch(1, [](bool) {});
   EXPECT_DEATH(pipeline_->check_invariants(), "calls_.empty");
 }
 
-TEST_F(PipelineByHand, QuestionHasNoTimer_CheckFails) {
+TEST_F(PipelineByHand, WaiterHasNoTimer_CheckFails) {
   ask();
-  EXPECT_DEATH(pipeline_->check_invariants(), "!question_ .. !timers_.empty");
+  EXPECT_DEATH(pipeline_->check_invariants(), "has_waiters.. .. !timers_.empty");
 }
 
 TEST_F(PipelineByHand, LeaseIsKeptForNobody_CheckFails) {
   take_turn();
-  pipeline_->leave(this);
+  pipeline_->unlock(this);
   EXPECT_DEATH(pipeline_->check_invariants(), "needs_lease");
 }
 
 TEST_F(PipelineByHand, GroupIsNeverProposed_CheckFails) {
   take_turn();
-  cluster_.run_for(kSecond);  // the timers of the question end
+  cluster_.run_for(6 * kSecond);  // the timer of the request ends
   join();
   EXPECT_DEATH(pipeline_->check_invariants(), "kSent .. !timers_.empty");
 }

@@ -24,10 +24,13 @@ void end(Cluster& cluster) {
   check(cluster);
 }
 
+// Such a library keeps WRITER when its transaction is doomed.
+const sim::Manner kOldLibrary{.attached = true, .old_library = true};
+
 // `id` has a transaction open from now on.
-std::uint64_t leave_open(Cluster& cluster, NodeId id, base::Micros time) {
+std::uint64_t leave_open(Cluster& cluster, NodeId id, base::Micros time, const sim::Manner& manner = {}) {
   cluster.image(id)->set_think(time);
-  const std::uint64_t op = cluster.local_write(id, 90 * kSecond);
+  const std::uint64_t op = cluster.local_write(id, 90 * kSecond, 1, {.manner = manner});
   EXPECT_TRUE(cluster.run_until([&] { return cluster.image(id)->status().writer == "local connection"; }, kSecond))
       << cluster.dump();
   return op;
@@ -60,13 +63,64 @@ bool doomed(Cluster& cluster, NodeId id) { return cluster.image(id)->status().do
 
 NodeId next_of(NodeId id) { return NodeId{id.value % 3 + 1}; }
 
-TEST(StuckWriter, OpenOnTheLeaderBeyondItsLimit_TheOthersWriteAndItDoesNot) {
+TEST(StuckWriter, BeyondItsLimit_BlocksNobodyOnAnyNode) {
+  for (std::uint64_t seed = 1; seed <= 8; ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    Cluster cluster({.seed = seed, .transaction_timeout_ms = 2000});
+    begin(cluster);
+    const NodeId leader = cluster.leader();
+    const NodeId stuck = seed % 2 == 0 ? leader : next_of(leader);
+    const std::uint64_t open = leave_open(cluster, stuck, 30 * kSecond);
+    for (const NodeId id : {stuck, next_of(stuck), stuck}) {
+      const std::uint64_t op = cluster.local_write(id, 20 * kSecond, 1, {.manner = {.open = 0}});
+      ASSERT_TRUE(cluster.run_until([&] { return cluster.op(op) == OpState::kAcked; }, 3 * kSecond)) << cluster.dump();
+    }
+    EXPECT_EQ(cluster.op(open), OpState::kPending);
+    EXPECT_EQ(cluster.leader(), leader);
+    end(cluster);
+    EXPECT_EQ(cluster.op(open), OpState::kRefused);
+  }
+}
+
+TEST(StuckWriter, FollowerWithAFailingDisk_HoldsUpNobody) {
+  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    Cluster cluster({.seed = seed});
+    begin(cluster);
+    const NodeId leader = cluster.leader();
+    const NodeId ill = next_of(leader);
+    // Both nodes write all the time. Returns the commits of the healthy one.
+    const auto commits_in = [&](base::Micros time) {
+      int commits = 0;
+      std::uint64_t of_ill = cluster.local_write(ill, 10 * kSecond);
+      for (const base::Micros end = cluster.node(leader)->now() + time; cluster.node(leader)->now() < end;) {
+        if (cluster.op(of_ill) != OpState::kPending) of_ill = cluster.local_write(ill, 10 * kSecond);
+        const std::uint64_t op = cluster.local_write(leader, 10 * kSecond);
+        cluster.run_until([&] { return cluster.op(op) != OpState::kPending; }, 20 * kSecond);
+        if (cluster.op(op) == OpState::kAcked) ++commits;
+        cluster.run_for(40 * base::kMillisecond);
+      }
+      return commits;
+    };
+    const int healthy = commits_in(5 * kSecond);
+    cluster.disk(ill).set_latency(
+        [](sim::DiskOp op, std::size_t) { return op == sim::DiskOp::kSync ? 5 * kSecond : base::Micros{0}; });
+    EXPECT_GT(commits_in(30 * kSecond), 6 * healthy * 3 / 4) << cluster.dump();
+    cluster.disk(ill).set_latency({});
+    end(cluster);
+    const std::uint64_t again = cluster.local_write(ill, 10 * kSecond);
+    end(cluster);
+    EXPECT_EQ(cluster.op(again), OpState::kAcked) << cluster.dump();
+  }
+}
+
+TEST(StuckWriter, OldLibraryOnTheLeaderBeyondItsLimit_TheOthersWriteAndItDoesNot) {
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     Cluster cluster({.seed = seed, .transaction_timeout_ms = 2000});
     begin(cluster);
     const NodeId stuck = cluster.leader();
-    const std::uint64_t open = leave_open(cluster, stuck, 30 * kSecond);
+    const std::uint64_t open = leave_open(cluster, stuck, 30 * kSecond, kOldLibrary);
     const std::uint64_t forwarded = cluster.write(next_of(stuck), 20 * kSecond);
     ASSERT_TRUE(cluster.run_until([&] { return cluster.op(forwarded) != OpState::kPending; }, 25 * kSecond))
         << cluster.dump();
@@ -168,7 +222,7 @@ TEST(StuckWriter, ReelectedWithADoomedTransaction_HandsOver) {
     Cluster cluster({.seed = seed});
     begin(cluster);
     const NodeId stuck = cluster.leader();
-    const std::uint64_t open = leave_open(cluster, stuck, 60 * kSecond);
+    const std::uint64_t open = leave_open(cluster, stuck, 60 * kSecond, kOldLibrary);
     transfer(cluster, stuck, next_of(stuck));
     overtake(cluster, stuck);
     transfer(cluster, next_of(stuck), stuck);
@@ -198,11 +252,11 @@ TEST(StuckWriter, TwoStuckNodes_TheThirdLeads) {
     const NodeId first = cluster.leader();
     const NodeId second = next_of(first);
     const NodeId third = next_of(second);
-    leave_open(cluster, first, 80 * kSecond);
+    leave_open(cluster, first, 80 * kSecond, kOldLibrary);
     transfer(cluster, first, second);
     ASSERT_TRUE(cluster.run_until([&] { return cluster.leader() == second; }, 10 * kSecond)) << cluster.dump();
     overtake(cluster, first);
-    leave_open(cluster, second, 80 * kSecond);
+    leave_open(cluster, second, 80 * kSecond, kOldLibrary);
     transfer(cluster, second, third);
     ASSERT_TRUE(cluster.run_until([&] { return cluster.leader() == third; }, 10 * kSecond)) << cluster.dump();
     overtake(cluster, second);
@@ -222,13 +276,13 @@ TEST(StuckWriter, AllStuck_LeadershipMovesSeldom) {
   begin(cluster);
   for (int i = 0; i < 2; ++i) {
     const NodeId leader = cluster.leader();
-    leave_open(cluster, leader, 90 * kSecond);
+    leave_open(cluster, leader, 90 * kSecond, kOldLibrary);
     transfer(cluster, leader, next_of(leader));
     ASSERT_TRUE(cluster.run_until([&] { return cluster.leader() == next_of(leader); }, 10 * kSecond)) << cluster.dump();
     overtake(cluster, leader);
   }
   const NodeId last = cluster.leader();
-  leave_open(cluster, last, 90 * kSecond);
+  leave_open(cluster, last, 90 * kSecond, kOldLibrary);
   cluster.write(last, 80 * kSecond);  // it waits for the open transaction, which ends by its limit
   ASSERT_TRUE(cluster.run_until([&] { return doomed(cluster, last); }, 20 * kSecond)) << cluster.dump();
   const std::uint64_t before = term(cluster);

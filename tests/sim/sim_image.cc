@@ -409,6 +409,7 @@ void SimImage::checkpoint(std::function<void(Status)> done) {
 void SimImage::doom_local_writer(const base::Error& reason) {
   std::optional<Writer>& writer = any_writer();
   if (!writer || writer->computed) return;
+  if (!writer_) return doom_turn(reason);
   if (writer->doomed_since == 0) writer->doomed_since = parts_.env->now();
   writer->doomed = reason;
 }
@@ -418,6 +419,10 @@ bool SimImage::doom_overdue_writer(const pages::Overdue& overdue, const base::Er
   if (!writer || writer->committing || writer->doomed_since != 0 || writer->transaction->work.executor) return false;
   const bool others_wait = overdue.lease_is_wanted || !waiting_.empty() || !queue_.empty();
   if (writer->since >= overdue.began_before || !others_wait) return false;
+  if (!writer_) {
+    doom_turn(reason);
+    return true;
+  }
   writer->doomed_since = parts_.env->now();
   if (!writer->allowed) writer->doomed = reason;
   return true;

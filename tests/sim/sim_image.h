@@ -139,6 +139,7 @@ class SimImage final : public pages::DatabaseImage {
     bool awaits_pending = false;
     bool in_group = false;
     bool has_outcome = false;
+    std::optional<base::Error> doomed;  // it has lost the write lock of the pipeline
   };
   using TransactionPtr = std::shared_ptr<Transaction>;  // shared by the steps of one transaction
   struct Writer {
@@ -170,8 +171,8 @@ class SimImage final : public pages::DatabaseImage {
   void go_on();
   void tell_pipeline_of_job();
   void queue_for_turn(const TransactionPtr& transaction);
-  void pass_turn_on();
-  void ask_turn(vfs::TurnWish wish);
+  void doom_turn(const base::Error& why);
+  void ask_lock(const TransactionPtr& transaction, const vfs::LockRequest& request);
   void end_turn(const TransactionPtr& transaction, vfs::Outcome outcome);
   void begin_on(const TransactionPtr& transaction, const vfs::Tip& tip);
   enum class Wait : std::uint8_t { kToBegin, kAtTheGuard };
@@ -255,8 +256,7 @@ class SimImage final : public pages::DatabaseImage {
   std::unique_ptr<base::File> wal_;
   std::uint64_t wal_end_ = 0;
   vfs::Pipeline pipeline_{pipeline_parts(), 0};
-  std::deque<TransactionPtr> queue_;  // for the turn
-  TransactionPtr asker_;              // it has asked for the turn, or has it
+  std::deque<TransactionPtr> queue_;  // those that wait for the write lock, or have a reservation
   std::optional<Writer> turn_;
   base::Index owed_;  // a holder of WRITER has committed this entry, and may have left it to the applier
   int checkpoints_waiting_ = 0;

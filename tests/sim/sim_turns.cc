@@ -1,5 +1,5 @@
 // Local write transactions of the simulated database (sim_image.h) that go through the real vfs::Pipeline: the steps of
-// vfs/image/database_turns.cc for its owner, and those of vfs/shim/ and vfs/snapshot/guard.cc for a connection.
+// vfs/image/database_pipeline.cc for its owner, and those of vfs/shim/ and vfs/snapshot/guard.cc for a connection.
 #include <algorithm>
 #include <utility>
 
@@ -16,7 +16,7 @@ using vfs::OutcomeKind;
 namespace {
 
 constexpr Micros kPreemptedMax = base::kMillisecond;
-constexpr Micros kWaitToBeginMax = 250 * base::kMillisecond;  // as in vfs/snapshot/guard.cc
+constexpr Micros kPatience = 10 * base::kMillisecond;  // as in vfs/lock/busy_wait.h
 
 }  // namespace
 
@@ -34,13 +34,21 @@ vfs::Pipeline::Files SimImage::files() const {
   return {.published = applied_,
           .digest = sums_.digest(),
           .page_count = sums_.page_count(),
-          .held = writer_ || applying_ || applied_.index<owed_, .wanted = checkpoints_waiting_> 0,
+          .held = writer_ || applying_ || owed_ > applied_.index,
+          .wanted = checkpoints_waiting_ > 0,
+          .lent = writer_.has_value(),
           .usable = usable()};
 }
 
 void SimImage::go_on() {
   vfs::Pipeline::Calls calls = pipeline_.advance(files());
-  if (!turn_ && pipeline_.writer() != nullptr) turn_ = Writer{.transaction = asker_, .since = parts_.env->now()};
+  if (pipeline_.writer() != (turn_ ? turn_->transaction.get() : nullptr)) {
+    turn_.reset();
+    for (const TransactionPtr& transaction : queue_)
+      if (transaction.get() == pipeline_.writer())
+        turn_ = Writer{.transaction = transaction, .since = parts_.env->now()};
+    if (turn_) std::erase(queue_, turn_->transaction);
+  }
   if (!std::exchange(was_idle_, pipeline_.is_idle()) && was_idle_) wake_waiters();
   if (calls.empty()) return;
   auto run = [calls = std::move(calls)] {
@@ -56,7 +64,7 @@ void SimImage::tell_pipeline_of_job() {
   if (job_is_own_ || pipeline_.is_idle() || (!state_ && job_->id.index <= applied_.index)) return;
   const base::Error why = base::make_error(Code::kLeaseLost, "another transaction came first");
   pipeline_.overtaken(why);
-  doom_local_writer(why);
+  if (turn_) doom_turn(why);
 }
 
 void SimImage::check_invariants() const {
@@ -73,35 +81,46 @@ void SimImage::want_checkpoint(Micros patience) {
   });
 }
 
-// --- the turn ----------------------------------------------------------------------------------------------------------------
+// The transaction loses the write lock, and notices that at its next step.
+void SimImage::doom_turn(const base::Error& why) {
+  turn_->transaction->doomed = why;
+  pipeline_.unlock(turn_->transaction.get());
+  turn_.reset();
+  parts_.loop->post([this] { go_on(); });
+}
 
-// As vfs/shim/writer_queue.h: one asks the pipeline at a time.
+// --- the write lock ----------------------------------------------------------------------------------------------------------
+
 void SimImage::queue_for_turn(const TransactionPtr& transaction) {
   transaction->mode = transaction->work.executor || random_.chance(1, 16) ? vfs::PipelineMode::kOff
                       : random_.chance(1, 2)                              ? vfs::PipelineMode::kSafe
                                                                           : vfs::PipelineMode::kFull;
   queue_.push_back(transaction);
-  parts_.sql->post_at(transaction->work.deadline, [this, transaction] {
-    if (std::erase(queue_, transaction) != 0) end(transaction, not_applied(base::make_error(Code::kBusy, name_)));
-  });
-  if (!asker_) pass_turn_on();
+  const Micros now = parts_.env->now();
+  const Micros deadline = transaction->work.deadline;
+  ask_lock(transaction, {.mode = transaction->mode,
+                         .reserves = random_.chance(1, 8),
+                         .deadline = deadline,
+                         .patience = random_.chance(1, 2) ? kPatience : deadline - now,
+                         .since = now});
 }
 
-void SimImage::pass_turn_on() {
-  turn_.reset();
-  asker_.reset();
-  if (queue_.empty()) return go_on();
-  asker_ = queue_.front();
-  queue_.pop_front();
-  ask_turn({.mode = asker_->mode, .only_looks = random_.chance(1, 8), .deadline = asker_->work.deadline});
-}
-
-void SimImage::ask_turn(vfs::TurnWish wish) {
-  pipeline_.ask(asker_.get(), wish, [this, transaction = asker_, wish](const Result<vfs::Tip>& tip) {
-    parts_.sql->post([this, transaction, wish, tip] {
+// As a connection with a busy handler: it asks again until its deadline.
+void SimImage::ask_lock(const TransactionPtr& transaction, const vfs::LockRequest& request) {
+  pipeline_.lock(transaction.get(), request, files(), [this, transaction, request](const Result<vfs::Tip>& tip) {
+    // Now and then a reader outlasts its reservation.
+    const Micros reads = tip && request.reserves && random_.chance(1, 16) ? vfs::kReservationMax + kPatience : 0;
+    parts_.sql->post_at(parts_.env->now() + reads, [this, transaction, request, tip] {
       if (transaction->over) return;
-      if (!tip) return end_turn(transaction, not_applied(tip.error()));
-      if (wish.only_looks) return ask_turn({.mode = wish.mode, .deadline = wish.deadline});
+      if (transaction->doomed) return end_turn(transaction, not_applied(*transaction->doomed));
+      const bool retries = !tip && tip.error().code == Code::kBusy && parts_.env->now() < request.deadline;
+      if (!tip && !retries) return end_turn(transaction, not_applied(tip.error()));
+      if (retries || request.reserves) {
+        vfs::LockRequest next = request;
+        next.reserves = false;
+        next.patience = std::max(request.patience, vfs::kStall);
+        return ask_lock(transaction, next);
+      }
       // The layers fit only the files for which they were given.
       const Result<vfs::Tip> current = tip->published == applied_ ? tip : pipeline_.tip(files());
       if (!current) return end_turn(transaction, not_applied(current.error()));
@@ -115,10 +134,8 @@ void SimImage::ask_turn(vfs::TurnWish wish) {
 void SimImage::end_turn(const TransactionPtr& transaction, vfs::Outcome outcome) {
   if (outcome.kind != OutcomeKind::kCommitted) end_chain(*transaction);
   std::erase(queue_, transaction);
-  if (asker_ == transaction) {
-    pipeline_.leave(transaction.get());
-    pass_turn_on();
-  }
+  pipeline_.unlock(transaction.get());
+  go_on();
   end(transaction, std::move(outcome));
 }
 
@@ -175,7 +192,7 @@ void SimImage::await_pending(const TransactionPtr& transaction, Wait wait, const
     go_on();
   });
   if (wait == Wait::kAtTheGuard) return;
-  parts_.sql->post_at(parts_.env->now() + kWaitToBeginMax, [this, transaction] {
+  parts_.sql->post_at(parts_.env->now() + vfs::kStall, [this, transaction] {
     if (!transaction->over && transaction->awaits_pending)
       end_turn(transaction, not_applied(base::make_error(Code::kBusy, "another transaction commits")));
   });
@@ -185,8 +202,8 @@ void SimImage::await_pending(const TransactionPtr& transaction, Wait wait, const
 
 void SimImage::commit_on_tip(const TransactionPtr& transaction, bool is_chain) {
   const LocalWork& work = transaction->work;
-  if (turn_->doomed || work.ops.empty())
-    return end_turn(transaction, not_applied(turn_->doomed.value_or(base::Error{})));
+  if (transaction->doomed || work.ops.empty())
+    return end_turn(transaction, not_applied(transaction->doomed.value_or(base::Error{})));
   const Pages& snapshot = transaction->snapshot;
   const vfs::Tip& tip = transaction->tip;
   const auto commit = std::make_shared<Commit>();
@@ -224,7 +241,6 @@ void SimImage::join_group(const CommitPtr& commit) {
                      .changed = commit->hashes,
                      .alone = transaction->mode == vfs::PipelineMode::kOff,
                      .of_executor = transaction->work.executor,
-                     .others_wait = !queue_.empty(),
                      .deadline = transaction->work.deadline};
   const vfs::Pipeline::HashOf hash_of = [this](PageNo page) { return sums_.at(page); };
   if (const auto page = pipeline_.damaged_page(change, files(), hash_of)) {
@@ -238,7 +254,7 @@ void SimImage::join_group(const CommitPtr& commit) {
                    check_answer(*transaction, answer);
                    parts_.sql->post([this, transaction, outcome = answer.outcome] { answered(transaction, outcome); });
                  });
-  pass_turn_on();
+  go_on();
 }
 
 void SimImage::check_answer(const Transaction& transaction, const vfs::Commit& answer) {

@@ -88,7 +88,8 @@ void SimImage::make_careless(Commit& commit) {
 
 void SimImage::send_part(const CommitPtr& commit) {
   const TransactionPtr& transaction = commit->transaction;
-  if (any_writer()->doomed) return end_write(transaction, not_applied(*any_writer()->doomed));
+  const auto doomed = transaction->work.manner.old_library ? writer_->doomed : transaction->doomed;
+  if (doomed) return end_write(transaction, not_applied(*doomed));
   if (commit->sent == commit->parts.size())
     return transaction->work.manner.old_library ? send_final(commit) : join_group(commit);
   if (commit->gives_up != 0 && commit->sent == commit->gives_up)

@@ -16,8 +16,10 @@ hql_test(vfs
     blind_insert_test.cc
     child_file_test.cc shim_chain_test.cc shim_contention_test.cc shim_interrupt_test.cc shim_methods_test.cc shim_open_test.cc shim_outcome_test.cc shim_parts_test.cc shim_refusal_test.cc
     shim_attach_test.cc shim_failed_commit_test.cc shim_postponed_test.cc shim_restart_test.cc shim_snapshot_test.cc shim_write_test.cc wal_room_test.cc
+    shim_mmap_test.cc shim_wait_test.cc
     # the pipeline
     pipeline/group_test.cc pipeline/guard_test.cc pipeline/private_wal_test.cc pipeline/scene.cc pipeline/stress_test.cc pipeline/successor_test.cc
+    pipeline/write_lock_test.cc
   SOAK ${large}
   DEPS shim_world vfs pages base
   LIBS PkgConfig::SQLITE)

@@ -142,11 +142,9 @@ class FakeConnection final : public vfs::Connection {
   }
   bool is_executor() const override { return executor; }
   bool is_committing() const override { return committing; }
-  bool others_wait() override { return waited_for; }
   const char* kind() const override { return "local connection"; }
   bool executor = false;
   bool committing = false;
-  bool waited_for = false;
   bool doomed = false;
   base::Error why;
 };

@@ -220,29 +220,23 @@ TEST_F(Writer, OverdueTransaction_IsDoomedWhenSomebodyWaits) {
   const auto later = [] { return base::posix_env().now() + base::kSecond; };
   EXPECT_FALSE(node->doom_overdue_writer({later(), true}, reason));  // nobody writes
   ASSERT_OK(lock_at_once(*node, connection));
-  EXPECT_FALSE(node->doom_overdue_writer({later(), false}, reason));  // nobody waits
-  connection.waited_for = true;
-  EXPECT_FALSE(node->doom_overdue_writer({later() - 60 * base::kSecond, false}, reason));  // it has time left
+  EXPECT_FALSE(node->doom_overdue_writer({later(), false}, reason));                      // nobody waits
+  EXPECT_FALSE(node->doom_overdue_writer({later() - 60 * base::kSecond, true}, reason));  // it has time left
   connection.executor = true;
   EXPECT_FALSE(node->doom_overdue_writer({later(), true}, reason));
   connection.executor = false;
   EXPECT_FALSE(connection.doomed);
   EXPECT_EQ(node->status().doomed_since, 0);
-  EXPECT_TRUE(node->doom_overdue_writer({later(), false}, reason));
+  EXPECT_TRUE(node->doom_overdue_writer({later(), true}, reason));
   EXPECT_TRUE(connection.doomed);
   EXPECT_EQ(connection.why.message, "too long");
   const base::Micros since = node->status().doomed_since;
   EXPECT_GT(since, 0);
-  EXPECT_FALSE(node->doom_overdue_writer({later(), false}, reason));  // it is already
+  EXPECT_FALSE(node->doom_overdue_writer({later(), true}, reason));  // it is already
   node->doom_local_writer(reason);
   EXPECT_EQ(node->status().doomed_since, since);
   node->unlock_writer(connection);
   EXPECT_EQ(node->status().doomed_since, 0);
-  // Who waits for the lease counts as well.
-  connection.waited_for = false;
-  ASSERT_OK(lock_at_once(*node, connection));
-  EXPECT_TRUE(node->doom_overdue_writer({later(), true}, reason));
-  node->unlock_writer(connection);
 }
 
 // An attached process that was stopped (SIGSTOP) right after the log had decided.
@@ -300,7 +294,7 @@ TEST_F(Writer, CheckpointUnderALocalWriter_BackfillsWhatItCan) {
   ASSERT_OK(node.checkpoint());
   EXPECT_EQ(index->backfilled(), index->header()->max_frame);
   node->unlock_writer(connection);
-  ASSERT_OK(node->run_checkpoint(base::posix_env().now() + test_support::kPatience));
+  ASSERT_OK(node->run_checkpoint(vfs::CheckpointMode::kPassive, base::posix_env().now() + test_support::kPatience));
 }
 
 TEST_F(Writer, Drop_DoomsFailsAndRemoves) {

@@ -12,7 +12,6 @@
 
 #include "tests/support/patience.h"
 #include "tests/vfs/shim_world.h"
-#include "vfs/shim/writer_queue.h"
 
 namespace shim_test {
 namespace {
@@ -154,45 +153,6 @@ TEST(ShimContention, ExpectedWriterThatGoesOnReading_HoldsNobodyUp) {
   EXPECT_TRUE(world.gate().leases_are_released());
 }
 
-bool may_ask_in_line(vfs::WriterQueue& queue, const int& who) {
-  return queue.may_ask_in_line(&who, [] {}) == 0;
-}
-
-// As server/service/attached_writers.h uses the queue for processes that do not wait in it.
-TEST(ShimContention, ReservationForAnotherProcess_KeepsOthersOutUntilItEnds) {
-  const auto now = [] { return std::chrono::steady_clock::now(); };
-  vfs::WriterQueue queue;
-  const int reader = 0;
-  const int other = 0;
-  const auto begun = now();
-  queue.reserve_for(&reader, {});
-  const bool passes = may_ask_in_line(queue, other);
-  const bool asks = queue.may_ask(&other);
-  if (now() - begun < std::chrono::microseconds(vfs::kReadingTime)) {
-    EXPECT_FALSE(passes || asks);
-    EXPECT_TRUE(may_ask_in_line(queue, reader));
-    queue.released(&reader);
-  }
-  queue.got_nothing(&other);
-  queue.forget(&reader);
-  while (!may_ask_in_line(queue, other)) std::this_thread::yield();  // a millisecond after it got nothing
-}
-
-TEST(ShimContention, AnotherProcessThatAsksAgainAndAgain_GetsItsTurn) {
-  vfs::WriterQueue queue;
-  const int process = 0;
-  const int busy = 0;
-  ASSERT_TRUE(queue.may_ask(&busy));
-  queue.took(&busy);
-  EXPECT_FALSE(may_ask_in_line(queue, process));
-  queue.released(&busy);
-  while (queue.may_ask(&busy)) {  // never rests, and yet its turn is over after kPatience
-    ASSERT_FALSE(may_ask_in_line(queue, process));
-    queue.released(&busy);
-  }
-  EXPECT_TRUE(may_ask_in_line(queue, process));
-}
-
 // Checkpoints end while it writes on: each must leave a WAL that begins anew.
 TEST(ShimContention, WriterThatNeverRests_WalStaysShort) {
   World world;
@@ -226,7 +186,7 @@ TEST(ShimContention, OverdueTransaction_SaysSoAndTheWaiterGoesOn) {
   ASSERT_EQ(open.exec("CREATE TABLE t(x)"), SQLITE_OK);
   const base::Error reason = base::make_error(Code::kLeaseLost, "open for longer than 7 ms (transaction_timeout_ms)");
   const auto doom = [&] {
-    return world.database("app.db").doom_overdue_writer({base::posix_env().now() + base::kSecond, false}, reason);
+    return world.database("app.db").doom_overdue_writer({base::posix_env().now(), false}, reason);
   };
   for (const bool driver : {false, true}) {
     SCOPED_TRACE(driver);
@@ -245,21 +205,21 @@ TEST(ShimContention, OverdueTransaction_SaysSoAndTheWaiterGoesOn) {
       std::this_thread::yield();
     }
     EXPECT_TRUE(doomed);
+    waiter.join();
     EXPECT_EQ(open.exec("COMMIT"), code(SQLITE_BUSY, Code::kLeaseLost));
     EXPECT_EQ(vfs::last_error().message, reason.message);
     EXPECT_EQ(sqlite3_get_autocommit(open.get()), 1);
-    waiter.join();
     EXPECT_EQ(waiter_code, SQLITE_OK);
   }
   EXPECT_EQ(open.rows("SELECT x FROM t"), "2\n2");
   EXPECT_TRUE(world.gate().leases_are_released());
-  // Who has given up waiting does not count.
+  // Who has given up waiting before the limit does not count.
   ASSERT_EQ(open.exec("BEGIN IMMEDIATE; INSERT INTO t VALUES (3)"), SQLITE_OK);
   std::thread left([&] {
     Db db("app.db");
     sqlite3_busy_timeout(db.get(), 30);
     EXPECT_EQ(db.exec("INSERT INTO t VALUES (4)"), SQLITE_BUSY);
-    EXPECT_FALSE(doom());
+    EXPECT_FALSE(world.database("app.db").doom_overdue_writer({base::now() - test_support::kPatience, false}, reason));
   });
   left.join();
   EXPECT_EQ(open.exec("COMMIT"), SQLITE_OK);
@@ -303,14 +263,16 @@ TEST(ShimContention, OverdueInTheMiddleOfItsCommit_DoomedOrCommitted) {
   world.expect_replay_equals_file("app.db");
 }
 
-TEST(ShimContention, SameThreadHoldsWriter_FailsAtOnce) {
+TEST(ShimContention, SameThreadHoldsWriter_FailsAtOnceWithoutATimeout) {
   World world;
   Db a("app.db");
   Db b("app.db");
   ASSERT_EQ(a.exec("CREATE TABLE t(x); BEGIN IMMEDIATE"), SQLITE_OK);
   EXPECT_EQ(b.exec("BEGIN IMMEDIATE"), SQLITE_BUSY);  // our busy handler
-  sqlite3_busy_timeout(b.get(), test_support::kPatienceMs);
-  EXPECT_EQ(b.exec("BEGIN IMMEDIATE"), SQLITE_BUSY);  // a driver's timeout, run through without sleeping
+  sqlite3_busy_timeout(b.get(), 60);
+  const base::Micros began = base::now();
+  EXPECT_EQ(b.exec("BEGIN IMMEDIATE"), SQLITE_BUSY);
+  EXPECT_GE(base::now() - began, 60 * base::kMillisecond) << "another thread could have ended the transaction";
   ASSERT_EQ(a.exec("COMMIT"), SQLITE_OK);
   EXPECT_EQ(b.exec("BEGIN IMMEDIATE; COMMIT"), SQLITE_OK);
 }
@@ -447,6 +409,7 @@ TEST(ShimLease, UpgradeWhileTheLeaseIsElsewhere_AsksAgain) {
   Db db("app.db");
   ASSERT_EQ(db.exec("CREATE TABLE t(x); BEGIN; SELECT * FROM t"), SQLITE_OK);
   std::atomic<int> asked{0};
+  world.gate().elsewhere = true;
   world.gate().lease([&asked]() -> std::optional<base::Result<vfs::Grant>> {
     if (asked.fetch_add(1) >= 2) return std::nullopt;
     return base::Result<vfs::Grant>(base::make_error(Code::kBusy, "queued"));

@@ -1,14 +1,9 @@
-// The parts of the shim that need no SQLite: the frame map of a transaction, and the order of waiting writers.
+// The part of the shim that needs no SQLite: the frame map of a transaction.
 #include <gtest/gtest.h>
 
-#include <atomic>
-#include <thread>
 #include <vector>
 
-#include "base/os/posix_env.h"
-#include "tests/support/patience.h"
 #include "vfs/shim/capture.h"
-#include "vfs/shim/writer_queue.h"
 
 namespace shim_test {
 namespace {
@@ -96,64 +91,6 @@ TEST(Capture, GapsAndPagesWithoutHeader_AreErrors) {
   EXPECT_FALSE(capture.add_header(5, 1));
   EXPECT_FALSE(capture.add_header(2, 1));
   EXPECT_FALSE(capture.add_page(4));
-}
-
-TEST(WriterQueue, Release_ReservesForTheFirstWaiter) {
-  vfs::WriterQueue queue;
-  int a = 0;
-  int b = 0;
-  int c = 0;
-  queue.took(&a);
-  EXPECT_TRUE(queue.held_by_this_thread(&b));
-  EXPECT_FALSE(queue.held_by_this_thread(&a));
-  std::atomic<bool> turn{false};
-  std::thread waiter([&] {
-    while (!queue.wait(&b, base::kSecond)) {
-    }
-    turn.store(true);
-    EXPECT_TRUE(queue.may_ask(&b));
-    queue.took(&b);
-  });
-  // Until b is in the queue, c waits behind it or before it; with the holder there nobody gets a turn.
-  EXPECT_FALSE(queue.wait(&c, base::kMillisecond));
-  EXPECT_FALSE(turn.load());
-  queue.forget(&c);
-  queue.released(&a);
-  waiter.join();
-  EXPECT_TRUE(turn.load());
-  queue.released(&b);
-  EXPECT_TRUE(queue.may_ask(&c));
-}
-
-TEST(WriterQueue, WaiterThatLeft_DoesNotKeepTheReservation) {
-  vfs::WriterQueue queue;
-  int a = 0;
-  int b = 0;
-  int c = 0;
-  queue.took(&a);
-  EXPECT_FALSE(queue.wait(&b, 0));  // in the queue, and its driver gives up without telling
-  queue.released(&a);
-  const base::Micros deadline = base::posix_env().now() + test_support::kPatience;
-  while (!queue.may_ask(&c) && base::posix_env().now() < deadline) std::this_thread::yield();
-  EXPECT_TRUE(queue.may_ask(&c));
-}
-
-// Whoever is awake may go first, but not for ever: the one that waits, here with a thread that never runs, gets its reservation.
-TEST(WriterQueue, HolderThatComesBackAtOnce_GivesWayAfterAWhile) {
-  vfs::WriterQueue queue;
-  int a = 0;
-  int b = 0;
-  queue.took(&a);
-  EXPECT_FALSE(queue.wait(&b, 0));
-  const base::Micros deadline = base::posix_env().now() + test_support::kPatience;
-  int again = 0;
-  for (queue.released(&a); queue.may_ask(&a) && base::posix_env().now() < deadline; queue.released(&a)) {
-    queue.took(&a);
-    EXPECT_FALSE(queue.wait(&b, 0));  // changes nothing, unless its reservation ran out while this thread stood still
-    ++again;
-  }
-  EXPECT_LT(base::posix_env().now(), deadline) << again;
-  EXPECT_TRUE(queue.may_ask(&b));
 }
 
 }  // namespace

@@ -372,6 +372,7 @@ void TestGate::create_database(pages::CreateDatabase create, base::Micros,
 
 void TestGate::freshen(const std::string&, base::Micros, base::Micros, std::function<void(base::Status)> done) {
   base::MutexLock lock(mutex_);
+  ++barriers;
   loop_->post([done = std::move(done)] { done(base::ok()); });
 }
 

@@ -78,7 +78,11 @@ class TestGate final : public vfs::OwnerGate {
   // This node is healthy, alone and up to date.
   base::Status still_alive() override { return base::ok(); }
   base::Status can_publish() override { return base::ok(); }
-  bool leased_elsewhere(base::DatabaseId) override { return false; }
+  bool leased_elsewhere(base::DatabaseId) override { return elsewhere.load(); }
+  bool lease_is_called_back(base::DatabaseId) override { return called_back.load(); }
+  std::atomic<bool> elsewhere{false};
+  std::atomic<bool> called_back{false};
+  std::atomic<int> barriers{0};  // calls of freshen()
   bool is_current(base::DatabaseId) override { return true; }
   void when_current(base::DatabaseId, std::function<void()> done) override { done(); }
   void when_recovered(const std::string&, base::Micros, std::function<void(base::Status)> done) override {

@@ -17,16 +17,11 @@
 namespace vfs {
 namespace {
 
-// How long a checkpoint waits for WRITER. Transactions that wait for a quorum hold it for milliseconds.
-constexpr base::Micros kWriterWaitMax = 500 * base::kMillisecond;
 // How long writers wait for a reader of an older state, and how often we look whether it has gone.
 constexpr base::Micros kReaderWaitMax = 5 * base::kMillisecond;
 // The applier waits longer when the WAL is over its limit: during a replay, overlapping readers would never let it restart.
 constexpr base::Micros kApplierWaitMax = 500 * base::kMillisecond;
 constexpr base::Micros kReaderPoll = base::kMillisecond / 10;
-// While the applier changes the header, SQLite finds it torn and asks for WRITER,
-// which it does not get. A moment later the header is complete. So try again.
-constexpr int kTornHeaderTriesMax = 100;
 
 base::Status wait_for(base::Future<base::Status>& slot, base::Micros deadline, const std::string& too_late) {
   const auto answer = slot.wait(
@@ -55,60 +50,84 @@ base::Status DatabaseImpl::hold_log(base::Micros deadline) {
   return wait_for(*slot, deadline, "the log is still being synced");
 }
 
-base::Status DatabaseImpl::run_checkpoint(base::Micros deadline) {
+void DatabaseImpl::ask_checkpoint(CheckpointMode mode, std::function<void(base::Status)> done) {
+  OwnerGate* const gate = params_.gate;
+  const auto run = [this, gate, mode, done] {
+    const base::Micros writer_deadline = params_.env->now() + (mode == CheckpointMode::kTruncate ? kWriterWaitMax : 0);
+    base::Status status = is_at_rest() ? base::ok() : checkpoint_now(writer_deadline, mode);
+    if (gate != nullptr) gate->release_log();
+    done(std::move(status));
+  };
+  if (gate == nullptr) return post(params_.maintenance, run);
+  gate->hold_log([this, gate, done, run, outstanding = outstanding_](const base::Status& held) {
+    if (!held) return done(held);
+    bool posted = false;
+    while_alive(outstanding, [&] {
+      post(params_.maintenance, run);
+      posted = true;
+    });
+    if (posted) return;
+    gate->release_log();
+    done(base::make_error(base::Code::kStopped, "the database was closed"));
+  });
+}
+
+base::Status DatabaseImpl::run_checkpoint(CheckpointMode mode, base::Micros deadline) {
   {
     const base::MutexLock lock(mutex_);
     HQL_TRY(usable());
   }
-  HQL_TRY(hold_log(deadline));
   const auto slot = std::make_shared<base::Future<base::Status>>();
-  post(params_.maintenance, [this, slot, deadline] {
-    base::Status status = is_at_rest() ? base::ok() : checkpoint_now(deadline);
-    if (params_.gate != nullptr) params_.gate->release_log();
-    slot->set(std::move(status));
-  });
+  ask_checkpoint(mode, [slot](base::Status status) { slot->set(std::move(status)); });
   return wait_for(*slot, deadline, "the checkpoint of " + params_.name + " is still running");
 }
 
-base::Status DatabaseImpl::checkpoint_now(base::Micros writer_deadline) {
+base::Status DatabaseImpl::checkpoint_now(base::Micros writer_deadline, CheckpointMode mode) {
+  const bool waits_for_writers = writer_deadline > params_.env->now();
   // First record the base. Afterwards the WAL may be restarted, but then everything in it is in the database.
   const auto base = sync_point_now();
   if (!base) return base.error();
   if (base::sqlite_is_gone()) return base::ok();
-  const bool is_too_long = wal_file_is_too_long();
-  const Backfill left = backfill_left();
-  if (left == Backfill::kNothing && !is_too_long) return base::ok();
-  if (left == Backfill::kSome && (!wal_is_long() || much_is_left())) {
+  // A large transaction leaves a long file behind, also when it was rolled back.
+  const bool must_truncate = mode == CheckpointMode::kTruncate;
+  const bool truncates = wal_file_size() > (must_truncate ? 0 : params_.wal_file_max);
+  const Backfill::Left left = Backfill::left(*index_);
+  if (left == Backfill::Left::kNothing && !truncates) return base::ok();
+  // Frames that writers add make a backfill longer. So when the WAL is long already, writers wait from its beginning.
+  // But after a large transaction they would wait too long, and most of the work is done beside them.
+  const auto header = index_->header();
+  const std::uint64_t length = header ? std::uint64_t{header->max_frame} * params_.page_size : 0;
+  const bool much_is_left = length > std::uint64_t{index_->backfilled()} * params_.page_size + params_.wal_file_max;
+  if (left == Backfill::Left::kSome && (length <= params_.wal_file_max / 2 || much_is_left || !waits_for_writers)) {
     HQL_ASSIGN(all, backfill(SQLITE_CHECKPOINT_PASSIVE));
-    const bool nobody_writes = [this] {
-      const base::MutexLock lock(mutex_);
-      return is_free();
-    }();
     // `all` does not include what a writer has appended in the meantime.
-    if (all && backfill_left() == Backfill::kNothing && !is_too_long) {
-      if (nobody_writes) return base::ok();
+    if (all && Backfill::left(*index_) == Backfill::Left::kNothing && !truncates) {
+      const base::MutexLock lock(mutex_);
+      if (is_free()) return base::ok();
       // The read lock of an open write transaction lets no restart happen, and its commit leaves more to copy.
       writer_deadline = std::min(writer_deadline, params_.env->now() + kWriterWaitMax);
     }
   }
   // Under load a PASSIVE checkpoint never reaches the end, and the WAL would grow
   // for ever. So do the rest while nobody can append. Do not wait for readers.
-  if (!lock_for_maintenance(writer_deadline)) return base::ok();
+  const base::Status unfinished =
+      must_truncate ? named(base::make_error(base::Code::kBusy, "a transaction needs the -wal")) : base::ok();
+  if (!lock_for_maintenance(writer_deadline)) return unfinished;
   base::Status status = base::ok();
-  if (const auto header = sound_header(); !header && header.error().code == base::Code::kDiverged)
-    status = named(header.error());
+  if (const auto sound = sound_header(); !sound && sound.error().code == base::Code::kDiverged)
+    status = named(sound.error());
   else if (const auto rest = backfill_rest(); !rest)
     status = rest.error();
-  else if (*rest && is_too_long)
+  else if (*rest && truncates)
     status = truncate_wal();
+  if (status && must_truncate && wal_file_size() > 0) status = unfinished;
   unlock_for_maintenance();
   return status;
 }
 
-// A large transaction leaves a long file behind, also when it was rolled back.
-bool DatabaseImpl::wal_file_is_too_long() const {
+std::uint64_t DatabaseImpl::wal_file_size() const {
   struct stat info {};
-  return ::fstat(wal_fd_, &info) == 0 && static_cast<std::uint64_t>(info.st_size) > params_.wal_file_max;
+  return ::fstat(wal_fd_, &info) == 0 ? static_cast<std::uint64_t>(info.st_size) : 0;
 }
 
 // With WRITER, and everything in the database. If a reader needs the file, the next checkpoint does it.
@@ -119,22 +138,6 @@ base::Status DatabaseImpl::truncate_wal() {
   return base::ok();
 }
 
-// Whether a checkpoint has something to do. If not, it must not begin,
-// because of a bug of SQLite (sqlite3WalCheckpoint, walCheckpoint):
-// 1. SQLite copies the wal-index header.
-// 2. Somebody restarts the WAL. The count of backfilled frames is now 0.
-// 3. SQLite compares the last frame of its old copy with the new count,
-//    and takes the frames of the new WAL for those of the old one.
-//
-// A local writer's read lock would show SQLite that the header
-// has changed, but the applier has released its locks by then.
-// While something is left to do, nobody restarts the WAL, because only this lane raises the count.
-DatabaseImpl::Backfill DatabaseImpl::backfill_left() const {
-  for (int attempt = 0; attempt < kTornHeaderTriesMax; ++attempt)
-    if (const auto all = index_->all_backfilled()) return *all ? Backfill::kNothing : Backfill::kSome;
-  return Backfill::kUnknown;
-}
-
 // Copies the rest while nobody writes. The last transaction may keep its read lock
 // for a moment after it released WRITER. Its own frames cannot be copied until then.
 base::Result<bool> DatabaseImpl::backfill_rest() {
@@ -142,15 +145,11 @@ base::Result<bool> DatabaseImpl::backfill_rest() {
   const bool patient = applier_fills_wal();
   while (true) {
     HQL_ASSIGN(all, backfill(SQLITE_CHECKPOINT_RESTART));
-    if (all) {
-      pinned_at_.reset();
-      return true;
-    }
+    if (all) return true;
     const base::Micros now = base::posix_env().now();
-    // A long read transaction stops every checkpoint at the same frame. It is waited for once.
-    if (now - began >= kReaderWaitMax && (!patient || pinned_at_ == index_->backfilled())) return false;
+    if (now - began >= kReaderWaitMax && (!patient || backfill_.has_waited_at(index_->backfilled()))) return false;
     if (now - began >= kApplierWaitMax) {
-      pinned_at_ = index_->backfilled();
+      backfill_.note_wait(index_->backfilled());
       return false;
     }
     const base::MutexLock lock(mutex_);
@@ -166,44 +165,14 @@ bool DatabaseImpl::applier_fills_wal() {
          published_ == applied_;
 }
 
-// Frames that writers add during a backfill make it longer. When the
-// WAL is long already, writers wait from the beginning of the backfill.
-bool DatabaseImpl::wal_is_long() const {
-  const auto header = index_->header();
-  return header && std::uint64_t{header->max_frame} * params_.page_size > params_.wal_file_max / 2;
-}
-
-// After a large transaction writers would wait too long for a whole checkpoint, or a checkpoint for
-// the next large transaction. So most of the work is done beside them, however long the WAL is.
-bool DatabaseImpl::much_is_left() const {
-  const auto header = index_->header();
-  const FrameNo done = index_->backfilled();
-  return header && header->max_frame > done &&
-         std::uint64_t{header->max_frame - done} * params_.page_size > params_.wal_file_max;
-}
-
 // Returns true when every frame is in the database.
 base::Result<bool> DatabaseImpl::backfill(int mode) {
   HQL_TRY(require_syncs_ok());
-  checkpoint_writeback_ = {};
-  for (int attempt = 0;; ++attempt) {
-    int frames = -1;
-    int done = -1;
-    const int rc = sqlite3_wal_checkpoint_v2(connection_.get(), "main", mode, &frames, &done);
-    if (rc == SQLITE_OK) {
-      if (frames < 0) return named(base::make_error(base::Code::kInternal, "SQLite's checkpoint did not see a WAL"));
-      return frames == done;
-    }
-    if ((rc & 0xff) == SQLITE_BUSY) {
-      if (frames < 0 && attempt < kTornHeaderTriesMax) continue;
-      return false;
-    }
-    base::Error error = named(base::sqlite_error(connection_.get(), "checkpoint"));
-    if ((rc & 0xff) == SQLITE_FULL) error.code = base::Code::kFull;
-    // We do not know which write or sync has failed, so none is tried again (R13).
-    if ((rc & 0xff) == SQLITE_IOERR) note_failed_sync();
-    return error;
-  }
+  const auto all = backfill_.copy(connection_.get(), mode);
+  if (all) return all;
+  // We do not know which write or sync has failed, so none is tried again (R13).
+  if ((all.error().sqlite_code & 0xff) == SQLITE_IOERR) note_failed_sync();
+  return named(all.error());
 }
 
 }  // namespace vfs

@@ -17,6 +17,7 @@
 #include "pages/image.h"
 #include "pages/sums.h"
 #include "vfs/gate.h"
+#include "vfs/old_library/access.h"
 #include "vfs/pipeline/pipeline.h"
 #include "vfs/shim/shim_database.h"
 
@@ -24,14 +25,7 @@ namespace vfs {
 
 using pages::RedoCandidate;
 
-// The state on which the holder of WRITER computes a transaction.
-struct CommittedState {
-  base::LogId last;  // last published transaction, or the CreateDatabase entry
-  std::uint64_t digest = 0;
-  pages::PageNo page_count = 0;
-};
-
-class Database : public pages::DatabaseImage, public ShimDatabase {
+class Database : public pages::DatabaseImage, public ShimDatabase, public OldLibraryAccess {
  public:
   // Creates the files (page 1 goes into the database file first) and the
   // hashes. Everything is durable on return. Apply lane or start-up.
@@ -68,36 +62,11 @@ class Database : public pages::DatabaseImage, public ShimDatabase {
   virtual base::Status attach_open(Connection& connection) = 0;
 
   // --- the pipeline, for attached processes: as in ShimDatabase, but `done` is called on any thread, perhaps inside the call ---
-  virtual void ask_turn(Connection& connection, const TurnWish& wish, Pipeline::TurnDone done) = 0;
+  virtual void ask_lock(Connection& connection, const LockRequest& request, WriteLock::Done done) = 0;
   virtual void watch_group(std::uint64_t group, std::function<void(bool committed)> done) = 0;
   virtual void join_group(Connection& connection, Change change, Group::Done done) = 0;
   virtual base::Result<Tip> current_tip() = 0;
-
-  // --- attached processes whose library writes the -wal itself (ARCHITECTURE 9) ---
-  // Takes WRITER when the pipeline is idle and the image has published `through` (from a Grant). kTimeout at the deadline.
-  // From then on Connection::doom may be called, under the database's mutex.
-  virtual base::Status lock_writer_after(Connection& connection, base::LogId through, base::Micros deadline) = 0;
-  // Idempotent. If the commit of `connection` was allowed but SQLite has not published it, the applier does.
-  virtual void unlock_writer(Connection& connection) = 0;
-  virtual CommittedState committed_state() = 0;
-  // Call it with WRITER held: the last committed image of a page (page_size bytes), checked against the page hashes.
-  // kDiverged when they differ (R11). kNotFound beyond the end.
-  virtual base::Status committed_page(pages::PageNo page, base::MutableByteView out) = 0;
-  // Call it with WRITER held: the digest after this transaction. It is kept as pending until WRITER is released.
-  // `changed`: page and hash of its new image. Pages beyond size_after leave the digest.
-  virtual std::uint64_t digest_with(const std::vector<std::pair<pages::PageNo, std::uint64_t>>& changed,
-                                    pages::PageNo size_after) = 0;
-  // The log has committed the held transaction of `connection`. It is committed from now on, whatever SQLite does.
-  virtual void commit_allowed(Connection& connection, base::LogId id, std::uint64_t digest_after,
-                              pages::PageNo size_after,
-                              std::vector<std::pair<pages::PageNo, std::uint64_t>> changed) = 0;
-  // A new WAL header is about to be written. `salt1` and `salt2` are its bytes 16..19 and 20..23 as big-endian numbers
-  // (walRestartHdr). They must be in .sums before the first frame is written (ARCHITECTURE 7).
-  virtual base::Status wal_restarted(std::uint32_t salt1, std::uint32_t salt2) = 0;
-  // Call it with WRITER held: the hash that the committed image of a page must have (R11). 0: there is no such page.
-  virtual std::uint64_t page_hash(pages::PageNo page) = 0;
-  // Call it with WRITER held: the next effective transaction of the log, if it waits for WRITER already.
-  virtual std::optional<pages::PublishJob> next_transaction() = 0;
+  virtual void ask_checkpoint(CheckpointMode mode, std::function<void(base::Status)> done) = 0;
 };
 
 }  // namespace vfs

@@ -40,7 +40,7 @@ DatabaseImpl::DatabaseImpl(DatabaseParams params)
     : params_(std::move(params)),
       path_(params_.dir + "/" + params_.name),
       sums_(params_.page_size),
-      used_at_(params_.env->now()),
+      files_(params_.env->now()),
       pipeline_(pipeline_parts(), static_cast<std::uint64_t>(params_.env->now())) {}
 
 DatabaseImpl::~DatabaseImpl() {
@@ -120,26 +120,27 @@ base::Status DatabaseImpl::usable() const {
 }
 
 void DatabaseImpl::fail_parked(base::Code code, const std::string& why) {
-  if (!parked_) return;
-  report<base::Status>(std::move(parked_->done), base::make_error(code, why));
-  parked_.reset();
+  if (auto parked = wal_lock_.unpark()) report<base::Status>(std::move(parked->done), base::make_error(code, why));
 }
 
 pages::ImageStatus DatabaseImpl::status() {
   const base::MutexLock lock(mutex_);
   pages::ImageStatus status;
-  status.state = state_ == pages::ImageState::kOk && parked_ ? pages::ImageState::kParked : state_;
+  status.state = state_ == pages::ImageState::kOk && wal_lock_.parked() ? pages::ImageState::kParked : state_;
   status.path = path_;
   status.applied = applied_;
   status.base = base_;
-  status.digest = content_at_rest_ ? content_at_rest_->digest : sums_.digest();
-  status.page_count = content_at_rest_ ? content_at_rest_->size : sums_.page_count();
-  switch (holder_) {
+  status.commit_waits = pipeline_.commit_waits();
+  status.digest = files_.content() ? files_.content()->digest : sums_.digest();
+  status.page_count = files_.content() ? files_.content()->size : sums_.page_count();
+  const auto* const holder = static_cast<Connection*>(pipeline_.write_lock().holder());
+  switch (wal_lock_.holder()) {
     case Holder::kNone:
-      if (!pipeline_.is_idle()) status.writer = turn_holder() != nullptr ? turn_holder()->kind() : committer_kind_;
+      if (!pipeline_.is_idle()) status.writer = holder != nullptr ? holder->kind() : committer_kind_;
       break;
-    case Holder::kConnection:
-      status.writer = writer_->kind();
+    case Holder::kOldLibrary:
+      status.writer = old_library_.open->connection->kind();
+      status.doomed_since = old_library_.open->stuck_since;
       break;
     case Holder::kApplier:
       status.writer = "applier";
@@ -148,8 +149,7 @@ pages::ImageStatus DatabaseImpl::status() {
       status.writer = "checkpoint";
       break;
   }
-  if (any_writer() != nullptr) status.doomed_since = doomed_since_;
-  if (parked_)
+  if (wal_lock_.parked())
     status.apply_blocked_by = status.writer;
   else if (state_ != pages::ImageState::kOk)
     status.apply_blocked_by = state_reason_;
@@ -163,8 +163,8 @@ void DatabaseImpl::drop(std::function<void(base::Status)> done) {
   // This applies to every connection. A reader too would otherwise go on reading a
   // file that has no name any more. A commit that was allowed is finished first.
   for (Connection* const connection : attached_) {
-    if (holder_ == Holder::kConnection && connection == writer_) {
-      if (allowed_) continue;
+    if (old_library_.is(*connection)) {
+      if (old_library_.has_committed()) continue;
       doom_writer(base::make_error(base::Code::kDropped, "database " + params_.name + " was dropped"));
       continue;
     }
@@ -203,7 +203,7 @@ void DatabaseImpl::drop(std::function<void(base::Status)> done) {
 void DatabaseImpl::let_files_go() {
   {
     const base::MutexLock lock(mutex_);
-    if (!names_gone_ || holder_ != Holder::kNone || !attached_.empty()) return;
+    if (!names_gone_ || !wal_lock_.is_free() || !attached_.empty()) return;
     names_gone_ = false;
   }
   {
@@ -252,7 +252,7 @@ void DatabaseImpl::close(base::Micros deadline) {
   {
     const base::MutexLock lock(mutex_);
     // The applier's lane was stopped before it could run its task.
-    if (holder_ == Holder::kApplier) hand_over();
+    if (wal_lock_.holder() == Holder::kApplier) hand_over();
   }
   if (clean) {
     if (const base::Status status = checkpoint_now(deadline); !status)

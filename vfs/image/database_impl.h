@@ -4,13 +4,10 @@
 //   database_digest.cc  the committed state and its hashes       sync_point.cc     base in .sums, WAL restarts
 //   database_view.cc    a state for snapshots and backups        recovery.cc       create, open, position by digest
 //   rest.cc             files that nobody uses are closed        rot.cc            pages with other bytes than were written
-//   database_turns.cc   the pipeline of writers
+//   database_pipeline.cc  the pipeline of writers                ../old_library/     libraries without private WALs
 //
-// WRITER (R4) is one value, `holder_`, which changes under mutex_. Its holder owns the files and the wal-index. Three
-// kinds of users take it: the applier, the maintenance lane (RESTART checkpoints), and attached processes with an older library.
-// When WRITER is released, a parked transaction comes first, then maintenance, then connections. But when the applier
-// releases it, maintenance comes first, so that it never waits for ever. Other connections need only the turn of the
-// pipeline. Maintenance gets WRITER when that is idle, because their snapshots would keep the WAL from being restarted.
+// These classes own parts of its state: Pipeline (the write lock and the pending transactions), WalLock (WRITER), FileUse (open or
+// at rest), Backfill (how far checkpoints have come) and OldLibraryWriter.
 //
 // Mutexes: mutex_ guards the state, and is never held during I/O, a SQLite call or a wait. sums_mutex_ orders the
 // writers of `.sums` and is held during their syncs; they are the maintenance lane and whoever restarts the WAL, and
@@ -24,11 +21,14 @@
 
 #include "base/mutex.h"
 #include "base/sqlite_handle.h"
+#include "vfs/image/backfill.h"
 #include "vfs/image/database.h"
+#include "vfs/image/file_use.h"
 #include "vfs/image/internal.h"
 #include "vfs/image/keeper.h"
 #include "vfs/image/page_view.h"
 #include "vfs/image/wal_index.h"
+#include "vfs/image/wal_lock.h"
 #include "vfs/image/wal_room.h"
 #include "vfs/image/wal_writer.h"
 #include "vfs/image/writeback.h"
@@ -37,8 +37,8 @@ namespace vfs {
 
 // Bytes. Smaller files are read as a whole in no time when they are opened, whatever their time says.
 inline constexpr std::uint64_t kSmallFile = std::uint64_t{4} << 20;
-
-using ChangedPages = std::vector<std::pair<pages::PageNo, std::uint64_t>>;
+// How long maintenance waits for WRITER. Transactions that wait for a quorum keep the pipeline busy for milliseconds.
+inline constexpr base::Micros kWriterWaitMax = 500 * base::kMillisecond;
 
 class DatabaseImpl final : public Database, private InternalHooks {
  public:
@@ -82,19 +82,29 @@ class DatabaseImpl final : public Database, private InternalHooks {
   void make_room() override;
   base::Status attach(Connection& connection) override;
   void detach(Connection& connection) override;
-  void let_checkpoint_end() override;
-  base::Result<Tip> take_turn(Connection& connection, const TurnWish& wish, const GiveUp& give_up) override;
+  base::Result<Tip> lock(Connection& connection, const LockRequest& request, const GiveUp& give_up) override;
   base::Result<Tip> tip(Connection& /*connection*/) override { return current_tip(); }
-  void end_turn(Connection& connection) override;
+  void unlock(Connection& connection) override;
   bool await_group(Connection& connection, std::uint64_t group, base::Micros deadline, const GiveUp& give_up) override;
-  Commit commit(Connection& connection, Change change, const base::Task& pass_on, const GiveUp& give_up) override;
-  void ask_turn(Connection& connection, const TurnWish& wish, Pipeline::TurnDone done) override;
+  Commit commit(Connection& connection, Change change, const GiveUp& give_up) override;
+  base::Origin new_origin(Connection& /*connection*/) override { return params_.gate->new_origin(params_.id); }
+  void submit_part(Connection& /*connection*/, pages::TxPart part, base::Micros deadline,
+                   std::function<void(base::Status)> done) override {
+    params_.gate->submit_part(std::move(part), deadline, std::move(done));
+  }
+  void abort_chain(Connection& /*connection*/, const pages::TxAbort& chain) override {
+    params_.gate->abort_chain(chain);
+  }
+  void ask_lock(Connection& connection, const LockRequest& request, WriteLock::Done done) override;
   void watch_group(std::uint64_t group, std::function<void(bool)> done) override;
   void join_group(Connection& connection, Change change, Group::Done done) override;
   base::Result<Tip> current_tip() override;
+  base::Status run_checkpoint(CheckpointMode mode, base::Micros deadline) override;
+  void ask_checkpoint(CheckpointMode mode, std::function<void(base::Status)> done) override;
+
+  // --- OldLibraryAccess ---
   base::Status lock_writer_after(Connection& connection, base::LogId through, base::Micros deadline) override;
   void unlock_writer(Connection& connection) override;
-  base::Status run_checkpoint(base::Micros deadline) override;
   CommittedState committed_state() override;
   base::Status committed_page(pages::PageNo page, base::MutableByteView out) override;
   std::uint64_t digest_with(const ChangedPages& changed, pages::PageNo size_after) override;
@@ -105,25 +115,10 @@ class DatabaseImpl final : public Database, private InternalHooks {
   std::optional<pages::PublishJob> next_transaction() override;
 
  private:
-  enum class Backfill : std::uint8_t { kNothing, kSome, kUnknown };
-  enum class Holder : std::uint8_t { kNone, kConnection, kApplier, kMaintenance };
-  enum class Files : std::uint8_t { kOpen, kMoving, kAtRest };  // kMoving: one thread opens or closes them
+  using Holder = WalLock::Holder;
+  using Parked = WalLock::Parked;
+  using Files = FileUse::State;
 
-  // A commit that the log has made effective, kept until the wal-index shows it.
-  struct Allowed {
-    base::LogId id;
-    std::uint64_t digest_after = 0;
-    pages::PageNo size_after = 0;
-    ChangedPages changed;
-    WalIndexHeader before;  // the header before SQLite publishes the transaction
-    bool header_known = false;
-  };
-  struct Parked {
-    pages::PublishJob job;
-    std::function<void(base::Status)> done;
-    std::shared_ptr<const pages::Replacement> state = nullptr;  // instead of a transaction; shared with the lane's task
-    bool own = false;                                           // the pipeline's entry
-  };
   // A transaction whose frames are being written into the WAL. Shared by the tasks that do it, one after the other.
   struct Publication;
   using PublicationPtr = std::shared_ptr<Publication>;
@@ -149,18 +144,15 @@ class DatabaseImpl final : public Database, private InternalHooks {
   bool internal_lock_writer() override;
   void internal_unlock_writer() override;
   void internal_wrote(std::uint64_t offset, std::uint64_t size) override {
-    checkpoint_writeback_.wrote(keeper_.database_fd(), offset, size);
+    backfill_.wrote(keeper_.database_fd(), offset, size);
   }
 
   // database_impl.cc
   base::Status usable() const REQUIRES(mutex_);
   void hand_over() REQUIRES(mutex_);
-  void take_for(Connection& connection) REQUIRES(mutex_);
-  bool can_be_doomed() const REQUIRES(mutex_);
   void doom_writer(const base::Error& reason) REQUIRES(mutex_);
   void account(base::LogId id, pages::PageNo size_after, const ChangedPages& changed) REQUIRES(mutex_);
   std::uint64_t digest_if(const ChangedPages& changed, pages::PageNo size_after) const REQUIRES(mutex_);
-  bool is_own(const pages::TxHeader& header) const REQUIRES(mutex_);
   void fail_parked(base::Code code, const std::string& why) REQUIRES(mutex_);
   // Waits for WRITER until `deadline`. True: maintenance has it.
   bool lock_for_maintenance(base::Micros deadline);
@@ -182,7 +174,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
   void close_wal();
   void set_state(pages::ImageState state, const std::string& why) REQUIRES(mutex_);
 
-  // database_turns.cc
+  // database_pipeline.cc
   class Listed;
   Pipeline::Parts pipeline_parts();
   Pipeline::Files files() REQUIRES(mutex_);
@@ -194,9 +186,8 @@ class DatabaseImpl final : public Database, private InternalHooks {
   void refuse_damaged(pages::PageNo page, Group::Done done);
   bool give_to_committer(const PublicationPtr& publication) REQUIRES(mutex_);
   void publish_here(const PublicationPtr& publication);
-  Connection* turn_holder() const REQUIRES(mutex_);
   Connection* any_writer() const REQUIRES(mutex_);
-  bool is_free() const REQUIRES(mutex_) { return holder_ == Holder::kNone && pipeline_.is_idle(); }
+  bool is_free() const REQUIRES(mutex_) { return wal_lock_.is_free() && pipeline_.is_idle(); }
 
   // rest.cc
   class Move;
@@ -248,11 +239,8 @@ class DatabaseImpl final : public Database, private InternalHooks {
 
   // checkpoint.cc; maintenance lane, close()
   base::Status hold_log(base::Micros deadline);
-  base::Status checkpoint_now(base::Micros writer_deadline);
-  Backfill backfill_left() const;
-  [[nodiscard]] bool wal_is_long() const;
-  [[nodiscard]] bool much_is_left() const;
-  [[nodiscard]] bool wal_file_is_too_long() const;
+  base::Status checkpoint_now(base::Micros writer_deadline, CheckpointMode mode = CheckpointMode::kPassive);
+  [[nodiscard]] std::uint64_t wal_file_size() const;
   base::Status truncate_wal();
   base::Result<bool> backfill(int mode);
   base::Result<bool> backfill_rest();
@@ -280,11 +268,10 @@ class DatabaseImpl final : public Database, private InternalHooks {
   base::Connection connection_;
   std::unique_ptr<WalIndex> index_;  // the holder of WRITER uses the pages in it
   int wal_fd_ = -1;
-  int wal_writeback_fd_ = -1;         // the same file; nobody syncs this one
-  Writeback checkpoint_writeback_;    // maintenance lane and close()
-  std::optional<FrameNo> pinned_at_;  // maintenance lane: frames backfilled when a reader last outlasted the long wait
-  WalRoom wal_room_;                  // the holder of WRITER uses it
-  bool started_ = false;  // false while the files are opened: the internal connection may always take WRITER
+  int wal_writeback_fd_ = -1;  // the same file; nobody syncs this one
+  Backfill backfill_;          // maintenance lane and close()
+  WalRoom wal_room_;           // the holder of WRITER uses it
+  bool started_ = false;       // false while the files are opened: the internal connection may always take WRITER
   // The result of the keeper's acquire(), which runs inside the first read of the internal connection.
   base::Status keeper_status_;
 
@@ -292,22 +279,9 @@ class DatabaseImpl final : public Database, private InternalHooks {
   std::unique_ptr<pages::SumsFile> sums_file_ GUARDED_BY(sums_mutex_);
 
   base::Mutex mutex_;
-  base::CondVar changed_;  // holder_, applied_ or state_ changed
-  Holder holder_ GUARDED_BY(mutex_) = Holder::kNone;
-  Connection* writer_ GUARDED_BY(mutex_) = nullptr;
-  base::Micros writer_since_ GUARDED_BY(mutex_) = 0;  // of any_writer(), as the next two
-  bool doomed_ GUARDED_BY(mutex_) = false;
-  base::Micros doomed_since_ GUARDED_BY(mutex_) = 0;  // pages::ImageStatus::doomed_since
-  int maintenance_waiting_ GUARDED_BY(mutex_) = 0;
-  bool maintenance_granted_ GUARDED_BY(mutex_) = false;
-  // holder_ is kMaintenance because SQLite asked for WRITER, not because of lock_for_maintenance().
-  bool internal_took_ GUARDED_BY(mutex_) = false;
-  std::optional<std::uint64_t> pending_digest_ GUARDED_BY(mutex_);
-  std::optional<Allowed> allowed_ GUARDED_BY(mutex_);
-  std::optional<Parked> parked_ GUARDED_BY(mutex_);
-  // A commit that was allowed and that SQLite has not published.
-  // Until it is published, only the applier can get WRITER.
-  std::optional<base::LogId> owed_ GUARDED_BY(mutex_);
+  base::CondVar changed_;  // wal_lock_, files_, applied_ or state_ changed
+  WalLock wal_lock_ GUARDED_BY(mutex_);
+  OldLibraryWriter old_library_ GUARDED_BY(mutex_);
   std::set<Connection*> attached_ GUARDED_BY(mutex_);
   std::vector<std::weak_ptr<WalView>> views_ GUARDED_BY(mutex_);
   pages::PageSums sums_ GUARDED_BY(mutex_);
@@ -322,15 +296,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
   bool stopping_ GUARDED_BY(mutex_) = false;
   bool closed_ GUARDED_BY(mutex_) = false;
   bool sync_failed_ GUARDED_BY(mutex_) = false;  // R13: a failed sync is never tried again
-  Files files_ GUARDED_BY(mutex_) = Files::kOpen;
-  bool rest_asked_ GUARDED_BY(mutex_) = false;
-  bool used_ GUARDED_BY(mutex_) = false;  // since the start of the node
-  base::Micros used_at_ GUARDED_BY(mutex_);
-  struct Content {
-    std::uint64_t digest = 0;
-    pages::PageNo size = 0;
-  };
-  std::optional<Content> content_at_rest_ GUARDED_BY(mutex_);  // instead of sums_, until the files are open again
+  FileUse files_ GUARDED_BY(mutex_);
 
   const std::shared_ptr<Outstanding> outstanding_ = std::make_shared<Outstanding>();
   Pipeline pipeline_ GUARDED_BY(mutex_);

@@ -9,12 +9,11 @@ namespace vfs {
 namespace {
 
 constexpr int kTriesMax = 200;  // each some 50 us; a commit in between needs another one
-constexpr base::Micros kWriterWaitMax = 500 * base::kMillisecond;
 
 }  // namespace
 
 // Nothing is between the log's decision and the wal-index: hashes and header are of the same state.
-bool DatabaseImpl::is_quiet() const { return !allowed_ && holder_ != Holder::kApplier; }
+bool DatabaseImpl::is_quiet() const { return !old_library_.has_committed() && wal_lock_.holder() != Holder::kApplier; }
 
 void DatabaseImpl::view(std::function<void(base::Result<std::shared_ptr<pages::PageView>>)> done) {
   post(params_.maintenance, [this, done = std::move(done)]() mutable {

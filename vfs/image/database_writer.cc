@@ -1,4 +1,5 @@
-// Who holds WRITER of a database, and whose turn is next (vfs/image/database_impl.h). SQL threads, the loop lane and the maintenance lane.
+// The connections of a database, who gets WRITER next, and doomed transactions (vfs/image/database_impl.h).
+// SQL threads, the loop lane and the maintenance lane.
 #include <algorithm>
 #include <utility>
 
@@ -8,40 +9,10 @@
 #include "vfs/image/open_files.h"
 
 namespace vfs {
-namespace {
-
-// The applier and checkpoints hold WRITER for milliseconds. Waiting
-// for them saves the application a BUSY although nobody else writes.
-constexpr base::Micros kShortHoldMax = base::kSecond;
-
-}  // namespace
-
-void DatabaseImpl::take_for(Connection& connection) {
-  CHECK(holder_ == Holder::kNone);
-  holder_ = Holder::kConnection;
-  writer_ = &connection;
-  writer_since_ = params_.env->now();
-  doomed_ = false;
-  doomed_since_ = 0;
-  pending_digest_.reset();
-  allowed_.reset();
-}
 
 void DatabaseImpl::hand_over() {
-  used_at_ = params_.env->now();
-  const bool from_applier = holder_ == Holder::kApplier;
-  holder_ = Holder::kNone;
-  if (std::exchange(writer_, nullptr) != nullptr) doomed_ = false;
-  internal_took_ = false;
-  pending_digest_.reset();
-  if (maintenance_waiting_ > 0 && !maintenance_granted_ && pipeline_.is_idle() && (from_applier || !parked_)) {
-    holder_ = Holder::kMaintenance;
-    maintenance_granted_ = true;
-  } else if (parked_) {
-    holder_ = Holder::kApplier;
-    post_publish(std::move(*parked_));
-    parked_.reset();
-  }
+  files_.note_end_of_use(params_.env->now());
+  if (std::optional<Parked> next = wal_lock_.release(pipeline_.is_idle())) post_publish(std::move(*next));
   changed_.notify_all();
 }
 
@@ -57,100 +28,40 @@ base::Status DatabaseImpl::attach_open(Connection& connection) {
   const base::MutexLock lock(mutex_);
   if (state_ == pages::ImageState::kDropped) return usable();
   if (stopping_) return base::make_error(base::Code::kStopped, "the node is stopping");
-  if (files_ != Files::kOpen)
+  if (!files_.is_open())
     return base::make_error(base::Code::kBusy, "the files of database " + params_.name + " are being opened");
   attached_.insert(&connection);
-  used_ = true;
+  files_.note_use();
   return base::ok();
 }
 
 void DatabaseImpl::detach(Connection& connection) {
-  end_turn(connection);
   unlock_writer(connection);
+  unlock(connection);
   {
     const base::MutexLock lock(mutex_);
     attached_.erase(&connection);
-    used_at_ = params_.env->now();
+    files_.note_end_of_use(params_.env->now());
   }
   let_files_go();
-}
-
-void DatabaseImpl::let_checkpoint_end() {
-  const base::MutexLock lock(mutex_);
-  if (holder_ != Holder::kMaintenance) return;
-  const base::Micros deadline = base::posix_env().now() + kShortHoldMax;
-  while (holder_ == Holder::kMaintenance && base::posix_env().now() < deadline)
-    (void)changed_.wait_until(mutex_, deadline);
-}
-
-base::Status DatabaseImpl::lock_writer_after(Connection& connection, base::LogId through, base::Micros deadline) {
-  const base::MutexLock lock(mutex_);
-  while (true) {
-    HQL_TRY(usable());
-    if (holder_ == Holder::kConnection && writer_ == &connection) return base::ok();
-    if (is_free() && !owed_ && applied_.index >= through.index) {
-      take_for(connection);
-      return base::ok();
-    }
-    if (params_.env->now() >= deadline) break;
-    (void)changed_.wait_until(mutex_, deadline);
-  }
-  const char* what = applied_.index < through.index ? " has not applied what the grant names" : " is being written to";
-  return base::make_error(base::Code::kTimeout, "database " + params_.name + what);
-}
-
-void DatabaseImpl::unlock_writer(Connection& connection) {
-  std::function<void(base::Status)> published_done;
-  base::Lane* const loop = params_.loop;
-  base::MutexLock lock(mutex_);
-  if (holder_ != Holder::kConnection || writer_ != &connection) return;
-  index_->finish_publish();
-  bool published = false;
-  if (allowed_) {
-    const auto header = index_->header();
-    published = header && allowed_->header_known && !(*header == allowed_->before);
-    if (published)
-      account(allowed_->id, allowed_->size_after, allowed_->changed);
-    else
-      owed_ = allowed_->id;
-    allowed_.reset();
-  }
-  if (doomed_ && !published) {
-    // This connection may have cached pages that it read after its transaction
-    // was lost. A changed header makes SQLite empty that cache (R4).
-    if (auto header = index_->header()) {
-      ++header->change;
-      index_->publish(*header);
-    }
-  }
-  if (parked_ && parked_->job.id.index <= applied_.index) {
-    published_done = std::move(parked_->done);
-    parked_.reset();
-  }
-  hand_over();
-  go_on(lock);
-  // Do not wake the loop's thread for this: it would only delay the next transaction.
-  if (published_done) loop->post_and_help([done = std::move(published_done)] { done(base::ok()); });
 }
 
 bool DatabaseImpl::lock_for_maintenance(base::Micros deadline) {
   base::MutexLock lock(mutex_);
   if (is_free()) {
-    holder_ = Holder::kMaintenance;
+    wal_lock_.take(Holder::kMaintenance);
     return true;
   }
-  ++maintenance_waiting_;
-  while (!maintenance_granted_ && base::posix_env().now() < deadline) (void)changed_.wait_until(mutex_, deadline);
-  --maintenance_waiting_;
-  const bool granted = maintenance_granted_;
-  maintenance_granted_ = false;
+  wal_lock_.begin_wait();
+  while (!wal_lock_.is_granted() && base::posix_env().now() < deadline) (void)changed_.wait_until(mutex_, deadline);
+  const bool granted = wal_lock_.end_wait();
   go_on(lock);
   return granted;
 }
 
 void DatabaseImpl::unlock_for_maintenance() {
   base::MutexLock lock(mutex_);
-  CHECK(holder_ == Holder::kMaintenance);
+  CHECK(wal_lock_.holder() == Holder::kMaintenance);
   hand_over();
   go_on(lock);
 }
@@ -158,45 +69,59 @@ void DatabaseImpl::unlock_for_maintenance() {
 bool DatabaseImpl::internal_lock_writer() {
   const base::MutexLock lock(mutex_);
   if (!started_ || closed_) return true;
-  if (holder_ == Holder::kMaintenance) return true;  // the checkpoint that asks for it holds it already
-  if (holder_ != Holder::kNone) return false;
-  holder_ = Holder::kMaintenance;
-  internal_took_ = true;
+  if (wal_lock_.holder() == Holder::kMaintenance) return true;  // the checkpoint that asks for it holds it already
+  if (!wal_lock_.is_free()) return false;
+  wal_lock_.take_for_sqlite();
   return true;
 }
 
 void DatabaseImpl::internal_unlock_writer() {
   const base::MutexLock lock(mutex_);
-  if (internal_took_) hand_over();
+  if (!wal_lock_.is_taken_by_sqlite()) return;
+  hand_over();
+  // Not from inside SQLite. The task is not counted, because the loop may destroy this object.
+  params_.loop->post([this, outstanding = outstanding_] { while_alive(outstanding, [this] { go_on(); }); });
 }
 
 void DatabaseImpl::doom_local_writer(const base::Error& reason) {
-  const base::MutexLock lock(mutex_);
-  if (can_be_doomed()) doom_writer(reason);
+  base::MutexLock lock(mutex_);
+  const auto& old = old_library_.open;
+  if (any_writer() == nullptr || (old && (old->digest_after || old->allowed))) return;
+  doom_writer(reason);
+  go_on(lock);
 }
 
 bool DatabaseImpl::doom_overdue_writer(const pages::Overdue& overdue, const base::Error& reason) {
-  const base::MutexLock lock(mutex_);
+  base::MutexLock lock(mutex_);
   Connection* const writer = any_writer();
-  if (writer == nullptr || doomed_since_ != 0) return false;
-  if (writer->is_executor() || writer->is_committing() || writer_since_ >= overdue.began_before) return false;
-  if (!overdue.lease_is_wanted && !writer->others_wait()) return false;
-  // Only an attached process can stand still after the log has decided. What it has committed stays committed.
-  if (allowed_)
-    doomed_since_ = params_.env->now();
-  else
+  auto& old = old_library_.open;
+  if (writer == nullptr || writer->is_executor() || writer->is_committing() || (old && old->stuck_since != 0))
+    return false;
+  const base::Micros now = params_.env->now();
+  const base::Micros since = old ? old->since : pipeline_.write_lock().held_since();
+  // A writer without a busy timeout waits only for a moment. It counts if it came after the limit.
+  const base::Micros wanted_at = overdue.lease_is_wanted ? now : pipeline_.write_lock().wanted_at(now);
+  if (wanted_at == 0 || since >= overdue.began_before - (now - wanted_at)) return false;
+  // Only an old library can stand still after the log has decided. What it has committed stays committed.
+  if (old_library_.has_committed()) {
+    old->stuck_since = now;
+    pipeline_.unlock(writer);
+  } else {
     doom_writer(reason);
+  }
+  go_on(lock);
   return true;
 }
 
-// Once its digest is computed, a transaction goes to the gate.
-// Then it commits or rolls back by itself and needs no doom.
-bool DatabaseImpl::can_be_doomed() const { return any_writer() != nullptr && !pending_digest_ && !allowed_; }
-
+// The transaction loses the write lock. An old library keeps WRITER (docs/internals/sqlite.md, "Why WRITER is never taken away").
 void DatabaseImpl::doom_writer(const base::Error& reason) {
-  if (doomed_since_ == 0) doomed_since_ = params_.env->now();
-  doomed_ = true;
-  any_writer()->doom(reason);
+  Connection* const writer = any_writer();
+  writer->doom(reason);
+  pipeline_.unlock(writer);
+  if (auto& old = old_library_.open) {
+    old->doomed = true;
+    if (old->stuck_since == 0) old->stuck_since = params_.env->now();
+  }
 }
 
 }  // namespace vfs

@@ -42,7 +42,7 @@ void DatabaseImpl::publish(pages::PublishJob job, std::function<void(base::Statu
     report<base::Status>(std::move(done), base::ok());
     return;
   }
-  used_ = true;
+  files_.note_use();
   const bool own = pipeline_.is_own(job.header);
   begin_publish({std::move(job), std::move(done), nullptr, own});
   go_on(lock);
@@ -77,19 +77,16 @@ struct DatabaseImpl::Publication {
 };
 
 void DatabaseImpl::begin_publish(Parked parked) {
-  CHECK(!parked_);
-  if (!parked.own && (!pipeline_.is_idle() || (holder_ == Holder::kConnection && !is_own(parked.job.header)))) {
+  CHECK(!wal_lock_.parked());
+  if (!parked.own && !old_library_.commits(parked.job.header) && (!pipeline_.is_idle() || old_library_.open)) {
     const base::Error why =
         base::make_error(base::Code::kLeaseLost, "another node's transaction came first in " + params_.name +
                                                      "; nothing was written, run the transaction again");
     pipeline_.overtaken(why);
-    if (any_writer() != nullptr && !doomed_) doom_writer(why);
+    if (any_writer() != nullptr) doom_writer(why);
   }
-  if (holder_ != Holder::kNone) {
-    parked_.emplace(std::move(parked));
-    return;
-  }
-  holder_ = Holder::kApplier;
+  if (!wal_lock_.is_free()) return wal_lock_.park(std::move(parked));
+  wal_lock_.take(Holder::kApplier);
   post_publish(std::move(parked));
 }
 

@@ -32,7 +32,7 @@ class DatabaseImpl::Move {
   ~Move() {
     if (over_) return;
     const base::MutexLock lock(database_.mutex_);
-    database_.files_ = Files::kOpen;
+    if (database_.files_.state() == Files::kMoving) database_.files_.end_move(Files::kOpen);
     database_.stopping_ = true;
     database_.changed_.notify_all();
   }
@@ -47,25 +47,25 @@ class DatabaseImpl::Move {
 
 bool DatabaseImpl::resting() {
   const base::MutexLock lock(mutex_);
-  return files_ == Files::kAtRest;
+  return files_.state() == Files::kAtRest;
 }
 
 bool DatabaseImpl::is_open() {
   const base::MutexLock lock(mutex_);
-  return files_ == Files::kOpen;
+  return files_.is_open();
 }
 
 bool DatabaseImpl::is_unused() const {
-  return files_ == Files::kOpen && state_ == pages::ImageState::kOk && !stopping_ && attached_.empty() && is_free() &&
-         !parked_ && !owed_ && maintenance_waiting_ == 0 &&
+  return files_.is_open() && state_ == pages::ImageState::kOk && !stopping_ && attached_.empty() && is_free() &&
+         !wal_lock_.parked() && !old_library_.owed && !wal_lock_.is_wanted() &&
          std::all_of(views_.begin(), views_.end(), [](const auto& view) { return view.expired(); });
 }
 
 std::optional<base::Micros> DatabaseImpl::idle_since() {
   const base::MutexLock lock(mutex_);
   // What the log of a start brings comes before the node can sync its log for a sync point.
-  if (rest_asked_ || !is_unused() || (!used_ && applied_ != base_)) return std::nullopt;
-  return used_at_;
+  if (files_.will_rest() || !is_unused() || (!files_.was_used() && applied_ != base_)) return std::nullopt;
+  return files_.used_at();
 }
 
 void DatabaseImpl::make_room() {
@@ -74,13 +74,13 @@ void DatabaseImpl::make_room() {
 
 bool DatabaseImpl::will_rest() {
   const base::MutexLock lock(mutex_);
-  return rest_asked_;
+  return files_.will_rest();
 }
 
 void DatabaseImpl::rest() {
   {
     const base::MutexLock lock(mutex_);
-    if (std::exchange(rest_asked_, true)) return;
+    if (!files_.ask_for_rest()) return;
   }
   post(params_.maintenance, [this] { rest_now(); });
 }
@@ -89,10 +89,10 @@ void DatabaseImpl::rest_now() {
   bool clean = false;
   {
     const base::MutexLock lock(mutex_);
-    rest_asked_ = false;
+    files_.begin_rest();
     if (!is_unused()) return;
-    files_ = Files::kMoving;
-    holder_ = Holder::kMaintenance;
+    files_.begin_move();
+    wal_lock_.take(Holder::kMaintenance);
     clean = applied_ == base_;
   }
   Move move(*this);
@@ -103,16 +103,15 @@ void DatabaseImpl::rest_now() {
   if (emptied) {
     {
       const base::MutexLock lock(mutex_);
-      content_at_rest_ = Content{sums_.digest(), sums_.page_count()};
+      files_.keep_content({sums_.digest(), sums_.page_count()});
       sums_ = pages::PageSums(params_.page_size);
     }
     close_files();
   }
   {
     const base::MutexLock lock(mutex_);
-    files_ = emptied ? Files::kAtRest : Files::kOpen;
-    used_at_ = params_.env->now();  // if it did not work, it is others' turn
-    hand_over();
+    files_.end_move(emptied ? Files::kAtRest : Files::kOpen);
+    hand_over();  // counts as a use: if it did not work, other databases come first
     move.over();
   }
   if (emptied) count_as_closed();
@@ -156,10 +155,10 @@ base::Status DatabaseImpl::wake() {
   const auto counted = ticket();
   {
     const base::MutexLock lock(mutex_);
-    while (files_ == Files::kMoving) changed_.wait(mutex_);
-    if (files_ == Files::kOpen) return base::ok();
+    while (files_.state() == Files::kMoving) changed_.wait(mutex_);
+    if (files_.is_open()) return base::ok();
     HQL_TRY(usable());
-    files_ = Files::kMoving;
+    files_.begin_move();
   }
   Move move(*this);
   make_room();
@@ -168,9 +167,8 @@ base::Status DatabaseImpl::wake() {
   bool dropped = false;
   {
     const base::MutexLock lock(mutex_);
-    files_ = opened ? Files::kOpen : Files::kAtRest;
-    if (opened) content_at_rest_.reset();
-    used_at_ = params_.env->now();
+    files_.end_move(opened ? Files::kOpen : Files::kAtRest);
+    files_.note_end_of_use(params_.env->now());
     dropped = state_ == pages::ImageState::kDropped;
     if (!opened && !passes(opened.error().code)) set_state(pages::ImageState::kForeignWrite, opened.error().message);
     changed_.notify_all();
@@ -183,8 +181,8 @@ base::Status DatabaseImpl::wake() {
 
 bool DatabaseImpl::is_at_rest() {
   const base::MutexLock lock(mutex_);
-  while (files_ == Files::kMoving) changed_.wait(mutex_);
-  return files_ == Files::kAtRest;
+  while (files_.state() == Files::kMoving) changed_.wait(mutex_);
+  return files_.state() == Files::kAtRest;
 }
 
 // At a start, instead of recover(): the file is as it was when it came to rest or was closed, and the log has nothing that came later.
@@ -198,8 +196,9 @@ bool DatabaseImpl::start_at_rest(const std::vector<RedoCandidate>& candidates) {
   if (!is_as_closed(record) || ::stat(path_.c_str(), &info) != 0) return false;
   if (!keeper_.acquire_at_rest(path_, info.st_mode & 0777, [&] { return is_as_closed(record); })) return false;
   const base::MutexLock lock(mutex_);
-  files_ = Files::kAtRest;
-  content_at_rest_ = Content{record.digest, record.page_count};
+  files_.begin_move();
+  files_.keep_content({record.digest, record.page_count});
+  files_.end_move(Files::kAtRest);
   applied_ = base_ = record.base;
   return true;
 }

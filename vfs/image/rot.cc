@@ -3,11 +3,6 @@
 #include "vfs/image/database_impl.h"
 
 namespace vfs {
-namespace {
-
-constexpr base::Micros kWriterWaitMax = 500 * base::kMillisecond;
-
-}  // namespace
 
 // The caller has WRITER, so hashes and bytes are of one state. The hash becomes that of the bytes: a copy then brings this page, and replace() knows
 // what the digest is without it.

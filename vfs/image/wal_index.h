@@ -41,6 +41,11 @@ struct WalIndexHeader {
   [[nodiscard]] std::uint32_t salt1() const { return base::load_be32(salt); }
   [[nodiscard]] std::uint32_t salt2() const { return base::load_be32(salt + 4); }
   bool operator==(const WalIndexHeader& other) const;
+  // A restart of the WAL changes only the salts and max_frame. The checksum of the last commit depends on random salts.
+  [[nodiscard]] bool shows_same_commit(const WalIndexHeader& other) const {
+    return change == other.change && page_count == other.page_count && frame_checksum[0] == other.frame_checksum[0] &&
+           frame_checksum[1] == other.frame_checksum[1];
+  }
 };
 static_assert(sizeof(WalIndexHeader) == 48);
 

@@ -61,6 +61,7 @@ int lock_for_reading(sqlite3_file* file) {
   if (auto opened = open_with_placeholder(opening, file, nullptr); !opened) return fail(opened.error());
   const std::unique_ptr<EmptyFile> former(&state);
   connection_of(file)->db = state.db;
+  connection_of(file)->map.set_limit(&state.mmap_limit);
   return file->pMethods->xLock(file, SQLITE_LOCK_SHARED);
 }
 
@@ -109,7 +110,9 @@ int empty_file_control(sqlite3_file* file, int operation, void* argument) noexce
   if (operation == SQLITE_FCNTL_PDB) state_of(file).db = *static_cast<sqlite3**>(argument);
   if (operation == SQLITE_FCNTL_PRAGMA) note_pragma(state_of(file).opening.request, static_cast<char**>(argument));
   if (operation != SQLITE_FCNTL_MMAP_SIZE) return SQLITE_NOTFOUND;
-  *static_cast<sqlite3_int64*>(argument) = 0;
+  auto& limit = *static_cast<sqlite3_int64*>(argument);
+  sqlite3_int64& kept = state_of(file).mmap_limit;
+  limit = limit < 0 ? kept : std::exchange(kept, limit);
   return SQLITE_OK;
 }
 
@@ -121,7 +124,7 @@ int empty_file_size(sqlite3_file* file, sqlite3_int64* size) noexcept {
 
 // xShmMap is never called, but without it SQLite would not change to WAL mode.
 constexpr sqlite3_io_methods kEmptyMethods = {
-    .iVersion = 2,
+    .iVersion = 3,
     .xClose =
         [](sqlite3_file* file) noexcept {
           delete &state_of(file);
@@ -149,7 +152,13 @@ constexpr sqlite3_io_methods kEmptyMethods = {
     .xShmMap = [](sqlite3_file*, int, int, int, void volatile**) noexcept { return SQLITE_IOERR_SHMMAP; },
     .xShmLock = [](sqlite3_file*, int, int, int) noexcept { return SQLITE_IOERR_SHMLOCK; },
     .xShmBarrier = [](sqlite3_file*) noexcept {},
-    .xShmUnmap = [](sqlite3_file*, int) noexcept { return SQLITE_OK; }};
+    .xShmUnmap = [](sqlite3_file*, int) noexcept { return SQLITE_OK; },
+    .xFetch =
+        [](sqlite3_file*, sqlite3_int64, int, void** out) noexcept {
+          *out = nullptr;
+          return SQLITE_OK;
+        },
+    .xUnfetch = [](sqlite3_file*, sqlite3_int64, void*) noexcept { return SQLITE_OK; }};
 
 }  // namespace
 

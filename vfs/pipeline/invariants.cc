@@ -39,16 +39,17 @@ void check_groups(const std::deque<Group>& groups) {
 void Pipeline::check_invariants() const {
   check_groups(groups_);
   CHECK(calls_.empty());
-  CHECK(turn_ == nullptr || !question_);
+  lock_.check_invariants();
   CHECK(failed_through_ <= numbered_);
 
   // The lease is in use exactly while something needs it. Only a lost lease may be missing.
   const bool unsent = !groups_.empty() && groups_.back().state < Group::State::kSent;
   CHECK(lease_ != Lease::kInUse || needs_lease());
-  CHECK(lease_ == Lease::kInUse || lease_is_lost_ || (turn_ == nullptr && !unsent));
+  CHECK(lease_ == Lease::kInUse || lease_is_lost_ || (lock_.is_free() && !unsent));
 
   // Whatever waits has a timer for its deadline. The gate keeps the deadline of the entry in flight.
-  CHECK(!question_ || !timers_.empty() || lease_ == Lease::kAsked || lease_ == Lease::kReleasing);
+  CHECK(lock_.state() != WriteLock::State::kReserved || !timers_.empty());
+  CHECK(!lock_.has_waiters() || !timers_.empty() || lease_ == Lease::kAsked || lease_ == Lease::kReleasing);
   if (groups_.empty()) return;
   const Group::State first = groups_.front().state;
   CHECK(first == Group::State::kProposed || first == Group::State::kSent || !timers_.empty());

@@ -19,13 +19,11 @@ using State = Group::State;
 constexpr std::size_t kPendingBytesMax = std::size_t{256} << 10;
 constexpr std::size_t kPendingFramesMax = 2048;
 constexpr std::size_t kMembersMax = 1024;
-// An entry that is in flight for longer may have no quorum. Then newcomers get SQLITE_BUSY, and their busy timeout decides.
-constexpr Micros kFlightMax = 250 * base::kMillisecond;
-// The applier and checkpoints hold WRITER for milliseconds. Waiting for them saves a BUSY although nobody else writes.
-constexpr Micros kShortHoldMax = base::kSecond;
-constexpr Micros kLookAgain = 20 * base::kMillisecond;
 // So often a group gets a new lease. Leaders that come and go faster are trouble that the application should see.
 constexpr int kAttemptsMax = 8;
+
+constexpr const char* kPredecessorUnconfirmed =
+    "no quorum confirmed the transaction before this one; nothing was written";
 
 // Nothing begins on it.
 bool bars(const Group& group) { return group.alone && !PLANTED_BUG("begins_on_barrier"); }
@@ -69,24 +67,9 @@ std::size_t Pipeline::pending_frames() const {
   return frames;
 }
 
-// --- turns --------------------------------------------------------------------------------------------------------------
-
-void Pipeline::ask(Writer who, const TurnWish& wish, TurnDone done) {
-  if (turn_ != nullptr || question_)
-    return calls_.push_back(
-        [done = std::move(done), why = error(Code::kBusy, "another transaction writes")] { done(why); });
-  question_ = Question{who, wish, std::move(done), parts_.gate->now()};
-  if (!wish.mode) question_->wish.mode = parts_.gate->pipeline();
-}
-
-void Pipeline::leave(Writer who) {
-  if (question_ && question_->who == who) question_.reset();
-  if (turn_ == who) turn_ = nullptr;
-}
-
 bool Pipeline::admits(const Files& files) const {
-  if (files.wanted || lease_is_lost_ || question_->wish.mode == PipelineMode::kOff) return false;
-  if (groups_.front().header.digest_before != files.digest || parts_.gate->now() - groups_.front().since > kFlightMax)
+  if (files.wanted || lease_is_lost_ || lock_.next_mode() == PipelineMode::kOff) return false;
+  if (groups_.front().header.digest_before != files.digest || parts_.gate->now() - groups_.front().since >= kStall)
     return false;
   std::size_t bytes = 0;
   for (const Group& group : groups_) {
@@ -94,63 +77,6 @@ bool Pipeline::admits(const Files& files) const {
     bytes += group.bytes;
   }
   return bytes < kPendingBytesMax && pending_frames() < kPendingFramesMax;
-}
-
-void Pipeline::serve_question(const Files& files) {
-  if (!files.usable) return answer_question(files.usable.error());
-  bool ready = false;
-  if (groups_.empty()) {
-    if (lease_ == Lease::kInUse && lease_is_lost_) release_lease();
-    use_lease();
-    ready =
-        lease_ == Lease::kInUse && !files.held && !files.wanted && files.published.index >= grant_.apply_through.index;
-  } else if (lease_ == Lease::kInUse || lease_ == Lease::kUnused) {
-    ready = admits(files) && parts_.gate->resume_lease(parts_.db, grant_.lease);
-    if (ready) {
-      lease_ = Lease::kInUse;
-    } else if (groups_.back().state == State::kOpen) {
-      groups_.back().state = State::kClosed;  // nobody else can come before the one that waits
-    }
-  }
-  if (!ready) {
-    if (const base::Status waits = may_wait(files); !waits) return answer_question(waits.error());
-    if (lease_ != Lease::kAsked && lease_ != Lease::kReleasing)  // these two end at once
-      advance_at(std::min(question_->wish.deadline, parts_.gate->now() + kLookAgain));
-    return;
-  }
-  base::Result<Tip> answer = tip(files);
-  if (answer) {
-    answer->mode = *question_->wish.mode;
-    wrote_ = false;
-    gathering_.approaches(parts_.gate->now());
-    if (!question_->wish.only_looks) turn_ = question_->who;
-  }
-  answer_question(std::move(answer));
-}
-
-base::Status Pipeline::may_wait(const Files& files) const {
-  const Micros now = parts_.gate->now();
-  const bool late = now >= question_->wish.deadline;
-  if (!groups_.empty()) {
-    const bool stalled = late || now - groups_.front().since > kFlightMax;
-    return stalled ? error(Code::kBusy, "another transaction commits") : base::ok();
-  }
-  if (lease_ == Lease::kAwaited && late)
-    return error(Code::kNoQuorum, "no answer about the write lease within " +
-                                      std::to_string(parts_.gate->commit_timeout() / base::kMillisecond) +
-                                      " ms (commit_timeout_ms); nothing was written");
-  if (lease_ != Lease::kInUse) return base::ok();
-  if (files.published.index < grant_.apply_through.index) {
-    HQL_TRY(parts_.gate->can_publish());
-    return late ? error(Code::kTimeout, "this node has not applied what others have committed") : base::ok();
-  }
-  return late || now - question_->since > kShortHoldMax ? error(Code::kBusy, "it is being written to") : base::ok();
-}
-
-void Pipeline::answer_question(base::Result<Tip> answer) {
-  calls_.push_back(
-      [done = std::move(question_->done), answer = std::move(answer)]() mutable { done(std::move(answer)); });
-  question_.reset();
 }
 
 // --- commits ------------------------------------------------------------------------------------------------------------
@@ -163,16 +89,16 @@ std::optional<pages::PageNo> Pipeline::damaged_page(const Change& change, const 
   return std::nullopt;
 }
 
-void Pipeline::join(Writer who, Change change, const Files& files, const HashOf& hash_of, Group::Done done) {
-  const auto refuse = [&](const base::Error& why) {
+void Pipeline::join(Client who, Change change, const Files& files, const HashOf& hash_of, Group::Done done) {
+  const auto reject = [&](const base::Error& why) {
     calls_.push_back([done, why] { done({{OutcomeKind::kNotApplied, {}, why}}); });
   };
-  const bool had_turn = turn_ == who;
-  leave(who);
+  const bool had_lock = writer() == who;
+  lock_.release(who);
   pages::TxHeader& header = change.tx.header;
-  if (!files.usable) return refuse(files.usable.error());
-  if (!had_turn || ((header.digest_before != tip_digest(files) || !tip(files)) && !PLANTED_BUG("joins_failed_base")))
-    return refuse(error(Code::kLeaseLost,
+  if (!files.usable) return reject(files.usable.error());
+  if (!had_lock || ((header.digest_before != tip_digest(files) || !tip(files)) && !PLANTED_BUG("joins_failed_base")))
+    return reject(error(Code::kLeaseLost,
                         "a transaction before this one has failed; nothing was written, run the transaction again"));
 
   std::uint64_t digest = tip_digest(files);
@@ -199,16 +125,26 @@ void Pipeline::join(Writer who, Change change, const Files& files, const HashOf&
     added = group.add(std::move(change), digest, done);
     if (added) groups_.push_back(std::move(group));
   }
-  if (!added) return refuse(error(Code::kProtocol, added.error().message + "; nothing was written"));
+  if (!added) return reject(error(Code::kProtocol, added.error().message + "; nothing was written"));
   wrote_ = true;
   gathering_.arrived(now);
 }
 
 void Pipeline::watch(std::uint64_t number, std::function<void(bool)> done) {
-  for (Group& group : groups_)
-    if (group.number() == number) return group.watchers.push_back(std::move(done));
+  for (Group& group : groups_) {
+    if (group.number() != number) continue;
+    ++commit_waits_;
+    return group.watchers.push_back(std::move(done));
+  }
   const bool committed = (number > failed_through_ || PLANTED_BUG("failure_is_forgotten")) && number <= numbered_;
   calls_.push_back([done = std::move(done), committed] { done(committed); });
+}
+
+// A proposal ends the turn of a node whose lease is called back. With pipeline=full, the next transaction can still join the group.
+Micros Pipeline::proposal_due(const Group& group) const {
+  if (lock_.next_mode() == PipelineMode::kFull && parts_.gate->lease_is_called_back(parts_.db))
+    return group.since + base::Gathering::kTimeMax;
+  return gathering_.due(group.since, !lock_.is_free() || lock_.has_waiters() || group.others_wait);
 }
 
 void Pipeline::propose_first(const Files& files) {
@@ -219,7 +155,7 @@ void Pipeline::propose_first(const Files& files) {
   if (lease_ != Lease::kInUse || lease_is_lost_) {
     if (now >= group.deadline)
       return fail_from(0, error(Code::kNoQuorum, "no leader gave the write lease in time; nothing was written"));
-    advance_at(now + kLookAgain);
+    advance_at(group.deadline);
     return lease_ == Lease::kInUse ? release_lease() : use_lease();
   }
   const bool is_next =
@@ -229,8 +165,7 @@ void Pipeline::propose_first(const Files& files) {
                               "the leader changed, and another transaction came first; "
                               "nothing was written, run the transaction again"));
   if (group.state == State::kOpen && group.watchers.empty()) {
-    const Micros due = gathering_.due(group.since, turn_ != nullptr || question_ || group.others_wait);
-    if (due > now) return advance_at(due);
+    if (const Micros due = proposal_due(group); due > now) return advance_at(due);
   }
   // The thread that has published has its own caller to return to, and the proposal of a lone node waits for the disk.
   if (just_published_) return advance_at(now);
@@ -256,9 +191,7 @@ void Pipeline::expire_successors() {
   for (std::size_t at = 1; at < groups_.size(); ++at) {
     const Micros deadline = groups_[at].deadline;
     if (deadline >= groups_[at - 1].deadline) continue;
-    if (parts_.gate->now() >= deadline)
-      return fail_from(
-          at, error(Code::kNoQuorum, "no quorum confirmed the transaction before this one; nothing was written"));
+    if (parts_.gate->now() >= deadline) return fail_from(at, error(Code::kNoQuorum, kPredecessorUnconfirmed));
     advance_at(deadline);
   }
 }
@@ -288,9 +221,7 @@ void Pipeline::decided(std::uint64_t number, Outcome outcome) {
   groups_.pop_front();
   const bool unknown = failure.kind == OutcomeKind::kUnknown;
   if (!PLANTED_BUG("successor_outlives_failure"))
-    fail_from(
-        0, unknown ? error(Code::kNoQuorum, "no quorum confirmed the transaction before this one; nothing was written")
-                   : failure.error);
+    fail_from(0, unknown ? error(Code::kNoQuorum, kPredecessorUnconfirmed) : failure.error);
 }
 
 void Pipeline::settle_first(const Files& files) {
@@ -300,7 +231,7 @@ void Pipeline::settle_first(const Files& files) {
   if (files.published.index < group.outcome.id.index && !PLANTED_BUG("answered_before_published")) {
     if (!files.usable) return not_published(files.usable.error());
     if (now >= group.published_by) return not_published(error(Code::kTimeout, "the applier is behind"));
-    return advance_at(now + base::kSecond);
+    return advance_at(now + kStall);  // a timer cannot be cancelled, and a chain may have hours
   }
   gathering_.answered(group.of_executor ? 0 : group.members.size(), now - group.since, now);
   answer(group, {group.outcome, true, {}, files.header}, files.digest);
@@ -341,6 +272,7 @@ bool Pipeline::is_own(const pages::TxHeader& header) const {
 }
 
 void Pipeline::overtaken(const base::Error& why) {
+  if (lock_.state() == WriteLock::State::kReserved) lock_.release(lock_.holder());
   if (groups_.empty()) return;
   fail_from(groups_.front().state < State::kProposed || PLANTED_BUG("overtaken_in_flight") ? 0 : 1, why);
 }
@@ -349,7 +281,7 @@ void Pipeline::not_published(const base::Error& why) {
   if (groups_.empty() || groups_.front().state != State::kCommitted) return;
   Outcome outcome = groups_.front().outcome;
   outcome.error = why;
-  grant_.apply_through = outcome.id;  // the next turn under this lease waits for it
+  grant_.apply_through = outcome.id;  // the next grant of the write lock waits for it
   answer(groups_.front(), {outcome}, 0);
   groups_.pop_front();
   fail_from(0, base::make_error(why.code, why.message + "; nothing was written"));
@@ -358,7 +290,7 @@ void Pipeline::not_published(const base::Error& why) {
 // --- the lease ------------------------------------------------------------------------------------------------------------
 
 bool Pipeline::needs_lease() const {
-  return turn_ != nullptr || (question_ && groups_.empty()) ||
+  return !lock_.is_free() || (lock_.has_waiters() && groups_.empty() && !lent_) ||
          (!groups_.empty() && groups_.back().state < State::kSent);
 }
 
@@ -378,14 +310,16 @@ void Pipeline::leased(const base::Result<Grant>& grant) {
   lease_is_lost_ = !grant;
   if (grant) {
     grant_ = *grant;
+    leased_at_ = parts_.gate->now();
+    lease_is_spent_ = !groups_.empty();
     wrote_ = !groups_.empty();
   } else if (!groups_.empty()) {
     overtaken(grant.error().code == Code::kBusy
                   ? error(Code::kLeaseLost,
                           "the leader changed, and another node writes; nothing was written, run the transaction again")
                   : grant.error());
-  } else if (question_) {
-    answer_question(grant.error());
+  } else if (grant.error().code != Code::kBusy || !parts_.gate->leased_elsewhere(parts_.db)) {
+    refuse(lock_.take_all(parts_.gate->now()), grant.error());
   }
 }
 
@@ -412,10 +346,11 @@ void Pipeline::advance_at(Micros time) {
 Pipeline::Calls Pipeline::advance(const Files& files) {
   if (!groups_.empty()) settle_first(files);
   expire_successors();
-  if (question_) serve_question(files);
+  lent_ = files.lent;
+  serve_waiters(files);
   if (!groups_.empty()) {
     propose_first(files);
-    if (groups_.empty() && question_) serve_question(files);
+    if (groups_.empty()) serve_waiters(files);
   }
   just_published_ = false;
   if (lease_ == Lease::kInUse && !needs_lease()) release_lease();

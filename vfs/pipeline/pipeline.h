@@ -1,8 +1,8 @@
-// Pipeline: the write transactions of one database on this node, from their turn to their publication (ARCHITECTURE 5.3).
+// Pipeline: the write transactions of one database on this node, from the write lock to their publication (ARCHITECTURE 5.3).
 //
-//   ask() --> the turn --> join() --> open group --> proposed --> committed --> published: its members are answered
-//                 ^           |
-//                 +-----------+   the next transaction runs on the pending pages
+//   lock() --> the write lock --> join() --> open group --> proposed --> committed --> published: its members are answered
+//                    ^              |
+//                    +--------------+   the next transaction runs on the pending pages
 //
 // One entry is in flight. The group behind it is proposed when that one is published, so a failure leaves its
 // successors surely not applied. The pipeline uses the lease for all of them.
@@ -21,14 +21,14 @@
 #include "base/gathering.h"
 #include "base/lane.h"
 #include "vfs/pipeline/group.h"
+#include "vfs/pipeline/write_lock.h"
 
 namespace vfs {
 
 class Pipeline {
  public:
-  using Writer = void*;  // a connection; only used to identify it
+  using Client = WriteLock::Client;
   using Calls = std::vector<base::Task>;
-  using TurnDone = std::function<void(base::Result<Tip>)>;
   using HashOf = std::function<std::uint64_t(pages::PageNo)>;  // of a published page
 
   // What the files of the database show.
@@ -39,6 +39,7 @@ class Pipeline {
     WalIndexHeader header;
     bool held = false;    // somebody has WRITER
     bool wanted = false;  // a checkpoint waits for the pipeline to drain
+    bool lent = false;    // an attached library that writes the -wal itself has WRITER
     base::Status usable;
   };
   struct Parts {
@@ -56,26 +57,29 @@ class Pipeline {
       : parts_(std::move(parts)), numbered_(first_number), failed_through_(first_number) {}
 
   // --- connections ---
-  // One asks at a time; who is next is the business of WriterQueue. Errors: kBusy, kTimeout, kNoQuorum, and those of the lease.
-  void ask(Writer who, const TurnWish& wish, TurnDone done);
-  // Ends the turn of `who` without a change, or withdraws its question. Idempotent.
-  void leave(Writer who);
+  // Asks for the write lock, or for a reservation. Errors: kBusy, kTimeout, kNoQuorum, and those of the lease.
+  void lock(Client who, LockRequest request, const Files& files, WriteLock::Done done);
+  // Ends the lock of `who` without a change, or its reservation, or its wait. Idempotent.
+  void unlock(Client who) { lock_.release(who); }
   // kBusy: nothing can begin on what is pending.
   [[nodiscard]] base::Result<Tip> tip(const Files& files) const;
   // A page whose patch was made on other bytes than the page has (R11).
   [[nodiscard]] std::optional<pages::PageNo> damaged_page(const Change& change, const Files& files,
                                                           const HashOf& hash_of) const;
-  // Ends the turn of `who` with its commit. `done` is called once. kAbsent only for a chain and for the executor.
-  void join(Writer who, Change change, const Files& files, const HashOf& hash_of, Group::Done done);
+  // Ends the lock of `who` with its commit. `done` is called once. kAbsent only for a chain and for the executor.
+  void join(Client who, Change change, const Files& files, const HashOf& hash_of, Group::Done done);
   // Calls `done` when the group is published or has failed. Until then it waits for no further member.
   void watch(std::uint64_t group, std::function<void(bool committed)> done);
 
   // --- the files ---
-  [[nodiscard]] Writer writer() const { return turn_; }
-  [[nodiscard]] bool is_idle() const { return turn_ == nullptr && groups_.empty(); }
+  [[nodiscard]] const WriteLock& write_lock() const { return lock_; }
+  // Who has the write lock. Null also during a reservation.
+  [[nodiscard]] Client writer() const { return lock_.state() == WriteLock::State::kLocked ? lock_.holder() : nullptr; }
+  [[nodiscard]] bool is_idle() const { return lock_.is_free() && groups_.empty(); }
   [[nodiscard]] std::size_t pending_frames() const;
+  [[nodiscard]] std::uint64_t commit_waits() const { return commit_waits_; }  // watch() found its group pending
   [[nodiscard]] bool is_own(const pages::TxHeader& header) const;
-  // Something else is about to be published. What is not proposed yet can never commit.
+  // Something else is about to be published. What is not proposed yet can never commit, and a reservation ends.
   void overtaken(const base::Error& why);
   // The entry in flight is committed, but could not be published. The node tries again later.
   void not_published(const base::Error& why);
@@ -85,12 +89,6 @@ class Pipeline {
   void check_invariants() const;
 
  private:
-  struct Question {
-    Writer who = nullptr;
-    TurnWish wish;
-    TurnDone done;
-    base::Micros since = 0;
-  };
   enum class Lease : std::uint8_t { kUnused, kAsked, kAwaited /* not given at once */, kInUse, kReleasing };
 
   [[nodiscard]] base::Error error(base::Code code, const std::string& text) const;
@@ -100,9 +98,17 @@ class Pipeline {
   [[nodiscard]] bool admits(const Files& files) const;
   [[nodiscard]] bool needs_lease() const;
   void settle_first(const Files& files);
-  void serve_question(const Files& files);
-  void answer_question(base::Result<Tip> answer);
-  base::Status may_wait(const Files& files) const;
+
+  // pipeline_lock.cc
+  void serve_waiters(const Files& files);
+  bool prepare_grant(const Files& files);
+  void grant(WriteLock::Waiter waiter, const Files& files);
+  void end_overdue_waits(const Files& files);
+  [[nodiscard]] base::Error overdue_error(const Files& files, bool busy_elsewhere) const;
+  void refuse(std::vector<WriteLock::Waiter> waiters, const base::Error& why);
+  [[nodiscard]] bool is_behind(const Files& files) const { return files.published.index < grant_.apply_through.index; }
+
+  [[nodiscard]] base::Micros proposal_due(const Group& group) const;
   void propose_first(const Files& files);
   void expire_successors();
   void decided(std::uint64_t group, Outcome outcome);
@@ -115,16 +121,19 @@ class Pipeline {
 
   const Parts parts_;
   Calls calls_;
-  std::optional<Question> question_;
-  Writer turn_ = nullptr;
+  WriteLock lock_;
   std::deque<Group> groups_;  // the first one may be in flight
   std::uint64_t numbered_;
   std::uint64_t failed_through_;  // no group up to this one counts as committed
+  std::uint64_t commit_waits_ = 0;
   base::Gathering gathering_;
   Lease lease_ = Lease::kUnused;
   Grant grant_;
-  bool lease_is_lost_ = false;  // grant_ will not do for the next proposal
-  bool wrote_ = false;          // the last user of the lease did
+  bool lease_is_lost_ = false;   // grant_ will not do for the next proposal
+  bool lease_is_spent_ = false;  // a transaction has begun under it. Leases decides whether another one may
+  bool wrote_ = false;           // the last user of the lease did
+  bool lent_ = false;            // Files::lent
+  base::Micros leased_at_ = 0;
   bool just_published_ = false;
   std::set<base::Micros> timers_;
 };

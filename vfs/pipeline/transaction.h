@@ -25,12 +25,20 @@ struct Layer {
   [[nodiscard]] const Page* find(pages::PageNo page) const;
 };
 
-struct TurnWish {
+// A reservation ends after this time. An application in Python on a busy machine needs that long from its first read to its write.
+inline constexpr base::Micros kReservationMax = 100 * base::kMillisecond;
+// What takes longer than this is stalled: an entry in flight, a queue of writers, an answer of the cluster after a refusal.
+// A connection then stops waiting by itself, and the busy handler of its application decides.
+inline constexpr base::Micros kStall = 250 * base::kMillisecond;
+
+// A request for the write lock (vfs/pipeline/write_lock.h).
+struct LockRequest {
   std::optional<PipelineMode> mode;  // empty: as the node is configured
-  // The transaction begins to read and will probably write. It gets the tip but not the turn, and the lease stays for a moment.
-  bool only_looks = false;
-  base::Micros deadline = 0;  // for the lease, and for what other nodes have committed
-  base::Micros patience = 0;  // an attached process waits so long at the owner while another connection has the turn
+  bool reserves = false;             // the transaction begins to read, and will probably write
+  base::Micros deadline = 0;         // for everything, also the lease and what other nodes have committed
+  base::Micros patience = 0;         // how long it waits for an open write transaction
+  base::Micros since = 0;            // a request that is repeated after SQLITE_BUSY keeps the time of the first. 0: now
+  bool single_threaded = false;      // one thread has used all connections of this database in the asking process
 };
 
 // The newest state of a database: its files, with the pending layers over them.
@@ -57,7 +65,7 @@ struct Change {
   std::vector<ChangedPage> changed;  // ascending; of a chain also the pages of its parts
   bool alone = false;                // a barrier: it shares its entry with nobody, and nothing begins on it
   bool of_executor = false;          // a barrier that is never proposed in another term (R7)
-  bool others_wait = false;          // for the turn
+  bool others_wait = false;          // in the queue of an attached library of an earlier release
   base::Micros deadline = 0;         // for the outcome
 
   // Until when its publication may last: the parts of a chain are read from the log again.

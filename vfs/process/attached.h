@@ -3,11 +3,11 @@
 // Its connections read the real files and have private WALs, as all others. What the shim otherwise asks of the pipeline of its own
 // node, it asks of the owner, over one line for each connection:
 //
-//   take_turn()   the turn and the lease, and the tip with its pending patches
-//   commit()      the patches, and the hashes of the changed pages; the owner answers when it has published them
-//   end_turn()    without a commit
+//   lock()     the write lock with the lease, and the tip with its pending patches
+//   commit()   the patches, and the hashes of the changed pages; the owner answers when it has published them
+//   unlock()   without a commit
 //
-// When the process ends, the system closes the line, and the owner ends its turn.
+// When the process ends, the system closes the line, and the owner releases its lock.
 // Owner and OwnerLine are implemented by ext/. SQL threads.
 #pragma once
 
@@ -29,12 +29,13 @@ class OwnerLine {
  public:
   virtual ~OwnerLine() = default;
   // As in ShimDatabase.
-  virtual base::Result<Tip> take_turn(base::DatabaseId db, const TurnWish& wish) = 0;
+  virtual base::Result<Tip> lock(base::DatabaseId db, const LockRequest& request,
+                                 const ShimDatabase::GiveUp& give_up) = 0;
   virtual base::Result<Tip> tip() = 0;
-  virtual void end_turn() = 0;
+  virtual void unlock() = 0;
   virtual bool await_group(std::uint64_t group, base::Micros deadline) = 0;
-  virtual Commit commit(const Change& change, const base::Task& pass_on) = 0;
-  // The parts of a large transaction (Gate).
+  virtual Commit commit(const Change& change) = 0;
+  // The parts of a large transaction (OwnerGate).
   virtual base::Result<base::Origin> new_origin() = 0;
   virtual base::Status submit_part(const pages::TxPart& part, base::Micros deadline) = 0;
   virtual void abort_chain(const pages::TxAbort& chain) = 0;
@@ -57,7 +58,7 @@ class Owner {
   virtual bool is_current(base::DatabaseId db) = 0;
   virtual void catch_up(base::DatabaseId db) = 0;
   virtual base::Status when_recovered(base::Micros deadline) = 0;
-  virtual base::Status checkpoint(const std::string& database, base::Micros deadline) = 0;
+  virtual base::Status checkpoint(const std::string& database, CheckpointMode mode, base::Micros deadline) = 0;
   virtual base::Micros commit_timeout() = 0;
 };
 

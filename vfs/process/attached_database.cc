@@ -12,12 +12,11 @@ base::Status AttachedDatabase::attach(Connection& connection) {
   return base::ok();
 }
 
-// The owner ends the turn of a line that is closed.
+// The owner releases the lock of a line that is closed.
 void AttachedDatabase::detach(Connection& connection) {
   std::unique_ptr<OwnerLine> closed;  // outside the mutex
   const base::MutexLock lock(mutex_);
-  if (expected_ == &connection) expected_ = nullptr;
-  if (writer_ == &connection) writer_ = nullptr;
+  if (reader_ == &connection) reader_ = nullptr;
   const auto it = lines_.find(&connection);
   if (it == lines_.end()) return;
   closed = std::move(it->second);
@@ -26,46 +25,49 @@ void AttachedDatabase::detach(Connection& connection) {
 
 OwnerLine& AttachedDatabase::line_of(const Connection& connection) {
   const base::MutexLock lock(mutex_);
-  if (expected_ == &connection) expected_ = nullptr;
+  if (reader_ == &connection) reader_ = nullptr;
   return *lines_.at(&connection);
 }
 
-base::Result<Tip> AttachedDatabase::take_turn(Connection& connection, const TurnWish& wish, const GiveUp&) {
-  if (!wish.only_looks) {
-    // A reader on this thread cannot go on while the writer waits. So the writer takes its line, and with it the reservation.
+base::Result<Tip> AttachedDatabase::lock(Connection& connection, const LockRequest& request, const GiveUp& give_up) {
+  if (request.single_threaded) {
+    // The reader cannot go on while its own thread waits. So this connection takes its line, and with it the reservation.
     const base::MutexLock lock(mutex_);
-    const Connection* const reader = std::exchange(expected_, nullptr);
-    if (reader != nullptr && expected_thread_ == std::this_thread::get_id())
-      lines_.at(&connection).swap(lines_.at(reader));
+    if (reader_ != nullptr) lines_.at(&connection).swap(lines_.at(std::exchange(reader_, nullptr)));
   }
-  base::Result<Tip> tip = line_of(connection).take_turn(params_.id, wish);
-  if (!tip) {
-    // The shim has no other connections.
-    if (!wish.only_looks)
-      static_cast<ShimConnection&>(connection).busy_at_owner = tip.error().code == base::Code::kBusy;
-    return tip;
+  base::Result<Tip> tip = line_of(connection).lock(params_.id, request, give_up);
+  if (tip && request.reserves && request.single_threaded) {
+    const base::MutexLock lock(mutex_);
+    reader_ = &connection;
   }
-  const base::MutexLock lock(mutex_);
-  (wish.only_looks ? expected_ : writer_) = &connection;
-  if (wish.only_looks) expected_thread_ = std::this_thread::get_id();
   return tip;
 }
 
 base::Result<Tip> AttachedDatabase::tip(Connection& connection) { return line_of(connection).tip(); }
 
-void AttachedDatabase::end_turn(Connection& connection) { line_of(connection).end_turn(); }
+void AttachedDatabase::unlock(Connection& connection) { line_of(connection).unlock(); }
 
 bool AttachedDatabase::await_group(Connection& connection, std::uint64_t group, base::Micros deadline, const GiveUp&) {
   return line_of(connection).await_group(group, deadline);
 }
 
-Commit AttachedDatabase::commit(Connection& connection, Change change, const base::Task& pass_on, const GiveUp&) {
-  return line_of(connection).commit(change, pass_on);
+Commit AttachedDatabase::commit(Connection& connection, Change change, const GiveUp&) {
+  return line_of(connection).commit(change);
 }
 
-OwnerLine* AttachedDatabase::writing_line() {
-  const base::MutexLock lock(mutex_);
-  return writer_ != nullptr ? lines_.at(writer_).get() : nullptr;
+// Without an answer the owner refuses the parts.
+base::Origin AttachedDatabase::new_origin(Connection& connection) {
+  const base::Result<base::Origin> origin = line_of(connection).new_origin();
+  return origin ? *origin : base::Origin{};
+}
+
+void AttachedDatabase::submit_part(Connection& connection, pages::TxPart part, base::Micros deadline,
+                                   std::function<void(base::Status)> done) {
+  done(line_of(connection).submit_part(part, deadline));
+}
+
+void AttachedDatabase::abort_chain(Connection& connection, const pages::TxAbort& chain) {
+  line_of(connection).abort_chain(chain);
 }
 
 }  // namespace vfs

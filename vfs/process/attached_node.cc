@@ -39,43 +39,15 @@ class Attached final : public AttachedNode, private Gate {
     }
     return database.get();
   }
-  AttachedDatabase* find(base::DatabaseId id) {
-    const base::MutexLock lock(mutex_);
-    const auto it = databases_.find(id);
-    return it == databases_.end() ? nullptr : it->second.get();
-  }
-  // The line of the chain that the calling thread writes.
-  OwnerLine* line_of(base::DatabaseId id) {
-    AttachedDatabase* const database = find(id);
-    return database == nullptr ? nullptr : database->writing_line();
-  }
   // The database has everything that was acknowledged before the time that this returns; 0: that is not known.
   base::Micros raise_fresh_at(const std::string& database, base::Micros time) {
     const base::MutexLock lock(mutex_);
     base::Micros& known = fresh_at_[database];
     return known = std::max(known, time);
   }
-  static base::Error no_write() {
-    return base::make_error(base::Code::kLeaseLost, "there is no open write transaction; nothing was written");
-  }
 
   // --- Gate ---
-  // The owner says these two in its answer about the turn, and waits for the lease there.
-  base::Status still_alive() override { return base::ok(); }
-  bool leased_elsewhere(base::DatabaseId) override { return false; }
-  // Without an answer the owner refuses the parts.
-  base::Origin new_origin(base::DatabaseId db) override {
-    OwnerLine* const line = line_of(db);
-    const base::Result<base::Origin> origin = line != nullptr ? line->new_origin() : no_write();
-    return origin ? *origin : base::Origin{};
-  }
-  void submit_part(pages::TxPart part, base::Micros deadline, std::function<void(base::Status)> done) override {
-    OwnerLine* const line = line_of(part.db);
-    done(line != nullptr ? line->submit_part(part, deadline) : no_write());
-  }
-  void abort_chain(const pages::TxAbort& chain) override {
-    if (OwnerLine* const line = line_of(chain.db)) line->abort_chain(chain);
-  }
+  base::Status still_alive() override { return base::ok(); }  // the owner says so in its answer about the lock
   void create_database(pages::CreateDatabase create, base::Micros deadline,
                        std::function<void(base::Result<base::DatabaseId>)> done) override {
     done(owner_->create(create, deadline));

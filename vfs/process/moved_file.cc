@@ -52,6 +52,7 @@ base::Status open_new_files(ShimConnection& connection) {
   int rc = open_again(connection.main_opening, lower);
   if (rc == SQLITE_OK) rc = lower->pMethods->xLock(lower, SQLITE_LOCK_SHARED);  // as SQLite holds it in WAL mode
   if (rc == SQLITE_OK && connection.wal != nullptr) rc = open_again(connection.wal_opening, connection.wal);
+  connection.map.restore_limit();
   if (rc == SQLITE_OK) return {};
   return base::Error{base::Code::kSql,
                      "the node has replaced " + connection.path + ", and the new file cannot be opened", rc};
@@ -68,7 +69,7 @@ base::Status follow_moved_file(ShimConnection& connection) {
     // The node may be on its way to get it. The gate of an attached process answers inside the call.
     Gate& gate = connection.node->gate();
     base::Status current;
-    gate.freshen(connection.name, 0, answer_deadline(connection),
+    gate.freshen(connection.name, 0, connection.lock.answer_deadline(),
                  [&current](base::Status status) { current = std::move(status); });
     if (!current) return current;
     present = node.find(connection.name);

@@ -30,8 +30,8 @@ base::Status fits_on_disk(const ShimConnection& connection) {
 
 ChainWriter::~ChainWriter() {
   if (parts_ == 0) return;
-  const Grant& grant = connection_.turn.grant;
-  connection_.node->gate().abort_chain({connection_.database_id, origin_, grant.term, grant.lease});
+  const Grant& grant = connection_.tip.grant;
+  connection_.database->abort_chain(connection_, {connection_.database_id, origin_, grant.term, grant.lease});
 }
 
 base::Status ChainWriter::add(pages::Patch patch) {
@@ -61,17 +61,17 @@ base::Status ChainWriter::send_part() {
     if (!connection_.view.layers.empty()) {
       const auto tip = await_base(connection_) ? connection_.database->tip(connection_) : base_failure(connection_);
       if (!tip) return tip.error();
-      connection_.turn.grant = tip->grant;
+      connection_.tip.grant = tip->grant;
     }
-    origin_ = gate.new_origin(connection_.database_id);
+    origin_ = connection_.database->new_origin(connection_);
   }
-  const Grant& grant = connection_.turn.grant;
+  const Grant& grant = connection_.tip.grant;
   pages::TxPart part{connection_.database_id, origin_, grant.term, grant.lease, parts_++, std::exchange(patches_, {})};
   bytes_ = 0;
   const auto answer = std::make_shared<base::Future<base::Status>>();
   under_way_.push_back(answer);
-  gate.submit_part(std::move(part), gate.now() + gate.commit_timeout(),
-                   [answer](base::Status status) { answer->set(std::move(status)); });
+  connection_.database->submit_part(connection_, std::move(part), gate.now() + gate.commit_timeout(),
+                                    [answer](base::Status status) { answer->set(std::move(status)); });
   return base::ok();
 }
 

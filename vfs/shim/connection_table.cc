@@ -6,7 +6,6 @@
 #include <algorithm>
 
 #include "vfs/shim/shim_connection.h"
-#include "vfs/shim/writer_queue.h"
 
 namespace vfs {
 namespace {
@@ -110,7 +109,7 @@ void BoundNode::remove(ShimConnection& connection) {
 void BoundNode::add_writers(const sqlite3* db, const ShimConnection* except, std::vector<ShimConnection*>& found) {
   base::MutexLock lock(mutex_);
   for (ShimConnection* const connection : connections_)
-    if (connection != except && connection->db.load() == db && connection->writer == WriterHold::kLeased)
+    if (connection != except && connection->db.load() == db && connection->lock.is_writing())
       found.push_back(connection);
 }
 

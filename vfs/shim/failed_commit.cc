@@ -43,13 +43,13 @@ int report_rollback(ShimConnection& connection, const base::Error& cause) {
                                                   base::to_string(cause)));
 }
 
-// BEGIN IMMEDIATE has the turn in every replicated database of the handle.
+// BEGIN IMMEDIATE has the write lock in every replicated database of the handle.
 int keep_open(ShimConnection& connection, const base::Error& cause) {
   for (ShimConnection* const writer : writers_of(connection.db, nullptr)) {
     if (!writer->failure.cause) writer->failure.cause = cause;
     writer->failure.told = true;
     writer->capture.release_hold();
-    end_turn(*writer);
+    writer->lock.release();
   }
   const base::Error told = base::make_error(
       cause.code, cause.message + ". This transaction can no longer commit: send ROLLBACK, and run all of it again");
@@ -83,7 +83,7 @@ void note_ignored_failure(ShimConnection& connection, CommitCaller caller, int c
 
 int wal_code(ShimConnection& connection, int code) {
   // In a forked child the transaction is the parent's, which may still commit it.
-  if (code == SQLITE_OK || connection.writer != WriterHold::kLeased || connection.node->inherited()) return code;
+  if (code == SQLITE_OK || !connection.lock.is_writing() || connection.node->inherited()) return code;
   connection.failure.told = true;
   const bool stays_open = is_busy_code(code) && expects_open_transaction(connection, commit_caller(connection.db)) &&
                           !follows_changed_database(connection);

@@ -2,7 +2,7 @@
 //
 //   who commits                          a failure with a BUSY code
 //   COMMIT, failed_commit=rollback       BUSY with our number, and SQLite rolls back
-//   COMMIT, failed_commit=open; RELEASE  plain SQLITE_BUSY, and the transaction stays open. It has no turn and can never
+//   COMMIT, failed_commit=open; RELEASE  plain SQLITE_BUSY, and the transaction stays open. It has no lock and can never
 //                                        commit. After some repeats: HQL_LOST_WRITE, and SQLite rolls back
 //   sqlite3_reset(), a blob handle       any failure: the next lock call reports it, or the process ends (lost_write=exit)
 #pragma once

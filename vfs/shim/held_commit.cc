@@ -1,10 +1,10 @@
 // The held commit (R3): how the frames of the private WAL become a change for the pipeline, and what SQLite is told of its
-// outcome. SQL thread, with the turn. The write of the commit frame returns when the node has published the transaction.
+// outcome. SQL thread, with the write lock. The write of the commit frame returns when the node has published the transaction.
 //
 //   frames -> last image of each page -> patch against the snapshot, hashes -> ShimDatabase::commit -> outcome
 //                                                                          \-> parts of a large transaction (chain_writer.h)
 //     committed      SQLITE_OK
-//     absent         the lease, the leader or the owner of the node changed: the turn again, and once more from the patches on
+//     absent         the lease, the leader or the owner of the node changed: the lock again, and once more from the patches on
 //     not applied    a BUSY code (failed_commit.h)
 //     unknown        IOERR|(n<<8)
 //
@@ -83,19 +83,18 @@ bool changes_schema(base::ByteView before, base::ByteView after) {
 base::Result<Change> make_change(ShimConnection& connection, ChainWriter& chain) {
   constexpr std::uint64_t kUnreadable = 1;  // as a hash: the node then looks at the page itself (R11)
   const Capture& capture = connection.capture;
-  const Tip& turn = connection.turn;
+  const Tip& tip = connection.tip;
   const pages::PageNo lock_byte = pages::lock_byte_page(connection.page_size);
   const auto all = capture.last_frames();
-  HQL_TRY(check_growth(connection, all, turn.page_count, capture.size_after()));
+  HQL_TRY(check_growth(connection, all, tip.page_count, capture.size_after()));
 
   Change change;
-  change.alone =
-      turn.mode == PipelineMode::kOff || capture.size_after() < turn.page_count || !connection.joined.empty();
+  change.alone = tip.mode == PipelineMode::kOff || capture.size_after() < tip.page_count || !connection.joined.empty();
   base::Bytes before(connection.page_size);
   for (const Capture::Page& page : all) {
     if (page.number == lock_byte || page.number == 0) continue;
     base::ByteView old;
-    std::uint64_t old_hash = page.number <= turn.page_count ? kUnreadable : 0;
+    std::uint64_t old_hash = page.number <= tip.page_count ? kUnreadable : 0;
     if (old_hash != 0 && read_base(connection, page.number, before) == SQLITE_OK) {
       old = before;
       old_hash = pages::page_hash(page.number, old);
@@ -113,7 +112,7 @@ base::Result<Change> make_change(ShimConnection& connection, ChainWriter& chain)
   HQL_TRY(chain.finish(change.tx));
   pages::TxHeader& header = change.tx.header;
   header.db = connection.database_id;
-  header.digest_before = turn.digest;
+  header.digest_before = tip.digest;
   header.page_size = connection.page_size;
   header.size_after = capture.size_after();
   header.joined = connection.joined;
@@ -159,14 +158,9 @@ Commit attempt(ShimConnection& connection, base::Micros& deadline) {
     return {{lost ? OutcomeKind::kAbsent : OutcomeKind::kNotApplied, {}, change.error()}};
   }
   change->deadline = deadline;
-  change->others_wait = connection.queue->has_sleepers();
-  // Nothing can begin behind a barrier, so the others go on waiting in the queue.
-  const base::Task pass_on = [&connection, alone = change->alone] {
-    if (!alone) connection.queue->released(&connection);
-  };
-  connection.passed_on = true;
-  Commit commit = connection.database->commit(connection, std::move(*change), pass_on,
-                                              [&connection] { return connection.node->stopped(); });
+  connection.lock.pass_on();
+  Commit commit =
+      connection.database->commit(connection, std::move(*change), [&connection] { return connection.node->stopped(); });
   if (commit.outcome.kind == OutcomeKind::kCommitted) chain.committed();
   return commit;
 }
@@ -184,11 +178,11 @@ bool may_pass(const ShimConnection& connection, const base::Error& error) {
 
 base::Status renew_persistently(ShimConnection& connection, base::Micros deadline) {
   for (;;) {
-    base::Status renewed = renew_turn(connection, deadline);
+    base::Status renewed = connection.lock.renew(deadline);
     if (renewed || renewed.error().code == base::Code::kLeaseLost || !may_pass(connection, renewed.error()) ||
         connection.node->gate().now() >= deadline)
       return renewed;
-    connection.queue->pause(kPersistentPause);
+    pause_for(kPersistentPause);
   }
 }
 
@@ -205,9 +199,9 @@ Commit commit_until_decided(ShimConnection& connection) {
                        (persists && outcome.kind == OutcomeKind::kNotApplied && may_pass(connection, outcome.error));
     if (!again || connection.is_executor()) return commit;
     if ((attempts == kAttemptsMax && !persists) || gate.now() >= deadline) return not_applied(outcome.error);
-    const base::Status renewed = persists ? renew_persistently(connection, deadline) : renew_turn(connection, deadline);
+    const base::Status renewed = persists ? renew_persistently(connection, deadline) : connection.lock.renew(deadline);
     if (!renewed) return not_applied(renewed.error());
-    if (attempts >= kAttemptsMax) connection.queue->pause(kPersistentPause);  // with the turn, so nobody overtakes it
+    if (attempts >= kAttemptsMax) pause_for(kPersistentPause);  // with the lock, so nobody overtakes it
   }
 }
 
@@ -222,7 +216,8 @@ int commit_and_tell(ShimConnection& connection) {
   if (!commit.published)
     return refuse_commit(connection,
                          committed_error(connection, "this node cannot show it yet (" + outcome.error.message + ")"));
-  connection.committed_much = capture.frame_count() * connection.page_size > connection.database->params().wal_file_max;
+  if (capture.frame_count() * connection.page_size > connection.database->params().wal_file_max)
+    connection.checkpoint.note_large_commit();
   note_commit(connection, commit, capture.held_frame());
   capture.committed();
   if (!outcome.error.message.empty() && !connection.is_executor()) report_failed_commands(connection, outcome.error);
@@ -268,13 +263,13 @@ int commit_now(ShimConnection& connection) {
   try {
     return commit_and_tell(connection);
   } catch (const std::bad_alloc&) {
-    return connection.passed_on ? base::extended_code(base::Code::kUnknownOutcome) : SQLITE_IOERR_NOMEM;
+    return connection.lock.is_passed_on() ? base::extended_code(base::Code::kUnknownOutcome) : SQLITE_IOERR_NOMEM;
   }
 }
 
 base::Status join(void* db, base::Bytes joined) {
   ShimConnection* const connection = connection_of(static_cast<sqlite3*>(db), "main");
-  if (connection == nullptr || connection->writer != WriterHold::kLeased) {
+  if (connection == nullptr || !connection->lock.is_writing()) {
     if (joined.empty()) return base::ok();
     return base::make_error(base::Code::kMisuse, "there is no open write transaction on a replicated database");
   }
@@ -322,7 +317,7 @@ void end_transaction(ShimConnection& connection) {
                     "another page size than " +
                     std::to_string(connection.page_size) + "; hql_import() into a new database takes any");
   // What a blind insert has seen changes nothing in its result.
-  if (!snapshot.saw_pending || connection.turn.mode != PipelineMode::kFull || await_base(connection)) return;
+  if (!snapshot.saw_pending || connection.tip.mode != PipelineMode::kFull || await_base(connection)) return;
   // Open cursors would go on in cached pages.
   if (has_open_cursor(connection.db)) sqlite3_interrupt(connection.db);
   if (connection.failure.told) return;  // its statement or its commit has said so

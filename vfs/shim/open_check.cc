@@ -132,9 +132,9 @@ ConnectionInfo connection_info(void* db) {
   info.data_dir = connection->node->binding().data_dir;
   info.database = connection->database_id;
   info.name = connection->name;
-  info.holds_writer = connection->writer == WriterHold::kLeased;
+  info.holds_writer = connection->lock.is_writing();
   info.last_commit = connection->last_commit;
-  if (info.holds_writer) info.last_seen = connection->turn.published;
+  if (info.holds_writer) info.last_seen = connection->tip.published;
   return info;
 }
 

@@ -173,7 +173,7 @@ base::Status open_managed(const Opening& opening, sqlite3_file* file, int* out_f
   HQL_TRY(open_lower(opening, lower_file, out_flags));
   auto connection = std::make_unique<ShimConnection>(opening.node, *database, lower_file, executor_mark);
   connection->main_opening = {opening.lower, opening.filename, opening.flags};
-  if (request.timeout) connection->busy_timeout = *request.timeout;
+  connection->timeout = request.timeout;
   connection->writable = (opening.flags & SQLITE_OPEN_READWRITE) != 0;
   connection->knows_only_sqlite = request.literal || request.failed_commit == FailedCommit::kOpen;
   connection->failure.keeps_open =

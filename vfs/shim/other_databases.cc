@@ -141,6 +141,12 @@ base::Status check_beside(const ShimConnection& connection, ShimConnection& othe
 
 }  // namespace
 
+bool has_one_database(sqlite3* db) {
+  sqlite3_file* temporary = nullptr;
+  return schema_name(db, kFirstAttached) == nullptr &&
+         sqlite3_file_control(db, "temp", SQLITE_FCNTL_FILE_POINTER, &temporary) != SQLITE_OK;
+}
+
 base::Status check_single_database(ShimConnection& connection) {
   sqlite3* const db = connection.db;
   if (schema_name(db, kFirstAttached) == nullptr || sqlite3_get_autocommit(db) != 0) return base::ok();

@@ -9,10 +9,25 @@
 
 namespace vfs {
 
+int refuse_read(ShimConnection& connection, const base::Error& why, base::Micros asked_at) {
+  const int rc = connection.lock.refuse(why, asked_at);
+  if (is_busy(why)) connection.lock.wait().expect_sleep();
+  return rc;
+}
+
 int freshen(ShimConnection& connection) {
   if (connection.level.local) return SQLITE_OK;
+  // One barrier is enough for all attempts of a statement: it came after the statement had begun.
+  const BusyWait& wait = connection.lock.wait();
+  connection.has_barrier = connection.has_barrier && connection.lock.is_retry();
+  if (connection.has_barrier) return SQLITE_OK;
+  if (const int rc = wait.covered_code(); rc != SQLITE_OK) {
+    wait.expect_sleep();
+    return rc;
+  }
   Gate& gate = connection.node->gate();
-  const base::Micros deadline = answer_deadline(connection);
+  const base::Micros asked_at = base::now();
+  const base::Micros deadline = connection.lock.answer_deadline();
   auto slot = std::make_shared<base::Future<base::Status>>();
   gate.freshen(connection.name, connection.level.age_max, deadline,
                [slot](base::Status status) { slot->set(std::move(status)); });
@@ -24,11 +39,23 @@ int freshen(ShimConnection& connection) {
         answer ? answer->error().code : base::Code::kNoQuorum,
         "database " + connection.name + ": " + (answer ? answer->error().message : "no leader answered in time") +
             "; the read wants " + to_string(connection.level) + " (consistency), a local one works");
-    note_refusal(connection, why);
-    return report(&connection, why);
+    return refuse_read(connection, why, asked_at);
   }
-  connection.refused_at = 0;
+  connection.lock.note_answer();
+  connection.has_barrier = true;
   return SQLITE_OK;
+}
+
+void catch_up(ShimConnection& connection) {
+  const bool linearizable = !connection.level.local && connection.level.age_max == 0;  // freshen() has waited
+  if (connection.is_executor() || linearizable) return;
+  Gate& gate = connection.node->gate();
+  if (gate.is_current(connection.database_id)) return;
+  auto slot = std::make_shared<base::Future<bool>>();
+  gate.when_current(connection.database_id, [slot] { slot->set(true); });
+  static_cast<void>(slot->wait(
+      gate.now() + gate.commit_timeout(), [&gate] { return gate.now(); },
+      [&connection] { return connection.node->stopped(); }));
 }
 
 }  // namespace vfs

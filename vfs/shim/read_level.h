@@ -27,5 +27,10 @@ class ShimConnection;
 // Before a snapshot begins: waits until this node has what the connection's level asks for. Returns a SQLite code: an error if no leader
 // confirmed it in time. SQL threads, inside a NodeUse.
 int freshen(ShimConnection& connection);
+// Reports why a snapshot cannot begin, and returns the SQLite code.
+int refuse_read(ShimConnection& connection, const base::Error& why, base::Micros asked_at);
+// Before an explicit transaction that may write: waits until this node has published what other nodes have acknowledged. Then only
+// a transaction that overlaps it can make its snapshot old. On an idle database this only reads memory.
+void catch_up(ShimConnection& connection);
 
 }  // namespace vfs

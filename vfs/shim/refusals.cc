@@ -20,9 +20,6 @@ void restrict_pragma(char** arguments) {
   if (value == nullptr) return;
   // No mode has the name "?". So SQLite changes nothing and only returns the present mode.
   if (same(pragma, "journal_mode") || same(pragma, "locking_mode")) std::memcpy(value, "?", sizeof "?");
-  // Only the node may reset the WAL file. RESTART returns the same row, and afterwards everything is in the database
-  // file too. When the statement runs, lock_checkpoint() runs the node's checkpoint.
-  if (same(pragma, "wal_checkpoint") && same(value, "truncate")) std::memcpy(value, "restart", sizeof "restart");
 }
 
 }  // namespace vfs

@@ -3,7 +3,9 @@
 
 #include <unwind.h>
 
+#include <algorithm>
 #include <cstring>
+#include <initializer_list>
 #include <optional>
 
 #include "base/text/ascii.h"
@@ -14,26 +16,36 @@ namespace {
 
 // Up to here sqlite3_step() forgets the last row before it continues. Later versions do so at its end.
 constexpr int kVersionRowStaysInStep = 3041000;
-// From the VFS up to sqlite3_step() there are about 15.
+// From the VFS up to sqlite3_step() there are about 15, and up to sqlite3_sleep() about 5.
 constexpr int kFramesMax = 64;
+constexpr int kSleepFramesMax = 12;
 
-// Whether the innermost of SQLite's calls that end a statement is sqlite3_step(). False also when the stack does not tell.
-bool is_inside_step() {
+template <class Routine>
+_Unwind_Ptr address_of(Routine* routine) {
+  return reinterpret_cast<_Unwind_Ptr>(routine);
+}
+
+// Whether the innermost of `routines` on the stack is the first one. False also when the stack does not tell.
+bool is_inside_first(std::initializer_list<_Unwind_Ptr> routines, int frames_max) {
   struct Search {
-    int frames = 0;
+    std::initializer_list<_Unwind_Ptr> routines;
+    int frames_left;
     bool found = false;
-  } search;
+  } search{routines, frames_max};
   const auto look = [](_Unwind_Context* frame, void* argument) {
     auto& state = *static_cast<Search*>(argument);
-    const auto is = [start = _Unwind_GetRegionStart(frame)](auto* routine) {
-      return start == reinterpret_cast<_Unwind_Ptr>(routine);
-    };
-    state.found = is(sqlite3_step);
-    const bool done = state.found || is(sqlite3_reset) || is(sqlite3_finalize) || ++state.frames == kFramesMax;
-    return done ? _URC_END_OF_STACK : _URC_NO_REASON;
+    const auto* const routine = std::find(state.routines.begin(), state.routines.end(), _Unwind_GetRegionStart(frame));
+    state.found = routine == state.routines.begin();
+    return routine != state.routines.end() || --state.frames_left == 0 ? _URC_END_OF_STACK : _URC_NO_REASON;
   };
   _Unwind_Backtrace(look, &search);
   return search.found;
+}
+
+// Whether the innermost of SQLite's calls that commit or checkpoint is sqlite3_step().
+bool is_inside_step() {
+  return is_inside_first({address_of(sqlite3_step), address_of(sqlite3_reset), address_of(sqlite3_finalize)},
+                         kFramesMax);
 }
 
 // A writing statement that still has a row while its transaction commits is being reset.
@@ -76,12 +88,22 @@ bool begins_with(const char* sql, std::string_view keyword) {
   return sqlite3_strnicmp(sql, keyword.data(), static_cast<int>(keyword.size())) == 0;
 }
 
-bool checkpoint_by_statement(sqlite3* db) {
+bool checkpoint_is_automatic(sqlite3* db) {
   for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
     if (sqlite3_stmt_busy(at) == 0) continue;
     const char* const sql = sqlite3_sql(at);
-    if (sql != nullptr && base::contains_ignoring_case(sql, "wal_checkpoint")) return true;
+    if (sql != nullptr && base::contains_ignoring_case(sql, "wal_checkpoint")) return false;
   }
+  return is_inside_step();
+}
+
+bool is_inside_sleep() {
+  return is_inside_first({address_of(sqlite3_sleep), address_of(sqlite3_step)}, kSleepFramesMax);
+}
+
+bool has_running_statement(sqlite3* db) {
+  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at))
+    if (sqlite3_stmt_busy(at) != 0) return true;
   return false;
 }
 

@@ -13,8 +13,11 @@ const char* skip_space(const char* sql);
 // `keyword` is in upper case.
 bool begins_with(const char* sql, std::string_view keyword);
 
-// Whether a statement of the connection asked for the checkpoint, and not the hook for automatic checkpoints.
-bool checkpoint_by_statement(sqlite3* db);
+// Whether the running checkpoint comes from the hook at the end of a statement, and not from the pragma or the C call.
+bool checkpoint_is_automatic(sqlite3* db);
+// Whether xSleep was called by sqlite3_sleep(), and so by the application.
+bool is_inside_sleep();
+bool has_running_statement(sqlite3* db);
 // Whether a statement that only reads stands on a row.
 bool has_open_cursor(sqlite3* db);
 

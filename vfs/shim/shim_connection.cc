@@ -13,17 +13,17 @@ ShimConnection::ShimConnection(std::shared_ptr<BoundNode> bound, ShimDatabase& o
       name(of.params().name),
       path(of.file_path()),
       page_size(of.params().page_size),
-      queue(of.queue()),
       lower(lower_file),
       mark(executor),
-      busy_timeout(node->gate().commit_timeout()),
+      commit_timeout(node->gate().commit_timeout()),
       pin(lower_file, page_size),
-      own(of.params().dir, page_size) {
-  read_turn.expected = queue->expected.load();
-}
+      map(lower_file),
+      own(of.params().dir, page_size),
+      lock(*this, of.local_writers()),
+      checkpoint(*this) {}
 
 void ShimConnection::doom(const base::Error& reason) {
-  base::MutexLock lock(mutex_);
+  const base::MutexLock guard(mutex_);
   if (reason.code == base::Code::kDropped) dropped_.store(true);
   if (doomed_.load()) return;
   doom_reason_ = reason;
@@ -31,13 +31,13 @@ void ShimConnection::doom(const base::Error& reason) {
 }
 
 base::Error ShimConnection::doom_reason() {
-  base::MutexLock lock(mutex_);
+  const base::MutexLock guard(mutex_);
   return doom_reason_;
 }
 
 void ShimConnection::clear_doom() {
   if (!doomed_.load()) return;
-  base::MutexLock lock(mutex_);
+  const base::MutexLock guard(mutex_);
   doomed_.store(false);
   doom_reason_ = {};
 }
@@ -49,12 +49,12 @@ void ShimConnection::cut_off() {
 }
 
 void ShimConnection::remember(const base::Error& error) {
-  base::MutexLock lock(mutex_);
+  const base::MutexLock guard(mutex_);
   last_error_ = error;
 }
 
 base::Error ShimConnection::last_error() {
-  base::MutexLock lock(mutex_);
+  const base::MutexLock guard(mutex_);
   return last_error_;
 }
 

@@ -12,11 +12,12 @@
 #include "base/env.h"
 #include "base/ids.h"
 #include "base/lane.h"
+#include "base/mutex.h"
 #include "base/result.h"
 #include "pages/sums.h"
 #include "pages/tx.h"
+#include "vfs/lock/local_writers.h"
 #include "vfs/pipeline/transaction.h"
-#include "vfs/shim/writer_queue.h"
 
 namespace vfs {
 
@@ -47,6 +48,11 @@ class Connection;
 // The gate answers at the deadline at the latest. If there is no answer this much later, the shim itself gives up waiting.
 inline constexpr base::Micros kOutcomeGrace = 2 * base::kSecond;
 
+enum class CheckpointMode : std::uint8_t {
+  kPassive,   // copies what it can, and waits for nobody
+  kTruncate,  // also empties the -wal. kBusy: a reader or an open write transaction is in the way
+};
+
 class ShimDatabase {
  public:
   virtual ~ShimDatabase() = default;
@@ -58,36 +64,38 @@ class ShimDatabase {
   // kDropped, kStopped; errors of files that have to be opened.
   virtual base::Status attach(Connection& connection) = 0;
   virtual void detach(Connection& connection) = 0;
-  // Waits, at most a second, for a checkpoint that holds WRITER.
-  virtual void let_checkpoint_end() = 0;
-  // Runs the node's checkpoint for PRAGMA wal_checkpoint and waits for it, up to the deadline. Only the node makes
-  // checkpoints; the virtual CKPT lock is kBusy for everybody else. It also recovers a wal-index that is damaged.
-  virtual base::Status run_checkpoint(base::Micros deadline) = 0;
+  // Runs a checkpoint of the node and waits for it, up to the deadline. It also recovers a wal-index that is damaged.
+  virtual base::Status run_checkpoint(CheckpointMode mode, base::Micros deadline) = 0;
 
   // --- the pipeline (vfs/pipeline/pipeline.h). A call that waits also ends when `give_up` says so. ---
   using GiveUp = std::function<bool()>;
-  // The turn to write, with the lease. From then on Connection::doom may be called, under the database's mutex.
+  // The write lock or a reservation, with the lease. With the lock, Connection::doom may be called, under the database's mutex.
   // kBusy: others write; kInterrupted: `give_up`; errors of the lease.
-  virtual base::Result<Tip> take_turn(Connection& connection, const TurnWish& wish, const GiveUp& give_up) = 0;
+  virtual base::Result<Tip> lock(Connection& connection, const LockRequest& request, const GiveUp& give_up) = 0;
   // The tip again, because the files have changed.
   virtual base::Result<Tip> tip(Connection& connection) = 0;
-  // Without a commit. Idempotent. Also ends a reservation in the owner's queue.
-  virtual void end_turn(Connection& connection) = 0;
+  // Ends the lock without a commit, or the reservation. Idempotent.
+  virtual void unlock(Connection& connection) = 0;
   // Waits for a pending group. False: it has failed, or that is not known.
   virtual bool await_group(Connection& connection, std::uint64_t group, base::Micros deadline,
                            const GiveUp& give_up) = 0;
-  // Ends the turn, and waits until the transaction is published or has failed. Calls `pass_on` when the next one may ask.
-  virtual Commit commit(Connection& connection, Change change, const base::Task& pass_on, const GiveUp& give_up) = 0;
+  // Ends the lock, and waits until the transaction is published or has failed.
+  virtual Commit commit(Connection& connection, Change change, const GiveUp& give_up) = 0;
+  // The parts of a large transaction, as in OwnerGate.
+  virtual base::Origin new_origin(Connection& connection) = 0;
+  virtual void submit_part(Connection& connection, pages::TxPart part, base::Micros deadline,
+                           std::function<void(base::Status)> done) = 0;
+  virtual void abort_chain(Connection& connection, const pages::TxAbort& chain) = 0;
 
-  // Who waits for the turn in this process. Shared with the connections, which may live longer.
-  [[nodiscard]] const std::shared_ptr<WriterQueue>& queue() const { return queue_; }
-  // Another process owns the node, so its queue is there.
+  // Shared with the connections, which may live longer.
+  [[nodiscard]] const std::shared_ptr<LocalWriters>& local_writers() const { return local_writers_; }
+  // Another process owns the node.
   [[nodiscard]] virtual bool is_attached() const { return false; }
   // Shared by the connections of this process, and closed with the last one.
   [[nodiscard]] std::shared_ptr<BlindStatements> blind_statements();
 
  private:
-  const std::shared_ptr<WriterQueue> queue_ = std::make_shared<WriterQueue>();
+  const std::shared_ptr<LocalWriters> local_writers_ = std::make_shared<LocalWriters>();
   base::Mutex blind_mutex_;
   std::weak_ptr<BlindStatements> blind_ GUARDED_BY(blind_mutex_);
 };
@@ -96,14 +104,12 @@ class ShimDatabase {
 class Connection {
  public:
   virtual ~Connection() = default;
-  // Its open write transaction can no longer commit (R4). Any thread. Stays so until its turn ends.
+  // Its open write transaction can no longer commit, and has lost the write lock (R4). Any thread.
   virtual void doom(const base::Error& reason) = 0;
   // True for the executor's connection, whose batches have their own limits. Any thread.
   virtual bool is_executor() const = 0;
   // True while its commit runs, which can take long for a large transaction. Any thread.
   virtual bool is_committing() const = 0;
-  // Whether another connection waits for the turn. Any thread, under the database's mutex.
-  virtual bool others_wait() = 0;
   // For status: "local connection" or "executor".
   virtual const char* kind() const = 0;
 };

@@ -1,6 +1,6 @@
 // The main database file of a connection to a replicated database: a table of methods over the lower unix VFS's file.
 // SQLite's wal-index is private, and so are its locks on it. They tell when a snapshot (vfs/snapshot/snapshot.h) and a write
-// transaction (writer_lock.cc) begin and end. Only the node's checkpoints write to the file itself. SQL threads.
+// transaction (connection_lock.h) begin and end. Only the node's checkpoints write to the file itself. SQL threads.
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -28,8 +28,6 @@ ShimConnection& of(sqlite3_file* file) { return *reinterpret_cast<MainFile*>(fil
 sqlite3_file* below(sqlite3_file* file) { return of(file).node->inherited() ? parents_file() : lower_of(file); }
 
 int refuse_write(ShimConnection& connection, const char* what) {
-  // SQLite's own checkpoint should find nothing to do, but has found something. BUSY ends it without an error.
-  if (connection.holds_checkpoint) return SQLITE_BUSY;
   return report(&connection, base::make_error(base::Code::kRefused,
                                               "database " + connection.name + ": " + what +
                                                   " of the database file; only the node's checkpoints write it"));
@@ -40,8 +38,7 @@ int x_close(sqlite3_file* file) noexcept {
     ShimConnection* const connection = &of(file);
     if (connection->node->inherited()) return SQLITE_OK;  // all of it is the parent's, and stays as it is
     unlock_writer(*connection);
-    drop_early_turn(*connection);
-    forget_waiter(*connection);
+    connection->lock.drop_early();
     if (const NodeUse use(*connection->node); use) {
       connection->node->remove(*connection);
       connection->database->detach(*connection);
@@ -113,8 +110,8 @@ int x_file_control(sqlite3_file* file, int operation, void* argument) noexcept {
           of(file).sharers.fetch_add(1);
         return SQLITE_OK;
       case SQLITE_FCNTL_MMAP_SIZE:
-        *static_cast<sqlite3_int64*>(argument) = 0;
-        return SQLITE_OK;
+        if (of(file).node->inherited()) return SQLITE_OK;
+        return of(file).map.set_limit(static_cast<sqlite3_int64*>(argument));
       case SQLITE_FCNTL_SIZE_HINT:   // it would make the file longer
       case SQLITE_FCNTL_CHUNK_SIZE:  // it would make later writes extend the file in steps
         return SQLITE_OK;
@@ -160,9 +157,7 @@ int x_shm_map(sqlite3_file* file, int region, int, int, void volatile** out) noe
 // Called before a lock is taken. Reports first what must be
 // reported: a lost write, a stopped node, a fork, or a shared cache.
 int before_lock(ShimConnection& connection) {
-  if (connection.mark == nullptr)
-    // Not for the executor, which keeps its transactions on its own thread.
-    connection.queue->used_by_this_thread();
+  connection.lock.note_thread();
   if (auto usable = connection.usable(); !usable) return report(&connection, usable.error());
   // Then `db` is not the handle that is calling. To ask SQLite about it would wait for the mutex of the shared cache.
   if (connection.sharers.load() != 0)
@@ -177,27 +172,24 @@ int before_lock(ShimConnection& connection) {
 }
 
 int begin_read(ShimConnection& connection) {
+  connection.lock.wait().begin_attempt();
   if (const int rc = before_lock(connection); rc != SQLITE_OK) return rc;
   const NodeUse use(*connection.node);
   if (!use) return report(&connection, connection.usable().error());
   if (const int rc = freshen(connection); rc != SQLITE_OK) return rc;
-  if (auto followed = connection.database->is_attached() ? follow_moved_file(connection) : base::ok(); !followed) {
-    note_refusal(connection, followed.error());
-    return report(&connection, followed.error());
-  }
+  if (auto followed = connection.database->is_attached() ? follow_moved_file(connection) : base::ok(); !followed)
+    return refuse_read(connection, followed.error(), base::now());
   // The first look opens the -shm by name. After a drop that may belong to the next database of this name.
   if (auto usable = connection.usable(); !usable) return report(&connection, usable.error());
   if (const int rc = await_header(connection); rc != SQLITE_OK) return rc;
-  std::optional<Tip> tip = before_read(connection);
+  std::optional<Tip> tip = connection.lock.before_read();
   connection.snapshot = std::max(connection.node->gate().applied(), connection.last_commit.index);
   return open_snapshot(connection, std::move(tip));
 }
 
 void end_read(ShimConnection& connection) {
-  drop_early_turn(connection);
-  connection.early_refusal = SQLITE_OK;
   close_snapshot(connection);
-  after_read(connection);
+  connection.lock.after_read();
 }
 
 // SQLite takes its read lock again when it finds a new header, and a writer changes it for another one (walRestartLog).
@@ -206,7 +198,7 @@ int read_lock(ShimConnection& connection, bool locks) {
   Snapshot& snapshot = connection.view;
   if (!locks) {
     drop_postponed(connection);
-    if (!snapshot.looks_again && connection.writer != WriterHold::kLeased) end_read(connection);
+    if (!snapshot.looks_again && !connection.lock.is_writing()) end_read(connection);
     return SQLITE_OK;
   }
   snapshot.looks_again = false;
@@ -216,20 +208,35 @@ int read_lock(ShimConnection& connection, bool locks) {
   return rc;
 }
 
-int x_shm_lock(sqlite3_file* file, int offset, int, int flags) noexcept {
+int checkpoint_lock(UserCheckpoint& checkpoint, int offset, int count, bool locks) {
+  if (!locks) {
+    if (offset == kLockCheckpoint) checkpoint.end();
+    return SQLITE_OK;
+  }
+  if (offset == kLockWrite) return checkpoint.await_copy();
+  if (offset == kLockReadFirst) return SQLITE_BUSY;  // SQLite wants to copy frames itself
+  return count > 1 ? checkpoint.await_truncation() : SQLITE_OK;
+}
+
+int x_shm_lock(sqlite3_file* file, int offset, int count, int flags) noexcept {
   return boundary(SQLITE_IOERR_NOMEM, [&] {
     ShimConnection& connection = of(file);
     const bool locks = (flags & SQLITE_SHM_LOCK) != 0;
     if (connection.node->inherited()) return locks ? report(&connection, forked_error()) : SQLITE_OK;
+    if (connection.checkpoint.runs()) return checkpoint_lock(connection.checkpoint, offset, count, locks);
     if (offset >= kLockReadFirst) return (flags & SQLITE_SHM_SHARED) != 0 ? read_lock(connection, locks) : SQLITE_OK;
-    if (offset == kLockWrite && connection.holds_checkpoint) return SQLITE_OK;
     if (!locks) {
-      if (offset == kLockCheckpoint) unlock_checkpoint(connection);
       if (offset == kLockWrite) unlock_writer(connection);
       return SQLITE_OK;
     }
     if (const int rc = before_lock(connection); rc != SQLITE_OK) return rc;
-    return offset == kLockWrite ? lock_writer(connection) : lock_checkpoint(connection);
+    if (offset == kLockWrite) return lock_writer(connection);
+    if ((flags & SQLITE_SHM_EXCLUSIVE) != 0) return connection.checkpoint.begin();
+    return report(
+        &connection,
+        base::make_error(base::Code::kRefused,
+                         "database " + connection.name +
+                             ": sqlite3_snapshot_open() is not supported; keep a read transaction open instead"));
   });
 }
 
@@ -239,6 +246,7 @@ int x_shm_unmap(sqlite3_file* file, int) noexcept {
   return boundary(SQLITE_IOERR_NOMEM, [file] {
     ShimConnection& connection = of(file);
     if (!connection.node->inherited()) {
+      if (!connection.lock.is_writing()) connection.lock.after_read();
       close_snapshot(connection);
       connection.view = {};
       connection.pin.unmap();
@@ -248,8 +256,20 @@ int x_shm_unmap(sqlite3_file* file, int) noexcept {
   });
 }
 
-// Version 2 has no xFetch, so no page of the file is ever memory-mapped.
-constexpr sqlite3_io_methods kMethods = {2,
+int x_fetch(sqlite3_file* file, sqlite3_int64 offset, int amount, void** out) noexcept {
+  *out = nullptr;
+  return boundary(SQLITE_IOERR_NOMEM, [&] {
+    ShimConnection& connection = of(file);
+    if (connection.node->inherited() || !connection.view.open) return SQLITE_OK;
+    return fetch_for_sqlite(connection, offset, amount, out);
+  });
+}
+
+int x_unfetch(sqlite3_file* file, sqlite3_int64 offset, void* page) noexcept {
+  return of(file).node->inherited() ? SQLITE_OK : of(file).map.unfetch(offset, page);
+}
+
+constexpr sqlite3_io_methods kMethods = {3,
                                          x_close,
                                          x_read,
                                          x_write,
@@ -266,8 +286,8 @@ constexpr sqlite3_io_methods kMethods = {2,
                                          x_shm_lock,
                                          x_shm_barrier,
                                          x_shm_unmap,
-                                         nullptr,
-                                         nullptr};
+                                         x_fetch,
+                                         x_unfetch};
 
 }  // namespace
 

@@ -37,7 +37,7 @@ bool in_explicit_transaction(const ShimConnection& connection) {
 
 // SQLITE_OK: the transaction goes on. The executor reads the reason itself, and IOERR ends its batch at once.
 int doomed_code(ShimConnection& connection, Access access) {
-  if (!connection.doomed() || connection.passed_on) return SQLITE_OK;
+  if (!connection.doomed() || connection.lock.is_passed_on()) return SQLITE_OK;
   const base::Error reason = connection.doom_reason();
   if (!is_busy(reason) || connection.is_executor())
     return report(&connection, reason, SQLITE_IOERR | (base::code_info(reason.code).number << 8));
@@ -86,7 +86,7 @@ int write_page(ShimConnection& connection, std::uint32_t frame, const std::byte*
 
 int write_wal(ShimConnection& connection, const std::byte* data, int amount, sqlite3_int64 offset) {
   if (const int rc = doomed_code(connection, Access::kWrite); rc != SQLITE_OK) return rc;
-  if (connection.writer != WriterHold::kLeased) return report(&connection, unexpected(connection, amount, offset));
+  if (!connection.lock.is_writing()) return report(&connection, unexpected(connection, amount, offset));
   if (offset == 0 && amount == kWalHeaderSize) return SQLITE_OK;
   const Place at = place_of(connection, offset);
   if (at.frame != 0 && at.inside == 0 && amount == kFrameHeaderSize)
@@ -109,11 +109,11 @@ int x_read(sqlite3_file* file, void* out, int amount, sqlite3_int64 offset) noex
     ShimConnection& connection = of(file);
     if (connection.node->inherited()) return report(&connection, forked_error());
     const Place at = place_of(connection, offset);
-    if (at.inside != kFrameHeaderSize || connection.holds_checkpoint) {
+    if (at.inside != kFrameHeaderSize) {
       std::memset(out, 0, static_cast<std::size_t>(amount));
       return SQLITE_OK;
     }
-    if (connection.writer == WriterHold::kLeased)
+    if (connection.lock.is_writing())
       if (const int rc = doomed_code(connection, Access::kRead); rc != SQLITE_OK) return wal_code(connection, rc);
     const auto image = connection.own.image(at.frame);
     if (!image) return wal_code(connection, report(&connection, image.error()));

@@ -10,10 +10,6 @@
 namespace vfs {
 namespace {
 
-// So long a connection waits for its predecessors before it has the write lock. Then it reads what is committed, and
-// a writer gets SQLITE_BUSY.
-constexpr base::Micros kBeforeLockWaitMax = 250 * base::kMillisecond;
-
 // The first byte of a page of a table b-tree. An overflow page begins with a page number, whose first byte is lower
 // while the database has fewer than kTypedPagesMax pages.
 constexpr std::byte kInteriorTablePage{5};
@@ -46,8 +42,9 @@ bool await_layers(ShimConnection& connection, std::size_t count) {
   if (const NodeUse use(*connection.node); use && !snapshot.base_failed) {
     Gate& gate = connection.node->gate();
     // What has the write lock, or has seen a layer, cannot begin again. The layer has an outcome by its own deadline.
-    const bool must_know = connection.writer == WriterHold::kLeased || snapshot.saw_pending;
-    const base::Micros wait = must_know ? gate.commit_timeout() + kOutcomeGrace : kBeforeLockWaitMax;
+    // Anybody else reads what is committed after a stall, and a writer then gets SQLITE_BUSY.
+    const bool must_know = connection.lock.is_writing() || snapshot.saw_pending;
+    const base::Micros wait = must_know ? gate.commit_timeout() + kOutcomeGrace : kStall;
     if (connection.database->await_group(connection, snapshot.layers[count - 1]->group, gate.now() + wait,
                                          [&connection] { return connection.node->stopped(); })) {
       snapshot.committed_layers = count;
@@ -62,11 +59,11 @@ bool await_layers(ShimConnection& connection, std::size_t count) {
 
 // Whether SQLite may have the pending page now.
 bool may_see(const ShimConnection& connection, pages::PageNo page, base::ByteView image) {
-  if (connection.writer == WriterHold::kNone) return false;
+  if (!connection.lock.is_early() && !connection.lock.is_writing()) return false;
   if (connection.view.blindness != Blindness::kButForKeys) return connection.view.blindness == Blindness::kWhole;
   // Keys are in the pages of an index, and in their overflow pages.
   const bool of_table = image[0] == kInteriorTablePage || image[0] == kLeafTablePage;
-  return page == 1 || (of_table && connection.turn.page_count < kTypedPagesMax);
+  return page == 1 || (of_table && connection.tip.page_count < kTypedPagesMax);
 }
 
 int read_guarded(ShimConnection& connection, pages::PageNo page, base::MutableByteView out) {
@@ -95,7 +92,7 @@ base::Error base_failure(const ShimConnection& connection) {
 int read_for_sqlite(ShimConnection& connection, void* out, int amount, sqlite3_int64 offset) {
   const auto page = static_cast<pages::PageNo>(offset / connection.page_size + 1);
   const auto inside = static_cast<int>(offset % connection.page_size);
-  if (page != 1) drop_early_turn(connection);  // SQLite would have asked for its lock by now
+  if (page != 1) connection.lock.drop_early();  // SQLite would have asked for its lock by now
   if (newest_with(connection.view, page) == 0) return connection.pin.read(connection.wal, page, out, amount, inside);
   if (amount == static_cast<int>(connection.page_size))
     return read_guarded(connection, page, {static_cast<std::byte*>(out), connection.page_size});
@@ -103,6 +100,13 @@ int read_for_sqlite(ShimConnection& connection, void* out, int amount, sqlite3_i
   const int rc = read_guarded(connection, page, whole);
   std::memcpy(out, whole.data() + inside, std::min<std::size_t>(amount, whole.size() - inside));
   return rc;
+}
+
+int fetch_for_sqlite(ShimConnection& connection, sqlite3_int64 offset, int amount, void** out) {
+  const auto page = static_cast<pages::PageNo>(offset / connection.page_size + 1);
+  connection.lock.drop_early();  // SQLite never fetches page 1
+  if (newest_with(connection.view, page) != 0 || !connection.pin.is_in_file(page)) return SQLITE_OK;
+  return connection.map.fetch(offset, amount, out);
 }
 
 int read_base(ShimConnection& connection, pages::PageNo page, base::MutableByteView out) {
@@ -116,7 +120,7 @@ int read_base(ShimConnection& connection, pages::PageNo page, base::MutableByteV
 
 // Another main database would commit before this one can refuse an empty commit.
 bool is_fully_pipelined(const ShimConnection& connection) {
-  return connection.turn.mode == PipelineMode::kFull && connection_of(connection.db, "main") == &connection;
+  return connection.tip.mode == PipelineMode::kFull && connection_of(connection.db, "main") == &connection;
 }
 
 void admit_to_layers(ShimConnection& connection) {
@@ -124,13 +128,13 @@ void admit_to_layers(ShimConnection& connection) {
   if (snapshot.layers.empty()) return;
   if (is_fully_pipelined(connection)) {
     snapshot.blindness = Blindness::kWhole;
-  } else if (connection.writer == WriterHold::kEarly) {
+  } else if (connection.lock.is_early()) {
     snapshot.blindness = blindness_of_running(connection);
   }
   if (snapshot.blindness != Blindness::kNone || await_base(connection)) return;
   snapshot.state.header = connection.pin.header();
   connection.own.show_new_state(connection.pin.header().page_count);
-  drop_early_turn(connection);
+  connection.lock.drop_early();
 }
 
 bool await_base(ShimConnection& connection) { return await_layers(connection, connection.view.layers.size()); }

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cerrno>
 #include <cstdlib>
@@ -41,7 +42,7 @@ WalIndex& PrivateWal::index() {
   return *index_;
 }
 
-void PrivateWal::show_new_state(pages::PageNo page_count, FrameNo frames, FrameNo backfilled) {
+void PrivateWal::show_new_state(pages::PageNo page_count, FrameNo frames) {
   WalIndexHeader header;
   header.page_size_code = static_cast<std::uint16_t>((page_size_ & 0xff00) | (page_size_ >> 16));
   header.page_count = page_count;
@@ -50,7 +51,12 @@ void PrivateWal::show_new_state(pages::PageNo page_count, FrameNo frames, FrameN
   std::memcpy(header.salt, &salt, sizeof salt);
   index().publish(header);
   index_->reset_marks();
-  index_->set_backfilled(backfilled);
+  index_->set_backfilled(frames);
+}
+
+void PrivateWal::show_frames_left(FrameNo left) {
+  const FrameNo frames = last_frame();
+  index().set_backfilled(frames - std::min(left, frames));
 }
 
 FrameNo PrivateWal::last_frame() {

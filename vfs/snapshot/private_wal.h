@@ -31,7 +31,10 @@ class PrivateWal {
   // For xShmMap. It stays until the object ends.
   std::byte* region(std::size_t number);
   // A header that SQLite has never seen, so it empties its page cache. 0 pages: as many as the file has.
-  void show_new_state(pages::PageNo page_count, FrameNo frames = 0, FrameNo backfilled = 0);
+  // A checkpoint reports `frames`; all of them count as checkpointed.
+  void show_new_state(pages::PageNo page_count, FrameNo frames = 0);
+  // For a checkpoint: so many frames count as not checkpointed, if there are so many. It must be 0 before SQLite reads again.
+  void show_frames_left(FrameNo left);
   // The last frame that SQLite has committed.
   [[nodiscard]] FrameNo last_frame();
   // The last frame of a page up to `last`; 0: none.

@@ -2,6 +2,7 @@
 #include "vfs/snapshot/read_pin.h"
 
 #include <atomic>
+#include <cstring>
 #include <utility>
 
 #include "vfs/wal_frame.h"
@@ -32,15 +33,15 @@ std::optional<WalIndexHeader> ReadPin::look() {
 
 int ReadPin::lock(int reader, int flags) { return main_->pMethods->xShmLock(main_, kLockReadFirst + reader, 1, flags); }
 
-// The highest mark that is not beyond `last`. If it lags too much, it is raised to `last` if some mark is free.
-int ReadPin::choose_reader(FrameNo last, FrameNo lag, FrameNo& mark, int& reader) {
+// The highest mark that is not beyond `last`. If it is lower, it is raised to `last` if some mark is free.
+int ReadPin::choose_reader(FrameNo last, FrameNo& mark, int& reader) {
   for (int each = 1; each < WalIndex::kReaders; ++each) {
     const FrameNo value = index_->read_mark(each);
     if (value < mark || value > last) continue;
     mark = value;
     reader = each;
   }
-  for (int each = 1; each < WalIndex::kReaders && (reader == 0 || last - mark > lag); ++each) {
+  for (int each = 1; each < WalIndex::kReaders && (reader == 0 || mark < last); ++each) {
     const int rc = lock(each, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE);
     if (rc == SQLITE_BUSY) continue;
     if (rc != SQLITE_OK) return rc;
@@ -52,14 +53,14 @@ int ReadPin::choose_reader(FrameNo last, FrameNo lag, FrameNo& mark, int& reader
   return reader == 0 ? SQLITE_BUSY : lock(reader, kShared);
 }
 
-int ReadPin::take(FrameNo lag) {
+int ReadPin::take() {
   const auto header = look();
   if (!header) return SQLITE_BUSY;
   header_ = *header;
   int reader = 0;
   FrameNo mark = 0;
   int rc = index_->backfilled() == header_.max_frame ? lock(0, kShared) : SQLITE_BUSY;
-  if (rc == SQLITE_BUSY) rc = choose_reader(header_.max_frame, lag, mark, reader);
+  if (rc == SQLITE_BUSY) rc = choose_reader(header_.max_frame, mark, reader);
   if (rc != SQLITE_OK) return rc;
   reader_ = reader;
   first_ = index_->backfilled() + 1;
@@ -74,8 +75,22 @@ void ReadPin::release() {
   if (is_held()) lock(std::exchange(reader_, -1), SQLITE_SHM_UNLOCK | SQLITE_SHM_SHARED);
 }
 
+base::Result<FrameNo> ReadPin::frame_of(pages::PageNo page) {
+  return reader_ == 0 ? base::Result<FrameNo>(FrameNo{0}) : index_->find(page, header_.max_frame, first_);
+}
+
+bool ReadPin::is_in_file(pages::PageNo page) {
+  const auto frame = frame_of(page);
+  return frame && *frame < first_ && !is_beyond_end(page);
+}
+
 int ReadPin::read(sqlite3_file* wal, pages::PageNo page, void* out, int amount, int offset) {
-  const auto frame = reader_ == 0 ? base::Result<FrameNo>(FrameNo{0}) : index_->find(page, header_.max_frame, first_);
+  // A checkpoint may cut the file off there, and a read through a mapping would then be SIGBUS.
+  if (is_beyond_end(page)) {
+    std::memset(out, 0, static_cast<std::size_t>(amount));
+    return SQLITE_IOERR_SHORT_READ;
+  }
+  const auto frame = frame_of(page);
   if (!frame) return frame.error().code == base::Code::kCorrupt ? SQLITE_CORRUPT : SQLITE_IOERR_SHMMAP;
   if (*frame < first_) return main_->pMethods->xRead(main_, out, amount, std::int64_t{page - 1} * page_size_ + offset);
   return wal->pMethods->xRead(wal, out, amount, frame_offset(*frame, page_size_) + kFrameHeaderSize + offset);

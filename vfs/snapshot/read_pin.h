@@ -25,18 +25,23 @@ class ReadPin {
   // Before the lower VFS unmaps the wal-index.
   void unmap() { index_.reset(); }
 
-  // One attempt. SQLITE_BUSY: try again. A read mark up to `lag` frames before the state is used as it is: that saves two
-  // system calls, and a checkpoint stops so much earlier.
-  int take(FrameNo lag);
+  // One attempt. SQLITE_BUSY: try again.
+  int take();
   void release();
   [[nodiscard]] bool is_held() const { return reader_ >= 0; }
   [[nodiscard]] const WalIndexHeader& header() const { return header_; }  // while it is held
   // `amount` bytes of a page, from `offset` in it. `wal`: the -wal of the lower VFS. Returns a SQLite code.
   int read(sqlite3_file* wal, pages::PageNo page, void* out, int amount, int offset);
+  // Whether the state has this page from the database file.
+  bool is_in_file(pages::PageNo page);
 
  private:
+  [[nodiscard]] bool is_beyond_end(pages::PageNo page) const {
+    return header_.page_count != 0 && page > header_.page_count;
+  }
+  base::Result<FrameNo> frame_of(pages::PageNo page);  // below first_: none
   int lock(int reader, int flags);
-  int choose_reader(FrameNo last, FrameNo lag, FrameNo& mark, int& reader);
+  int choose_reader(FrameNo last, FrameNo& mark, int& reader);
 
   sqlite3_file* const main_;
   const std::uint32_t page_size_;

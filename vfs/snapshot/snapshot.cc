@@ -14,21 +14,18 @@ constexpr int kAttemptsAtOnce = 5;
 constexpr int kAttemptsMax = 100;
 // No writer takes so long for a header (60 ms). The owner of the node has ended, or the wal-index is damaged.
 constexpr int kAttemptsBeforeRecovery = 25;
-// The files change at most twice while a connection has the turn. It may ask for the tip in the middle of that.
+// The files change at most twice while a connection has the write lock. It may ask for the tip in the middle of that.
 constexpr int kTipsMax = 30;
-// For the read mark of a connection that has the turn. No checkpoint reaches the end of the -wal before its transaction is over.
-constexpr FrameNo kWriterLag = 64;
 
-void pause_after(ShimConnection& connection, int attempts) {
+void pause_after(int attempts) {
   if (attempts <= kAttemptsAtOnce) return;
-  connection.queue->pause(attempts < 10 ? 1 : base::Micros{39} * (attempts - 9) * (attempts - 9));
+  pause_for(attempts < 10 ? 1 : base::Micros{39} * (attempts - 9) * (attempts - 9));
 }
 
 int pin_files(ShimConnection& connection) {
-  const FrameNo lag = connection.writer == WriterHold::kEarly ? kWriterLag : 0;
   for (int attempts = 1; attempts <= kAttemptsMax; ++attempts) {
-    if (const int rc = connection.pin.take(lag); rc != SQLITE_BUSY) return rc;
-    pause_after(connection, attempts);
+    if (const int rc = connection.pin.take(); rc != SQLITE_BUSY) return rc;
+    pause_after(attempts);
   }
   return SQLITE_PROTOCOL;
 }
@@ -38,7 +35,7 @@ int pin_under(ShimConnection& connection, std::optional<Tip>& tip) {
   for (int attempts = 1;; ++attempts) {
     const int rc = pin_files(connection);
     if (rc != SQLITE_OK || !tip || !tip->header || *tip->header == connection.pin.header()) return rc;
-    pause_after(connection, attempts);
+    pause_after(attempts);
     auto again = connection.database->tip(connection);
     if (!again || attempts == kTipsMax) {
       tip.reset();
@@ -66,11 +63,11 @@ int await_header(ShimConnection& connection) {
     if (auto usable = connection.usable(); !usable) return report(&connection, usable.error());
     if ((!connection.pin.is_mapped() || attempts >= kAttemptsBeforeRecovery) && !std::exchange(recovered, true)) {
       Gate& gate = connection.node->gate();
-      if (auto done = connection.database->run_checkpoint(gate.now() + gate.commit_timeout());
+      if (auto done = connection.database->run_checkpoint(CheckpointMode::kPassive, gate.now() + gate.commit_timeout());
           !done && !connection.pin.look())
         return report(&connection, done.error());
     }
-    pause_after(connection, attempts);
+    pause_after(attempts);
   }
   return SQLITE_OK;
 }
@@ -83,16 +80,16 @@ int open_snapshot(ShimConnection& connection, std::optional<Tip> tip) {
   const StateName state = tip ? name_of(*tip, files) : StateName{files, {}};
   // Cached pages do not pass the guard. So none may stay that a layer has.
   const bool cached = state.header && state.is_same(snapshot.state);
-  if (!cached) connection.own.show_new_state(tip ? tip->page_count : files.page_count);
+  if (!cached) connection.own.show_new_state(tip ? tip->page_count : files.page_count, files.max_frame);
   snapshot.state = {state.header, cached && !state.digest ? snapshot.state.digest : state.digest};
   snapshot.looks_again = !cached;
   snapshot.open = true;
   if (tip) {
     snapshot.layers = std::move(tip->layers);
-    connection.turn = std::move(*tip);
+    connection.tip = std::move(*tip);
     admit_to_layers(connection);
   } else {
-    drop_early_turn(connection);
+    connection.lock.drop_early();
   }
   return SQLITE_OK;
 }

@@ -20,7 +20,8 @@ struct StateName {
   std::optional<std::uint64_t> digest;
 
   [[nodiscard]] bool is_same(const StateName& other) const {
-    return digest && other.digest ? *digest == *other.digest : header && header == other.header;
+    return digest && other.digest ? *digest == *other.digest
+                                  : header && other.header && header->shows_same_commit(*other.header);
   }
 };
 
@@ -34,7 +35,7 @@ struct Snapshot {
   FrameNo own_frames = 0;            // of the transactions that the connection has committed on it
   bool saw_pending = false;          // SQLite has pages of layers that may still fail
   bool base_failed = false;          // and they did
-  // Which pending pages the holder of the turn gets without a wait. With pipeline=full: all.
+  // Which pending pages the holder of the write lock gets without a wait. With pipeline=full: all.
   Blindness blindness = Blindness::kNone;
 };
 
@@ -48,12 +49,14 @@ bool is_at(ShimConnection& connection, const Tip& tip);
 
 // xRead of the main file. It waits where the connection must not see what may still fail. Returns a SQLite code.
 int read_for_sqlite(ShimConnection& connection, void* out, int amount, sqlite3_int64 offset);
+// xFetch of the main file. `*out` stays null for a page that is not to be had from the database file.
+int fetch_for_sqlite(ShimConnection& connection, sqlite3_int64 offset, int amount, void** out);
 // A page as it was before the open transaction. Returns a SQLite code.
 int read_base(ShimConnection& connection, pages::PageNo page, base::MutableByteView out);
 // Whether every transaction of the connection may run on pending pages: pipeline=full.
 bool is_fully_pipelined(const ShimConnection& connection);
 // A new snapshot stays on pending layers only with pipeline=full, or for a blind insert. Everybody else waits here
-// until the layers are published. If they fail or take long, the snapshot is that of the files, without the turn.
+// until the layers are published. If they fail or take long, the snapshot is that of the files, without the lock.
 void admit_to_layers(ShimConnection& connection);
 // Waits for all layers. False: one has failed.
 bool await_base(ShimConnection& connection);

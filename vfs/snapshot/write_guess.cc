@@ -2,41 +2,102 @@
 #include "vfs/snapshot/write_guess.h"
 
 #include <algorithm>
+#include <climits>
 #include <functional>
 #include <string_view>
+#include <utility>
+
+#include "base/text/c_locale.h"
+#include "vfs/pipeline/transaction.h"
+#include "vfs/shim/other_databases.h"
+#include "vfs/shim/running_statement.h"
 
 namespace vfs {
 namespace {
 
+// High, because a wrong guess costs a reader some milliseconds, but a writer its transaction.
+constexpr int kReadersMax = 8;
+// A connection that has not written lately looks at so many prepared statements. A driver may keep thousands.
+constexpr int kStatementsMax = 128;
+
+struct Running {
+  sqlite3_stmt* writer = nullptr;  // the newest running statement that is not read-only
+  int count = 0;
+};
+
+// Without `thorough`, the search ends at a read-only statement that comes before any writer.
+Running find_running(sqlite3* db, bool thorough) {
+  Running running;
+  int left = thorough ? INT_MAX : kStatementsMax;
+  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
+    if (running.writer == nullptr && left-- == 0) break;
+    if (sqlite3_stmt_busy(at) == 0) continue;
+    ++running.count;
+    if (running.writer != nullptr) continue;
+    if (sqlite3_stmt_readonly(at) == 0) running.writer = at;
+    if (running.writer == nullptr && !thorough) break;
+  }
+  return running;
+}
+
 // The statement behind a blob handle has no text.
-std::size_t hash_of(sqlite3_stmt* statement) {
-  const char* const sql = sqlite3_sql(statement);
-  return std::hash<std::string_view>()(sql != nullptr ? sql : "");
+const char* text_of(sqlite3_stmt* statement) {
+  const char* const sql = statement != nullptr ? sqlite3_sql(statement) : nullptr;
+  return sql != nullptr ? skip_space(sql) : "";
+}
+
+// SQLite calls these statements writers also when they take no write lock.
+bool may_only_read(const char* sql) {
+  if (begins_with(sql, "PRAGMA")) return true;
+  return (begins_with(sql, "CREATE") || begins_with(sql, "DROP")) && base::contains_ignoring_case(sql, "EXISTS");
 }
 
 }  // namespace
 
 bool WriteGuess::knows(std::size_t text) const { return std::find(texts_.begin(), texts_.end(), text) != texts_.end(); }
 
-bool WriteGuess::is_coming(sqlite3* db, bool retries) const {
-  bool any = false;
-  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
-    if (sqlite3_stmt_busy(at) == 0) continue;
-    if (sqlite3_stmt_readonly(at) == 0 && knows(hash_of(at))) return true;
-    any = true;
-  }
-  return retries && !any;
+void WriteGuess::look_at(sqlite3_stmt* statement) {
+  const char* const sql = text_of(statement);
+  text_ = std::hash<std::string_view>()(sql);
+  begins_ = begins_with(sql, "BEGIN");
 }
 
-bool WriteGuess::note(sqlite3* db) {
-  bool any = false;
-  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
-    if (sqlite3_stmt_busy(at) == 0) continue;
-    any = true;
-    if (sqlite3_stmt_readonly(at) != 0) continue;
-    if (const std::size_t text = hash_of(at); !knows(text)) texts_[next_++ % texts_.size()] = text;
-  }
-  return any;
+bool WriteGuess::is_retried(sqlite3* db) const {
+  sqlite3_stmt* const writer = db != nullptr ? find_running(db, true).writer : nullptr;
+  return writer != nullptr && retried_ == std::hash<std::string_view>()(text_of(writer));
+}
+
+bool WriteGuess::statement_writes(sqlite3* db) {
+  const std::optional<std::size_t> retried = std::exchange(retried_, std::nullopt);
+  const Running running = find_running(db, wrote_last_);
+  if (running.writer == nullptr && (running.count > 0 || !retried)) return false;
+  look_at(running.writer);
+  if (retried == text_) return true;
+  if (running.writer == nullptr || may_only_read(text_of(running.writer))) return false;
+  return (running.count == 1 && has_one_database(db)) || knows(text_);
+}
+
+bool WriteGuess::note_statement(sqlite3* db) {
+  const Running running = find_running(db, true);
+  look_at(running.writer);
+  if (running.writer != nullptr && !knows(text_)) texts_[next_++ % texts_.size()] = text_;
+  return running.count > 0;
+}
+
+void WriteGuess::expect(int readers) {
+  expected_ = readers;
+  shared_.store(readers);
+}
+
+void WriteGuess::note_write(base::Micros now) {
+  if (std::exchange(wrote_, true) || began_ == 0) return;
+  expect(now - began_ < kReservationMax ? kReadersMax : 0);  // a slower one would have lost its reservation
+}
+
+void WriteGuess::end_snapshot() {
+  if (began_ != 0 && !wrote_ && expected_ > 0) expect(expected_ - 1);
+  began_ = 0;
+  wrote_last_ = std::exchange(wrote_, false);
 }
 
 }  // namespace vfs

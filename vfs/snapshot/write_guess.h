@@ -1,27 +1,63 @@
-// WriteGuess: whether the statement that begins to read is about to ask for the write lock. SQLite takes its read lock
-// first, and a writer must have its turn before its snapshot is chosen. We go by the statements that have asked before.
-// A wrong guess is safe either way (docs/internals/sqlite.md, "Locks"). The thread of its connection uses it.
+// WriteGuess: whether a connection that begins to read will write. SQLite takes its read lock first, but a writer needs the
+// write lock before its snapshot is chosen. A wrong guess is safe either way (docs/internals/sqlite.md, "Locks").
+//
+// - A statement that writes asks for the write lock next. With several databases, we go by the statements that have asked before.
+// - A transaction that reads first (BEGIN; SELECT; UPDATE) cannot wait later, because what it has read would be old. We expect
+//   it to do what the transactions before it did, as disk schedulers do (anticipatory scheduling, Iyer and Druschel, SOSP 2001).
+//
+// The thread of its connection uses it.
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <cstddef>
+#include <optional>
 
+#include "base/ids.h"
 #include "base/sqlite.h"
 
 namespace vfs {
 
 class WriteGuess {
  public:
-  // Looks at every prepared statement of `db`, so ask only when the connection has written lately.
-  // `retries`: the last lock was busy. Then a call without a statement counts too, such as sqlite3_backup_step().
-  [[nodiscard]] bool is_coming(sqlite3* db, bool retries) const;
-  // SQLite asks for the write lock before it has read anything. False: no statement runs, so this is sqlite3_backup_step().
-  bool note(sqlite3* db);
+  // `shared`: LocalWriters::expected.
+  explicit WriteGuess(std::atomic<int>& shared) : shared_(shared), expected_(shared.load()) {}
+
+  // --- a snapshot begins ---
+  // Whether the running statement asks for the write lock next.
+  bool statement_writes(sqlite3* db);
+  // Whether the running statement is that of note_busy().
+  [[nodiscard]] bool is_retried(sqlite3* db) const;
+  [[nodiscard]] bool transaction_writes() const { return expected_ > 0; }
+  void begin_transaction(base::Micros now) { began_ = now; }
+  // No reservation was to be had. The next transactions do not wait for one.
+  void give_up() { expect(0); }
+
+  // --- SQLite asks for the write lock ---
+  void note_write(base::Micros now);
+  // If statement_writes() has not foreseen it. False: no statement runs, so this is sqlite3_backup_step().
+  bool note_statement(sqlite3* db);
+  // The statement will ask again, if there is a busy handler.
+  void note_busy() { retried_ = text_; }
+  // Whether the statement that asks is BEGIN.
+  [[nodiscard]] bool statement_begins() const { return begins_; }
+
+  void end_snapshot();
 
  private:
+  void expect(int readers);
   [[nodiscard]] bool knows(std::size_t text) const;
+  void look_at(sqlite3_stmt* statement);
 
-  std::array<std::size_t, 16> texts_{};  // hashes
+  std::atomic<int>& shared_;
+  int expected_;             // so many transactions may only read before we expect no write any more
+  base::Micros began_ = 0;   // when the open explicit transaction began to read; 0: none is open
+  bool wrote_ = false;       // on this snapshot
+  bool wrote_last_ = false;  // on the snapshot before
+  bool begins_ = false;
+  std::size_t text_ = 0;  // hash of the statement that asks
+  std::optional<std::size_t> retried_;
+  std::array<std::size_t, 16> texts_{};  // of statements that have asked
   std::size_t next_ = 0;
 };
 

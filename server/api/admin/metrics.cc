@@ -132,6 +132,10 @@ void add_databases(Page& page, const node::NodeStatus& status) {
   page.gauge("database_pages", "Pages of a database. Only the first hundred databases, and those that have stopped.");
   for (const node::DatabaseStatus& database : status.databases)
     page.count(database.image.page_count, {{"db", database.name}});
+  page.counter("database_commit_waits_total",
+               "Transactions of this node that waited for the commit before them. With pipeline=full most do not.");
+  for (const node::DatabaseStatus& database : status.databases)
+    page.count(database.image.commit_waits, {{"db", database.name}});
   page.gauge("database_ok", "0 when a database of this node has stopped; hql_databases says why.");
   for (const node::DatabaseStatus& database : status.databases)
     page.count(database.image.state == pages::ImageState::kOk ? 1 : 0, {{"db", database.name}});

@@ -73,7 +73,7 @@ def open_beyond_its_limit(workspace):
         trio.leave_open()
         done = trio.servers[0].execute("INSERT INTO t VALUES ('forwarded')", db="app.db")
         assert done.stdout == "1\n", done
-        assert trio.leader() in (2, 3)
+        assert trio.leader() == 1
         for server in trio.servers:
             wait_until(lambda: read_plain(server.file("app.db"), "SELECT who FROM t") == ["forwarded"], "the row of hql_execute")
         commit_is_refused(trio.program, "1000 ms (transaction_timeout_ms)", "app.db", "not applied")
@@ -94,7 +94,6 @@ def reelected_with_a_doomed_transaction(workspace):
         trio.program.process.send_signal(signal.SIGCONT)
         trio.program.ask("SELECT hql_barrier()")
         trio.lead(1)
-        wait_until(lambda: trio.leader() in (2, 3), "node 1 to hand leadership over")
         done = trio.servers[1].execute("INSERT INTO t VALUES ('forwarded')", db="app.db")
         assert done.stdout == "1\n", done
         commit_is_refused(trio.program, "came first")
@@ -102,7 +101,7 @@ def reelected_with_a_doomed_transaction(workspace):
 
 
 def alone_beyond_its_limit(workspace):
-    """One node: nobody else can lead, so who waits goes on when the program has met its error."""
+    """One node: who waits goes on before the program has ended its transaction."""
     cluster = Cluster(workspace, 1, 'filename_db = "app.db"\ntransaction_timeout_ms = 300\n')
     program, server = Python(workspace.path), cluster.servers[0]
     try:
@@ -116,9 +115,8 @@ def alone_beyond_its_limit(workspace):
             target=lambda: results.append(server.execute("INSERT INTO t VALUES ('forwarded')", db="app.db", timeout_ms=60000, check=False)))
         waiter.start()
         wait_until(lambda: program.ask("SELECT count(*) FROM hql_events WHERE kind = 'doomed'") == [[1]], "the limit")
-        assert not results, results
-        commit_is_refused(program, "300 ms (transaction_timeout_ms)")
         waiter.join()
+        commit_is_refused(program, "300 ms (transaction_timeout_ms)")
         assert results[0].stdout == "1\n", results
         assert program.ask("SELECT who FROM t", on="app") == [["forwarded"]]
     finally:
@@ -140,8 +138,8 @@ def attached_beyond_its_limit(workspace):
         waiter = threading.Thread(target=lambda: owner.ask("INSERT INTO t VALUES ('waited')", on="app"))
         waiter.start()
         wait_until(lambda: watcher.ask("SELECT count(*) FROM hql_events WHERE kind = 'doomed'") == [[1]], "the limit")
-        commit_is_refused(attached, "300 ms (transaction_timeout_ms)")
         waiter.join()
+        commit_is_refused(attached, "300 ms (transaction_timeout_ms)")
         assert owner.ask("SELECT who FROM t", on="app") == [["waited"]]
     finally:
         for program in reversed(programs):

@@ -44,6 +44,17 @@ TEST_F(ShimGroup, TransactionsBehindAnEntry_ShareTheNextOne) {
   expect_sound();
 }
 
+TEST_F(ShimGroup, TransactionThatWaitsForACommit_IsCounted) {
+  const auto waits = [this] { return world.database("app.db").status().commit_waits; };
+  Db& strict = writer(kStrict);
+  pending(2);
+  EXPECT_EQ(waits(), 0U);
+  Job& job = start(strict, kStrict);
+  EXPECT_TRUE(eventually([&] { return waits() == 1; }));
+  decide(Fate::kCommits);
+  EXPECT_EQ(job.answer().code, SQLITE_OK);
+}
+
 TEST_F(ShimGroup, Readers_SeeNoPendingRow) {
   Db& has_written = writer(kNext, "full");
   const auto jobs = pending(2);
@@ -132,7 +143,7 @@ TEST_F(ShimGroup, FullAndAReadFirstTransaction_JoinsOnceItIsExpected) {
   Db& db = connect("full");
   ASSERT_TRUE(eventually([&] {
     predict(db, sql);
-    return world.database("app.db").queue()->expected > 0;
+    return world.database("app.db").local_writers()->expected > 0;
   }));
   in_flight(kFirst);
   Job& job = behind(db, sql);
@@ -175,16 +186,19 @@ TEST_F(ShimGroup, CheckpointThatCannotEndBesideWriters_DrainsThePipeline) {
   const auto jobs = pending(1);
   image_test::FakeConnection newcomer;
   const auto is_admitted = [&] {
-    const vfs::TurnWish wish{.only_looks = true, .deadline = world.gate().now()};
-    return world.database("app.db").take_turn(newcomer, wish, [] { return false; }).has_value();
+    const vfs::LockRequest wish{.reserves = true, .deadline = world.gate().now()};
+    const bool admitted = world.database("app.db").lock(newcomer, wish, [] { return false; }).has_value();
+    world.database("app.db").unlock(newcomer);
+    return admitted;
   };
   EXPECT_TRUE(is_admitted());
-  Job& checkpoint = start(connect(), "PRAGMA wal_checkpoint");
+  std::atomic<bool> ended{false};
+  world.database("app.db").checkpoint([&ended](const base::Status& status) { ended = status.has_value(); });
   EXPECT_TRUE(eventually([&] { return !is_admitted(); }));
   EXPECT_EQ(reader.exec("COMMIT"), SQLITE_OK);
   decide(Fate::kCommits);
   expect_codes(jobs, SQLITE_OK, SQLITE_OK);
-  EXPECT_EQ(checkpoint.answer().code, SQLITE_OK);
+  EXPECT_TRUE(eventually([&] { return ended.load(); }));
   EXPECT_EQ(first.exec(kNext), SQLITE_OK);
   expect_sound();
 }

@@ -30,7 +30,7 @@ struct ShimGuard : ::testing::Test, Scene {
     Db& db = connect(mode);
     EXPECT_TRUE(eventually([&] {
       predict(db, "BEGIN; SELECT * FROM cold; DELETE FROM cold; COMMIT");
-      return world.database("app.db").queue()->expected > 0;
+      return world.database("app.db").local_writers()->expected > 0;
     }));
     return db;
   }

@@ -33,6 +33,9 @@ ALLOWED = (
     Allowed("A write after a read may succeed instead of SQLITE_BUSY_SNAPSHOT if other connections changed no content in between.",
             lambda plain, ours: plain.outcome.extended_code == BUSY_SNAPSHOT and plain.has_newest_content and ours.code in (OK, ROW, CONSTRAINT),
             ends_script=True),
+    Allowed("A checkpoint that has reached its goal succeeds at once, also where SQLite waits for another transaction.",
+            lambda plain, ours: plain.step.checkpoint_mode is not None and ours.code == OK and not ours.locked
+            and (plain.outcome.locked or plain.blocked_until is not None)),
 )
 
 

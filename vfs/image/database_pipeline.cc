@@ -10,11 +10,6 @@
 #include "vfs/image/database_impl.h"
 
 namespace vfs {
-namespace {
-
-constexpr base::Micros kWriterWaitMax = 500 * base::kMillisecond;
-
-}  // namespace
 
 Pipeline::Parts DatabaseImpl::pipeline_parts() {
   const auto enter = [this, outstanding = outstanding_](const base::Task& task) {
@@ -29,20 +24,22 @@ Pipeline::Parts DatabaseImpl::pipeline_parts() {
 
 Pipeline::Files DatabaseImpl::files() {
   base::Status status = usable();
-  if (status && holder_ == Holder::kNone && files_ == Files::kOpen && index_ && !index_->shows(header_))
+  if (status && wal_lock_.is_free() && files_.is_open() && index_ && !index_->shows(header_))
     if (const auto header = index_->header()) header_ = *header;
   return {applied_,
           sums_.digest(),
           sums_.page_count(),
           header_,
-          holder_ != Holder::kNone || owed_,
-          maintenance_waiting_ > 0,
+          !wal_lock_.is_free() || old_library_.owed,
+          wal_lock_.is_wanted(),
+          old_library_.open.has_value(),
           std::move(status)};
 }
 
 // Only Connections are given to the pipeline.
-Connection* DatabaseImpl::turn_holder() const { return static_cast<Connection*>(pipeline_.writer()); }
-Connection* DatabaseImpl::any_writer() const { return holder_ == Holder::kConnection ? writer_ : turn_holder(); }
+Connection* DatabaseImpl::any_writer() const {
+  return old_library_.open ? old_library_.open->connection : static_cast<Connection*>(pipeline_.writer());
+}
 
 void DatabaseImpl::go_on() {
   base::MutexLock lock(mutex_);
@@ -50,34 +47,28 @@ void DatabaseImpl::go_on() {
 }
 
 void DatabaseImpl::go_on(base::MutexLock& lock) NO_THREAD_SAFETY_ANALYSIS {
-  const bool had_writer = turn_holder() != nullptr;
   const Pipeline::Calls calls = pipeline_.advance(files());
-  if (!had_writer && turn_holder() != nullptr) {
-    writer_since_ = params_.env->now();
-    doomed_ = false;
-    doomed_since_ = 0;
-  }
-  if (is_free() && maintenance_waiting_ > 0) hand_over();
+  if (is_free() && wal_lock_.is_wanted()) hand_over();
   lock.unlock();
   for (const base::Task& call : calls) call();
 }
 
-// --- turns --------------------------------------------------------------------------------------------------------------
+// --- the write lock -----------------------------------------------------------------------------------------------------
 
-void DatabaseImpl::ask_turn(Connection& connection, const TurnWish& wish, Pipeline::TurnDone done) {
+void DatabaseImpl::ask_lock(Connection& connection, const LockRequest& request, WriteLock::Done done) {
   base::MutexLock lock(mutex_);
-  pipeline_.ask(&connection, wish, std::move(done));
+  pipeline_.lock(&connection, request, files(), std::move(done));
   go_on(lock);
 }
 
-base::Result<Tip> DatabaseImpl::take_turn(Connection& connection, const TurnWish& wish, const GiveUp& give_up) {
+base::Result<Tip> DatabaseImpl::lock(Connection& connection, const LockRequest& request, const GiveUp& give_up) {
   const auto slot = std::make_shared<base::Future<base::Result<Tip>>>();
-  // Withdraws the question if no answer comes, also when memory runs out.
-  const auto withdraw = [this](Connection* asker) { end_turn(*asker); };
+  // Withdraws the request if no answer comes, also when memory runs out.
+  const auto withdraw = [this](Connection* asker) { unlock(*asker); };
   std::unique_ptr<Connection, decltype(withdraw)> unanswered(&connection, withdraw);
-  ask_turn(connection, wish, [slot](base::Result<Tip> tip) { slot->set(std::move(tip)); });
-  auto tip = slot->wait(wish.deadline + kOutcomeGrace, base::now, give_up);
-  if (!tip) return named(base::make_error(base::Code::kBusy, "other transactions write to it"));
+  ask_lock(connection, request, [slot](base::Result<Tip> tip) { slot->set(std::move(tip)); });
+  auto tip = slot->wait(request.deadline + kOutcomeGrace, base::now, give_up);
+  if (!tip) return named(base::make_error(give_up() ? base::Code::kInterrupted : base::Code::kBusy, "no write lock"));
   std::ignore = unanswered.release();
   return std::move(*tip);
 }
@@ -87,9 +78,9 @@ base::Result<Tip> DatabaseImpl::current_tip() {
   return pipeline_.tip(files());
 }
 
-void DatabaseImpl::end_turn(Connection& connection) {
+void DatabaseImpl::unlock(Connection& connection) {
   base::MutexLock lock(mutex_);
-  pipeline_.leave(&connection);
+  pipeline_.unlock(&connection);
   go_on(lock);
 }
 
@@ -130,13 +121,13 @@ void DatabaseImpl::add_to_pipeline(Connection& connection, Change change, const 
   base::MutexLock lock(mutex_);
   const Pipeline::Files now = files();
   const Pipeline::HashOf hash_of = [this](pages::PageNo page) NO_THREAD_SAFETY_ANALYSIS { return sums_.at(page); };
-  const bool doomed = turn_holder() == &connection && doomed_;
+  const bool doomed = pipeline_.writer() != &connection;
   const auto damaged = room && !doomed ? pipeline_.damaged_page(change, now, hash_of) : std::nullopt;
   if (room && !doomed && !damaged) {
     committer_kind_ = connection.kind();
     return pipeline_.join(&connection, std::move(change), now, hash_of, std::move(done));
   }
-  pipeline_.leave(&connection);
+  pipeline_.unlock(&connection);
   lock.unlock();
   if (damaged) return refuse_damaged(*damaged, std::move(done));
   const base::Error lost = base::make_error(
@@ -205,7 +196,7 @@ class DatabaseImpl::Listed {
   Committer& committer_;
 };
 
-Commit DatabaseImpl::commit(Connection& connection, Change change, const base::Task& pass_on, const GiveUp& give_up) {
+Commit DatabaseImpl::commit(Connection& connection, Change change, const GiveUp& give_up) {
   const auto self = std::make_shared<Committer>();  // the answer may come after this call has given up
   const base::Micros deadline = change.published_by() + kOutcomeGrace;
   const base::Status room = promise_room(change, true);
@@ -216,7 +207,6 @@ Commit DatabaseImpl::commit(Connection& connection, Change change, const base::T
     }
     self->woken.notify_one();
   });
-  pass_on();
 
   const Listed listed(*this, *self);
   base::MutexLock lock(mutex_);

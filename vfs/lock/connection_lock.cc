@@ -1,0 +1,239 @@
+// See connection_lock.h.
+#include "vfs/lock/connection_lock.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "base/os/posix_env.h"
+#include "vfs/boundary.h"
+#include "vfs/shim/held_commit.h"
+#include "vfs/shim/interrupt.h"
+#include "vfs/shim/last_error.h"
+#include "vfs/shim/other_databases.h"
+#include "vfs/shim/postponed_commit.h"
+#include "vfs/shim/running_statement.h"
+#include "vfs/shim/shim_connection.h"
+
+namespace vfs {
+namespace {
+
+// SQLite calls no busy handler for a transaction that has read. So such a transaction waits by itself for a holder in another
+// process: the leader also says "busy" for a lease that is only slow to come back.
+constexpr base::Micros kUpgradePatience = base::kSecond;
+
+// SQLite keeps the flag of an interrupt until the next statement begins.
+bool is_interrupted(sqlite3* db) { return db != nullptr && was_interrupted(db) && has_running_statement(db); }
+
+}  // namespace
+
+// The executor keeps its transactions on its own thread, and never waits for its application.
+void ConnectionLock::note_thread() {
+  if (!connection_.is_executor()) locals_->note_thread();
+}
+
+bool ConnectionLock::is_single_threaded() const { return !connection_.is_executor() && locals_->is_single_threaded(); }
+
+bool ConnectionLock::is_retry() const { return wait_.continues() && guess_.is_retried(connection_.db); }
+
+base::Micros ConnectionLock::answer_deadline() const {
+  const base::Micros now = base::now();
+  const base::Micros timeout = connection_.node->gate().commit_timeout();
+  if (refused_at_ == 0 || now - refused_at_ >= timeout) return now + timeout;
+  return std::max(now + std::min(kStall, timeout), wait_.due());
+}
+
+int ConnectionLock::refuse(const base::Error& error, base::Micros asked_at) {
+  if (error.code == base::Code::kBusy) {
+    const bool waits_for_itself = is_single_threaded() && locals_->has_holder() && !connection_.timeout;
+    return wait_.refuse(SQLITE_BUSY, asked_at,
+                        waits_for_itself ? BusyWait::Outlook::kHopeless : BusyWait::Outlook::kMayPass);
+  }
+  const int code = report(&connection_, error);
+  if (!is_busy(error)) return code;
+  refused_at_ = base::now();
+  return wait_.refuse(code, asked_at, BusyWait::Outlook::kHopeless);
+}
+
+base::Result<Tip> ConnectionLock::ask(LockRequest request, const ShimDatabase::GiveUp& give_up) {
+  BoundNode& node = *connection_.node;
+  HQL_TRY(node.gate().still_alive());
+  request.mode = connection_.mode;
+  request.single_threaded = is_single_threaded();
+  auto tip = connection_.database->lock(connection_, request, [&] { return node.stopped() || give_up(); });
+  if (!tip && node.stopped()) return node.stopped_error();
+  return tip;
+}
+
+// On success the state is kEarly, and the connection has the tip.
+int ConnectionLock::acquire(base::Micros patience) {
+  CHECK(state_ == State::kNone || state_ == State::kReserved);
+  if (const int rc = wait_.covered_code(); rc != SQLITE_OK) return rc;
+  sqlite3* const db = connection_.db;
+  const base::Micros now = base::now();
+  if (waits_since_ == 0) waits_since_ = now;
+  patience = std::max(patience, wait_.due() - now);
+  // A read lock keeps the -wal from being reused, and a node that catches up publishes much.
+  const auto is_stale = [&] {
+    return connection_.view.open && base::now() >= now + kStall && connection_.pin.look() != connection_.pin.header();
+  };
+  connection_.clear_doom();
+  state_ = State::kNone;  // a reservation ends with this request
+  auto tip = ask({.deadline = std::max(answer_deadline(), now + patience), .patience = patience, .since = waits_since_},
+                 [&] { return is_stale() || is_interrupted(db); });
+  if (tip) {
+    waits_since_ = refused_at_ = 0;
+    connection_.tip = std::move(*tip);
+    state_ = State::kEarly;
+    return SQLITE_OK;
+  }
+  if (is_interrupted(db)) return SQLITE_INTERRUPT;
+  if (tip.error().code != base::Code::kInterrupted) return refuse(tip.error(), now);
+  wait_.forget_refusal();
+  return SQLITE_BUSY_SNAPSHOT;
+}
+
+std::optional<Tip> ConnectionLock::reserve() {
+  if (is_single_threaded() && locals_->has_holder()) return std::nullopt;
+  auto tip = ask({.reserves = true, .deadline = base::now() + kStall, .patience = kStall},
+                 [db = connection_.db.load()] { return is_interrupted(db); });
+  if (!tip) return std::nullopt;
+  state_ = State::kReserved;
+  return std::move(*tip);
+}
+
+std::optional<Tip> ConnectionLock::before_read() {
+  CHECK(state_ == State::kNone);
+  sqlite3* const db = connection_.db;
+  if (db == nullptr || !connection_.writable) return std::nullopt;
+  const bool is_explicit = sqlite3_get_autocommit(db) == 0;
+  std::optional<Tip> tip;
+  if (guess_.statement_writes(db)) {
+    // An application that cannot run while this thread waits (Node.js, Ruby) must get the chance to end its transaction.
+    if (check_single_database(connection_)) early_refusal_ = acquire(locals_->has_explicit_holder() ? 0 : kPatience);
+    if (is_early()) tip = std::move(connection_.tip);
+  } else if (is_explicit) {
+    if (guess_.transaction_writes() && !(tip = reserve())) guess_.give_up();
+    if (!tip) catch_up(connection_);
+  }
+  if (is_explicit) guess_.begin_transaction(base::now());
+  return tip;
+}
+
+void ConnectionLock::after_read() {
+  CHECK(state_ != State::kWriting);
+  if (std::exchange(state_, State::kNone) != State::kNone) release();
+  early_refusal_ = SQLITE_OK;
+  guess_.end_snapshot();
+}
+
+void ConnectionLock::drop_early() {
+  if (!is_early()) return;
+  state_ = State::kNone;
+  release();
+}
+
+int ConnectionLock::lock_on_snapshot() {
+  sqlite3* const db = connection_.db;
+  const bool has_read = db != nullptr && sqlite3_txn_state(db, nullptr) != SQLITE_TXN_NONE;
+  if (has_read) wait_.begin_attempt();
+  if (db != nullptr && !has_read) connection_.backup_target = !guess_.note_statement(db);
+  const base::Micros patience =
+      has_read ? (locals_->has_holder() ? 0 : kUpgradePatience) : (locals_->has_explicit_holder() ? 0 : kPatience);
+  if (const int rc = acquire(patience); rc != SQLITE_OK) return rc;
+  // Pending transactions can lead back to the state of the snapshot. They are not published all the same.
+  Tip& tip = connection_.tip;
+  const bool is_newest = (tip.layers.empty() || is_fully_pipelined(connection_)) && is_at(connection_, tip);
+  tip.layers.clear();
+  if (is_newest) return SQLITE_OK;
+  drop_early();
+  wait_.forget_refusal();
+  return SQLITE_BUSY_SNAPSHOT;
+}
+
+int ConnectionLock::lock() {
+  CHECK(state_ != State::kWriting);
+  guess_.note_write(base::now());
+  connection_.backup_target = false;
+  int rc = std::exchange(early_refusal_, SQLITE_OK);
+  if (rc == SQLITE_OK && !is_early()) {
+    if (auto single = check_single_database(connection_); !single) return report(&connection_, single.error());
+    rc = lock_on_snapshot();
+  }
+  if ((rc & 0xff) == SQLITE_BUSY) {
+    guess_.note_busy();
+    wait_.expect_sleep();
+  }
+  if (rc != SQLITE_OK) return rc;
+  state_ = State::kWriting;
+  sqlite3* const db = connection_.db;
+  if (db != nullptr && !connection_.is_executor())
+    locals_->locked(this, sqlite3_get_autocommit(db) == 0 || guess_.statement_begins());
+  return SQLITE_OK;
+}
+
+// Also clears a doom that came meanwhile, so that the next transaction does not inherit it.
+void ConnectionLock::release() {
+  locals_->unlocked(this);
+  if (const NodeUse use(*connection_.node); use) connection_.database->unlock(connection_);
+  connection_.clear_doom();
+}
+
+void ConnectionLock::end_write() {
+  CHECK(state_ == State::kWriting);
+  state_ = State::kNone;
+  passed_on_ = false;
+}
+
+void ConnectionLock::pass_on() {
+  CHECK(state_ == State::kWriting);
+  locals_->unlocked(this);
+  passed_on_ = true;
+}
+
+base::Status ConnectionLock::renew(base::Micros deadline) {
+  CHECK(state_ == State::kWriting);
+  connection_.database->unlock(connection_);
+  passed_on_ = false;
+  constexpr base::Micros kBeforeAll = 1;  // whoever came first would make this transaction fail
+  HQL_ASSIGN(
+      tip, ask({.deadline = deadline, .patience = deadline - base::now(), .since = kBeforeAll}, [] { return false; }));
+  connection_.tip.grant = tip.grant;
+  if (tip.digest == connection_.tip.digest) return base::ok();
+  return base::make_error(base::Code::kLeaseLost, "database " + connection_.name +
+                                                      ": the write lease ended, and another transaction came first; "
+                                                      "nothing was written, run the transaction again");
+}
+
+int lock_writer(ShimConnection& connection) {
+  const NodeUse use(*connection.node);
+  if (!use) return report(&connection, connection.usable().error());
+  if (!connection.view.open) return SQLITE_BUSY;
+  drop_postponed(connection);
+  if (const int rc = connection.lock.lock(); rc != SQLITE_OK) return rc;
+  connection.failure.begin_transaction();
+  if (!connection.is_executor()) forget_committed_error();
+  guard_earlier_wal_databases(connection);
+  return SQLITE_OK;
+}
+
+void unlock_writer(ShimConnection& connection) {
+  if (!connection.lock.is_writing()) return;
+  forget_postponed(connection);
+  if (connection.postponed == Postponed::kFrames) {
+    connection.postponed = Postponed::kUnlocked;
+    return;
+  }
+  connection.lock.release();  // first: others need not wait while this one waits for its base
+  static_cast<void>(boundary(0, [&] {
+    end_transaction(connection);
+    return 0;
+  }));
+  connection.lock.end_write();
+  connection.postponed = Postponed::kNo;
+  if (!is_fully_pipelined(connection)) connection.view.blindness = Blindness::kNone;
+  connection.capture.reset();
+  connection.joined = {};
+}
+
+}  // namespace vfs

@@ -1,0 +1,83 @@
+// WriteLock: who has the write lock of one database on this node, and who waits for it (ARCHITECTURE 5.2).
+//
+//                 grant() of a reservation
+//     kFree  ------------------------------->  kReserved
+//      ^ |    <-------------------------------     |
+//      | |     release(), end_reservation()        | upgrade()
+//      | |                                         v
+//      | +------------- grant() -------------->  kLocked
+//      +---------------- release() ----------------+
+//
+// Threads, attached processes and the executor wait in the same queue, the oldest request first. The class has no thread and
+// reads no clock. Its Pipeline decides when a grant is possible, because a grant needs the write lease.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <vector>
+
+#include "vfs/pipeline/transaction.h"
+
+namespace vfs {
+
+class WriteLock {
+ public:
+  using Client = void*;  // a connection; only used to identify it
+  using Done = std::function<void(base::Result<Tip>)>;
+  enum class State : std::uint8_t { kFree, kReserved, kLocked };
+  struct Waiter {
+    Client who = nullptr;
+    LockRequest request;
+    Done done;
+    base::Micros asked_at = 0;
+  };
+
+  [[nodiscard]] State state() const { return state_; }
+  [[nodiscard]] bool is_free() const { return state_ == State::kFree; }
+  [[nodiscard]] Client holder() const { return holder_; }  // null in kFree
+  [[nodiscard]] base::Micros held_since() const { return held_since_; }
+  [[nodiscard]] bool has_waiters() const { return !queue_.empty(); }
+  // The mode of the holder, or else of the first waiter.
+  [[nodiscard]] std::optional<PipelineMode> next_mode() const;
+  // The last moment at which a writer waited. 0: none ever did.
+  [[nodiscard]] base::Micros wanted_at(base::Micros now) const;
+
+  // `waiter.who` must neither hold the lock nor wait for it. A reservation of the same thread ends, and the waiter gets its place.
+  void enqueue(Waiter waiter);
+  // Gives the free lock to the first waiter, and returns that waiter.
+  Waiter grant(base::Micros now);
+  // Turns the reservation of `who` into the lock. False: `who` has no reservation.
+  bool upgrade(Client who, base::Micros now);
+  // Ends the lock, the reservation or the wait of `who`. A waiter that leaves gets no answer. Idempotent.
+  void release(Client who);
+  // Ends a reservation that has lasted for kReservationMax.
+  void end_reservation(base::Micros now);
+
+  // --- the end of a wait ---
+  // `busy_elsewhere`: an open transaction that does not hold this lock is in the way, for example on another node.
+  // Removes and returns the waiters whose patience or deadline is over.
+  std::vector<Waiter> take_overdue(base::Micros now, bool busy_elsewhere);
+  std::vector<Waiter> take_all(base::Micros now) {
+    return take_if(now, [](const Waiter&) { return true; });
+  }
+  // When take_overdue() has something to do next, if nothing else changes. The queue must not be empty.
+  [[nodiscard]] base::Micros next_overdue(bool busy_elsewhere) const;
+
+  void check_invariants() const;
+
+ private:
+  [[nodiscard]] base::Micros overdue_at(const Waiter& waiter, bool busy_elsewhere) const;
+  std::vector<Waiter> take_if(base::Micros now, const std::function<bool(const Waiter&)>& leaves);
+  void set_free();
+
+  State state_ = State::kFree;
+  Client holder_ = nullptr;
+  LockRequest held_;  // the request of the holder
+  base::Micros held_since_ = 0;
+  base::Micros refused_at_ = 0;  // when a writer last left the queue with an error
+  std::deque<Waiter> queue_;     // ascending by LockRequest::since
+};
+
+}  // namespace vfs
