@@ -135,7 +135,7 @@ TEST(Claims, AbsentCommit_IsProposedAgainBeforeOthersWrite) {
 
 TEST(Claims, SecondFailoverRightBehindTheFirst_TheTransactionCommits) {
   int twice = 0;
-  for (std::uint64_t seed = 40; seed < 48; ++seed) {
+  for (std::uint64_t seed = 40; seed < 56; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     Failover scene({.seed = seed, .nodes = 5});
     const std::uint64_t open = scene.open(5 * kSecond);

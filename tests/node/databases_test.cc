@@ -44,8 +44,7 @@ TEST(ThreeNodes, RestartRightAfterADrop_KnowsOfItWithoutAQuorum) {
   cluster.write(leader, 5 * kSecond);
   settle(cluster);
   ASSERT_TRUE(cluster.stop_cleanly(leader));  // so its catalogue has the database
-  cluster.start(leader);
-  settle(cluster);
+  make_healthy(cluster);
   std::optional<base::Status> dropped;
   cluster.node(leader)->drop_database(sim::kDatabase, cluster.node(leader)->now() + 10 * kSecond,
                                       [&](base::Status status) { dropped = status; });
@@ -54,6 +53,7 @@ TEST(ThreeNodes, RestartRightAfterADrop_KnowsOfItWithoutAQuorum) {
   for (const NodeId id : cluster.ids()) cluster.stop(id, Cluster::Stop::kKill);
   cluster.start(leader);
   cluster.run_for(3 * kSecond);
+  ASSERT_TRUE(cluster.up(leader)) << cluster.start_error(leader);
   EXPECT_TRUE(cluster.node(leader)->status().databases.empty()) << cluster.dump();
 }
 

@@ -127,6 +127,10 @@ TEST(StuckWriter, OldLibraryOnTheLeaderBeyondItsLimit_TheOthersWriteAndItDoesNot
     EXPECT_EQ(cluster.op(forwarded), OpState::kAcked) << cluster.dump();
     EXPECT_EQ(cluster.op(open), OpState::kPending);
     EXPECT_NE(cluster.leader(), stuck);
+    const auto says_why = [&] {
+      return cluster.node(stuck)->status().state_reason.find("write lock of database") != std::string::npos;
+    };
+    EXPECT_TRUE(cluster.run_until(says_why, 20 * kSecond)) << cluster.dump();
     ASSERT_TRUE(cluster.run_until([&] { return cluster.op(open) != OpState::kPending; }, 40 * kSecond));
     EXPECT_EQ(cluster.op(open), OpState::kRefused);
     end(cluster);

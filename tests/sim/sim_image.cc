@@ -409,7 +409,10 @@ void SimImage::checkpoint(std::function<void(Status)> done) {
 void SimImage::doom_local_writer(const base::Error& reason) {
   std::optional<Writer>& writer = any_writer();
   if (!writer || writer->computed) return;
-  if (!writer_) return doom_turn(reason);
+  if (!writer_) {
+    doom_turn(reason);
+    return go_on();
+  }
   if (writer->doomed_since == 0) writer->doomed_since = parts_.env->now();
   writer->doomed = reason;
 }
@@ -421,6 +424,7 @@ bool SimImage::doom_overdue_writer(const pages::Overdue& overdue, const base::Er
   if (writer->since >= overdue.began_before || !others_wait) return false;
   if (!writer_) {
     doom_turn(reason);
+    go_on();
     return true;
   }
   writer->doomed_since = parts_.env->now();

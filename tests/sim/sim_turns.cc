@@ -81,12 +81,11 @@ void SimImage::want_checkpoint(Micros patience) {
   });
 }
 
-// The transaction loses the write lock, and notices that at its next step.
+// The transaction loses the write lock, and notices that at its next step. The caller calls go_on().
 void SimImage::doom_turn(const base::Error& why) {
   turn_->transaction->doomed = why;
   pipeline_.unlock(turn_->transaction.get());
   turn_.reset();
-  parts_.loop->post([this] { go_on(); });
 }
 
 // --- the write lock ----------------------------------------------------------------------------------------------------------

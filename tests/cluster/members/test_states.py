@@ -6,7 +6,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import Cluster, main, read_plain, wait_until
-from harness.hosts import Python, Refused
+from harness.hosts import Python
 from harness.http_client import api, ask
 
 
@@ -55,8 +55,8 @@ def replay_is_no_news(workspace):
         cluster.kill()
 
 
-def stuck_transaction_is_not_healthy(workspace):
-    """An application keeps the write lock, so its node applies nothing more."""
+def overdue_transaction_leaves_its_node_healthy(workspace):
+    """An application never ends its transaction. Its node applies what others write, and writes itself."""
     cluster = Cluster(workspace, 3, "transaction_timeout_ms = 300\n")
     program, (own, other, _) = Python(workspace.path), cluster.servers
     try:
@@ -68,19 +68,10 @@ def stuck_transaction_is_not_healthy(workspace):
         for sql in ("CREATE TABLE t(a)", "BEGIN IMMEDIATE", "INSERT INTO t VALUES ('open')"):
             program.ask(sql, on="app")
         other.execute("INSERT INTO t VALUES ('other')")
-        address = api(own)
-        wait_until(lambda: json.loads(ask(address, "/ready")[1])["state"] == "degraded", "the node to say that it cannot write")
-        assert (ask(address, "/ready")[0], ask(address, "/readyz")[0], ask(address, "/health")[0]) == (503, 503, 200)
-        assert "write lock of database hiqlite.db" in own.status()["state_reason"]
-        assert "write lock of database hiqlite.db" in own.run("status").stdout
-        try:
-            program.ask("SELECT hql_wait_healthy(100)")
-            raise AssertionError("hql_wait_healthy() returned")
-        except Refused as refused:
-            assert "write lock of database hiqlite.db" in refused.text, refused
-        program.ask("ROLLBACK", on="app")
-        wait_until(lambda: ask(address, "/ready")[0] == 200, "the node to be ready")
-        assert read_plain(own.file(), "SELECT a FROM t") == ["other"]
+        own.execute("INSERT INTO t VALUES ('own')")
+        assert read_plain(own.file(), "SELECT a FROM t") == ["other", "own"]
+        wait_until(lambda: ask(api(own), "/ready")[0] == 200, "the node to be ready")
+        assert [database["writer"] for database in own.status()["databases"]] == [""]
         assert own.status()["state_reason"] == ""
     finally:
         program.kill()
@@ -88,4 +79,4 @@ def stuck_transaction_is_not_healthy(workspace):
 
 
 if __name__ == "__main__":
-    main(ready_means_caught_up, replay_is_no_news, stuck_transaction_is_not_healthy)
+    main(ready_means_caught_up, replay_is_no_news, overdue_transaction_leaves_its_node_healthy)

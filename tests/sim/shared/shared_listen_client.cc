@@ -49,7 +49,18 @@ void ListenClient::take(node::Node& node, const node::Delivery& delivery) {
     breach("message " + std::to_string(message.position) + " of " + message.topic + " says " + std::to_string(payload) +
            ", and " + std::to_string(known->second) + " elsewhere");
   if (message.index > node.applied()) breach("a message came before what it speaks of");
-  if (message.topic != kRows || !cluster_.image(node_)->sound()) return;  // a database that has stopped gives an error
+  if (message.topic != kRows) return;
+  // A database that has stopped gives an error. If it stopped at the start of its node, it has no image.
+  if (cluster_.image(node_) == nullptr) {
+    const auto databases = node.status().databases;
+    const auto has_stopped = [](const auto& each) {
+      return each.name == kDatabase && each.image.state != pages::ImageState::kOk;
+    };
+    if (std::none_of(databases.begin(), databases.end(), has_stopped))
+      breach("a message speaks of a database that is not here");
+    return;
+  }
+  if (!cluster_.image(node_)->sound()) return;
   const std::vector<std::uint64_t> rows = cluster_.image(node_)->operations();
   if (std::count(rows.begin(), rows.end(), static_cast<std::uint64_t>(payload)) != 1)
     breach("a message speaks of operation " + std::to_string(payload) + ", which cannot be read here");
