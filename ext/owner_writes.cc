@@ -8,6 +8,7 @@
 
 #include "cache/answers.h"
 #include "ext/owner_line.h"
+#include "server/idle_lines.h"
 #include "server/rpc/attached_call.h"
 #include "server/service/ask.h"
 
@@ -61,11 +62,17 @@ Result<Bytes> apply(const NodePlace& place, const rpc::Call& request, Micros dea
   rpc::Call call = request;
   call.op = rpc::Op::kApplyReserved;
   do {
-    HQL_ASSIGN(line, server::line_to_owner(place, std::max<std::uint32_t>(1, ms_until(deadline))));
+    auto line = server::take_idle_line(place.data_dir);
+    const bool was_idle = line != nullptr;
+    if (!was_idle) {
+      HQL_ASSIGN(made, server::line_to_owner(place, std::max<std::uint32_t>(1, ms_until(deadline))));
+      line = std::move(made);
+    }
     call.timeout_ms = ms_until(deadline);
     const auto ticket =
         server::ask(*line, {.op = rpc::Op::kReserveCommand, .timeout_ms = call.timeout_ms}, call.timeout_ms);
-    if (!line->connected()) {
+    if (!line->connected() || (was_idle && failed_with(ticket, Code::kStopped))) {
+      server::close_idle_lines(place.data_dir);
       server::wait_for_next_owner();
       continue;
     }
@@ -74,6 +81,7 @@ Result<Bytes> apply(const NodePlace& place, const rpc::Call& request, Micros dea
     call.key = base::text_of(*ticket);
     auto reply = server::ask(*line, call, call.timeout_ms);
     if (failed_with(reply, Code::kNotStarted) && !line->connected()) continue;
+    if (reply) server::keep_idle_line(place.data_dir, std::move(line));
     if (!failed_with(reply, Code::kUnknownOutcome)) return reply;
     if (auto found = find_command(place, call, reply.error(), deadline)) return std::move(*found);
   } while (base::now() < deadline);
