@@ -9,7 +9,7 @@ import sys
 from html import escape
 
 TABLE = re.compile(r"^\| round trip ([\d.]+) ms \|.*\n(?:\|.*\n)+", re.MULTILINE)
-NAMES, WIDTH, LABELS, BAR, GAP, HEAD = 370, 290, 190, 18, 14, 30  # pixels: three columns; the heights of a bar, a space and the heading
+NAMES, WIDTH, LABELS, BAR, GAP, HEAD = 410, 290, 190, 18, 14, 30  # pixels: three columns; the heights of a bar, a space and the heading
 GREY, BLUE = "#9aa5b8", "#3b5bdb"
 
 
@@ -25,7 +25,7 @@ def chart(markdown: str) -> str:
     out = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{NAMES + WIDTH + LABELS}" height="{HEAD + len(rows) * (2 * BAR + GAP) + GAP}" '
            'font-family="sans-serif" font-size="13">', '<rect width="100%" height="100%" fill="#ffffff"/>',
            f'<text x="50%" y="{HEAD - 6}" text-anchor="middle" font-weight="bold" fill="#1c2433">'
-           f'Commits per second, three nodes, {table[1]} ms round trip (each row has its own scale)</text>']
+           f'Requests per second, three nodes, {table[1]} ms round trip (each row has its own scale)</text>']
     for number, row in enumerate(rows):
         top = HEAD + GAP + number * (2 * BAR + GAP)
         bars = [(float(row[theirs].replace(",", "")), GREY, "PostgreSQL"), (float(row[1].replace(",", "")), BLUE, f"libhiqlite ({row[ratio]}x)")]
