@@ -67,12 +67,15 @@ class Line final : public vfs::OwnerLine {
   void unlock() override {
     mark_.clear();
     const Held held = std::exchange(held_, Held::kNothing);
-    if (held == Held::kLock) static_cast<void>(ask_owner({.op = rpc::Op::kEndWrite}, kEndMs));
+    // An owner that stalls releases the lock when it finds the line closed.
+    const auto stalls = [until = base::now() + vfs::kStall] { return base::now() >= until; };
+    if (held == Held::kLock) static_cast<void>(ask_owner({.op = rpc::Op::kEndWrite}, kEndMs, stalls));
     if (held == Held::kReservation && line_ != nullptr)
       static_cast<void>(line_->tell(rpc::encode(rpc::Call{.op = rpc::Op::kEndWrite}), kEndMs));
   }
   bool await_group(std::uint64_t group, Micros deadline) override {
     const std::uint32_t timeout = ms_until(deadline);
+    if (!connect(timeout)) return false;
     const auto reply =
         ask_owner({.op = rpc::Op::kAwaitGroup, .text = database_, .number = group, .timeout_ms = timeout}, timeout);
     const auto committed = reply ? rpc::decode_number(*reply) : reply.error();
@@ -122,14 +125,20 @@ class Line final : public vfs::OwnerLine {
       return cut ? base::make_error(Code::kNotStarted, "the owner of the node has gone") : why;
     };
     if (!old_owner_) {
+      const Micros silent_at = base::now() + timeout * base::kMillisecond + vfs::kOutcomeGrace;
+      const auto ends = [&] { return base::now() >= silent_at || (give_up && give_up()); };
       const auto reply = ask_owner({.op = rpc::Op::kTakeTurn,
                                     .text = database_,
                                     .number = db.value,
                                     .timeout_ms = ms_of(time),
                                     .request = rpc::encode(request),
                                     .wait_ms = ms_of(request.patience + base::kMillisecond - 1)},
-                                   timeout, give_up);
+                                   timeout, ends);
       if (reply) return rpc::decode_turn(*reply);
+      if (reply.error().code == Code::kInterrupted && base::now() >= silent_at)
+        return base::make_error(Code::kTimeout,
+                                "database " + database_ + ": the process that owns the node of " + place_.data_dir +
+                                    " does not answer; it may be stopped or overloaded. Nothing was written");
       if (reply.error().code != Code::kProtocol) return gone_if_cut(reply.error());
       old_owner_ = true;
     }

@@ -76,8 +76,8 @@ void AttachedWriters::serve(std::uint64_t line, rpc::Call call, Answered done) {
   }
   if (writer == nullptr || writer->state != Writer::State::kLocked || writer->committing) return done(no_write());
   if (call.op == rpc::Op::kAbortChain) {
-    if (const auto chain = pages::decode_tx_abort(call.request)) node_.abort_chain(*chain);
-    writer->chain.reset();
+    // Not the chain that the call names: if no part was taken, the library may have no origin for it.
+    if (writer->chain) node_.abort_chain(*std::exchange(writer->chain, std::nullopt));
     return done(Bytes());
   }
   if (const auto doomed = writer->doomed()) return done(*doomed);

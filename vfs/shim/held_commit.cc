@@ -200,7 +200,11 @@ Commit commit_until_decided(ShimConnection& connection) {
     if (!again || connection.is_executor()) return commit;
     if ((attempts == kAttemptsMax && !persists) || gate.now() >= deadline) return not_applied(outcome.error);
     const base::Status renewed = persists ? renew_persistently(connection, deadline) : connection.lock.renew(deadline);
-    if (!renewed) return not_applied(renewed.error());
+    if (!renewed) {
+      base::Error why = renewed.error();
+      if (why.code == base::Code::kLeaseLost) why.message += ". Cause: " + outcome.error.message;
+      return not_applied(why);
+    }
     if (attempts >= kAttemptsMax) pause_for(kPersistentPause);  // with the lock, so nobody overtakes it
   }
 }

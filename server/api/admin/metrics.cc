@@ -133,7 +133,8 @@ void add_databases(Page& page, const node::NodeStatus& status) {
   for (const node::DatabaseStatus& database : status.databases)
     page.count(database.image.page_count, {{"db", database.name}});
   page.counter("database_commit_waits_total",
-               "Transactions of this node that waited for the commit before them. With pipeline=full most do not.");
+               "Transactions of this node that could have shared a commit, but had to wait for it. Not counted with "
+               "pipeline=off.");
   for (const node::DatabaseStatus& database : status.databases)
     page.count(database.image.commit_waits, {{"db", database.name}});
   page.gauge("database_ok", "0 when a database of this node has stopped; hql_databases says why.");

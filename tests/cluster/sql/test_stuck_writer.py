@@ -146,5 +146,50 @@ def attached_beyond_its_limit(workspace):
             program.kill()
 
 
+def large_attached_transaction_beyond_its_limit(workspace):
+    """On a follower. Its commit names the limit, and costs the node neither its connection nor its other leases."""
+    cluster = Cluster(workspace, 3, STEADY + "transaction_timeout_ms = 300\n").start().wait_healthy()
+    program, leader, follower = Python(workspace.path), cluster.leader(), cluster.followers()[0]
+    try:
+        program.ask("SELECT hql_start(?)", follower.config)
+        program.open("app", URI)
+        for sql in ("CREATE TABLE t(who)", "BEGIN IMMEDIATE", "INSERT INTO t VALUES (randomblob(3000000))"):
+            program.ask(sql, on="app")
+        leader.execute("INSERT INTO t VALUES ('first')", db="app.db")
+        disconnects = "SELECT count(*) FROM hql_events WHERE kind = 'peer' AND message LIKE '% disconnected'"
+        before = program.ask(disconnects)
+        commit_is_refused(program, "300 ms (transaction_timeout_ms)")
+        program.ask("INSERT INTO t VALUES ('next')", on="app")
+        assert program.ask("SELECT who FROM t", on="app") == [["first"], ["next"]]
+        assert program.ask(disconnects) == before
+    finally:
+        program.kill()
+        cluster.kill()
+
+
+def owner_that_stands_still_is_busy(workspace):
+    cluster = Cluster(workspace, 1, "commit_timeout_ms = 1000\n").start().wait_healthy()
+    program, server = Python(workspace.path), cluster.servers[0]
+    try:
+        program.ask("SELECT hql_start(?)", server.config)
+        program.open("app", URI)
+        for sql in ("PRAGMA busy_timeout = 100", "BEGIN IMMEDIATE"):
+            program.ask(sql, on="app")
+        server.pause()
+        program.ask("ROLLBACK", on="app")
+        try:
+            program.ask("BEGIN IMMEDIATE", on="app")
+            raise AssertionError("the write lock was granted")
+        except Refused as refused:
+            assert refused.text == "database is locked" and "does not answer" in refused.last, refused
+        server.go_on()
+        for sql in ("PRAGMA busy_timeout = 60000", "BEGIN IMMEDIATE", "ROLLBACK"):
+            program.ask(sql, on="app")
+    finally:
+        program.kill()
+        cluster.kill()
+
+
 if __name__ == "__main__":
-    main(open_beyond_its_limit, reelected_with_a_doomed_transaction, alone_beyond_its_limit, attached_beyond_its_limit)
+    main(open_beyond_its_limit, reelected_with_a_doomed_transaction, alone_beyond_its_limit, attached_beyond_its_limit,
+         large_attached_transaction_beyond_its_limit, owner_that_stands_still_is_busy)
