@@ -156,7 +156,7 @@ def large_attached_transaction_beyond_its_limit(workspace):
         for sql in ("CREATE TABLE t(who)", "BEGIN IMMEDIATE", "INSERT INTO t VALUES (randomblob(3000000))"):
             program.ask(sql, on="app")
         leader.execute("INSERT INTO t VALUES ('first')", db="app.db")
-        disconnects = "SELECT count(*) FROM hql_events WHERE kind = 'peer' AND message LIKE '% disconnected'"
+        disconnects = "SELECT count(*) FROM hql_events WHERE kind = 'peer' AND text LIKE '% disconnected'"
         before = program.ask(disconnects)
         commit_is_refused(program, "300 ms (transaction_timeout_ms)")
         program.ask("INSERT INTO t VALUES ('next')", on="app")
