@@ -1,5 +1,4 @@
 """The state of a node, /ready and its events are true (docs/reference/status.md, "States"). Stock sqlite3 says what the node really has."""
-import json
 import os
 import shutil
 import sys
