@@ -110,7 +110,7 @@ base::Status DatabaseImpl::checkpoint_now(base::Micros writer_deadline, Checkpoi
   }
   // Under load a PASSIVE checkpoint never reaches the end, and the WAL would grow
   // for ever. So do the rest while nobody can append. Do not wait for readers.
-  const base::Status unfinished =
+  base::Status unfinished =
       must_truncate ? named(base::make_error(base::Code::kBusy, "a transaction needs the -wal")) : base::ok();
   if (!lock_for_maintenance(writer_deadline)) return unfinished;
   base::Status status = base::ok();
@@ -168,7 +168,7 @@ bool DatabaseImpl::applier_fills_wal() {
 // Returns true when every frame is in the database.
 base::Result<bool> DatabaseImpl::backfill(int mode) {
   HQL_TRY(require_syncs_ok());
-  const auto all = backfill_.copy(connection_.get(), mode);
+  auto all = backfill_.copy(connection_.get(), mode);
   if (all) return all;
   // We do not know which write or sync has failed, so none is tried again (R13).
   if ((all.error().sqlite_code & 0xff) == SQLITE_IOERR) note_failed_sync();

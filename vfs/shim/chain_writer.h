@@ -1,6 +1,6 @@
 // ChainWriter: the patches of one transaction on their way to the gate. A small transaction goes as one entry. What is more than
 // kPartBytesMax goes ahead in parts (R15), while the rest of the transaction is still being read from the WAL. So the memory for it does not
-// depend on its size. SQL thread, with the turn; the caller is held_commit.cc.
+// depend on its size. SQL thread, with the write lock; the caller is held_commit.cc.
 #pragma once
 
 #include <deque>
