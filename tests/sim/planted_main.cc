@@ -60,7 +60,7 @@ const PlantedBug kBugs[] = {
     {"late_is_absent", "a commit that is late is taken for absent, and made again (R7)", {}},
     {"repeat_is_refused", "a transaction that the leader has taken is refused when it comes again (R7)", {}},
     {"numbers_used_again", "sequence numbers begin anew with each process of a node (R7)", {}},
-    {"stuck_keeps_lease", "a process that stands still keeps the others from writing", {}},
+    {"stuck_keeps_lease", "a process that stands still keeps the others from writing", kOldLibraries},
     {"chain_left_open", "a large transaction that is given up does not end its chain (R15)", {}},
     {"answer_before_sync", "a vote or an acknowledgement leaves before its sync (R9)", {}},
     {"final_without_parts", "a chain takes effect although a part is missing (R15)", {}},

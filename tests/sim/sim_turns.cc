@@ -70,6 +70,11 @@ void SimImage::tell_pipeline_of_job() {
 void SimImage::check_invariants() const {
   pipeline_.check_invariants();
   CHECK(!writer_ || pipeline_.is_idle());
+  // Nobody waits for a transaction that will never be published. A repair can take the files back.
+  if (pipeline_.write_lock().has_waiters() && pipeline_.is_idle() && !parts_.rot && usable()) {
+    const base::Index named = pipeline_.tip(files())->grant.apply_through.index;
+    CHECK(named <= applied_.index || named > gate_->applied());
+  }
   CHECK(pipeline_.writer() == (turn_ ? turn_->transaction.get() : nullptr));
 }
 
