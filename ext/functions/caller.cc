@@ -101,6 +101,7 @@ Result<base::Value> Caller::apply(const cache::Command& command) {
 void Caller::leave_to_parent() {
   identity_ = 0;
   known_.clear();
+  poll_ = nullptr;
   line_ = nullptr;
   kept_.clear();
   lost_.clear();
@@ -128,6 +129,23 @@ base::Status Caller::tell_of_topics() {
       "too; call hql_listen() again");
 }
 
+// The answer to a poll has left the inbox. If it comes too late, as after a pause of the process, it belongs to the next poll.
+Result<base::Bytes> Caller::poll(server::OwnedNode& node, const rpc::Call& request, std::uint32_t timeout_ms,
+                                 const server::Meanwhile& meanwhile) {
+  while (true) {
+    const bool is_earlier = poll_ != nullptr;
+    if (!is_earlier) {
+      HQL_ASSIGN(sent, server::ask_later(node, identity_, request));
+      poll_ = std::move(sent);
+    }
+    auto reply = server::await_answer(node, identity_, *poll_, timeout_ms, meanwhile);
+    if (!reply) return server::no_answer(request.op);
+    poll_ = nullptr;
+    const bool no_message = *reply && (*reply)->empty();
+    if (!is_earlier || !no_message || vfs::was_interrupted(db_)) return std::move(*reply);
+  }
+}
+
 Result<base::Bytes> Caller::call_as_owner(const rpc::Call& request, std::uint32_t timeout_ms) {
   if (forks_ != vfs::fork_count()) leave_to_parent();
   const auto stop_if_interrupted = [this, told = false]() mutable {
@@ -139,6 +157,7 @@ Result<base::Bytes> Caller::call_as_owner(const rpc::Call& request, std::uint32_
   if (target.owned != nullptr) {
     if (identity_ == 0) identity_ = base::posix_env().random() | kOfThisProcess;
     if (known_.empty() || known_.back().lock() != target.owned) known_.push_back(target.owned);
+    if (request.op == rpc::Op::kPoll) return poll(*target.owned, request, timeout_ms, stop_if_interrupted);
     return server::ask(*target.owned, identity_, request, timeout_ms, stop_if_interrupted);
   }
   // What belonged to a line that is lost ends with it. So a request that went with it can be sent again.

@@ -19,7 +19,8 @@
 
 namespace server {
 class OwnedNode;
-}
+class Pending;
+}  // namespace server
 
 namespace ext {
 
@@ -73,12 +74,15 @@ class Caller {
   void leave_to_parent();
   void notice_loss();
   base::Status tell_of_topics();
+  base::Result<base::Bytes> poll(server::OwnedNode& node, const rpc::Call& request, std::uint32_t timeout_ms,
+                                 const net::LocalClient::Meanwhile& meanwhile);
 
   sqlite3* const db_;
   unsigned forks_;  // vfs::fork_count(): at another count, what it keeps for locks and topics is the parent's
   int users_ = 1;
   std::uint64_t identity_ = 0;                           // random; 0: it has not wanted a lock or topic yet
   std::vector<std::weak_ptr<server::OwnedNode>> known_;  // to these nodes of this process
+  std::unique_ptr<server::Pending> poll_;                // sent to such a node, and not answered in time
   std::unique_ptr<net::LocalClient> line_;               // to another process's node
   std::string line_data_dir_;
   std::set<std::string> kept_;

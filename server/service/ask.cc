@@ -85,18 +85,23 @@ Result<std::unique_ptr<Pending>> ask_later(const std::shared_ptr<net::LocalClien
   return std::unique_ptr<Pending>(std::make_unique<Elsewhere>(line, id));
 }
 
-Result<Bytes> ask(OwnedNode& node, std::uint64_t asker, const rpc::Call& request, std::uint32_t timeout_ms,
-                  const Meanwhile& meanwhile) {
-  HQL_ASSIGN(pending, ask_later(node, asker, request));
+std::optional<Result<Bytes>> await_answer(OwnedNode& node, std::uint64_t asker, Pending& pending,
+                                          std::uint32_t timeout_ms, const Meanwhile& meanwhile) {
   const auto now = [] { return base::posix_env().now(); };
   const Micros deadline = now() + answer_time(timeout_ms);
   while (true) {
-    if (auto reply = pending->take(meanwhile ? std::min(deadline, now() + kMeanwhileEvery) : deadline))
-      return std::move(*reply);
-    if (now() >= deadline) return no_answer(request.op);
+    if (auto reply = pending.take(meanwhile ? std::min(deadline, now() + kMeanwhileEvery) : deadline)) return reply;
+    if (now() >= deadline) return std::nullopt;
     if (const Bytes more = meanwhile ? meanwhile() : Bytes(); !more.empty())
       node.answer(asker, more, [](const Result<Bytes>&) {});
   }
+}
+
+Result<Bytes> ask(OwnedNode& node, std::uint64_t asker, const rpc::Call& request, std::uint32_t timeout_ms,
+                  const Meanwhile& meanwhile) {
+  HQL_ASSIGN(pending, ask_later(node, asker, request));
+  if (auto reply = await_answer(node, asker, *pending, timeout_ms, meanwhile)) return std::move(*reply);
+  return no_answer(request.op);
 }
 
 Result<Bytes> ask(net::LocalClient& line, const rpc::Call& request, std::uint32_t timeout_ms,

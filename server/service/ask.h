@@ -37,6 +37,10 @@ base::Error no_answer(rpc::Op op);
 // returns go to the node as another request, whose answer nobody gets.
 using Meanwhile = net::LocalClient::Meanwhile;
 
+// Waits for answer_time(). Empty: the answer has not come, and `pending` can still get it.
+std::optional<base::Result<base::Bytes>> await_answer(OwnedNode& node, std::uint64_t asker, Pending& pending,
+                                                      std::uint32_t timeout_ms, const Meanwhile& meanwhile);
+
 // Both wait for `timeout_ms` and, in case the node's loop hangs, a little longer. Errors: those of the operation;
 // kUnknownOutcome, kTimeout: no answer; kNotStarted, kStopped: the node is gone.
 

@@ -1,8 +1,8 @@
 # Tests of ext/: the loader in stock hosts (Python), and what can be tested in one process (GoogleTest).
 
 hql_test(ext
-  SOURCES golden_test.cc joining_random_test.cc joining_test.cc lifecycle_test.cc misses_test.cc owned_node_test.cc
-    single_copy_test.cc ../vfs/sqlite_setup.cc
+  SOURCES golden_test.cc joining_random_test.cc joining_test.cc late_poll_test.cc lifecycle_test.cc misses_test.cc
+    owned_node_test.cc single_copy_test.cc ../vfs/sqlite_setup.cc
   DEPS shim_world ext LIBS PkgConfig::SQLITE)
 target_compile_definitions(test_ext PRIVATE HQL_GOLDEN_DIR="tests/ext/golden")
 
