@@ -29,10 +29,10 @@ export class Drawing {
     this.shape = ids.join() + ':' + width;
     this.nodes.clear();
     const spots = places(ids.length, width);
-    const height = Math.max(...spots.map(({y}) => y)) + RADIUS + LABELS;
+    const height = Math.max(0, ...spots.map(({y}) => y)) + RADIUS + LABELS;
     this.element.setAttribute('viewBox', `0 0 ${width} ${height}`);
     this.element.setAttribute('height', height);
-    const middle = spots.reduce((sum, {y}) => sum + y, 0) / ids.length;
+    const middle = spots.reduce((sum, {y}) => sum + y, 0) / (ids.length || 1); // a node that starts knows no members yet
     this.lines = svg('g');
     this.title = svg('text', {class: 'title', x: width / 2, y: middle - 2});
     this.subtitle = svg('text', {class: 'subtitle', x: width / 2, y: middle + 17});
