@@ -81,6 +81,8 @@ def install(folder: str, *commands: Sequence[str], timeout: int = INSTALL_TIMEOU
         fcntl.flock(lock, fcntl.LOCK_EX)
         if whole.exists() and whole.read_text(encoding="utf-8") == wanted:
             return ""
+        if not whole.exists():  # an installer may fail on its own remains
+            subprocess.run(["find", ".", "-mindepth", "1", "!", "-path", "./lock", "-delete"], cwd=folder, check=True)
         whole.unlink(missing_ok=True)
         for words in commands:
             try:

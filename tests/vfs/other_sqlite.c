@@ -17,6 +17,7 @@
 #define SQLITE_USE_URI 1
 #define HAVE_PREAD64 1
 #define HAVE_PWRITE64 1
+#define HAVE_USLEEP 1
 
 // The shell ends at once when the library is not from the sources that it was built from.
 #define sqlite3_sourceid sqlite3_sourceid_of_the_library
