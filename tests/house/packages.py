@@ -9,6 +9,7 @@ import datetime
 import fcntl
 import hashlib
 import os
+import shutil
 import subprocess
 import sys
 import tomllib
@@ -82,7 +83,11 @@ def install(folder: str, *commands: Sequence[str], timeout: int = INSTALL_TIMEOU
         if whole.exists() and whole.read_text(encoding="utf-8") == wanted:
             return ""
         if not whole.exists():  # an installer may fail on its own remains
-            subprocess.run(["find", ".", "-mindepth", "1", "!", "-path", "./lock", "-delete"], cwd=folder, check=True)
+            for left in Path(folder).iterdir():
+                if left.is_dir() and not left.is_symlink():
+                    shutil.rmtree(left)
+                elif left.name != "lock":
+                    left.unlink()
         whole.unlink(missing_ok=True)
         for words in commands:
             try:
