@@ -31,6 +31,7 @@ bool after_fork_in_child() NO_THREAD_SAFETY_ANALYSIS {
   if (parents.remote != nullptr) own->remote = std::make_shared<Remote>(parents.remote->settings());
   own->hooked = parents.hooked;
   own->watches_forks = true;
+  own->inherited = &parents;
   place_of_table().store(own, std::memory_order_release);
   return parents.present.load() != 0;
 }

@@ -55,6 +55,8 @@ struct NodeTable {
   bool watches_forks GUARDED_BY(mutex) = false;
   // How many nodes may hold something, from before their start until after their stop.
   std::atomic<int> present{0};
+  // In a forked child: the parent's table, which can never be destroyed. A leak checker finds it here, and reports nothing.
+  const NodeTable* inherited = nullptr;
 };
 
 NodeTable& node_table();
