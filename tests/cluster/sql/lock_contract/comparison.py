@@ -25,11 +25,15 @@ class Allowed:
     reason: str
     applies: Callable[[Record, Outcome], bool]
     ends_script: bool = False
+    only_with_full_pipeline: bool = False
 
 
 ALLOWED = (
     Allowed("data_version may stay the same if other connections changed no content, as with a TRUNCATE checkpoint.",
             lambda plain, ours: plain.outcome.rows == CHANGED and ours.rows == UNCHANGED and not plain.others_changed_content),
+    Allowed("With pipeline=full, data_version may change once more after a transaction that began behind a commit in flight.",
+            lambda plain, ours: plain.outcome.rows == UNCHANGED and ours.rows == CHANGED and plain.last_reading_had_waited,
+            only_with_full_pipeline=True),
     Allowed("A write after a read may succeed instead of SQLITE_BUSY_SNAPSHOT if other connections changed no content in between.",
             lambda plain, ours: plain.outcome.extended_code == BUSY_SNAPSHOT and plain.has_newest_content and ours.code in (OK, ROW, CONSTRAINT),
             ends_script=True),
@@ -73,7 +77,8 @@ class Comparison:
         self.diverged |= not (step.checkpoint_mode or step.text.startswith("PRAGMA"))
 
     def is_allowed(self, record: Record, ours: Outcome) -> bool:
-        allowed = next((allowed for allowed in ALLOWED if allowed.applies(record, ours)), None)
+        candidates = (allowed for allowed in ALLOWED if self.players.has_full_pipeline or not allowed.only_with_full_pipeline)
+        allowed = next((allowed for allowed in candidates if allowed.applies(record, ours)), None)
         if allowed:
             self.counts[allowed.reason] += 1
             self.diverged |= allowed.ends_script

@@ -162,6 +162,7 @@ class Players:
     """Creates the database at `uri`. Each connection runs `setup` when it opens."""
 
     def __init__(self, uri: str, setup: tuple[str, ...] = (), try_again: Callable[[Player], bool] | None = None) -> None:
+        self.has_full_pipeline = "pipeline=full" in uri
         self.threads = [ThreadPoolExecutor(1) for _ in range(THREAD_COUNT)]
         # It stays open. Otherwise the last close would checkpoint a plain file and delete its WAL.
         # Thread 0 uses it, so that a script on that thread is a program with one thread.

@@ -30,6 +30,7 @@ class Record:
     blocked_until: int | None = None  # the index of the step that ended its wait
     states: dict[int, State] = field(default_factory=dict)  # after it, and after a step whose wait it ended
     others_changed_content: bool = False  # for data_version: between the snapshots of the connection's last reading and of this one
+    last_reading_had_waited: bool = False  # for data_version: the transaction of the connection's last reading had waited for the write lock
     has_newest_content: bool = False  # when it began, its connection had a read transaction, and no content had changed since
     beside_writer: bool = False  # when it began, another connection had a write transaction
     beside_reader: bool = False  # ... or a read transaction
@@ -46,6 +47,8 @@ class Reference:
         # For each connection: the changes of content by others. All so far; those in its snapshot; those at its last data_version.
         count = len(self.players.all)
         self.changes, self.changes_in_snapshot, self.changes_at_reading = [0] * count, [0] * count, [0] * count
+        # For each connection: whether its transaction has waited for the write lock; the same at its last data_version.
+        self.has_waited, self.had_waited_at_reading = [False] * count, [False] * count
 
     def try_again(self, player: Player) -> bool:
         """The busy handler, on the thread of the step."""
@@ -134,9 +137,11 @@ class Reference:
         own = record.step.connection
         if txn_state_before == TXN_NONE:
             self.changes_in_snapshot[own] = self.changes[own]
+            self.has_waited[own] = record.blocked_until is not None
         if record.step.text == DATA_VERSION:
             record.others_changed_content = self.changes_in_snapshot[own] != self.changes_at_reading[own]
             self.changes_at_reading[own] = self.changes_in_snapshot[own]
+            record.last_reading_had_waited, self.had_waited_at_reading[own] = self.had_waited_at_reading[own], self.has_waited[own]
         before, self.content = self.content, self.players.creator.query(CONTENT)
         if self.content != before:
             self.changes = [count + (number != own) for number, count in enumerate(self.changes)]
