@@ -20,6 +20,7 @@ nav:
   - Start:
       - Overview: README.md
       - docs/quickstart.md
+      - docs/concepts.md
       - docs/install.md
       - docs/guarantees.md
       - docs/limitations.md
@@ -47,6 +48,7 @@ nav:
       - docs/operations/disaster-recovery.md
       - docs/operations/deploy.md
       - docs/operations/kubernetes.md
+      - docs/operations/tuning.md
       - docs/operations/membership.md
       - docs/operations/upgrade.md
       - docs/operations/backup-restore.md
@@ -55,6 +57,7 @@ nav:
       - docs/operations/security.md
   - Reference:
       - docs/reference/config.md
+      - docs/reference/environment.md
       - docs/reference/cli.md
       - docs/reference/sql.md
       - docs/reference/http.md
@@ -76,6 +79,7 @@ nav:
       - docs/internals/sqlite.md
       - docs/internals/performance.md
       - docs/internals/testing.md
+      - docs/internals/tested-setups.md
       - CONTRIBUTING.md
       - Security policy: SECURITY.md
   - Subsystems:
