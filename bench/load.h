@@ -1,7 +1,7 @@
 // What the load generators share: a thread for each client, which sends its next request when it has the answer to the last one.
 //
-// A generator's arguments begin with CLIENTS SECONDS PAUSE_MS. Before each request a client pauses for 0.5 to 1.5 times PAUSE_MS. A client that
-// has a reading request sends it four times out of five.
+// A generator's arguments begin with CLIENTS SECONDS PAUSE_MS. A client's requests are due 0.5 to 1.5 times PAUSE_MS apart, so a slower
+// system gets the same load, as with pgbench --rate. A client that has a reading request sends it four times out of five.
 //
 // A generator prints "ready" when its clients are connected, and starts when it gets a line. So several of them start together.
 // At the end it prints these lines, which bench/latency_load.py reads:
@@ -70,9 +70,11 @@ void drive(Client& client, const Plan& plan, Clock::time_point end, unsigned see
   std::mt19937 random(seed);
   std::uniform_real_distribution<double> jitter(0.5, 1.5);
   auto begin = Clock::now();
+  auto due = begin;
   for (auto number = random();; ++number) {
     if (plan.pause.count() > 0) {
-      std::this_thread::sleep_for(plan.pause * jitter(random));  // tidy: allow(sleep) the load is light
+      due += std::chrono::duration_cast<Clock::duration>(plan.pause * jitter(random));
+      std::this_thread::sleep_until(std::min(due, end));  // tidy: allow(sleep) the load is light
       begin = Clock::now();
     }
     if (begin >= end) return;
