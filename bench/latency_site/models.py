@@ -15,6 +15,7 @@ class Product(models.Model):
 
 
 class Purchase(models.Model):
+    objects: ClassVar["models.Manager[Purchase]"] = models.Manager()
     customer: "models.ForeignKey[Customer, Customer]" = models.ForeignKey(Customer, on_delete=models.CASCADE)
     address: "models.CharField[str, str]" = models.CharField(max_length=100)
 

@@ -1,14 +1,25 @@
-"""The views. `look` reads two rows. `buy` reads them too, saves two models with foreign keys, and commits."""
+"""The views. `look` reads two rows. `buy` reads them too, saves two models with foreign keys, and commits. `browse` runs ten queries."""
 from django.db import Error, transaction
 from django.http import HttpRequest, HttpResponse
 from django.urls import path
+from latency_rows import KEYS
 
 from latency_site.models import Customer, Item, Product, Purchase
+
+PRODUCTS_SHOWN = 8
 
 
 def look(request: HttpRequest) -> HttpResponse:
     key = int(request.body)
     return HttpResponse(f"{Customer.objects.get(pk=key).name} would pay {Product.objects.get(pk=key).price}")
+
+
+def browse(request: HttpRequest) -> HttpResponse:
+    key = int(request.body)
+    customer = Customer.objects.get(pk=key)
+    purchases = Purchase.objects.filter(customer=customer).count()
+    prices = [Product.objects.get(pk=key * place % KEYS + 1).price for place in range(1, PRODUCTS_SHOWN + 1)]
+    return HttpResponse(f"{customer.name} has {purchases} purchases, and sees the prices {prices}")
 
 
 def buy(request: HttpRequest) -> HttpResponse:
@@ -24,4 +35,4 @@ def buy(request: HttpRequest) -> HttpResponse:
     return HttpResponse("done")
 
 
-urlpatterns = [path("look", look), path("buy", buy)]
+urlpatterns = [path("look", look), path("browse", browse), path("buy", buy)]
