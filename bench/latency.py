@@ -8,22 +8,18 @@ import argparse
 import contextlib
 import dataclasses
 import json
-import os
 import shutil
-import signal
 import sys
-import tempfile
 from pathlib import Path
 
 from latency_large import Plain
 from latency_load import Measure, Result, System
 from latency_ours import Ours
 from latency_peers import Hiqlite, Rqlite, comparable
-from latency_plot import chart
 from latency_postgres import Postgres
-from latency_rows import GOALS, INSERT, ON_REQUEST, ROWS, Row
+from latency_rows import INSERT, ON_REQUEST, ROWS, Row
 from latency_table import OURS, PREVIOUS, Line, errors, latencies, table
-from loopback import REPO, Failed
+from loopback import Failed, build_folder, parser_with_build, run_main, scratch
 
 ALL_ROWS = ROWS | ON_REQUEST
 
@@ -36,26 +32,17 @@ class Contender:
     rounds: list[Result] = dataclasses.field(default_factory=list)
 
 
-def build_folder(text: str) -> Path:
-    if not Path(text, "bin/hiqlite").exists() or not Path(text, "lib/libhiqlite.so").exists():
-        raise argparse.ArgumentTypeError(f"{text} lacks bin/hiqlite or lib/libhiqlite.so; build the target `extension`")
-    return Path(text).resolve()
-
-
 def executable(text: str) -> Path:
     if not (found := shutil.which(text)):
         raise argparse.ArgumentTypeError(f"{text} is no program")
     return Path(found).absolute()
 
 
-def parse_options() -> argparse.Namespace:
+def parse_options(words: list[str]) -> argparse.Namespace:
     rows = "".join(f"\n  {name:24}{row.title}{' (only when named)' if name in ON_REQUEST else ''}" for name, row in ALL_ROWS.items())
-    parser = argparse.ArgumentParser(description=__doc__, epilog="rows:" + rows, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("build", nargs="?", type=build_folder, default=os.environ.get("HQL_BUILD", str(REPO / "build/release")),
-                        help="default: $HQL_BUILD, else build/release")
+    parser = parser_with_build(__doc__, "rows:" + rows)
     parser.add_argument("--rtt-ms", nargs="+", type=float, default=[0, 0.4, 2], metavar="MS", help="round trips between nodes; default: 0 0.4 2")
     parser.add_argument("--rows", nargs="+", choices=ALL_ROWS, default=list(ROWS), metavar="ROW")
-    parser.add_argument("--goals", dest="rows", action="store_const", const=list(GOALS), help=f"the rows {' '.join(GOALS)}")
     parser.add_argument("--rounds", type=int, default=3, help="default: 3")
     parser.add_argument("--seconds", type=int, default=2, help="of each measurement; default: 2")
     parser.add_argument("--pipeline", choices=("safe", "full", "off"), help="sets this key on the nodes; no row then has a mode of its own")
@@ -64,18 +51,16 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--rqlite", type=executable, metavar="RQLITED", help="adds rqlite")
     parser.add_argument("--hiqlite", type=executable, metavar="PROGRAM", help="adds the Rust crate; latency_peers.py describes the program")
     parser.add_argument("--json", type=Path, metavar="FILE", help="writes the result of every round")
-    parser.add_argument("--chart", type=Path, metavar="FILE", help="draws the longest round trip as SVG")
-    options = parser.parse_args()
+    options = parser.parse_args(words)
     if min(options.rounds, options.seconds) < 1 or min(options.rtt_ms) < 0:
         parser.error("--rounds and --seconds must be at least 1, and --rtt-ms at least 0")
-    options.rows = list(dict.fromkeys(options.rows))
-    if options.no_peers and (options.chart or options.rqlite or options.hiqlite):
-        parser.error("--no-peers excludes --chart, --rqlite and --hiqlite")
+    if options.no_peers and (options.rqlite or options.hiqlite):
+        parser.error("--no-peers excludes --rqlite and --hiqlite")
     return options
 
 
-def start_systems(stack: contextlib.ExitStack, folder: Path, rtt_ms: float, options: argparse.Namespace) -> list[System]:
-    delay_s, rows = rtt_ms / 2000, [ALL_ROWS[name] for name in options.rows]
+def start_systems(stack: contextlib.ExitStack, folder: Path, rtt_ms: float, rows: list[Row], options: argparse.Namespace) -> list[System]:
+    delay_s = rtt_ms / 2000
     systems: list[System] = [Ours(stack, folder / OURS, delay_s, OURS, options.build, {"pipeline": options.pipeline} if options.pipeline else {})]
     if not options.no_peers and any(row.postgres for row in rows):
         systems.append(Postgres(stack, folder / "postgres", delay_s))
@@ -98,8 +83,7 @@ def check_counts(system: System, row: Row, before: list[int], results: list[Resu
         raise Failed(f"{row.title}: {system.name} acknowledged {least} commits and left {unknown} unknown, but its nodes have {added} new rows")
 
 
-def measure_row(systems: list[System], name: str, options: argparse.Namespace) -> list[Line]:
-    row = ALL_ROWS[name]
+def measure_row(systems: list[System], name: str, row: Row, options: argparse.Namespace) -> list[Line]:
     modes = ("",) if options.pipeline else row.modes
     with contextlib.ExitStack() as stack:
         contenders = [Contender(system, mode, measure) for system in systems for mode in (modes if isinstance(system, Ours) else ("",))
@@ -118,34 +102,21 @@ def measure_row(systems: list[System], name: str, options: argparse.Namespace) -
             for mode in modes]
 
 
-def measure_delay(rtt_ms: float, options: argparse.Namespace) -> list[Line]:
-    """After a failure the files stay."""
-    folder = Path(tempfile.mkdtemp(prefix="hql-latency-", dir=os.environ.get("TMPDIR", "/var/tmp")))  # a disk, where /tmp may be memory
-    folder.chmod(0o711)  # PostgreSQL may run as another user
-    print(f"round trip {rtt_ms:g} ms; files in {folder}", file=sys.stderr)
-    with contextlib.ExitStack() as stack:
-        systems = start_systems(stack, folder, rtt_ms, options)
-        lines = [line for name in options.rows for line in measure_row(systems, name, options)]
-    shutil.rmtree(folder)
-    return lines
+def measure_delay(rtt_ms: float, rows: dict[str, Row], options: argparse.Namespace) -> list[Line]:
+    with scratch(f"latency-{rtt_ms:g}ms") as folder, contextlib.ExitStack() as stack:
+        systems = start_systems(stack, folder, rtt_ms, list(rows.values()), options)
+        return [line for name, row in rows.items() for line in measure_row(systems, name, row, options)]
 
 
 def main() -> None:
-    options, tables, results = parse_options(), [], []
+    options, results = parse_options(sys.argv[1:]), []
     for rtt_ms in options.rtt_ms:
-        lines = measure_delay(rtt_ms, options)
-        tables.append(table(rtt_ms, lines))
-        print(tables[-1], flush=True)
+        lines = measure_delay(rtt_ms, {name: ALL_ROWS[name] for name in options.rows}, options)
+        print(table(rtt_ms, lines), flush=True)
         results += [{"rtt_ms": rtt_ms, "seconds": options.seconds, **dataclasses.asdict(line)} for line in lines]
         if options.json:
             options.json.write_text(json.dumps(results, indent=1) + "\n")
-    if options.chart:
-        options.chart.write_text(chart("\n".join(tables)))
 
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers end too
-    try:
-        main()
-    except Failed as failure:
-        sys.exit(f"latency.py: {failure}")
+    run_main(main)

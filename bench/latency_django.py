@@ -1,6 +1,17 @@
 """The Django rows of latency.py: the project in latency_site/ under three gunicorn servers.
 
 Each worker has one client. A lone client sends its requests to the three servers in turn.
+
+The rows `shop` and `shop_light` are an application's mix. Four requests of five read: ten queries by key or index, in autocommit mode. The fifth
+reads two rows and inserts two in one transaction. Each of three machines has a server with four workers, and four clients.
+- libhiqlite: Django's own SQLite back end under `hiqlite run` with default settings, and IMMEDIATE transactions.
+- PostgreSQL: psycopg 3 with its C extension, and two quorum standbys. The workers on the primary's machine use its Unix socket, and the others
+  reach it through the relay. All reads go to the primary, since a standby would return stale rows.
+- Both keep their connections, sync each commit on two of three servers, and show a read every acknowledged write. Neither has ATOMIC_REQUESTS,
+  which would cost PostgreSQL two more round trips for each reading request.
+- In `shop_light` the clients follow a schedule, so both systems get the same number of requests, a third on each machine. The load leaves most of
+  two processors idle. Latency is from sending a request to its answer.
+- In `shop` no client pauses. The processors are then the limit, and Django takes most of them. Faster workers answer more of the requests.
 """
 import contextlib
 import functools

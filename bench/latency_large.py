@@ -11,7 +11,7 @@ from pathlib import Path
 
 from latency_load import Measure, Result, generate, sql_load
 from latency_nodes import Nodes, start_cluster
-from latency_rows import Row
+from latency_rows import SCHEMA, Row
 from loopback import Failed, stop
 
 SCAN_TABLE = (  # 32 MB
@@ -24,6 +24,14 @@ SNAPSHOT_BATCH = (  # 8 MB
 )
 PAGES_PER_MIB = 256
 TRANSFER = re.compile(r"(\d+)\|snapshot transfer from .*?(\d+)\|snapshot installed [^;]*; (\d+) pages received", re.DOTALL)
+
+
+def plain_file(folder: Path) -> Path:
+    path = folder / "plain.db"
+    with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as db:
+        for statement in ("PRAGMA journal_mode = WAL", *SCHEMA):
+            db.execute(statement)
+    return path
 
 
 def start_scan_node(stack: contextlib.ExitStack, folder: Path, build: Path) -> Nodes:

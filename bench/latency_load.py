@@ -1,14 +1,20 @@
-"""One measurement of latency.py: what it takes from a system, and how it runs the load generators (load.h)."""
+"""The clients of a measurement: what latency.py takes from a system, the load generators (load.h), and the Python program (run_client.py)."""
 import collections
 import contextlib
 import dataclasses
 import itertools
+import json
+import os
+import signal
 import subprocess
 from collections.abc import Callable, Iterable, Sequence
-from typing import Protocol
+from pathlib import Path
+from typing import Any, Protocol
 
 from latency_rows import Row
-from loopback import Failed, expect_ready, program, start
+from loopback import REPO, Failed, environment, expect_ready, program, start
+
+PYTHON = Path("/usr/bin/python3")  # Debian's can load extensions
 
 
 @dataclasses.dataclass
@@ -34,6 +40,36 @@ class System(Protocol):
 
     def counts(self, row: Row) -> list[int]:
         """The size of each table of the row on each node, once the node has all commits."""
+
+
+class Client:
+    """A process of run_client.py, with the words `before` in front of it. With `file`, SQLite must have opened that one."""
+
+    def __init__(self, stack: contextlib.ExitStack, *arguments: object, before: Sequence[object] = (), file: Path | None = None,
+                 python: Path = PYTHON, **variables: str) -> None:
+        self.process = start(stack, *before, python, "-B", REPO / "bench/run_client.py", *arguments, env=environment(**variables),
+                             stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.pid: int = self.call("pid")
+        if file and (opened := Path(self.call("file"))) != file.resolve():
+            raise Failed(f"{self.process.args!r} opened {opened} instead of {file}")
+
+    def send(self, method: str, *arguments: object) -> None:
+        print(json.dumps([method, *arguments]), file=self.process.stdin, flush=True)
+
+    def answer(self) -> Any:
+        assert self.process.stdout
+        if not (line := self.process.stdout.readline()):
+            raise Failed(f"{self.process.args!r} ended with {self.process.wait()}")
+        return json.loads(line)
+
+    def call(self, method: str, *arguments: object) -> Any:
+        self.send(method, *arguments)
+        return self.answer()
+
+    def kill(self) -> None:
+        """Kills the program and its launcher."""
+        os.kill(self.pid, signal.SIGKILL)
+        self.process.kill()
 
 
 def percentile(times_ms: collections.Counter[float], share: float) -> float | None:

@@ -5,7 +5,9 @@ import os
 import sqlite3
 import subprocess
 from pathlib import Path
+from typing import Any
 
+from latency_load import Client
 from latency_rows import SCHEMA
 from loopback import DOOR, HOST, PATIENCE_S, Failed, free_ports, run, start_relay, start_server, wait_until
 
@@ -21,8 +23,11 @@ class Nodes:
             self.config(node).write_text(toml({"data_dir": str(self.data_dir(node)), **keys}))
             self.serve(node)
         self.settle()
+        wait_until(self.has_newest_format, "the cluster to use its newest format")  # read leases need it
         for statement in SCHEMA:
             self.ask(1, "exec", statement)
+        for node in self.ids:
+            self.ask(node, "exec", "SELECT hql_barrier()")  # a `local` reader must find the tables too
 
     def config(self, node: int) -> Path:
         return self.folder / f"node{node}.toml"
@@ -40,6 +45,10 @@ class Nodes:
         """The words in front of a program. Its mapped_path() is the database that has SCHEMA."""
         return [self.build / "bin/hiqlite", "run", "-c", self.config(node), "--db", f"{self.mapped_path(node)}=hiqlite.db", *options, "--"]
 
+    def client(self, stack: contextlib.ExitStack, node: int, *options: str) -> Client:
+        """The Python program under `hiqlite run` with these options."""
+        return Client(stack, self.mapped_path(node), before=self.launcher(node, *options), file=self.file(node))
+
     def serve(self, node: int) -> None:
         log = self.folder / f"node{node}.log"
         log.touch()
@@ -51,6 +60,12 @@ class Nodes:
 
     def ask(self, node: int, command: str, *words: object) -> str:
         return run(self.build / "bin/hiqlite", command, "-c", self.config(node), *words)
+
+    def status(self, node: int) -> Any:
+        return json.loads(self.ask(node, "status", "--json"))
+
+    def has_newest_format(self) -> bool:
+        return all(status.get("cluster_format") == status.get("format") for status in map(self.status, self.ids))
 
     def settle(self) -> None:
         for node in self.ids:

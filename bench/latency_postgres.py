@@ -10,6 +10,7 @@ import functools
 import os
 import shutil
 import subprocess
+import urllib.parse
 from pathlib import Path
 
 import latency_django
@@ -100,6 +101,10 @@ class Postgres:
     def host(self, node: int) -> str:
         """Where a client on this node finds the primary."""
         return str(self.folder) if node == PRIMARY else DOOR
+
+    def uri(self, node: int) -> str:
+        """Without the password."""
+        return f"postgresql://postgres@/postgres?host={urllib.parse.quote(self.host(node))}&port={self.ports[0]}"
 
     def site(self, row: Row, node: int = PRIMARY) -> dict[str, object]:
         """LATENCY_SITE (latency_site/settings.py)."""

@@ -7,7 +7,8 @@ REQUESTS_PER_WRITE = 5  # in a row that has `read`; kRequestsPerWrite in load.h
 VALUE = "'a value of about forty characters, as rows are'"
 INSERT = f"INSERT INTO t(k, v) VALUES (?1, {VALUE})"
 READ = "SELECT n FROM account WHERE id = ?1"
-TRANSACTION = ("BEGIN IMMEDIATE", READ, "UPDATE account SET n = n + 1 WHERE id = ?1", INSERT, "COMMIT")
+UPDATE = "UPDATE account SET n = n + 1 WHERE id = ?1"
+TRANSACTION = ("BEGIN IMMEDIATE", READ, UPDATE, INSERT, "COMMIT")
 WORK = r"\sleep 300 us"  # what an ORM spends around a statement
 ORM = ("BEGIN IMMEDIATE", READ, WORK, INSERT, WORK, INSERT, WORK, "COMMIT")
 POLL = "DELETE FROM t WHERE id < 0"  # a worker finds its queue empty
@@ -35,10 +36,10 @@ class Row:
     django: str = ""  # the transaction_mode of the Django project, which then replaces the statements
     atomic_requests: bool = False  # Django's setting
     inserts: int = 1  # each commit adds so many rows to each of `tables`
-    launcher: bool = False  # our clients run under `hiqlite run`, so their reads are linearizable
+    launcher: bool = False  # our clients run under `hiqlite run`, with its default read level
     read: str = ""  # four requests out of five run this instead; with Django it is a view's path
     setup: str = ""  # each of our connections runs this first
-    pause_ms: int = 0  # of a client between its requests, on average
+    pause_ms: int = 0  # from the start of a client's request to that of its next one, on average; 0: it does not pause
     poller: bool = False  # POLLER runs beside the clients
     per_entry: bool = False  # also reports the transactions per log entry
     figure: Figure = "rate"
@@ -61,6 +62,8 @@ POLLER = Row("the poller", 1, "follower", statements=(POLL,), postgres=(POLL,), 
 ORM_ROW = Row("ORM, 4 writers on the leader", 4, statements=ORM, postgres=("BEGIN", *ORM[1:]), inserts=2, launcher=True)
 DJANGO_LIGHT = Row("Django, `ATOMIC_REQUESTS`, 20 % writes, 1 client", 1, "all", django="DEFERRED", atomic_requests=True, launcher=True,
                    read="/look", figure="latency")
+SHOP = Row("Django, 80 % reads of 10 queries, 20 % writes; 12 clients", 12, "all", django="IMMEDIATE", launcher=True, read="/browse")
+SHOP_REQUESTS_PER_S = 60
 ROWS = {
     "leader1": Row("INSERT, 1 writer on the leader", 1),
     "follower1": Row("INSERT, 1 writer on a follower", 1, "follower"),
@@ -73,10 +76,13 @@ ROWS = {
     "execute": Row("`hql_execute`, 16 callers", 16, statements=(EXECUTE,)),
     "cache": Row("`hql_cache_put`, 16 callers", 16, statements=(CACHE_PUT,), inserts=0),
     "django": Row("Django, 12 workers on three nodes", 12, "all", modes=("", "full"), django="IMMEDIATE", per_entry=True),
+    "shop": SHOP,
     "mix": Row("80 % reads, 20 % INSERT; 16 clients on three nodes", 16, "all", launcher=True, read=READ),
     "orm": ORM_ROW,
     "orm_poller": dataclasses.replace(ORM_ROW, title=f"{ORM_ROW.title}, a {POLLER.pause_ms} ms poller on a follower", poller=True),
     "orm_spread": dataclasses.replace(ORM_ROW, title="ORM, 12 writers on three nodes", clients=12, place="all", modes=("", "full"), per_entry=True),
+    "shop_light": dataclasses.replace(SHOP, title=f"Django, 80 % reads of 10 queries, 20 % writes; {SHOP_REQUESTS_PER_S} requests/s",
+                                      pause_ms=SHOP.clients * 1000 // SHOP_REQUESTS_PER_S, figure="latency"),
     "mix_light": Row("80 % reads, 20 % INSERT; light load", 3, "all", launcher=True, read=READ, pause_ms=50, figure="latency"),
     "orm_light": dataclasses.replace(ORM_ROW, title="ORM, light load", clients=3, place="all", pause_ms=50, figure="latency"),
     "django_light": DJANGO_LIGHT,
@@ -94,5 +100,3 @@ ON_REQUEST = {
                 setup="PRAGMA mmap_size = 268435456", figure="scan"),
     "snapshot": Row("snapshot transfer of 256 MB", 0, statements=(), postgres=(), inserts=0, figure="snapshot"),
 }
-GOALS = ("leader1", "follower1", "leader16", "leader64", "spread16", "spread64", "mix", "orm", "orm_poller", "orm_spread", "mix_light",
-         "django_light", "scan", "snapshot")

@@ -93,6 +93,8 @@ def table(rtt_ms: float, lines: list[Line]) -> str:
                 for line in lines for name, rounds in line.rounds.items() for message, count in errors(rounds).most_common()]
     return "\n".join([*rate_table(rtt_ms, having("rate")),
                       *figure_table(f"mean latency (ms), {where}", having("latency"), lambda each: each.mean_ms),
+                      *figure_table(f"p99 latency (ms), {where}", having("latency"), lambda each: each.p99_ms),
+                      *figure_table(f"requests/s at that latency, {where}", having("latency"), lambda each: each.rate),
                       *figure_table(f"transactions per log entry, {where}", lines, per_entry),
                       *figure_table("scans/s", having("scan"), lambda each: each.rate),
                       *figure_table(f"MiB/s, {where}", having("snapshot"), lambda each: each.rate),

@@ -1,12 +1,17 @@
 """Processes of a benchmark on loopback: its own C++ programs, servers that end with it, and the relay that delays their links."""
+import argparse
 import contextlib
 import os
 import random
 import shlex
+import shutil
+import signal
 import socket
 import subprocess
+import sys
+import tempfile
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +24,37 @@ UNUSED_PORTS = random.sample(range(11000, 21000), 10000)  # below those of the t
 
 class Failed(Exception):
     """The benchmark cannot go on."""
+
+
+def run_main(main: Callable[[], None]) -> None:
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers end too
+    try:
+        main()
+    except Failed as failure:
+        sys.exit(f"{Path(sys.argv[0]).name}: {failure}")
+
+
+def build_folder(text: str) -> Path:
+    if not Path(text, "bin/hiqlite").exists() or not Path(text, "lib/libhiqlite.so").exists():
+        raise argparse.ArgumentTypeError(f"{text} lacks bin/hiqlite or lib/libhiqlite.so; build the target `extension`")
+    return Path(text).resolve()
+
+
+def parser_with_build(description: str, epilog: str | None = None) -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(description=description, epilog=epilog, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("build", nargs="?", type=build_folder, default=os.environ.get("HQL_BUILD", str(REPO / "build/release")),
+                        help="default: $HQL_BUILD, else build/release")
+    return parser
+
+
+@contextlib.contextmanager
+def scratch(name: str) -> Iterator[Path]:
+    """A folder for the servers' files. After a failure it stays."""
+    folder = Path(tempfile.mkdtemp(prefix=f"hql-{name}-", dir=os.environ.get("TMPDIR", "/var/tmp")))  # a disk, where /tmp may be memory
+    folder.chmod(0o711)  # PostgreSQL may run as another user
+    print(f"{name}: files in {folder}", file=sys.stderr)
+    yield folder
+    shutil.rmtree(folder)
 
 
 def environment(**more: str) -> dict[str, str]:

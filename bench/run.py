@@ -6,32 +6,24 @@ between the nodes. Plain SQLite is in WAL mode, and syncs each commit. PostgreSQ
 """
 import argparse
 import contextlib
-import os
-import shutil
-import signal
-import sqlite3
 import statistics
-import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterable, Sequence
-from pathlib import Path
 
 import latency_django
-from latency import build_folder
 from latency_django import sqlite_site
-from latency_load import Result
+from latency_large import plain_file
+from latency_load import PYTHON, Client, Result
 from latency_nodes import Nodes
 from latency_ours import Ours
 from latency_postgres import Postgres
-from latency_rows import INSERT, READ, ROWS, SCHEMA
+from latency_rows import INSERT, READ, ROWS
 from latency_table import OURS, errors, latencies, rate
-from loopback import REPO, Failed, run, start
+from loopback import Failed, parser_with_build, run, run_main, scratch
 
-PYTHON = "/usr/bin/python3"  # Debian's can load extensions
 READ_ONE_ROW = "import sqlite3, sys; (n,) = sqlite3.connect(sys.argv[1]).execute('SELECT n FROM account WHERE id = 1').fetchone()"
-LEVELS = ("local", "linearizable")
+LEVELS = ("local", "current", "linearizable")
 STATEMENTS = {"point `SELECT`": READ, "`INSERT`": INSERT}
 TURNS_PER_ROUND = 5  # of each statement: short turns spread the machine's noise over all contenders
 VIEWS = {"reading": "/look", "writing": "/buy"}
@@ -39,10 +31,9 @@ DJANGO = ROWS["django"]
 
 
 def parse_options() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("build", nargs="?", type=build_folder, default=os.environ.get("HQL_BUILD", str(REPO / "build/release")),
-                        help="default: $HQL_BUILD, else build/release")
+    parser = parser_with_build(__doc__)
     parser.add_argument("--parts", nargs="+", choices=PARTS, default=list(PARTS), help="default: all")
+    parser.add_argument("--consistency", nargs="+", default=LEVELS, metavar="LEVEL", help=f"of the statements; default: {' '.join(LEVELS)}")
     parser.add_argument("--starts", type=int, default=100, help="of each program; default: 100")
     parser.add_argument("--rounds", type=int, default=3, help="default: 3")
     parser.add_argument("--seconds", type=int, default=2, help="of each Django measurement; a statement gets a quarter in each round; default: 2")
@@ -55,14 +46,6 @@ def parse_options() -> argparse.Namespace:
 
 def table(head: Sequence[str], lines: Iterable[Sequence[str]]) -> str:
     return "\n".join([f"| {' | '.join(head)} |", "|---" * len(head) + "|", *(f"| {' | '.join(line)} |" for line in lines), ""])
-
-
-def plain_file(folder: Path) -> Path:
-    path = folder / "plain.db"
-    with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as db:
-        for statement in ("PRAGMA journal_mode = WAL", *SCHEMA):
-            db.execute(statement)
-    return path
 
 
 def elapsed_ms(words: Sequence[object]) -> float:
@@ -90,43 +73,24 @@ def places(ours: Ours) -> list[tuple[str, Nodes, int]]:
     return [("one node", ours.single, 1), ("follower of three nodes", ours.cluster, ours.cluster.leader() % 3 + 1)]
 
 
-class Client:
-    """A process of run_client.py. It must have opened `file`."""
-
-    def __init__(self, stack: contextlib.ExitStack, file: Path, before: Sequence[object], *arguments: object) -> None:
-        self.process = start(stack, *before, PYTHON, "-B", REPO / "bench/run_client.py", *arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        self.times_us: dict[str, list[float]] = {statement: [] for statement in STATEMENTS.values()}
-        if (opened := Path(self.answer())) != file.resolve():
-            raise Failed(f"{self.process.args!r} opened {opened} instead of {file}")
-
-    def answer(self) -> str:
-        assert self.process.stdout
-        if not (line := self.process.stdout.readline()):
-            raise Failed(f"{self.process.args!r} ended with {self.process.wait()}")
-        return line.strip()
-
-    def take_turn(self, statement: str, seconds: float) -> None:
-        print(seconds, statement, file=self.process.stdin, flush=True)
-        self.times_us[statement].append(float(self.answer()))
-
-
 def measure_statements(stack: contextlib.ExitStack, ours: Ours, options: argparse.Namespace) -> str:
     path = plain_file(ours.folder)
-    plain, pairs = Client(stack, path, (), path), {}
+    plain, pairs = Client(stack, path, file=path), {}
     for place, nodes, node in places(ours):
         file = nodes.file(node)
-        for level in LEVELS:
+        for level in options.consistency:
             pairs[f"{place}, `{level}`"] = (
-                Client(stack, file, (), f"file:hiqlite.db?vfs=hiqlite&consistency={level}", ours.extension, nodes.config(node)),
-                Client(stack, file, nodes.launcher(node, "--consistency", level), nodes.mapped_path(node)))
+                Client(stack, f"file:hiqlite.db?vfs=hiqlite&consistency={level}", ours.extension, nodes.config(node), file=file),
+                nodes.client(stack, node, "--consistency", level))
     clients, lines = [plain, *(client for pair in pairs.values() for client in pair)], []
     for title, statement in STATEMENTS.items():
+        times_us: dict[Client, list[float]] = {client: [] for client in clients}
         for _ in range(options.rounds * TURNS_PER_ROUND):
             clients.reverse()  # neither of a pair is always the first
             for client in clients:
-                client.take_turn(statement, options.seconds / 4 / TURNS_PER_ROUND)
+                times_us[client].append(client.call("median_us", statement, options.seconds / 4 / TURNS_PER_ROUND))
         for name, pair in pairs.items():
-            alone, loaded, launched = (statistics.median(client.times_us[statement]) for client in (plain, *pair))
+            alone, loaded, launched = (statistics.median(times_us[client]) for client in (plain, *pair))
             lines.append([f"{title}, {name}", f"{alone:,.1f}", f"{loaded:,.1f}", f"{launched:,.1f}", f"{launched / loaded:.2f}"])
     return table(["statement from Python", "plain SQLite (µs)", "loads the extension (µs)", "`hiqlite run` (µs)", "ratio of the last two"], lines)
 
@@ -139,7 +103,7 @@ def check_purchases(name: str, nodes: Nodes, results: Sequence[Result]) -> None:
 
 
 def measure_django(stack: contextlib.ExitStack, ours: Ours, options: argparse.Namespace) -> str:
-    """Each system has three gunicorn servers with four workers and four clients each. The launcher's reads are linearizable, its default."""
+    """Each system has three gunicorn servers with four workers and four clients each."""
     folder, replicated = ours.folder, {"`hiqlite run`, one node": ours.single, "`hiqlite run`, three nodes": ours.cluster}
     systems: dict[str, Callable[[str, int], Result]] = {
         "plain SQLite": latency_django.start_sites(stack, folder, DJANGO, [sqlite_site(plain_file(folder), DJANGO)] * 3)}
@@ -176,18 +140,10 @@ def main() -> None:
     """Each part has new nodes. After a failure its files stay."""
     options = parse_options()
     for part in options.parts:
-        folder = Path(tempfile.mkdtemp(prefix="hql-run-", dir=os.environ.get("TMPDIR", "/var/tmp")))  # a disk, where /tmp may be memory
-        folder.chmod(0o711)  # PostgreSQL may run as another user
-        (folder / OURS).mkdir()
-        print(f"{part}; files in {folder}", file=sys.stderr)
-        with contextlib.ExitStack() as stack:
+        with scratch(f"run-{part}") as folder, contextlib.ExitStack() as stack:
+            (folder / OURS).mkdir()
             print(PARTS[part](stack, Ours(stack, folder / OURS, 0, OURS, options.build, {}), options), flush=True)
-        shutil.rmtree(folder)
 
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers end too
-    try:
-        main()
-    except Failed as failure:
-        sys.exit(f"run.py: {failure}")
+    run_main(main)
