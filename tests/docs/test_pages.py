@@ -75,8 +75,8 @@ class Manual(unittest.TestCase):
 
     def test_Chart_ShowsTheStatedFigures(self):
         figures = (ROOT / "docs" / "benchmarks.md").read_bytes()
-        for script, picture in ("plot.py", "cluster.svg"), ("latency_plot.py", "latency.svg"):
-            drawn = subprocess.run([ROOT / "bench" / script], input=figures, capture_output=True, check=True)
+        for picture, script, *options in ("cluster.svg", "plot.py"), ("latency.svg", "overview.py", "--draw"):
+            drawn = subprocess.run([ROOT / "bench" / script, *options], input=figures, capture_output=True, check=True)
             self.assertEqual(drawn.stdout, (ROOT / "docs" / "pictures" / picture).read_bytes())
 
 
