@@ -17,11 +17,12 @@ import threading
 import time
 
 from history import Clock, Recorder
+from readers import Readers
 from visibility import Joined, Observer
 from workloads import Caches, Locks, Rows
 from writers import Writers
 
-WORKLOADS = (Rows, Caches, Locks, Joined, Observer, Writers)
+WORKLOADS = (Rows, Caches, Locks, Joined, Observer, Writers, Readers)
 POLL_S = 0.02
 
 

@@ -16,6 +16,8 @@ KEYS_AT_ONCE = 2
 REST_FACTOR, REST_MAX_S = 12, 3
 # When the test has waited this long for some clients, the others make room. A few go on, because observers need commits.
 MAKE_ROOM_AFTER_NS, MAKE_ROOM_MAX_S = 3_000_000_000, 20
+# In each period of a cycle, a node has readers with this probability. A period outlasts the 10 s for which an unused lease is renewed.
+READERS_PERIOD_NS, READERS_CYCLE = 15_000_000_000, (1, 0.5, 0, 1, 0.5)
 
 # The extended codes of docs/reference/errors.md that a fault may cause. Any other one is a violation.
 UNKNOWN_OUTCOME, COMMITTED, FENCED, STOPPED = 19466, 19978, 26131, 17429
@@ -85,6 +87,11 @@ class Client(threading.Thread):
     def hurries(self):
         return self.worked_at < self.hurry_since
 
+    def has_readers(self):
+        """Whether the clients of this node may do what asks for a read lease. All its processes agree on that."""
+        period = self.clock.now() // READERS_PERIOD_NS
+        return random.Random(f"{self.app.seed} {self.app.node} {period}").random() < READERS_CYCLE[period % len(READERS_CYCLE)]
+
     def attempt(self, action):
         try:
             return action()
@@ -138,6 +145,7 @@ class Client(threading.Thread):
             yield op
             if op.outcome == FAILED:
                 outcome = FAILED
+            op.acknowledged = outcome == OK
         except sqlite3.Error as error:
             code = error.sqlite_errorcode
             if code == FENCED and model == "lock":

@@ -13,6 +13,7 @@ import time
 
 NEVER = 2**62  # the return time of an operation that may take effect at any time after its call
 OK, FAILED, UNKNOWN = "ok", "failed", "unknown"
+CURRENT = "current"  # the model of a read at that level
 
 
 class Clock:
@@ -38,6 +39,7 @@ class Op:
     call: int = 0
     end: int = NEVER
     outcome: str = UNKNOWN
+    acknowledged: bool = False  # it returned without an error. After HQL_COMMITTED the outcome is OK too.
 
     def for_checker(self):
         return {"client": self.client, "call": self.call, "return": self.end, "f": self.f, "arg": self.arg, "expect": self.expect, "out": self.out}
@@ -60,7 +62,11 @@ class Recorder:
         return number
 
     def end(self, number, op, outcome):
-        self.write(end=number, at=self.clock.now(), outcome=outcome, arg=op.arg, out=op.out)
+        self.write(end=number, at=self.clock.now(), outcome=outcome, arg=op.arg, out=op.out, acknowledged=op.acknowledged)
+
+    def whole(self, op):
+        """An operation that has ended, and that has no effect."""
+        self.write(whole={name: getattr(op, name) for name in ("model", "key", "f", "out", "how", "client", "node", "call", "end", "outcome")})
 
     def count(self, what):
         self.write(count=what)
@@ -83,8 +89,11 @@ def load(folder, report):
                     op = begun.pop(record["end"])
                     op.outcome, op.arg = record["outcome"], record["arg"]
                     if op.outcome == OK:
-                        op.end, op.out = record["at"], record["out"]
+                        op.end, op.out, op.acknowledged = record["at"], record["out"], record["acknowledged"]
                         report.counts[op.how] += 1
+                elif "whole" in record:
+                    ops.append(Op(**record["whole"]))
+                    report.counts[ops[-1].how] += 1
                 elif "count" in record:
                     report.counts[record["count"]] += 1
                 else:
@@ -99,7 +108,7 @@ def by_key(ops, final_values, now, faults):
     A failed operation is left out, so any trace of it makes the history illegal.
     """
     histories = collections.defaultdict(list)
-    for op in (op for op in ops if op.model != "sighting"):  # sightings.py checks these
+    for op in (op for op in ops if op.model not in ("sighting", CURRENT)):  # sightings.py and freshness.py check these
         histories[op.model, op.key] += [op] if op.outcome == OK or (op.outcome == UNKNOWN and op.f not in ("read", "check")) else []
     for model, values in (final_values or {}).items():
         for key in values:

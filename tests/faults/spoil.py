@@ -3,9 +3,10 @@
 A function returns false when the history has no place for its anomaly. The last operation of a history, except a lock's, is the final read.
 """
 import copy
+import dataclasses
 import itertools
 
-from history import OK
+from history import CURRENT, OK
 
 SAMPLES_MAX = 3  # of each anomaly
 
@@ -107,6 +108,16 @@ def spoiled_histories(anomaly, legal):
     """Up to SAMPLES_MAX (model, key, operations), made from those of `legal`."""
     copies = ((model, key, [copy.copy(op) for op in ops]) for model, key, ops in legal if model == ANOMALIES[anomaly])
     return list(itertools.islice((history for history in copies if anomaly(history[2])), SAMPLES_MAX))
+
+
+def stale_current_reads(ops):
+    """{model: a read at the level `current` and the acknowledged write that it lacks}."""
+    writes = {(op.model, op.key): op for op in reversed(ops) if op.f in ("append", "add") and op.acknowledged}
+    spoiled = {}
+    for read in (op for op in ops if op.model == CURRENT and op.f not in spoiled):
+        if (write := writes.get((read.f, read.key))) and write.end < read.call:
+            spoiled[read.f] = [write, dataclasses.replace(read, out=read.out.partition(write.arg)[0] if read.f == "list" else "0")]
+    return spoiled
 
 
 def spoiled_changes(commits):

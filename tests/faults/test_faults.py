@@ -4,6 +4,7 @@
 
 Without HQL_FAULTS_SECONDS the two scenes share one round of all kinds of faults. With it, each scene has all kinds, and then random ones
 until half of that time is over. Without HQL_PIPELINE three nodes run with `safe`, and five with `full`.
+FAULTS_READ_LEVEL=local gives the readers of `current` that level instead; the run must then fail with stale reads.
 """
 import os
 import random
@@ -14,6 +15,8 @@ import history
 import spoil
 from application import WORKLOADS
 from follower import Follower, mistakes
+from freshness import KEYS, STALE, wrong_reads
+from readers import LEASE_HELD, LEASE_IDLE, Readers
 from report import Report
 from sightings import false_sightings
 from workloads import SCHEMA
@@ -31,6 +34,7 @@ OF_FIVE = ("kill_node", "cut_one_link", "stall_node", "pause_attached", "pause_l
 OF_THREE = tuple(kind for kind in KINDS if kind not in OF_BOTH + OF_FIVE)
 GROUPED = "entry with several plain transactions"
 OPERATIONS_MIN = 3  # of each kind. The waits for every client after each fault make many more, however slow the machine is.
+CURRENT_READS_MIN = 20  # of each kind
 
 
 def by_writers(change):
@@ -65,6 +69,18 @@ def check_canaries(porcupine, legal, report):
                 report.counts["spoiled histories rejected"] += 1
             else:
                 report.violation("a spoiled history was accepted", f"{anomaly.__name__} in {model} {key}: {result}")
+
+
+def check_current_reads(ops, state, report):
+    for kind, text in wrong_reads(ops, state):
+        report.violation(kind, text)
+    spoiled = spoil.stale_current_reads(ops)
+    for model in KEYS:
+        if model not in spoiled:
+            report.violation("too little happened", f"no current read of a {model} came after an acknowledged write")
+        elif STALE not in dict(wrong_reads(spoiled[model], state)):
+            report.violation("a spoiled history was accepted", f"a stale current read of a {model}")
+    report.require(dict.fromkeys(Readers.COUNTED, CURRENT_READS_MIN) | {LEASE_HELD: 1, LEASE_IDLE: 1})
 
 
 def start(nodes, rng):
@@ -114,6 +130,7 @@ def run(workspace, count, pipeline, kinds):
         report.conclude(seed)
     for text in false_sightings(ops, state["list"], pipeline):
         report.violation("saw what never committed", text)
+    check_current_reads(ops, state, report)
     check_canaries(porcupine, legal, report)
     report.require({name: OPERATIONS_MIN for workload in WORKLOADS for name in workload.COUNTED})
     report.require(dict.fromkeys([*kinds, *(EFFECTS[kind] for kind in kinds if kind in EFFECTS)], 1))

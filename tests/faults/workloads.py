@@ -35,7 +35,7 @@ class Rows(Client):
         how, key = self.rng.choice(self.READS), self.key()
         with self.operation("list", key, "read", how=how) as op:
             op.out = self.read(how, key)
-        how = self.rng.choice(self.WRITES)
+        how = self.rng.choice(self.WRITES if self.has_readers() else self.WRITES[1:])  # a deferred transaction asks for a read lease
         with self.operation("list", key, "append", self.word(), how=how) as op:
             op.out = self.append(how, key, op.arg)
         with self.operation("list", key, "read", how=self.READS[0]) as op:
