@@ -14,18 +14,18 @@
   X(kStopped, "STOPPED", 21, 68, "the node was stopped or is stopping")                                             \
   X(kMisuse, "MISUSE", 21, 69, "the call is not possible in this state")                                            \
   X(kForked, "FORKED", 21, 70, "this connection was opened before the fork; open it again in the child")            \
-  X(kNoQuorum, "NO_QUORUM", 5, 71, "no leader or no majority in time; surely not applied")                          \
+  X(kNoQuorum, "NO_QUORUM", 5, 71, "no leader or no majority in time; not applied")                                 \
   X(kWaitingForNodes, "WAITING_FOR_NODES", 5, 72, "the cluster has not been formed yet")                            \
-  X(kTimeout, "TIMEOUT", 5, 73, "a deadline passed; surely not applied")                                            \
+  X(kTimeout, "TIMEOUT", 5, 73, "a deadline passed; not applied")                                                   \
   X(kBusy, "BUSY", 5, 74, "another transaction holds the database's write lease")                                   \
-  X(kLeaseLost, "LEASE_LOST", 5, 75, "the write lease ended before the commit; surely not applied")                 \
-  X(kUnknownOutcome, "UNKNOWN_OUTCOME", 10, 76, "the write may or may not be committed; look before a repeat")      \
+  X(kLeaseLost, "LEASE_LOST", 5, 75, "the write lease ended before the commit; not applied")                        \
+  X(kUnknownOutcome, "UNKNOWN_OUTCOME", 10, 76, "the write may or may not be committed; check before a retry")      \
   X(kLostWrite, "LOST_WRITE", 10, 77, "work that seemed done was not stored, or saw a failed commit; run it again") \
   X(kCommitted, "COMMITTED", 10, 78, "the write is committed although an error was reported; do not repeat it")     \
-  X(kNotLeader, "NOT_LEADER", 8, 79, "this node may not write; the message names the node that may")                \
-  X(kLearner, "LEARNER", 8, 80, "this node is a learner; the message names a node that may write")                  \
+  X(kNotLeader, "NOT_LEADER", 8, 79, "this node does not lead the cluster; not applied")                            \
+  X(kLearner, "LEARNER", 8, 80, "reserved and never returned; learners write as voters do")                         \
   X(kAuth, "AUTH", 23, 81, "a secret is wrong")                                                                     \
-  X(kFull, "FULL", 13, 82, "the disk is full; proposals are refused until space returns")                           \
+  X(kFull, "FULL", 13, 82, "a disk, a cache or another limit is full; the message names it")                        \
   X(kIo, "IO", 10, 83, "an operation on a file failed")                                                             \
   X(kCorrupt, "CORRUPT", 11, 84, "bytes on disk or from a peer do not match their checksum or format")              \
   X(kDiverged, "DIVERGED", 11, 85, "a database of this node does not have the bytes that the log says")             \

@@ -51,6 +51,8 @@ class Env {
   virtual Result<std::uint64_t> free_bytes(const std::string& path) = 0;
   // Monotonic time of this process.
   virtual Micros now() = 0;
+  // Monotonic too, and it goes on while the machine is suspended. For the age of what a reader knows.
+  virtual Micros uptime() { return now(); }
   // Wall clock, microseconds since 1970: for display and log lines, never for a decision (R17) but those of the store without a leader (R22).
   virtual Micros wall_clock() = 0;
   // Uniform. Real: the kernel's generator. Simulated: seeded.

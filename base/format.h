@@ -10,7 +10,9 @@ using Format = std::uint8_t;
 // What a new cluster uses, and what a node understands that has not said more.
 inline constexpr Format kFormatBase = 2;
 // The newest format that this program understands.
-inline constexpr Format kFormatKnown = 2;
+inline constexpr Format kFormatKnown = 3;
+// From this format on nodes hold read leases, and every node waits for their holders before it acknowledges a write.
+inline constexpr Format kFormatReadLeases = 3;
 
 // The id file, a hello and a configuration carry the cluster's format as their version. Format 2 has version 1 there.
 constexpr std::uint8_t version_of(Format format) { return format == kFormatBase ? 1 : format; }

@@ -34,7 +34,7 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
         kDataDir,
         kMappedPath,
         {"--import", nullptr, nullptr, "adopt a SQLite file at PATH; the original stays as PATH.before-hiqlite"},
-        {"--consistency", nullptr, "LEVEL", "of reads: linearizable, bounded:<ms> or local; default: linearizable"},
+        {"--consistency", nullptr, "LEVEL", "of reads: current, linearizable, bounded:<ms> or local; default: current"},
         {"--pipeline", nullptr, "MODE", "group commit: safe, full or off; default: the key pipeline"},
         {"--lost-write", nullptr, "ACTION",
          "when a commit fails after RETURNING has handed out rows: exit (status 74) or error; default: exit"},

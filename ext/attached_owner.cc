@@ -5,11 +5,10 @@
 
 #include "base/os/posix_env.h"
 #include "ext/owner_line.h"
+#include "ext/owner_reads.h"
 #include "server/idle_lines.h"
-#include "server/lease_page.h"
 #include "server/new_owner.h"
 #include "server/rpc/attached_call.h"
-#include "server/rpc/wait_readable.h"
 #include "server/service/ask.h"
 
 namespace ext {
@@ -42,13 +41,9 @@ class RealOwner final : public vfs::Owner {
     HQL_ASSIGN(id, rpc::decode_number(reply));
     return base::DatabaseId(id);
   }
-  Result<base::Index> barrier(const std::string& database, Micros deadline) override {
-    const std::uint32_t timeout = ms_until(deadline);
-    const auto ask = [this, timeout](const rpc::Call& call) { return server::ask_owner(place_, call, timeout); };
-    return rpc::wait_readable(ask, {database}, rpc::kAcknowledged, timeout);
+  Result<Micros> freshen(const std::string& database, const vfs::ReadLevel& level, Micros deadline) override {
+    return reads_.freshen(database, level, deadline);
   }
-  bool is_current(base::DatabaseId db) override { return lease_.is_current(db); }
-  void catch_up(base::DatabaseId db) override { lease_.catch_up(db); }
   base::Status when_recovered(Micros deadline) override {
     const std::uint32_t timeout = ms_until(deadline);
     HQL_TRY(server::ask_owner(place_, {.op = rpc::Op::kWaitIndex, .number = 0, .timeout_ms = timeout}, timeout));
@@ -67,7 +62,7 @@ class RealOwner final : public vfs::Owner {
  private:
   const server::NodePlace place_;
   const Micros commit_timeout_;
-  server::OwnersLease lease_{place_.data_dir};
+  OwnerReads reads_{place_};
 };
 
 }  // namespace

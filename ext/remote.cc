@@ -282,14 +282,16 @@ Status Remote::follow(net::LocalClient& line, const rpc::Call& request, base::By
 Result<Bytes> Remote::ask_on(net::LocalClient& line, std::uint64_t& applied, const rpc::Call& call,
                              std::uint32_t timeout_ms) {
   const bool reads_shared = call.op == rpc::Op::kCacheGet || call.op == rpc::Op::kCacheTtl ||
-                            call.op == rpc::Op::kCounterGet || call.op == rpc::Op::kEntries;
+                            call.op == rpc::Op::kCounterGet || call.op == rpc::Op::kEntries ||
+                            (call.op == rpc::Op::kFreshen && !call.request.empty());
   if (const std::uint64_t seen = seen_; reads_shared && applied < seen) {
     HQL_TRY(server::ask(line, {.op = rpc::Op::kWaitIndex, .number = seen, .timeout_ms = timeout_ms}, timeout_ms));
     applied = seen;
   }
   auto reply = server::ask(line, call, timeout_ms);
-  if (reply && call.op == rpc::Op::kExecute) {
-    applied = std::max(applied, base::Reader(*reply).u64());  // the reply begins with the index of the write
+  if (reply && (call.op == rpc::Op::kExecute || call.op == rpc::Op::kBarrier)) {
+    applied =
+        std::max(applied, base::Reader(*reply).u64());  // the reply begins with an index that the node has applied
     notice(applied);
   }
   return reply;

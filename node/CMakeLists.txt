@@ -9,10 +9,11 @@ hql_library(node
     config/config.cc config/config_file.cc config/config_keys.cc config/config_text.cc config/config_value.cc config/config_variables.cc
     config/hiqlite_keys.cc
     forward/command_batch.cc forward/earlier_commands.cc forward/execution.cc forward/first_page.cc forward/forward.cc forward/statements.cc
+    read/acknowledgements.cc read/freshness.cc read/lease_holders.cc read/lease_message.cc read/read_lease.cc
     snapshot/catchup.cc snapshot/copy.cc snapshot/copy_fetch.cc snapshot/copy_server.cc snapshot/page_spool.cc
     storage/ahead.cc storage/data_dir.cc storage/disk_room.cc storage/format1.cc storage/held_data.cc storage/identity.cc storage/log_budget.cc
     storage/listed.cc
     storage/meta.cc storage/meta_store.cc storage/migration.cc storage/recovery.cc storage/scrub.cc storage/shared_file.cc storage/upkeep.cc
     write/chain_turns.cc write/lease.cc write/lease_desk.cc write/lease_exchange.cc write/lease_frames.cc write/origins.cc write/proposal.cc
-    write/read_lease.cc write/stuck_writers.cc
+    write/stuck_writers.cc
   DEPS base raft wal pages cache kv)

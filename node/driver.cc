@@ -74,6 +74,7 @@ Result<base::LogId> Driver::propose(base::SharedBytes payload, raft::Proposal na
 
 void Driver::take(raft::Ready ready) {
   for (const raft::Message& message : ready.messages) hooks_.send(message);
+  if (hooks_.sent) hooks_.sent();
   static_cast<void>(HQL_FAULT_POINT("driver.take"));
   if (ready.persist) {
     hooks_.appended(ready.persist->entries);

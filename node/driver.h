@@ -26,6 +26,7 @@ class Driver {
     std::function<void()> flush;                                    // what was sent leaves
     std::function<void(const std::vector<base::Entry>&)> appended;  // before this node acknowledges or counts them
     std::function<void(base::Entry)> committed;                     // in order, with payload
+    std::function<void()> sent;  // the messages of one output of the core; what is sent now leaves with them
     std::function<void(const raft::ReadResult&)> read;
     std::function<void()> status_changed;
     std::function<void()> copy_needed;               // the leader's log no longer has what this node lacks

@@ -23,6 +23,8 @@ class Hub {
   // Connections wait for write leases that this node does not have; a lease may be due to be given back (node/write/lease.h).
   virtual void lease_missing() = 0;
   virtual void lease_due(base::DatabaseId db) = 0;
+  // This node has a read lease, or has it for longer (node/read/read_lease.h).
+  virtual void read_lease_renewed() = 0;
   // This node has not caught up since its start, or has fallen behind (node/health.h).
   [[nodiscard]] virtual bool lags() const = 0;
   // Why nothing can be written here now, for people.

@@ -68,9 +68,10 @@ struct BlockedStatus {
 };
 
 struct NodeStatus {
-  std::string state = "starting";   // docs/reference/status.md, "States"
-  std::string state_reason;         // for people: why a node that has a leader is not healthy
-  std::optional<base::Micros> lag;  // Health::lag()
+  std::string state = "starting";          // docs/reference/status.md, "States"
+  std::string state_reason;                // for people: why a node that has a leader is not healthy
+  std::optional<base::Micros> lag;         // Health::lag()
+  std::string read_lease = "unavailable";  // ReadLease::state()
   base::NodeId node_id;
   base::Incarnation incarnation;
   std::uint64_t cluster_id = 0;
@@ -261,8 +262,6 @@ class Node : public vfs::OwnerGate, public base::TransportHandler {
   // Says for people what is done and what may be lost; kExplain changes nothing. kMisuse: not the time, or not the node, to do this.
   virtual void force_bootstrap(Force how, std::function<void(base::Result<std::string>)> done) = 0;
 
-  // The node keeps `page` up to date from now on. It shares the page with the caller.
-  virtual void share_lease_page(const std::shared_ptr<vfs::LeasePage>& page) = 0;
   // Any thread, a consistent copy.
   virtual NodeStatus status() = 0;
   // The store that needs no leader (node/key_values.h). After attach(), any thread.
@@ -271,6 +270,8 @@ class Node : public vfs::OwnerGate, public base::TransportHandler {
   virtual std::vector<DatabaseStatus> databases(base::DatabaseId after, std::size_t max) = 0;
   // The shared state as applied here, for reading, from any thread and for as long as the pointer is kept.
   virtual std::shared_ptr<cache::State> shared() = 0;
+  // The last log entry whose effect this node has decided. Its databases may still lack it. Any thread.
+  virtual base::Index decided() = 0;
   // What replicated time (R17) is about now. The state itself knows only the time of the last entry. Any thread.
   virtual base::Micros replicated_now() = 0;
   virtual std::vector<Event> events(std::uint64_t since) = 0;

@@ -1,5 +1,6 @@
 // The public calls and vfs::Gate: any thread, posted to the loop lane, whose parts do the work.
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "node/node_impl.h"
@@ -17,7 +18,36 @@ using vfs::Outcome;
 
 Outcome not_applied(base::Error error) { return {vfs::OutcomeKind::kNotApplied, {}, std::move(error)}; }
 
+// The last entry that an answer reports as committed; nothing: it reports no write as done. An answer without an entry of its own
+// may be the repeat of an earlier request, so it waits for everything that is decided.
+template <class T>
+std::optional<Index> reported_by(const Result<T>& answer, Index decided) {
+  return answer ? std::optional(decided) : std::nullopt;
+}
+std::optional<Index> reported_by(const Result<ExecuteReply>& answer, Index decided) {
+  // After kFenced an attached process looks for the answer of an earlier attempt (ext/owner_writes.cc).
+  if (!answer) return answer.error().code == Code::kFenced ? std::optional(decided) : std::nullopt;
+  return answer->committed.index ? std::min(answer->committed.index, decided) : decided;
+}
+
 }  // namespace
+
+template <class Answer>
+std::function<void(Answer)> NodeImpl::acknowledging(std::function<void(Answer)> done) {
+  rooms_->acknowledgements.watch();
+  return [this, done = std::move(done)](Answer answer) {
+    const std::optional<Index> index = reported_by(answer, rooms_->databases.ledger().at().index);
+    if (!index || is_visible(*index)) return done(std::move(answer));
+    rooms_->acknowledgements.when_visible(*index,
+                                          [done, answer = std::move(answer)]() mutable { done(std::move(answer)); });
+  };
+}
+
+void NodeImpl::when_visible(Index index, base::Task done) {
+  site_.post_and_help([this, index, done = std::move(done)]() mutable {
+    rooms_->acknowledgements.when_visible(index, std::move(done));
+  });
+}
 
 void NodeImpl::acquire_lease(DatabaseId db, std::function<void(Result<vfs::Grant>)> done) {
   // A little earlier than the caller gives up by itself, so that it hears the reason.
@@ -46,7 +76,8 @@ void NodeImpl::submit(vfs::Submission submission, std::function<void(Outcome)> d
       return proposal.done(not_applied(
           base::make_error(Code::kLeaseLost, "its batch was taken in an earlier term; it was not applied")));
     if (proposal.of_executor) return rooms_->lease_exchange.propose(std::move(proposal));  // its requests were paced
-    const auto paced_one = std::make_shared<Proposal>(std::move(proposal));                // begun or refused
+    rooms_->acknowledgements.watch();
+    const auto paced_one = std::make_shared<Proposal>(std::move(proposal));  // begun or refused
     paced(
         database_rate_, paced_one->deadline,
         [this, paced_one] { rooms_->lease_exchange.propose(std::move(*paced_one)); },
@@ -89,7 +120,7 @@ void NodeImpl::create_database(pages::CreateDatabase create, Micros deadline,
         base::make_error(Code::kTooLarge, "database " + create.name + " is too large to be created in one log entry"));
   site_.post_and_help(
       [this, create = std::move(create), payload = std::move(payload), deadline, done = std::move(done)]() mutable {
-        rooms_->leader_requests.create(std::move(create), std::move(payload), deadline, std::move(done));
+        rooms_->leader_requests.create(std::move(create), std::move(payload), deadline, acknowledging(std::move(done)));
       });
 }
 
@@ -97,7 +128,7 @@ void NodeImpl::drop_database(const std::string& name, Micros deadline, std::func
   if (const Status valid = pages::valid_database_name(name); !valid)
     return site_.post([error = valid.error(), done = std::move(done)] { done(error); });
   site_.post_and_help([this, name, deadline, done = std::move(done)]() mutable {
-    rooms_->leader_requests.drop(name, deadline, std::move(done));
+    rooms_->leader_requests.drop(name, deadline, acknowledging(std::move(done)));
   });
 }
 
@@ -136,7 +167,7 @@ void NodeImpl::execute(const std::string& database, base::Bytes body, Micros dea
   site_.post_and_help([this, database, body = std::move(body), deadline, waits, done = std::move(done)]() mutable {
     if (site_.life.end()) return done(*site_.life.end());
     auto begin = [this, database, body = std::move(body), deadline, done]() mutable {
-      rooms_->statements.begin(database, std::move(body), deadline, std::move(done));
+      rooms_->statements.begin(database, std::move(body), deadline, acknowledging(std::move(done)));
     };
     if (!waits) return paced(database_rate_, deadline, std::move(begin), done);
     door_.wait(deadline, [this, deadline, begin = std::move(begin), done](const Status& passed) {
@@ -163,7 +194,7 @@ void NodeImpl::apply_reserved(cache::Command command, CommandTicket ticket, Micr
 
 void NodeImpl::find_command(CommandTicket ticket, Micros deadline, FoundCommand done) {
   site_.post_and_help([this, ticket, deadline, done = std::move(done)]() mutable {
-    rooms_->statements.find(ticket, deadline, std::move(done));
+    rooms_->statements.find(ticket, deadline, acknowledging(std::move(done)));
   });
 }
 
@@ -172,10 +203,10 @@ void NodeImpl::begin_command(cache::Command command, std::optional<CommandTicket
   if (const Status valid = cache::check(command); !valid)
     return site_.post([error = valid.error(), done = std::move(done)] { done(error); });
   site_.post_and_help([this, command = std::move(command), ticket, deadline, done = std::move(done)]() mutable {
-    const auto answer = [done](const Result<ExecuteReply>& reply) {
+    const auto answer = acknowledging<Result<ExecuteReply>>([done](const Result<ExecuteReply>& reply) {
       if (reply) return done(reply->applied);
       done(reply.error());
-    };
+    });
     auto begin = [this, command = std::move(command), ticket, deadline, answer] {
       if (ticket) return rooms_->statements.begin(command, *ticket, deadline, answer);
       rooms_->statements.begin(command, deadline, answer);
@@ -262,31 +293,12 @@ void NodeImpl::barrier(Micros deadline, std::function<void(Result<Index>)> done)
       [this, deadline, done = std::move(done)]() mutable { rooms_->reads.barrier(deadline, std::move(done)); });
 }
 
-// What a barrier has shown counts from the moment it was asked for. So bounded reads need one message each `age_max`, however many they are.
-// While a database lacks something, every read asks.
-void NodeImpl::freshen(const std::string& database, Micros age_max, Micros deadline, std::function<void(Status)> done) {
-  const Micros asked = now();
-  const Micros known = fresh_at_.load();
-  if (known != 0 && age_max > 0 && asked - known <= age_max) return done(base::ok());
-  barrier(deadline, [this, database, asked, deadline, done = std::move(done)](const Result<Index>& index) {
-    if (!index) return done(index.error());
-    const Databases& databases = rooms_->databases;
-    if (databases.applying().applied() < *index || databases.stopped_before({}, *index) != nullptr)
-      return rooms_->reads.wait_readable(database, *index, deadline, done);
-    if (fresh_at_.load() < asked) fresh_at_.store(asked);
-    done(base::ok());
+void NodeImpl::freshen(const std::string& database, const vfs::ReadLevel& level, Micros deadline,
+                       std::function<void(Status)> done) {
+  if (fresh_for(level) > 0) return done(base::ok());
+  site_.post_and_help([this, database, level, deadline, done = std::move(done)]() mutable {
+    rooms_->freshness.freshen(database, level, deadline, std::move(done));
   });
-}
-
-void NodeImpl::when_current(DatabaseId db, std::function<void()> done) {
-  site_.post_and_help([this, db, done = std::move(done)]() mutable {
-    if (site_.life.over()) return done();
-    rooms_->read_lease.when_current(db, std::move(done));
-  });
-}
-
-void NodeImpl::share_lease_page(const std::shared_ptr<vfs::LeasePage>& page) {
-  site_.post([this, page] { rooms_->read_lease.share(page); });
 }
 
 void NodeImpl::wait_healthy(Micros deadline, std::function<void(Status)> done) {

@@ -54,7 +54,7 @@ Status NodeImpl::attach(pages::ImageFactory& images, ExecutorFactory& executors,
     return !log.entries.empty() || log.floor.index > base::Index{};
   };
   if (!holds_entry() && site_.config.embedded() && !data_dir_.held && !opened.damage)
-    HQL_TRY(form_alone(site_.config, *data_dir_.meta_file, meta, opened));
+    HQL_TRY(form_alone(site_, *data_dir_.meta_file, meta, opened));
   HQL_TRY(begin_copied_log(meta, opened));
   // R12: a log of which damage has left nothing is not an empty one. Its node belongs, and follows, and is no voter before its log is as long again.
   const bool emptied = opened.damage && opened.damage->last_known.index > base::Index{} && meta.cluster;
@@ -127,12 +127,10 @@ Driver::Hooks NodeImpl::driver_hooks() {
     if (transport_ != nullptr) transport_->flush();
   };
   hooks.committed = [this](const base::Entry& entry) { on_committed(entry); };
-  hooks.read = [this](const raft::ReadResult& result) {
-    rooms_->reads.on_result(result);
-    rooms_->read_lease.on_result(result);
-  };
+  hooks.sent = [this] { rooms_->lease_holders.update(); };
+  hooks.read = [this](const raft::ReadResult& result) { rooms_->reads.on_result(result); };
   hooks.appended = [this](const std::vector<base::Entry>& entries) {
-    rooms_->read_lease.appended(entries);
+    if (!entries.empty()) rooms_->lease_holders.appended(entries.back().id.index);
     note_requesters(entries);
   };
   hooks.status_changed = [this] { role_changed(); };
@@ -214,10 +212,15 @@ void NodeImpl::tick_core() {
   const Micros elapsed = driver.mark_tick();
   if (!driver.has_core()) return;
   const Micros since = driver.in_flight_since();
-  const bool stalled = since != 0 && now() - since > site_.config.election_timeout_ms * base::kMillisecond / 2;
+  const bool stalled = since != 0 && now() - since > site_.config.peer_timeout() / 2;
+  const bool transferred = driver.core().transfers();
   driver.core().disk_stalled(stalled);
   driver.core().disk_full(rooms_->board.disk_full());
   driver.core().tick(elapsed);
+  if (!transferred && driver.core().transfers())
+    site_.events.add("leader", stalled ? "transferring leadership: a write to the log has taken " +
+                                             std::to_string((now() - since) / base::kMillisecond) + " ms so far"
+                                       : "transferring leadership: the disk is full");
   driver.pump();
 }
 
@@ -247,6 +250,7 @@ void NodeImpl::on_committed(const base::Entry& entry) {
   const bool configures = entry.kind == base::EntryKind::kConfig;
   if (configures) rooms_->members.committed(entry);
   if (configures && !rooms_->formats.adopt()) return;
+  rooms_->acknowledgements.follow_cluster();
   // Decided before damage took it from the log (R12), and here again: only who the members were was not known any more.
   const base::LogId last = databases.ledger().at();
   if (entry.id.index <= last.index) return;
@@ -277,6 +281,7 @@ void NodeImpl::on_committed(const base::Entry& entry) {
 void NodeImpl::role_changed() {
   if (!rooms_->driver.has_core() || site_.life.over()) return;
   rooms_->leadership.changed();
+  rooms_->read_lease.role_changed();
   try_lead();
   rooms_->lease_exchange.leader_changed();
   rooms_->statements.leader_changed();
@@ -286,6 +291,7 @@ void NodeImpl::role_changed() {
 
 void NodeImpl::try_lead() {
   if (!rooms_->leadership.try_begin()) return;
+  rooms_->formats.raise();
   rooms_->lease_exchange.leader_changed();
   rooms_->statements.leader_changed();
   settle();
@@ -301,8 +307,11 @@ void NodeImpl::progressed() {
 
 // Whoever waits for something that may have happened now is answered.
 void NodeImpl::settle() {
-  rooms_->reads.settle();
+  rooms_->acknowledgements.follow_cluster();
   rooms_->read_lease.update();
+  rooms_->lease_holders.update();
+  rooms_->reads.settle();
+  rooms_->freshness.update();
   rooms_->leader_requests.settle();
   rooms_->health.settle();
   rooms_->board.settle();
@@ -316,6 +325,7 @@ void NodeImpl::check_invariants() const {
 
 // Node::open() makes no other kind of node.
 void check_invariants(const Node& node) { static_cast<const NodeImpl&>(node).check_invariants(); }
+Micros read_lease_left(const Node& node) { return static_cast<const NodeImpl&>(node).read_lease_left(); }
 
 // --- the end -----------------------------------------------------------------------------------------------------------------
 
@@ -369,7 +379,7 @@ void NodeImpl::serve_no_more(const Error& why) {
   rooms_->inboxes.abandon(why);
   rooms_->key_values.abandon(why);
   rooms_->reads.abandon_waits(why);
-  rooms_->read_lease.update();
+  rooms_->freshness.update();
   rooms_->board.abandon(why);
   rooms_->reads.abandon_indexes(why);
   rooms_->catchup.cancel();
@@ -379,7 +389,11 @@ void NodeImpl::serve_no_more(const Error& why) {
 
 void NodeImpl::stop(std::function<void()> done) {
   site_.post([this, done = std::move(done)]() mutable {
-    if (rooms_) return rooms_->shutdown.begin(std::move(done));
+    // The answers to committed writes need the loop's timers.
+    if (rooms_)
+      return rooms_->shutdown.begin([this, done = std::move(done)] {
+        if (done) rooms_->acknowledgements.when_idle(done);
+      });
     site_.life.stopped();  // attach() was never called, or failed at once
     if (done) done();
   });

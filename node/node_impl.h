@@ -1,7 +1,6 @@
 // NodeImpl: the node (node/node.h): joins its parts (node/rooms.h) and gives each of them its turn. Private to node/.
 #pragma once
 
-#include <atomic>
 #include <memory>
 #include <string>
 #include <vector>
@@ -79,6 +78,7 @@ class NodeImpl final : public Node, public Hub {
   std::vector<DatabaseStatus> databases(base::DatabaseId after, std::size_t max) override;
   std::shared_ptr<cache::State> shared() override { return rooms_->databases.shared_for_readers(); }
   base::Micros replicated_now() override { return rooms_->databases.replicated_now(); }
+  base::Index decided() override { return rooms_->databases.committed(); }
   base::Index applied() override { return rooms_->databases.applied(); }
   std::vector<Event> events(std::uint64_t since) override { return site_.events.since(since); }
   void tell_vitals(const std::string& word) override;
@@ -89,7 +89,9 @@ class NodeImpl final : public Node, public Hub {
   std::optional<base::DatabaseId> database_id(const std::string& name) override;
   void lane_failed(const std::string& lane, const std::string& what) noexcept override;
   void peer_trouble(const base::Error& why) override;
-  void check_invariants() const;  // node/invariants.h
+  // node/invariants.h
+  void check_invariants() const;
+  [[nodiscard]] base::Micros read_lease_left() const { return rooms_ ? rooms_->read_lease.left() : 0; }
 
   // vfs::OwnerGate, any thread.
   base::Status still_alive() override { return site_.life.still_alive(); }
@@ -106,11 +108,11 @@ class NodeImpl final : public Node, public Hub {
   void create_database(pages::CreateDatabase create, base::Micros deadline,
                        std::function<void(base::Result<base::DatabaseId>)> done) override;
   void barrier(base::Micros deadline, std::function<void(base::Result<base::Index>)> done) override;
-  void freshen(const std::string& database, base::Micros age_max, base::Micros deadline,
+  base::Micros fresh_for(const vfs::ReadLevel& level) override { return rooms_->freshness.fresh_for(level); }
+  void freshen(const std::string& database, const vfs::ReadLevel& level, base::Micros deadline,
                std::function<void(base::Status)> done) override;
-  bool is_current(base::DatabaseId db) override { return rooms_->read_lease.is_current(db); }
-  void when_current(base::DatabaseId db, std::function<void()> done) override;
-  void share_lease_page(const std::shared_ptr<vfs::LeasePage>& page) override;
+  bool is_visible(base::Index index) override { return rooms_->acknowledgements.is_visible(index); }
+  void when_visible(base::Index index, base::Task done) override;
   void when_recovered(const std::string& database, base::Micros deadline,
                       std::function<void(base::Status)> done) override;
   void hold_log(std::function<void(base::Status)> held) override;
@@ -138,6 +140,7 @@ class NodeImpl final : public Node, public Hub {
   void progressed() override;
   void lease_missing() override { rooms_->lease_exchange.ask(); }
   void lease_due(base::DatabaseId db) override { rooms_->lease_exchange.review(db); }
+  void read_lease_renewed() override { rooms_->freshness.update(); }
   bool lags() const override { return rooms_->health.lags(); }
   base::Error unavailable() const override;
 
@@ -150,6 +153,10 @@ class NodeImpl final : public Node, public Hub {
   void check_members();
   void on_committed(const base::Entry& entry);
   void on_raft(const Peer& from, const Frame& frame);
+  void on_read_lease(const Peer& from, const Frame& frame);
+  // `done`, held back until no node can read without the write that it reports. On the loop lane, when the write begins.
+  template <class Answer>
+  std::function<void(Answer)> acknowledging(std::function<void(Answer)> done);
   void note_requesters(const std::vector<base::Entry>& entries);
   void try_lead();
   void settle();
@@ -163,8 +170,7 @@ class NodeImpl final : public Node, public Hub {
   DataDir data_dir_;
   Site site_;
   base::Transport* transport_ = nullptr;
-  std::unique_ptr<Rooms> rooms_;           // from attach() on
-  std::atomic<base::Micros> fresh_at_{0};  // everything that was acknowledged before this time is in all databases here
+  std::unique_ptr<Rooms> rooms_;  // from attach() on
   Door door_;
   PeerVitals vitals_;
   RateLimit database_rate_;

@@ -52,6 +52,7 @@ void NodeImpl::on_down(base::NodeId peer) {
   rooms_->copies.peer_down(peer);
   rooms_->catchup.peer_down(peer);
   rooms_->lease_exchange.peer_down(member);
+  rooms_->lease_holders.peer_down(member);
   rooms_->bootstrap.peer_down(peer);
   rooms_->key_values.peer_down(peer);
   rooms_->formation.run();
@@ -124,10 +125,25 @@ void NodeImpl::on_frame(base::NodeId from, base::Channel, base::ByteView bytes) 
       return rooms_->lease_exchange.on_refusal(peer, *frame);
     case FrameKind::kKeyValues:
       return rooms_->key_values.on_frame(peer, *frame);
+    case FrameKind::kReadLease:
+      return on_read_lease(peer, *frame);
     case FrameKind::kBootstrap:
     case FrameKind::kAnnouncement:
       return;
   }
+}
+
+void NodeImpl::on_read_lease(const Peer& from, const Frame& frame) {
+  using Kind = ReadLeaseMessage::Kind;
+  const auto message = decode_read_lease_message(frame.body);
+  if (!message) return rooms_->peers.reject(from.member.id, frame);
+  if (message->term != rooms_->driver.core().term()) return;
+  if (message->kind != Kind::kGrant && message->kind != Kind::kVisible)
+    return rooms_->lease_holders.on_message(from.member, *message);
+  if (from.member != rooms_->driver.core().leader()) return;
+  if (message->kind == Kind::kGrant) return rooms_->read_lease.on_grant(*message);
+  rooms_->acknowledgements.follow_cluster();
+  rooms_->acknowledgements.raise(message->index);
 }
 
 // Called inside Driver::pump().

@@ -17,7 +17,10 @@ Rooms::Rooms(Site& site, Hub& hub, DataDir& dir, Meta known, const Outside& outs
       formation(site, hub, driver, meta, bootstrap, peers, members, dir.opened),
       databases(site, hub, driver, disk_room, outside.images),
       reads(site, hub, driver, databases),
-      read_lease(site, driver, databases),
+      acknowledgements(site, driver, peers, databases),
+      lease_holders(site, driver, meta, peers, databases, reads, acknowledgements),
+      read_lease(site, hub, driver, peers, databases, reads, lease_holders),
+      freshness(site, driver, databases, reads, read_lease),
       statements(site, hub, driver, peers, databases, reads, outside.executors),
       leadership(site, driver, bootstrap, members, databases, statements),
       lease_exchange(site, driver, peers, databases, statements),
@@ -37,7 +40,7 @@ Rooms::Rooms(Site& site, Hub& hub, DataDir& dir, Meta known, const Outside& outs
       upkeep(site, hub, driver, meta, members, databases, reads, shared_file, copies, log_budget, *dir.opened.log),
       shutdown(site, hub, driver, databases, statements, lease_exchange, locks, upkeep, *dir.opened.log),
       health(site, driver, databases, reads, statements),
-      board(site, driver, disk_room, bootstrap, peers, members, databases, statements, catchup, health,
+      board(site, driver, disk_room, bootstrap, peers, members, databases, statements, catchup, health, read_lease,
             *dir.opened.log) {}
 
 }  // namespace node

@@ -19,6 +19,7 @@
 #include "node/inboxes.h"
 #include "node/key_values.h"
 #include "node/lock_keeper.h"
+#include "node/read/freshness.h"
 #include "node/shutdown.h"
 #include "node/site.h"
 #include "node/snapshot/catchup.h"
@@ -33,7 +34,6 @@
 #include "node/storage/upkeep.h"
 #include "node/write/chain_turns.h"
 #include "node/write/lease_exchange.h"
-#include "node/write/read_lease.h"
 #include "node/write/stuck_writers.h"
 
 namespace node {
@@ -57,7 +57,10 @@ struct Rooms {
   Formation formation;
   Databases databases;
   Reads reads;
+  Acknowledgements acknowledgements;
+  LeaseHolders lease_holders;
   ReadLease read_lease;
+  Freshness freshness;
   Statements statements;
   Leadership leadership;
   LeaseExchange lease_exchange;

@@ -1,6 +1,7 @@
 // Site: what every part of a node may use: its lanes and clock, its configuration, who it is, its events, and how far its life has come.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <string>
@@ -26,6 +27,10 @@ class Site {
   void post_and_help(base::Task task) const { parts.loop->post_and_help(std::move(task)); }
   // Names the next transaction or request that begins on this node (R7).
   base::Origin next_origin() { return {self.incarnation, boot, ++sequence_}; }
+  // The newest format to which this node lets its cluster rise.
+  [[nodiscard]] base::Format format_max() const {
+    return static_cast<base::Format>(std::min<int>(parts.format, config.format_max));
+  }
   // "node 2 (host:port)", for people. `address`: of a node that the own configuration does not list.
   [[nodiscard]] std::string node_name(base::NodeId id, std::string address = {}) const;
 

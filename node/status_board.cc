@@ -45,7 +45,7 @@ DatabaseStatus status_of(const ImageRow& row) {
 
 StatusBoard::StatusBoard(Site& site, Driver& driver, const DiskRoom& room, const Bootstrap& bootstrap,
                          const Peers& peers, const Members& members, Databases& databases, const Statements& statements,
-                         const Catchup& catchup, const Health& health, const wal::Log& log)
+                         const Catchup& catchup, const Health& health, const ReadLease& read_lease, const wal::Log& log)
     : site_(site),
       driver_(driver),
       room_(room),
@@ -56,6 +56,7 @@ StatusBoard::StatusBoard(Site& site, Driver& driver, const DiskRoom& room, const
       statements_(statements),
       catchup_(catchup),
       health_(health),
+      read_lease_(read_lease),
       log_(log) {
   base::MutexLock lock(mutex_);
   shown_.node_id = site.self.id;
@@ -200,6 +201,7 @@ void StatusBoard::refresh() {
   next.state = state_word();
   if (const auto reason = reason_of(next.state)) next.state_reason = reason->message;
   next.lag = health_.lag();
+  next.read_lease = read_lease_.state();
   next.format = site_.parts.format;
   next.cluster_format = peers_.cluster_format();
   next.missing = bootstrap_.missing();

@@ -13,6 +13,7 @@
 #include "node/forward/statements.h"
 #include "node/health.h"
 #include "node/node.h"
+#include "node/read/read_lease.h"
 #include "node/snapshot/catchup.h"
 #include "node/storage/disk_room.h"
 #include "wal/log.h"
@@ -23,7 +24,7 @@ class StatusBoard {
  public:
   StatusBoard(Site& site, Driver& driver, const DiskRoom& room, const Bootstrap& bootstrap, const Peers& peers,
               const Members& members, Databases& databases, const Statements& statements, const Catchup& catchup,
-              const Health& health, const wal::Log& log);
+              const Health& health, const ReadLease& read_lease, const wal::Log& log);
 
   // --- loop lane
   void refresh();
@@ -63,6 +64,7 @@ class StatusBoard {
   const Statements& statements_;
   const Catchup& catchup_;
   const Health& health_;
+  const ReadLease& read_lease_;
   const wal::Log& log_;
   std::vector<Waiter> waiters_;
   std::atomic<std::uint64_t> durable_index_{0};

@@ -34,8 +34,7 @@ void Core::State::send_notices() {
   const Index synced = PLANTED_BUG("notice_before_sync") ? log.last().index : log.durable();
   for (auto& [member, peer] : peers) {
     if (peer.awaited <= peer.commit_sent || peer.state != ProgressState::kReplicate) continue;
-    Index index = std::min(peer.awaited, synced);
-    if (!PLANTED_BUG("notice_ignores_read_lease")) index = std::min(index, held_by_lease_holders(member));
+    const Index index = std::min(peer.awaited, synced);
     // An entry before the last configuration is committed already, and had other voters.
     if (index <= peer.commit_sent || index < configuration_index() || !is_majority_with(member)) continue;
     peer.commit_sent = index;  // if the notice is lost, the next heartbeat tells the commit

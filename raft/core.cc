@@ -19,7 +19,7 @@ namespace {
 constexpr std::uint64_t kForwardStream = 0x72656164;  // the purpose of a random stream: "read"
 // Damage to the log may also have taken this node's last vote (R12).
 // A second vote in the same term could elect a second leader.
-// So a node with a damaged log gives no vote for this many election timeouts after its start.
+// So a node with a damaged log gives no vote for this many peer timeouts after its start.
 // A campaign lasts less than two of them: who asked before the restart has won or given up by then.
 constexpr std::uint64_t kQuietElections = 3;
 
@@ -28,6 +28,7 @@ Options checked(Options options) {
   CHECK(options.election_ticks > 0);
   CHECK(options.heartbeat_ticks > 0);
   CHECK(options.append_inflight_max > 0);
+  options.peer_timeout_ticks = std::max(options.peer_timeout_ticks, options.election_ticks);
   return options;
 }
 
@@ -68,8 +69,9 @@ Core::State::State(Options given, Restored restored)
       applied(restored.applied),
       may_vote(restored.may_vote),
       vote_floor(restored.vote_floor) {
-  if (!may_vote) quiet_until = kQuietElections * static_cast<std::uint64_t>(options.election_ticks);
-  forward_context = random.fork(kForwardStream).next() >> 1;  // never reaches the mark of read_lease.cc
+  if (!may_vote) quiet_until = kQuietElections * peer_timeout();
+  forward_context =
+      random.fork(kForwardStream).next() >> 1;  // the upper 16 bits set ask an earlier release for a lease
   hard_handed = hard_durable = hard;
   CHECK(restored.sizes.size() == restored.entries.size());
   configurations.emplace_back(restored.floor.index, std::move(restored.floor_configuration));
@@ -104,7 +106,7 @@ void Core::State::tick(base::Micros elapsed) {
   ++now;
   elapsed = std::max(elapsed, std::exchange(since_tick, 0));
   if (is_leader()) {
-    clock += std::clamp(elapsed, base::Micros{0}, options.election_ticks * options.tick_micros);
+    clock += std::clamp(elapsed, base::Micros{0}, options.peer_timeout_ticks * options.tick_micros);
     tick_leader();
   } else {
     tick_follower();
@@ -269,7 +271,10 @@ base::Result<LogId> Core::propose(base::EntryKind kind, base::SharedBytes payloa
   return state_->propose(kind, std::move(payload), nature);
 }
 void Core::read_index(std::uint64_t context) { state_->read_index(context); }
-void Core::read_lease(std::uint64_t context) { state_->read_lease(context); }
+void Core::read_index_for(Member asker, std::uint64_t context) {
+  CHECK(state_->is_leader());
+  state_->add_read(asker, state_->options.self, context);
+}
 void Core::waits_for(Member member, Index index) { state_->waits_for(member, index); }
 base::Result<LogId> Core::change_configuration(Configuration wanted) {
   return state_->change_configuration(std::move(wanted));
@@ -325,7 +330,6 @@ void Core::peer_down(Member member) {
     state_->transfer_to = {};
     state_->out.status_changed = true;
   }
-  state_->end_read_lease(*peer);
 }
 void Core::peer_up(Member member) {
   Progress* peer = state_->is_leader() ? state_->progress_of(member) : nullptr;

@@ -25,9 +25,6 @@
 
 namespace raft {
 
-// How long a read lease lasts. It is also the longest time for which a silent holder delays commits.
-inline constexpr base::Micros kReadLeaseTime = 400 * base::kMillisecond;
-
 enum class Role : std::uint8_t { kFollower, kPreCandidate, kCandidate, kLeader, kLearner };
 const char* to_string(Role role);
 
@@ -47,6 +44,9 @@ struct Options {
   // Time is counted in ticks. The caller of tick() decides how long one is, and says so in `tick_micros`.
   int election_ticks = 10;  // base; randomized in [election, 2 * election) by `seed`
   int heartbeat_ticks = 1;
+  // How long this node waits for its peers in everything but the heartbeat of a leader: check-quorum, a transfer, a forwarded
+  // read. Repeated campaigns back off to it. At least election_ticks count.
+  int peer_timeout_ticks = 0;
   // Seeds the randomized timeouts; the only source of randomness. Use another seed
   // for each start: it also marks the reads that this node forwards, so that a late
   // answer to a read of an earlier start is not taken for an answer to a new one.
@@ -180,7 +180,7 @@ class Core {
   // --- inputs -------------------------------------------------------------------------------------------------------
   // `elapsed`: the time since the last tick, by the caller's monotonic
   // clock. It is used only for the time of a leader's entries (R17).
-  // At most one election timeout of it counts, so that nothing expires because the leader's process was paused.
+  // At most one peer timeout of it counts, so that nothing expires because the leader's process was paused.
   void tick(base::Micros elapsed);
   // So much has passed since the last tick. Entries get that time, so that a point-in-time recovery can tell them apart.
   void between_ticks(base::Micros elapsed);
@@ -194,10 +194,8 @@ class Core {
   // Asks for a linearizable index. Ready::reads answers with the
   // same `context`. A follower forwards the question to the leader.
   void read_index(std::uint64_t context);
-  // Follower: asks the leader for a read lease (read_lease.cc). Ready::reads answers with the same `context`. After a
-  // grant, each entry that this leader commits within kReadLeaseTime of this call is either at or below the index of
-  // the answer, or in this node's log before it commits. The leader refuses a learner and a member that is far behind.
-  void read_lease(std::uint64_t context);
+  // The same on the leader, for a read that `asker` began in the present term.
+  void read_index_for(Member asker, std::uint64_t context);
   // Leader: somebody on that member waits for the commit of this entry. The member gets a ConditionalCommit if that saves it a
   // round trip (conditional_commit.cc), so it must know that message. Forgotten when the connection is lost.
   void waits_for(Member member, Index index);

@@ -2,13 +2,14 @@
 // (6.2.3, 4.2.3), leadership transfer (3.10), priorities, and the watchdog that moves
 // leadership away from a bad disk. The only place that changes a role. Loop lane.
 #include <algorithm>
+#include <utility>
 
 #include "raft/state.h"
 
 namespace raft {
 
 namespace {
-constexpr std::uint64_t kDiskPauseElections = 10;  // election timeouts between two moves away from a bad disk
+constexpr std::uint64_t kDiskPauseElections = 10;  // peer timeouts between two moves away from a bad disk
 // When the leader has gone, the followers campaign in turn: this many
 // ticks apart, and each this many times before it waits normally again.
 constexpr int kTurnTicks = 3;
@@ -31,13 +32,17 @@ bool Core::State::may_campaign() const {
 
 void Core::State::reset_election_timer() {
   election_elapsed = 0;
+  // With slow disks or a long round trip a campaign may need longer than the timeout. So each failure doubles the timeout.
+  int ticks = options.election_ticks;
+  for (int failed = 1; failed < failed_campaigns && ticks < options.peer_timeout_ticks; ++failed)
+    ticks = std::min(2 * ticks, options.peer_timeout_ticks);
   // A higher priority shortens only the random part. Before the base
   // time has passed, the others still believe in the old leader.
   const int advantage = std::max(0, options.priority - failed_campaigns);
-  const int span = std::max(1, options.election_ticks / (1 + advantage));
-  election_timeout = options.election_ticks + static_cast<int>(random.below(static_cast<std::uint64_t>(span)));
+  const int span = std::max(1, ticks / (1 + advantage));
+  election_timeout = ticks + static_cast<int>(random.below(static_cast<std::uint64_t>(span)));
   if (early_campaigns > 0) election_timeout = std::min(election_timeout, 1 + kTurnTicks * turn);
-  if (disk_full) election_timeout += options.election_ticks;  // let the others campaign first
+  if (disk_full) election_timeout += options.peer_timeout_ticks;  // let the others campaign first
 }
 
 // The leader closed its connection: most likely its process has ended. This only
@@ -47,6 +52,7 @@ void Core::State::leader_left() {
   leader_gone = true;
   early_campaigns = kEarlyCampaigns;
   reset_election_timer();
+  if (turn == 0 && !disk_full) time_out();
 }
 
 // How many followers should campaign before this one: those that hold more of the log, or as much and have a lower id.
@@ -94,13 +100,19 @@ void Core::State::become_follower(Term new_term, Member new_leader) {
 void Core::State::note_leader(Member from) {
   leader_gone = false;
   early_campaigns = 0;
-  if (role != Role::kFollower || leader != from) become_follower(hard.term, from);
+  const bool has_backed_off = std::exchange(failed_campaigns, 0) > 1 && election_timeout >= 2 * options.election_ticks;
+  if (role != Role::kFollower || leader != from)
+    become_follower(hard.term, from);
+  else if (has_backed_off)
+    reset_election_timer();
   election_elapsed = 0;
-  failed_campaigns = 0;
 }
 
 void Core::State::tick_follower() {
-  if (++election_elapsed < election_timeout) return;
+  if (++election_elapsed >= election_timeout) time_out();
+}
+
+void Core::State::time_out() {
   if (leader) {
     leader = {};
     fail_forwarded_reads();
@@ -189,6 +201,9 @@ void Core::State::handle(const Message& message, const VoteRequest& request) {
   const bool fresh = request.last >= log.last() && (may_vote || request.last >= vote_floor) && now >= quiet_until;
   if (request.pre) {
     const bool granted = message.term > hard.term && fresh && !sticky;
+    // Two nodes campaign at the same moment, and would split the votes. The one with the shorter log or the higher id yields.
+    if (granted && role == Role::kPreCandidate && (request.last > log.last() || message.from < options.self))
+      become_follower(hard.term, {});
     // The leader has gone, and this log is longer than that of the node that asks. So campaign at the next tick.
     if (early_campaigns > 0 && request.last < log.last())
       election_timeout = std::min(election_timeout, election_elapsed + 1);
@@ -222,29 +237,25 @@ void Core::State::handle(const Message&, const TimeoutNow&) {
   if (may_campaign() && !disk_full) campaign(true);
 }
 
-bool Core::State::heard_lately(const Progress& peer) const {
-  return !peer.down && now - peer.heard < static_cast<std::uint64_t>(options.election_ticks);
-}
+bool Core::State::heard_lately(const Progress& peer) const { return !peer.down && now - peer.heard < peer_timeout(); }
 
 void Core::State::tick_leader() {
-  const auto election = static_cast<std::uint64_t>(options.election_ticks);
   const std::uint64_t heard = quorum_value([&](Member member) {
     if (member == options.self) return now;
     const Progress* peer = progress_of(member);
     return peer ? peer->heard : 0;
   });
-  if (now - heard >= election) return become_follower(hard.term, {});  // check-quorum
-  if (transfer_to && now - transfer_started >= election) {
+  if (now - heard >= peer_timeout()) return become_follower(hard.term, {});  // check-quorum
+  if (transfer_to && now - transfer_started >= peer_timeout()) {
     transfer_to = {};
     out.status_changed = true;
   }
   for (auto peer = peers.begin(); peer != peers.end();) {
-    const bool gone = peer->second.departing && now - peer->second.departed >= 2 * election;
+    const bool gone = peer->second.departing && now - peer->second.departed >= 2 * peer_timeout();
     peer = gone ? peers.erase(peer) : std::next(peer);
   }
   if (++heartbeat_elapsed >= options.heartbeat_ticks) broadcast_heartbeat();
   watch_disk();
-  expire_read_leases();
 }
 
 Member Core::State::best_successor() const {
@@ -319,7 +330,7 @@ void Core::State::step_down_removed() {
 bool Core::State::can_leave_disk() const {
   if (!is_leader()) return false;
   if (transfer_to) return true;
-  const auto pause = kDiskPauseElections * static_cast<std::uint64_t>(options.election_ticks);
+  const auto pause = kDiskPauseElections * peer_timeout();
   if (disk_left && now - *disk_left < pause) return false;
   return static_cast<bool>(best_successor());  // otherwise no other voter has a better disk
 }

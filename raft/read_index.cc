@@ -3,12 +3,14 @@
 // A round is a heartbeat with a new number. When a majority has echoed
 // the number, the leader was still the leader when the round began.
 // Reads that arrive while a round is running share the next
-// one. A follower forwards its reads to the leader.
+// one. A follower forwards its reads to the leader. If the two are a majority, no round is needed: both were in this term
+// after the read had begun, so no later leader had been elected then.
 //
 // A follower may have acknowledged more than the leader has committed (conditional_commit.cc). So the index covers every
 // conditional commit that was sent, and the answer waits until that index is committed here. Loop lane.
 #include <algorithm>
 #include <iterator>
+#include <utility>
 
 #include "raft/state.h"
 
@@ -20,7 +22,7 @@ constexpr std::size_t kReadsMax = 65536;
 }  // namespace
 
 void Core::State::read_index(std::uint64_t context) {
-  if (is_leader()) return add_read(options.self, context);
+  if (is_leader()) return add_read(options.self, options.self, context);
   if (!leader || forwarded_reads.size() >= kReadsMax) {
     out.reads.push_back({context, false, {}});
     return;
@@ -29,9 +31,14 @@ void Core::State::read_index(std::uint64_t context) {
   send(leader, ReadRequest{forward_context});
 }
 
-void Core::State::add_read(Member from, std::uint64_t context) {
-  if (led_reads.size() >= kReadsMax) return answer_read(from, context, false, {});
-  led_reads.push_back({from, context, {}, 0});
+void Core::State::add_read(Member asker, Member answer_to, std::uint64_t context) {
+  if (led_reads.size() + confirmed_reads.size() >= kReadsMax) return answer_read(answer_to, context, false, {});
+  const bool confirmed = is_majority_with(asker) || PLANTED_BUG("shortcut_without_majority");
+  if (own_term_committed && ((asker != options.self && confirmed) || PLANTED_BUG("lease_without_quorum"))) {
+    confirmed_reads.push_back({answer_to, context, PLANTED_BUG("read_ignores_notice") ? commit : maybe_committed(), 0});
+    return answer_reads();
+  }
+  led_reads.push_back({answer_to, context, {}, 0});
   start_read_round();
 }
 
@@ -67,6 +74,8 @@ void Core::State::round_echoed() {
 }
 
 void Core::State::answer_reads() {
+  for (; !confirmed_reads.empty() && confirmed_reads.front().index <= commit; confirmed_reads.pop_front())
+    answer_read(confirmed_reads.front().from, confirmed_reads.front().context, true, confirmed_reads.front().index);
   bool answered = false;
   while (!led_reads.empty()) {
     const LedRead read = led_reads.front();
@@ -86,8 +95,8 @@ void Core::State::answer_read(Member from, std::uint64_t context, bool ok, Index
 }
 
 void Core::State::fail_led_reads() {
-  for (const LedRead& read : led_reads) answer_read(read.from, read.context, false, {});
-  led_reads.clear();
+  for (auto* const reads : {&confirmed_reads, &led_reads})
+    for (const LedRead& read : std::exchange(*reads, {})) answer_read(read.from, read.context, false, {});
 }
 
 void Core::State::fail_forwarded_reads() {
@@ -99,7 +108,7 @@ void Core::State::fail_forwarded_reads() {
 void Core::State::tick_reads() {
   while (!forwarded_reads.empty()) {
     const auto oldest = forwarded_reads.begin();
-    if (now - oldest->second.begun < static_cast<std::uint64_t>(options.election_ticks)) return;
+    if (now - oldest->second.begun < peer_timeout()) return;
     out.reads.push_back({oldest->second.context, false, {}});
     forwarded_reads.erase(oldest);
   }
@@ -107,8 +116,7 @@ void Core::State::tick_reads() {
 
 void Core::State::handle(const Message& message, const ReadRequest& request) {
   if (!is_leader()) return send(message.from, ReadReply{request.context, false, {}});
-  if (asks_for_lease(request)) return grant_read_lease(message.from, request);
-  add_read(message.from, request.context);
+  add_read(message.from, message.from, request.context);
 }
 
 void Core::State::handle(const Message& message, const ReadReply& reply) {

@@ -248,7 +248,7 @@ void Core::State::maybe_commit() {
     const Progress* peer = progress_of(member);
     return peer ? peer->match.value : 0;
   });
-  const Index index = std::min(Index(reached), held_by_lease_holders());
+  const Index index(reached);
   // An entry of an earlier term is committed only together with a later entry of this term (5.4.2, figure 8).
   if (index <= commit || !commit_fits(index)) return;
   commit_to(index);

@@ -5,7 +5,6 @@
 // - conditional_commit.cc: commits that a follower finds out by itself
 // - membership.cc: the configuration
 // - read_index.cc: reads
-// - read_lease.cc: read leases
 // - snapshot.cc: snapshots
 // - ready.cc: output
 //
@@ -42,6 +41,7 @@ struct Core::State {
   void send_in_term(Member to, Term term, Body body);
   void send_durable(Member to, Body body);
   bool is_leader() const { return role == Role::kLeader; }
+  std::uint64_t peer_timeout() const { return static_cast<std::uint64_t>(options.peer_timeout_ticks); }
   // Leader: appends an entry of its own term.
   LogId append_own(base::EntryKind kind, base::SharedBytes payload);
   void append(base::Entry entry, std::size_t size);
@@ -62,6 +62,7 @@ struct Core::State {
   void handle(const Message& message, const VoteReply& reply);
   void handle(const Message& message, const TimeoutNow& order);
   void tick_follower();
+  void time_out();
   void tick_leader();
   void reset_election_timer();
   void leader_left();
@@ -106,14 +107,6 @@ struct Core::State {
   void commit_conditionally();
   Index maybe_committed() const { return std::max(commit, noticed); }
 
-  // --- read_lease.cc -------------------------------------------------------------------------------------------------
-  static bool asks_for_lease(const ReadRequest& request);
-  void read_lease(std::uint64_t context);
-  void grant_read_lease(Member member, const ReadRequest& request);
-  Index held_by_lease_holders(Member but = {}) const;
-  void end_read_lease(Progress& peer);
-  void expire_read_leases();
-
   // --- membership.cc ---------------------------------------------------------------------------------------------------
   const Configuration& configuration() const { return configurations.back().second; }
   Index configuration_index() const { return configurations.back().first; }
@@ -130,7 +123,7 @@ struct Core::State {
 
   // --- read_index.cc -----------------------------------------------------------------------------------------------------
   void read_index(std::uint64_t context);
-  void add_read(Member from, std::uint64_t context);
+  void add_read(Member asker, Member answer_to, std::uint64_t context);
   void start_read_round();
   void round_echoed();
   void answer_reads();
@@ -234,7 +227,8 @@ struct Core::State {
     Index index;
     std::uint64_t round;  // 0: not begun
   };
-  std::deque<LedRead> led_reads;  // in order; those of begun rounds first
+  std::deque<LedRead> led_reads;        // in order; those of begun rounds first
+  std::deque<LedRead> confirmed_reads;  // they need no round, and wait for the commit of their index
   struct ForwardedRead {
     std::uint64_t context;  // the caller's
     std::uint64_t begun;    // tick

@@ -1,7 +1,7 @@
 # A node with its real parts, and all that it offers. The layers inside this folder: ARCHITECTURE 3.
 hql_library(server
   SOURCES
-    api_server.cc idle_lines.cc lease_page.cc mark.cc new_owner.cc owned_node.cc
+    api_server.cc idle_lines.cc mark.cc new_owner.cc owned_node.cc
     service/answers.cc service/ask.cc service/attached_wal_writers.cc service/attached_writers.cc service/find_commit.cc
     service/kv_put.cc service/remote_service.cc service/service.cc
     service/shared_service.cc service/status_json.cc

@@ -88,6 +88,18 @@ base::Status wait_for_writers(const std::string& data_dir, base::Micros deadline
                               "owner of this node; end that transaction or that process, and start again");
 }
 
+base::Status end_former_read_lease(const std::string& data_dir) {
+  const std::string path = data_dir + "/" + kWriters;
+  std::error_code error;
+  if (std::filesystem::file_size(path, error) == 0 || error) return {};
+  HQL_ASSIGN(fd, open_mark(path, 0));
+  const base::Micros until = 0;
+  const int number = ::pwrite(fd, &until, sizeof until, 0) < 0 ? errno : 0;
+  base::close_tracked(fd);
+  if (number == 0) return {};
+  return base::make_error(base::Code::kIo, "cannot write " + path + ": " + base::errno_text(number));
+}
+
 std::string in_doubt(const std::string& database) { return std::string(kWriters) + "." + database; }
 
 base::Result<std::vector<std::string>> databases_in_doubt(const std::string& data_dir) {

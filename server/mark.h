@@ -6,7 +6,7 @@
 //                        `writers`, and the new owner leaves the database untouched for it (server/service/attached_writers.h).
 //   <data_dir>/users     held as long as a process is attached. An owner that was started for others ends when nobody has it.
 //   <data_dir>/server    held by a `hiqlite serve` that was started for itself, from before it asks for the node. No owner for others starts then.
-// Only `writers` can have content: the page of server/lease_page.h.
+// Only `writers` can have content: the read lease of a node of format 2, which its attached processes map.
 #pragma once
 
 #include <sys/types.h>
@@ -42,6 +42,9 @@ class Mark {
 };
 
 inline constexpr char kWriters[] = "writers";
+// Ends the read lease in kWriters, which may be left from an earlier boot of the machine. The file keeps its size, since a
+// process may have mapped it. kIo, kPermission.
+base::Status end_former_read_lease(const std::string& data_dir);
 inline constexpr char kUsers[] = "users";
 inline constexpr char kServer[] = "server";
 inline constexpr char kOwner[] = "lock";  // server/start/data_dir_lock.h; only for is_marked()

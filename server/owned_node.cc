@@ -277,6 +277,7 @@ Status RealNode::run(node::Config config) {
   ::unlink((data_dir() + "/node.json").c_str());  // left by an owner that was killed
   // R16: processes that were attached to the former owner may still write.
   HQL_TRY(wait_for_writers(data_dir(), base::posix_env().now() + kWritersMax));
+  if (const Status ended = end_former_read_lease(data_dir()); !ended) base::log_warn("node: " + ended.error().message);
   HQL_ASSIGN(opened, node::Node::open(parts, config));
   node_ = std::move(opened);
   if (const auto set = set_access(data_dir(), inputs.readers); !set) {

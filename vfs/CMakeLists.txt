@@ -15,7 +15,7 @@ hql_library(vfs
     shim/capture.cc shim/chain_writer.cc shim/connection_table.cc shim/failed_commit.cc shim/first_pragmas.cc
     shim/held_commit.cc shim/interrupt.cc shim/last_error.cc
     shim/names.cc shim/open_check.cc shim/open_file.cc shim/other_databases.cc shim/postponed_commit.cc
-    shim/read_level.cc shim/read_level_name.cc
+    shim/read_level.cc read_level.cc
     shim/refusals.cc shim/running_statement.cc shim/shim_connection.cc shim/shim_file.cc
     shim/wal_file.cc shim/user_checkpoint.cc
     snapshot/blind_statements.cc snapshot/guard.cc snapshot/private_wal.cc snapshot/read_pin.cc snapshot/snapshot.cc snapshot/write_guess.cc

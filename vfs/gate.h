@@ -2,9 +2,6 @@
 // Only vfs/ waits, with a deadline (R1): each method takes a callback, which is called exactly once, on any lane.
 #pragma once
 
-#include <array>
-#include <atomic>
-#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -16,6 +13,7 @@
 #include "base/result.h"
 #include "pages/tx.h"
 #include "vfs/pipeline_mode.h"
+#include "vfs/read_level.h"
 
 namespace vfs {
 
@@ -54,25 +52,6 @@ struct Submission {
   std::function<void()> sent = {};
 };
 
-// Tells without a message whether a database on this node has every acknowledged transaction (node/write/read_lease.h).
-// The node writes it, any thread reads it. Attached processes map a copy (server/lease_page.h), so the layout is fixed:
-//
-// 0       8           12
-// | until | suspended | pending[1021] |  native byte order
-struct LeasePage {
-  static constexpr std::size_t kSlots = 1021;
-  std::atomic<base::Micros> until{0};       // the rest is valid before this time
-  std::atomic<std::uint32_t> suspended{0};  // not 0: the node cannot find out now, so nobody waits
-  // Transactions of other nodes that are in the log and not published yet. Databases may share a slot.
-  std::array<std::atomic<std::uint32_t>, kSlots> pending{};
-
-  [[nodiscard]] static std::size_t slot_of(base::DatabaseId db) { return db.value % kSlots; }
-  [[nodiscard]] bool is_current(base::DatabaseId db, base::Micros now) const {
-    return now < until.load() && (pending[slot_of(db)].load() == 0 || suspended.load() != 0);
-  }
-};
-static_assert(sizeof(LeasePage) == 4096);
-
 // What every connection needs. The node implements it, and so does a process that is attached to one (vfs/process/attached.h).
 class Gate {
  public:
@@ -85,15 +64,14 @@ class Gate {
   // database of this name exists, that is a success too, with its id.
   virtual void create_database(pages::CreateDatabase create, base::Micros deadline,
                                std::function<void(base::Result<base::DatabaseId>)> done) = 0;
-  // Waits until everything that was acknowledged anywhere `age_max` ago can be read in that database here; 0: until now.
-  // A database that has stopped is waited for until its repair. kNoQuorum, kTimeout. If that is known already, `done` is called inside the call.
-  virtual void freshen(const std::string& database, base::Micros age_max, base::Micros deadline,
+  // For how long reads of any database may begin at this level without freshen(); 0 or less: not now. It only reads memory and
+  // the clock, and it counts as a use of the node's read lease. Any thread.
+  virtual base::Micros fresh_for(const ReadLevel& level) = 0;
+  // Waits until that database can be read at this level. A database that has stopped is waited for until its repair. kNoQuorum,
+  // kTimeout. If nothing is to wait for, `done` is called inside the call.
+  // The level `local` is for an explicit transaction. It waits as for `current` if that is cheap, and never fails.
+  virtual void freshen(const std::string& database, const ReadLevel& level, base::Micros deadline,
                        std::function<void(base::Status)> done) = 0;
-  // True: a transaction may begin to read at once. False: it calls when_current() first. Any thread.
-  virtual bool is_current(base::DatabaseId db) = 0;
-  // Calls `done` when this node has published every transaction of the database that was acknowledged before the call.
-  // It also calls `done` when the node has no leader, and after election_timeout_ms at the latest.
-  virtual void when_current(base::DatabaseId db, std::function<void()> done) = 0;
   // Waits until this node has published everything of that database that it knew to be committed when it started; or
   // until that can never happen, because the database stopped. Needs no leader. Errors: kTimeout, kStopped, kPoisoned.
   virtual void when_recovered(const std::string& database, base::Micros deadline,
@@ -136,6 +114,10 @@ class OwnerGate : public Gate {
   virtual void abort_chain(const pages::TxAbort& chain) = 0;
   // Proposes the transaction. Only the log decides the outcome (R7).
   virtual void submit(Submission submission, std::function<void(Outcome)> done) = 0;
+  // Whether the committed entry `index` may be acknowledged: no reader of another node can miss it (R24). Any thread; calls nothing back.
+  [[nodiscard]] virtual bool is_visible(base::Index index) = 0;
+  // Calls `done` when that is so, after 60 ms at the latest.
+  virtual void when_visible(base::Index index, std::function<void()> done) = 0;
   // Makes sure that everything this node has applied is on the disk of its log, and stays so
   // until release_log(). Sync points and checkpoints happen in between (R8). With log_sync =
   // "immediate" it is always so. After an error nothing is held: kPoisoned, kStopped, kIo.

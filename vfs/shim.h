@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -102,7 +103,9 @@ bool writes_to(void* db, const std::string& name);
 bool writes_to_any(void* db);
 // The SQLite file `path` was copied into the main database of `db`. So a mapping of that path hides nothing.
 void note_import(void* db, const std::string& path);
-// hql_consistency(): how fresh the reads of the main database are (vfs/shim/read_level.h), from the next transaction on. `level` empty: as it is.
+// How fresh the reads of the main database are. Nothing: it is not replicated. `db` is a sqlite3*; the caller is inside a call of it.
+std::optional<ReadLevel> read_level_of(void* db);
+// hql_consistency(): how fresh the reads of the main database are (vfs/read_level.h), from the next transaction on. `level` empty: as it is.
 // Returns the level. `db` is a sqlite3*; the caller is inside a call of it. kArgument: no level, or the main database is not replicated.
 base::Result<std::string> set_read_level(void* db, const std::string& level);
 // What the open write transaction on the main database carries for the shared state (pages::TxHeader::joined). Replaces

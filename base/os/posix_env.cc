@@ -241,6 +241,7 @@ class PosixEnv final : public Env {
   }
 
   Micros now() override { return micros_of(CLOCK_MONOTONIC); }
+  Micros uptime() override { return micros_of(CLOCK_BOOTTIME); }
   Micros wall_clock() override { return micros_of(CLOCK_REALTIME); }
 
   std::uint64_t random() override {

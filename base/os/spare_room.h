@@ -29,6 +29,7 @@ class SpareRoom final : public Env {
   Result<std::vector<std::string>> list(const std::string& path) override { return env_.list(path); }
   Result<std::uint64_t> free_bytes(const std::string& path) override { return env_.free_bytes(path); }
   Micros now() override { return env_.now(); }
+  Micros uptime() override { return env_.uptime(); }
   Micros wall_clock() override { return env_.wall_clock(); }
   std::uint64_t random() override { return env_.random(); }
 

@@ -14,7 +14,7 @@
 #include "cli/run/supervisor.h"
 #include "vfs/mapped/placeholder.h"
 #include "vfs/pipeline_mode.h"
-#include "vfs/shim/read_level.h"
+#include "vfs/read_level.h"
 
 namespace cli {
 namespace {
@@ -151,15 +151,13 @@ class Launch {
 base::Result<std::vector<vfs::Mapping>> mappings_of(const Parsed& parsed, const std::vector<MappedPath>& paths) {
   std::vector<vfs::Mapping> mappings;
   for (const MappedPath& mapped : paths) {
-    vfs::Mapping mapping{mapped.path, mapped.name, true, {{"consistency", parsed.get("consistency", "linearizable")}}};
+    vfs::Mapping mapping{mapped.path, mapped.name, true, {{"consistency", parsed.get("consistency", "current")}}};
     mapping.parameters["lost_write"] = parsed.get("lost-write", "exit");
     if (parsed.has("pipeline")) mapping.parameters["pipeline"] = parsed.get("pipeline");
     mappings.push_back(std::move(mapping));
   }
   if (const std::string level = mappings[0].parameters["consistency"]; !vfs::parse_read_level(level))
-    return base::make_error(
-        base::Code::kArgument,
-        "--consistency \"" + level + "\": expected linearizable, bounded:<ms> such as bounded:500, or local");
+    return base::make_error(base::Code::kArgument, "--consistency \"" + level + "\": expected " + vfs::kReadLevelNames);
   if (parsed.has("pipeline") && !vfs::parse_pipeline_mode(parsed.get("pipeline")))
     return base::make_error(base::Code::kArgument,
                             "--pipeline \"" + parsed.get("pipeline") + "\": expected safe, full or off");

@@ -85,8 +85,8 @@ Result<Value> put(Caller& caller, cache::Put put) {
   return caller.apply(put);
 }
 
-// Reads the memory of this process. Nothing: the node must be asked, because it is in another process, or because the
-// key waits for the rows of its transaction (cache/withheld.h).
+// Reads the memory of this process. Nothing: the node must be asked, because it is in another process or not fresh enough, or
+// because the key waits for the rows of its transaction (cache/withheld.h).
 std::optional<cache::SharedEntry> read_here(cache::State* state, const cache::Table::Name& name) {
   if (state == nullptr || state->withheld().hides(name)) return std::nullopt;
   cache::SharedEntry entry = state->table().find(name);
@@ -112,10 +112,10 @@ void fn_cache_get(sqlite3_context* context, int count, sqlite3_value** values) n
     const Arguments arguments("hql_cache_get", count, values);
     HQL_ASSIGN(name, name_of(arguments));
     Caller& caller = Caller::of(context);
-    HQL_ASSIGN(state, caller.state());
+    HQL_ASSIGN(state, caller.fresh_state());
     const auto here = read_here(state, {name.cache, name.key});
     if (!here) {
-      HQL_ASSIGN(reply, call(caller.db(), {.op = rpc::Op::kCacheGet, .text = name.cache, .key = name.key}, kQuickMs));
+      HQL_ASSIGN(reply, caller.read_shared({.op = rpc::Op::kCacheGet, .text = name.cache, .key = name.key}, kQuickMs));
       HQL_ASSIGN(found, rpc::decode_found(reply));
       if (base::is_null(found.value)) {
         caller.missed(name.cache, name.key, found.seen);
@@ -188,7 +188,7 @@ void fn_cache_ttl(sqlite3_context* context, int count, sqlite3_value** values) n
   guarded(context, [&]() -> Status {
     HQL_ASSIGN(name, name_of(Arguments("hql_cache_ttl", count, values)));
     const rpc::Call request{.op = rpc::Op::kCacheTtl, .text = name.cache, .key = name.key};
-    HQL_ASSIGN(reply, call(Caller::of(context).db(), request, kQuickMs));
+    HQL_ASSIGN(reply, Caller::of(context).read_shared(request, kQuickMs));
     return give(context, rpc::decode_value(reply));
   });
 }
@@ -242,10 +242,10 @@ void fn_counter_get(sqlite3_context* context, int count, sqlite3_value** values)
   guarded(context, [&]() -> Status {
     HQL_ASSIGN(name, Arguments("hql_counter_get", count, values).text(0, "name"));
     Caller& caller = Caller::of(context);
-    HQL_ASSIGN(state, caller.state());
+    HQL_ASSIGN(state, caller.fresh_state());
     const auto here = read_here(state, {"", name});
     if (!here) {
-      HQL_ASSIGN(reply, call(caller.db(), {.op = rpc::Op::kCounterGet, .text = name}, kQuickMs));
+      HQL_ASSIGN(reply, caller.read_shared({.op = rpc::Op::kCounterGet, .text = name}, kQuickMs));
       return give(context, rpc::decode_value(reply));
     }
     if (*here != nullptr) give_value(context, (*here)->value);

@@ -10,7 +10,6 @@
 #include "ext/runtime.h"
 #include "server/service/ask.h"
 #include "vfs/process/fork.h"
-#include "vfs/shim.h"
 #include "vfs/shim/interrupt.h"
 
 namespace ext {
@@ -64,6 +63,30 @@ Result<cache::State*> Caller::state() {
 Result<std::shared_ptr<server::OwnedNode>> Caller::node() {
   HQL_ASSIGN(state, this->state());
   return state != nullptr ? node_.lock() : nullptr;
+}
+
+Result<cache::State*> Caller::fresh_state() {
+  const vfs::ReadLevel level = read_level();
+  if (level.is_local()) return state();
+  HQL_ASSIGN(owned, node());
+  bool is_fresh = false;
+  if (owned != nullptr) owned->use([&](node::Node& running) { is_fresh = running.fresh_for(level) > 0; });
+  return is_fresh ? state() : static_cast<cache::State*>(nullptr);  // a snapshot may have replaced the state meanwhile
+}
+
+Result<base::Bytes> Caller::read_shared(const rpc::Call& read, std::uint32_t timeout_ms) {
+  const vfs::ReadLevel level = read_level();
+  if (level.is_local()) return call(db_, read, timeout_ms);
+  const std::uint32_t wait_ms = defaults_of(db_).timeout_ms;
+  const rpc::Call fresh_read{.op = rpc::Op::kFreshen,
+                             .text = rpc::kNoDatabase,
+                             .timeout_ms = wait_ms,
+                             .request = rpc::encode(read),
+                             .key = vfs::to_string(level)};
+  auto reply = call(db_, fresh_read, wait_ms + timeout_ms);
+  if (reply || reply.error().code != base::Code::kProtocol) return reply;
+  HQL_TRY(call(db_, {.op = rpc::Op::kBarrier, .timeout_ms = wait_ms}, wait_ms));  // a node of an earlier release
+  return call(db_, read, timeout_ms);
 }
 
 // How new the data is that the connection reads next, at least: its snapshot when it has one, else what the node has applied.

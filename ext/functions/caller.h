@@ -16,6 +16,7 @@
 #include "ext/functions/tickets.h"
 #include "net/local/local_client.h"
 #include "server/rpc/call.h"
+#include "vfs/shim.h"
 
 namespace server {
 class OwnedNode;
@@ -50,6 +51,13 @@ class Caller {
   base::Result<cache::State*> state();
   // The node in this process. Null: it is in another one.
   base::Result<std::shared_ptr<server::OwnedNode>> node();
+  // That of the main database. A connection without a file has a level of its own, for caches, counters and hql_query().
+  [[nodiscard]] vfs::ReadLevel read_level() const { return vfs::read_level_of(db_).value_or(read_level_); }
+  void set_read_level(const vfs::ReadLevel& level) { read_level_ = level; }
+  // As state(), if that is as fresh as read_level() wants. Null: use read_shared().
+  base::Result<cache::State*> fresh_state();
+  // Sends a read of caches or counters, which the node answers at read_level().
+  base::Result<base::Bytes> read_shared(const rpc::Call& read, std::uint32_t timeout_ms);
   // A look-up found nothing. `seen`: what the node had applied then; {}: ask the node of this process.
   void missed(const std::string& cache, const std::string& key, base::Index seen);
   // Whether the connection has committed something since it could read up to `seen`.
@@ -90,6 +98,7 @@ class Caller {
   std::uint64_t resolved_at_ = 0;  // targets_known() at that time
   std::weak_ptr<server::OwnedNode> node_;
   std::shared_ptr<cache::State> state_;  // shared with the node
+  vfs::ReadLevel read_level_;
   Misses misses_;
   Tickets tickets_;
 };

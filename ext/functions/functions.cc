@@ -70,9 +70,9 @@ base::Status register_functions(sqlite3* db) {
         file_functions(), backup_functions(), cache_functions(), lock_functions(), message_functions(), kv_functions()})
     HQL_TRY(register_group(db, *caller, group));
   HQL_TRY(exec::register_joining(db));
-  HQL_TRY(register_sets(db));
-  HQL_TRY(register_kv_sets(db));
-  return register_query(db);
+  HQL_TRY(register_sets(*caller));
+  HQL_TRY(register_kv_sets(*caller));
+  return register_query(*caller);
 }
 
 }  // namespace ext

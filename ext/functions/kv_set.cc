@@ -84,9 +84,9 @@ constexpr TableFunction kSiblings = {
 
 }  // namespace
 
-base::Status register_kv_sets(sqlite3* db) {
-  HQL_TRY(register_table_function(db, kScan));
-  return register_table_function(db, kSiblings);
+base::Status register_kv_sets(Caller& caller) {
+  HQL_TRY(register_table_function(caller, kScan));
+  return register_table_function(caller, kSiblings);
 }
 
 }  // namespace ext

@@ -8,6 +8,7 @@
 #include "base/text/json.h"
 #include "exec/jail/jailed.h"
 #include "exec/joining.h"
+#include "ext/functions/caller.h"
 #include "ext/functions/explain_writes.h"
 #include "ext/functions/failed_commands.h"
 #include "ext/functions/query_connections.h"
@@ -216,19 +217,45 @@ void fn_wait_index(sqlite3_context* context, int count, sqlite3_value** values) 
   });
 }
 
+// An index that covers every acknowledged write. A node of an earlier release finds that out with a barrier.
+base::Result<base::Index> current_index(sqlite3* db, std::uint32_t timeout_ms) {
+  const rpc::Call request{.op = rpc::Op::kFreshen,
+                          .text = rpc::kNoDatabase,
+                          .timeout_ms = timeout_ms,
+                          .key = vfs::to_string(vfs::kCurrent)};
+  const auto reply = call(db, request, timeout_ms);
+  if (!reply && reply.error().code == Code::kProtocol) return rpc::kAcknowledged;
+  HQL_ASSIGN(fresh, reply ? rpc::decode_fresh(*reply) : reply.error());
+  return fresh.decided;
+}
+
+// A connection without a file keeps the level itself. With a plain file, a level would seem to concern the rows of that file.
+base::Result<std::string> set_consistency(Caller& caller, const std::string& wanted) {
+  const char* const file = sqlite3_db_filename(caller.db(), "main");
+  if (file != nullptr && *file != '\0') return vfs::set_read_level(caller.db(), wanted);
+  if (!wanted.empty()) {
+    HQL_ASSIGN(level, vfs::parse_read_level(wanted));
+    caller.set_read_level(level);
+  }
+  return vfs::to_string(caller.read_level());
+}
+
 // hql_barrier([level]) -> index: waits until this node has applied everything that was acknowledged before the call
 void fn_barrier(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
   guarded(context, [&]() -> Status {
     const Arguments arguments("hql_barrier", count, values);
-    HQL_TRY(arguments.expect(0, 1, "hql_barrier(['linearizable'])"));
+    HQL_TRY(arguments.expect(0, 1, "hql_barrier(['linearizable' | 'current'])"));
+    std::string level = "linearizable";
     if (arguments.has(0)) {
-      HQL_ASSIGN(level, arguments.text(0, "level"));
-      if (level != "linearizable")
-        return base::make_error(Code::kArgument, "hql_barrier(): argument 1 (level): \"" + level +
-                                                     "\" is not supported; use 'linearizable'");
+      HQL_ASSIGN(given, arguments.text(0, "level"));
+      level = std::move(given);
     }
+    if (level != "linearizable" && level != "current")
+      return base::make_error(Code::kArgument, "hql_barrier(): argument 1 (level): \"" + level +
+                                                   "\" is not supported; use 'linearizable' or 'current'");
     const auto timeout = defaults_of(db_of(context)).timeout_ms;
-    return give_readable(context, rpc::kAcknowledged, timeout);
+    HQL_ASSIGN(index, level == "current" ? current_index(db_of(context), timeout) : rpc::kAcknowledged);
+    return give_readable(context, index, timeout);
   });
 }
 
@@ -236,13 +263,13 @@ void fn_barrier(sqlite3_context* context, int count, sqlite3_value** values) noe
 void fn_consistency(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
   guarded(context, [&]() -> Status {
     const Arguments arguments("hql_consistency", count, values);
-    HQL_TRY(arguments.expect(0, 1, "hql_consistency(['local' | 'bounded:<ms>' | 'linearizable'])"));
+    HQL_TRY(arguments.expect(0, 1, "hql_consistency(['local' | 'bounded:<ms>' | 'current' | 'linearizable'])"));
     std::string wanted;
     if (arguments.has(0)) {
       HQL_ASSIGN(level, arguments.text(0, "level"));
       wanted = level.empty() ? "''" : level;
     }
-    auto level = vfs::set_read_level(db_of(context), wanted);
+    auto level = set_consistency(Caller::of(context), wanted);
     if (!level) return base::make_error(level.error().code, "hql_consistency(): " + level.error().message);
     give_text(context, *level);
     return {};

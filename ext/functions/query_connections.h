@@ -19,7 +19,7 @@ struct QueryConnection {
 
 // Once per process, before the other calls: registers the fork handlers.
 void watch_query_connections();
-// A read-only connection to `uri` that reads at `level` (vfs/shim/read_level.h) and has the current schema. It is the one that `caller` has kept, if
+// A read-only connection to `uri` that reads at `level` (vfs/read_level.h) and has the current schema. It is the one that `caller` has kept, if
 // that still works. Errors: those of opening and reading the database.
 base::Result<QueryConnection> take_query_connection(const void* caller, const std::string& uri,
                                                     const std::string& level);

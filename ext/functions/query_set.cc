@@ -1,5 +1,5 @@
 // hql_query(sql[, parameters[, level]]): the rows of a SELECT, each as a JSON object, read with the freshness that the caller wants
-// (vfs/shim/read_level.h). The statement runs on a connection of its own to the same database, on this node (ext/functions/query_connections.h).
+// (vfs/read_level.h). The statement runs on a connection of its own to the same database, on this node (ext/functions/query_connections.h).
 // A process without a node asks one for all rows at once. SQL threads.
 #include <memory>
 #include <mutex>
@@ -9,13 +9,13 @@
 #include "exec/connection.h"
 #include "exec/json.h"
 #include "exec/rows.h"
+#include "ext/functions/caller.h"
 #include "ext/functions/query_connections.h"
 #include "ext/functions/sql_function.h"
 #include "ext/functions/table_function.h"
 #include "ext/runtime.h"
 #include "vfs/boundary.h"
 #include "vfs/shim.h"
-#include "vfs/shim/read_level.h"
 
 namespace ext {
 namespace {
@@ -70,17 +70,27 @@ class QueryRows final : public TableRows {
   }
 
  private:
+  [[nodiscard]] std::string level() const {
+    std::string given = call_.text(kLevel);
+    return given.empty() ? vfs::to_string(call_.caller->read_level()) : given;
+  }
+
   Status fetch() {
     const CallDefaults defaults = defaults_of(call_.db);
     exec::Request request{.kind = exec::RequestKind::kReturning, .statements = {}};
     request.statements.push_back(std::move(source_));
-    const rpc::Call query{.op = rpc::Op::kQuery,
-                          .text = defaults.database,
-                          .timeout_ms = defaults.timeout_ms,
-                          .request = exec::encode(request),
-                          .key = call_.text(kLevel)};
-    HQL_ASSIGN(rows, call(call_.db, query, defaults.timeout_ms));
-    fetched_ = base::text_of(rows);
+    rpc::Call query{.op = rpc::Op::kQuery,
+                    .text = defaults.database,
+                    .timeout_ms = defaults.timeout_ms,
+                    .request = exec::encode(request),
+                    .key = level()};
+    auto rows = call(call_.db, query, defaults.timeout_ms);
+    if (!rows && rows.error().code == Code::kArgument && query.key == vfs::to_string(vfs::kCurrent)) {
+      query.key = vfs::to_string(vfs::kLinearizable);  // a node of an earlier release
+      rows = call(call_.db, query, defaults.timeout_ms);
+    }
+    if (!rows) return rows.error();
+    fetched_ = base::text_of(*rows);
     return {};
   }
 
@@ -88,9 +98,9 @@ class QueryRows final : public TableRows {
     const vfs::ConnectionInfo info = vfs::connection_info(call_.db);
     const std::string name = info.managed ? info.name : defaults_of(call_.db).database;
     HQL_ASSIGN(node, node_of(call_.db));
-    const std::string level = call_.text(kLevel);
-    if (!level.empty()) HQL_TRY(vfs::parse_read_level(level));
-    HQL_ASSIGN(connection, take_query_connection(call_.table, exec::uri_of(name, node) + "&mode=ro", level));
+    const std::string wanted = level();
+    HQL_TRY(vfs::parse_read_level(wanted));
+    HQL_ASSIGN(connection, take_query_connection(call_.table, exec::uri_of(name, node) + "&mode=ro", wanted));
     connection_ = std::move(connection);
     auto statement = connection_.sandbox->prepare(source_.sql);
     if (!statement && statement.error().code == Code::kRefused)
@@ -130,10 +140,10 @@ constexpr TableFunction kQuery = {
 
 }  // namespace
 
-Status register_query(sqlite3* db) {
+Status register_query(Caller& caller) {
   static std::once_flag watched;
   std::call_once(watched, watch_query_connections);
-  return register_table_function(db, kQuery);
+  return register_table_function(caller, kQuery);
 }
 
 }  // namespace ext

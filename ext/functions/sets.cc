@@ -7,6 +7,7 @@
 
 #include "base/text/json.h"
 #include "exec/migrate.h"
+#include "ext/functions/caller.h"
 #include "ext/functions/sql_function.h"
 #include "ext/functions/table_function.h"
 #include "ext/runtime.h"
@@ -159,7 +160,9 @@ class SetRows final : public TableRows {
       HQL_TRY(refuse_remote());
       return set_.local(call_.db);
     }
-    HQL_ASSIGN(reply, call(call_.db, request, set_.timeout_ms));
+    const bool reads_shared = request.op == rpc::Op::kEntries || request.op == rpc::Op::kCaches;
+    HQL_ASSIGN(reply, reads_shared ? call_.caller->read_shared(request, set_.timeout_ms)
+                                   : call(call_.db, request, set_.timeout_ms));
     return std::string(base::text_of(reply));
   }
 
@@ -206,14 +209,14 @@ base::Result<std::unique_ptr<TableRows>> open_set(const TableFunction& function,
 
 }  // namespace
 
-base::Status register_sets(sqlite3* db) {
+base::Status register_sets(Caller& caller) {
   static const auto* const functions = [] {
     auto* const all = new std::vector<TableFunction>;  // never destroyed (R2)
     for (const Set& set : all_sets())
       all->push_back({set.name, set.schema, static_cast<int>(set.columns.size()), set.arguments, open_set, &set});
     return all;
   }();
-  for (const TableFunction& function : *functions) HQL_TRY(register_table_function(db, function));
+  for (const TableFunction& function : *functions) HQL_TRY(register_table_function(caller, function));
   return {};
 }
 

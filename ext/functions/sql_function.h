@@ -16,6 +16,8 @@
 
 namespace ext {
 
+class Caller;
+
 struct SqlFunction {
   const char* name;
   int arguments;  // -1: any number
@@ -35,9 +37,9 @@ std::span<const SqlFunction> cache_functions();    // cache_functions.cc
 std::span<const SqlFunction> lock_functions();     // lock_functions.cc
 std::span<const SqlFunction> message_functions();  // message_functions.cc
 std::span<const SqlFunction> kv_functions();       // kv_functions.cc
-base::Status register_sets(sqlite3* db);           // sets.cc: the eponymous tables
-base::Status register_kv_sets(sqlite3* db);        // kv_set.cc: hql_kv_scan, hql_kv_siblings
-base::Status register_query(sqlite3* db);          // query_set.cc: hql_query
+base::Status register_sets(Caller& caller);        // sets.cc: the eponymous tables
+base::Status register_kv_sets(Caller& caller);     // kv_set.cc: hql_kv_scan, hql_kv_siblings
+base::Status register_query(Caller& caller);       // query_set.cc: hql_query
 
 // Makes `error` the error of the statement: "hiqlite: HQL_X:
 // text" and the extended code. hql_last_error() shows it too.

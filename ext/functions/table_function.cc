@@ -4,13 +4,19 @@
 #include <new>
 #include <utility>
 
+#include "ext/functions/caller.h"
 #include "vfs/boundary.h"
 
 namespace ext {
 namespace {
 
+// The user data of one function of one connection.
+struct Module {
+  Caller* caller;
+  const TableFunction* function;
+};
 struct Table : sqlite3_vtab {
-  sqlite3* db;
+  Caller* caller;
   const TableFunction* function;
 };
 struct Cursor : sqlite3_vtab_cursor {
@@ -28,11 +34,11 @@ int set_error(sqlite3_vtab* table, const base::Error& error) {
 }
 
 int x_connect(sqlite3* db, void* raw, int, const char* const*, sqlite3_vtab** out, char**) noexcept {
-  const auto* const function = static_cast<const TableFunction*>(raw);
+  const auto [caller, function] = *static_cast<const Module*>(raw);
   int rc = sqlite3_declare_vtab(db, function->schema);
   if (rc == SQLITE_OK && function->direct_only) rc = sqlite3_vtab_config(db, SQLITE_VTAB_DIRECTONLY);
   if (rc != SQLITE_OK) return rc;
-  *out = new (std::nothrow) Table{{}, db, function};
+  *out = new (std::nothrow) Table{{}, caller, function};
   return *out != nullptr ? SQLITE_OK : SQLITE_NOMEM;
 }
 
@@ -69,7 +75,7 @@ int x_best_index(sqlite3_vtab* raw, sqlite3_index_info* info) noexcept {
 }
 
 int x_open(sqlite3_vtab* table, sqlite3_vtab_cursor** out) noexcept {
-  *out = new (std::nothrow) Cursor{{}, {table_of(table).db, table, {}}, {}};
+  *out = new (std::nothrow) Cursor{{}, {table_of(table).caller->db(), table_of(table).caller, table, {}}, {}};
   return *out != nullptr ? SQLITE_OK : SQLITE_NOMEM;
 }
 
@@ -136,8 +142,14 @@ std::string TableCall::text(int position) const {
   return text != nullptr ? reinterpret_cast<const char*>(text) : "";
 }
 
-base::Status register_table_function(sqlite3* db, const TableFunction& function) {
-  const int rc = sqlite3_create_module_v2(db, function.name, &kModule, const_cast<TableFunction*>(&function), nullptr);
+base::Status register_table_function(Caller& caller, const TableFunction& function) {
+  // SQLite calls this when the module goes, and also when its creation fails.
+  const auto release = [](void* raw) noexcept {
+    const std::unique_ptr<Module> module(static_cast<Module*>(raw));
+    Caller::release(module->caller);
+  };
+  const int rc =
+      sqlite3_create_module_v2(caller.db(), function.name, &kModule, new Module{caller.share(), &function}, release);
   if (rc == SQLITE_OK) return {};
   return base::make_error(base::Code::kInternal,
                           std::string("cannot register ") + function.name + ": " + sqlite3_errstr(rc));

@@ -11,6 +11,8 @@
 
 namespace ext {
 
+class Caller;
+
 // One call of such a function. It lives as long as its rows.
 struct TableCall {
   static constexpr int kArgumentsMax = 3;
@@ -26,6 +28,7 @@ struct TableCall {
   [[nodiscard]] std::string text(int position) const;
 
   sqlite3* db = nullptr;
+  Caller* caller = nullptr;
   const void* table = nullptr;  // the same for all calls of this function on this connection
   std::array<std::unique_ptr<sqlite3_value, Free>, kArgumentsMax> arguments;
 };
@@ -52,6 +55,6 @@ struct TableFunction {
 };
 
 // `function` must live as long as the process.
-base::Status register_table_function(sqlite3* db, const TableFunction& function);
+base::Status register_table_function(Caller& caller, const TableFunction& function);
 
 }  // namespace ext

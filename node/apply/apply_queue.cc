@@ -128,6 +128,11 @@ bool ApplyQueue::stopped(DatabaseId id) const {
   return it != databases_.end() && it->second.stopped;
 }
 
+bool ApplyQueue::any_stopped() const {
+  const base::MutexLock lock(table_mutex_);
+  return !stopped_.empty();
+}
+
 std::uint64_t ApplyQueue::take_frames(DatabaseId id) {
   const auto it = databases_.find(id);
   if (it == databases_.end()) return 0;

@@ -64,6 +64,7 @@ class ApplyQueue {
   [[nodiscard]] bool owes(const std::string& name, base::Index index) const;
   [[nodiscard]] SharedImage image(base::DatabaseId id) const;
   [[nodiscard]] bool stopped(base::DatabaseId id) const;
+  [[nodiscard]] bool any_stopped() const;  // any thread
   // Stops the databases whose images have stopped by themselves: a local transaction has met wrong bytes, and no entry of the log tells it.
   void notice_stopped();
   // Stops a database whose files are not to be relied on. False: something is being published into it; try again.

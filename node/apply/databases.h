@@ -93,6 +93,8 @@ class Databases {
   // Whether the rows of that database ("": of all) have everything up to `index`. Unlike applied(), this counts what a
   // stopped database lacks.
   [[nodiscard]] bool shows(const std::string& name, base::Index index) const;
+  // Readers find everything up to here in all databases. 0 while a database has stopped.
+  [[nodiscard]] base::Index published() const { return applying_.any_stopped() ? base::Index{} : applying_.applied(); }
   // The database of that name ("": any) that has stopped before it got everything up to `index`, with or without files; or null.
   [[nodiscard]] const Ledger::Database* stopped_before(const std::string& name, base::Index index) const;
   // Whether all databases have applied `index`, or one of them is stalled. The others do not wait for a stalled database.

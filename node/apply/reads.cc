@@ -42,16 +42,20 @@ bool Reads::reached(const Wait& wait) const {
   return wait.database.empty() ? applying.applied() >= wait.index : !applying.owes(wait.database, wait.index);
 }
 
-void Reads::barrier(Micros deadline, IndexDone done) {
+void Reads::confirmed_index(Micros deadline, IndexDone done) {
   if (site_.life.end() || site_.life.stopping() || site_.now() >= deadline) return done(hub_.unavailable());
   index([this, deadline, done = std::move(done)](Result<Index> index) mutable {
-    if (!index) {
-      // No leader answered: asked again until the deadline.
-      if (site_.life.end() || site_.life.stopping()) return done(hub_.unavailable());
-      site_.post_after(site_.config.heartbeat_ms * base::kMillisecond,
-                       [this, deadline, done = std::move(done)]() mutable { barrier(deadline, std::move(done)); });
-      return;
-    }
+    if (index) return done(*index);
+    if (site_.life.end() || site_.life.stopping()) return done(hub_.unavailable());
+    site_.post_after(
+        site_.config.heartbeat_ms * base::kMillisecond,
+        [this, deadline, done = std::move(done)]() mutable { confirmed_index(deadline, std::move(done)); });
+  });
+}
+
+void Reads::barrier(Micros deadline, IndexDone done) {
+  confirmed_index(deadline, [this, deadline, done = std::move(done)](Result<Index> index) mutable {
+    if (!index) return done(index.error());
     const auto answer = [done = std::move(done), at = *index](const Status& status) {
       if (status) {
         done(at);
@@ -78,6 +82,13 @@ void Reads::index(IndexDone done) {
   const std::uint64_t context = ++last_context_;
   asked_[context] = {site_.now(), std::move(done)};
   driver_.core().read_index(context);
+  driver_.pump();
+}
+
+void Reads::index_for(base::Member asker, IndexDone done) {
+  const std::uint64_t context = ++last_context_;
+  asked_[context] = {site_.now(), std::move(done)};
+  driver_.core().read_index_for(asker, context);
   driver_.pump();
 }
 

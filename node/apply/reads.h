@@ -34,7 +34,11 @@ class Reads {
   void wait(Wait wait);
   // The highest index that was committed before the call, as the leader confirms; kNoQuorum when it does not answer.
   void index(IndexDone done);
-  // That, once it is applied here. Asked again until the deadline.
+  // The same on the leader, for a read that `asker` began in the present term.
+  void index_for(base::Member asker, IndexDone done);
+  // index(), asked again until the deadline.
+  void confirmed_index(base::Micros deadline, IndexDone done);
+  // confirmed_index(), once it is applied here.
   void barrier(base::Micros deadline, IndexDone done);
   // As Node::wait_readable().
   void wait_readable(const std::string& database, base::Index index, base::Micros deadline, Done done);

@@ -67,13 +67,14 @@ std::string waits_for_data(const Site& site, const Bootstrap& bootstrap) {
          recovery_steps(held ? held.databases : "<data_dir>/db.aside-<suffix>");
 }
 
-Status form_alone(const Config& config, MetaFile& file, Meta& meta, wal::Opened& opened) {
+Status form_alone(const Site& site, MetaFile& file, Meta& meta, wal::Opened& opened) {
   const Ballot ballot{meta.promise.number + 1, meta.incarnation};
   meta.promise = ballot;
   meta.cluster = ballot;
   HQL_TRY(file.write(meta));
   raft::Configuration configuration;
-  configuration.voters.push_back(own_info(config, {meta.node, meta.incarnation}));
+  configuration.voters.push_back(own_info(site.config, {meta.node, meta.incarnation}));
+  configuration.format = site.format_max();  // every member understands it
   const base::Entry first = first_entry(configuration);
   wal::Append append;
   append.hard_state = raft::encode(raft::HardState{base::Term{1}, {}, {}});
@@ -96,6 +97,7 @@ void Formation::make_core(raft::Restored restored) {
   options.heartbeat_ticks = 1;
   options.tick_micros = std::max(1, config.heartbeat_ms) * base::kMillisecond;  // the node's tick
   options.election_ticks = std::max(kElectionTicksMin, config.election_timeout_ms / std::max(1, config.heartbeat_ms));
+  options.peer_timeout_ticks = static_cast<int>(config.peer_timeout() / options.tick_micros);
   options.seed = base::mix64(site_.boot_nonce);
   driver_.adopt(std::make_unique<raft::Core>(options, std::move(restored)));
   for (const auto& [id, peer] : peers_.all()) driver_.core().peer_up(peer.member);

@@ -64,6 +64,6 @@ Bootstrap::Options bootstrap_options(const Site& site, const Meta& meta, const w
 std::string waits_for_data(const Site& site, const Bootstrap& bootstrap);
 
 // A node without others is its own cluster at once: writes the first entry, which names it alone. Blocking, before the lanes run.
-base::Status form_alone(const Config& config, MetaFile& file, Meta& meta, wal::Opened& opened);
+base::Status form_alone(const Site& site, MetaFile& file, Meta& meta, wal::Opened& opened);
 
 }  // namespace node

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/log.h"
 #include "node/cluster/membership.h"
 
 namespace node {
@@ -20,6 +21,7 @@ void Formats::on_announcement(const Peer& from, const Frame& frame) {
   const auto format = decode_announcement(frame);
   if (!format) return peers_.reject(from.member.id, format.error().message);
   peers_.understands(from.member.id, *format, announced_level(frame));
+  raise();
 }
 
 bool Formats::adopt() {
@@ -29,6 +31,13 @@ bool Formats::adopt() {
     hub_.end(Phase::kPoisoned, base::make_error(base::Code::kNewerFormat,
                                                 too_old(site_.node_name(site_.self.id), site_.parts.format, format)));
     return false;
+  }
+  if (format > site_.format_max() && !std::exchange(warned_, true)) {
+    const std::string text = "format_max = " + std::to_string(site_.config.format_max) +
+                             " has no effect: the cluster uses format " + std::to_string(format) +
+                             " already, and a format never falls; remove the key";
+    site_.events.add("config", text);
+    base::log_warn("node: " + text);
   }
   if (format == meta_.format()) return true;
   meta_.raise_format(format);
@@ -55,11 +64,11 @@ void Formats::disconnect_too_old() {
 }
 
 void Formats::raise() {
-  if (site_.parts.format == meta_.format()) return;
+  if (site_.format_max() <= meta_.format() || !driver_.has_core() || site_.life.stopping()) return;
   const raft::Status status = driver_.core().status();
   if (!may_change(status)) return;
   raft::Configuration next = status.configuration;
-  next.format = site_.parts.format;
+  next.format = site_.format_max();
   for (const base::Member member : next.all()) next.format = std::min(next.format, peers_.format_of(member));
   if (next.format <= status.configuration.format) return;
   if (driver_.core().change_configuration(next))

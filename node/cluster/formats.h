@@ -22,10 +22,10 @@ class Formats {
   bool adopt();
   // Disconnects nodes that are too old. The leader raises the format if it can.
   void tick();
+  void raise();
 
  private:
   void disconnect_too_old();
-  void raise();
 
   Site& site_;
   Hub& hub_;
@@ -33,6 +33,7 @@ class Formats {
   MetaStore& meta_;
   Peers& peers_;
   const Members& members_;
+  bool warned_ = false;  // of a format_max that comes too late
 };
 
 }  // namespace node

@@ -127,7 +127,7 @@ Result<Frame> parse_frame(base::ByteView bytes) {
   Frame frame;
   frame.cluster = in.u64();
   if (!in.ok()) return malformed("node");
-  if (version != kWireVersion || kind < 1 || kind > static_cast<std::uint8_t>(FrameKind::kAnnouncement))
+  if (version != kWireVersion || kind < 1 || kind > static_cast<std::uint8_t>(FrameKind::kReadLease))
     return base::make_error(
         Code::kProtocol, "unknown frame of version " + std::to_string(version) + " and kind " + std::to_string(kind));
   frame.kind = static_cast<FrameKind>(kind);

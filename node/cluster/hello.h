@@ -65,6 +65,7 @@ enum class FrameKind : std::uint8_t {
   kProposalRefusal = 13,
   kKeyValues = 14,     // kv/message.h
   kAnnouncement = 15,  // of no cluster; with JSON in place of the cluster id it has vitals
+  kReadLease = 16,     // node/read/lease_message.h; from format 3 on
 };
 
 struct Frame {

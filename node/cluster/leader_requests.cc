@@ -131,8 +131,8 @@ class TransferRequest : public LeaderRequest {
     body.u64(to_.value);
     return base::share(body.take());
   }
-  // The order may be lost, and a leader that cannot carry it out gives it up after an election timeout.
-  Micros pause(bool /*here*/) const override { return site_.config.election_timeout_ms * base::kMillisecond; }
+  // The order may be lost, and a leader that cannot carry it out gives it up after the peer timeout.
+  Micros pause(bool /*here*/) const override { return site_.config.peer_timeout(); }
   // Whether it can be was answered to the first question. Later there may be no leader just then, or the target is away for a moment; but a full
   // disk may have shown itself by the attempt alone.
   bool refused(const Error& why) override { return times_ <= 1 || why.code == Code::kFull; }

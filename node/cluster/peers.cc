@@ -96,7 +96,7 @@ bool Peers::reachable(Member member) const {
 }
 
 base::Format Peers::format_of(Member member) const {
-  if (member == site_.self) return site_.parts.format;
+  if (member == site_.self) return std::max(site_.format_max(), meta_.format());
   return reachable(member) ? peers_.at(member.id).format : 0;
 }
 
@@ -115,10 +115,13 @@ void Peers::waits_for(Member member, base::Index index) {
   if (level_of(member) >= Level::kOneRoundTrip) driver_.core().waits_for(member, index);
 }
 
+// format_max holds a cluster back, but keeps no node out of a cluster that is further already.
 void Peers::announce() {
-  for (auto& [id, peer] : peers_)
-    if (!peer.told)
-      peer.told = transport_->send(id, base::Channel::kControl, make_announcement(site_.parts.format, Level::kClaims));
+  for (auto& [id, peer] : peers_) {
+    if (peer.told) continue;
+    const base::Format format = std::max(format_of(site_.self), peer.hello.format);
+    peer.told = transport_->send(id, base::Channel::kControl, make_announcement(format, Level::kClaims));
+  }
 }
 
 void Peers::reject(NodeId id, const std::string& why) {

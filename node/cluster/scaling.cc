@@ -46,7 +46,7 @@ void Scaling::tick() {
   gone_since_ = std::move(gone);
 
   // Just after a start nobody is connected yet.
-  const base::Micros patience = 2 * base::Micros{site_.config.election_timeout_ms} * base::kMillisecond;
+  const base::Micros patience = 2 * site_.config.peer_timeout();
   const auto due = std::find_if(gone_since_.begin(), gone_since_.end(),
                                 [&](const auto& each) { return site_.now() - each.second >= patience; });
   if (due == gone_since_.end()) return;

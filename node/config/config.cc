@@ -194,7 +194,20 @@ Status find_secrets(const Table& table, const std::set<std::string>& wanted, con
   return {};
 }
 
+// If only one of the two keys is given, the other one is in proportion to it, up to 1 s and 100 ms.
+void complete_timeouts(Config& config) {
+  constexpr int kHeartbeatsInElection = 10;
+  const bool election = config.given("election_timeout_ms");
+  const bool heartbeat = config.given("heartbeat_ms");
+  if (election && !heartbeat) config.heartbeat_ms = std::min(config.election_timeout_ms / kHeartbeatsInElection, 100);
+  if (heartbeat && !election)
+    config.election_timeout_ms =
+        std::clamp(config.heartbeat_ms * kHeartbeatsInElection, config.election_timeout_ms, 1000);
+}
+
 }  // namespace
+
+base::Micros Config::peer_timeout() const { return std::max(base::kSecond, election_timeout_ms * base::kMillisecond); }
 
 std::string Config::acknowledged_means() const {
   const auto milliseconds = sync_interval() / base::kMillisecond;
@@ -247,6 +260,7 @@ Result<Config> parse_config(const std::string& content, const std::string& sourc
   if (config.in_stateful_set()) HQL_TRY(take_id_from_host(config, environment));
   if (config.like_hiqlite()) take_hiqlite_defaults(config);
   complete_listen_addresses(config);
+  complete_timeouts(config);
   HQL_TRY(check_whole(config));
   return config;
 }

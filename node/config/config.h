@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "base/format.h"
 #include "base/ids.h"
 #include "base/result.h"
 
@@ -40,7 +41,8 @@ struct Config {
   std::uint64_t wal_size = std::uint64_t{64} << 20;  // bytes of a log segment
   // Bytes of its log that a member of a cluster keeps for the others. Who lacks more copies the databases.
   std::uint64_t log_keep = std::uint64_t{1} << 30;
-  int databases_max = 10000;                     // of the cluster; the leader's configuration counts
+  int format_max = base::kFormatKnown;  // while this node is a member, the cluster's format does not rise beyond it
+  int databases_max = 10000;            // of the cluster; the leader's configuration counts
   int scrub_interval_ms = 7 * 24 * 3600 * 1000;  // every page is read again within it; 0: never
   // Bytes. A checkpoint is begun when the -wal of a database has grown by a quarter of it.
   std::uint64_t wal_file_max = std::uint64_t{16} << 20;
@@ -62,8 +64,8 @@ struct Config {
   bool tls_raft_danger_tls_no_verify = false;
   bool tls_api_danger_tls_no_verify = false;
   bool tls_raft_optional = false;
-  int election_timeout_ms = 1000;
-  int heartbeat_ms = 100;
+  int election_timeout_ms = 250;
+  int heartbeat_ms = 25;
   int commit_timeout_ms = 10000;
   int statement_timeout_ms = 30000;
   int transaction_timeout_ms = 60000;  // 0: no limit
@@ -116,6 +118,8 @@ struct Config {
   [[nodiscard]] bool given(const std::string& key) const { return written.contains(key) || overridden.contains(key); }
   // 0: a write counts when it is on the disk. Else it counts when the operating system has it, and is synced so long after.
   [[nodiscard]] base::Micros sync_interval() const;
+  // How long a node waits for a peer in everything but the heartbeat of a leader. It does not shrink with the election timeout.
+  [[nodiscard]] base::Micros peer_timeout() const;
   // What an acknowledged write can rely on, for people.
   [[nodiscard]] std::string acknowledged_means() const;
   [[nodiscard]] bool raft_tls() const { return tls_auto_certificates || !tls_raft_cert.empty(); }

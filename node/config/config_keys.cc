@@ -217,6 +217,11 @@ const ConfigKey kKeys[] = {
      "that lags more gets a snapshot.",
      [](const Context& at, const Raw& raw, Config& c) { return set_size(at, raw, 1 << 20, c.log_keep); },
      [](const Config& c) { return std::to_string(c.log_keep); }},
+    {"format_max", "integer",
+     "Holds the cluster at this format, 2..255, so that a downgrade stays possible. A format that the cluster uses "
+     "already does not fall.",
+     [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 2, 255, c.format_max); },
+     [](const Config& c) { return std::to_string(c.format_max); }},
     {"databases_max", "integer", "Maximum number of databases, 1..16000. The leader refuses new ones beyond it.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 1, 16000, c.databases_max); },
      [](const Config& c) { return std::to_string(c.databases_max); }},
@@ -303,10 +308,12 @@ const ConfigKey kKeys[] = {
      set_flag<&Config::tls_raft_optional>, flag_of<&Config::tls_raft_optional>},
     {"election_timeout_ms", "integer",
      "Election timeout: a follower starts a leader election after one to two times this long without a heartbeat, "
-     "50..60000.",
+     "50..60000. If only heartbeat_ms is set: ten times that, within 250..1000.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 50, 60000, c.election_timeout_ms); },
      [](const Config& c) { return std::to_string(c.election_timeout_ms); }},
-    {"heartbeat_ms", "integer", "Heartbeat interval of the leader, 5..10000; at most a third of election_timeout_ms.",
+    {"heartbeat_ms", "integer",
+     "Heartbeat interval of the leader, 5..10000; at most a third of election_timeout_ms. If only that key is set: a "
+     "tenth of it, at most 100.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 5, 10000, c.heartbeat_ms); },
      [](const Config& c) { return std::to_string(c.heartbeat_ms); }},
     {"commit_timeout_ms", "integer",

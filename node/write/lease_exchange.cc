@@ -17,7 +17,7 @@ using Kind = LeaseWord::Kind;
 
 constexpr base::Micros kRepeatAfter = 2 * base::kSecond;     // an unanswered transaction is sent again within its term
 constexpr base::Micros kQueueFull = 5 * base::kMillisecond;  // the connection takes no more: try again after this time
-// A holder may be silent for an election timeout and this time. A busy machine should not cost it an open transaction.
+// A holder may be silent for the peer timeout and this time. A busy machine should not cost it an open transaction.
 constexpr base::Micros kSilenceGrace = 2 * base::kSecond;
 
 base::Error lease_ended() {
@@ -351,7 +351,7 @@ void LeaseExchange::change_leader(const std::optional<Forwards::Target>& target)
   if (target && PLANTED_BUG("absent_too_early")) databases_.reached_term(target->term);
   if (leads()) {
     serves_after_ = driver_.core().status().last.index;
-    claims_until_ = site_.now() + site_.config.election_timeout_ms * base::kMillisecond / 2;
+    claims_until_ = site_.now() + site_.config.peer_timeout() / 2;
   }
   for (auto& [key, sent] : sent_) sent.gone = false;  // whoever has it already takes it once
   send();
@@ -412,7 +412,7 @@ void LeaseExchange::watch_followers() {
     const base::Micros since = inactive_since_.try_emplace(peer.member.id, now).first->second;
     if (now - since >= kSilenceGrace) desk_.silent(peer.member);
   }
-  auto lagging = lag_.look(status, now, site_.config.election_timeout_ms * base::kMillisecond);
+  auto lagging = lag_.look(status, now, site_.config.peer_timeout());
   lagging.erase(site_.self);
   desk_.set_lagging(std::move(lagging));
 }

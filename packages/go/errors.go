@@ -25,29 +25,29 @@ const (
 	CodeMisuse Code = 69
 	// This connection was opened before the fork; open it again in the child.
 	CodeForked Code = 70
-	// No leader or no majority in time; surely not applied.
+	// No leader or no majority in time; not applied.
 	CodeNoQuorum Code = 71
 	// The cluster has not been formed yet.
 	CodeWaitingForNodes Code = 72
-	// A deadline passed; surely not applied.
+	// A deadline passed; not applied.
 	CodeTimeout Code = 73
 	// Another transaction holds the database's write lease.
 	CodeBusy Code = 74
-	// The write lease ended before the commit; surely not applied.
+	// The write lease ended before the commit; not applied.
 	CodeLeaseLost Code = 75
-	// The write may or may not be committed; look before a repeat.
+	// The write may or may not be committed; check before a retry.
 	CodeUnknownOutcome Code = 76
 	// Work that seemed done was not stored, or saw a failed commit; run it again.
 	CodeLostWrite Code = 77
 	// The write is committed although an error was reported; do not repeat it.
 	CodeCommitted Code = 78
-	// This node may not write; the message names the node that may.
+	// This node does not lead the cluster; not applied.
 	CodeNotLeader Code = 79
-	// This node is a learner; the message names a node that may write.
+	// Reserved and never returned; learners write as voters do.
 	CodeLearner Code = 80
 	// A secret is wrong.
 	CodeAuth Code = 81
-	// The disk is full; proposals are refused until space returns.
+	// A disk, a cache or another limit is full; the message names it.
 	CodeFull Code = 82
 	// An operation on a file failed.
 	CodeIO Code = 83

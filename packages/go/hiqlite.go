@@ -74,7 +74,7 @@ func Open(name string) (*sql.DB, error) {
 
 // Options are the settings of every connection of a pool.
 type Options struct {
-	// Consistency is the read consistency: "local" (the default), "bounded:500" or "linearizable".
+	// Consistency is the read consistency: "local" (the default), "bounded:500", "current" or "linearizable".
 	Consistency string
 	// At is a time, such as "2026-12-01T10:00:00Z": the database as it was then.
 	At string

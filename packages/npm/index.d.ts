@@ -29,29 +29,29 @@ export const codes: {
   readonly HQL_MISUSE: 69;
   /** This connection was opened before the fork; open it again in the child. */
   readonly HQL_FORKED: 70;
-  /** No leader or no majority in time; surely not applied. */
+  /** No leader or no majority in time; not applied. */
   readonly HQL_NO_QUORUM: 71;
   /** The cluster has not been formed yet. */
   readonly HQL_WAITING_FOR_NODES: 72;
-  /** A deadline passed; surely not applied. */
+  /** A deadline passed; not applied. */
   readonly HQL_TIMEOUT: 73;
   /** Another transaction holds the database's write lease. */
   readonly HQL_BUSY: 74;
-  /** The write lease ended before the commit; surely not applied. */
+  /** The write lease ended before the commit; not applied. */
   readonly HQL_LEASE_LOST: 75;
-  /** The write may or may not be committed; look before a repeat. */
+  /** The write may or may not be committed; check before a retry. */
   readonly HQL_UNKNOWN_OUTCOME: 76;
   /** Work that seemed done was not stored, or saw a failed commit; run it again. */
   readonly HQL_LOST_WRITE: 77;
   /** The write is committed although an error was reported; do not repeat it. */
   readonly HQL_COMMITTED: 78;
-  /** This node may not write; the message names the node that may. */
+  /** This node does not lead the cluster; not applied. */
   readonly HQL_NOT_LEADER: 79;
-  /** This node is a learner; the message names a node that may write. */
+  /** Reserved and never returned; learners write as voters do. */
   readonly HQL_LEARNER: 80;
   /** A secret is wrong. */
   readonly HQL_AUTH: 81;
-  /** The disk is full; proposals are refused until space returns. */
+  /** A disk, a cache or another limit is full; the message names it. */
   readonly HQL_FULL: 82;
   /** An operation on a file failed. */
   readonly HQL_IO: 83;

@@ -1,6 +1,7 @@
 // The bytes of server/rpc/call.h. One table says which arguments an operation has; the encoder and the decoder both use it.
 #include "server/rpc/call.h"
 
+#include <algorithm>
 #include <iterator>
 
 namespace rpc {
@@ -72,6 +73,7 @@ constexpr unsigned kArguments[] = {
     kTimeout | kRequest | kKey,                     // kFindCommand
     kText | kNumber | kTimeout,                     // kWaitReadable
     kText,                                          // kTruncateWal
+    kText | kTimeout | kRequest | kKey,             // kFreshen
 };
 static_assert(std::size(kArguments) == static_cast<std::size_t>(kLastOp));
 
@@ -214,6 +216,20 @@ base::Result<Found> decode_found(base::ByteView bytes) {
   found.value = base::get_value(in);
   if (!in.at_end()) return malformed("reply");
   return found;
+}
+
+base::Bytes encode(const Fresh& fresh) {
+  base::Writer out;
+  out.u64(fresh.decided.value);
+  out.u32(static_cast<std::uint32_t>(std::clamp<base::Micros>(fresh.left, 0, UINT32_MAX)));
+  return out.take();
+}
+
+base::Result<Fresh> decode_fresh(base::ByteView bytes) {
+  base::Reader in(bytes);
+  const Fresh fresh{base::Index{in.u64()}, in.u32()};
+  if (!in.at_end()) return malformed("reply");
+  return fresh;
 }
 
 }  // namespace rpc

@@ -56,7 +56,7 @@ enum class Op : std::uint8_t {
   kAbortChain = 37,      // request: the end of its parts -> (nothing)
   kNewOrigin = 38,       // -> origin
   kEndWrite = 39,        // -> (nothing)
-  // With an empty text it reserves nothing, and only waits until the database is current (server/lease_page.h).
+  // With an empty text it reserves nothing, and only waits as an explicit transaction does before its first read.
   kExpectWrite = 40,  // text: database, number: its id, wait -> number: 1 when nobody else may write for a moment
   // server/service/backup/backups.h
   kBackup = 41,        // text: target or "" -> text: its id
@@ -89,8 +89,12 @@ enum class Op : std::uint8_t {
   // kBarrier and kWaitIndex, which also wait for a database that has stopped (server/rpc/wait_readable.h).
   kWaitReadable = 61,  // text: databases, number: index, timeout -> number: index
   kTruncateWal = 62,   // for attached processes. text: database -> (nothing); kBusy: a transaction needs the -wal
+  // Waits as vfs::Gate::freshen(). A request is a read of caches or counters, which the same node then answers.
+  kFreshen = 63,  // text: database or kNoDatabase, key: read level, timeout, request -> its reply; without one: Fresh
 };
-inline constexpr Op kLastOp = Op::kTruncateWal;
+inline constexpr Op kLastOp = Op::kFreshen;
+// No database has this name, so a wait for it concerns only the log.
+inline constexpr char kNoDatabase[] = "/";
 
 // Only the arguments that the operation has are sent.
 struct Call {
@@ -132,5 +136,11 @@ struct Found {
 };
 base::Bytes encode(const Found& found);
 base::Result<Found> decode_found(base::ByteView bytes);
+struct Fresh {
+  base::Index decided;    // every acknowledged write that the level promises is at or below it
+  base::Micros left = 0;  // vfs::Gate::fresh_for()
+};
+base::Bytes encode(const Fresh& fresh);
+base::Result<Fresh> decode_fresh(base::ByteView bytes);
 
 }  // namespace rpc

@@ -242,7 +242,7 @@ void AttachedWriters::decided(const WriterPtr& writer, const vfs::Outcome& outco
   writer->old->changed.clear();
   const Answered answer = std::exchange(writer->old->answer, nullptr);
   if (writer->gone) return release(*writer);  // the applier publishes what was committed
-  answer(rpc::encode(outcome));
+  acknowledge(outcome, answer);
 }
 
 }  // namespace server

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/fault.h"
-#include "server/lease_page.h"
 #include "server/rpc/attached_call.h"
 #include "server/service/attached_writer.h"
 #include "server/service/find_commit.h"
@@ -66,7 +65,7 @@ void AttachedWriters::serve(std::uint64_t line, rpc::Call call, Answered done) {
     case rpc::Op::kFindCommit: {
       const auto lost = rpc::decode_lost_commit(call.request);
       if (!lost) return done(lost.error());
-      return find_commit(node_, *lost, [done](const vfs::Outcome& outcome) { done(rpc::encode(outcome)); });
+      return find_commit(node_, *lost, [this, done](const vfs::Outcome& outcome) { acknowledge(outcome, done); });
     }
     case rpc::Op::kEndWrite:
       end(line);
@@ -88,6 +87,13 @@ void AttachedWriters::serve(std::uint64_t line, rpc::Call call, Answered done) {
   if (!part) return done(part.error());
   writer->chain = {part->db, part->origin, part->lease_term, part->lease};
   node_.submit_part(std::move(*part), deadline, plain(std::move(done)));
+}
+
+// R24, for the commits that no pipeline answers.
+void AttachedWriters::acknowledge(const vfs::Outcome& outcome, const Answered& done) {
+  const auto answer = [outcome, done] { done(rpc::encode(outcome)); };
+  if (outcome.kind != vfs::OutcomeKind::kCommitted || node_.is_visible(outcome.id.index)) return answer();
+  node_.when_visible(outcome.id.index, answer);
 }
 
 void AttachedWriters::checkpoint(const rpc::Call& call, const Answered& done) {
@@ -221,15 +227,12 @@ void AttachedWriters::join(const WriterPtr& writer, const rpc::Call& call, const
   });
 }
 
+// For a library that does not know kFreshen.
 void AttachedWriters::catch_up(base::DatabaseId db, Answered done) {
-  if (!std::exchange(lease_page_made_, true)) {
-    if (const auto page = create_lease_page(node_.config().data_dir)) {
-      node_.share_lease_page(*page);
-    } else {
-      node_.note("disk", page.error().message + "; attached processes ask this one before each transaction");
-    }
-  }
-  node_.when_current(db, [done = std::move(done)] { done(rpc::encode_number(0)); });
+  const auto next = node_.databases(base::DatabaseId(db.value - 1), 1);
+  if (next.empty() || next.front().id != db) return done(rpc::encode_number(0));
+  node_.freshen(next.front().name, {}, node_.now() + node_.commit_timeout(),
+                [done = std::move(done)](const base::Status&) { done(rpc::encode_number(0)); });
 }
 
 void AttachedWriters::end(std::uint64_t line) {

@@ -47,6 +47,7 @@ class AttachedWriters {
   void when_open(std::uint64_t line, rpc::Call call, const Answered& done, Begin what);
   void checkpoint(const rpc::Call& call, const Answered& done);
   void catch_up(base::DatabaseId db, Answered done);
+  void acknowledge(const vfs::Outcome& outcome, const Answered& done);
   void lock(std::uint64_t line, const rpc::Call& call, const Answered& done);
   // `granted` or `refused` runs on the loop, unless the line ends first.
   void ask_lock(std::uint64_t line, const rpc::Call& call, vfs::LockRequest request, const Answered& refused,
@@ -81,7 +82,6 @@ class AttachedWriters {
   std::map<std::string, WriterPtr> held_;        // by database: for a commit in doubt, until its process has a line
   std::map<std::uint64_t, Micros> waits_since_;  // of lines whose last request was refused (vfs::LockRequest::since)
   std::set<std::uint64_t> waking_;               // lines whose database is being opened
-  bool lease_page_made_ = false;
   bool finishing_ = false;
   bool stopped_ = false;
 };

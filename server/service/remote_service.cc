@@ -13,7 +13,7 @@
 #include "server/http/auth/caller.h"
 #include "server/http/reply.h"
 #include "server/http/upgrade.h"
-#include "vfs/shim/read_level.h"
+#include "vfs/read_level.h"
 
 namespace server {
 namespace {
@@ -232,8 +232,8 @@ void RemoteCaller::query(rpc::Call call, const Done& done) {
       [&node = service_.node, database, seen, level = *level, deadline, run, done](const Status& applied) {
         if (!applied) return done(applied.error());
         node.wait_readable(database, seen, deadline, [&node, database, level, deadline, run](const Status& readable) {
-          if (!readable || level.local) return run(readable);
-          node.freshen(database, level.age_max, deadline, run);
+          if (!readable || level.is_local()) return run(readable);
+          node.freshen(database, level, deadline, run);
         });
       });
 }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <optional>
 
 #include "base/fault.h"
 #include "base/text/json.h"
@@ -142,6 +143,31 @@ void wait_readable(node::Node& node, const rpc::Call& call, base::Micros deadlin
   });
 }
 
+bool reads_shared_state(rpc::Op op) {
+  return op == rpc::Op::kCacheGet || op == rpc::Op::kCacheTtl || op == rpc::Op::kCounterGet ||
+         op == rpc::Op::kEntries || op == rpc::Op::kCaches;
+}
+
+// One call does both, because the node that answers a second call may be another one, or may have restarted.
+void freshen(node::Node& node, std::uint64_t asker, const rpc::Call& call, base::Micros deadline, Answered done) {
+  const auto level = vfs::parse_read_level(call.key);
+  if (!level) return done(level.error());
+  std::optional<rpc::Call> read;
+  if (!call.request.empty()) {
+    auto decoded = rpc::decode_call(call.request);
+    if (!decoded || !reads_shared_state(decoded->op))
+      return done(base::make_error(base::Code::kProtocol, "only a read of caches or counters can have a read level"));
+    read = std::move(*decoded);
+  }
+  node.freshen(
+      call.text, *level, deadline,
+      [&node, asker, level = *level, read = std::move(read), done = std::move(done)](const base::Status& fresh) {
+        if (!fresh) return done(fresh.error());
+        if (read) return serve_shared(node, asker, *read, done);
+        done(rpc::encode(rpc::Fresh{node.decided(), node.fresh_for(level)}));
+      });
+}
+
 node::Force force_of(std::uint64_t number) {
   if (number == 1) return node::Force::kDo;
   return number == 2 ? node::Force::kFirstStartOnly : node::Force::kExplain;
@@ -196,6 +222,8 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
       return node.wait_applied(base::Index(call->number), deadline, plain(std::move(done)));
     case rpc::Op::kWaitReadable:
       return wait_readable(node, *call, deadline, done);
+    case rpc::Op::kFreshen:
+      return freshen(node, asker, *call, deadline, std::move(done));
     case rpc::Op::kSnapshot:
       return node.snapshot(numbered<base::Index>(std::move(done)));
     case rpc::Op::kCompact:

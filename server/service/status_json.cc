@@ -89,6 +89,7 @@ std::string status_json(const Service& service) {
       {"cluster_format", status.cluster_format},
       {"state", status.state},
       {"state_reason", status.state_reason},
+      {"read_lease", status.read_lease},
       {"build_commit", base::build_commit()},
       {"node_id", status.node_id.value},
       {"incarnation", base::hex16(status.incarnation.value)},

@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "node/cluster/hello.h"
+#include "node/read/lease_message.h"
 #include "node/storage/listed.h"
 #include "node/storage/meta.h"
 #include "node/write/lease_frames.h"
@@ -49,6 +50,11 @@ void check_frame(ByteView bytes) {
     const auto word = fuzz::check_exact(frame->body, node::decode_lease_word,
                                         [](const node::LeaseWord& it) { return node::encode(it); });
     FUZZ_REQUIRE(word || word.error().code == base::Code::kProtocol);
+  }
+  if (frame->kind == node::FrameKind::kReadLease) {
+    const auto message = fuzz::check_exact(frame->body, node::decode_read_lease_message,
+                                           [](const node::ReadLeaseMessage& it) { return node::encode(it); });
+    FUZZ_REQUIRE(message || message.error().code == base::Code::kProtocol);
   }
   if (frame->kind != node::FrameKind::kAnnouncement) return;
   FUZZ_REQUIRE(frame->body.size() > 1 || node::announced_level(*frame) == node::Level::kBase);
@@ -143,12 +149,14 @@ std::vector<fuzz::Seed> fuzz::seeds() {
       node::LeaseWord::Kind::kEarlyGrant, base::Term(3), base::DatabaseId(2), base::LeaseId(5), id, true};
   const node::LeaseWord claim{
       node::LeaseWord::Kind::kClaim, base::Term(3), base::DatabaseId(2), base::LeaseId(5), {}, false};
+  const node::ReadLeaseMessage ask{node::ReadLeaseMessage::Kind::kAsk, base::Term(3), 8, base::Index(9)};
   return {{"valid-meta", chosen(0, node::encode(meta))},
           {"valid-meta-empty", chosen(0, node::encode(empty))},
           {"valid-hello", chosen(1, node::encode(hello))},
           {"valid-frame", chosen(2, *frame)},
           {"valid-early-grant", chosen(2, *node::make_frame(node::FrameKind::kLease, 77, node::encode(grant)))},
           {"valid-claim", chosen(2, *node::make_frame(node::FrameKind::kLease, 77, node::encode(claim)))},
+          {"valid-read-lease", chosen(2, *node::make_frame(node::FrameKind::kReadLease, 77, node::encode(ask)))},
           {"valid-announcement", chosen(2, *node::make_announcement(2, node::Level::kOneRoundTrip))},
           {"valid-forward", chosen(3, node::encode(forward))},
           {"valid-forward-command", chosen(3, node::encode(command))},

@@ -15,7 +15,7 @@ namespace {
 
 using base::kMillisecond;
 
-constexpr base::Micros kClaimsWait = 250 * kMillisecond;  // half of the simulator's election timeout
+constexpr base::Micros kClaimsWait = 500 * kMillisecond;  // half of the peer timeout
 
 // A healthy cluster in which every node has the database. `holder` and `rival` follow.
 struct Failover {

@@ -239,7 +239,7 @@ void write_all(const std::string& path, const Bytes& bytes) {
 
 void make_newer_id(const std::string& dir) {
   Bytes bytes = read_all(dir + "/id");
-  bytes[7] = std::byte{'2'};
+  bytes[7] = std::byte{'1' + base::kFormatKnown};
   bytes.insert(bytes.end() - 4, std::byte{9});  // it may be longer
   base::store_u32(bytes.data() + bytes.size() - 4, base::crc32c(base::ByteView(bytes).first(bytes.size() - 4)));
   write_all(dir + "/id", bytes);

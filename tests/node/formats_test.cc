@@ -174,6 +174,36 @@ TEST_F(MixedFormats, OldNodeThatWaitsOutside_IsDisconnectedWhenTheFormatRises) {
   EXPECT_TRUE(contains(cluster.node(kFour)->status().last_error, "the cluster uses format 3")) << cluster.dump();
 }
 
+TEST_F(MixedFormats, FormatMax_OfOneMember_KeepsTheWayBackOpen) {
+  cluster.hold_format(kTwo, kOld);
+  for (const NodeId id : cluster.ids()) restart(id, kNew);
+  expect_format(kOld);
+  for (const NodeId leader : cluster.ids()) {
+    cluster.node(leader)->transfer_leader(leader, cluster.node(leader)->now() + 5 * kSecond, [](const auto&) {});
+    expect_format(kOld);
+    EXPECT_EQ(cluster.leader(), leader);
+  }
+  restart(kThree, kOld);
+  make_healthy(cluster);
+  restart(kThree, kNew);
+  cluster.hold_format(kTwo, kNew);
+  restart(kTwo, kNew);
+  expect_format(kNew);
+  check(cluster);
+}
+
+TEST_F(MixedFormats, FormatMax_ThatComesTooLate_IsReportedAndKeepsNoNodeOut) {
+  upgrade_all();
+  cluster.hold_format(kThree, kOld);
+  for (const auto how : {Cluster::Stop::kKill, Cluster::Stop::kWipe}) {
+    restart(kThree, kNew, how);
+    make_healthy(cluster);
+    expect_format(kNew);
+    EXPECT_TRUE(has_event(kThree, "format_max = 2 has no effect")) << cluster.dump();
+  }
+  check(cluster);
+}
+
 TEST_F(MixedFormats, Takeover_KeepsTheFormat) {
   upgrade_all();
   cluster.stop(kTwo, Cluster::Stop::kKill);

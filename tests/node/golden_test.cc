@@ -5,6 +5,7 @@
 
 #include "node/cluster/bootstrap.h"
 #include "node/cluster/hello.h"
+#include "node/read/lease_message.h"
 #include "node/storage/identity.h"
 #include "node/storage/listed.h"
 #include "node/storage/meta.h"
@@ -120,6 +121,29 @@ TEST(Golden, Hello_IsVersion1) {
   const auto weighted = decode_hello(encode(hello));
   ASSERT_TRUE(weighted);
   EXPECT_EQ(weighted->kv_weight, 200);
+}
+
+TEST(Golden, Format3_IsTheVersionOfIdHelloAndConfiguration) {
+  const Identity identity{base::NodeId{3}, base::Incarnation{0x1122334455667788}, 3};
+  const base::Bytes id = check_golden("id_v3", encode(identity));
+  expect_damage(id, Damage::kRefused, reencoded(decode_identity));
+  EXPECT_EQ(decode_identity_up_to(id, 2).error().code, base::Code::kNewerFormat);
+  Hello hello;
+  hello.incarnation = identity.incarnation;
+  hello.format = 3;
+  const base::Bytes greeting = check_golden("hello_v3", encode(hello));
+  EXPECT_EQ(decode_hello(greeting).value().format, 3);
+  EXPECT_FALSE(decode_hello_up_to(greeting, 2));
+  raft::Configuration members = configuration();
+  members.format = 3;
+  EXPECT_EQ(raft::decode_configuration(check_golden("configuration_v3", raft::encode(members))).value(), members);
+}
+
+TEST(Golden, ReadLeaseMessage_IsOfFormat3) {
+  const ReadLeaseMessage message{ReadLeaseMessage::Kind::kGrant, base::Term{2}, 0xa1a2a3a4a5a6a7a8, base::Index{12}};
+  const base::Bytes bytes = check_golden("read_lease_v3", encode(message));
+  expect_damage(bytes, Damage::kNoticed, reencoded(decode_read_lease_message));
+  EXPECT_FALSE(decode_read_lease_message(longer(bytes)));
 }
 
 TEST(Golden, Envelope_IsVersion1) {

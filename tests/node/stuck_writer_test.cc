@@ -37,6 +37,8 @@ std::uint64_t leave_open(Cluster& cluster, NodeId id, base::Micros time, const s
 }
 
 void transfer(Cluster& cluster, NodeId from, NodeId to) {
+  // A partition may have broken the connection.
+  ASSERT_TRUE(cluster.run_until([&] { return cluster.network().connected(from, to); }, 10 * kSecond));
   std::optional<base::Result<NodeId>> moved;
   cluster.node(from)->transfer_leader(to, 10 * kSecond + cluster.node(from)->now(),
                                       [&](base::Result<NodeId> result) { moved = std::move(result); });

@@ -20,9 +20,8 @@
 namespace raft_test {
 namespace {
 
-constexpr int kHealTicksMax = 600;          // liveness: far more than elections, snapshots and catching up need
-constexpr std::uint64_t kLeaseContext = 0;  // those of reads count from 1
-constexpr std::size_t kNetworkMax = 400;    // messages under way; older ones are lost
+constexpr int kHealTicksMax = 600;        // liveness: far more than elections, snapshots and catching up need
+constexpr std::size_t kNetworkMax = 400;  // messages under way; older ones are lost
 
 struct Read {
   Index floor;  // what was committed when it began
@@ -40,6 +39,7 @@ class Schedule {
       raft::Options options;
       options.seed = random_.next() >> 8;
       options.election_ticks = 4 + static_cast<int>(random_.below(4));
+      options.peer_timeout_ticks = static_cast<int>(random_.below(16));
       options.append_bytes_max = 1 + random_.below(60);
       options.append_inflight_max = 1 + static_cast<int>(random_.below(4));
       options.inflight_bytes_max = 1 + random_.below(200);
@@ -96,7 +96,6 @@ class Schedule {
   void step() {
     const std::uint64_t dice = random_.below(1000);
     Node& node = any_node();
-    if (random_.chance(1, 10)) ask_for_read_lease(any_node());
     if (dice < 100) {
       if (node.core) node.core->tick(node.options.tick_micros);
     } else if (dice < 180) {
@@ -142,11 +141,6 @@ class Schedule {
     } else if (node.core) {
       node.core->campaign();
     }
-  }
-
-  // A lease delays commits, and must change nothing else. Its answer is no linearizable index.
-  void ask_for_read_lease(Node& node) {
-    if (node.core && random_.chance(1, 10)) node.core->read_lease(kLeaseContext);
   }
 
   void partition() {
@@ -302,7 +296,6 @@ class Schedule {
   }
 
   void check_read(Node& node, const raft::ReadResult& read) {
-    if (read.context == kLeaseContext) return;
     const auto found = reads_.find(read.context);
     if (found == reads_.end()) return fail(name(node.member) + " answered a read twice");
     if (read.ok) ++reads_answered_;

@@ -9,7 +9,7 @@
 //   transfer N [M] | stall N on|off | full N on|off          the disk is slow; is full
 //   change N voters=... [learners=...]      | floor N index | install N from M [index] | plan N from M | fail N
 //   takeover N                              the operator's word for a lost majority
-//   lease N context | caught_up N           asks the leader for a read lease | prints Core::caught_up()
+//   caught_up N                             prints Core::caught_up()
 //   waits N M index                         tells leader N that somebody on M waits for that entry
 //   slow N | fast N | persist N [count]     disk: jobs wait | complete at once | complete some
 //   deliver [N>M] [count]                   all until quiet, or only those of one link (count: so many of them)
@@ -191,6 +191,8 @@ class Transcript {
         options.uncommitted_bytes_max = number();
       else if (key == "priority")
         options.priority = static_cast<int>(number());
+      else if (key == "peer_timeout")
+        options.peer_timeout_ticks = static_cast<int>(number());
       else if (key == "seed")
         options.seed = number();
       else if (key == "damaged")
@@ -333,8 +335,6 @@ class Transcript {
       say(core(words).change_configuration({wanted.voters, {}, wanted.learners, {}}));
     } else if (command == "takeover")
       core(words).take_over(info(parse_member(words.plain.at(1))));
-    else if (command == "lease")
-      core(words).read_lease(number(2, 0));
     else if (command == "waits")
       core(words).waits_for(parse_member(words.plain.at(2)), Index(number(3, 0)));
     else if (command == "caught_up")

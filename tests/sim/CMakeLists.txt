@@ -11,8 +11,8 @@ endif()
 
 # The cluster of real nodes over the seams: DEPS simcluster; and the program `sim`.
 if(TARGET hql_node)
-  hql_library(simcluster SOURCES cluster.cc invariants.cc log_watch.cc losses.cc member_work.cc pipeline_work.cc rare_work.cc
-    rot_work.cc shared/shared_client.cc shared/shared_listen_client.cc shared/shared_lock_client.cc shared/shared_watch.cc
+  hql_library(simcluster SOURCES cluster.cc invariants.cc lease_watch.cc log_watch.cc losses.cc member_work.cc pipeline_work.cc rare_work.cc
+    reader_work.cc rot_work.cc shared/shared_client.cc shared/shared_listen_client.cc shared/shared_lock_client.cc shared/shared_watch.cc
     shared/shared_work.cc sim_executor.cc sim_image.cc sim_old_library.cc sim_run.cc sim_turns.cc sim_writer.cc writer_work.cc DEPS
     simseams node vfs wal base)
   add_executable(sim sim_main.cc)
@@ -24,7 +24,7 @@ if(TARGET hql_node)
   hql_together(sim_planted)
   hql_add_test(sim_planted COMMAND $<TARGET_FILE:sim_planted> LABELS soak)
   foreach(bug answer_before_sync lease_given_to_two absent_too_early fence_ignored log_is_kept successor_outlives_failure
-      begins_on_barrier released_lease_stays returned_lease_stays)
+      begins_on_barrier released_lease_stays returned_lease_stays no_drift_margin new_leader_no_wait)
     hql_add_test(sim_planted_${bug} COMMAND $<TARGET_FILE:sim_planted> ${bug} LABELS simulator)
   endforeach()
 
@@ -44,6 +44,8 @@ if(TARGET hql_node)
   sim_seeds(sim_seeds_old_libraries 600 100 --old-libraries)
   sim_seeds(sim_seeds_interval 700 60 --log-sync interval_200)
   sim_seeds(sim_seeds_copies 500 60 --log-keep 2000)
+  sim_seeds(sim_seeds_readers 700 100 --steps 5 --storm 60)
+  sim_seeds(sim_seeds_readers_five_nodes 400 40 --steps 5 --storm 60 --nodes 5 --spares 1)
   # Members that come and go, and disks that change bytes.
   sim_seeds(sim_seeds_members 300 60 --spares 2)
   sim_seeds(sim_seeds_years 600 60 --log-keep 2000 --spares 2 --rot)

@@ -53,6 +53,7 @@ Tolerance tolerance_of(base::ByteView bytes) {
     case node::FrameKind::kProposal:
     case node::FrameKind::kProposalRefusal:
     case node::FrameKind::kKeyValues:
+    case node::FrameKind::kReadLease:
       return {.lost = true, .doubled = true, .overtaken = true, .belated = true};
     case node::FrameKind::kBootstrap:
     case node::FrameKind::kSuperseded:
@@ -82,10 +83,12 @@ Cluster::Cluster(Options options)
     Host& host = hosts_[NodeId(static_cast<std::uint64_t>(i))];
     host.id = NodeId(static_cast<std::uint64_t>(i));
     host.in_use = i <= options_.nodes;
+    host_ids_.push_back(host.id);
     DiskOptions disk;
     host.disk = std::make_unique<SimDisk>(options_.seed * 1000 + static_cast<std::uint64_t>(i), disk);
     host.disk->on_crash([this, id = host.id] {
       log("node " + std::to_string(id.value) + " crashes at a disk operation");
+      leases_.machine_stops(id);
       scheduler_.kill(id);
       bury(this->host(id));
     });
@@ -197,7 +200,8 @@ node::Config Cluster::config_of(NodeId id) const {
   config.log_keep = options_.log_keep;
   config.log_sync = options_.log_sync;
   config.transaction_timeout_ms = options_.transaction_timeout_ms;
-  config.election_timeout_ms = 500;
+  config.election_timeout_ms = options_.election_timeout_ms;
+  config.format_max = host(id).format_max;
   config.heartbeat_ms = options_.heartbeat_ms;
   config.commit_timeout_ms = 5000;
   config.session_timeout_ms = 3000;
@@ -248,6 +252,10 @@ void Cluster::boot(Host& host) {
   image.seed = options_.seed ^ host.boots << 8 ^ id.value;
   image.published = [this, id](base::DatabaseId db, base::LogId at, std::uint64_t digest) {
     invariants_.published(id, db, at, digest);
+    if (is_workload_database(id, db)) leases_.published(db, at.index);
+  };
+  image.acknowledged = [this, id](base::DatabaseId db, base::LogId at) {
+    if (is_workload_database(id, db)) leases_.acknowledged(db, at.index);
   };
   image.rot = options_.rot;
   image.counts = &pipeline_counts_;
@@ -348,6 +356,7 @@ void Cluster::stop(NodeId id, Stop how) {
        : how == Stop::kWipe ? " is wiped"
                             : " loses power"));
   network_.set_death(id, how == Stop::kKill ? Death::kReset : Death::kSilent);
+  how == Stop::kKill ? leases_.owner_ends(id) : leases_.machine_stops(id);
   scheduler_.kill(id);
   bury(host);
   switch (how) {
@@ -372,10 +381,29 @@ bool Cluster::stop_cleanly(NodeId id) {
   run_until([done] { return *done; }, 5 * base::kSecond);
   if (!*done) return false;
   Host& host = this->host(id);
+  leases_.owner_ends(id);
   scheduler_.kill(id);
   host.process->env->shut_down();
   bury(host);
   return true;
+}
+
+void Cluster::freeze_clock(NodeId id) {
+  host(id).frozen = true;
+  scheduler_.set_clock_rate(id, 1000);
+}
+
+void Cluster::thaw_clock(NodeId id, std::int64_t rate_ppm) {
+  host(id).frozen = false;
+  scheduler_.set_clock_rate(id, rate_ppm);
+}
+
+// The others are only created and dropped.
+bool Cluster::is_workload_database(NodeId id, base::DatabaseId db) const {
+  return std::any_of(std::begin(kDatabases), std::end(kDatabases), [&](const char* name) {
+    const SimImage* const found = image(id, name);
+    return found != nullptr && found->id() == db;
+  });
 }
 
 bool Cluster::up(NodeId id) const { return host(id).process != nullptr && host(id).process->node != nullptr; }
@@ -393,6 +421,7 @@ void Cluster::after_step() {
   graves_.clear();
   for (const auto& [id, host] : hosts_)
     if (host.process && host.process->node) node::check_invariants(*host.process->node);
+  leases_.check();
   if (each_step_) each_step_();
   for (const auto& [id, host] : hosts_)
     if (host.process) host.process->images->check_invariants();
@@ -491,6 +520,8 @@ std::uint64_t Cluster::write(NodeId id, Micros timeout, const Besides& besides) 
                         invariants_.breach("operation " + std::to_string(number) + " is acknowledged on node " +
                                            std::to_string(id.value) + " and not in its database");
                     }
+                    if (image != nullptr && is_workload_database(id, image->id()))
+                      leases_.acknowledged(image->id(), reply->committed.index);
                     settle(number, OpState::kAcked, "");
                   } else if (reply.error().code == base::Code::kCommitted) {  // done, and not to be seen here yet
                     settle(number, OpState::kAcked, "");

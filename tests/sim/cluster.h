@@ -12,6 +12,7 @@
 
 #include "node/node.h"
 #include "tests/sim/invariants.h"
+#include "tests/sim/lease_watch.h"
 #include "tests/sim/seams/sim_env.h"
 #include "tests/sim/seams/sim_lane.h"
 #include "tests/sim/seams/sim_transport.h"
@@ -47,6 +48,7 @@ class Cluster {
     std::uint64_t wal_size = std::uint64_t{256} << 10;
     std::uint64_t log_keep = std::uint64_t{1} << 30;
     std::string log_sync = "immediate";
+    int election_timeout_ms = 500;
     int heartbeat_ms = 50;
     int transaction_timeout_ms = 60000;
     std::uint32_t chain_one_in = 0;  // ImageParts::chain_one_in
@@ -64,6 +66,14 @@ class Cluster {
   SimDisk& disk(base::NodeId id) { return *host(id).disk; }
   Invariants& invariants() { return invariants_; }
   [[nodiscard]] const Invariants& invariants() const { return invariants_; }
+  [[nodiscard]] bool has_rot() const { return options_.rot; }
+  LeaseWatch& leases() { return leases_; }
+  // A virtual machine is paused, and its clock with it; afterwards the clock has this rate.
+  void freeze_clock(base::NodeId id);
+  void thaw_clock(base::NodeId id, std::int64_t rate_ppm);
+  [[nodiscard]] bool clock_is_frozen(base::NodeId id) const { return host(id).frozen; }
+  // Of all hosts, spares too.
+  [[nodiscard]] const std::vector<base::NodeId>& hosts() const { return host_ids_; }
   // Of the hosts that are in use.
   [[nodiscard]] std::vector<base::NodeId> ids() const;
   [[nodiscard]] std::vector<base::NodeId> spares() const;
@@ -75,6 +85,8 @@ class Cluster {
   void move(base::NodeId id);
   // From its next start on it runs a program that understands formats up to this one.
   void install(base::NodeId id, base::Format format) { host(id).format = format; }
+  // From its next start on its configuration has this `format_max`.
+  void hold_format(base::NodeId id, int format_max) { host(id).format_max = format_max; }
   [[nodiscard]] std::string address(base::NodeId id) const;
   // The operator asks node `by`.
   void change_member(base::NodeId by, const node::MemberOrder& order, base::Micros timeout);
@@ -167,9 +179,11 @@ class Cluster {
     std::unique_ptr<LogWatch> log;
     std::unique_ptr<Process> process;
     bool in_use = true;
+    bool frozen = false;
     base::Incarnation life;
     int moves = 0;
     base::Format format = base::kFormatKnown;
+    int format_max = UINT8_MAX;
     std::vector<node::NodeAddress> nodes;  // as its configuration file says
     bool starting = false;
     std::string error;
@@ -192,6 +206,7 @@ class Cluster {
   static OpState state_of(const base::Status& status);
   [[nodiscard]] std::string check_others() const;
   [[nodiscard]] std::string check_content(base::NodeId id, const std::string& database) const;
+  [[nodiscard]] bool is_workload_database(base::NodeId id, base::DatabaseId db) const;
   void look_at_events(Host& host);
   Host& host(base::NodeId id) { return hosts_.at(id); }
   [[nodiscard]] const Host& host(base::NodeId id) const { return hosts_.at(id); }
@@ -209,7 +224,9 @@ class Cluster {
   Scheduler scheduler_;
   SimNetwork network_;
   Invariants invariants_;
+  LeaseWatch leases_{*this};
   std::map<base::NodeId, Host> hosts_;
+  std::vector<base::NodeId> host_ids_;
   std::vector<std::unique_ptr<Process>> graves_;  // destroyed outside of their own tasks
   std::map<std::uint64_t, Op> ops_;
   std::map<std::string, Other> others_;

@@ -34,6 +34,12 @@ const sim::RunOptions kOldLibraries = {.old_libraries = true};
 const sim::RunOptions kRot = {.rot = true};
 const sim::RunOptions kAll = {.spares = 2, .rot = true, .log_keep = 2000};
 
+const sim::RunOptions kStorm = {.storm = 60, .steps = 2};
+const sim::RunOptions kStormOfFive = {.nodes = 5, .storm = 60, .steps = 2};
+const sim::RunOptions kStormOfMembers = {.spares = 1, .storm = 60, .steps = 2};
+const sim::RunOptions kStormWithRot = {.rot = true, .storm = 60, .steps = 0};
+constexpr std::string_view kStale = "stale read";
+
 const PlantedBug kBugs[] = {
     {"lease_ignored", "a transaction is taken under a lease that has ended, and its parent is not checked (R6)", {}},
     {"lease_outlives_term", "a node keeps its lease when the leader changes", {}},
@@ -49,7 +55,6 @@ const PlantedBug kBugs[] = {
     {"notice_before_sync", "a conditional commit leaves before the leader's sync", {}},
     {"notice_without_majority", "a conditional commit goes to a learner, or to one of five voters", kMembers},
     {"notice_during_change", "a conditional commit leaves while the members change", kMembers},
-    {"notice_ignores_read_lease", "a follower commits what the holder of a read lease lacks", {}},
     {"leader_ignores_notice", "a transaction begins on the leader without what a follower has committed", {}},
     {"read_ignores_notice", "a read index does not cover a conditional commit", {}},
     {"next_before_decided", "a lease passes to the next connection before the last transaction is decided",
@@ -91,6 +96,28 @@ const PlantedBug kBugs[] = {
     {"unknown_is_not_applied", "a group with an unknown outcome is told not applied (R7)", {}},
     {"failure_passes_guard", "who waits at a pending page reads it although its group has failed (R23)", {}},
     {"failure_is_forgotten", "who comes to a pending page after its group has failed reads it (R23)", {}},
+    // Read leases (R24).
+    {"lease_from_answer", "a read lease counts from its grant, and not from its request", kStorm, kStale},
+    {"lease_before_publish", "a read lease counts before its index is published", kStorm, kStale},
+    {"lease_without_quorum", "a leader grants a read lease although it may have been replaced", kStorm, kStale},
+    {"shortcut_without_majority", "a leader and one follower of five confirm a read", kStormOfFive, kStale},
+    {"barrier_is_lease", "a barrier that the leader does not remember counts as a read lease", kStorm, kStale},
+    {"holder_noted_at_answer", "the leader notes a holder only when it answers", kStormOfFive, kStale},
+    {"leader_is_no_holder", "writes do not wait for the leader's own read lease", kStorm, kStale},
+    {"disconnect_ends_lease", "the leader forgets a holder whose connection has ended", kStorm, kStale},
+    {"removal_ends_lease", "the leader forgets a holder that is no voter any more", kStormOfMembers, kStale},
+    {"reports_commit", "a holder reports what is committed, and not what is published", kStorm, kStale},
+    {"reports_stopped_database", "a holder reports an entry that a stopped database lacks", kStormWithRot, kStale},
+    {"new_leader_no_wait", "a new leader does not wait for the leases of its predecessor", kStorm, kStale},
+    {"transfer_no_wait", "a new leader does not wait while it is connected to its predecessor", kStorm, kStale},
+    {"visible_to_log_end", "the visible index covers entries that a later lease will not", kStorm, kStale},
+    {"visible_outlives_term", "a node keeps the visible index of an earlier leader", kStorm, kStale},
+    {"timer_from_proposal", "an answer waits from the proposal on, and not from the commit", kStorm, kStale},
+    {"no_drift_margin", "writes wait no longer than a read lease lasts", kStorm, kStale},
+    {"old_member", "one node acknowledges without waiting, as an earlier release does", kStorm, kStale},
+    {"attached_from_answer", "an attached process counts its lease from the owner's answer", kStorm, kStale},
+    {"attached_absolute_time", "an attached process takes a time of the owner's clock", kStorm, kStale},
+    {"frozen_clock", "the clock of a holder stands still while its machine is paused", kStorm, kStale},
 };
 
 std::string_view planted;

@@ -39,6 +39,8 @@ struct ImageParts {
   std::string dir;
   // Called for everything that becomes visible: the place for invariants.
   std::function<void(base::DatabaseId, base::LogId, std::uint64_t digest)> published;
+  // A transaction of an application is told that it is committed.
+  std::function<void(base::DatabaseId, base::LogId)> acknowledged;
   // A sync point is made while the log may still forget what is applied (R8).
   std::function<void(const std::string& what)> breach;
   bool rot = false;  // the disk changes bytes: a database may have other pages than its hashes say

@@ -20,7 +20,8 @@ using sim::RunOptions;
 using sim::RunResult;
 
 constexpr const char* kUsage =
-    "usage: sim --seed N [--seeds K] [--tasks T] [--nodes n] [--steps m] [--log-sync immediate|interval_<ms>] "
+    "usage: sim --seed N [--seeds K] [--tasks T] [--nodes n] [--steps m] [--storm m] [--log-sync "
+    "immediate|interval_<ms>] "
     "[--log-keep bytes] [--spares hosts] [--rot] [--old-libraries] [--trace]\n";
 constexpr std::uint64_t kSeedsForCases = 50;
 
@@ -63,6 +64,8 @@ std::optional<Search> parse(int argc, char** argv) {
       options.spares = static_cast<int>(value);
     } else if (name == "--nodes") {
       options.nodes = static_cast<int>(value);
+    } else if (name == "--storm") {
+      options.storm = static_cast<int>(value);
     } else if (name == "--steps") {
       options.steps = static_cast<int>(value);
     } else {
@@ -77,9 +80,10 @@ std::string how_to_repeat;
 
 void prepare_how_to_repeat(const RunOptions& options) {
   how_to_repeat = "repeat: sim --seed " + std::to_string(options.seed) + " --nodes " + std::to_string(options.nodes) +
-                  " --steps " + std::to_string(options.steps) + " --log-sync " + options.log_sync + " --log-keep " +
-                  std::to_string(options.log_keep) + " --spares " + std::to_string(options.spares) +
-                  (options.rot ? " --rot" : "") + (options.old_libraries ? " --old-libraries" : "") + " --trace\n";
+                  " --steps " + std::to_string(options.steps) + " --storm " + std::to_string(options.storm) +
+                  " --log-sync " + options.log_sync + " --log-keep " + std::to_string(options.log_keep) + " --spares " +
+                  std::to_string(options.spares) + (options.rot ? " --rot" : "") +
+                  (options.old_libraries ? " --old-libraries" : "") + " --trace\n";
 }
 
 void on_abort(int) { std::ignore = ::write(STDERR_FILENO, how_to_repeat.data(), how_to_repeat.size()); }
@@ -102,6 +106,7 @@ const char* missing_case(const Search& search, const RunResult& total) {
                {true, pipeline.successors, "a transaction begins on pending pages"},
                {true, pipeline.waited, "a transaction waits at a pending page"},
                {true, pipeline.waited_to_begin, "a transaction begins after its predecessors are published"},
+               {true, total.under_leases, "a write is acknowledged while a read lease lasts"},
                {rare, pipeline.failed_successors, "a transaction fails with the one before it"},
                {rare, pipeline.proposed_again, "a group is proposed again"},
                {rare, pipeline.unknown, "the outcome of a group is unknown"},
@@ -134,6 +139,7 @@ void add(RunResult& total, const RunResult& result) {
   total.lost += result.lost;
   total.strays += result.strays;
   total.belated += result.belated;
+  total.under_leases += result.under_leases;
   total.trace ^= result.trace;
   total.shared += result.shared;
   total.pipeline += result.pipeline;
@@ -156,7 +162,10 @@ void report(std::uint64_t seeds, const RunResult& total) {
   const sim::SharedCounts& shared = total.shared;
   const sim::PipelineCounts& pipeline = total.pipeline;
   print(("trace " + base::hex16(total.trace)).c_str(), {{seeds, "seeds"}, {total.tasks, "tasks"}});
-  print("writes", {{total.acked, "acknowledged"}, {total.refused, "refused"}, {total.unknown, "unknown"}});
+  print("writes", {{total.acked, "acknowledged"},
+                   {total.refused, "refused"},
+                   {total.unknown, "unknown"},
+                   {total.under_leases, "under read leases"}});
   print("transactions", {{pipeline.committed, "committed in the pipeline"},
                          {pipeline.companions, "shared an entry"},
                          {pipeline.successors, "began on pending pages"},

@@ -9,6 +9,7 @@
 #include "tests/sim/member_work.h"
 #include "tests/sim/pipeline_work.h"
 #include "tests/sim/rare_work.h"
+#include "tests/sim/reader_work.h"
 #include "tests/sim/rot_work.h"
 #include "tests/sim/shared/shared_work.h"
 #include "tests/sim/writer_work.h"
@@ -31,6 +32,7 @@ constexpr std::uint64_t kRotStream = 5;
 constexpr std::uint64_t kWriterStream = 6;
 constexpr std::uint64_t kPipelineStream = 7;
 constexpr std::uint64_t kRareStream = 8;
+constexpr std::uint64_t kReaderStream = 9;
 constexpr std::uint64_t kPollSteps = 16;
 constexpr int kTransactionTimeoutMs = 1000;  // some writers stand still for longer
 
@@ -68,6 +70,8 @@ class Run {
              .wal_size = std::uint64_t{options.log_keep < (1 << 20) ? 64u : 256u} << 10,  // of which only whole ones go
              .log_keep = options.log_keep,
              .log_sync = options.log_sync,
+             .election_timeout_ms = options.storm > 0 ? node::Config().election_timeout_ms : 500,
+             .heartbeat_ms = options.storm > 0 ? node::Config().heartbeat_ms : 50,
              .transaction_timeout_ms = kTransactionTimeoutMs,
              .chain_one_in = kChainOneIn}),
         workload_(cluster_.scheduler().stream(kWorkloadStream)),
@@ -77,6 +81,7 @@ class Run {
         shared_(cluster_),
         writers_(cluster_, cluster_.scheduler().stream(kWriterStream),
                  options.old_libraries ? WriterWork::Libraries::kAlsoOld : WriterWork::Libraries::kCurrent),
+        readers_(cluster_, cluster_.scheduler().stream(kReaderStream)),
         bursts_(cluster_, cluster_.scheduler().stream(kPipelineStream)),
         rare_(cluster_, cluster_.scheduler().stream(kRareStream)),
         members_(cluster_, cluster_.scheduler().stream(kMemberStream)),
@@ -93,6 +98,7 @@ class Run {
     schedule_work();
     shared_.start();
     writers_.start();
+    readers_.start();
     // Faults may come before the cluster is formed: first starts under faults are runs like any other.
     if (faults_.chance(2, 3)) cluster_.run_until([&] { return static_cast<bool>(cluster_.leader()); }, 30 * kSecond);
     for (int step = 0; step < options_.steps && ok(); ++step) {
@@ -107,9 +113,11 @@ class Run {
     working_ = false;
     shared_.stop();
     writers_.stop();
+    readers_.stop();
     bursts_.stop();
     if (ok() && !cluster_.run_until([&] { return cluster_.all_answered() && shared_.idle(); }, 60 * kSecond))
       fail("liveness: an operation was never answered");
+    if (ok() && options_.storm > 0) storm();
     rare_cases();
     // A node that is about to copy the databases could not tell what became of a write.
     if (ok()) cluster_.run_until([&] { return level(); }, 60 * kSecond);
@@ -148,6 +156,7 @@ class Run {
     out.lost = network.lost;
     out.strays = network.strays;
     out.belated = network.belated;
+    out.under_leases = cluster_.leases().acknowledged_under_leases();
     out.trace = cluster_.scheduler().trace();
     out.shared = shared_.counts();
     out.pipeline = cluster_.pipeline_counts();
@@ -358,6 +367,17 @@ class Run {
                        within);
     return well;
   }
+  void storm() {
+    if (faults_.chance(1, 2)) {
+      NetworkOptions lossy = calm_;
+      lossy.wild = rough_.wild;
+      cluster_.network().set_options(lossy);
+    }
+    readers_.storm(options_.storm);
+    heal();
+    if (ok() && !(recovers(120 * kSecond) && cluster_.run_until([&] { return cluster_.all_answered(); }, 60 * kSecond)))
+      fail("liveness: the cluster does not recover after the storm");
+  }
   void rare_cases() {
     for (int count = 0; count < 3 && ok(); ++count)
       if (!bursts_.strand()) fail("liveness: an operation behind a lost entry was never answered");
@@ -400,6 +420,7 @@ class Run {
   const NetworkOptions rough_;
   SharedWork shared_;
   WriterWork writers_;
+  ReaderWork readers_;
   PipelineWork bursts_;
   RareWork rare_;
   MemberWork members_;

@@ -16,6 +16,7 @@ struct RunOptions {
   int spares = 0;              // hosts for members that come and go (tests/sim/member_work.h)
   bool rot = false;            // disks change bytes (tests/sim/rot_work.h)
   bool old_libraries = false;  // most attached processes hold WRITER (tests/sim/sim_old_library.cc)
+  int storm = 0;               // short faults under readers, after the first phase (tests/sim/reader_work.h)
   int steps = 60;              // faults in the first phase
   bool trace = false;
   std::string log_sync = "immediate";
@@ -38,7 +39,8 @@ struct RunResult {
   std::uint64_t lost = 0;  // frames; likewise those that came twice or out of order, and copies over a later connection
   std::uint64_t strays = 0;
   std::uint64_t belated = 0;
-  SharedCounts shared;  // of the clients of caches, counters, locks and messages
+  std::uint64_t under_leases = 0;  // writes that were acknowledged while a read lease lasted
+  SharedCounts shared;             // of the clients of caches, counters, locks and messages
   PipelineCounts pipeline;
   std::uint64_t trace = 0;  // hash of the schedule: equal for equal seeds
 };

@@ -279,6 +279,7 @@ void SimImage::check_answer(const Transaction& transaction, const vfs::Commit& a
   if (outcome.kind == OutcomeKind::kUnknown) ++counts.unknown;
   if (outcome.kind == OutcomeKind::kNotApplied && on_pending) ++counts.failed_successors;
   if (outcome.kind != OutcomeKind::kCommitted) return;
+  if (answer.published && !transaction.work.executor && parts_.acknowledged) parts_.acknowledged(id_, outcome.id);
   ++counts.committed;
   if (!answer.published) ++counts.unpublished;
   if (on_pending) ++counts.successors;

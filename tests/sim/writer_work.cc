@@ -204,21 +204,23 @@ std::string WriterWork::check_current() {
 
 std::string WriterWork::check_current_on(NodeId reader, NodeId writer) {
   if (cluster_.image(reader) == nullptr || cluster_.image(writer) == nullptr) return "";
-  const base::DatabaseId db = cluster_.image(reader)->id();
-  cluster_.node(reader)->when_current(db, [] {});  // a follower asks for its read lease
+  const auto catch_up = [this, reader](const base::Task& then) {
+    node::Node& node = *cluster_.node(reader);
+    node.freshen(kDatabase, {}, node.now() + 10 * kSecond, [then](const base::Status&) { then(); });
+  };
+  catch_up([] {});  // a follower asks for its read lease
   cluster_.run_for(kSecond / 2);
   const auto missed = std::make_shared<std::optional<bool>>();  // shared with the callbacks
   Cluster::Besides besides;
   besides.manner.careful = true;
-  besides.done = [this, reader, writer, db, missed](OpState state, const base::Error&) {
+  besides.done = [this, reader, writer, catch_up, missed](OpState state, const base::Error&) {
     if (state != OpState::kAcked || !cluster_.up(reader)) return void(*missed = false);
     const base::Index written = cluster_.image(writer)->status().applied.index;
     const auto begin = [this, reader, written, missed] {
       SimImage* const image = cluster_.image(reader);
       *missed = image != nullptr && image->sound() && image->status().applied.index < written;
     };
-    if (cluster_.node(reader)->is_current(db)) return begin();
-    cluster_.node(reader)->when_current(db, begin);
+    catch_up(begin);
   };
   cluster_.local_write(writer, 10 * kSecond, 1, besides);
   if (!cluster_.run_until([&] { return missed->has_value(); }, 20 * kSecond))

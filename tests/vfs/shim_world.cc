@@ -370,7 +370,8 @@ void TestGate::create_database(pages::CreateDatabase create, base::Micros,
   });
 }
 
-void TestGate::freshen(const std::string&, base::Micros, base::Micros, std::function<void(base::Status)> done) {
+void TestGate::freshen(const std::string&, const vfs::ReadLevel&, base::Micros,
+                       std::function<void(base::Status)> done) {
   base::MutexLock lock(mutex_);
   ++barriers;
   loop_->post([done = std::move(done)] { done(base::ok()); });

@@ -73,7 +73,7 @@ class TestGate final : public vfs::OwnerGate {
   void abort_chain(const pages::TxAbort& chain) override;
   void create_database(pages::CreateDatabase create, base::Micros deadline,
                        std::function<void(base::Result<base::DatabaseId>)> done) override;
-  void freshen(const std::string& database, base::Micros age_max, base::Micros deadline,
+  void freshen(const std::string& database, const vfs::ReadLevel& level, base::Micros deadline,
                std::function<void(base::Status)> done) override;
   // This node is healthy, alone and up to date.
   base::Status still_alive() override { return base::ok(); }
@@ -83,8 +83,9 @@ class TestGate final : public vfs::OwnerGate {
   std::atomic<bool> elsewhere{false};
   std::atomic<bool> called_back{false};
   std::atomic<int> barriers{0};  // calls of freshen()
-  bool is_current(base::DatabaseId) override { return true; }
-  void when_current(base::DatabaseId, std::function<void()> done) override { done(); }
+  base::Micros fresh_for(const vfs::ReadLevel& level) override { return level.is_local() ? base::kSecond : 0; }
+  bool is_visible(base::Index) override { return true; }
+  void when_visible(base::Index, std::function<void()> done) override { done(); }
   void when_recovered(const std::string&, base::Micros, std::function<void(base::Status)> done) override {
     done(base::ok());
   }

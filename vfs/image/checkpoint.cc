@@ -139,20 +139,22 @@ base::Status DatabaseImpl::truncate_wal() {
 }
 
 // Copies the rest while nobody writes. The last transaction may keep its read lock
-// for a moment after it released WRITER. Its own frames cannot be copied until then.
+// for a moment after its answer. Its own frames cannot be copied until then.
 base::Result<bool> DatabaseImpl::backfill_rest() {
-  const base::Micros began = base::posix_env().now();
+  base::Micros began = base::posix_env().now();
+  const base::Micros answers_by = began + kApplierWaitMax;
   const bool patient = applier_fills_wal();
   while (true) {
     HQL_ASSIGN(all, backfill(SQLITE_CHECKPOINT_RESTART));
     if (all) return true;
     const base::Micros now = base::posix_env().now();
+    const base::MutexLock lock(mutex_);
+    if (pipeline_.owes_answers() && !stopping_ && now < answers_by) began = now;
     if (now - began >= kReaderWaitMax && (!patient || backfill_.has_waited_at(index_->backfilled()))) return false;
     if (now - began >= kApplierWaitMax) {
       backfill_.note_wait(index_->backfilled());
       return false;
     }
-    const base::MutexLock lock(mutex_);
     (void)changed_.wait_until(mutex_, now + (now - began < kReaderWaitMax ? kReaderPoll : kReaderWaitMax));
   }
 }

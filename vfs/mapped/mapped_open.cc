@@ -89,7 +89,7 @@ base::Result<bool> is_missing(const Opening& opening) {
   Gate& gate = node.gate();
   const base::Micros deadline = gate.now() + opening.request.timeout.value_or(gate.commit_timeout());
   auto slot = std::make_shared<base::Future<base::Status>>();
-  gate.freshen(opening.name, 0, deadline, [slot](base::Status status) { slot->set(std::move(status)); });
+  gate.freshen(opening.name, kLinearizable, deadline, [slot](base::Status status) { slot->set(std::move(status)); });
   const auto answer = slot->wait(
       deadline + base::kWaitSlice, [&gate] { return gate.now(); }, [&node] { return node.stopped(); });
   if (node.stopped()) return node.stopped_error();

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <memory>
 #include <utility>
 
 #include "base/planted_bug.h"
@@ -233,14 +234,35 @@ void Pipeline::settle_first(const Files& files) {
     if (now >= group.published_by) return not_published(error(Code::kTimeout, "the applier is behind"));
     return advance_at(now + kStall);  // a timer cannot be cancelled, and a chain may have hours
   }
-  gathering_.answered(group.of_executor ? 0 : group.members.size(), now - group.since, now);
-  answer(group, {group.outcome, true, {}, files.header}, files.digest);
   const base::LogId id = group.outcome.id;
+  acknowledge(group, files);
   groups_.pop_front();
   if (groups_.empty()) return;
   groups_.front().header.parent = id;
   groups_.front().since = now;
   just_published_ = true;
+}
+
+// R24. The requests of the executor wait on the nodes from which they came.
+void Pipeline::acknowledge(Group& group, const Files& files) {
+  const base::Index index = group.outcome.id.index;
+  const auto finish = [this, commit = Commit{group.outcome, true, {}, files.header},
+                       digest = files.digest](Group& done) {
+    const Micros now = parts_.gate->now();
+    gathering_.answered(done.of_executor ? 0 : done.members.size(), now - done.since, now);
+    answer(done, commit, digest);
+  };
+  if (group.of_executor || parts_.gate->is_visible(index)) return finish(group);
+  for (auto& watcher : std::exchange(group.watchers, {})) calls_.push_back([done = std::move(watcher)] { done(true); });
+  ++unanswered_;
+  const auto later = [this, finish,
+                      waiting = std::make_shared<Group>(std::move(group))] {  // shared by the copies of this task
+    --unanswered_;
+    finish(*waiting);
+  };
+  calls_.push_back([gate = parts_.gate, enter = parts_.enter, index, later] {
+    gate->when_visible(index, [enter, later] { enter(later); });
+  });
 }
 
 void Pipeline::answer(Group& group, const Commit& commit, std::uint64_t digest_of_files) {

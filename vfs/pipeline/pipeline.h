@@ -1,11 +1,12 @@
 // Pipeline: the write transactions of one database on this node, from the write lock to their publication (ARCHITECTURE 5.3).
 //
-//   lock() --> the write lock --> join() --> open group --> proposed --> committed --> published: its members are answered
+//   lock() --> the write lock --> join() --> open group --> proposed --> committed --> published --> its members are answered
 //                    ^              |
 //                    +--------------+   the next transaction runs on the pending pages
 //
 // One entry is in flight. The group behind it is proposed when that one is published, so a failure leaves its
-// successors surely not applied. The pipeline uses the lease for all of them.
+// successors surely not applied. The pipeline uses the lease for all of them. The answers may still have to wait for the holders
+// of read leases (R24), but nothing else waits with them.
 //
 // It neither waits nor locks. Its owner calls every method under one mutex, then advance(), and runs what that returns
 // outside the mutex.
@@ -76,6 +77,8 @@ class Pipeline {
   // Who has the write lock. Null also during a reservation.
   [[nodiscard]] Client writer() const { return lock_.state() == WriteLock::State::kLocked ? lock_.holder() : nullptr; }
   [[nodiscard]] bool is_idle() const { return lock_.is_free() && groups_.empty(); }
+  // Members of a published group wait for their answers, and keep their snapshots until then.
+  [[nodiscard]] bool owes_answers() const { return unanswered_ > 0; }
   [[nodiscard]] std::size_t pending_frames() const;
   [[nodiscard]] std::uint64_t commit_waits() const { return commit_waits_; }  // watch() found its group pending
   [[nodiscard]] bool is_own(const pages::TxHeader& header) const;
@@ -113,6 +116,7 @@ class Pipeline {
   void expire_successors();
   void decided(std::uint64_t group, Outcome outcome);
   void answer(Group& group, const Commit& commit, std::uint64_t digest_of_files);
+  void acknowledge(Group& group, const Files& files);
   void fail_from(std::size_t first, const base::Error& why);
   void use_lease();
   void leased(const base::Result<Grant>& grant);
@@ -126,6 +130,7 @@ class Pipeline {
   std::uint64_t numbered_;
   std::uint64_t failed_through_;  // no group up to this one counts as committed
   std::uint64_t commit_waits_ = 0;
+  std::size_t unanswered_ = 0;  // groups
   base::Gathering gathering_;
   Lease lease_ = Lease::kUnused;
   Grant grant_;

@@ -52,11 +52,9 @@ class Owner {
   virtual std::unique_ptr<OwnerLine> line(const std::string& database) = 0;
   virtual base::Result<AttachedDatabaseInfo> find(const std::string& name) = 0;  // kNotFound
   virtual base::Result<base::DatabaseId> create(const pages::CreateDatabase& create, base::Micros deadline) = 0;
-  // Waits until the database has everything that was acknowledged before the call. Returns that index.
-  virtual base::Result<base::Index> barrier(const std::string& database, base::Micros deadline) = 0;
-  // Gate::is_current() and when_current().
-  virtual bool is_current(base::DatabaseId db) = 0;
-  virtual void catch_up(base::DatabaseId db) = 0;
+  // Gate::freshen() of the owner. Returns what its Gate::fresh_for() said then.
+  virtual base::Result<base::Micros> freshen(const std::string& database, const ReadLevel& level,
+                                             base::Micros deadline) = 0;
   virtual base::Status when_recovered(base::Micros deadline) = 0;
   virtual base::Status checkpoint(const std::string& database, CheckpointMode mode, base::Micros deadline) = 0;
   virtual base::Micros commit_timeout() = 0;

@@ -45,6 +45,9 @@ class Attached final : public AttachedNode, private Gate {
     base::Micros& known = fresh_at_[database];
     return known = std::max(known, time);
   }
+  std::atomic<base::Micros>& until_of(const ReadLevel& level) {
+    return level.is_local() ? local_until_ : current_until_;
+  }
 
   // --- Gate ---
   base::Status still_alive() override { return base::ok(); }  // the owner says so in its answer about the lock
@@ -52,20 +55,25 @@ class Attached final : public AttachedNode, private Gate {
                        std::function<void(base::Result<base::DatabaseId>)> done) override {
     done(owner_->create(create, deadline));
   }
-  // As the node itself does it (NodeImpl::freshen()).
-  void freshen(const std::string& database, base::Micros age_max, base::Micros deadline,
-               std::function<void(base::Status)> done) override {
-    const base::Micros asked = now();
-    const base::Micros known = age_max > 0 ? raise_fresh_at(database, 0) : 0;
-    if (known != 0 && asked - known <= age_max) return done(base::ok());
-    const auto index = owner_->barrier(database, deadline);
-    if (index) raise_fresh_at(database, asked);
-    done(index ? base::ok() : base::Status(index.error()));
+  base::Micros fresh_for(const ReadLevel& level) override {
+    if (level != kCurrent && !level.is_local()) return 0;
+    return until_of(level).load() - base::posix_env().uptime();
   }
-  bool is_current(base::DatabaseId db) override { return owner_->is_current(db); }
-  void when_current(base::DatabaseId db, std::function<void()> done) override {
-    owner_->catch_up(db);
-    done();
+  // The owner tells a duration, which counts from before the question. So the two clocks need no common origin.
+  void freshen(const std::string& database, const ReadLevel& level, base::Micros deadline,
+               std::function<void(base::Status)> done) override {
+    const base::Micros asked = base::posix_env().uptime();
+    const bool is_bounded = level.kind == ReadLevel::Kind::kBounded;
+    const base::Micros known = is_bounded ? raise_fresh_at(database, 0) : 0;
+    if (known != 0 && asked - known <= level.age_max) return done(base::ok());
+    const auto left = owner_->freshen(database, is_bounded ? kLinearizable : level, deadline);
+    if (!left) return done(left.error());
+    if (is_bounded || level == kLinearizable) {
+      raise_fresh_at(database, asked);
+    } else if (*left > 0) {
+      until_of(level).store(asked + *left);  // a race only leaves an earlier time
+    }
+    done(base::ok());
   }
   void when_recovered(const std::string&, base::Micros deadline, std::function<void(base::Status)> done) override {
     done(owner_->when_recovered(deadline));
@@ -78,6 +86,8 @@ class Attached final : public AttachedNode, private Gate {
   const std::unique_ptr<Owner> owner_;
   const std::string data_dir_;
   std::atomic<std::uint64_t> applied_{0};
+  std::atomic<base::Micros> current_until_{0};  // uptime; the owner's read lease lasts at least until then
+  std::atomic<base::Micros> local_until_{0};    // uptime; explicit transactions need not ask before then
   base::Mutex mutex_;
   std::map<std::string, base::Micros> fresh_at_ GUARDED_BY(mutex_);
   std::map<base::DatabaseId, std::unique_ptr<AttachedDatabase>> databases_ GUARDED_BY(mutex_);

@@ -69,7 +69,7 @@ base::Status follow_moved_file(ShimConnection& connection) {
     // The node may be on its way to get it. The gate of an attached process answers inside the call.
     Gate& gate = connection.node->gate();
     base::Status current;
-    gate.freshen(connection.name, 0, connection.lock.answer_deadline(),
+    gate.freshen(connection.name, kLinearizable, connection.lock.answer_deadline(),
                  [&current](base::Status status) { current = std::move(status); });
     if (!current) return current;
     present = node.find(connection.name);

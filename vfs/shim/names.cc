@@ -61,7 +61,7 @@ base::Result<OpenRequest> parse_parameters(OpenRequest request, const Lookup& lo
   }
   if (const auto level = lookup("consistency")) {
     const auto parsed = parse_read_level(*level);
-    if (!parsed) return bad_value("consistency", *level, "local, bounded:<ms> such as bounded:500, or linearizable");
+    if (!parsed) return bad_value("consistency", *level, kReadLevelNames);
     request.level = *parsed;
   }
   if (const auto mode = lookup("pipeline")) {

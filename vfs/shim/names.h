@@ -16,7 +16,7 @@
 #include "pages/tx.h"
 #include "vfs/mapped/mappings.h"
 #include "vfs/pipeline_mode.h"
-#include "vfs/shim/read_level.h"
+#include "vfs/read_level.h"
 
 namespace vfs {
 

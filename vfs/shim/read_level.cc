@@ -16,7 +16,12 @@ int refuse_read(ShimConnection& connection, const base::Error& why, base::Micros
 }
 
 int freshen(ShimConnection& connection) {
-  if (connection.level.local) return SQLITE_OK;
+  if (connection.level.is_local()) return SQLITE_OK;
+  Gate& gate = connection.node->gate();
+  if (gate.fresh_for(connection.level) > 0) {
+    connection.has_barrier = true;
+    return SQLITE_OK;
+  }
   // One barrier is enough for all attempts of a statement: it came after the statement had begun.
   const BusyWait& wait = connection.lock.wait();
   connection.has_barrier = connection.has_barrier && connection.lock.is_retry();
@@ -25,11 +30,10 @@ int freshen(ShimConnection& connection) {
     wait.expect_sleep();
     return rc;
   }
-  Gate& gate = connection.node->gate();
   const base::Micros asked_at = base::now();
   const base::Micros deadline = connection.lock.answer_deadline();
   auto slot = std::make_shared<base::Future<base::Status>>();
-  gate.freshen(connection.name, connection.level.age_max, deadline,
+  gate.freshen(connection.name, connection.level, deadline,
                [slot](base::Status status) { slot->set(std::move(status)); });
   const auto answer = slot->wait(
       deadline + base::kWaitSlice, [&gate] { return gate.now(); },
@@ -47,15 +51,14 @@ int freshen(ShimConnection& connection) {
 }
 
 void catch_up(ShimConnection& connection) {
-  const bool linearizable = !connection.level.local && connection.level.age_max == 0;  // freshen() has waited
-  if (connection.is_executor() || linearizable) return;
+  if (connection.is_executor() || connection.level == kCurrent || connection.level == kLinearizable) return;
   Gate& gate = connection.node->gate();
-  if (gate.is_current(connection.database_id)) return;
+  if (gate.fresh_for({}) > 0) return;
+  const base::Micros deadline = gate.now() + gate.commit_timeout();
   auto slot = std::make_shared<base::Future<bool>>();
-  gate.when_current(connection.database_id, [slot] { slot->set(true); });
+  gate.freshen(connection.name, {}, deadline, [slot](const base::Status&) { slot->set(true); });
   static_cast<void>(slot->wait(
-      gate.now() + gate.commit_timeout(), [&gate] { return gate.now(); },
-      [&connection] { return connection.node->stopped(); }));
+      deadline, [&gate] { return gate.now(); }, [&connection] { return connection.node->stopped(); }));
 }
 
 }  // namespace vfs

@@ -72,6 +72,13 @@ ShimConnection* connection_of(sqlite3* db, const char* schema) {
   return file == nullptr ? nullptr : connection_of(file);
 }
 
+std::optional<ReadLevel> read_level_of(void* db) {
+  if (const ShimConnection* const connection = connection_of(static_cast<sqlite3*>(db), "main"))
+    return connection->level;
+  const EmptyFile* const empty = empty_main_of(static_cast<sqlite3*>(db));
+  return empty != nullptr ? std::optional(empty->opening.request.level) : std::nullopt;
+}
+
 base::Result<std::string> set_read_level(void* db, const std::string& level) {
   ShimConnection* const connection = connection_of(static_cast<sqlite3*>(db), "main");
   EmptyFile* const empty = empty_main_of(static_cast<sqlite3*>(db));

@@ -24,7 +24,7 @@ module Hiqlite
     @node = config ? @boot.execute('SELECT hql_start(?)', [config.to_s])[0][0] : @boot.execute('SELECT hql_start()')[0][0]
   end
 
-  # Opens a replicated database. Starts the node if nobody has. consistency: the read consistency, 'local', 'bounded:500' or 'linearizable'.
+  # Opens a replicated database. Starts the node if nobody has. consistency: the read consistency, 'local', 'bounded:500', 'current' or 'linearizable'.
   # at: a time, such as '2026-12-01T10:00:00Z': the database as it was then. pipeline: group commit, 'safe', 'full' or 'off'; with 'full',
   # what a transaction reads counts only once its COMMIT has succeeded. options: those of SQLite3::Database.new.
   def self.open(name, consistency: nil, at: nil, pipeline: nil, **options)

@@ -44,29 +44,29 @@ codes! {
     Misuse = 69, "HQL_MISUSE";
     /// This connection was opened before the fork; open it again in the child.
     Forked = 70, "HQL_FORKED";
-    /// No leader or no majority in time; surely not applied.
+    /// No leader or no majority in time; not applied.
     NoQuorum = 71, "HQL_NO_QUORUM";
     /// The cluster has not been formed yet.
     WaitingForNodes = 72, "HQL_WAITING_FOR_NODES";
-    /// A deadline passed; surely not applied.
+    /// A deadline passed; not applied.
     Timeout = 73, "HQL_TIMEOUT";
     /// Another transaction holds the database's write lease.
     Busy = 74, "HQL_BUSY";
-    /// The write lease ended before the commit; surely not applied.
+    /// The write lease ended before the commit; not applied.
     LeaseLost = 75, "HQL_LEASE_LOST";
-    /// The write may or may not be committed; look before a repeat.
+    /// The write may or may not be committed; check before a retry.
     UnknownOutcome = 76, "HQL_UNKNOWN_OUTCOME";
     /// Work that seemed done was not stored, or saw a failed commit; run it again.
     LostWrite = 77, "HQL_LOST_WRITE";
     /// The write is committed although an error was reported; do not repeat it.
     Committed = 78, "HQL_COMMITTED";
-    /// This node may not write; the message names the node that may.
+    /// This node does not lead the cluster; not applied.
     NotLeader = 79, "HQL_NOT_LEADER";
-    /// This node is a learner; the message names a node that may write.
+    /// Reserved and never returned; learners write as voters do.
     Learner = 80, "HQL_LEARNER";
     /// A secret is wrong.
     Auth = 81, "HQL_AUTH";
-    /// The disk is full; proposals are refused until space returns.
+    /// A disk, a cache or another limit is full; the message names it.
     Full = 82, "HQL_FULL";
     /// An operation on a file failed.
     Io = 83, "HQL_IO";

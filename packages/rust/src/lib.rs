@@ -74,6 +74,13 @@ impl Client {
         Self::open(Connection::open_in_memory()?, self.uri.clone())
     }
 
+    /// A clone whose reads of rows, caches and counters have this read consistency: `"local"`, `"bounded:500"`, `"current"` or
+    /// `"linearizable"`. Its own clones keep the level.
+    pub fn with_consistency(&self, level: &str) -> Result<Self> {
+        let rest = self.uri.split("&consistency=").next().unwrap_or_default();
+        Self::open(Connection::open_in_memory()?, format!("{rest}&consistency={}", escaped(level)))
+    }
+
     fn open(boot: Connection, uri: String) -> Result<Self> {
         Ok(Self { boot, db: Connection::open(&uri).map_err(explained)?, uri })
     }

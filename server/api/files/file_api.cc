@@ -111,8 +111,8 @@ void FileApi::begin(Request request, std::shared_ptr<Answer> answer) {
     return send_refusal(*answer, *refusal);
   // An import asks whether its database and its table exist.
   const bool writes = imports(action_of(request));
-  const bool waits = writes || (options->age_max && !request.has("noleader"));
-  const base::Micros age_max = writes ? 0 : options->age_max.value_or(0);
+  const bool waits = writes || (!options->level.is_local() && !request.has("noleader"));
+  const vfs::ReadLevel level = writes ? vfs::kLinearizable : options->level;
   const base::Micros timeout = options->timeout > 0 ? options->timeout : node_.commit_timeout();
   const auto call = std::make_shared<FileCall>(FileCall{
       node_, watch_, std::move(request), std::move(answer), std::move(*options), {database, node_.config().node_id}});
@@ -121,7 +121,7 @@ void FileApi::begin(Request request, std::shared_ptr<Answer> answer) {
       send_error(*call->answer, 503, kStopping);
   };
   if (!waits) return run();
-  node_.freshen(database, age_max, node_.now() + timeout, [call, run, writes](const base::Status& fresh) {
+  node_.freshen(database, level, node_.now() + timeout, [call, run, writes](const base::Status& fresh) {
     if (fresh) return run();
     send_error(*call->answer, 503,
                base::to_string(fresh.error()) +

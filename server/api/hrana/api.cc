@@ -64,9 +64,11 @@ std::pair<std::string, std::string> split(const std::string& path) {
   return {parts[1], parts.size() == 3 ? parts[2] : parts[2] + "/" + parts[3]};
 }
 
+// The name of a level has whole milliseconds.
 std::string level_of(const SqlOptions& options) {
-  if (!options.age_max) return "local";
-  return *options.age_max == 0 ? "linearizable" : "bounded:" + std::to_string(*options.age_max / base::kMillisecond);
+  const bool is_tiny =
+      options.level.kind == vfs::ReadLevel::Kind::kBounded && options.level.age_max < base::kMillisecond;
+  return vfs::to_string(is_tiny ? vfs::kLinearizable : options.level);
 }
 
 std::size_t size_in_memory(const Body& body) {

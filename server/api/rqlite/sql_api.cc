@@ -248,9 +248,9 @@ void SqlApi::query(const Shared& call) {
   const auto run = [this, call] {
     on_reader(call, [this, call](SqlConnections& connections) { read(call, connections); });
   };
-  if (!call->options.age_max) return run();
+  if (call->options.level.is_local()) return run();
   const base::Micros timeout = call->options.timeout > 0 ? call->options.timeout : node_.commit_timeout();
-  node_.freshen(call->database, *call->options.age_max, node_.now() + std::min(timeout, kTimeoutMax),
+  node_.freshen(call->database, call->options.level, node_.now() + std::min(timeout, kTimeoutMax),
                 [call, run](const base::Status& fresh) {
                   if (fresh) return run();
                   send_error(*call->answer, 503,

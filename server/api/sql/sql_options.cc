@@ -36,17 +36,18 @@ bool is_on(const Request& request, const std::string& name) {
   return request.has(name) && value != "0" && value != "false" && value != "off" && value != "no";
 }
 
-base::Result<std::optional<base::Micros>> age_of(const Request& request, bool learner) {
+base::Result<vfs::ReadLevel> level_of(const Request& request, bool learner) {
   const std::string level = base::lower_case(request.parameter("level"));
   HQL_ASSIGN(freshness, duration(request, "freshness"));
   if (request.has("freshness_strict") && !request.has("freshness"))
     return base::make_error(base::Code::kArgument, "freshness_strict requires freshness");
   if (level == "none" || (level == "auto" && learner))
-    return freshness > 0 ? std::optional(freshness) : std::optional<base::Micros>();
+    return freshness > 0 ? vfs::ReadLevel{vfs::ReadLevel::Kind::kBounded, freshness} : vfs::ReadLevel{};
+  if (level == "current") return vfs::kCurrent;
   if (level.empty() || level == "weak" || level == "linearizable" || level == "strong" || level == "auto")
-    return std::optional<base::Micros>(0);
+    return vfs::kLinearizable;
   return base::make_error(base::Code::kArgument,
-                          "level=" + level + " is unknown; use none, weak, linearizable, strong or auto");
+                          "level=" + level + " is unknown; use none, current, weak, linearizable, strong or auto");
 }
 
 }  // namespace
@@ -65,8 +66,8 @@ base::Result<SqlOptions> sql_options(const Request& request, bool learner) {
   options.queue = request.has("queue");
   options.foreign_keys = is_on(request, "foreign_keys");
   if (request.has("qualify_columns")) options.column_names = exec::ColumnNames::kWithTable;
-  HQL_ASSIGN(age, age_of(request, learner));
-  options.age_max = age;
+  HQL_ASSIGN(level, level_of(request, learner));
+  options.level = level;
   HQL_ASSIGN(timeout, duration(request, "timeout"));
   HQL_ASSIGN(for_leader, duration(request, "linearizable_timeout"));
   options.timeout = for_leader > 0 ? for_leader : timeout;

@@ -1,7 +1,6 @@
 // What a request for SQL wants: the parameters of its address, as rqlite's clients write them (http.md, "SQL"). Value types, any thread.
 #pragma once
 
-#include <optional>
 #include <string>
 
 #include "base/ids.h"
@@ -9,6 +8,7 @@
 #include "exec/request.h"
 #include "server/api/sql/media_type.h"
 #include "server/http/request.h"
+#include "vfs/read_level.h"
 
 namespace node {
 struct Config;
@@ -28,8 +28,7 @@ struct SqlOptions {
   bool foreign_keys = false;                 // enforce them
   Format answer_format = Format::kJsonText;  // as the header Accept says
   exec::ColumnNames column_names = exec::ColumnNames::kPlain;
-  // How fresh reads are: nothing: what this node has. 0: all that was acknowledged; else all that was acknowledged so long ago.
-  std::optional<base::Micros> age_max = 0;
+  vfs::ReadLevel level = vfs::kLinearizable;
   base::Micros timeout = 0;     // for the answer; 0: commit_timeout_ms
   base::Micros db_timeout = 0;  // for each statement; 0: statement_timeout_ms
   // As the login says, not the client.

@@ -17,17 +17,16 @@ class Bounds(NamedTuple):
     nodes: int
     terms: int
     length: int
-    lease: int = 0
 
 
-QUICK = [Bounds(3, 2, 2), Bounds(3, 1, 3, lease=1), Bounds(4, 1, 3)]
-SOAK = [Bounds(3, 3, 2), Bounds(3, 2, 3), Bounds(3, 2, 2, lease=1), Bounds(4, 2, 2)]
+QUICK = [Bounds(3, 2, 2), Bounds(3, 1, 3), Bounds(4, 1, 3)]
+SOAK = [Bounds(3, 3, 2), Bounds(3, 2, 3), Bounds(4, 2, 2)]
 MUTANTS = {
     "NO_LEADER_SYNC": Bounds(3, 1, 1),
     "NO_FOLLOWER_SYNC": Bounds(3, 1, 1),
     "NO_VOTER_CHECK": Bounds(4, 1, 1),
     "NO_PAUSE_IN_CHANGE": Bounds(4, 1, 2),
-    "NO_READ_LEASE_CHECK": Bounds(3, 1, 2, lease=1),
+    "NO_ASKER_TERM": Bounds(3, 2, 2),
     "NO_ENTRY_TERM_CHECK": Bounds(3, 3, 2),
     "NO_END_WITH_TERM": Bounds(3, 2, 1),
     "NO_READ_COVER": Bounds(3, 1, 2),

@@ -1,12 +1,11 @@
-/* A model of the conditional commit (raft/conditional_commit.cc) beside elections, crashes, a change of members, linearizable reads and a read
- * lease. check_model.py runs it with spin, and once for each mutant: a macro NO_... that removes one safeguard.
+/* A model of the conditional commit (raft/conditional_commit.cc) beside elections, crashes, a change of members and linearizable reads.
+ * check_model.py runs it with spin, and once for each mutant: a macro NO_... that removes one safeguard.
  *
  * Messages are not queued. What a leader or a follower has said in a term stays in an array, and its receiver acts on it at any later time, on a
  * part of it, or never. That covers lost, late, repeated and reordered messages. An election is one step; a lost one is `hear_term`.
  *
  * Bounds: NODES, TERMS, LENGTH (of a log). An election beyond them is checked, and changes nothing.
  * With three nodes all vote. With four, node 1 is a learner that may replace voter 3.
- * LEASE: a voter may take a read lease.
  */
 #if NODES == 3
 #define OLD 7
@@ -17,7 +16,6 @@
 #endif
 #define JOINT 1
 #define DONE 2
-#define NOBODY 255
 
 /* Each log is a prefix of the log of some term's leader. An entry is 4 * its term + the configuration from there on: 0, JOINT or DONE. */
 byte entries[(TERMS + 1) * (LENGTH + 1)];
@@ -41,10 +39,6 @@ byte notices[(TERMS + 1) * NODES];
 #define ack(t, n) acks[(t) * NODES + (n)]
 #define notice(t, n) notices[(t) * NODES + (n)]
 
-byte holder = NOBODY;  /* of the read lease of term `lease_term`, for the entries after `lease_from` */
-byte lease_term, lease_from;
-#define holds_lease(t) (holder != NOBODY && lease_term == (t))
-
 /* What anybody has committed: `chosen` entries of the log of term `chosen_in`. */
 byte chosen, chosen_in;
 
@@ -59,7 +53,6 @@ hidden byte i, j, k, set;
 
 inline choose(n, index) {
   assert(entry(source[n], min(index, chosen)) == entry(chosen_in, min(index, chosen)));  /* one history */
-  assert(!holds_lease(term[n]) || index <= lease_from || holder == n || ack(term[n], holder) >= index);  /* the read lease */
   if
   :: index > chosen -> chosen = index; chosen_in = term_at(n, index)
   :: else
@@ -76,7 +69,7 @@ inline append(n, configuration) {
 inline follow(n, t) {
   for (j : 0 .. NODES - 1) {
     if
-    :: leads[n] && !(holds_lease(term[n]) && j == holder) -> ack(term[n], j) = 0
+    :: leads[n] -> ack(term[n], j) = 0
     :: else
     fi
   }
@@ -135,7 +128,7 @@ inline receive(n, t) {
 inline sync(n) {
   durable[n] = last[n];
   if
-  :: source[n] == term[n] && (is_led(term[n]) || holds_lease(term[n])) -> ack(term[n], n) = last[n]
+  :: source[n] == term[n] && is_led(term[n]) -> ack(term[n], n) = last[n]
   :: else
   fi
 }
@@ -145,7 +138,7 @@ inline commit_at(n, index) {
   set = 0;
   for (i : 0 .. NODES - 1) { set = set | ((ack(term[n], i) >= index) << i) }
   if
-  :: quorum(n, set) && (!holds_lease(term[n]) || has(set, holder)) -> commit[n] = index; choose(n, index)
+  :: quorum(n, set) -> commit[n] = index; choose(n, index)
   :: else
   fi
 }
@@ -165,19 +158,13 @@ inline commit_at(n, index) {
 #else
 #define pauses(n) changes(n)
 #endif
-#ifdef NO_READ_LEASE_CHECK
-#define holders_have(n, m) LENGTH
-#else
-#define holders_have(n, m) (holds_lease(term[n]) && holder != (m) -> ack(term[n], holder) : LENGTH)
-#endif
-#define offer(n, m) min(leader_has(n), holders_have(n, m))
 /* To all that may get one. A follower that ignores its notice is as good as one that got none. */
 inline send_notices(n) {
   for (i : 0 .. NODES - 1) {
     if
-    :: i != n && are_quorum(n, i) && offer(n, i) > max(commit[n], notice(term[n], i)) ->
-       noticed[n] = max(noticed[n], offer(n, i));
-       notice(term[n], i) = (term[i] <= term[n] -> offer(n, i) : notice(term[n], i))
+    :: i != n && are_quorum(n, i) && leader_has(n) > max(commit[n], notice(term[n], i)) ->
+       noticed[n] = max(noticed[n], leader_has(n));
+       notice(term[n], i) = (term[i] <= term[n] -> leader_has(n) : notice(term[n], i))
     :: else
     fi
   }
@@ -211,8 +198,14 @@ inline send_notices(n) {
 #else
 #define answers(n) (commit[n] >= read_index(n))
 #endif
-/* A round that begins now can succeed only if a quorum has no later term yet. */
+#ifdef NO_ASKER_TERM
+#define asks(n, m) true
+#else
+#define asks(n, m) (term[m] <= term[n])
+#endif
+/* A round that begins now can succeed only if a quorum has no later term yet. A follower that is a quorum with the leader needs no round. */
 inline read(n) {
+  for (i : 0 .. NODES - 1) { assert(i == n || !are_quorum(n, i) || pauses(n) || !asks(n, i) || read_index(n) >= chosen) }
   set = 0;
   for (i : 0 .. NODES - 1) { set = set | ((term[i] <= term[n]) << i) }
   assert(!quorum(n, set) || read_index(n) >= chosen);  /* linearizable */
@@ -228,8 +221,6 @@ inline crash(n) {
 #define commit_step(n, index) d_step { leads[n] && commit[n] < (index) && (index) <= last[n] && term_at(n, index) == term[n] -> commit_at(n, index) }
 #define receive_step(n, t) d_step { (t) <= newest && term[n] <= (t) && !(leads[n] && term[n] == (t)) -> receive(n, t) }
 #define settled(n) (leads[n] && term_at(n, commit[n]) == term[n])
-#define take_lease(n, m) d_step { \
-  LEASE && leads[n] && holder == NOBODY && (m) != n && votes(n, m) -> holder = m; lease_term = term[n]; lease_from = last[n] }
 
 active [NODES] proctype node() {
   do
@@ -247,7 +238,6 @@ active [NODES] proctype node() {
   :: d_step { leads[_pid] && !pauses(_pid) -> send_notices(_pid); skip }
   :: take_notice(_pid, 1) :: take_notice(_pid, 2) :: take_notice(_pid, 3) :: take_notice(_pid, 4)
   :: d_step { settled(_pid) -> read(_pid) }
-  :: take_lease(_pid, 0) :: take_lease(_pid, 1) :: take_lease(_pid, 2)
   :: d_step { term[_pid] < newest -> follow(_pid, newest) }  /* hear_term */
   :: d_step { durable[_pid] < last[_pid] -> crash(_pid) }
   od

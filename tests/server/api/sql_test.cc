@@ -69,21 +69,22 @@ TEST(MediaType, Accept_ChoosesByWeight) {
 }
 
 TEST(SqlOptions, Levels_SayHowFresh) {
-  const auto age = [](std::map<std::string, std::string> query, bool learner = false) {
+  const auto level = [](std::map<std::string, std::string> query, bool learner = false) {
     Request request;
     request.path = "/db/app.db/query";
     request.query = std::move(query);
     const auto options = sql_options(request, learner);
     EXPECT_TRUE(options);
     EXPECT_EQ(options->database, "app.db");
-    return options->age_max.value_or(-1);
+    return vfs::to_string(options->level);
   };
-  EXPECT_EQ(age({}), 0);
-  EXPECT_EQ(age({{"level", "strong"}}), 0);
-  EXPECT_EQ(age({{"level", "none"}}), -1);
-  EXPECT_EQ(age({{"level", "none"}, {"freshness", "2s"}}), 2 * base::kSecond);
-  EXPECT_EQ(age({{"level", "auto"}}), 0);
-  EXPECT_EQ(age({{"level", "auto"}}, true), -1);
+  EXPECT_EQ(level({}), "linearizable");
+  EXPECT_EQ(level({{"level", "strong"}}), "linearizable");
+  EXPECT_EQ(level({{"level", "current"}}), "current");
+  EXPECT_EQ(level({{"level", "none"}}), "local");
+  EXPECT_EQ(level({{"level", "none"}, {"freshness", "2s"}}), "bounded:2000");
+  EXPECT_EQ(level({{"level", "auto"}}), "linearizable");
+  EXPECT_EQ(level({{"level", "auto"}}, true), "local");
 }
 
 TEST(SqlTime, Texts_BecomeRfc3339) {

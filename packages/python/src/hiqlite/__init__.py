@@ -88,7 +88,7 @@ def start_once() -> None:
 
 def connect(database: str, *, consistency: str | None = None, at: str | None = None, pipeline: str | None = None,
             **options: Any) -> sqlite3.Connection:
-    """Opens a replicated database. `consistency`: the read consistency, "local", "bounded:500" or "linearizable". `at`: a time, such as
+    """Opens a replicated database. `consistency`: the read consistency, "local", "bounded:500", "current" or "linearizable". `at`: a time, such as
     "2026-12-01T10:00:00Z": the database as it was then. `pipeline`: group commit, "safe", "full" or "off"; with "full", what a
     transaction reads counts only once its COMMIT has succeeded. `options`: those of sqlite3.connect()."""
     start_once()

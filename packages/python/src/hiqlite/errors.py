@@ -56,7 +56,7 @@ class Forked(Error, sqlite3.InterfaceError):
 
 
 class NoQuorum(Error, sqlite3.OperationalError):
-    """No leader or no majority in time; surely not applied."""
+    """No leader or no majority in time; not applied."""
     code, number = "HQL_NO_QUORUM", 71
 
 
@@ -66,7 +66,7 @@ class WaitingForNodes(Error, sqlite3.OperationalError):
 
 
 class Timeout(Error, sqlite3.OperationalError):
-    """A deadline passed; surely not applied."""
+    """A deadline passed; not applied."""
     code, number = "HQL_TIMEOUT", 73
 
 
@@ -76,12 +76,12 @@ class Busy(Error, sqlite3.OperationalError):
 
 
 class LeaseLost(Error, sqlite3.OperationalError):
-    """The write lease ended before the commit; surely not applied."""
+    """The write lease ended before the commit; not applied."""
     code, number = "HQL_LEASE_LOST", 75
 
 
 class UnknownOutcome(Error, sqlite3.OperationalError):
-    """The write may or may not be committed; look before a repeat."""
+    """The write may or may not be committed; check before a retry."""
     code, number = "HQL_UNKNOWN_OUTCOME", 76
 
 
@@ -96,12 +96,12 @@ class Committed(Error, sqlite3.OperationalError):
 
 
 class NotLeader(Error, sqlite3.OperationalError):
-    """This node may not write; the message names the node that may."""
+    """This node does not lead the cluster; not applied."""
     code, number = "HQL_NOT_LEADER", 79
 
 
 class Learner(Error, sqlite3.OperationalError):
-    """This node is a learner; the message names a node that may write."""
+    """Reserved and never returned; learners write as voters do."""
     code, number = "HQL_LEARNER", 80
 
 
@@ -111,7 +111,7 @@ class Auth(Error, sqlite3.DatabaseError):
 
 
 class Full(Error, sqlite3.OperationalError):
-    """The disk is full; proposals are refused until space returns."""
+    """A disk, a cache or another limit is full; the message names it."""
     code, number = "HQL_FULL", 82
 
 

@@ -21,6 +21,7 @@ const MAY_BE_APPLIED = /^hiqlite: HQL_(UNKNOWN_OUTCOME|COMMITTED):/;
 
 const LEVELS = {
   weak: ['linearizable', {level: 'weak'}],
+  current: ['current', {level: 'current'}],
   second: ['at most 1 s old', {level: 'none', freshness: '1s'}],
   none: ['local', {level: 'none'}],
 };
