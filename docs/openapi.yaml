@@ -364,7 +364,7 @@ components:
     level:
       name: level
       in: query
-      schema: {type: string, enum: [none, weak, linearizable, strong, auto]}
+      schema: {type: string, enum: [none, current, weak, linearizable, strong, auto]}
       description: read consistency
     timeout: {name: timeout, in: query, schema: &duration {type: string, pattern: '^[0-9]{1,3}(ms|s|m)$'}, example: 5s, description: for the whole answer}
     db_timeout: {name: db_timeout, in: query, schema: *duration, example: 1s, description: for each statement}
