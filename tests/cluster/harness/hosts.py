@@ -104,8 +104,8 @@ class Refused(Exception):
 class Python(Driver):
     """Debian's python3 with the extension loaded; connections have names, "" is the one in memory."""
 
-    def __init__(self, cwd, errors=None, env=None, before=""):
-        super().__init__(["/usr/bin/python3", "-c", before + PYTHON_LOOP, EXTENSION], cwd, env=env, errors=errors)
+    def __init__(self, cwd, errors=None, env=None, before="", extension=EXTENSION):
+        super().__init__(["/usr/bin/python3", "-c", before + PYTHON_LOOP, extension], cwd, env=env, errors=errors)
 
     def call(self, request):
         self.send(json.dumps(request))

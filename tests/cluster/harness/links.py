@@ -3,6 +3,7 @@
 Each node is reached through a door of its own: a proxy at the address that the configuration names, while the node listens beside it. The first
 bytes of a connection say which node dials (docs/internals/formats.md, "Wire"), so the door knows which link it is.
 """
+import collections
 import queue
 import re
 import socket
@@ -27,6 +28,8 @@ class Links:
     def __init__(self, cluster, delay_s=0):
         """Before the nodes start: changes their configurations. `delay_s` is for each way."""
         self.delay_s = delay_s
+        self.farther_s = {}  # {node: what its links take longer, each way}
+        self.bytes_to = collections.Counter()  # by node, counted before their delivery
         self.ports = []  # where the nodes listen
         self.greeting = None  # the last one that passed
         self.cut_pairs, self.open, self.lock, self.doors = set(), [], threading.Lock(), []
@@ -87,7 +90,7 @@ class Links:
         delivery.start()
         try:
             while data := one.recv(65536):
-                on_the_way.put((time.monotonic() + self.delay_s, data))
+                on_the_way.put((time.monotonic() + self.delay_s + sum(self.farther_s.get(node, 0) for node in pair), data))
         except OSError:
             pass
         on_the_way.put(None)
@@ -103,6 +106,8 @@ class Links:
             for due, data in iter(on_the_way.get, None):
                 sleep_until(due)
                 self.wait_while_stalled(pair, receiver)
+                with self.lock:
+                    self.bytes_to[receiver] += len(data)
                 other.sendall(data)
         except OSError:
             pass
