@@ -15,9 +15,8 @@ from collections import Counter
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BUILD, PATIENCE, STEADY, Cluster, Server, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
 from harness.http_client import api, ask  # noqa: E402
+from releases import PREVIOUS, VERSION, install, lead, version_of  # noqa: E402
 
-FILES = ("bin/hiqlite", "lib/libhiqlite.so", "lib/libhiqlite-core.so")
-PREVIOUS = os.environ.get("HQL_PREVIOUS")
 ROUNDS = scaled(3, 50, 500)  # writes of each way by each application, in each mix of versions
 
 # It takes turns with the four ways to write, and prints the outcome of each write.
@@ -125,31 +124,12 @@ def check_writes(server, applications):
     assert read_plain(server.file(), "PRAGMA integrity_check") == ["ok"]
 
 
-def install(source, folder, version=None):
-    """As a package manager does it: each file is there all the time, the old one or the new one. `version`: written over that of the build."""
-    for name in FILES:
-        os.makedirs(os.path.dirname(os.path.join(folder, name)), exist_ok=True)
-        new = os.path.join(folder, name + ".new")
-        shutil.copy(os.path.join(source, name), new)
-        if version:
-            with open(new, "rb") as file:
-                code = file.read()
-            with open(new, "wb") as file:
-                file.write(code.replace(VERSION.encode() + b"\0", version.encode() + b"\0"))
-        os.replace(new, os.path.join(folder, name))
-
-
 def listed_versions(server):
     status, text = ask(api(server), "/nodes")
     assert status == 200, text
     return {node: entry["version"] for node, entry in json.loads(text).items()}
 
 
-def version_of(program):
-    return subprocess.run([program, "version"], capture_output=True, text=True, check=True, env=host_environment()).stdout.split()[1]
-
-
-VERSION = version_of(os.path.join(BUILD, "bin", "hiqlite"))
 PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "docs", "operations", "upgrade.md")
 done = set()  # commands, as the page has them
 
@@ -164,11 +144,6 @@ def check_page():
         operations = page.read().split("\n## Rolling upgrade\n")[1].split("\n## ")[0]
     wanted = set(re.findall(r"^hiqlite .*", operations, re.M))
     assert wanted and wanted <= done, wanted - done
-
-
-def lead(cluster, server):
-    if cluster.leader() is not server:
-        server.execute(f"SELECT hql_transfer_leader({server.node_id})")
 
 
 def use_from_other_release(server, folder):
