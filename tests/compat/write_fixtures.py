@@ -65,6 +65,8 @@ class Fixture:
             server.start()
         for server in self.servers:
             server.run("status", "--wait", "healthy", "--timeout", "60000")
+            if self.version > 2:  # a new cluster starts at format 2
+                wait_until(lambda server=server: server.status()["cluster_format"] == self.version, f"format {self.version}")
         self.leader = next(server for server in self.servers if server.status()["role"] == "leader")
         self.followers = [server for server in self.servers if server is not self.leader]
 
