@@ -21,6 +21,7 @@ void Members::committed(const base::Entry& entry) {
   auto configuration = raft::decode_configuration(base::view_of(entry.payload));
   if (!configuration) return;  // the core refuses malformed ones before they enter the log
   configurations_.emplace_back(entry.id.index, std::move(*configuration));
+  came_while_behind_ = hub_.lags();
   const raft::Configuration& now = configurations_.back().second;
   if (now.joint()) return;
   std::string voters;
@@ -236,7 +237,7 @@ void Members::end_superseded(const raft::Configuration& configuration) {
   const bool was_sent_away = std::find(removed.begin(), removed.end(), site_.self.id) != removed.end();
   // A pod that starts after its removal is wanted again: `replicas` was raised, and its volume was retained.
   const bool is_pod = site_.config.in_stateful_set();
-  if (was_sent_away && is_pod && hub_.lags())
+  if (was_sent_away && is_pod && (hub_.lags() || came_while_behind_))
     return end_this_life(Phase::kStopped, Code::kSuperseded, own + " was removed from the cluster before this start");
   const std::string way_back = is_pod ? "restart it" : "start it with an empty data_dir and call hql_member_add()";
   const std::string why =

@@ -74,6 +74,7 @@ class Members {
   MetaStore& meta_;
   Peers& peers_;
   std::vector<std::pair<base::Index, raft::Configuration>> configurations_;  // ascending
+  bool came_while_behind_ = false;  // the latest of them; that very entry may then have caught this node up
   std::map<base::NodeId, Invited> invited_;
   std::map<base::NodeId, base::Micros> asked_for_;  // applicants, when last
   std::set<base::Member> waiting_;                  // at the door, and an event said so
