@@ -34,16 +34,31 @@ struct AttachedWriters::Doubt {
 // kBeginWrite. The library has read already, so it does not wait for another transaction. It gets WRITER on top of the write lock.
 void AttachedWriters::begin(std::uint64_t line, const rpc::Call& call, const Answered& done) {
   const Micros deadline = std::min(deadline_in(node_, call.wait_ms), node_.now() + node_.commit_timeout());
+  vfs::Database* const database = images_.find(call.text);
+  const base::LogId before = database != nullptr ? database->committed_state().last : base::LogId{};
   ask_lock(line, call, {.mode = vfs::PipelineMode::kOff, .deadline = deadline}, done,
-           [this, done](const WriterPtr& writer, const vfs::Tip& tip) {
+           [this, done, before](const WriterPtr& writer, const vfs::Tip& tip) {
              if (auto locked = writer->database.lock_writer_after(*writer, {}, node_.now()); !locked) {
                end(writer->line);
                const base::Error& why = locked.error();
                return done(why.code == Code::kTimeout ? base::make_error(Code::kBusy, why.message) : why);
              }
              writer->old = std::make_unique<Writer::OldLibrary>(Writer::OldLibrary{.grant = tip.grant});
-             done(rpc::encode(rpc::WriteBegun{tip.grant, writer->database.committed_state()}));
+             const vfs::CommittedState state = writer->database.committed_state();
+             writer->old->found_old_snapshot = state.last != before;
+             done(rpc::encode(rpc::WriteBegun{tip.grant, state}));
            });
+}
+
+// kEndWrite. With an old snapshot SQLite ends its write, sleeps, and reads again. Beside steady writers it would find an old snapshot
+// every time. So the line keeps a reservation for that next attempt.
+void AttachedWriters::end_write(std::uint64_t line, const WriterPtr& writer, const Answered& done) {
+  constexpr std::uint32_t kReserveMs = 10;
+  end(line);
+  if (writer == nullptr || !writer->old || !writer->old->found_old_snapshot) return done(Bytes());
+  const vfs::DatabaseParams& params = writer->database.params();
+  expect(line, {.op = rpc::Op::kExpectWrite, .text = params.name, .number = params.id.value, .wait_ms = kReserveMs},
+         [done](const Result<Bytes>&) { done(Bytes()); });
 }
 
 // kExpectWrite: a reservation.
@@ -96,6 +111,7 @@ void AttachedWriters::commit(const WriterPtr& writer, const rpc::Call& call, Ans
   if (!commit) return done(commit.error());
   vfs::Database& database = writer->database;
   writer->committing = true;
+  writer->old->found_old_snapshot = false;
   writer->old->answer = std::move(done);
   for (const vfs::ChangedPage& page : commit->changed) {
     // R11: a patch that was made on other bytes would give other pages on the other nodes.

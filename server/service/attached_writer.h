@@ -32,6 +32,8 @@ class AttachedWriters::Writer final : public vfs::Connection {
   struct OldLibrary {
     vfs::Grant grant;
     bool owns_lease = false;  // else the pipeline has the lease for it
+    // Another transaction came first while this one waited, and this one has not tried to commit.
+    bool found_old_snapshot = false;
     base::LogId committed;
     std::uint64_t digest_after = 0;  // of the commit that is under way
     pages::PageNo size_after = 0;

@@ -68,8 +68,7 @@ void AttachedWriters::serve(std::uint64_t line, rpc::Call call, Answered done) {
       return find_commit(node_, *lost, [this, done](const vfs::Outcome& outcome) { acknowledge(outcome, done); });
     }
     case rpc::Op::kEndWrite:
-      end(line);
-      return done(Bytes());
+      return end_write(line, writer, done);
     default:
       break;
   }

@@ -62,6 +62,7 @@ class AttachedWriters {
   // attached_wal_writers.cc
   void expect(std::uint64_t line, const rpc::Call& call, const Answered& done);
   void begin(std::uint64_t line, const rpc::Call& call, const Answered& done);
+  void end_write(std::uint64_t line, const WriterPtr& writer, const Answered& done);
   void serve_old_library(const WriterPtr& writer, const rpc::Call& call, Answered done);
   void release_own_lease(Writer& writer);
   void renew(const WriterPtr& writer, Answered done);
