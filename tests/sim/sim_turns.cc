@@ -175,7 +175,8 @@ void SimImage::begin_on(const TransactionPtr& transaction, const vfs::Tip& tip) 
 }
 
 void SimImage::await_pending(const TransactionPtr& transaction, Wait wait, const base::Task& then) {
-  const std::uint64_t last = sound() ? operations_in(transaction->snapshot).back() : 0;
+  const std::vector<std::uint64_t> seen = sound() ? operations_in(transaction->snapshot) : std::vector<std::uint64_t>();
+  const std::uint64_t last = seen.empty() ? 0 : seen.back();
   const auto resume = [this, transaction, wait, then, last](bool committed) {
     if (transaction->over) return;
     transaction->awaits_pending = false;
