@@ -154,7 +154,7 @@ base::Status Caller::tell_of_topics() {
 
 // The answer to a poll has left the inbox. If it comes too late, as after a pause of the process, it belongs to the next poll.
 Result<base::Bytes> Caller::poll(server::OwnedNode& node, const rpc::Call& request, std::uint32_t timeout_ms,
-                                 const server::Meanwhile& meanwhile) {
+                                 const net::LocalClient::Meanwhile& meanwhile) {
   while (true) {
     const bool is_earlier = poll_ != nullptr;
     if (!is_earlier) {
@@ -164,7 +164,7 @@ Result<base::Bytes> Caller::poll(server::OwnedNode& node, const rpc::Call& reque
     auto reply = server::await_answer(node, identity_, *poll_, timeout_ms, meanwhile);
     if (!reply) return server::no_answer(request.op);
     poll_ = nullptr;
-    const bool no_message = *reply && (*reply)->empty();
+    const bool no_message = !*reply || (*reply)->empty();
     if (!is_earlier || !no_message || vfs::was_interrupted(db_)) return std::move(*reply);
   }
 }

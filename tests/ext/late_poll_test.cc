@@ -24,17 +24,7 @@ std::string value_of(sqlite3* db, const std::string& sql) {
   return value;
 }
 
-TEST(LatePoll, AnswerAfterTheTimeout_NextPollGetsTheMessage) {
-  const testing_base::TempDir dir;
-  const auto started = start_node(R"({"data_dir": ")" + dir / "data" + "\"}");
-  ASSERT_TRUE(started) << started.error().message;
-  sqlite3* db = nullptr;
-  ASSERT_EQ(sqlite3_open(":memory:", &db), SQLITE_OK);
-  ASSERT_TRUE(register_functions(db));
-  EXPECT_EQ(value_of(db, "SELECT hql_listen('t')"), "1");
-  EXPECT_EQ(value_of(db, "SELECT hql_notify('t', 'first')"), "1");
-  EXPECT_EQ(value_of(db, "SELECT hql_notify('t', 'second')"), "2");
-
+void let_a_poll_time_out(sqlite3* db) {
   std::promise<void> stands;
   std::promise<void> go_on;
   target_of(db)->owned->use([&stands, wait = go_on.get_future().share()](node::Node& node) {
@@ -47,6 +37,22 @@ TEST(LatePoll, AnswerAfterTheTimeout_NextPollGetsTheMessage) {
   const std::string timed_out = value_of(db, "SELECT hql_poll(0)");
   go_on.set_value();
   EXPECT_NE(timed_out.find("HQL_TIMEOUT"), std::string::npos) << timed_out;
+}
+
+TEST(LatePoll, AnswerAfterTheTimeout_NextPollGetsTheMessage) {
+  const testing_base::TempDir dir;
+  const auto started = start_node(R"({"data_dir": ")" + dir / "data" + "\"}");
+  ASSERT_TRUE(started) << started.error().message;
+  sqlite3* db = nullptr;
+  ASSERT_EQ(sqlite3_open(":memory:", &db), SQLITE_OK);
+  ASSERT_TRUE(register_functions(db));
+  let_a_poll_time_out(db);  // its late answer is an error, which no later poll gets
+  EXPECT_EQ(value_of(db, "SELECT hql_listen('t')"), "1");
+  EXPECT_EQ(value_of(db, "SELECT hql_poll(0)"), "NULL");
+  EXPECT_EQ(value_of(db, "SELECT hql_notify('t', 'first')"), "1");
+  EXPECT_EQ(value_of(db, "SELECT hql_notify('t', 'second')"), "2");
+
+  let_a_poll_time_out(db);
 
   const std::string next = "SELECT hql_poll(60000) ->> 'payload'";
   EXPECT_EQ(value_of(db, next), "first");
