@@ -36,6 +36,7 @@ fuzz_code(net SOURCES address.cc peer/connection.cc peer/connection_read.cc peer
 fuzz_code(node SOURCES config/config.cc config/config_file.cc config/config_keys.cc config/config_text.cc config/config_value.cc
           config/config_variables.cc storage/data_dir.cc storage/format1.cc cluster/hello.cc storage/identity.cc storage/meta.cc
           config/hiqlite_keys.cc storage/listed.cc storage/migration.cc storage/shared_file.cc write/lease_frames.cc
+          read/lease_message.cc
           DEPS cache raft wal pages base)
 fuzz_code(cache SOURCES caches.cc command.cc counters.cc locks.cc removals.cc saved.cc state.cc table.cc topics.cc DEPS base LIBS PkgConfig::ZSTD)
 fuzz_code(kv SOURCES clock.cc comparison.cc core.cc message.cc placement.cc requests.cc store.cc DEPS base)
@@ -52,7 +53,7 @@ add_library(fuzz_disk ALIAS fuzz_tests_wal)
 fuzz_code(tests/sim SOURCES seams/sim_disk.cc seams/sim_env.cc seams/sim_file.cc DEPS base)
 add_library(fuzz_sim ALIAS fuzz_tests_sim)
 fuzz_code(vfs APART SOURCES mapped/mappings.cc mapped/path_record.cc mapped/placeholder.cc pipeline/group.cc shim/blind_insert.cc shim/names.cc
-          shim/read_level_name.cc shim/running_statement.cc sqlite_api.cc DEPS pages base)
+          read_level.cc shim/running_statement.cc sqlite_api.cc DEPS pages base)
 add_library(fuzz_elf STATIC EXCLUDE_FROM_ALL ${CMAKE_SOURCE_DIR}/ext/preload/elf_symbols.c)
 target_include_directories(fuzz_elf PRIVATE ${CMAKE_SOURCE_DIR})
 target_compile_options(fuzz_elf PRIVATE -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all)

@@ -56,13 +56,14 @@ void check_plain(base::ByteView bytes, Decode decode) {
 
 void fuzz::run(base::ByteView input) {
   Input in(input);
-  const int choice = in.u8() % 6;
+  const int choice = in.u8() % 7;
   if (choice == 0) check_plain(in.rest(), rpc::decode_call);
   if (choice == 1) check_plain(in.rest(), rpc::decode_lock_request);
   if (choice == 2) check_turn(in.rest());
   if (choice == 3) check_change(in.rest());
   if (choice == 4) check_commit(in.rest());
   if (choice == 5) check_plain(in.rest(), rpc::decode_lost_commit);
+  if (choice == 6) check_plain(in.rest(), rpc::decode_fresh);
 }
 
 std::vector<fuzz::Seed> fuzz::seeds() {
@@ -73,5 +74,6 @@ std::vector<fuzz::Seed> fuzz::seeds() {
           {"valid-change", chosen(3, rpc::encode(turn_samples::change()))},
           {"valid-committed", chosen(4, rpc::encode(turn_samples::committed()))},
           {"valid-refused", chosen(4, rpc::encode(turn_samples::refused()))},
+          {"valid-fresh", chosen(6, rpc::encode(rpc::Fresh{base::Index{7}, 50'000}))},
           {"valid-lost-commit", chosen(5, rpc::encode(turn_samples::lost_commit()))}};
 }
