@@ -3,7 +3,8 @@
 
 Every node has a reader under `hiqlite run`, so each holds a read lease. One writer inserts row after row on a node that survives; the two
 survivors take turns. The leader or a follower is then killed (SIGKILL), which closes its connections, or paused (SIGSTOP), which is what a lost
-machine looks like. Its reader is killed with it, because a launcher would restart the node.
+machine looks like. Its reader is killed with it, because a launcher would restart the node. In one row the paused follower writes too, so it has
+the write lease or waits for it.
 
 The figure is the longest time between two acknowledged writes, from the last one before the fault until writes have resumed for half a second.
 So it includes the time of one write; the row without a fault shows how much that is. The node comes back before the next round.
@@ -22,7 +23,7 @@ import sys
 import time
 
 from latency_nodes import Nodes, start_cluster
-from latency_rows import INSERT, READ
+from latency_rows import INSERT, READ, UPDATE
 from latency_table import markdown, rounded
 from loopback import Failed, parser_with_build, run_main, scratch, wait_until
 
@@ -37,6 +38,7 @@ class Fault:
     title: str
     of_leader: bool
     signal: signal.Signals | None
+    writes: bool = False
 
 
 FAULTS = {
@@ -44,6 +46,7 @@ FAULTS = {
     "leader_paused": Fault("leader silent", True, signal.SIGSTOP),
     "follower_killed": Fault("follower killed", False, signal.SIGKILL),
     "follower_paused": Fault("follower silent", False, signal.SIGSTOP),
+    "writer_paused": Fault("writing follower silent", False, signal.SIGSTOP, writes=True),
     "none": Fault("no fault", False, None),
 }
 
@@ -64,8 +67,8 @@ def play_round(nodes: Nodes, fault: Fault, number: int, level: list[str], stalls
         readers = {node: nodes.client(stack, node, *level) for node in nodes.ids}
         writer = nodes.client(stack, survivors[number % 2], *level)
         stack.callback(server.send_signal, signal.SIGCONT)
-        for reader in readers.values():
-            reader.call("start", READ, 1, READS_PER_S)
+        for node, reader in readers.items():
+            reader.call("start", UPDATE if fault.writes and node == victim else READ, 1, READS_PER_S)
         began = writer.call("start", INSERT, 1, WRITES_PER_S)
         wait_until(lambda: writer.call("has_succeeded_since", began + WARM_UP_S), "the first writes")
         if nodes.leader() != leader:
@@ -100,7 +103,7 @@ def measure(options: argparse.Namespace) -> dict[str, Stalls]:
         nodes = start_cluster(stack, folder / "cluster", options.build, options.rtt_ms / 2000, {})
         for number, (name, stalls) in itertools.product(range(options.rounds), results.items()):
             play_round(nodes, FAULTS[name], number, level, stalls)
-            print(f"  round {number + 1}  {FAULTS[name].title:16}{stalls.times_ms[-1]:7,.0f} ms", file=sys.stderr)
+            print(f"  round {number + 1}  {FAULTS[name].title:24}{stalls.times_ms[-1]:7,.0f} ms", file=sys.stderr)
         least, unknown = sum(each.writes for each in results.values()), sum(each.errors.total() for each in results.values())
         counts = {nodes.count(node, "t") for node in nodes.ids}
         if len(counts) != 1 or not least <= min(counts) <= least + unknown:

@@ -116,6 +116,7 @@ struct PeerStatus {
   Index durable;
   const char* state = "probe";  // probe | replicate | snapshot
   bool recent_active = false;
+  bool silent = false;  // for two election timeouts: a leader would have lost its place by then
 };
 
 struct Status {

@@ -17,8 +17,6 @@ using Kind = LeaseWord::Kind;
 
 constexpr base::Micros kRepeatAfter = 2 * base::kSecond;     // an unanswered transaction is sent again within its term
 constexpr base::Micros kQueueFull = 5 * base::kMillisecond;  // the connection takes no more: try again after this time
-// A holder may be silent for the peer timeout and this time. A busy machine should not cost it an open transaction.
-constexpr base::Micros kSilenceGrace = 2 * base::kSecond;
 
 base::Error lease_ended() {
   return base::make_error(Code::kLeaseLost, "the write lease ended before the commit; the transaction was not applied");
@@ -343,7 +341,6 @@ void LeaseExchange::change_leader(const std::optional<Forwards::Target>& target)
   if (desk_.active() || !driver_.core().is_leader()) desk_.deactivate();
   if (leader_) former_leader_ = leader_->leader;
   leader_ = target;
-  inactive_since_.clear();
   lag_ = {};
   early_.clear();
   behind_.clear();
@@ -403,16 +400,9 @@ void LeaseExchange::decided(const Decision& decision) {
 // The connection of a node that stands still ends much later than writers want to wait.
 void LeaseExchange::watch_followers() {
   const raft::Status status = driver_.core().status();
-  const base::Micros now = site_.now();
-  for (const raft::PeerStatus& peer : status.peers) {
-    if (peer.recent_active || peer.member == site_.self) {
-      inactive_since_.erase(peer.member.id);
-      continue;
-    }
-    const base::Micros since = inactive_since_.try_emplace(peer.member.id, now).first->second;
-    if (now - since >= kSilenceGrace) desk_.silent(peer.member);
-  }
-  auto lagging = lag_.look(status, now, site_.config.peer_timeout());
+  for (const raft::PeerStatus& peer : status.peers)
+    if (peer.silent && peer.member != site_.self) desk_.silent(peer.member);
+  auto lagging = lag_.look(status, site_.now(), site_.config.peer_timeout());
   lagging.erase(site_.self);
   desk_.set_lagging(std::move(lagging));
 }

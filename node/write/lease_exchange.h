@@ -108,8 +108,7 @@ class LeaseExchange {
   std::map<base::NodeId, base::Term> reported_;  // the last term for which each node has sent all its claims here
   base::Term reported_term_;                     // the last term whose leader has the claims of this node
   base::NodeId former_leader_;
-  std::map<base::NodeId, base::Micros> inactive_since_;  // while this node leads: the members that Raft misses
-  std::map<base::DatabaseId, LeaseWord> early_;          // grants of leader_
+  std::map<base::DatabaseId, LeaseWord> early_;  // grants of leader_
   std::map<Origins::Key, Sent> sent_;
   std::deque<LeaseWord> behind_;         // for the leader, when all of sent_ has left
   bool sending_ = false;                 // again, when the connection takes more

@@ -151,7 +151,7 @@ TEST(StuckWriter, SilentHolder_LosesOnlyALeaseThatIsWanted) {
     cluster.network().clog(holder, leader, 8 * kSecond);
     if (wanted) {
       const std::uint64_t other = cluster.write(leader, 20 * kSecond);
-      ASSERT_TRUE(cluster.run_until([&] { return cluster.op(other) == OpState::kAcked; }, 4 * kSecond))
+      ASSERT_TRUE(cluster.run_until([&] { return cluster.op(other) == OpState::kAcked; }, 3 * kSecond / 2))
           << cluster.dump();
       EXPECT_TRUE(cluster.network().connected(holder, leader));
     }
@@ -161,6 +161,20 @@ TEST(StuckWriter, SilentHolder_LosesOnlyALeaseThatIsWanted) {
     end(cluster);
     EXPECT_EQ(cluster.op(next), OpState::kAcked) << cluster.dump();
   }
+}
+
+TEST(StuckWriter, HolderSilentForLessThanTwoElectionTimeouts_KeepsItsTransaction) {
+  Cluster cluster({.seed = 19, .election_timeout_ms = 500});
+  begin(cluster);
+  const NodeId leader = cluster.leader();
+  const NodeId holder = next_of(leader);
+  const std::uint64_t open = leave_open(cluster, holder, 3 * kSecond);
+  cluster.run_for(kSecond);
+  const std::uint64_t other = cluster.write(leader, 20 * kSecond);
+  cluster.network().clog(holder, leader, 3 * kSecond / 4);
+  end(cluster);
+  EXPECT_EQ(cluster.op(open), OpState::kAcked) << cluster.dump();
+  EXPECT_EQ(cluster.op(other), OpState::kAcked) << cluster.dump();
 }
 
 TEST(StuckWriter, NobodyWaits_TheLimitDoesNotCount) {
