@@ -32,7 +32,12 @@ void OwnerReads::note_old_owner() { old_until_.store(base::now() + kOldOwnerTime
 Result<Micros> OwnerReads::freshen(const std::string& database, const vfs::ReadLevel& level, Micros deadline) {
   if (level.is_local()) return catch_up(database);
   const std::uint32_t timeout = ms_until(deadline);
-  const auto ask = [this, timeout](const rpc::Call& call) { return server::ask_owner(place_, call, timeout); };
+  // A missing owner is no misuse of SQLite. As a timeout it gets the connection's busy handler.
+  const auto ask = [this, timeout](const rpc::Call& call) -> Result<Bytes> {
+    auto reply = server::ask_owner(place_, call, timeout);
+    if (reply || reply.error().code != Code::kNotStarted) return reply;
+    return base::make_error(Code::kTimeout, reply.error().message);
+  };
   if (level == vfs::kCurrent && !owner_is_old()) {
     const auto reply = ask(freshen_call(database, level, timeout));
     if (reply || reply.error().code != Code::kProtocol) {
@@ -61,7 +66,7 @@ Micros OwnerReads::catch_up(const std::string& database) {
 }
 
 Result<Bytes> OwnerReads::ask_briefly(const rpc::Call& call) {
-  const base::Error stalled = base::make_error(Code::kTimeout, "the owner of the node does not answer");
+  base::Error stalled = base::make_error(Code::kTimeout, "the owner of the node does not answer");
   Question question;
   {
     const base::MutexLock lock(mutex_);

@@ -8,6 +8,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from far_reader import SELECT, UPDATE, begin_read, events, hold_lease, lease, read, send, status, three_nodes  # noqa: E402
 from harness import main, new_seed, read_proc, scaled, wait_until  # noqa: E402
+from harness.hosts import Refused  # noqa: E402
 from skips import skip  # noqa: E402
 
 ROUNDS = scaled(2, 60, 600)
@@ -96,6 +97,20 @@ def owner_fails_under_an_attached_reader(workspace):
             check_read_waits(nodes, reader, nodes.far.pause, nodes.far.go_on)
             check_read_waits(nodes, reader, nodes.far.kill, lambda: nodes.restart(nodes.far))
             check_read_waits(nodes, reader, lambda: nodes.links.stall([3], [1, 2]), nodes.links.heal)
+
+
+def read_without_an_owner_is_busy(workspace):
+    with three_nodes(workspace, "commit_timeout_ms = 200\n", environments={3: {"HQL_COMMIT_TIMEOUT_MS": "200"}}) as nodes:
+        reader = nodes.attach(nodes.far)
+        hold_lease(reader)
+        reader.ask("PRAGMA busy_timeout = 0", on="fresh")
+        nodes.far.kill()
+        nodes.write()
+        try:
+            answer = str(read(reader))
+        except Refused as error:
+            answer = str(error)
+        assert "database is locked" in answer and "hiqlite serve" in answer, answer
 
 
 def reader_in_another_time_namespace(workspace):
@@ -204,5 +219,5 @@ def wal_stays_bounded_beside_holders(workspace):
 
 if __name__ == "__main__":
     main(reads_with_a_lease_need_no_message, lease_only_while_it_is_used, paused_holder, owner_fails_under_an_attached_reader,
-         reader_in_another_time_namespace, holder_with_a_damaged_database, learner_asks_for_each_read, voter_too_distant_for_a_lease,
-         slow_disk_gives_up_its_lease, wal_stays_bounded_beside_holders)
+         read_without_an_owner_is_busy, reader_in_another_time_namespace, holder_with_a_damaged_database, learner_asks_for_each_read,
+         voter_too_distant_for_a_lease, slow_disk_gives_up_its_lease, wal_stays_bounded_beside_holders)
