@@ -264,7 +264,8 @@ Core::~Core() = default;
 
 void Core::tick(base::Micros elapsed) { state_->tick(elapsed); }
 void Core::between_ticks(base::Micros elapsed) {
-  state_->since_tick = std::clamp(elapsed, state_->since_tick, state_->options.tick_micros);
+  const Options& options = state_->options;
+  state_->since_tick = std::clamp(elapsed, state_->since_tick, options.peer_timeout_ticks * options.tick_micros);
 }
 void Core::step(Message message) { state_->step(std::move(message)); }
 base::Result<LogId> Core::propose(base::EntryKind kind, base::SharedBytes payload, Proposal nature) {

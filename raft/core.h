@@ -183,7 +183,8 @@ class Core {
   // clock. It is used only for the time of a leader's entries (R17).
   // At most one peer timeout of it counts, so that nothing expires because the leader's process was paused.
   void tick(base::Micros elapsed);
-  // So much has passed since the last tick. Entries get that time, so that a point-in-time recovery can tell them apart.
+  // So much has passed since the last tick. Entries get that time, so that a point-in-time recovery can tell them apart,
+  // and a late tick shortens no time to live.
   void between_ticks(base::Micros elapsed);
   // Ignores malformed messages, messages from or to another incarnation,
   // and messages from nodes that are not members (except future learners).

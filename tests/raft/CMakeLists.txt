@@ -1,5 +1,5 @@
 hql_test(raft COMPUTES
-  SOURCES cluster.cc codec_test.cc random_test.cc rejection_test.cc status_test.cc transcript.cc
+  SOURCES clock_test.cc cluster.cc codec_test.cc random_test.cc rejection_test.cc status_test.cc transcript.cc
   DEPS raft base)
 target_compile_definitions(test_raft PRIVATE HQL_GOLDEN_DIR="tests/raft/golden")
 
