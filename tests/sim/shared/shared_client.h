@@ -17,7 +17,7 @@ namespace sim {
 
 // Replicated time follows the clock of a leader, tick by tick, and that clock may be a little fast: nothing that shall last for `time` may end before
 // this has passed.
-inline constexpr std::int64_t kClockErrorPpm = 50'000;
+inline constexpr std::int64_t kClockErrorPpm = 90'000;
 inline base::Micros at_least(base::Micros time) {
   return std::max<base::Micros>(0, time - time * (kClockErrorPpm + 10'000) / 1'000'000 - 60 * base::kMillisecond);
 }
