@@ -67,7 +67,7 @@ def measure(build: Path, seconds: int, rounds: int, faults: int) -> str:
         compare("Django, 80 % reads: requests at full load", THROUGHPUT, [rate(full.rounds[name]) for name in names]),
         compare(transaction.title, THROUGHPUT, [rate(transaction.rounds[name]) for name in names]),
         *([failover.FAULTS[name].title, FAILOVER, f"{statistics.median(stalls[name].times_ms) / 1000:.2f}", ""]
-          for name in ("leader_killed", "leader_paused", "writer_paused"))]))
+          for name in ("leader_killed", "leader_paused"))]))
 
 
 def text(x: float, y: float, content: str, colour: str = INK, more: str = "") -> str:

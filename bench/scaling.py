@@ -1,8 +1,8 @@
 #!/usr/bin/python3
-"""Runs each main operation at its usual size and at ten times that, and prints the ratio of their CPU times. The goal is at most 13.
+"""Runs each main operation at its usual size and at ten times that, and prints the ratio of their CPU times. The limit is 13.
 
 usage: HQL_BUILD=build/release bench/scaling.py [--scale F] [--rounds N] [--list] [OPERATION ...]
-The exit code is 1 when an operation misses the goal. Each run has new processes. CPU time is that of the client, the nodes and the client's
+The exit code is 1 when an operation exceeds the limit. Each run has new processes. CPU time is that of the client, the nodes and the client's
 commands, without preparing the data. Of several rounds the smallest counts.
 --once SIZE OPERATION runs one size, for a profiler.
 """
