@@ -231,6 +231,8 @@ class Node : public vfs::OwnerGate, public base::TransportHandler {
   virtual void barrier(base::Micros deadline, std::function<void(base::Result<base::Index>)> done) = 0;
   // Also for everything that was known to be committed when the node started.
   virtual void wait_applied(base::Index index, base::Micros deadline, std::function<void(base::Status)> done) = 0;
+  // What a read from now on has at least, in any database: applied(), or the first entry while a database has stopped.
+  [[nodiscard]] virtual base::Index readable() = 0;
   // barrier() and wait_applied() pass over a database that has stopped. This waits until that database ("": every one) has `index`,
   // also for its repair. kTimeout.
   virtual void wait_readable(const std::string& database, base::Index index, base::Micros deadline,

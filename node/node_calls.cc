@@ -233,6 +233,11 @@ void NodeImpl::listen(std::uint64_t connection, const std::string& topic, std::f
   });
 }
 
+base::Index NodeImpl::readable() {
+  const base::Index index = applied();
+  return rooms_->databases.applying().any_stopped() ? base::Index{1} : index;
+}
+
 void NodeImpl::unlisten(std::uint64_t connection, const std::string& topic, std::function<void(Status)> done) {
   site_.post_and_help([this, connection, topic, done = std::move(done)] {
     rooms_->inboxes.unlisten(connection, topic);

@@ -80,6 +80,7 @@ class NodeImpl final : public Node, public Hub {
   base::Micros replicated_now() override { return rooms_->databases.replicated_now(); }
   base::Index decided() override { return rooms_->databases.committed(); }
   base::Index applied() override { return rooms_->databases.applied(); }
+  base::Index readable() override;
   std::vector<Event> events(std::uint64_t since) override { return site_.events.since(since); }
   void tell_vitals(const std::string& word) override;
   std::map<base::NodeId, std::string> peer_vitals() const override { return vitals_.all(); }

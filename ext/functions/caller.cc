@@ -94,12 +94,13 @@ void Caller::missed(const std::string& cache, const std::string& key, Index seen
   if (const auto node = node_.lock(); node == nullptr) {
     note_owners_applied(seen);
   } else if (!seen) {
-    node->use([&seen](node::Node& running) { seen = running.applied(); });
+    node->use([&seen](node::Node& running) { seen = running.readable(); });
   }
-  if (const Index snapshot = vfs::snapshot_of(db_)) {
+  const Index snapshot = vfs::snapshot_of(db_);
+  if (seen == Index{1} || (!snapshot && reads_plain_file())) {
+    seen = Index{1};  // nobody knows how old a stopped database is, or the snapshot of a plain file
+  } else if (snapshot) {
     seen = snapshot;
-  } else if (reads_plain_file()) {
-    seen = Index{1};  // nobody knows how old its snapshot is
   } else {
     seen = std::max(seen, vfs::connection_info(db_).last_commit.index);
   }

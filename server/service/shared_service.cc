@@ -266,7 +266,7 @@ void time_left(node::Node& node, const rpc::Call& call, Answered done) {
 }
 
 void find(node::Node& node, const rpc::Call& call, Answered done) {
-  const base::Index seen = node.applied();  // before the look: what is read after it is as new
+  const base::Index seen = node.readable();  // before the look: what is read after it is as new
   const auto make = [&node, seen, name = call.text](const cache::SharedEntry& entry) {
     node.shared()->caches().count_read(name, entry);
     return encode(rpc::Found{entry != nullptr ? entry->value : Value(), seen});

@@ -216,6 +216,34 @@ def fresh_reads_wait_for_a_repair(workspace):
             wait_until(lambda n=n: owner.ask(repairs) == [[n]], f"the repair for {name}")
 
 
+def stopped_database_fills_no_cache(workspace):
+    """The follower's database stops before a write that also deletes the cached row. An open read keeps the repair waiting."""
+    cluster = Cluster(workspace, 3, STEADY + PATIENT + "scrub_interval_ms = 0\n").start().wait_healthy()
+    follower, text = cluster.followers()[0], "a text that rots"
+    with programs(workspace) as start:
+        writer = start(cluster.leader())
+        writer.ask("SELECT hql_batch(?)", f"CREATE TABLE t(n, v); INSERT INTO t VALUES (0, '{text}')")
+        follower.stop()
+        readers = {"owner": start(follower), "attached": start(follower)}
+        for reader in readers.values():
+            reader.ask("SELECT hql_barrier()")
+            reader.open("app", uri())
+            reader.ask("BEGIN", on="app")
+            reader.ask("SELECT n FROM t", on="app")
+            reader.open("filler", uri())
+        rot(follower, text.encode())
+        writer.ask("SELECT hql_execute('UPDATE t SET n = 1')")
+        for key, reader in readers.items():
+            writer.ask("SELECT hql_cache_put('rows', ?, 1)", key)
+            writer.ask("SELECT hql_cache_take('rows', ?)", key)
+            writer.ask("SELECT hql_counter_add(?, 1)", key)
+            wait_until(lambda r=reader, k=key: r.ask("SELECT hql_counter_get(?)", k) == [[1]], "the follower to apply that")
+            assert reader.ask("SELECT hql_cache_get('rows', ?)", key, on="filler") == [[None]]
+            [[n]] = reader.ask("SELECT n FROM t", on="filler")  # 0 until the repair
+            reader.ask("SELECT hql_cache_put('rows', ?, ?)", key, n, on="filler")
+            assert writer.ask("SELECT hql_cache_get('rows', ?)", key) in ([[None]], [[1]]), key
+
+
 def damaged_database_blocks_only_its_readers(workspace):
     """A node alone cannot repair the database that another program has written to."""
     server, address = single(workspace, "commit_timeout_ms = 1000\n")
@@ -343,4 +371,5 @@ if __name__ == "__main__":
     main(rolled_back_on_a_node_that_lags, rolled_back_without_its_results, writes_that_never_began, write_that_never_began_across_a_failover,
          writes_during_a_snapshot_install, fresh_reads_wait_for_a_repair, damaged_database_blocks_only_its_readers, outcomes_after_the_owners_death,
          outcomes_after_the_death_of_a_follower, submitted_writes_of_a_remote_client, submitted_writes_without_room_for_their_keys,
-         owner_dies_with_a_part_of_a_large_transaction)
+         owner_dies_with_a_part_of_a_large_transaction,
+         stopped_database_fills_no_cache)

@@ -177,7 +177,7 @@ void ValueClient::look_here(node::Node& node) {
 // As a program does: a miss, a look into the table, and some time later the value goes into the cache.
 void ValueClient::fill(node::Node& node) {
   const std::string row = one_of("row", 2);
-  const base::Index seen = node.applied();
+  const base::Index seen = node.readable();
   if (node.shared()->caches().get(kRows, row) != nullptr) return;
   if (const SimImage* const image = cluster_.image(node_); image != nullptr && !image->sound()) return;  // an error
   const std::uint64_t value = newest_of_row(cluster_, record_, node_, row);
