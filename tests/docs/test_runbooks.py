@@ -216,6 +216,8 @@ def disk_full(workspace):
 def no_block_is_left_out(_):
     skip_without_s3()
     PAGES["upgrade"].take("Rolling upgrade")  # tests/cluster/members/test_upgrade.py runs it
+    (setting,) = PAGES["upgrade"].take("Keep the way back open")
+    assert setting.text.strip() == "format_max = 2"  # tests/cluster/members/test_upgrade_reads.py runs with it
     assert not (left := [name for page in PAGES.values() for name in page.left_out()]), left
 
 

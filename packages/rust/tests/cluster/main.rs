@@ -178,7 +178,7 @@ fn without_a_quorum(client: &Client) -> Result<()> {
     let current = client.with_consistency("linearizable")?.with_consistency("current")?.try_clone()?;
     assert_eq!(current.query_as::<(String,), _>("SELECT hql_consistency()", params!())?, [("current".into(),)]);
     assert_eq!(current.query_as::<Item, _>(ALL, params!())?.len(), 4);
-    assert!(client.with_consistency("strong").map(drop).unwrap_err().to_string().contains("not a read consistency level"));
+    assert!(client.with_consistency("strong").map(drop).unwrap_err().to_string().contains("current, or linearizable"));
     let lock = client.lock_guard("c")?;
     let commit = client.transaction(|_| client.execute("INSERT INTO t VALUES ('in doubt')", ()).map(|_| ask("cut"))).unwrap_err();
     assert_eq!((commit.hql_code(), commit.outcome()), (Some(Code::UnknownOutcome), Some(Outcome::Unknown)), "{commit}");
