@@ -57,6 +57,7 @@ std::string write(const node::Config& config, const char* equals, const char* se
       {"log_sync", node::toml_string(config.log_sync)},
       {"wal_size", std::to_string(config.wal_size)},
       {"log_keep", std::to_string(config.log_keep)},
+      {"format_max", std::to_string(config.format_max)},
       {"databases_max", std::to_string(config.databases_max)},
       {"scrub_interval_ms", std::to_string(config.scrub_interval_ms)},
       {"wal_file_max", std::to_string(config.wal_file_max)},
