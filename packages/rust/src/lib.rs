@@ -82,7 +82,13 @@ impl Client {
     }
 
     fn open(boot: Connection, uri: String) -> Result<Self> {
-        Ok(Self { boot, db: Connection::open(&uri).map_err(explained)?, uri })
+        let db = Connection::open(&uri).map_err(explained)?;
+        if uri.contains("&consistency=") {
+            // `boot` reads the caches.
+            let level: String = db.query_row("SELECT hql_consistency()", [], |row| row.get(0))?;
+            boot.query_row("SELECT hql_consistency(?1)", [level], |_| Ok(()))?;
+        }
+        Ok(Self { boot, db, uri })
     }
 
     /// Waits until the node has a leader and has caught up. After 30 s it fails with the cause.
