@@ -226,6 +226,14 @@ class Server:
     def file(self, db="hiqlite.db"):
         return os.path.join(self.data_dir, "db", db)
 
+    def rot(self, text):
+        """Damages these bytes wherever the default database and its WAL have them."""
+        for path in (self.file(), self.file() + "-wal"):
+            with open(path, "r+b") as file:
+                data, at = file.read(), 0
+                while (at := data.find(text, at) + 1) > 0:
+                    os.pwrite(file.fileno(), b"rot", at)
+
 
 class Cluster:
     """`count` servers with the files that `hiqlite generate-config` makes."""

@@ -178,14 +178,6 @@ def writes_during_a_snapshot_install(workspace):
         assert "HQL_DROPPED" in said(old, "SELECT v FROM t", on="a.db")
 
 
-def rot(server, text):
-    for path in (server.file(), server.file() + "-wal"):
-        with open(path, "r+b") as file:
-            data, at = file.read(), 0
-            while (at := data.find(text, at) + 1) > 0:
-                os.pwrite(file.fileno(), b"rot", at)
-
-
 def fresh_reads_wait_for_a_repair(workspace):
     """Before each read a page rots on the follower, and a write to it stops the database there."""
     cluster = Cluster(workspace, 3, STEADY + PATIENT + "scrub_interval_ms = 0\n").start().wait_healthy()
@@ -210,7 +202,7 @@ def fresh_reads_wait_for_a_repair(workspace):
             reads[f"{name}, index"] = lambda at, p=program: p.ask("SELECT hql_wait_index(?)", at, on="local") and p.ask(select, on="local")[0][0]
         repairs = "SELECT count(*) FROM hql_events WHERE text LIKE 'the database is repaired%'"
         for n, (name, read) in enumerate(reads.items(), 1):
-            rot(follower, text.encode())
+            follower.rot(text.encode())
             writer.ask("SELECT hql_execute('UPDATE t SET n = ?1', ?)", n)
             assert read(writer.ask("SELECT hql_last_index()")[0][0]) == n, name
             wait_until(lambda n=n: owner.ask(repairs) == [[n]], f"the repair for {name}")
@@ -231,7 +223,7 @@ def stopped_database_fills_no_cache(workspace):
             reader.ask("BEGIN", on="app")
             reader.ask("SELECT n FROM t", on="app")
             reader.open("filler", uri())
-        rot(follower, text.encode())
+        follower.rot(text.encode())
         writer.ask("SELECT hql_execute('UPDATE t SET n = 1')")
         for key, reader in readers.items():
             writer.ask("SELECT hql_cache_put('rows', ?, 1)", key)

@@ -127,14 +127,6 @@ def reader_in_another_time_namespace(workspace):
             check_read_waits(nodes, reader, nodes.far.pause, nodes.far.go_on)
 
 
-def rot(server, text):
-    for path in (server.file(), server.file() + "-wal"):
-        with open(path, "r+b") as file:
-            data, at = file.read(), 0
-            while (at := data.find(text, at) + 1) > 0:
-                os.pwrite(file.fileno(), b"rot", at)
-
-
 def holder_with_a_damaged_database(workspace):
     """A page rots on the holder, and the next write to it stops the database there until it is repaired."""
     with three_nodes(workspace, "scrub_interval_ms = 0\n", owners=(3,)) as nodes:
@@ -143,7 +135,7 @@ def holder_with_a_damaged_database(workspace):
         repairs = "SELECT count(*) FROM hql_events WHERE text LIKE 'the database is repaired%'"
         for count, reader in enumerate([owner, nodes.attach(nodes.far)] * scaled(1, 10, 20), 1):
             hold_lease(reader)
-            rot(nodes.far, text.encode())
+            nodes.far.rot(text.encode())
             check_fresh(nodes, reader)
             wait_until(lambda count=count: owner.ask(repairs) == [[count]], "the repair")
 
