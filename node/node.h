@@ -158,6 +158,9 @@ struct BackupRecord {
   std::string shared;  // path of the file of the shared state (cache/saved.h); empty: nothing was in it
 };
 
+// As the age of what a read has seen: the first entry, which is older than every write.
+inline constexpr base::Index kAgeUnknown{1};
+
 class Node : public vfs::OwnerGate, public base::TransportHandler {
  public:
   // Start-up, blocking, before the lanes run: data directory, identity (R10), log, meta, catalogue, databases (recovery by digest).
@@ -231,7 +234,7 @@ class Node : public vfs::OwnerGate, public base::TransportHandler {
   virtual void barrier(base::Micros deadline, std::function<void(base::Result<base::Index>)> done) = 0;
   // Also for everything that was known to be committed when the node started.
   virtual void wait_applied(base::Index index, base::Micros deadline, std::function<void(base::Status)> done) = 0;
-  // What a read from now on has at least, in any database: applied(), or the first entry while a database has stopped.
+  // What a read from now on has at least, in any database: applied(), or kAgeUnknown while a database has stopped.
   [[nodiscard]] virtual base::Index readable() = 0;
   // barrier() and wait_applied() pass over a database that has stopped. This waits until that database ("": every one) has `index`,
   // also for its repair. kTimeout.

@@ -56,6 +56,10 @@ void NodeImpl::acquire_lease(DatabaseId db, std::function<void(Result<vfs::Grant
 
 bool NodeImpl::leased_elsewhere(DatabaseId db) { return rooms_->databases.leases().is_elsewhere(db); }
 
+bool NodeImpl::holds_lease(DatabaseId db, const vfs::Grant& grant) {
+  return rooms_->databases.leases().holds(db, grant.term, grant.lease);
+}
+
 bool NodeImpl::lease_is_called_back(DatabaseId db) { return rooms_->databases.leases().is_called_back(db); }
 
 bool NodeImpl::resume_lease(DatabaseId db, base::LeaseId lease) { return rooms_->databases.leases().resume(db, lease); }
@@ -235,7 +239,7 @@ void NodeImpl::listen(std::uint64_t connection, const std::string& topic, std::f
 
 base::Index NodeImpl::readable() {
   const base::Index index = applied();
-  return rooms_->databases.applying().any_stopped() ? base::Index{1} : index;
+  return rooms_->databases.applying().any_stopped() ? kAgeUnknown : index;
 }
 
 void NodeImpl::unlisten(std::uint64_t connection, const std::string& topic, std::function<void(Status)> done) {

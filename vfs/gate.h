@@ -102,6 +102,8 @@ class OwnerGate : public Gate {
   virtual void release_lease(base::DatabaseId db, base::LeaseId lease, bool wrote) = 0;
   // The leader has said that this node will not get the lease soon. Any thread; calls nothing back.
   virtual bool leased_elsewhere(base::DatabaseId db) = 0;
+  // False: that lease has ended since it was acquired. Any thread; calls nothing back.
+  virtual bool holds_lease(base::DatabaseId db, const Grant& grant) = 0;
   // This node has the lease, and another node waits for it. Any thread; calls nothing back.
   virtual bool lease_is_called_back(base::DatabaseId db) = 0;
   // A transaction that is too large for one entry is a chain (R15): first parts, then the final entry. All

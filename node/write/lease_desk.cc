@@ -41,6 +41,12 @@ void LeaseDesk::end_lease(DatabaseId db, Cell& cell) {
   cell.holder = {};
 }
 
+void LeaseDesk::revoke(DatabaseId db, Cell& cell) {
+  const Member holder = cell.holder;
+  end_lease(db, cell);
+  hooks_.revoked(holder, db, cell.lease);
+}
+
 void LeaseDesk::grant_next(DatabaseId db, Cell& cell) {
   if (!cell.holder && !cell.undecided) stop_awaiting(db);
   const auto next = next_asker(cell);
@@ -115,10 +121,8 @@ void LeaseDesk::ask(DatabaseId db, Member member, base::Micros now, base::LeaseI
   const auto it = cells_.find(db);
   if (it == cells_.end()) return;
   Cell& cell = it->second;
-  // A node that asks for what it has has lost the grant on the way.
-  if (cell.holder == member) end_lease(db, cell);
   enqueue(cell, {member, now, claim});
-  if (cell.holder && cell.called_back_at == 0 && is_wanted(cell)) {
+  if (cell.holder && (cell.called_back_at == 0 || cell.holder == member) && is_wanted(cell)) {
     cell.called_back_at = now;
     hooks_.call_back(cell.holder, db, cell.lease);
   }
@@ -141,11 +145,10 @@ void LeaseDesk::gone(Member member) {
   }
 }
 
-// The holder is not told again. If it has missed the call, the refusal of its next proposal tells it.
 void LeaseDesk::silent(Member member) {
   for (auto& [db, cell] : cells_) {
     if (cell.holder != member || cell.queue.empty()) continue;
-    end_lease(db, cell);
+    revoke(db, cell);
     grant_next(db, cell);
   }
 }
@@ -154,8 +157,7 @@ void LeaseDesk::set_lagging(std::map<Member, base::Index> lagging) {
   if (lagging.empty() && lagging_.empty()) return;
   lagging_ = std::move(lagging);
   for (auto& [db, cell] : cells_) {
-    if (cell.holder && cell.called_back_at != 0 && !can_write(cell, cell.holder) && is_wanted(cell))
-      end_lease(db, cell);
+    if (cell.holder && cell.called_back_at != 0 && !can_write(cell, cell.holder) && is_wanted(cell)) revoke(db, cell);
     grant_next(db, cell);
   }
 }
@@ -238,7 +240,6 @@ void LeaseDesk::check_invariants() const {
     CHECK(std::is_sorted(cell.queue.begin(), cell.queue.end(), has_newer_claim));
     for (const Asker& asker : cell.queue) {
       const auto is_same = [&](const Asker& other) { return other.member == asker.member; };
-      CHECK(asker.member != cell.holder);
       CHECK(std::count_if(cell.queue.begin(), cell.queue.end(), is_same) == 1);
     }
   }

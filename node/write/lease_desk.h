@@ -32,6 +32,8 @@ class LeaseDesk {
     std::function<void(base::Member, base::DatabaseId, const vfs::Grant&, bool others_wait)> grant_early;
     // After pause(): no node has a lease, and every transaction in the log is decided.
     std::function<void()> drained;
+    // The lease was taken from a node that is still connected.
+    std::function<void(base::Member, base::DatabaseId, base::LeaseId)> revoked;
   };
   // An open transaction that keeps a node waiting for longer than this is worth an answer, so that its application can decide.
   static constexpr base::Micros kQueuedAfter = 100 * base::kMillisecond;
@@ -53,6 +55,7 @@ class LeaseDesk {
   void resume();
 
   // `claim`: the lease that has ended under a transaction of that node. Claims come first in the queue, the newest lease before the others.
+  // The holder may ask too: its grant is lost, or still on its way. Only the holder knows which, so its lease is called back.
   void ask(base::DatabaseId db, base::Member member, base::Micros now, base::LeaseId claim = {});
   void give_back(base::DatabaseId db, base::Member member, base::LeaseId lease);
   // Not connected any more: its leases are free.
@@ -107,6 +110,7 @@ class LeaseDesk {
   [[nodiscard]] std::deque<Asker>::const_iterator next_asker(const Cell& cell) const;  // the first that can write
   [[nodiscard]] bool is_wanted(const Cell& cell) const { return next_asker(cell) != cell.queue.end(); }
   void end_lease(base::DatabaseId db, Cell& cell);
+  void revoke(base::DatabaseId db, Cell& cell);
   void grant_next(base::DatabaseId db, Cell& cell);
   void stop_awaiting(base::DatabaseId db);
 

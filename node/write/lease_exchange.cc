@@ -59,6 +59,9 @@ LeaseDesk::Hooks LeaseExchange::desk_hooks() {
     driver_.pump();
   };
   hooks.drained = [this] { site_.post([this, number = drains_] { end_drain(number); }); };
+  hooks.revoked = [this](Member from, DatabaseId db, base::LeaseId lease) {
+    tell(from, {Kind::kQueued, driver_.core().term(), db, lease, {}, false});
+  };
   return hooks;
 }
 
@@ -109,8 +112,8 @@ void LeaseExchange::take_word(Member from, const LeaseWord& word) {
       if (!from_leader) return tell(from, {Kind::kGiveBack, word.term, word.db, word.lease, {}, false});
       return word.kind == Kind::kGrant ? take_grant(word) : keep_early_grant(word);
     case Kind::kQueued:
-      if (from_leader) databases_.leases().queued(word.db);
-      return;
+      if (!from_leader) return;
+      return word.lease ? drop_revoked(word.db, word.lease) : databases_.leases().queued(word.db);
     case Kind::kCallBack:
       if (call_back(word.db, word.lease)) return;
       if (from_leader) return tell_leader({Kind::kGiveBack, word.term, word.db, word.lease, {}, false});
@@ -141,6 +144,12 @@ void LeaseExchange::use_early_grants() {
     if (database != nullptr && !PLANTED_BUG("early_grant_trusted")) word.last = database->last;
     take_grant(word);
   }
+}
+
+// A transaction that began under this lease would be overtaken.
+void LeaseExchange::drop_revoked(DatabaseId db, base::LeaseId lease) {
+  if (const auto early = early_.find(db); early != early_.end() && early->second.lease == lease) early_.erase(early);
+  databases_.leases().lose(db, lease);
 }
 
 bool LeaseExchange::call_back(DatabaseId db, base::LeaseId lease) {

@@ -78,6 +78,7 @@ class LeaseExchange {
   void serve();
   void end_drain(std::uint64_t number);
   void watch_followers();
+  void drop_revoked(base::DatabaseId db, base::LeaseId lease);
   void tell(base::Member member, const LeaseWord& word);
   void take_word(base::Member from, const LeaseWord& word);
   void take_grant(const LeaseWord& word);

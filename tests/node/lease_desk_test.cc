@@ -50,7 +50,10 @@ class LeaseDeskTest : public testing::Test {
          said_.push_back("early grant " + std::to_string(to.id.value) + (others_wait ? ", others wait" : ""));
          last_ = grant;
        },
-       [this] { said_.emplace_back("drained"); }}};
+       [this] { said_.emplace_back("drained"); },
+       [this](base::Member from, base::DatabaseId, base::LeaseId) {
+         said_.push_back("revoked " + std::to_string(from.id.value));
+       }}};
 };
 
 TEST_F(LeaseDeskTest, LaggingNode_GetsTheLeaseOnlyWhenItHasTheLastTransaction) {
@@ -72,7 +75,7 @@ TEST_F(LeaseDeskTest, LaggingHolder_LosesOnlyALeaseThatItCannotUse) {
   desk_.set_lagging({{kB, base::Index{7}}});
   EXPECT_EQ(said(), (Said{"grant 2", "call back 2"})) << "it may have an open transaction";
   desk_.set_lagging({{kB, base::Index{6}}});
-  EXPECT_EQ(said(), Said{"grant 1"});
+  EXPECT_EQ(said(), (Said{"revoked 2", "grant 1"}));
 }
 
 TEST_F(LeaseDeskTest, Held_IsCalledBackOnceAndGoesOnInOrder) {
@@ -239,11 +242,17 @@ TEST_F(LeaseDeskTest, ServesTheSameTermAgain_KnowsWhatItTookAndGivesNewNumbers) 
   EXPECT_GT(last_.lease, first);
 }
 
-TEST_F(LeaseDeskTest, HolderAsksAgain_HasLostItsGrant) {
+// Its request may have crossed the grant, and its transaction may be open by now.
+TEST_F(LeaseDeskTest, HolderAsksAgain_KeepsItsLeaseUntilItGivesItBack) {
   desk_.ask(kDb, kA, 0);
   const base::LeaseId first = last_.lease;
+  desk_.ask(kDb, kB, 1);
   desk_.ask(kDb, kA, 5);
-  EXPECT_EQ(said(), (Said{"grant 1", "grant 1"}));
+  EXPECT_EQ(said(), (Said{"grant 1", "call back 1", "call back 1"}));
+  EXPECT_TRUE(desk_.holds(kDb, kA, first));
+  desk_.give_back(kDb, kA, first);
+  desk_.give_back(kDb, kB, last_.lease);
+  EXPECT_EQ(said(), (Said{"grant 2, others wait", "grant 1"}));
   EXPECT_GT(last_.lease, first);
 }
 

@@ -118,7 +118,7 @@ TEST_F(PipelineByHand, SuccessorFailsBeforeTheEntryInFlightIsAbsent_ItStaysFaile
   files_.published.index = files_.published.index.next();
   cluster_.stop(cluster_.leader(), Cluster::Stop::kKill);
   expect_both_failed();
-  EXPECT_NE(last_error_.find("the leader changed, and another transaction came first"), std::string::npos)
+  EXPECT_NE(last_error_.find("the write lease ended, and another transaction came first"), std::string::npos)
       << last_error_;
 }
 

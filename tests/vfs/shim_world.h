@@ -79,6 +79,7 @@ class TestGate final : public vfs::OwnerGate {
   base::Status still_alive() override { return base::ok(); }
   base::Status can_publish() override { return base::ok(); }
   bool leased_elsewhere(base::DatabaseId) override { return elsewhere.load(); }
+  bool holds_lease(base::DatabaseId, const vfs::Grant&) override { return true; }
   bool lease_is_called_back(base::DatabaseId) override { return called_back.load(); }
   std::atomic<bool> elsewhere{false};
   std::atomic<bool> called_back{false};

@@ -163,7 +163,7 @@ void Pipeline::propose_first(const Files& files) {
       files.published == group.header.parent && grant_.apply_through.index <= group.header.parent.index;
   if (!is_next && !PLANTED_BUG("proposed_on_old_parent"))
     return fail_from(0, error(Code::kLeaseLost,
-                              "the leader changed, and another transaction came first; "
+                              "the write lease ended, and another transaction came first; "
                               "nothing was written, run the transaction again"));
   if (group.state == State::kOpen && group.watchers.empty()) {
     if (const Micros due = proposal_due(group); due > now) return advance_at(due);
@@ -336,10 +336,10 @@ void Pipeline::leased(const base::Result<Grant>& grant) {
     lease_is_spent_ = !groups_.empty();
     wrote_ = !groups_.empty();
   } else if (!groups_.empty()) {
-    overtaken(grant.error().code == Code::kBusy
-                  ? error(Code::kLeaseLost,
-                          "the leader changed, and another node writes; nothing was written, run the transaction again")
-                  : grant.error());
+    overtaken(grant.error().code == Code::kBusy ? error(Code::kLeaseLost,
+                                                        "the write lease ended, and another node writes; "
+                                                        "nothing was written, run the transaction again")
+                                                : grant.error());
   } else if (grant.error().code != Code::kBusy || !parts_.gate->leased_elsewhere(parts_.db)) {
     refuse(lock_.take_all(parts_.gate->now()), grant.error());
   }

@@ -41,7 +41,9 @@ bool Pipeline::prepare_grant(const Files& files) {
   // A node whose applier is slow leaves the lease to the others, and asks again when it has caught up.
   const bool yields = is_behind(files) && parts_.gate->now() - leased_at_ > parts_.gate->commit_timeout() / 10 &&
                       parts_.gate->lease_is_called_back(parts_.db);
-  if (lease_ == Lease::kInUse && (lease_is_lost_ || lease_is_spent_ || yields)) release_lease();
+  if (lease_ == Lease::kInUse &&
+      (lease_is_lost_ || lease_is_spent_ || yields || !parts_.gate->holds_lease(parts_.db, grant_)))
+    release_lease();
   if (is_behind(files)) return false;
   use_lease();
   return lease_ == Lease::kInUse && !files.held && !files.wanted;
