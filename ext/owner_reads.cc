@@ -19,10 +19,6 @@ constexpr std::uint32_t kAnswerMs = 2000;
 // The next owner may be of a later release.
 constexpr Micros kOldOwnerTime = base::kSecond;
 
-rpc::Call freshen_call(const std::string& database, const vfs::ReadLevel& level, std::uint32_t timeout_ms) {
-  return {.op = rpc::Op::kFreshen, .text = database, .timeout_ms = timeout_ms, .key = vfs::to_string(level)};
-}
-
 }  // namespace
 
 bool OwnerReads::owner_is_old() const { return base::now() < old_until_.load(); }
@@ -39,7 +35,7 @@ Result<Micros> OwnerReads::freshen(const std::string& database, const vfs::ReadL
     return base::make_error(Code::kTimeout, reply.error().message);
   };
   if (level == vfs::kCurrent && !owner_is_old()) {
-    const auto reply = ask(freshen_call(database, level, timeout));
+    const auto reply = ask(rpc::freshen_call(database, level, timeout));
     if (reply || reply.error().code != Code::kProtocol) {
       HQL_ASSIGN(fresh, reply ? rpc::decode_fresh(*reply) : reply.error());
       return fresh.left;
@@ -52,7 +48,7 @@ Result<Micros> OwnerReads::freshen(const std::string& database, const vfs::ReadL
 
 Micros OwnerReads::catch_up(const std::string& database) {
   if (!owner_is_old()) {
-    const auto reply = ask_briefly(freshen_call(database, {}, kAnswerMs));
+    const auto reply = ask_briefly(rpc::freshen_call(database, {}, kAnswerMs));
     if (reply || reply.error().code != Code::kProtocol) {
       const auto fresh = reply ? rpc::decode_fresh(*reply) : reply.error();
       return fresh ? fresh->left : 0;

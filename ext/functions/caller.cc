@@ -78,11 +78,8 @@ Result<base::Bytes> Caller::read_shared(const rpc::Call& read, std::uint32_t tim
   const vfs::ReadLevel level = read_level();
   if (level.is_local()) return call(db_, read, timeout_ms);
   const std::uint32_t wait_ms = defaults_of(db_).timeout_ms;
-  const rpc::Call fresh_read{.op = rpc::Op::kFreshen,
-                             .text = rpc::kNoDatabase,
-                             .timeout_ms = wait_ms,
-                             .request = rpc::encode(read),
-                             .key = vfs::to_string(level)};
+  rpc::Call fresh_read = rpc::freshen_call(rpc::kNoDatabase, level, wait_ms);
+  fresh_read.request = rpc::encode(read);
   auto reply = call(db_, fresh_read, wait_ms + timeout_ms);
   if (reply || reply.error().code != base::Code::kProtocol) return reply;
   HQL_TRY(call(db_, {.op = rpc::Op::kBarrier, .timeout_ms = wait_ms}, wait_ms));  // a node of an earlier release
@@ -97,8 +94,8 @@ void Caller::missed(const std::string& cache, const std::string& key, Index seen
     node->use([&seen](node::Node& running) { seen = running.readable(); });
   }
   const Index snapshot = vfs::snapshot_of(db_);
-  if (seen == Index{1} || (!snapshot && reads_plain_file())) {
-    seen = Index{1};  // nobody knows how old a stopped database is, or the snapshot of a plain file
+  if (seen == node::kAgeUnknown || (!snapshot && reads_plain_file())) {
+    seen = node::kAgeUnknown;  // nobody knows how old a stopped database is, or the snapshot of a plain file
   } else if (snapshot) {
     seen = snapshot;
   } else {

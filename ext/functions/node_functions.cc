@@ -219,11 +219,7 @@ void fn_wait_index(sqlite3_context* context, int count, sqlite3_value** values) 
 
 // An index that covers every acknowledged write. A node of an earlier release finds that out with a barrier.
 base::Result<base::Index> current_index(sqlite3* db, std::uint32_t timeout_ms) {
-  const rpc::Call request{.op = rpc::Op::kFreshen,
-                          .text = rpc::kNoDatabase,
-                          .timeout_ms = timeout_ms,
-                          .key = vfs::to_string(vfs::kCurrent)};
-  const auto reply = call(db, request, timeout_ms);
+  const auto reply = call(db, rpc::freshen_call(rpc::kNoDatabase, vfs::kCurrent, timeout_ms), timeout_ms);
   if (!reply && reply.error().code == Code::kProtocol) return rpc::kAcknowledged;
   HQL_ASSIGN(fresh, reply ? rpc::decode_fresh(*reply) : reply.error());
   return fresh.decided;

@@ -160,9 +160,8 @@ class SetRows final : public TableRows {
       HQL_TRY(refuse_remote());
       return set_.local(call_.db);
     }
-    const bool reads_shared = request.op == rpc::Op::kEntries || request.op == rpc::Op::kCaches;
-    HQL_ASSIGN(reply, reads_shared ? call_.caller->read_shared(request, set_.timeout_ms)
-                                   : call(call_.db, request, set_.timeout_ms));
+    HQL_ASSIGN(reply, rpc::reads_shared_state(request.op) ? call_.caller->read_shared(request, set_.timeout_ms)
+                                                          : call(call_.db, request, set_.timeout_ms));
     return std::string(base::text_of(reply));
   }
 

@@ -86,6 +86,14 @@ base::Error malformed(const std::string& what) {
 
 }  // namespace
 
+Call freshen_call(const std::string& database, const vfs::ReadLevel& level, std::uint32_t timeout_ms) {
+  return {.op = Op::kFreshen, .text = database, .timeout_ms = timeout_ms, .key = vfs::to_string(level)};
+}
+
+bool reads_shared_state(Op op) {
+  return op == Op::kCacheGet || op == Op::kCacheTtl || op == Op::kCounterGet || op == Op::kEntries || op == Op::kCaches;
+}
+
 bool may_repeat(const Call& call) {
   switch (call.op) {
     case Op::kExecute:

@@ -11,6 +11,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "exec/request.h"
+#include "vfs/read_level.h"
 
 namespace rpc {
 
@@ -108,6 +109,9 @@ struct Call {
   bool once =
       false;  // not sent: the request has an idempotency key, so another node may get it when the answer is lost (ext/remote.h)
 };
+Call freshen_call(const std::string& database, const vfs::ReadLevel& level, std::uint32_t timeout_ms);
+// Whether the operation reads caches or counters, so that it may be the request of kFreshen.
+bool reads_shared_state(Op op);
 // Whether a call whose answer was lost may be sent again.
 bool may_repeat(const Call& call);
 // The error to report for a call whose last attempt failed with `last`. `lost`: an earlier attempt got no answer, and a write may still count.

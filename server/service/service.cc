@@ -143,11 +143,6 @@ void wait_readable(node::Node& node, const rpc::Call& call, base::Micros deadlin
   });
 }
 
-bool reads_shared_state(rpc::Op op) {
-  return op == rpc::Op::kCacheGet || op == rpc::Op::kCacheTtl || op == rpc::Op::kCounterGet ||
-         op == rpc::Op::kEntries || op == rpc::Op::kCaches;
-}
-
 // One call does both, because the node that answers a second call may be another one, or may have restarted.
 void freshen(node::Node& node, std::uint64_t asker, const rpc::Call& call, base::Micros deadline, Answered done) {
   const auto level = vfs::parse_read_level(call.key);
@@ -155,7 +150,7 @@ void freshen(node::Node& node, std::uint64_t asker, const rpc::Call& call, base:
   std::optional<rpc::Call> read;
   if (!call.request.empty()) {
     auto decoded = rpc::decode_call(call.request);
-    if (!decoded || !reads_shared_state(decoded->op))
+    if (!decoded || !rpc::reads_shared_state(decoded->op))
       return done(base::make_error(base::Code::kProtocol, "only a read of caches or counters can have a read level"));
     read = std::move(*decoded);
   }
