@@ -78,6 +78,7 @@ if(NOT HQL_SANITIZE)
   hql_python_test(cluster_node SCRIPT processes/test_node.py LABELS cluster outside)
   hql_python_test(cluster_failover SCRIPT run/test_failover.py LABELS cluster)
   hql_python_test(cluster_elections_sample SCRIPT members/test_elections.py LABELS cluster)
+  set_tests_properties(cluster_elections_sample PROPERTIES RUN_SERIAL TRUE)  # it saturates the disk that all tests share
 endif()
 # Each scene of these has an outside judge.
 hql_python_test(cluster_frameworks SCRIPT processes/test_frameworks.py LABELS cluster outside)
