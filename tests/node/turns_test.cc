@@ -73,25 +73,27 @@ TEST(Turns, SlowCommitOfAnotherNode_FailsNoTransaction) {
   }
 }
 
-TEST(Turns, LaggingHolderOfAnEarlyGrant_WaitsForAnotherLease) {
+// The first follower's syncs take longer than the peer timeout.
+void with_lagging_follower(void (*play)(TurnScene&)) {
   for (base::Micros sync = 1100 * kMillisecond; sync < 2 * kSecond; sync += 100 * kMillisecond) {
     SCOPED_TRACE("sync " + std::to_string(sync));
     TurnScene scene({.seed = 4});
     scene.set_sync_time(scene.first, sync);
-    scene.expect_all_commit({scene.leader, scene.first, scene.second});
+    play(scene);
   }
+}
+
+TEST(Turns, LaggingHolderOfAnEarlyGrant_WaitsForAnotherLease) {
+  with_lagging_follower([](TurnScene& scene) { scene.expect_all_commit({scene.leader, scene.first, scene.second}); });
 }
 
 // The follower gets the lease before the leader knows that it lags. Its writer waits for the last transaction.
 TEST(Turns, LaggingHolder_WaitsForAnotherLease) {
-  for (base::Micros sync = 1100 * kMillisecond; sync < 2 * kSecond; sync += 100 * kMillisecond) {
-    SCOPED_TRACE("sync " + std::to_string(sync));
-    TurnScene scene({.seed = 4});
-    scene.set_sync_time(scene.first, sync);
+  with_lagging_follower([](TurnScene& scene) {
     scene.cluster.write(scene.leader, 5 * kSecond);
     scene.cluster.run_for(700 * kMillisecond);
     scene.expect_all_commit({scene.first, scene.second});
-  }
+  });
 }
 
 }  // namespace
