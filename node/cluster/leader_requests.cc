@@ -268,7 +268,8 @@ void LeaderRequests::ask(Key key) {
   if (asked.at != 0 && site_.now() - asked.at < asked.request->pause(here)) return;
   if (!here) {
     const Status sent = ask_leader(key, asked) ? base::ok() : Status(hub_.unavailable());
-    if (!sent && asked.request->refused(sent.error())) end(found, sent);
+    // A former leader may be carrying out an earlier question.
+    if (!sent && asked.request->refused(sent.error()) && asked.open == 0) end(found, sent);
     return;
   }
   asked.at = site_.now();

@@ -1,6 +1,7 @@
 // Leadership of three whole nodes is handed over on request, or the request is refused.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <optional>
 #include <string>
 
@@ -22,6 +23,24 @@ TEST(ThreeNodes, TransferLeader_MovesIt) {
     EXPECT_EQ(**moved, target);
     ASSERT_TRUE(cluster.run_until([&] { return cluster.leader() == target; }, 10 * kSecond)) << cluster.dump();
   }
+}
+
+// The votes are stored so slowly that there is no leader when the request is due again.
+TEST(ThreeNodes, TransferWithASlowElection_IsNotReportedAsRefused) {
+  Cluster cluster({.seed = 80});
+  make_healthy(cluster);
+  cluster.run_for(5 * kSecond);
+  const NodeId target{1 + cluster.leader().value % 3};
+  for (const NodeId id : cluster.ids())
+    cluster.disk(id).set_latency([&cluster, until = cluster.scheduler().now() + 2 * kSecond](sim::DiskOp, std::size_t) {
+      return std::max(base::Micros{0}, until - cluster.scheduler().now());
+    });
+  std::optional<base::Result<NodeId>> moved;
+  node::Node& asker = *cluster.node(target);
+  asker.transfer_leader(target, asker.now() + 10 * kSecond, [&](base::Result<NodeId> r) { moved = r; });
+  ASSERT_TRUE(cluster.run_until([&] { return moved.has_value(); }, 15 * kSecond)) << cluster.dump();
+  ASSERT_TRUE(moved->has_value()) << base::to_string(moved->error());
+  EXPECT_EQ(**moved, target);
 }
 
 // The next leader has a writer that waits for the lease, and would come first.
