@@ -275,7 +275,8 @@ Result<DataDir> open_data_dir(base::Env& env, const Config& config, base::Format
         if (id) out.format = id->format;
         out.meta_file = std::move(meta_file);
         out.opened = std::move(*opened);
-        HQL_TRY(unborn ? finish_birth(env, out) : count_boot(out));
+        if (unborn) HQL_TRY(finish_birth(env, out));
+        HQL_TRY(count_boot(out));  // also then: the id file may have been lost after peers met the first start
         HQL_TRY(make_database_folder(env, dir));
         return out;
       }

@@ -56,6 +56,19 @@ TEST_F(DataDirTest, SecondStart_IsTheSameIncarnationAndTheNextBoot) {
   EXPECT_EQ(count_aside(dir_), 0u);
 }
 
+// Peers may have met the first start. They refuse another process with the same number as an older copy (node/cluster/lives.h).
+TEST_F(DataDirTest, IdFileLostBeforeTheFirstEntry_IsTheNextBoot) {
+  const Config config = config_in(dir_, 3);
+  const Meta first = open_data_dir(base::posix_env(), config)->meta;
+  std::filesystem::remove(dir_ + "/id");
+  for (const std::uint64_t boot : {2u, 3u}) {
+    const auto again = open_data_dir(base::posix_env(), config);
+    ASSERT_TRUE(again.has_value()) << again.error().message;
+    EXPECT_EQ(again->meta.incarnation, first.incarnation);
+    EXPECT_EQ(again->meta.boot, boot);
+  }
+}
+
 // A crash in the middle of a first start: the ballot in meta came to nothing, and another one makes the cluster.
 TEST_F(DataDirTest, ClusterThatWasNeverFormed_IsNotInTheSegments) {
   const Config config = config_in(dir_, 3);
