@@ -550,7 +550,12 @@ void ApplyQueue::jump(const Catalogue& catalogue) {
   kept_bytes_ = 0;
   decided_ = catalogue.at.index;
   std::set<DatabaseId> named;
-  for (const CatalogueRow& row : catalogue.rows) named.insert(row.id);
+  for (const CatalogueRow& row : catalogue.rows) {
+    named.insert(row.id);
+    if (databases_.contains(row.id)) continue;
+    const Ledger::Database left_out{row.id, row.created, row.name, row.page_size, row.last, row.digest, row.size, {}};
+    add_opened(left_out, nullptr, pages::ImageState::kDiverged, {});
+  }
   std::vector<DatabaseId> gone;
   for (auto& [id, database] : databases_) {
     database.items.clear();

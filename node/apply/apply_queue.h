@@ -53,7 +53,8 @@ class ApplyQueue {
   // Makes a database what another node has, whether it is here or not, and durably: its files are made, changed, or set aside when they cannot be
   // opened. Those of another database of that name are dropped. It goes on with what comes after `state.at`. kFull, kIo, kDiverged.
   void install(const CatalogueRow& row, pages::Replacement state, std::function<void(base::Status)> done);
-  // The log begins anew after this catalogue: nothing of before is to be applied, and other databases are dropped.
+  // The log begins anew after this catalogue: nothing of before is to be applied, and other databases are dropped. A database that the
+  // snapshot has left out is stopped until the log drops it.
   void jump(const Catalogue& catalogue);
 
   // Everything up to here is decided, and published unless its database stopped.

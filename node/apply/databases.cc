@@ -60,7 +60,7 @@ ApplyQueue::Hooks apply_hooks(Site& site, Hub& hub, Driver& driver, DiskRoom& ro
   hooks.progressed = [&hub] { hub.progressed(); };
   hooks.met_full_disk = [&room] { room.met_full(); };
   hooks.stopped = [&site](const std::string& name, const Error& why) {
-    site.events.error("database " + name + ": " + base::to_string(why));
+    if (why.code != Code::kDropped) site.events.error("database " + name + ": " + base::to_string(why));
   };
   return hooks;
 }

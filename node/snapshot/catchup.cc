@@ -70,6 +70,8 @@ void Catchup::begin_repair(base::NodeId leader, base::DatabaseId db) {
   const Index needed = databases_.ledger().find(db)->last.index;
   fetch_.begin(leader, db, [this, needed](base::Result<Copied> copied) {
     if (!copied) return failed(copied.error());
+    if (copied->databases.empty())
+      return failed(base::make_error(base::Code::kBusy, "the leader's catalogue does not have the database"));
     for (const CopiedDatabase& each : copied->databases)
       if (each.state.at.index < needed)
         return failed(base::make_error(base::Code::kBusy,
@@ -113,8 +115,14 @@ void Catchup::install_next() {
   });
 }
 
-// Persist jobs that are under way end first: then it is asked again, by the tick.
+// Publishing and persist jobs that are under way end first: then it is asked again, by the tick.
 void Catchup::begin_log() {
+  // Older files of a dropped database cannot take the transactions between the catalogue and the drop.
+  const auto stops = [this](base::DatabaseId db) {
+    return databases_.applying().distrust(db, base::make_error(base::Code::kDropped, "a snapshot has left it out"));
+  };
+  log_waits_ = !std::ranges::all_of(copied_->dropped, stops);
+  if (log_waits_) return;
   const base::LogId at = copied_->plan.catalogue.at;
   const raft::InstallPlan how = driver_.core().begin_install(at);
   log_waits_ = how == raft::InstallPlan::kWait;

@@ -77,8 +77,11 @@ void CopyFetch::on_reply(const Peer& from, const Frame& frame) {
   const auto asked = asked_.extract(reply->number);
   if (asked.empty()) return;
   silent_since_ = site_.now();
-  if (!reply->body) return finish(reply->body.error());
-  asked.mapped().on_body(*reply->body);
+  if (reply->body) return asked.mapped().on_body(*reply->body);
+  // No pages are on their way while hashes are asked for. A drop in the middle of the pages fails this transfer, and the next one skips the database.
+  const bool between_pages = asked.mapped().request.kind == CopyRequest::Kind::kHashes;
+  if (reply->body.error().code == Code::kDropped && between_pages && !only_) return database_dropped();
+  finish(reply->body.error());
 }
 
 void CopyFetch::tick() {
@@ -123,6 +126,7 @@ void CopyFetch::begin_round(bool fixed) {
   fixed_ = fixed;
   moved_ = 0;
   copied_.clear();
+  dropped_.clear();
   ++progress_.round;
   progress_.pages_done = 0;
   CopyRequest request;
@@ -264,10 +268,16 @@ void CopyFetch::database_done() {
   next_database();
 }
 
+void CopyFetch::database_dropped() {
+  dropped_.push_back(left_.front().id);
+  left_.pop_front();
+  next_database();
+}
+
 void CopyFetch::round_done() {
   if (!fixed_) return begin_round(moved_ <= kFewPages || progress_.round >= kRoundsMax);
   if (only_ || !plan_.catalogue.shared)
-    return finish(Copied{plan_, std::move(copied_), std::make_shared<cache::State>()});
+    return finish(Copied{plan_, std::move(copied_), std::make_shared<cache::State>(), dropped_});
   shared_bytes_ = 0;
   ask_shared();
 }
@@ -286,7 +296,7 @@ void CopyFetch::ask_shared() {
         if (!taken) return finish(taken.error());
         shared_bytes_ += size;
         if (!*taken) return ask_shared();
-        finish(Copied{plan_, std::move(copied_), *taken});
+        finish(Copied{plan_, std::move(copied_), *taken, dropped_});
       });
     });
   });

@@ -29,6 +29,8 @@ struct Copied {
   std::vector<CopiedDatabase> databases;
   // The shared state of the plan's index.
   std::shared_ptr<cache::State> shared;
+  // Databases of the plan that a later entry of the log drops. The sender no longer has their pages.
+  std::vector<base::DatabaseId> dropped;
 };
 
 class CopyFetch {
@@ -71,6 +73,7 @@ class CopyFetch {
   void ask_pages();
   void store_next();
   void database_done();
+  void database_dropped();
   void round_done();
   void ask_shared();
   // Null: no page of it has come.
@@ -103,6 +106,7 @@ class CopyFetch {
   std::map<base::DatabaseId, std::shared_ptr<PageSpool>> spools_;  // shared with tasks, and with the result
 
   std::vector<CopiedDatabase> copied_;
+  std::vector<base::DatabaseId> dropped_;
   std::uint64_t shared_bytes_ = 0;
 
   struct Asked {

@@ -82,9 +82,8 @@ void CopyServer::plan(Copy& copy, const Answer& answer) {
     return answer(base::make_error(Code::kBusy, site_.node_name(site_.self.id) + " has recorded no state yet"));
   const std::vector<CatalogueRow>& rows = plan.catalogue.rows;
   const auto is_there = [this](const CatalogueRow& row) { return databases_.ledger().find(row.id) != nullptr; };
+  // The plan does not wait for the newer record. None is made inside a chain (R15), whose end may need the node that asks.
   wants_record_ = !std::all_of(rows.begin(), rows.end(), is_there);
-  if (wants_record_)
-    return answer(base::make_error(Code::kBusy, "a database was dropped since the last record; a new one is made"));
   copy.plan = plan.catalogue;
   answer(encode(plan));
 }
@@ -104,6 +103,9 @@ void CopyServer::with_view(base::NodeId peer, const CopyRequest& request, const 
                            std::function<void(const View&)> use) {
   const Held& held = copies_[peer].views[request.db];
   if (held.view && (request.fixed || site_.now() - held.since < kViewMax)) return use(held.view);
+  const Ledger& ledger = databases_.ledger();
+  if (request.db.value <= ledger.at().index.value && ledger.find(request.db) == nullptr)
+    return answer(base::make_error(Code::kDropped, "database " + std::to_string(request.db.value) + " was dropped"));
   const SharedImage image = databases_.applying().image(request.db);
   if (!image || databases_.applying().stopped(request.db))
     return answer(base::make_error(

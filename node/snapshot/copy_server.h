@@ -35,7 +35,7 @@ class CopyServer {
   void tick();  // forgets copies that nobody goes on with, and whose node has the log after them
   // The log must keep what comes after this entry, and the file of the shared state of that plan: somebody copies. Nothing: nobody does.
   [[nodiscard]] std::optional<Catalogue> in_use() const;
-  // Whether a copy waits for a newer record than there is: a database of it was dropped since. Once.
+  // Whether a plan named a database that was dropped since. Nodes of older releases need a newer record then. Once.
   bool take_wish() { return std::exchange(wants_record_, false); }
   // Pages that were not given away, because their bytes are not those of their hashes. Once.
   struct Rotten {

@@ -206,5 +206,77 @@ TEST(SnapshotInstall, CrashAtAnyDiskOperation_UncommittedEntriesStayUncommitted)
   }
 }
 
+// The leader's catalogue names a dropped database. It records no newer catalogue inside its open chain (R15), and that chain cannot end without
+// `away`, which needs a snapshot.
+struct DropInsideAChain : ShortLogsCluster {
+  void prepare(bool has_older_files) {
+    write(20);
+    if (has_older_files) write_side();
+    cluster.run_for(kSecond);
+    const base::Index had = cluster.node(away)->status().commit_index;
+    cluster.stop(away, Cluster::Stop::kKill);
+    write_side();
+    forget(had);
+    write_side();
+
+    node::Node& leading = *cluster.node(leader);
+    const base::Index before_chain = leading.status().commit_index;
+    cluster.image(leader)->set_chain(20, 200 * base::kMillisecond);
+    cluster.local_write(leader, 10 * kSecond);
+    ASSERT_TRUE(cluster.run_until([&] { return leading.status().commit_index > before_chain; }, kSecond));
+    cluster.image(leader)->set_chain(0, 0);
+    leading.drop_database(sim::kSideDatabase, leading.now() + kSecond,
+                          [this](const auto& result) { dropped = result.has_value(); });
+    ASSERT_TRUE(cluster.run_until([&] { return dropped; }, kSecond));
+    cluster.stop(lost, Cluster::Stop::kKill);
+    cluster.start(away);
+    ASSERT_TRUE(cluster.run_until([&] { return cluster.up(away); }, kSecond));
+  }
+  void write_side() {
+    const std::uint64_t number = cluster.write(cluster.leader(), 10 * kSecond, {.database = sim::kSideDatabase});
+    cluster.wait_for_outcomes();
+    EXPECT_EQ(cluster.op(number), sim::OpState::kAcked) << cluster.dump();
+  }
+  // Two nodes commit again, and a new database of that name gets nothing of the dropped database.
+  void check_recovery() {
+    const auto serves = [&] { return cluster.leader() && cluster.up(away) && cluster.healthy(away); };
+    ASSERT_TRUE(cluster.run_until(serves, 30 * kSecond)) << cluster.dump();
+    write_side();
+    cluster.start(lost);
+    ASSERT_TRUE(cluster.run_until([&] { return cluster.all_healthy() && cluster.level(); }, 60 * kSecond))
+        << cluster.dump();
+    EXPECT_EQ(cluster.image(away, sim::kSideDatabase)->status().digest,
+              cluster.image(leader, sim::kSideDatabase)->status().digest);
+    EXPECT_EQ(cluster.invariants().breach(), "");
+  }
+  const NodeId leader = cluster.leader();
+  const NodeId away = leader == kThree ? kTwo : kThree;
+  const NodeId lost = leader == kOne ? kTwo : kOne;
+  bool dropped = false;
+};
+
+TEST(SnapshotInstall, DatabaseDroppedInsideAChain_IsLeftOutAndTheQuorumReturns) {
+  const std::uint64_t step = test_support::scale_percent() < 100 ? 5 : 1;
+  for (const bool has_older_files : {false, true}) {
+    for (std::uint64_t operation = 1;; operation += step) {
+      SCOPED_TRACE((has_older_files ? "older files, crash at " : "no files, crash at ") + std::to_string(operation));
+      DropInsideAChain run;
+      Cluster& cluster = run.cluster;
+      ASSERT_NO_FATAL_FAILURE(run.prepare(has_older_files));
+      cluster.disk(run.away).crash_at(operation);
+      const auto over = [&] { return !cluster.up(run.away) || (run.copied(run.away) && cluster.healthy(run.away)); };
+      ASSERT_TRUE(cluster.run_until(over, 30 * kSecond)) << cluster.dump();
+      const bool crashed = !cluster.up(run.away);
+      if (!crashed) {
+        EXPECT_EQ(cluster.node(run.away)->status().last_error, "");
+      }
+      cluster.disk(run.away).crash_at(0);
+      cluster.start(run.away);
+      ASSERT_NO_FATAL_FAILURE(run.check_recovery());
+      if (!crashed) break;
+    }
+  }
+}
+
 }  // namespace
 }  // namespace node_test

@@ -6,6 +6,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import Cluster, main, scaled, wait_until  # noqa: E402
 from harness.hosts import Python  # noqa: E402
+from harness.programs import fails  # noqa: E402
 from harness.steady_writer import SHORT_LOGS, Writer, ask, check, copies_of, floor_of  # noqa: E402
 
 
@@ -70,6 +71,45 @@ def readers_stay_open_while_a_copy_is_installed(workspace):
         cluster.kill()
 
 
+def databases_dropped_right_before_a_copy(workspace):
+    """The leader's catalogue still names them. The victim has an open connection to older files of the first, and never had the second."""
+    cluster = Cluster(workspace, 3, SHORT_LOGS).start().wait_healthy()
+    leader, victim = cluster.leader(), cluster.followers()[0]
+    reader, writer = Python(workspace.path, errors=workspace.path + "/errors"), None
+    try:
+        leader.execute("CREATE TABLE old AS SELECT 1 AS v", db="known.db")
+        reader.ask("SELECT hql_start(?)", victim.config)
+        reader.ask("SELECT hql_barrier()")
+        reader.open("db", "file:known.db?vfs=hiqlite&consistency=current")
+        assert reader.ask("SELECT v FROM old", on="db") == [[1]]
+        victim.pause()
+        writer = Writer(cluster, leader)
+        writer.until(1400)  # 70 entries: at most 64 are on their way to the victim
+        leader.execute("UPDATE old SET v = 2", db="known.db")
+        leader.execute("CREATE TABLE old AS SELECT 2 AS v", db="unknown.db")
+        had = leader.status()["commit_index"]
+        wait_until(lambda: floor_of(leader) > had, "the leader's log to forget")
+        rows = writer.stop()
+        for name in "known.db", "unknown.db":
+            leader.execute("UPDATE old SET v = 3", db=name)
+            ask(leader, f"SELECT hql_drop_database('{name}')")
+            leader.execute("CREATE TABLE new AS SELECT 4 AS v", db=name)
+        victim.go_on()
+        wait_until(lambda: any("snapshot installed" in text for text in copies_of(victim)), "the copy")
+        reader.ask("SELECT hql_barrier()")
+        assert "HQL_DROPPED" in str(fails(reader, "SELECT v FROM old", on="db"))
+        for name in "known.db", "unknown.db":
+            reader.open(name, f"file:{name}?vfs=hiqlite&consistency=current")
+            assert reader.ask("SELECT name, v FROM sqlite_master, new", on=name) == [["new", 4]]
+        check(cluster, rows)
+        assert not victim.status()["last_error"], victim.status()
+    finally:
+        if writer:
+            writer.ended = True
+        reader.kill()
+        cluster.kill()
+
+
 def damaged_database_is_mended(workspace):
     cluster = Cluster(workspace, 3, SHORT_LOGS).start().wait_healthy()
     writer = Writer(cluster)
@@ -128,5 +168,5 @@ def scrub_returns_to_old_pages_of_a_growing_database(workspace):
 
 
 if __name__ == "__main__":
-    sys.exit(main(away_longer_than_the_log_and_wiped, readers_stay_open_while_a_copy_is_installed, damaged_database_is_mended,
-                  disk_changes_bytes_under_a_running_node, scrub_returns_to_old_pages_of_a_growing_database))
+    sys.exit(main(away_longer_than_the_log_and_wiped, readers_stay_open_while_a_copy_is_installed, databases_dropped_right_before_a_copy,
+                  damaged_database_is_mended, disk_changes_bytes_under_a_running_node, scrub_returns_to_old_pages_of_a_growing_database))
