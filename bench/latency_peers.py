@@ -1,6 +1,6 @@
 """rqlite and Hiqlite (the Rust crate) in latency.py: three nodes with default settings behind the relay.
 
-They take part in the INSERT rows and in the mixes. There they read with their linearizable call, as our launcher does.
+They take part in the INSERT rows and in the mixes. There they read with their linearizable call, and our clients read at the level `current`.
 """
 import base64
 import contextlib
