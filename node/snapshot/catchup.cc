@@ -121,7 +121,7 @@ void Catchup::begin_log() {
   const auto stops = [this](base::DatabaseId db) {
     return databases_.applying().distrust(db, base::make_error(base::Code::kDropped, "a snapshot has left it out"));
   };
-  log_waits_ = !std::ranges::all_of(copied_->dropped, stops);
+  log_waits_ = !std::all_of(copied_->dropped.begin(), copied_->dropped.end(), stops);
   if (log_waits_) return;
   const base::LogId at = copied_->plan.catalogue.at;
   const raft::InstallPlan how = driver_.core().begin_install(at);
