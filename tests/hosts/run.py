@@ -17,7 +17,7 @@ import tempfile
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 sys.path.append(os.path.join(ROOT, "tests", "house"))
-from packages import cache_folder, install, npm_modules, npm_words, pin_crates, pinned, pip_packages  # noqa: E402
+from packages import cache_folder, install, npm_modules, npm_program, npm_words, pin_crates, pinned, pip_packages, sqlite_jdbc  # noqa: E402
 
 BUILD = os.path.abspath(os.environ.setdefault("HQL_BUILD", os.path.join(ROOT, "build", "release")))
 sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
@@ -82,15 +82,10 @@ def better_sqlite3(package, node_package):
     return setup
 
 
-def platform_program(package, *words):
-    """bun and deno: the program is in the package of the platform, and the main package's installation only copies it."""
+def javascript_runtime(package, *words):
     def setup():
-        folder = cached(package, npm_words(need("npm"), pinned("npm", package), "--ignore-scripts"))
-        for path, _, files in os.walk(folder + "/node_modules"):
-            if package in files and os.path.getsize(os.path.join(path, package)) > 1 << 20:
-                binary = os.path.join(path, package)
-                return [binary, *words, program(package + ".mjs")], [binary, "--version"]
-        return missing(f"npm installed {package} without its program")
+        binary = npm_program(package)
+        return [binary, *words, program(package + ".mjs")], [binary, "--version"]
     return setup
 
 
@@ -120,18 +115,10 @@ def tcl():
     return [path, program("tcl.tcl")], ["/bin/echo", done.stdout if done.stdout.strip() else missing("tclsh has no package sqlite3")]
 
 
-POM = """<project><modelVersion>4.0.0</modelVersion><groupId>host</groupId><artifactId>host</artifactId><version>1</version>
-<dependencies><dependency><groupId>org.xerial</groupId><artifactId>sqlite-jdbc</artifactId><version>%s</version></dependency></dependencies>
-</project>
-"""
-
-
 def java():
     need("javac")
-    write_pom = ["sh", "-c", 'printf %s "$0" >pom.xml', POM % pinned("maven", "sqlite-jdbc")]
-    folder = cached("java", write_pom, [need("mvn"), "-q", "dependency:copy-dependencies", "-DoutputDirectory=jars"])
-    version = next(re.sub(r"[^\d.]", "", jar[:-4]) for jar in os.listdir(folder + "/jars") if jar.startswith("sqlite-jdbc"))
-    return [need("java"), "-cp", folder + "/jars/*", program("Java.java")], ["/bin/echo", version]
+    jar = sqlite_jdbc()
+    return [need("java"), "-cp", jar, program("Java.java")], ["/bin/echo", os.path.basename(jar)]
 
 
 def go():
@@ -170,8 +157,8 @@ HOSTS = [
     ("Node.js, `node:sqlite`", "node_sqlite.mjs", node_sqlite),
     ("Node.js 20, `better-sqlite3`", "better_sqlite3.cjs", better_sqlite3("better-sqlite3@12", "node@20")),
     ("Node.js 22, `better-sqlite3`", "better_sqlite3.cjs", better_sqlite3("better-sqlite3", "node@22")),
-    ("Bun, `bun:sqlite`", "bun.mjs", platform_program("bun")),
-    ("Deno, `node:sqlite`", "deno.mjs", platform_program("deno", "run", "--allow-all")),
+    ("Bun, `bun:sqlite`", "bun.mjs", javascript_runtime("bun")),
+    ("Deno, `node:sqlite`", "deno.mjs", javascript_runtime("deno", "run", "--allow-all")),
     ("PHP, PDO", "php_pdo.php", php("php_pdo.php")),
     ("PHP, class `SQLite3`", "php_sqlite3.php", php("php_sqlite3.php")),
     ("Ruby, `sqlite3`", "ruby.rb", interpreter("ruby", "ruby.rb", PROBE_RUBY, PROBE_RUBY)),

@@ -28,6 +28,10 @@ INSTALL_TIMEOUT_S = 3600
 # What each registry's client takes: for the exact version, and for the newest.
 FORMS = {"pip": ("{name}=={version}", "{key}"), "npm": ("{name}@{version}", "{key}"), "cargo": ("{name}@={version}", "{key}"),
          "go": ("{name}@{version}", "{key}@latest"), "conda": ("{name}={version}", "{key}"), "maven": ("[{version}]", "[{version},)")}
+POM = """<project><modelVersion>4.0.0</modelVersion><groupId>host</groupId><artifactId>host</artifactId><version>1</version>
+<dependencies><dependency><groupId>org.xerial</groupId><artifactId>sqlite-jdbc</artifactId><version>%s</version></dependency></dependencies>
+</project>
+"""
 
 
 def pinned(registry: str, key: str) -> str:
@@ -124,6 +128,37 @@ def npm_modules(*names: str, **environment: str) -> str:
     if trouble := install(folder, words, timeout=INSTALL_TIMEOUT_S, **environment):
         skip(f"npm could not install {names[0]}: {trouble}", "npm")
     return os.path.join(folder, "node_modules")
+
+
+def npm_program(name: str) -> str:
+    """The path of bun or deno. The program is in the package of the platform, and the main package's script would only copy it."""
+    words = npm_words("npm", pinned("npm", name), "--ignore-scripts")
+    folder = cache_folder(name, words)
+    if trouble := install(folder, words):
+        skip(f"npm could not install {name}: {trouble}", "npm")
+    programs = [path for path in sorted(Path(folder, "node_modules").rglob(name)) if path.is_file() and path.stat().st_size > 1 << 20]
+    if not programs:
+        skip(f"npm installed {name} without its program", "npm")
+    return str(programs[0])
+
+
+def sqlite_jdbc() -> str:
+    """The path of the jar. Skips the scene if it cannot be installed."""
+    write_pom = ["sh", "-c", 'printf %s "$0" >pom.xml', POM % pinned("maven", "sqlite-jdbc")]
+    folder = cache_folder("sqlite-jdbc", write_pom)
+    if trouble := install(folder, write_pom, ["mvn", "-q", "dependency:copy-dependencies", "-DoutputDirectory=jars"]):
+        skip(f"Maven could not install sqlite-jdbc: {trouble}", "maven")
+    return str(next(Path(folder, "jars").glob("sqlite-jdbc-*.jar")))
+
+
+def conda_program(name: str) -> str:
+    """The path of the program in conda-forge's package of that name. Skips the scene if it cannot be installed."""
+    words = ["micromamba", "create", "--yes", "--quiet", "--no-rc", "--prefix", "./env", "--override-channels", "--channel", "conda-forge",
+             pinned("conda", name)]
+    folder = cache_folder(name, words[1:])
+    if trouble := install(folder, words):
+        skip(f"micromamba could not install {name}: {trouble}", "micromamba")
+    return os.path.join(folder, "env", "bin", name)
 
 
 if __name__ == "__main__":
