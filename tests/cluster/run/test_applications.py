@@ -9,30 +9,20 @@ import json
 import os
 import re
 import shlex
-import shutil
 import subprocess
 import sys
 import urllib.parse
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from applications.deployment import Application, Copy, Deployment, Failed, is_listening, run  # noqa: E402
+from applications.deployment import SOURCES, Application, Copy, Deployment, Failed, NotesService, is_listening, need, run  # noqa: E402
 from harness import PATIENCE, host_environment, main  # noqa: E402
 from harness.hosts import node22, skip  # noqa: E402
 from harness.http_client import single  # noqa: E402
 
 from packages import npm_modules, pip_packages  # noqa: E402  hosts.py has added its folder
 
-SOURCES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "applications")
 MEDIAWIKI = "/usr/share/mediawiki"
 PASSWORD = "a-password-for-the-test"
-
-
-def need(program, package):
-    """The path of a program of Debian's; ends the test as skipped when it is missing."""
-    path = shutil.which(program, path=os.environ["PATH"] + ":/usr/sbin")
-    if path is None:
-        skip(f"{program} is not installed; scripts/setup installs {package}", package)
-    return path
 
 
 def python_program(name):
@@ -346,27 +336,6 @@ class Rails(Application):
 def rails(workspace):
     with Deployment(workspace, Rails()) as deployment:
         deployment.play()
-
-
-class NotesService(Application):
-    """applications/notes.cjs or applications/go/notes.go. Both have SQLite linked statically, and the same commands and URLs."""
-
-    def __init__(self, name, words, **environment):
-        super().__init__()
-        self.name, self.words, self.environment = name, words, environment
-        self.init = shlex.join([*words, "migrate"])
-
-    def command(self, copy):
-        return [*self.words, str(copy.port)]
-
-    def write(self, copy, note):
-        self.ask(copy, "/notes", {"text": note}, expected=201)
-
-    def read(self, copy):
-        return json.loads(self.ask(copy, "/notes"))
-
-    def versions(self, copy):
-        return f"{self.name}, SQLite {json.loads(self.ask(copy, '/version'))[0]}"
 
 
 def assert_static_sqlite(path):

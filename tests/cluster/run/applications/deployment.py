@@ -1,4 +1,4 @@
-"""Three copies of an application, each under its own `hiqlite run`, and the scenario that test_applications.py plays with all of them.
+"""Three copies of an application, each under its own `hiqlite run`, and the scenario of test_applications.py and test_runtimes.py.
 
 Every application keeps notes. A note is a short text that is sent once and never again, so each row can be traced to one request.
 """
@@ -7,16 +7,21 @@ import contextlib
 import http.client
 import http.cookies
 import itertools
+import json
 import os
 import re
+import shlex
 import shutil
 import signal
 import subprocess
 import threading
+import types
 import urllib.parse
 
 from harness import BIN, PATIENCE, Cluster, free_ports, host_environment, read_plain, read_proc, scaled, wait_until
+from skips import skip
 
+SOURCES = os.path.dirname(os.path.abspath(__file__))
 WRITERS_PER_COPY = 2
 # What SQLite may report under load and during a failover. The last one follows a failed COMMIT, which has rolled back already.
 EXPECTED_ERRORS = re.compile("database is locked|disk I/O error|cannot rollback - no transaction is active")
@@ -34,12 +39,17 @@ class Application:
     process_count = 1
     exit_code = -signal.SIGTERM  # after SIGTERM; the launcher ends by the same signal as its program
     init = ""
+    hiqlite = os.path.abspath(BIN)
+    as_user = ()  # the words before each command, if the application needs another user than the test's
 
     def __init__(self):
         self.cookies = {}  # one browser, whichever copy it talks to
 
     def generate(self, folder):
         """Writes the files that all copies share into the empty `folder`."""
+
+    def give_to_user(self, folder):
+        """With `as_user`, makes that user the owner of all files in `folder`."""
 
     def command(self, copy):
         """The words that start the server of `copy`."""
@@ -64,12 +74,14 @@ class Application:
 
     def ask(self, copy, path, form=None, expected=200):
         """One GET, or one POST of `form`; the body of the answer. Follows no redirect and never asks twice."""
-        headers = {"Content-Type": "application/x-www-form-urlencoded"} if form else {}
+        headers, content = self.headers(), None
+        if form:
+            headers["Content-Type"], content = self.encode(form)
         if self.cookies:
             headers["Cookie"] = "; ".join(f"{name}={value}" for name, value in self.cookies.copy().items())
         connection = http.client.HTTPConnection("127.0.0.1", copy.port, timeout=4 * PATIENCE)
         try:
-            connection.request("POST" if form else "GET", path, form and urllib.parse.urlencode(form), headers)
+            connection.request("POST" if form else "GET", path, content, headers)
             answer = connection.getresponse()
             body = answer.read().decode()
         except (OSError, http.client.HTTPException) as error:
@@ -82,6 +94,13 @@ class Application:
             self.keep_cookies({name: cookie.coded_value for name, cookie in http.cookies.SimpleCookie(header).items()})
         return body
 
+    def headers(self):
+        return {}
+
+    def encode(self, form):
+        """The content type and the body of a POST."""
+        return "application/x-www-form-urlencoded", urllib.parse.urlencode(form)
+
     def keep_cookies(self, cookies):
         """An application that needs some adds them to `self.cookies`."""
 
@@ -92,6 +111,35 @@ class Application:
     def errors(self, _copies, reasons):
         """The texts with SQLite's errors. `reasons` has one for each failed request."""
         return reasons
+
+
+class NotesService(Application):
+    """One of the small programs in this folder. Each has a SQLite of its own, and all have the same commands and URLs."""
+
+    def __init__(self, name, words, **environment):
+        super().__init__()
+        self.name, self.words, self.environment = name, words, environment
+        self.init = shlex.join([*words, "migrate"])
+
+    def command(self, copy):
+        return [*self.words, str(copy.port)]
+
+    def write(self, copy, note):
+        self.ask(copy, "/notes", {"text": note}, expected=201)
+
+    def read(self, copy):
+        return json.loads(self.ask(copy, "/notes"))
+
+    def versions(self, copy):
+        return f"{self.name}, SQLite {json.loads(self.ask(copy, '/version'))[0]}"
+
+
+def need(program, package):
+    """The path of a program of Debian's; ends the test as skipped when it is missing."""
+    path = shutil.which(program, path=os.environ["PATH"] + ":/usr/sbin")
+    if path is None:
+        skip(f"{program} is not installed; scripts/setup installs {package}", package)
+    return path
 
 
 def is_listening(port):
@@ -138,13 +186,35 @@ class Copy:
 
     def run_words(self, *options):
         databases = [word for path in self.application.databases for word in ("--db", path)]
-        return [os.path.abspath(BIN), "run", "-c", self.node.config, *databases, *options, "--"]
+        return [*self.application.as_user, self.application.hiqlite, "run", "-c", self.node.config, *databases, *options, "--"]
 
-    def start(self):
-        words = [*self.run_words("--init", self.application.init), *self.application.command(self)]
+    def start(self, *options):
+        self.spawn([*self.run_words(*options), *self.application.command(self)])
+
+    def spawn(self, words):
         with open(self.node.log_path, "ab") as log:
             self.launcher = subprocess.Popen(words, cwd=self.folder, env=host_environment(HOME=self.folder, **self.application.environment),
                                              stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def run(self, *words):
+        """The output of a command that must succeed, in the application's folder and environment."""
+        return run(words, self.folder, HOME=self.folder, **self.application.environment)
+
+    @contextlib.contextmanager
+    def without_launcher(self):
+        """Runs the application on plain files, and stops it with SIGTERM."""
+        application = self.application
+        command = application.command(self)
+        self.run(*application.as_user, "sh", "-c", application.init)
+        self.spawn([*application.as_user, *command])
+        try:
+            wait_until(lambda: self.launcher.poll() is not None or application.listens(self), "the application on plain files")
+            assert self.launcher.poll() is None, self.node.tail()
+            yield
+            self.launcher.terminate()
+            assert self.launcher.wait(timeout=4 * PATIENCE) == application.exit_code, self.node.tail()
+        finally:
+            self.kill()
 
     def status(self):
         """Of the node; empty while it is down."""
@@ -225,21 +295,45 @@ class Load:
 class Deployment:
     """Starts the copies on all nodes at once. Leaving it kills what still runs, and prints the logs after a failure."""
 
-    def __init__(self, workspace, application):
+    def __init__(self, workspace, application, name=""):
+        """`name`: a folder in the workspace, for a scene with several deployments."""
         self.application = application
         self.notes = []  # acknowledged
-        template = os.path.join(workspace.path, "template")
-        os.mkdir(template)
+        self.options = ["--init", application.init]
+        self.plain_versions = None
+        self.folder = os.path.join(workspace.path, name)
+        template = os.path.join(self.folder, "template")
+        os.makedirs(template)
         application.generate(template)
         first_port = free_ports(3)
         self.copies = []
-        for number, node in enumerate(Cluster(workspace, 3).servers):
-            folder = shutil.copytree(template, os.path.join(workspace.path, f"copy{node.node_id}"))
+        for number, node in enumerate(Cluster(types.SimpleNamespace(path=self.folder), 3).servers):
+            folder = shutil.copytree(template, os.path.join(self.folder, f"copy{node.node_id}"))
             self.copies.append(Copy(application, node, folder, first_port + number))
+        application.give_to_user(self.folder)
+
+    def write_plain_notes(self):
+        """The first copy runs without the launcher. Its files stay as the application leaves them, perhaps with a WAL."""
+        first = self.copies[0]
+        with first.without_launcher():
+            self.application.log_in(first)
+            self.plain_versions = self.application.versions(first)
+            for number in range(3):
+                self.application.write(first, f"Plain-{number}")
+                self.notes.append(f"Plain-{number}")
+
+    def prepare_import(self):
+        """Call it before entering. All copies get the same plain files, because any launcher may be the first to start its program."""
+        self.write_plain_notes()
+        for copy in self.copies[1:]:
+            shutil.copytree(self.copies[0].folder, copy.folder, dirs_exist_ok=True)
+        self.application.give_to_user(self.folder)
+        self.options.append("--import")
+        return self
 
     def __enter__(self):
         for copy in self.copies:
-            copy.start()
+            copy.start(*self.options)
         return self
 
     def __exit__(self, failure, *_):
@@ -251,7 +345,9 @@ class Deployment:
     def wait_ready(self):
         wait_until(lambda: all([copy.is_ready() for copy in self.copies]), "the application on every node", 4 * PATIENCE)
         self.application.log_in(self.copies[0])
-        print(self.application.versions(self.copies[0]), flush=True)
+        versions = self.application.versions(self.copies[0])
+        print(versions, flush=True)
+        assert self.plain_versions in (None, versions), f"without the launcher it is {self.plain_versions}"
 
     def read_own_writes(self, prefix):
         """A note that one node has acknowledged is in the very next read through another node. No request may fail."""
@@ -313,11 +409,13 @@ class Deployment:
             with open(path, "rb") as file:
                 assert b"hiqlite" in file.read(200), f"{path} is no placeholder"
             assert not [suffix for suffix in ("-journal", "-wal", "-shm") if os.path.exists(path + suffix)], path
+            assert os.path.exists(path + ".before-hiqlite") == ("--import" in self.options), path
 
     def play(self, more=None):
         """The scenario. `more` is called before the kill, with the application running on all nodes."""
         self.wait_ready()
         self.read_own_writes("First")
+        self.check_notes(failed=set())
         if more:
             more(self)
         before = [copy.application_processes() for copy in self.copies]
