@@ -29,6 +29,7 @@ nav:
       - CHANGELOG.md
   - Guides:
       - docs/guides/run.md
+      - docs/guides/run-gitea.md
       - docs/guides/languages.md
       - docs/guides/python.md
       - docs/guides/processes.md
