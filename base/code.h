@@ -13,7 +13,7 @@
   X(kNotStarted, "NOT_STARTED", 21, 67, "no node runs in this process; call hql_start()")                           \
   X(kStopped, "STOPPED", 21, 68, "the node was stopped or is stopping")                                             \
   X(kMisuse, "MISUSE", 21, 69, "the call is not possible in this state")                                            \
-  X(kForked, "FORKED", 21, 70, "this connection was opened before the fork; open it again in the child")            \
+  X(kForked, "FORKED", 21, 70, "this connection was in use during the fork; open it again in the child")            \
   X(kNoQuorum, "NO_QUORUM", 5, 71, "no leader or no majority in time; not applied")                                 \
   X(kWaitingForNodes, "WAITING_FOR_NODES", 5, 72, "the cluster has not been formed yet")                            \
   X(kTimeout, "TIMEOUT", 5, 73, "a deadline passed; not applied")                                                   \

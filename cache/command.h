@@ -91,6 +91,11 @@ struct Session {
   base::Incarnation incarnation;
   std::uint64_t boot = 0;
   auto operator<=>(const Session&) const = default;
+
+  // A process beside the node can have a session of its own, which it renews itself. That session outlives a restart of the node.
+  // Its `boot` is a random number with this bit.
+  static constexpr std::uint64_t kOfProcess = std::uint64_t{1} << 63;
+  [[nodiscard]] bool is_of_process() const { return (boot & kOfProcess) != 0; }
 };
 struct Owner {
   Session session;

@@ -75,8 +75,9 @@ std::string read_only_uri(const std::string& path);
 base::Result<std::optional<std::string>> exec_here(const node::Config& config, const std::string& name,
                                                    const exec::Statement& source);
 
-int run_requests(const std::string& data_dir);  // run_requests.cc
-int run_serve(const Parsed& parsed);            // serve.cc
+int run_requests(const std::string& data_dir);            // run_requests.cc
+int run_watchdog(const std::vector<std::string>& words);  // run/watchdog.cc: socket, timer, program
+int run_serve(const Parsed& parsed);                      // serve.cc
 int run_join(const Parsed& parsed);
 int run_status(const Parsed& parsed);  // client_commands.cc
 int run_bootstrap(const Parsed& parsed);

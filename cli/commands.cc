@@ -15,7 +15,8 @@ const Option kConfig = {"--config", "-c", "FILE",
 const Option kDataDir = {"--data-dir", nullptr, "DIR", "overrides data_dir of the configuration"};
 const Option kDatabase = {"--db", nullptr, "NAME", "database; default: filename_db"};
 const Option kMappedPath = {"--db", nullptr, "PATH[=NAME]",
-                            "a file of the program, and its database; default NAME: the file's name"};
+                            "a file, folder or quoted pattern ('data/*.db'), and its database or prefix; default NAME: "
+                            "the file's or folder's name"};
 const Option kReadyFd = {"--ready-fd", nullptr, "N", "also write the ready line to this file descriptor"};
 
 }  // namespace
@@ -33,13 +34,17 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
        {kConfig,
         kDataDir,
         kMappedPath,
-        {"--import", nullptr, nullptr, "adopt a SQLite file at PATH; the original stays as PATH.before-hiqlite"},
+        {"--import", nullptr, nullptr,
+         "adopt a SQLite file or template at PATH; the original stays as PATH.before-hiqlite"},
+        {"--check", nullptr, nullptr,
+         "only try PROGRAM on its plain files, and list its copies of SQLite and their databases"},
         {"--consistency", nullptr, "LEVEL", "of reads: current, linearizable, bounded:<ms> or local; default: current"},
         {"--pipeline", nullptr, "MODE", "group commit: safe, full or off; default: the key pipeline"},
         {"--lost-write", nullptr, "ACTION",
          "when a commit fails after RETURNING has handed out rows: exit (status 74) or error; default: exit"},
         {"--init", nullptr, "COMMAND", "first run this shell command, such as a migration, on one node at a time"},
-        {"--singleton", nullptr, "NAME", "run PROGRAM on one node at a time; the others with this NAME stand by"}},
+        {"--singleton", nullptr, "NAME", "run PROGRAM on one node at a time; the others with this NAME stand by"},
+        {"--lease-ms", nullptr, "MS", "how long --singleton waits for a silent holder, 1000 to 600000; default: 2200"}},
        INT_MAX,
        run_run,
        "hiqlite run -c cluster/node1.toml --db data/app.db -- sqlite3 data/app.db \"SELECT * FROM person\"",

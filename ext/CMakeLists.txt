@@ -42,13 +42,13 @@ target_link_options(hiqlite_stub PRIVATE
   LINKER:--version-script=${CMAKE_CURRENT_SOURCE_DIR}/loader/stub.map
   LINKER:-z,now LINKER:-z,relro LINKER:--no-undefined)
 
-add_library(hql_elf STATIC preload/elf_symbols.c)
+add_library(hql_elf STATIC preload/image.c preload/sqlite_finder.c)
 target_include_directories(hql_elf PRIVATE ${CMAKE_SOURCE_DIR})
 target_compile_definitions(hql_elf PRIVATE _GNU_SOURCE)
-target_compile_options(hql_elf PRIVATE -fPIC -Wall -Wextra -Wconversion -Wshadow)
+target_compile_options(hql_elf PRIVATE -fPIC -O2 -Wall -Wextra -Wconversion -Wshadow)
 
 # What `hiqlite run` preloads into a program: C like the stub. It is always optimized, because its dlopen() must end in a tail call.
-add_library(hiqlite_preload MODULE preload/preload.c preload/stand_in.c)
+add_library(hiqlite_preload MODULE preload/preload.c preload/settings.c preload/stand_in.c)
 set_target_properties(hiqlite_preload PROPERTIES OUTPUT_NAME hiqlite-preload)
 target_include_directories(hiqlite_preload PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(hiqlite_preload PRIVATE hql_elf Threads::Threads ${CMAKE_DL_LIBS})

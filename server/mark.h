@@ -31,6 +31,8 @@ class Mark {
   // For kWriters, by a connection with a private WAL: it only shows people which process writes. A new owner may start.
   base::Status set_beside_owner();
   void clear();
+  // A descriptor that holds the mark, and stays open across an exec. -1: the mark is not set.
+  [[nodiscard]] int duplicate_for_exec() const;
 
  private:
   base::Status set_from(off_t first_byte);
@@ -58,5 +60,9 @@ base::Result<std::vector<std::string>> databases_in_doubt(const std::string& dat
 
 // Whether any process has this mark in the directory.
 bool is_marked(const std::string& data_dir, const std::string& name);
+// Whether no process runs the node, and no service is about to.
+inline bool is_vacant(const std::string& data_dir) {
+  return !is_marked(data_dir, kOwner) && !is_marked(data_dir, kServer);
+}
 
 }  // namespace server

@@ -69,7 +69,7 @@ struct OwnerWatch {
 void look_at_owner(OwnerWatch watch) {
   // Without the file somebody has removed the node. That is no reason to start an empty one.
   const bool missing =
-      ::access((watch.place.data_dir + "/" + kOwner).c_str(), F_OK) == 0 && !is_marked(watch.place.data_dir, kOwner);
+      ::access((watch.place.data_dir + "/" + kOwner).c_str(), F_OK) == 0 && is_vacant(watch.place.data_dir);
   if (missing && watch.missed && base::now() >= watch.start_at) {
     const base::Status started = start_server(watch.program, watch.place);
     watch.start_at = base::now() + kStartAgain;
@@ -106,7 +106,7 @@ base::Status find_new_owner(const NodePlace& place, base::Micros deadline) {
   base::Micros start_at = base::now();
   while (base::now() < deadline) {
     if (ask(place.data_dir, {rpc::Op::kStatus}, 0)) return {};
-    if (!program.empty() && base::now() >= start_at && !is_marked(place.data_dir, kOwner)) {
+    if (!program.empty() && base::now() >= start_at && is_vacant(place.data_dir)) {
       HQL_TRY(start_server(program, place));
       start_at = base::now() + kStartAgain;
     }

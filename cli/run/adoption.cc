@@ -109,6 +109,10 @@ base::Status check_origin(const MappedPath& mapped, const std::string& data_dir)
                                 ": check -c. To move the data, run `hiqlite leave` with that node, then --import "
                                 "with this one. To use this node's database instead, delete the placeholder");
   if (origin->database == mapped.name) return {};
+  if (mapped.is_member)
+    return base::make_error(base::Code::kExists, stands_for + ", not " + mapped.name +
+                                                     ". If it is a copy, delete it. Else give the prefix or the --db " +
+                                                     mapped.given + "=" + origin->database + " that it had");
   return base::make_error(base::Code::kExists, stands_for + ", not " + mapped.name + ": give --db " + mapped.given +
                                                    "=" + origin->database + ", or delete the placeholder");
 }
@@ -124,8 +128,8 @@ base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, c
                                bool exists) {
   const vfs::PathRecord record(data_dir);
   const std::string place = mapped.place();
-  const bool is_known = record.has_path(mapped.name, place);
-  if (const auto other = mapped.is_named || is_known ? std::nullopt : record.other_path(mapped.name, place))
+  const auto is_known = [&] { return record.has_path(mapped.name, place); };
+  if (const auto other = mapped.is_named || is_known() ? std::nullopt : record.other_path(mapped.name, place))
     return base::make_error(base::Code::kExists, "the database " + mapped.name + " belongs to " + *other +
                                                      ". Give this path its own: --db " + mapped.given +
                                                      "=other.db; or share that one: --db " + mapped.given + "=" +
@@ -134,7 +138,7 @@ base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, c
   if (exists || vfs::look_at(place) != AtPath::kPlaceholder) return {};
   if (!vfs::read_placeholder(place))
     return base::make_error(base::Code::kExists, mapped.given + " exists and is no SQLite file; move it away");
-  if (is_known) {
+  if (is_known()) {
     say("the database " + mapped.name + " was dropped; removing " + mapped.given);
     return base::posix_env().remove(place);
   }

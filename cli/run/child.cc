@@ -2,10 +2,13 @@
 #include "cli/run/child.h"
 
 #include <fcntl.h>
+#include <grp.h>
 #include <sys/prctl.h>
+#include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <charconv>
@@ -15,17 +18,16 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <map>
 #include <system_error>
 
 #include "base/file_names.h"
 #include "base/os/posix_env.h"
-#include "base/os/spawn.h"
 #include "cli/process_ids.h"
 
 namespace cli {
 namespace {
 
-constexpr std::string_view kListenPid = "LISTEN_PID=";
 constexpr std::size_t kPidDigitsMax = 10;
 
 std::vector<int> numbers_in(const char* folder) {
@@ -44,18 +46,30 @@ std::vector<char*> pointers_to(std::vector<std::string>& texts) {
   return pointers;
 }
 
-// systemd's sockets are for the process that LISTEN_PID names. Returns where the child writes its id, or null.
-char* room_for_listen_pid(std::vector<std::string>& environment) {
-  for (std::string& variable : environment) {
-    if (variable != std::string(kListenPid) + std::to_string(::getpid())) continue;
-    variable = std::string(kListenPid) + std::string(kPidDigitsMax, '\0');
-    return &variable[kListenPid.size()];
-  }
-  return nullptr;
+// systemd names the process that its sockets and its watchdog are for. Returns where the child writes its id.
+std::vector<char*> pass_on_identity(std::vector<std::string>& environment) {
+  const std::string own = std::to_string(::getpid());
+  // The id of a pidfd only narrows the check of LISTEN_PID, and is optional.
+  if (std::find(environment.begin(), environment.end(), "LISTEN_PID=" + own) != environment.end())
+    std::erase_if(environment, [](const std::string& each) { return each.starts_with("LISTEN_PIDFDID="); });
+  std::vector<char*> places;
+  for (std::string& variable : environment)
+    for (const std::string name : {"LISTEN_PID=", "WATCHDOG_PID=", "SYSTEMD_EXEC_PID="}) {
+      if (variable != name + own) continue;
+      variable = name + std::string(kPidDigitsMax, '\0');
+      places.push_back(&variable[name.size()]);
+    }
+  return places;
 }
 
+// False: see errno.
+bool become(const base::FileOwner& user) {
+  return ::setgroups(1, &user.group) == 0 && ::setgid(user.group) == 0 && ::setuid(user.user) == 0;
+}
+
+// After become(), which clears the signal for the parent's death.
 void enter_role(Role role, pid_t launcher, const std::vector<int>& descriptors) {
-  ::prctl(PR_SET_PDEATHSIG, role == Role::kExclusive ? SIGKILL : SIGTERM);
+  if (role != Role::kWatchdog) ::prctl(PR_SET_PDEATHSIG, role == Role::kExclusive ? SIGKILL : SIGTERM);
   if (::getppid() != launcher) ::_exit(1);
   if (role != Role::kProgram) ::setsid();
   if (role == Role::kNode) {
@@ -67,7 +81,7 @@ void enter_role(Role role, pid_t launcher, const std::vector<int>& descriptors) 
   }
   sigset_t none;
   sigemptyset(&none);
-  ::sigprocmask(SIG_SETMASK, &none, nullptr);
+  if (role != Role::kWatchdog) ::sigprocmask(SIG_SETMASK, &none, nullptr);
 }
 
 base::Error cannot_run(const std::string& program, int why) {
@@ -84,9 +98,31 @@ pid_t parent_of(pid_t process) {
 
 }  // namespace
 
-base::Result<pid_t> start_child(Role role, const std::vector<std::string>& words,
-                                std::vector<std::string> environment) {
-  char* const listen_pid = role == Role::kNode ? nullptr : room_for_listen_pid(environment);
+Ending ending_of(int status) {
+  return WIFSIGNALED(status) ? Ending{128 + WTERMSIG(status), WTERMSIG(status)} : Ending{WEXITSTATUS(status)};
+}
+
+Ending ending_of(const base::Error& not_started) {
+  say(not_started.message);
+  return Ending{not_started.code == base::Code::kNotFound ? 127 : 126};
+}
+
+int take_over_signals() {
+  sigset_t all;
+  sigfillset(&all);
+  for (const int kept : {SIGTSTP, SIGTTIN, SIGTTOU, SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP, SIGSYS})
+    sigdelset(&all, kept);
+  std::signal(SIGCHLD, SIG_DFL);  // if it is ignored, the system discards exit codes
+  ::pthread_sigmask(SIG_BLOCK, &all, nullptr);
+  ::prctl(PR_SET_CHILD_SUBREAPER, 1);
+  const int signals = ::signalfd(-1, &all, SFD_NONBLOCK | SFD_CLOEXEC);
+  CHECK(signals >= 0);
+  return signals;
+}
+
+base::Result<pid_t> start_child(Role role, const std::vector<std::string>& words, std::vector<std::string> environment,
+                                std::optional<base::FileOwner> user) {
+  const std::vector<char*> id_places = role == Role::kNode ? std::vector<char*>() : pass_on_identity(environment);
   std::vector<std::string> copies = words;
   const std::vector<char*> arguments = pointers_to(copies);
   const std::vector<char*> variables = pointers_to(environment);
@@ -96,9 +132,11 @@ base::Result<pid_t> start_child(Role role, const std::vector<std::string>& words
   if (::pipe2(failure.data(), O_CLOEXEC) != 0) return cannot_run(words[0], errno);
   const pid_t child = ::fork();
   if (child == 0) {
-    enter_role(role, launcher, descriptors);
-    if (listen_pid != nullptr) std::to_chars(listen_pid, listen_pid + kPidDigitsMax, ::getpid());
-    ::execvpe(arguments[0], arguments.data(), variables.data());
+    if (!user || become(*user)) {
+      enter_role(role, launcher, descriptors);
+      for (char* const place : id_places) std::to_chars(place, place + kPidDigitsMax, ::getpid());
+      ::execvpe(role == Role::kWatchdog ? "/proc/self/exe" : arguments[0], arguments.data(), variables.data());
+    }
     const int why = errno;
     ::_exit(::write(failure[1], &why, sizeof why) > 0 ? 1 : 2);
   }
@@ -135,7 +173,27 @@ std::set<pid_t> own_children() {
   return children;
 }
 
-// The launcher is a subreaper, so the children of each round come in the next.
+std::set<std::string> programs_of_descendants() {
+  std::multimap<pid_t, pid_t> children;
+  for (const pid_t process : numbers_in("/proc")) children.emplace(parent_of(process), process);
+  std::vector<pid_t> parents = process_ids("self");
+  parents.resize(std::min<std::size_t>(parents.size(), 1));
+  std::set<std::string> programs;
+  while (!parents.empty()) {
+    const auto [begin, end] = children.equal_range(parents.back());
+    parents.pop_back();
+    for (auto child = begin; child != end; ++child) {
+      parents.push_back(child->second);
+      std::error_code gone;
+      const auto program = std::filesystem::read_symlink("/proc/" + std::to_string(child->second) + "/exe", gone);
+      if (!gone) programs.insert(program.string());
+    }
+    children.erase(begin, end);
+  }
+  return programs;
+}
+
+// This process is a subreaper, so the children of each round come in the next.
 void kill_descendants(const std::set<pid_t>& spared) {
   for (bool found = true; found;) {
     std::vector<pid_t> killed;
@@ -144,20 +202,6 @@ void kill_descendants(const std::set<pid_t>& spared) {
     for (const pid_t child : killed) ::waitpid(child, nullptr, 0);
     found = !killed.empty();
   }
-}
-
-GroupReaper::GroupReaper(pid_t group) {
-  std::array<int, 2> ends{};
-  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return;
-  const auto reaper = base::spawn(
-      {.words = {"/bin/sh", "-c", "read -r end; kill -9 -$0 2>/dev/null", std::to_string(group)}, .in = ends[0]});
-  if (!reaper) say(reaper.error().message + "; if the launcher is killed, children of the program may go on");
-  ::close(ends[0]);
-  pipe_ = ends[1];
-}
-
-GroupReaper::~GroupReaper() {
-  if (pipe_ >= 0) ::close(pipe_);
 }
 
 void say(const std::string& text) { std::fprintf(stderr, "hiqlite run: %s\n", text.c_str()); }

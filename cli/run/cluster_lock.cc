@@ -1,22 +1,46 @@
 // See cluster_lock.h.
+//
+// A launcher of an earlier release holds the same lock by its connection, so the lock can end before its process. A counter of the lock's name
+// then has its lease time in ms, which the next holder must wait. This class waits for that counter, and sets it if its node is that old.
 #include "cli/run/cluster_lock.h"
 
-#include <cstdlib>
+#include <algorithm>
+#include <nlohmann/json.hpp>
 #include <utility>
 
 #include "base/future.h"
 #include "base/os/posix_env.h"
-#include "cli/host.h"
+#include "base/text/json.h"
+#include "cli/node_files.h"
+#include "server/service/ask.h"
 
 namespace cli {
 namespace {
 
-constexpr base::Micros kAskEvery = 200 * base::kMillisecond;
+constexpr int kRenewalsInLease = 10;
+constexpr base::Micros kAskAgain = 50 * base::kMillisecond;
+constexpr std::uint32_t kAnswerMs = 1000;
+
+std::int64_t number_in(const base::Value& value) {
+  const auto* const number = std::get_if<std::int64_t>(&value);
+  return number != nullptr ? *number : 0;
+}
+
+// 0: nobody has the lock.
+std::uint64_t token_in(base::ByteView locks, const std::string& key) {
+  for (const auto& lock : base::read_json_or_discard(base::text_of(locks)))
+    if (lock.is_object() && lock.value("key", "") == key) return lock.value("token", std::uint64_t{0});
+  return 0;
+}
 
 }  // namespace
 
-ClusterLock::ClusterLock(base::Connection host, std::string key, base::Micros lease)
-    : host_(std::move(host)), key_(std::move(key)), lease_(lease), lane_(base::ThreadLane::start("hql-lock")) {
+ClusterLock::ClusterLock(std::string data_dir, std::string key, base::Micros lease)
+    : data_dir_(std::move(data_dir)),
+      key_(std::move(key)),
+      lease_(lease),
+      timer_({.term = lease / 5, .kill = lease / 20}),
+      lane_(base::ThreadLane::start("hql-lock")) {
   lane_->post([this] { acquire(); });
 }
 
@@ -31,37 +55,98 @@ ClusterLock::~ClusterLock() {
   lane_.reset();
 }
 
+base::Result<base::Bytes> ClusterLock::ask(rpc::Call call) {
+  if (line_ == nullptr || !line_->connected()) {
+    HQL_ASSIGN(line, server::line_to(data_dir_, kAnswerMs));
+    line_ = std::move(line);
+  }
+  call.timeout_ms = static_cast<std::uint32_t>(lease_ / 2 / base::kMillisecond);
+  return server::ask(*line_, call, call.timeout_ms);
+}
+
+base::Result<base::Value> ClusterLock::apply(const cache::Command& command) {
+  HQL_ASSIGN(reply, ask({.op = rpc::Op::kApply, .request = cache::encode(command)}));
+  return rpc::decode_value(reply);
+}
+
+// Each attempt has a session of its own. One whose answer was lost ends by itself.
+base::Result<base::Value> ClusterLock::try_lock() {
+  HQL_ASSIGN(identity, read_identity(base::posix_env(), data_dir_ + "/id"));
+  session_ = {identity.incarnation, base::posix_env().random() | cache::Session::kOfProcess};
+  auto token = apply(cache::Lock{.key = key_, .owner = {session_}, .session_timeout = lease_});
+  has_session_ = token || token.error().code != base::Code::kProtocol;
+  if (has_session_) return token;
+  HQL_ASSIGN(reply, ask({.op = rpc::Op::kLock, .text = key_}));
+  return rpc::decode_value(reply);
+}
+
+base::Result<bool> ClusterLock::is_held_with(std::uint64_t token) {
+  HQL_ASSIGN(reply, ask({.op = rpc::Op::kLockCheck, .text = key_, .number = token}));
+  HQL_ASSIGN(held, rpc::decode_number(reply));
+  return held != 0;
+}
+
 void ClusterLock::acquire() {
   if (ending_) return;
-  const auto token = ask_sql(host_.get(), "SELECT hql_lock(?1, NULL, 200)", key_);
-  if (!token || token->empty()) return lane_->post_at(base::now() + (token ? 0 : kAskEvery), [this] { acquire(); });
-  token_ = *token;
-  const auto former = ask_sql(host_.get(), "SELECT hql_counter_add(?1, 0)", key_);
-  usable_at_ = base::now() + (former ? std::strtoll(former->c_str(), nullptr, 10) * base::kMillisecond : 0);
+  const auto token = try_lock();
+  if (!token) line_.reset();  // frees a lock of the connection
+  if (!token || base::is_null(*token)) {
+    const auto locks = token ? ask({.op = rpc::Op::kLocks}) : token.error();
+    return await_release(locks ? token_in(*locks, key_) : 0);
+  }
+  token_ = static_cast<std::uint64_t>(number_in(*token));
+  const auto former = apply(cache::CounterAdd{key_, 0});
+  usable_at_ = lease_clock() + (former ? number_in(*former) * base::kMillisecond : 0);
   lost_ = !former;
   if (former) confirm();
 }
 
-// The counter is set only when the former holder's time is over, because that may have been longer.
-void ClusterLock::confirm() {
-  if (ending_) return;
-  const base::Micros asked = base::now();
-  if (asked >= usable_at_) {
-    const std::string set = "SELECT hql_counter_set(?1, " + std::to_string(lease_ / base::kMillisecond) + ")";
-    const bool announced = valid_until_ != 0 || ask_sql(host_.get(), set.c_str(), key_);
-    const auto held = ask_sql(host_.get(), ("SELECT hql_lock_check(?1, " + token_ + ")").c_str(), key_);
-    lost_ = held && *held != "1";
-    if (lost_) return;
-    if (held && announced) valid_until_ = asked + lease_;
-  }
-  lane_->post_at(asked + kAskEvery, [this] { confirm(); });
+// This writes nothing to the log.
+void ClusterLock::await_release(std::uint64_t token) {
+  lane_->post_at(base::now() + kAskAgain, [this, token] {
+    if (ending_) return;
+    const auto held = is_held_with(token);
+    held && !*held ? acquire() : await_release(token);
+  });
 }
 
-// The lock itself ends with the connection. The counter may be deleted only while no successor can have set it: that is within the lease.
+// The log answers these commands without waiting for the databases, so a large transaction does not delay them. hql_unlock() can end the lock
+// before its session; that is noticed within half a lease.
+base::Result<bool> ClusterLock::renew() {
+  if (!has_session_) return is_held_with(token_);
+  HQL_ASSIGN(is_alive, apply(cache::KeepSession{session_, lease_}));
+  if (number_in(is_alive) == 0 || ++renewals_ % (kRenewalsInLease / 2) != 0) return number_in(is_alive) != 0;
+  const auto renewed = apply(cache::RenewLock{key_, token_});
+  return renewed || renewed.error().code != base::Code::kLockLost;
+}
+
+void ClusterLock::confirm() {
+  if (ending_) return;
+  const base::Micros asked = lease_clock();
+  const bool is_usable = asked >= usable_at_;
+  base::Result<base::Value> announced = base::Value();
+  if (is_usable && valid_until_ == 0)
+    announced =
+        has_session_ ? apply(cache::CounterRemove{key_}) : apply(cache::CounterSet{key_, lease_ / base::kMillisecond});
+  const auto held = announced ? renew() : announced.error();
+  lost_ = held && !*held;
+  if (lost_) return timer_.set(std::min(valid_until_.load(), lease_clock() + timer_.margins().term));
+  if (held && is_usable) {
+    timer_.set(asked + lease_);
+    valid_until_ = asked + lease_;
+  }
+  lane_->post_at(base::now() + (held ? asked + lease_ / kRenewalsInLease - lease_clock() : kAskAgain),
+                 [this] { confirm(); });
+}
+
+// The counter may be deleted only while no successor can have set it: that is within the lease.
 void ClusterLock::release() {
-  constexpr base::Micros kMargin = base::kSecond;
-  if (!lost_ && valid_until_ - base::now() > kMargin)
-    static_cast<void>(ask_sql(host_.get(), "SELECT hql_counter_del(?1)", key_));
+  if (token_ == 0) return;
+  if (has_session_) line_.reset();  // the node may have restarted since the last renewal
+  if (has_session_)
+    static_cast<void>(apply(cache::EndSession{session_}));
+  else if (!lost_ && time_left() > lease_ / 2)
+    static_cast<void>(apply(cache::CounterRemove{key_}));
 }
 
 }  // namespace cli

@@ -1,8 +1,8 @@
 // ClusterLock: a lock of the cluster under which `hiqlite run` lets a process run.
 //
-// A process cannot be fenced, so the lock works as a lease. Its holder has a quorum confirm it again and again, and may run for one lease
-// time after it has asked for the last confirmation. The next holder waits that long, unless the former one has said that its process is
-// gone: a counter of the lock's name has the holder's lease time until then.
+// The lock belongs to a session of the launcher (cache::Session), so it outlives a restart of the node. The session is a lease: the log frees the
+// lock one lease time after the last renewal, or after the last election. The holder counts that time from before it asked, so its own view
+// ends first. The token fences the writes of a process that runs longer all the same.
 //
 // Main thread. A thread of its own talks with the node.
 #pragma once
@@ -15,34 +15,53 @@
 #include "base/ids.h"
 #include "base/lane.h"
 #include "base/result.h"
-#include "base/sqlite_handle.h"
+#include "cache/command.h"
+#include "cli/run/watchdog.h"
+#include "net/local/local_client.h"
+#include "server/rpc/call.h"
 
 namespace cli {
 
 class ClusterLock {
  public:
-  // Begins to wait for it. `host`: has the extension, which is attached to the node.
-  ClusterLock(base::Connection host, std::string key, base::Micros lease);
+  // Begins to wait for it.
+  ClusterLock(std::string data_dir, std::string key, base::Micros lease);
   // Releases it: nothing may run under it any more.
   ~ClusterLock();
   ClusterLock(const ClusterLock&) = delete;
   ClusterLock& operator=(const ClusterLock&) = delete;
 
-  // Until when (base::now()) a process may run. 0: the lock was not held yet.
-  [[nodiscard]] base::Micros valid_until() const { return valid_until_.load(); }
+  // For how long a process may still run. 0 or less: the lock was not held yet, or is not confirmed.
+  [[nodiscard]] base::Micros time_left() const { return valid_until_.load() - lease_clock(); }
+  // Whether a process may start.
+  [[nodiscard]] bool is_held() const { return !is_lost() && time_left() > timer_.margins().term; }
   [[nodiscard]] bool is_lost() const { return lost_.load(); }
+  [[nodiscard]] const LeaseTimer& timer() const { return timer_; }
+  // The value of the URI parameter `fence`, once the lock was held.
+  [[nodiscard]] std::string fence() const { return std::to_string(token_.load()) + ":" + key_; }
 
  private:
   // Its thread.
+  base::Result<base::Bytes> ask(rpc::Call call);
+  base::Result<base::Value> apply(const cache::Command& command);
+  base::Result<base::Value> try_lock();
+  base::Result<bool> is_held_with(std::uint64_t token);
+  base::Result<bool> renew();
   void acquire();
+  void await_release(std::uint64_t token);
   void confirm();
   void release();
 
-  const base::Connection host_;
+  const std::string data_dir_;
   const std::string key_;
   const base::Micros lease_;
-  std::string token_;
+  const LeaseTimer timer_;
+  std::unique_ptr<net::LocalClient> line_;
+  cache::Session session_;
+  bool has_session_ = true;  // false: the node is of a release without sessions of processes
   base::Micros usable_at_ = 0;
+  unsigned renewals_ = 0;
+  std::atomic<std::uint64_t> token_{0};
   std::atomic<base::Micros> valid_until_{0};
   std::atomic<bool> lost_{false};
   std::atomic<bool> ending_{false};

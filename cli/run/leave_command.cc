@@ -4,6 +4,7 @@
 
 #include <cstdio>
 #include <filesystem>
+#include <tuple>
 
 #include "base/os/posix_env.h"
 #include "cli/run/adoption.h"
@@ -11,6 +12,7 @@
 #include "cli/transfer/session.h"
 #include "exec/copy.h"
 #include "server/mark.h"
+#include "server/rpc/wait_readable.h"
 #include "vfs/mapped/path_record.h"
 #include "vfs/mapped/placeholder.h"
 
@@ -21,6 +23,7 @@ base::Status may_leave(const MappedPath& mapped, const std::string& data_dir) {
   if (server::is_marked(data_dir, mapped.mark()))
     return base::make_error(base::Code::kBusy, "`hiqlite run` still uses the database " + mapped.name +
                                                    " on this node; stop the program here and on all other nodes first");
+  if (mapped.is_pattern()) return {};
   const std::string place = mapped.place();
   const vfs::AtPath found = vfs::look_at(place);
   if (found != vfs::AtPath::kNothing && found != vfs::AtPath::kEmpty && !vfs::read_placeholder(place))
@@ -37,13 +40,16 @@ base::Status may_leave(const MappedPath& mapped, const std::string& data_dir) {
   return {};
 }
 
-// Only a whole file gets the name. It has the mode of the placeholder, which has that of an imported file.
+// Only a whole file gets the name. It has the mode and owner of the placeholder, which has that of an imported file.
 base::Status write_back(const MappedPath& mapped, const Session& session) {
   const std::string place = mapped.place();
   const std::string partial = place + ".partial-" + base::hex16(base::posix_env().random());
   session.supervisor.progress("exporting", 0, 0);
   const auto pages = exec::export_file(mapped.name, partial, {});
-  if (struct stat former{}; ::stat(place.c_str(), &former) == 0) ::chmod(partial.c_str(), former.st_mode & 0777);
+  if (struct stat former{}; ::stat(place.c_str(), &former) == 0) {
+    ::chmod(partial.c_str(), former.st_mode & 0777);
+    if (::geteuid() == 0) std::ignore = ::lchown(partial.c_str(), former.st_uid, former.st_gid);
+  }
   const base::Status renamed =
       pages ? base::posix_env().rename(partial, place) : session.supervisor.explain(pages.error());
   if (!renamed) {
@@ -53,25 +59,52 @@ base::Status write_back(const MappedPath& mapped, const Session& session) {
   return base::posix_env().sync_dir(std::filesystem::path(place).parent_path().string());
 }
 
-int leave(const Parsed& parsed, const MappedPath& mapped) {
-  Parsed one = parsed;
-  one.options["db"] = mapped.name;
-  return run_session(one, [&](Session& session) -> base::Result<std::string> {
-    HQL_TRY(check_origin(mapped, session.config.data_dir));
-    if (!session.place.exists)
-      return base::make_error(base::Code::kNotFound, "the node of " + session.config.data_dir + " has no database " +
-                                                         mapped.name + "; the text in " + mapped.given +
+// A pattern may have databases whose placeholders this machine has not got yet. After an interruption, some of its files are plain already.
+base::Result<std::vector<MappedPath>> files_to_leave(const std::vector<MappedPath>& paths, const Session& session) {
+  const std::string& data_dir = session.config.data_dir;
+  HQL_ASSIGN(existing, existing_of(data_dir, paths));
+  HQL_ASSIGN(files, files_of(paths, existing));
+  std::erase_if(files, [&existing](const MappedPath& mapped) {
+    const vfs::AtPath found = mapped.is_member ? vfs::look_at(mapped.path) : vfs::AtPath::kNothing;
+    const bool is_unwritten = found == vfs::AtPath::kReserved && existing.count(mapped.name) == 0;
+    if (is_unwritten) std::ignore = ::truncate(mapped.path.c_str(), 0);
+    if (found == vfs::AtPath::kOther) std::printf("%s is no placeholder, and stays as it is.\n", mapped.given.c_str());
+    return is_unwritten || found == vfs::AtPath::kOther;
+  });
+  for (const MappedPath& mapped : files) {
+    HQL_TRY(may_leave(mapped, data_dir));
+    HQL_TRY(check_origin(mapped, data_dir));
+    if (existing.count(mapped.name) == 0)
+      return base::make_error(base::Code::kNotFound, "the node of " + data_dir + " has no database " + mapped.name +
+                                                         "; the text in " + mapped.given +
                                                          " names its database and node");
+  }
+  if (files.empty())
+    return base::make_error(base::Code::kNotFound,
+                            "the node of " + data_dir + " has no database for a placeholder of " + paths[0].given);
+  return files;
+}
+
+base::Result<std::string> leave(const Parsed& parsed, const std::vector<MappedPath>& paths, Session& session) {
+  HQL_ASSIGN(files, files_to_leave(paths, session));
+  const auto ask_node = [&session](const rpc::Call& call) { return ask(session.config, call, call.timeout_ms); };
+  for (const MappedPath& mapped : files) {
+    HQL_TRY(rpc::wait_readable(ask_node, {mapped.name}, rpc::kAcknowledged,
+                               static_cast<std::uint32_t>(session.config.commit_timeout_ms)));
+    std::error_code ignored;
+    if (mapped.is_member)
+      std::filesystem::create_directories(std::filesystem::path(mapped.path).parent_path(), ignored);
     HQL_TRY(write_back(mapped, session));
     session.clear_progress();
-    const std::string options = config_option(parsed);
     std::printf(
-        "%s is a plain SQLite file again. It misses later writes of a program that still runs on another node.\n"
-        "The database stays. To drop it, while `hiqlite serve%s` runs: hiqlite exec%s \"SELECT "
-        "hql_drop_database('%s')\"\n",
-        mapped.given.c_str(), options.c_str(), options.c_str(), mapped.name.c_str());
-    return std::string();
-  });
+        "%s is a plain SQLite file again. It misses later writes of a program that still runs on another node.\n",
+        mapped.given.c_str());
+  }
+  const std::string options = config_option(parsed);
+  std::printf("%s, while `hiqlite serve%s` runs: hiqlite exec%s \"SELECT hql_drop_database('%s')\"\n",
+              files.size() == 1 ? "The database stays. To drop it" : "The databases stay. To drop one", options.c_str(),
+              options.c_str(), files[0].name.c_str());
+  return std::string();
 }
 
 }  // namespace
@@ -83,15 +116,13 @@ int run_leave(const Parsed& parsed) {
   if (!config) return report(config.error());
   for (const MappedPath& mapped : *paths)
     if (const auto may = may_leave(mapped, config->data_dir); !may) return report(may.error());
-  for (const MappedPath& mapped : *paths) {
-    const int code = leave(parsed, mapped);
-    if (code == kNoQuorumExit)
-      std::fputs(
-          "Only a quorum knows the last commit. Run `hiqlite serve -c FILE` on the other nodes, and leave again\n",
-          stderr);
-    if (code != kOk) return code;
-  }
-  return kOk;
+  Parsed first = parsed;
+  first.options["db"] = paths->front().name;
+  const int code = run_session(first, [&](Session& session) { return leave(parsed, *paths, session); });
+  if (code == kNoQuorumExit)
+    std::fputs("Only a quorum knows the last commit. Run `hiqlite serve -c FILE` on the other nodes, and leave again\n",
+               stderr);
+  return code;
 }
 
 }  // namespace cli

@@ -1,18 +1,91 @@
 // See mapped_path.h.
 #include "cli/run/mapped_path.h"
 
+#include <glob.h>
+
+#include <algorithm>
+#include <array>
 #include <filesystem>
+#include <fstream>
+#include <nlohmann/json.hpp>
 #include <system_error>
 
+#include "base/text/json.h"
 #include "pages/tx.h"
+#include "server/service/ask.h"
+#include "vfs/mapped/pattern.h"
+#include "vfs/mapped/placeholder.h"
 
 namespace cli {
 namespace {
 
 namespace fs = std::filesystem;
 
+constexpr std::uint32_t kAnswerMs = 1000;
+
 base::Error wrong_value(const std::string& value, const std::string& why) {
   return base::make_error(base::Code::kArgument, "--db " + value + ": " + why);
+}
+
+vfs::PathPattern pattern_of(const MappedPath& mapped) { return {mapped.name, mapped.pattern}; }
+
+// `prefix` is empty without =PREFIX.
+base::Result<MappedPath> parse_pattern(const std::string& value, const std::string& given, const std::string& prefix) {
+  const std::size_t begin = given.rfind('/', given.find('*')) + 1;
+  std::error_code error;
+  fs::path folder = fs::absolute(given.substr(0, begin) + ".", error).parent_path();
+  if (error) return wrong_value(value, error.message());
+  while (folder.filename() == ".") folder = folder.parent_path();
+  const std::string name = !prefix.empty() ? prefix : folder.filename().string();
+  if (!folder.has_filename() || folder.string().find('\n') != std::string::npos)
+    return wrong_value(value, "expected a folder of the program, such as data/*.db");
+  const MappedPath mapped{given, folder.string(), name, true, given.substr(begin)};
+  if (const auto valid = vfs::PathPattern{"data", mapped.pattern}.check(); !valid)
+    return wrong_value(value, valid.error().message);
+  // The name of the working directory often changes with each release.
+  if (prefix.empty() && (given.find_first_not_of("./") >= begin || !pattern_of(mapped).check()))
+    return wrong_value(value, "the names of its databases need a prefix: --db '" + given + "=app'");
+  if (const auto valid = pattern_of(mapped).check(); !valid) return wrong_value(value, valid.error().message);
+  return mapped;
+}
+
+// `rest`: relative to the folder of the pattern.
+MappedPath member_of(const MappedPath& mapped, const std::string& rest, const std::string& name) {
+  const std::string folder = mapped.given.substr(0, mapped.given.size() - mapped.pattern.size());
+  return {folder + rest, mapped.path + "/" + rest, name, true, {}, true};
+}
+
+std::vector<std::string> files_on_disk(const MappedPath& mapped) {
+  glob_t found{};
+  ::glob(mapped.shell_pattern().c_str(), GLOB_NOSORT, nullptr, &found);
+  std::vector<std::string> files(found.gl_pathv, found.gl_pathv + found.gl_pathc);
+  ::globfree(&found);
+  return files;
+}
+
+// A folder may also have the program's other files.
+bool is_database_file(const std::string& place) {
+  constexpr std::uintmax_t kPageSizeMin = 512;
+  if (vfs::look_at(place) != vfs::AtPath::kOther) return vfs::read_placeholder(place).has_value();
+  std::error_code irregular;
+  if (fs::file_size(place, irregular) % kPageSizeMin != 0 || irregular) return false;
+  std::array<char, sizeof "SQLite format 3"> start{};
+  std::ifstream(place).read(start.data(), start.size() - 1);
+  return std::string_view(start.data()) == "SQLite format 3";
+}
+
+base::Status add_listed(net::LocalClient& line, const std::vector<MappedPath>& paths, Names& existing) {
+  std::uint64_t next = 0;
+  do {
+    HQL_ASSIGN(reply, server::ask(line, {.op = rpc::Op::kDatabases, .number = next}, kAnswerMs));
+    HQL_ASSIGN(page, base::read_json(base::text_of(reply), "the list of databases"));
+    for (const auto& row : page["rows"])
+      for (const MappedPath& mapped : paths)
+        if (const std::string name = row.value("name", ""); mapped.is_pattern() && pattern_of(mapped).path_of(name))
+          existing.insert(name);
+    next = page.value("next", std::uint64_t{0});
+  } while (next != 0);
+  return {};
 }
 
 base::Result<MappedPath> parse_db(const std::string& value) {
@@ -21,10 +94,15 @@ base::Result<MappedPath> parse_db(const std::string& value) {
   const std::string given = is_named ? value.substr(0, equals) : value;
   const std::string file = given.substr(given.rfind('/') + 1);
   std::error_code error;
-  if (file.empty() || fs::is_directory(given, error)) return wrong_value(value, "expected the path of a file");
+  if (given.empty() || (is_named && equals + 1 == value.size()))
+    return wrong_value(value, "expected PATH or PATH=NAME");
   if (given == ":memory:" || given.starts_with("file:") || given.find("://") != std::string::npos)
     return wrong_value(value, "expected the path of a file, not a URL, and without parameters");
-  const std::string name = is_named ? value.substr(equals + 1) : file;
+  const std::string prefix = is_named ? value.substr(equals + 1) : "";
+  if (file.empty() || fs::is_directory(given, error))
+    return parse_pattern(value, given + (file.empty() ? "*" : "/*"), prefix);
+  if (given.find('*') != std::string::npos && !fs::exists(given, error)) return parse_pattern(value, given, prefix);
+  const std::string name = is_named ? prefix : file;
   if (const auto valid = pages::valid_database_name(name); !valid)
     return wrong_value(value, valid.error().message + "; give the database a name: --db '" + given + "=app.db'");
   const std::string path = fs::absolute(given, error).string();
@@ -45,14 +123,32 @@ std::string MappedPath::place() const {
   return error ? path : place.string();
 }
 
+std::string MappedPath::shell_pattern() const {
+  const auto escaped = [](const std::string& text, std::string_view special) {
+    std::string out;
+    for (const char c : text) out.append(special.find(c) != std::string_view::npos ? 1 : 0, '\\').append(1, c);
+    return out;
+  };
+  return escaped(place(), "\\?[*") + "/" + escaped(pattern, "\\?[");
+}
+
+std::string MappedPath::mark() const {
+  return "users." + (is_member ? name.substr(0, name.find(vfs::kPatternSeparator)) : name) +
+         (is_member || is_pattern() ? vfs::kPatternSeparator : "");
+}
+
 base::Result<std::vector<MappedPath>> mapped_paths(const Parsed& parsed) {
   std::vector<MappedPath> all;
   for (const auto& [option, value] : parsed.every) {
     if (option != "db") continue;
     HQL_ASSIGN(mapped, parse_db(value));
     for (const MappedPath& other : all) {
-      if (other.place() == mapped.place()) return wrong_value(value, "this file is given twice");
-      if (other.name == mapped.name)
+      if (other.place() == mapped.place() && other.pattern == mapped.pattern)
+        return wrong_value(value, "this file is given twice");
+      if (other.is_pattern() && mapped.is_pattern() && other.name == mapped.name && other.place() != mapped.place())
+        return wrong_value(value, other.given + " has the prefix " + other.name + " too; give one its own: --db '" +
+                                      mapped.given + "=other'");
+      if (other.name == mapped.name && !other.is_pattern() && !mapped.is_pattern())
         return wrong_value(value, other.given + " is the database " + other.name +
                                       " too; give one its own name: --db " + mapped.given + "=other.db");
     }
@@ -60,7 +156,62 @@ base::Result<std::vector<MappedPath>> mapped_paths(const Parsed& parsed) {
   }
   if (all.empty())
     return base::make_error(base::Code::kArgument, "--db is missing: the path of the program's SQLite file");
+  std::stable_partition(all.begin(), all.end(), [](const MappedPath& mapped) { return !mapped.is_pattern(); });
   return all;
+}
+
+base::Result<std::optional<MappedPath>> file_at(const std::vector<MappedPath>& paths, const std::string& place) {
+  for (const MappedPath& mapped : paths) {
+    const std::string own = mapped.place();
+    if (!mapped.is_pattern() && own == place) return std::optional(mapped);
+    if (!mapped.is_pattern() || !place.starts_with(own + "/")) continue;
+    const std::string rest = place.substr(own.size() + 1);
+    if (!pattern_of(mapped).matches(rest)) continue;
+    HQL_ASSIGN(name, pattern_of(mapped).database_of(rest));
+    return std::optional(member_of(mapped, rest, name));
+  }
+  return std::optional<MappedPath>();
+}
+
+base::Result<std::vector<MappedPath>> files_of(const std::vector<MappedPath>& paths, const Names& existing,
+                                               const Names& known) {
+  std::vector<MappedPath> files;
+  std::set<std::string> places;  // the first mapping of a place wins
+  for (const MappedPath& mapped : paths) {
+    const std::string folder = mapped.place();
+    if (!mapped.is_pattern()) {
+      files.push_back(mapped);
+      places.insert(folder);
+      continue;
+    }
+    const vfs::PathPattern pattern = pattern_of(mapped);
+    for (const std::string& name : existing)
+      if (const auto rest = pattern.path_of(name); rest && places.insert(folder + "/" + *rest).second)
+        files.push_back(member_of(mapped, *rest, name));
+    for (const std::string& place : files_on_disk(mapped)) {
+      const std::string rest = place.substr(folder.size() + 1);
+      if (!pattern.matches(rest) || !places.insert(place).second) continue;
+      const auto name = pattern.database_of(rest);
+      if (!(name && known.count(*name) != 0) && !is_database_file(place)) continue;
+      if (!name) return name.error();
+      files.push_back(member_of(mapped, rest, *name));
+    }
+  }
+  return files;
+}
+
+base::Result<Names> existing_of(const std::string& data_dir, const std::vector<MappedPath>& paths) {
+  HQL_ASSIGN(line, server::line_to(data_dir, kAnswerMs));
+  HQL_TRY(server::ask(*line, {.op = rpc::Op::kBarrier, .timeout_ms = kAnswerMs}, kAnswerMs));
+  Names existing;
+  for (const MappedPath& mapped : paths) {
+    if (mapped.is_pattern()) continue;
+    const auto found = server::ask(*line, {.op = rpc::Op::kDatabase, .text = mapped.name}, kAnswerMs);
+    if (!found && found.error().code != base::Code::kNotFound) return found.error();
+    if (found) existing.insert(mapped.name);
+  }
+  if (paths.back().is_pattern()) HQL_TRY(add_listed(*line, paths, existing));
+  return existing;
 }
 
 std::string config_option(const Parsed& parsed) {

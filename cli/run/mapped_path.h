@@ -1,6 +1,8 @@
-// The values of --db for `hiqlite run` and `hiqlite leave`. Main thread.
+// The values of --db for `hiqlite run` and `hiqlite leave`. Main thread, unless a function says otherwise.
 #pragma once
 
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -8,20 +10,37 @@
 
 namespace cli {
 
-struct MappedPath {
-  std::string given;      // PATH, for messages
-  std::string path;       // absolute; links are not resolved
-  std::string name;       // of the database
-  bool is_named = false;  // by =NAME
+// Of databases.
+using Names = std::set<std::string>;
 
+// One file, or the files of a pattern (vfs/mapped/pattern.h).
+struct MappedPath {
+  std::string given = {};    // PATH, for messages
+  std::string path = {};     // absolute; links are not resolved. Of a pattern: its folder
+  std::string name = {};     // of the database. Of a pattern: the prefix
+  bool is_named = false;     // by =NAME, or by a pattern
+  std::string pattern = {};  // relative to `path`; empty for one file
+  bool is_member = false;    // one file of a pattern
+
+  [[nodiscard]] bool is_pattern() const { return !pattern.empty(); }
   // Where the path leads now.
   [[nodiscard]] std::string place() const;
-  // A Mark (server/mark.h) of this name says that a launcher uses the database.
-  [[nodiscard]] std::string mark() const { return "users." + name; }
+  // The pattern with its folder, for glob() and fnmatch().
+  [[nodiscard]] std::string shell_pattern() const;
+  // A Mark (server/mark.h) of this name says that a launcher uses the database, or those of the pattern.
+  [[nodiscard]] std::string mark() const;
 };
 
-// kArgument: there is none, a name is wrong, or two have the same name or place.
+// Single files come first, because they win over patterns. kArgument: there is none, a name is wrong, or two have the same name or place.
 base::Result<std::vector<MappedPath>> mapped_paths(const Parsed& parsed);
+// The file of `paths` that is at `place`, which need not exist. kArgument: a pattern has it, but cannot name its database.
+base::Result<std::optional<MappedPath>> file_at(const std::vector<MappedPath>& paths, const std::string& place);
+// The single files, and the files of the patterns: those that have a database in `existing`, and the placeholders and SQLite files on disk.
+// A file is not opened if `known` has its database. Errors: those of file_at().
+base::Result<std::vector<MappedPath>> files_of(const std::vector<MappedPath>& paths, const Names& existing,
+                                               const Names& known = {});
+// Which databases of `paths` exist, as a quorum confirms. Any thread. Errors: those of server::ask().
+base::Result<Names> existing_of(const std::string& data_dir, const std::vector<MappedPath>& paths);
 // " -c FILE", or "": for commands in messages.
 std::string config_option(const Parsed& parsed);
 

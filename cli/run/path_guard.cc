@@ -4,16 +4,16 @@
 #include <sys/inotify.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
-#include <cerrno>
-#include <cstring>
 #include <filesystem>
 #include <system_error>
+#include <tuple>
 #include <utility>
 
+#include "base/file_names.h"
 #include "base/os/posix_env.h"
 #include "cli/run/child.h"
-#include "cli/run/preloading.h"
 #include "vfs/mapped/path_record.h"
 #include "vfs/mapped/placeholder.h"
 
@@ -22,119 +22,284 @@ namespace {
 
 using vfs::AtPath;
 
-constexpr std::uint32_t kEvents = IN_OPEN | IN_ATTRIB | IN_CREATE | IN_MODIFY | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO;
+// With IN_CLOSE the system does not merge two opens into one event.
+constexpr std::uint32_t kChanges = IN_MODIFY | IN_DELETE | IN_MOVE;
+constexpr std::uint32_t kEvents = IN_OPEN | IN_CLOSE | IN_ATTRIB | IN_CREATE | kChanges;
+constexpr char kCheckAdvice[] = "`hiqlite run --check -- PROGRAM` says why, and what to do";
+
+// Root gives a new folder to the owner of its parent, so that a program with its own user can write there.
+base::Status make_folder(const std::filesystem::path& folder) {
+  std::error_code error;
+  if (std::filesystem::exists(folder, error)) return {};
+  HQL_TRY(make_folder(folder.parent_path()));
+  const bool is_new = std::filesystem::create_directory(folder, error);
+  if (error)
+    return base::make_error(base::Code::kPermission, "cannot create " + folder.string() + ": " + error.message());
+  const auto owner = is_new && ::geteuid() == 0 ? base::owner_of(folder.parent_path().string()) : std::nullopt;
+  if (owner) std::ignore = ::lchown(folder.c_str(), owner->user, owner->group);
+  return {};
+}
+
+bool is_placeholder(AtPath found) { return found == AtPath::kPlaceholder || found == AtPath::kReserved; }
 
 }  // namespace
 
-PathGuard::PathGuard(const std::vector<MappedPath>& paths, std::string data_dir, std::string options)
-    : data_dir_(std::move(data_dir)), options_(std::move(options)), fd_(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) {
-  for (const MappedPath& mapped : paths) guarded_.push_back({mapped});
-}
+PathGuard::PathGuard(const Parsed& parsed, std::vector<MappedPath> paths, std::string data_dir)
+    : paths_(std::move(paths)),
+      data_dir_(std::move(data_dir)),
+      options_(config_option(parsed)),
+      imports_(parsed.has("import")),
+      events_(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) {}
 
-PathGuard::~PathGuard() {
-  if (fd_ >= 0) ::close(fd_);
-}
+// --- which files are guarded ----------------------------------------------------------------------------------------------
 
-base::Status PathGuard::follow(Guarded& guarded) const {
-  const std::string place = guarded.mapped.place();
+// Adds the file to `marked` if it is new here and has its placeholder.
+base::Status PathGuard::follow(const MappedPath& mapped, std::vector<Guarded*>& marked) {
+  Guarded& guarded = guarded_.try_emplace(mapped.name, Guarded{mapped}).first->second;
+  const std::string place = mapped.place();
   if (place == guarded.place) return {};
-  const std::string folder = std::filesystem::path(place).parent_path().string();
+  const std::filesystem::path folder = std::filesystem::path(place).parent_path();
   std::error_code error;
   if (!guarded.place.empty() && !std::filesystem::exists(folder, error)) return {};  // a link is being switched
-  std::filesystem::create_directories(folder, error);
-  if (error) return base::make_error(base::Code::kPermission, "cannot create " + folder + ": " + error.message());
-  guarded = {guarded.mapped, place, ::inotify_add_watch(fd_, folder.c_str(), kEvents)};
-  if (guarded.watch < 0)
-    say("cannot watch " + folder + " (fs.inotify.max_user_instances, max_user_watches); " + guarded.mapped.given +
-        " is checked only twice a second");
+  HQL_TRY(make_folder(folder));
+  places_.erase(guarded.place);
+  places_[place] = mapped.name;
+  guarded = {.mapped = mapped, .place = place, .was_used = guarded.was_used, .written_at = base::now()};
+  const auto origin =
+      mapped.is_member && is_placeholder(vfs::look_at(place)) ? vfs::read_placeholder(place) : std::nullopt;
+  if (origin && origin->database != mapped.name)
+    return base::make_error(base::Code::kRefused, mapped.given + " is a copy of the placeholder of the database " +
+                                                      origin->database +
+                                                      ", and has none of its data. Delete it. Copy a database with "
+                                                      "VACUUM INTO, and keep a template outside the pattern");
+  const int watch = ::inotify_add_watch(events_.get(), folder.c_str(), kEvents);
+  if (watch >= 0) folders_[watch] = folder.string();
+  if (watch < 0 && !std::exchange(lacks_watch_, true))
+    say("cannot watch " + folder.string() + " (fs.inotify.max_user_instances, max_user_watches); " + mapped.given +
+        " is checked only twice a second, and a copy of its placeholder is not noticed");
+  if (vfs::look_at(place) == AtPath::kPlaceholder) marked.push_back(&guarded);
   return {};
 }
 
-base::Status PathGuard::update(const std::set<std::string>& existing) {
-  for (Guarded& guarded : guarded_) {
-    HQL_TRY(follow(guarded));
-    const std::string& name = guarded.mapped.name;
-    const bool existed = guarded.exists;
-    guarded.exists = existed && existing.count(name) != 0;
-    HQL_TRY(check_one(guarded));
-    const AtPath found = vfs::look_at(guarded.place);
-    if (existed && !guarded.exists && found == AtPath::kPlaceholder) {
+// The events from before the look at a placeholder are no changes of it.
+base::Status PathGuard::follow_all(const std::vector<MappedPath>& files) {
+  std::vector<Guarded*> marked;
+  for (const MappedPath& mapped : files) HQL_TRY(follow(mapped, marked));
+  read_events();
+  for (Guarded* const guarded : marked) guarded->has_placeholder = true;
+  return {};
+}
+
+base::Status PathGuard::update(const Names& existing) {
+  Names known;
+  Names changed;
+  for (const auto& [name, guarded] : guarded_) {
+    known.insert(name);
+    if (guarded.was_changed) changed.insert(name);
+  }
+  HQL_ASSIGN(files, files_of(paths_, existing, known));
+  for (const MappedPath& mapped : paths_)
+    if (mapped.is_pattern() && guarded_.empty()) HQL_TRY(make_folder(mapped.place()));
+  HQL_TRY(follow_all(files));
+  for (auto& [name, guarded] : guarded_) {
+    // A change that is newer than `existing` waits for the next answer.
+    if (guarded.is_adopting || (guarded.was_changed && changed.count(name) == 0)) continue;
+    touched_.erase(name);
+    HQL_TRY(update_one(guarded, existing.count(name) != 0));
+  }
+  std::erase_if(guarded_, [this](const auto& each) {
+    const Guarded& guarded = each.second;
+    const bool is_gone = guarded.mapped.is_member && !guarded.exists && !guarded.is_adopting && !guarded.was_changed &&
+                         vfs::look_at(guarded.place) == AtPath::kNothing;
+    return is_gone && places_.erase(guarded.place) != 0;
+  });
+  return {};
+}
+
+base::Status PathGuard::update_one(Guarded& guarded, bool exists) {
+  const std::string& name = guarded.mapped.name;
+  if ((guarded.exists || guarded.was_changed) && !exists) {
+    guarded = {.mapped = guarded.mapped, .place = guarded.place, .had_journal = guarded.had_journal};
+    if (vfs::look_at(guarded.place) == AtPath::kPlaceholder) {
       say("the database " + name + " was dropped; removing " + guarded.mapped.given);
       ::unlink(guarded.place.c_str());
     }
-    if (guarded.exists || (existing.count(name) == 0 && found != AtPath::kEmpty)) continue;
-    guarded.exists = existing.count(name) != 0;
+  }
+  HQL_TRY(check_one(guarded));
+  const AtPath found = vfs::look_at(guarded.place);
+  const bool is_template =
+      may_be_template(guarded) && (found == AtPath::kOther || (found == AtPath::kEmpty && !exists));
+  if (guarded.exists || is_template || (!exists && (found != AtPath::kEmpty || guarded.mapped.is_member))) return {};
+  guarded.exists = exists;
+  if (!guarded.mapped.is_member || found != AtPath::kPlaceholder)
     vfs::PathRecord(data_dir_).add_path(name, guarded.place);
-    HQL_TRY(vfs::put_placeholder(guarded.place, guarded.exists ? AtPath::kPlaceholder : AtPath::kReserved, name,
-                                 data_dir_));
-  }
-  return {};
+  return vfs::put_placeholder(guarded.place, exists ? AtPath::kPlaceholder : AtPath::kReserved, name, data_dir_);
 }
 
-void PathGuard::note_event(int watch, std::uint32_t mask, const std::string& file) {
-  for (Guarded& guarded : guarded_) {
-    const std::string own = guarded.place.substr(guarded.place.rfind('/') + 1);
-    if (guarded.watch != watch) continue;
-    if ((mask & IN_CREATE) != 0 && (file == own + "-journal" || file == own + "-wal")) guarded.had_journal = true;
-    if ((mask & IN_ATTRIB) != 0 && file == own) guarded.opened_at = 0;
-    if ((mask & IN_OPEN) == 0 || file != own || guarded.opened_at != 0) continue;
-    const AtPath found = vfs::look_at(guarded.place);
-    if (found == AtPath::kPlaceholder || found == AtPath::kReserved) guarded.opened_at = base::now();
+// --- templates ------------------------------------------------------------------------------------------------------------
+
+bool PathGuard::may_be_template(const Guarded& guarded) const {
+  return imports_ && !guarded.was_used && !guarded.exists && !guarded.has_placeholder && !guarded.was_changed;
+}
+
+base::Result<std::optional<MappedPath>> PathGuard::note_use(const std::string& place) {
+  if (guarded_at(place) == nullptr) {
+    const auto file = file_at(paths_, place);  // the open itself reports a name that is too long
+    if (!file || !*file) return std::optional<MappedPath>();
+    HQL_TRY(follow_all({**file}));
+  }
+  read_events();
+  Guarded* const guarded = guarded_at(place);
+  if (guarded == nullptr) return std::optional<MappedPath>();
+  guarded->is_adopting = may_be_template(*guarded) && !guarded->had_journal && vfs::look_at(place) == AtPath::kOther;
+  guarded->was_used = true;
+  return guarded->is_adopting ? std::optional(guarded->mapped) : std::nullopt;
+}
+
+std::vector<MappedPath> PathGuard::take_templates(base::Micros until) {
+  std::vector<MappedPath> templates;
+  for (auto& [name, guarded] : guarded_) {
+    if (!may_be_template(guarded) || guarded.written_at > until || vfs::look_at(guarded.place) != AtPath::kOther)
+      continue;
+    guarded.is_adopting = true;
+    templates.push_back(guarded.mapped);
+  }
+  return templates;
+}
+
+void PathGuard::end_adoption(const MappedPath& mapped) {
+  read_events();
+  Guarded& guarded = guarded_.at(mapped.name);
+  guarded.is_adopting = false;
+  guarded.has_placeholder = vfs::look_at(guarded.place) == AtPath::kPlaceholder;
+}
+
+// --- events ---------------------------------------------------------------------------------------------------------------
+
+PathGuard::Guarded* PathGuard::guarded_at(const std::string& place) {
+  const auto found = places_.find(place);
+  return found != places_.end() ? &guarded_.at(found->second) : nullptr;
+}
+
+void PathGuard::note_event(const inotify_event& event, const std::string& place) {
+  const std::string_view file = event.name;
+  if (file.starts_with(vfs::kSparePrefix)) {
+    if ((event.mask & IN_MOVED_FROM) != 0) own_renames_[event.cookie] = !file.starts_with(vfs::kSpareReservationPrefix);
+    return;
+  }
+  const auto own_rename = own_renames_.extract(event.cookie);
+  Guarded* const guarded = guarded_at(std::string(base::without_suffix(place, {"-journal", "-wal"})));
+  if (guarded == nullptr && (event.mask & IN_CLOSE_WRITE) != 0) note_copy(place);
+  if (guarded == nullptr || guarded->is_adopting) return;
+  if ((event.mask & (kChanges | IN_CREATE)) != 0) {
+    guarded->written_at = base::now();
+    touched_.insert(guarded->mapped.name);
+  }
+  if (place != guarded->place) {
+    guarded->had_journal = guarded->had_journal || (event.mask & IN_CREATE) != 0;
+  } else if (own_rename) {
+    guarded->has_placeholder = guarded->has_placeholder || own_rename.mapped();
+  } else if ((event.mask & kChanges) != 0) {
+    guarded->was_changed = guarded->was_changed || guarded->has_placeholder;
+  } else if ((event.mask & IN_ATTRIB) != 0) {
+    guarded->reads = std::max(0, guarded->reads - 1);
+  } else if ((event.mask & IN_OPEN) != 0 && guarded->has_placeholder && guarded->reads++ == 0) {
+    guarded->read_at = base::now();
   }
 }
 
-void PathGuard::report_opens(base::Micros until) {
-  for (Guarded& guarded : guarded_) {
-    if (guarded.opened_at == 0 || guarded.opened_at > until || std::exchange(guarded.was_reported, true)) continue;
-    say(guarded.mapped.given +
-        " was opened as a plain file, but it is only a placeholder. A copy of it is no backup: "
-        "use `hiqlite export" +
-        options_ + " --db " + guarded.mapped.name +
-        " -o copy.db`. If a program says \"file is "
-        "not a database\", its SQLite was not reached: it has no symbols, or LD_PRELOAD was removed. " +
-        kReachRemedy);
-  }
-}
-
-base::Status PathGuard::read_events() {
+bool PathGuard::read_events() {
   alignas(inotify_event) std::array<char, 16384> buffer{};
-  const ssize_t size = ::read(fd_, buffer.data(), buffer.size());
-  for (ssize_t at = 0; at < size;) {
-    const auto* const event = reinterpret_cast<const inotify_event*>(&buffer[static_cast<std::size_t>(at)]);
-    if (event->len > 0) note_event(event->wd, event->mask, event->name);
-    at += static_cast<ssize_t>(sizeof *event + event->len);
-  }
-  return check();
+  constexpr int kReadsMax = 64;  // the queue of the system, by default
+  ssize_t size = 0;
+  for (int reads = 0; reads < kReadsMax && (size = ::read(events_.get(), buffer.data(), buffer.size())) > 0; ++reads)
+    for (ssize_t at = 0; at < size;) {
+      const auto& event = *reinterpret_cast<const inotify_event*>(&buffer[static_cast<std::size_t>(at)]);
+      if (event.len > 0) note_event(event, folders_[event.wd] + "/" + event.name);
+      at += static_cast<ssize_t>(sizeof event + event.len);
+    }
+  std::erase_if(touched_, [this](const std::string& name) {
+    const auto found = guarded_.find(name);
+    return found == guarded_.end() || judge(found->second);
+  });
+  return !touched_.empty();
 }
 
-base::Status PathGuard::check_one(Guarded& guarded) const {
+// --- verdicts -------------------------------------------------------------------------------------------------------------
+
+base::Status PathGuard::judge(const Guarded& guarded) const {
+  if (guarded.is_adopting) return {};
   const MappedPath& mapped = guarded.mapped;
   const AtPath found = vfs::look_at(guarded.place);
-  if (found == AtPath::kOther || guarded.had_journal)
+  const std::string replace = "hiqlite import" + options_ + " --db " + mapped.name + " --replace FILE";
+  if ((found == AtPath::kOther && !may_be_template(guarded)) || guarded.had_journal)
     return base::make_error(
         base::Code::kRefused,
-        mapped.given +
-            " has become a plain file, which is not replicated. It is kept: move it "
-            "away, or adopt it with --import. Either it was put there, or the program's SQLite was not "
-            "reached. " +
-            kReachRemedy);
-  if (!guarded.exists || (found != AtPath::kNothing && found != AtPath::kEmpty)) return {};
+        mapped.given + " has become a plain file, which is not replicated. It is kept: move it away, or " +
+            (guarded.has_placeholder ? "put its data into the database: " + replace : "adopt it with --import") +
+            ". Either it was put there, or the program's SQLite was not reached; " + kCheckAdvice);
+  const bool is_gone = found == AtPath::kNothing || found == AtPath::kEmpty;
+  if (!guarded.was_changed && !(guarded.exists && is_gone)) return {};
   if (mapped.place() != guarded.place) return {};  // the folder of a former release was removed
-  std::error_code ignored;
-  std::filesystem::create_directories(std::filesystem::path(guarded.place).parent_path(), ignored);
-  static_cast<void>(vfs::put_placeholder(guarded.place, AtPath::kPlaceholder, mapped.name, data_dir_));
-  return base::make_error(base::Code::kRefused, mapped.given + " was deleted, but the database " + mapped.name +
-                                                    " still has all its data. To "
-                                                    "delete that on all nodes: hiqlite exec" +
-                                                    options_ + " \"SELECT hql_drop_database('" + mapped.name +
-                                                    "')\"; to replace it: hiqlite import" + options_ + " --db " +
-                                                    mapped.name + " --replace FILE");
+  return base::make_error(
+      base::Code::kRefused,
+      mapped.given + (is_gone ? " was deleted" : " was deleted or replaced, as by the restore of a file copy") +
+          ", but the database " + mapped.name +
+          " is unchanged, and still has all its data. To delete that on all nodes: hiqlite exec" + options_ +
+          " \"SELECT hql_drop_database('" + mapped.name + "')\"; to replace it: " + replace);
+}
+
+base::Status PathGuard::check_one(const Guarded& guarded) const {
+  base::Status verdict = judge(guarded);
+  if (!verdict && (guarded.exists || guarded.has_placeholder) &&
+      make_folder(std::filesystem::path(guarded.place).parent_path()))
+    static_cast<void>(vfs::put_placeholder(guarded.place, AtPath::kPlaceholder, guarded.mapped.name, data_dir_));
+  return verdict;
 }
 
 base::Status PathGuard::check() {
-  for (Guarded& guarded : guarded_)
-    if (!guarded.place.empty()) HQL_TRY(check_one(guarded));
+  touched_.clear();
+  for (const auto& [name, guarded] : guarded_) HQL_TRY(check_one(guarded));
   return {};
+}
+
+// --- backups by file copy ---------------------------------------------------------------------------------------------------
+
+std::string PathGuard::backup_advice(const Guarded& guarded) const {
+  return "A copy of it is no backup: use `hiqlite export" + options_ + " --db " + guarded.mapped.name + " -o copy.db`";
+}
+
+void PathGuard::note_copy(const std::string& place) {
+  const auto origin = vfs::look_at(place) == AtPath::kPlaceholder ? vfs::read_placeholder(place) : std::nullopt;
+  const auto found = origin ? guarded_.find(origin->database) : guarded_.end();
+  if (found == guarded_.end()) return;
+  found->second.was_copied = true;
+  found->second.was_reported = true;
+  say(place + " has no data: it is a copy of " + found->second.mapped.given + ", which is only a placeholder. " +
+      backup_advice(found->second));
+}
+
+void PathGuard::report_reads(base::Micros until) {
+  constexpr int kReportsMax = 3;  // `tar` reads all files of a pattern
+  int count = 0;
+  for (auto& [name, guarded] : guarded_)
+    if (guarded.reads > 0 && guarded.read_at <= until && !std::exchange(guarded.was_reported, true) &&
+        ++count <= kReportsMax)
+      say(guarded.mapped.given + " was read as a plain file, but it is only a placeholder. " + backup_advice(guarded) +
+          ". If a program says \"file is not a database\", its SQLite was not reached; " + kCheckAdvice);
+  if (count > kReportsMax) say(std::to_string(count - kReportsMax) + " more placeholders were read as plain files");
+}
+
+bool PathGuard::take_empty_backup() {
+  bool was_copied = false;
+  bool was_read = false;
+  bool was_used = false;
+  for (auto& [name, guarded] : guarded_) {
+    was_copied = std::exchange(guarded.was_copied, false) || was_copied;
+    was_read = std::exchange(guarded.reads, 0) > 0 || was_read;
+    was_used = was_used || guarded.was_used;
+  }
+  return was_copied || (was_read && !was_used);
 }
 
 }  // namespace cli

@@ -3,52 +3,84 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "base/ids.h"
 #include "base/result.h"
+#include "cli/run/descriptor.h"
 #include "cli/run/mapped_path.h"
+
+struct inotify_event;
 
 namespace cli {
 
 class PathGuard {
  public:
-  // `options`: config_option().
-  PathGuard(const std::vector<MappedPath>& paths, std::string data_dir, std::string options);
-  ~PathGuard();
-  PathGuard(const PathGuard&) = delete;
-  PathGuard& operator=(const PathGuard&) = delete;
+  PathGuard(const Parsed& parsed, std::vector<MappedPath> paths, std::string data_dir);
 
-  [[nodiscard]] int fd() const { return fd_; }  // readable: call read_events()
-  // `existing`: the names of the databases that the node has. Follows switched links. Errors: those of check(); kIo, kPermission.
-  base::Status update(const std::set<std::string>& existing);
-  // Errors: those of check().
-  base::Status read_events();
-  // kRefused: a plain file has appeared, or a placeholder was deleted; that one is back. The program must not go on.
+  [[nodiscard]] int fd() const { return events_.get(); }  // readable: call read_events()
+  // `existing`: the databases that the node has. Follows switched links, and finds the new files of patterns.
+  // Errors: those of check() and files_of(); kIo, kPermission.
+  base::Status update(const Names& existing);
+  // True: something is wrong, unless a database was dropped. So call update(), or check() if the node does not answer.
+  bool read_events();
+  // kRefused: a plain file has appeared, or a placeholder was deleted or replaced. The placeholder is back. The program must not go on.
   base::Status check();
-  // Says once for each placeholder that it was opened as a file, if that was before `until`.
-  void report_opens(base::Micros until);
+
+  // A SQLite of the program is about to open `place`. Returns the file if it is a template that must be adopted first. Errors: those of update().
+  base::Result<std::optional<MappedPath>> note_use(const std::string& place);
+  // With --import, a SQLite file may appear at a path that the program has not opened yet. Returns those that nobody has written since `until`.
+  std::vector<MappedPath> take_templates(base::Micros until);
+  // After note_use() or take_templates() has returned the file, and whether or not it was adopted.
+  void end_adoption(const MappedPath& mapped);
+
+  // Says once for each placeholder that it was read as a file, if that was before `until`.
+  void report_reads(base::Micros until);
+  // Whether a placeholder was surely taken for the data: its copy was seen, or it was read and no SQLite has opened any database.
+  // That is forgotten then.
+  bool take_empty_backup();
 
  private:
   struct Guarded {
     MappedPath mapped;
-    std::string place;
-    int watch = -1;
-    bool exists = false;         // the database, and its placeholder was at `place`
-    base::Micros opened_at = 0;  // not 0: the placeholder was opened, and no vfs::signal_use() has followed
-    bool was_reported = false;   // that
-    bool had_journal = false;    // SQLite has created a -journal or -wal beside it
+    std::string place = {};
+    bool exists = false;           // the database, and its placeholder was at `place`
+    bool has_placeholder = false;  // as of the last event that was read
+    bool was_changed = false;      // by somebody else, while it had one
+    bool had_journal = false;      // SQLite has created a -journal or -wal beside it
+    bool was_used = false;         // by a SQLite of the program
+    bool is_adopting = false;
+    base::Micros written_at = 0;
+    int reads = 0;  // without a vfs::excuse_read()
+    base::Micros read_at = 0;
+    bool was_reported = false;
+    bool was_copied = false;
   };
-  base::Status follow(Guarded& guarded) const;
-  base::Status check_one(Guarded& guarded) const;
-  void note_event(int watch, std::uint32_t mask, const std::string& file);
+  base::Status follow(const MappedPath& mapped, std::vector<Guarded*>& marked);
+  base::Status follow_all(const std::vector<MappedPath>& files);
+  base::Status update_one(Guarded& guarded, bool exists);
+  [[nodiscard]] bool may_be_template(const Guarded& guarded) const;
+  [[nodiscard]] base::Status judge(const Guarded& guarded) const;
+  base::Status check_one(const Guarded& guarded) const;
+  Guarded* guarded_at(const std::string& place);
+  void note_event(const inotify_event& event, const std::string& place);
+  void note_copy(const std::string& place);
+  [[nodiscard]] std::string backup_advice(const Guarded& guarded) const;
 
+  const std::vector<MappedPath> paths_;
   const std::string data_dir_;
   const std::string options_;
-  const int fd_;
-  std::vector<Guarded> guarded_;
+  const bool imports_;
+  const Descriptor events_;
+  std::map<std::string, Guarded> guarded_;     // by database
+  std::map<std::string, std::string> places_;  // the database of each place
+  std::map<int, std::string> folders_;         // by watch
+  Names touched_;                              // by events since the last check
+  std::map<std::uint32_t, bool> own_renames_;  // by cookie: whether it puts a placeholder, and no reservation
+  bool lacks_watch_ = false;
 };
 
 }  // namespace cli

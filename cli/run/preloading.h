@@ -9,14 +9,6 @@
 
 namespace cli {
 
-// What to do when a program's SQLite is out of reach.
-inline constexpr char kReachRemedy[] =
-    "Build the program with its symbols (Go: without -ldflags=-s), or against the system's libsqlite3 (Go: -tags "
-    "libsqlite3)";
-
-// kRefused: the file of this command has a SQLite that the library cannot reach. A script, or a program that starts another, passes.
-base::Status check_reach(const std::string& command);
-
 class Preloading {
  public:
   Preloading() = default;
@@ -27,8 +19,10 @@ class Preloading {
   // kNotFound: the library is not installed. kIo.
   base::Status find_library();
   // This process's environment, and what the library needs. It is valid while this object exists.
+  // Without mappings it is for --check: every file stays plain. `launcher`: ProgramNotes::address().
   [[nodiscard]] std::vector<std::string> environment(const std::string& data_dir,
-                                                     const std::vector<vfs::Mapping>& mappings) const;
+                                                     const std::vector<vfs::Mapping>& mappings,
+                                                     const std::string& launcher) const;
 
  private:
   std::string library_;

@@ -10,7 +10,9 @@
 
 #include "cli/host.h"
 #include "cli/run/adoption.h"
+#include "cli/run/check.h"
 #include "cli/run/preloading.h"
+#include "cli/run/program_file.h"
 #include "cli/run/supervisor.h"
 #include "vfs/mapped/placeholder.h"
 #include "vfs/pipeline_mode.h"
@@ -24,41 +26,69 @@ constexpr char kInitLock[] = "hiqlite-run/init";
 constexpr char kSingletonLock[] = "hiqlite-run/singleton/";
 constexpr std::size_t kSingletonNameMax = 64;
 constexpr char kInitWait[] = "waiting for the --init or --import of another launcher";
-// A lease outlasts an election.
-constexpr base::Micros kLeaseMin = 6 * base::kSecond;
+// A lease outlasts an election and a restart of the node. That of --singleton leaves time for both an election and the next start within 3 s.
+constexpr long kSingletonLeaseMs = 2200;
+constexpr long kInitLeaseMs = 6000;
 constexpr int kElectionsInLease = 6;
+constexpr long kLeaseMsMin = 1000;
+constexpr long kLeaseMsMax = 600'000;
+
+base::Micros lease_of(const node::Config& config, long wanted_ms) {
+  return std::clamp(long{kElectionsInLease} * config.election_timeout_ms, wanted_ms, kLeaseMsMax) * base::kMillisecond;
+}
 
 class Launch {
  public:
-  Launch(const Parsed& parsed, const node::Config& config, std::string data_dir, const std::vector<MappedPath>& paths)
+  Launch(const Parsed& parsed, const node::Config& config, std::string data_dir, const std::vector<MappedPath>& paths,
+         std::vector<vfs::Mapping> mappings, const Preloading& preloading)
       : parsed_(parsed),
         data_dir_(std::move(data_dir)),
-        lease_(std::max(kLeaseMin, base::Micros{kElectionsInLease} * config.election_timeout_ms * base::kMillisecond)),
+        singleton_lease_(parsed.has("lease-ms")
+                             ? parsed.number("lease-ms", 0, kLeaseMsMin, kLeaseMsMax) * base::kMillisecond
+                             : lease_of(config, kSingletonLeaseMs)),
+        init_lease_(std::max(lease_of(config, kInitLeaseMs), singleton_lease_)),
         paths_(paths),
-        supervisor_(parsed, data_dir_, paths) {}
+        mappings_(std::move(mappings)),
+        preloading_(preloading),
+        supervisor_(parsed, data_dir_, paths, [this](const MappedPath& mapped) { import_files({mapped}); }) {}
 
-  Ending run(const std::vector<std::string>& environment) {
+  Ending run() {
     if (!prepare_paths()) return *supervisor_.ending();
     if (parsed_.has("init")) {
-      const Ending ended = run_exclusive(kInitLock, kInitWait, {"/bin/sh", "-c", parsed_.get("init")}, environment);
+      const Ending ended = run_exclusive(kInitLock, kInitWait, {"/bin/sh", "-c", parsed_.get("init")});
       if (const int number = supervisor_.stop_signal(); number != 0) return {128 + number, number};
       if (ended.code != 0 && !supervisor_.ending())
         say("--init has failed with exit code " + std::to_string(ended.code) + "; the program is not started");
       if (ended.code != 0) return ended;
+      supervisor_.take_empty_backup();  // it was reported, and a migration that has succeeded is no reason to stay down
     }
-    const std::string name = parsed_.get("singleton");
-    if (!name.empty())
-      return run_exclusive(kSingletonLock + name,
-                           "standing by: " + name + " runs elsewhere, or its last lease has not ended", parsed_.words,
-                           environment);
-    const std::optional<Ending> ended = supervisor_.run(parsed_.words, environment, nullptr);
-    return ended ? *ended : *supervisor_.ending();
+    const Ending ended = run_program();
+    if (ended.code != 0 || supervisor_.stop_signal() != 0 || !supervisor_.take_empty_backup()) return ended;
+    say("the program has ended with 0, but a placeholder was read in place of its data; exit code 1");
+    return Ending{kFailed};
   }
 
  private:
+  Ending run_program() {
+    const std::string name = parsed_.get("singleton");
+    if (!name.empty())
+      return run_exclusive(kSingletonLock + name,
+                           "standing by: " + name + " runs elsewhere, or its last lease has not ended", parsed_.words);
+    const std::optional<Ending> ended = supervisor_.run(parsed_.words, environment(nullptr), nullptr);
+    return ended ? *ended : *supervisor_.ending();
+  }
+
+  // Every commit of a process that runs under a lock counts only while that lock is held.
+  std::vector<std::string> environment(const ClusterLock* lock) const {
+    std::vector<vfs::Mapping> mappings = mappings_;
+    if (lock != nullptr)
+      for (vfs::Mapping& mapping : mappings) mapping.parameters["fence"] = lock->fence();
+    return preloading_.environment(data_dir_, mappings, supervisor_.notes_address());
+  }
+
   // False: the launcher must end.
   bool succeeds(const base::Status& status) {
-    if (!status) supervisor_.fail(status.error());
+    if (!status && !supervisor_.ending()) supervisor_.fail(status.error());
     return !supervisor_.ending();
   }
 
@@ -75,9 +105,7 @@ class Launch {
   // Null: the launcher must end.
   std::unique_ptr<ClusterLock> take_lock(const std::string& key, const std::string& waiting) {
     while (!supervisor_.ending()) {
-      base::Connection host = attach();
-      if (host == nullptr) break;
-      auto lock = std::make_unique<ClusterLock>(std::move(host), key, lease_);
+      auto lock = std::make_unique<ClusterLock>(data_dir_, key, key == kInitLock ? init_lease_ : singleton_lease_);
       supervisor_.await_lock(*lock, waiting);
       if (!supervisor_.ending() && !lock->is_lost()) return lock;
     }
@@ -85,13 +113,16 @@ class Launch {
   }
 
   // The process starts again if its lock was lost.
-  Ending run_exclusive(const std::string& key, const std::string& waiting, const std::vector<std::string>& words,
-                       const std::vector<std::string>& environment) {
+  Ending run_exclusive(const std::string& key, const std::string& waiting, const std::vector<std::string>& words) {
     while (const auto lock = take_lock(key, waiting)) {
       // The holder before may have created a database.
       if (const auto existing = supervisor_.await_quorum()) supervisor_.guard_paths(*existing);
       if (supervisor_.ending()) break;
-      if (const auto ended = supervisor_.run(words, environment, lock.get())) return *ended;
+      if (!lock->is_held()) continue;
+      init_lock_ = key == kInitLock ? lock.get() : nullptr;
+      const auto ended = supervisor_.run(words, environment(lock.get()), lock.get());
+      init_lock_ = nullptr;
+      if (ended) return *ended;
     }
     return *supervisor_.ending();
   }
@@ -109,17 +140,19 @@ class Launch {
     if (ended && ended->code == 0) return {};
     return base::make_error(
         base::Code::kExists,
-        mapped.given + " stays where it is, and the program is not started. If the database " + mapped.name +
+        mapped.given + " stays where it is, and the program cannot use it. If the database " + mapped.name +
             " already has the data that you want, move the file away. To replace its data, first run: hiqlite import" +
             config_option(parsed_) + " --db " + mapped.name + " --replace " + mapped.given);
   }
 
-  bool import_files() {
+  // The command of --init has the lock already.
+  bool import_files(const std::vector<MappedPath>& files) {
     const auto is_file = [](const MappedPath& mapped) { return vfs::look_at(mapped.path) == vfs::AtPath::kOther; };
-    if (!parsed_.has("import") || std::none_of(paths_.begin(), paths_.end(), is_file)) return true;
-    const auto lock = take_lock(kInitLock, kInitWait);
+    if (!parsed_.has("import") || std::none_of(files.begin(), files.end(), is_file)) return true;
+    const auto taken = init_lock_ == nullptr ? take_lock(kInitLock, kInitWait) : nullptr;
+    const ClusterLock* const lock = init_lock_ != nullptr ? init_lock_ : taken.get();
     const base::Connection host = lock != nullptr ? attach() : nullptr;
-    return host != nullptr && std::all_of(paths_.begin(), paths_.end(), [&](const MappedPath& mapped) {
+    return host != nullptr && std::all_of(files.begin(), files.end(), [&](const MappedPath& mapped) {
              return succeeds(adopt(host.get(), mapped, data_dir_, [&] { return run_import(mapped, *lock); }));
            });
   }
@@ -128,22 +161,29 @@ class Launch {
     auto existing = supervisor_.await_quorum();
     if (!existing) return false;
     for (const MappedPath& mapped : paths_)
-      if (!succeeds(marks_.emplace_back(data_dir_, mapped.mark()).set()) ||
-          !succeeds(check_placeholder(parsed_, mapped, data_dir_, existing->count(mapped.name) != 0)))
-        return false;
-    for (const MappedPath& mapped : paths_)
+      if (!succeeds(marks_.emplace_back(data_dir_, mapped.mark()).set())) return false;
+    const auto files = files_of(paths_, *existing);
+    if (!files) return succeeds(files.error());
+    for (const MappedPath& mapped : *files)
+      if (!succeeds(check_placeholder(parsed_, mapped, data_dir_, existing->count(mapped.name) != 0))) return false;
+    for (const MappedPath& mapped : *files)
       if (parsed_.has("import") && existing->count(mapped.name) == 0 &&
           vfs::look_at(mapped.path) == vfs::AtPath::kNothing)
-        say("there is no file " + mapped.given + " to import; the database " + mapped.name + " begins empty");
-    if (!import_files()) return false;
+        say("there is no file " + mapped.given + " to import; the database " + mapped.name +
+            " begins empty, unless the program copies a template there");
+    if (!import_files(*files)) return false;
     supervisor_.guard_paths(*existing);
     return !supervisor_.ending();
   }
 
   const Parsed& parsed_;
   const std::string data_dir_;
-  const base::Micros lease_;
+  const base::Micros singleton_lease_;
+  const base::Micros init_lease_;
   const std::vector<MappedPath>& paths_;
+  const std::vector<vfs::Mapping> mappings_;
+  const Preloading& preloading_;
+  const ClusterLock* init_lock_ = nullptr;  // while --init runs
   Supervisor supervisor_;
   std::list<server::Mark> marks_;
 };
@@ -151,12 +191,13 @@ class Launch {
 base::Result<std::vector<vfs::Mapping>> mappings_of(const Parsed& parsed, const std::vector<MappedPath>& paths) {
   std::vector<vfs::Mapping> mappings;
   for (const MappedPath& mapped : paths) {
-    vfs::Mapping mapping{mapped.path, mapped.name, true, {{"consistency", parsed.get("consistency", "current")}}};
+    vfs::Mapping mapping{
+        mapped.path, mapped.name, true, {{"consistency", parsed.get("consistency", "current")}}, mapped.pattern};
     mapping.parameters["lost_write"] = parsed.get("lost-write", "exit");
     if (parsed.has("pipeline")) mapping.parameters["pipeline"] = parsed.get("pipeline");
     mappings.push_back(std::move(mapping));
   }
-  if (const std::string level = mappings[0].parameters["consistency"]; !vfs::parse_read_level(level))
+  if (const std::string level = parsed.get("consistency", "current"); !vfs::parse_read_level(level))
     return base::make_error(base::Code::kArgument, "--consistency \"" + level + "\": expected " + vfs::kReadLevelNames);
   if (parsed.has("pipeline") && !vfs::parse_pipeline_mode(parsed.get("pipeline")))
     return base::make_error(base::Code::kArgument,
@@ -173,6 +214,9 @@ std::string wrong_usage(const Parsed& parsed) {
     if (parsed.has(option) && parsed.get(option).empty()) return "--" + std::string(option) + " is empty";
   }
   if (parsed.get("singleton").size() > kSingletonNameMax) return "--singleton: NAME is longer than 64 bytes";
+  if (parsed.has("lease-ms") && !parsed.has("singleton") && !parsed.has("init") && !parsed.has("import"))
+    return "--lease-ms is for --singleton, --init and --import";
+  static_cast<void>(parsed.number("lease-ms", 0, kLeaseMsMin, kLeaseMsMax));  // exits if it is wrong
   return {};
 }
 
@@ -197,26 +241,28 @@ base::Result<Ending> launch(const Parsed& parsed, const std::vector<MappedPath>&
       std::filesystem::weakly_canonical(std::filesystem::absolute(config.data_dir, error), error).string();
   if (error)
     return base::make_error(base::Code::kPermission, "data_dir \"" + config.data_dir + "\": " + error.message());
-  for (const MappedPath& mapped : paths) {
-    if (mapped.place().starts_with(data_dir + "/db/"))
+  for (const MappedPath& mapped : paths)
+    if (const auto own = file_at({mapped}, data_dir + "/db/" + config.filename_db);
+        (mapped.place() + "/").starts_with(data_dir + "/db/") || !own || *own)
       return base::make_error(base::Code::kArgument,
                               "--db " + mapped.given + " is a file of the node; give the path that the program opens");
-    HQL_TRY(check_file(parsed, mapped));
-  }
+  HQL_ASSIGN(files, files_of(paths, {}));
+  for (const MappedPath& mapped : files) HQL_TRY(check_file(parsed, mapped));
   HQL_TRY(check_reach(parsed.words[0]));
   warn_of_embedded_node(parsed, config);
   Preloading preloading;
   HQL_TRY(preloading.find_library());
-  return Launch(parsed, config, data_dir, paths).run(preloading.environment(data_dir, mappings));
+  return Launch(parsed, config, data_dir, paths, mappings, preloading).run();
 }
 
 }  // namespace
 
 int run_run(const Parsed& parsed) {
-  const auto paths = mapped_paths(parsed);
+  const auto paths = parsed.has("check") && !parsed.has("db") ? std::vector<MappedPath>() : mapped_paths(parsed);
   const auto mappings = paths ? mappings_of(parsed, *paths) : paths.error();
   if (!mappings) return usage_error(*parsed.command, mappings.error().message);
   if (const std::string wrong = wrong_usage(parsed); !wrong.empty()) return usage_error(*parsed.command, wrong);
+  if (parsed.has("check")) return check_program(parsed, *paths);
   const auto ending = launch(parsed, *paths, *mappings);
   return ending ? end_like(*ending) : report(ending.error());
 }

@@ -2,17 +2,16 @@
 #include "cli/run/supervisor.h"
 
 #include <poll.h>
-#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <csignal>
 #include <utility>
 
 #include "base/os/posix_env.h"
-#include "server/service/ask.h"
 
 namespace cli {
 namespace {
@@ -20,77 +19,58 @@ namespace {
 constexpr base::Micros kTick = 100 * base::kMillisecond;
 constexpr base::Micros kQuickTick = 5 * base::kMillisecond;  // while the program waits for its start
 constexpr base::Micros kAskEvery = 500 * base::kMillisecond;
-constexpr std::uint32_t kAnswerMs = 1000;
+constexpr int kPauseInChecks = 50;  // with thousands of files, their checks take 2 % of a core at most
 constexpr base::Micros kSayAfter = 2 * base::kSecond;
 constexpr base::Micros kSayEvery = 30 * base::kSecond;
-// Before its lease ends, a process gets SIGTERM, and then SIGKILL.
-constexpr base::Micros kTermBefore = 1500 * base::kMillisecond;
-constexpr base::Micros kKillBefore = 3 * kTick;
-
-// All but those of job control, which stop the launcher with its program, and those of a fault.
-int block_signals() {
-  sigset_t all;
-  sigfillset(&all);
-  for (const int kept : {SIGTSTP, SIGTTIN, SIGTTOU, SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP, SIGSYS})
-    sigdelset(&all, kept);
-  std::signal(SIGCHLD, SIG_DFL);  // if it is ignored, the system discards exit codes
-  ::pthread_sigmask(SIG_BLOCK, &all, nullptr);
-  ::prctl(PR_SET_CHILD_SUBREAPER, 1);
-  return ::signalfd(-1, &all, SFD_NONBLOCK | SFD_CLOEXEC);
-}
-
-base::Result<Supervisor::Names> existing_of(const std::string& data_dir, const Supervisor::Names& names) {
-  HQL_ASSIGN(line, server::line_to(data_dir, kAnswerMs));
-  HQL_TRY(server::ask(*line, {.op = rpc::Op::kBarrier, .timeout_ms = kAnswerMs}, kAnswerMs));
-  Supervisor::Names existing;
-  for (const std::string& name : names) {
-    const auto found = server::ask(*line, {.op = rpc::Op::kDatabase, .text = name}, kAnswerMs);
-    if (!found && found.error().code != base::Code::kNotFound) return found.error();
-    if (found) existing.insert(name);
-  }
-  return existing;
-}
+// A template that the program does not open is imported when nobody has written it for so long.
+constexpr base::Micros kTemplateRest = 5 * base::kSecond;
 
 }  // namespace
 
-Supervisor::Supervisor(const Parsed& parsed, const std::string& data_dir, const std::vector<MappedPath>& paths)
+Supervisor::Supervisor(const Parsed& parsed, const std::string& data_dir, const std::vector<MappedPath>& paths,
+                       Adopt adopt)
     : data_dir_(data_dir),
-      signals_(block_signals()),
+      paths_(paths),
+      adopt_(std::move(adopt)),
+      signals_(take_over_signals()),
       node_(parsed, data_dir),
-      guard_(paths, data_dir, config_option(parsed)),
-      asker_(base::ThreadLane::start("hql-ask")) {
-  CHECK(signals_ >= 0);
-  for (const MappedPath& mapped : paths) names_.insert(mapped.name);
-}
-
-Supervisor::~Supervisor() { ::close(signals_); }
+      guard_(parsed, paths, data_dir),
+      asker_(base::ThreadLane::start("hql-ask")) {}
 
 void Supervisor::fail(const base::Error& error) {
+  const bool runs = !running_.empty() && running_.front()->pid != 0;
+  kill_descendants({node_.pid()});
+  for (Child* const child : running_) child->pid = 0;
   const int code = report(error);
   if (!ending_) ending_ = Ending{code};
+  if (runs) say("the program was killed");
+}
+
+void Supervisor::check(const base::Status& status) {
+  if (!status && !ending_) fail(status.error());
 }
 
 std::shared_ptr<Supervisor::Answer> Supervisor::ask_node() {
   auto answer = std::make_shared<Answer>();
-  asker_->post([answer, data_dir = data_dir_, names = names_] { answer->set(existing_of(data_dir, names)); });
+  asker_->post([this, answer] { answer->set(existing_of(data_dir_, paths_)); });
   return answer;
 }
 
 void Supervisor::reap() {
   int status = 0;
   for (pid_t pid = ::waitpid(-1, &status, WNOHANG); pid > 0; pid = ::waitpid(-1, &status, WNOHANG)) {
-    if (pid == child_) {
-      child_ = 0;
-      child_ending_ =
-          WIFSIGNALED(status) ? Ending{128 + WTERMSIG(status), WTERMSIG(status)} : Ending{WEXITSTATUS(status)};
-    } else if (pid == node_.pid()) {
+    if (pid == node_.pid())
       if (const auto code = node_.ended(status)) ending_ = Ending{*code};
+    for (Child* const child : running_) {
+      if (pid != child->pid) continue;
+      child->pid = 0;
+      child->ending = child->watchdog ? child->watchdog->ending() : ending_of(status);
     }
   }
 }
 
 void Supervisor::take_signals() {
-  for (signalfd_siginfo info{}; ::read(signals_, &info, sizeof info) == sizeof info;) {
+  for (signalfd_siginfo info{}; ::read(signals_.get(), &info, sizeof info) == sizeof info;) {
     const auto number = static_cast<int>(info.ssi_signo);
     if (number == SIGCHLD) reap();
     if (number == SIGCHLD || number == SIGPIPE) continue;
@@ -98,38 +78,39 @@ void Supervisor::take_signals() {
     if (stops) stop_signal_ = number;
     // The terminal signals a whole process group, and a shell waits for its child to end by that. An exclusive process has its own group.
     const bool of_terminal = info.ssi_code == SI_KERNEL && number != SIGHUP;
-    if (child_ != 0 && !(of_terminal && role_ == Role::kProgram)) ::kill(of_terminal ? -child_ : child_, number);
-    if (child_ == 0 && !child_ending_ && stops) ending_ = Ending{128 + number, number};
+    const Child* const child = running_.empty() ? nullptr : running_.front();
+    if (child != nullptr && child->pid != 0 && child->watchdog)
+      child->watchdog->pass_signal(of_terminal ? -number : number);
+    if (child != nullptr && child->pid != 0 && !child->watchdog && !of_terminal) ::kill(child->pid, number);
+    if (stops && (child == nullptr || is_adopting_)) ending_ = Ending{128 + number, number};
   }
 }
 
-void Supervisor::check(const base::Status& guarded) {
-  if (guarded || ending_) return;
-  const bool runs = child_ != 0;
-  kill_descendants({node_.pid()});
-  child_ = 0;
-  fail(guarded.error());
-  if (runs) say("the program was killed");
-}
-
-void Supervisor::turn(base::Micros patience) {
-  std::array<pollfd, 2> waiting{{{signals_, POLLIN, 0}, {guards_ ? guard_.fd() : -1, POLLIN, 0}}};
-  ::poll(waiting.data(), waiting.size(), static_cast<int>(patience / base::kMillisecond));
-  take_signals();
-  if (ending_) return;
-  node_.tick();
-  if (!guards_) return;
-  check(guard_.read_events());
-  guard_.report_opens(base::now() - kSayAfter);
+void Supervisor::turn_guard() {
+  if (guard_.read_events()) {
+    const auto existing = existing_of(data_dir_, paths_);
+    existing ? guard_paths(*existing) : check(guard_.check());
+  }
   if (answer_ == nullptr && base::now() >= ask_at_) answer_ = ask_node();
   const auto existing = answer_ != nullptr ? answer_->poll() : std::nullopt;
-  if (!existing) return;
+  if (!existing || ending_) return;
+  const base::Micros begin = base::now();
+  check(*existing ? guard_.update(**existing) : guard_.check());
+  guard_.report_reads(begin - kSayAfter);
   answer_ = nullptr;
-  ask_at_ = base::now() + kAskEvery;
-  if (*existing) check(guard_.update(**existing));
+  ask_at_ = base::now() + std::clamp((base::now() - begin) * kPauseInChecks, kAskEvery, 10 * kAskEvery);
 }
 
-std::optional<Supervisor::Names> Supervisor::await_quorum() {
+void Supervisor::turn(base::Micros patience, int notes_fd) {
+  std::array<pollfd, 3> waiting{
+      {{signals_.get(), POLLIN, 0}, {guards_ ? guard_.fd() : -1, POLLIN, 0}, {notes_fd, POLLIN, 0}}};
+  ::poll(waiting.data(), waiting.size(), static_cast<int>(patience / base::kMillisecond));
+  take_signals();
+  if (!ending_) check(node_.tick());
+  if (!ending_ && guards_) turn_guard();
+}
+
+std::optional<Names> Supervisor::await_quorum() {
   base::Micros say_at = base::now() + kSayAfter;
   for (turn(0); !ending_; turn(kQuickTick)) {
     const std::shared_ptr<Answer> answer = ask_node();
@@ -139,8 +120,7 @@ std::optional<Supervisor::Names> Supervisor::await_quorum() {
     const base::Code code = *existing ? base::Code::kInternal : existing->error().code;
     // Until its first answer the node may be starting, and nobody has the directory.
     if (code == base::Code::kPermission) fail(existing->error());
-    if (code != base::Code::kNotStarted && !ending_)
-      if (const auto marked = node_.answered(); !marked) fail(marked.error());
+    if (code != base::Code::kNotStarted && !ending_) check(node_.answered());
     if (*existing && !ending_) return **existing;
     if (ending_ || base::now() < say_at) continue;
     say("waiting for a quorum: " + existing->error().message);
@@ -158,46 +138,77 @@ void Supervisor::guard_paths(const Names& existing) {
 
 void Supervisor::await_lock(const ClusterLock& lock, const std::string& waiting) {
   const base::Micros begin = base::now();
-  for (bool has_said = false; !ending_ && !lock.is_lost() && lock.valid_until() - base::now() <= kTermBefore;) {
+  for (bool has_said = false; !ending_ && !lock.is_lost() && !lock.is_held();) {
     if (base::now() - begin >= kSayAfter && !std::exchange(has_said, true)) say(waiting);
-    turn(has_said ? kTick : kQuickTick);
+    turn(has_said ? 4 * kQuickTick : kQuickTick);
   }
 }
 
-// Once warned, the process ends even if a confirmation still comes.
-bool Supervisor::keeps_lock(const ClusterLock& lock, bool& was_warned) const {
-  const base::Micros left = lock.valid_until() - base::now();
-  if ((lock.is_lost() || left < kTermBefore) && !std::exchange(was_warned, true)) {
-    say(lock.is_lost() ? "the lock is lost; stopping the program"
-                       : "no quorum confirms the lock; stopping the program");
-    ::kill(child_, SIGTERM);
+void Supervisor::adopt(const MappedPath& mapped) {
+  is_adopting_ = true;
+  if (!ending_) adopt_(mapped);
+  is_adopting_ = false;
+  guard_.end_adoption(mapped);
+}
+
+// The process of a note may wait for its end.
+void Supervisor::serve_program(base::Micros quiet_since) {
+  for (const Note& note : notes_.take()) {
+    if (ending_ || !note.problem.empty()) continue;
+    const auto mapped = file_at(paths_, note.path);
+    if (mapped && *mapped && node_.give_to(note.user, note.path)) await_quorum();
+    const auto adoptable = guard_.note_use(note.path);
+    if (!adoptable) check(adoptable.error());
+    if (adoptable && *adoptable) adopt(**adoptable);
   }
-  return left > kKillBefore;
+  for (const MappedPath& mapped : guard_.take_templates(quiet_since)) adopt(mapped);
+}
+
+// The watchdog ends the process in time. The launcher does that too, in case the watchdog is stopped or killed.
+void Supervisor::wait_for(Child& child, const ClusterLock* lock) {
+  const bool is_program = guards_ && running_.size() == 1;
+  const auto time_left = [lock] {
+    return lock != nullptr ? lock->time_left() - lock->timer().margins().kill / 2 : kTick;
+  };
+  while (child.pid != 0 && !ending_ && time_left() > 0) {
+    turn(std::clamp<base::Micros>(time_left(), 0, kTick), is_program ? notes_.fd() : -1);
+    if (is_program && !ending_) serve_program(base::now() - kTemplateRest);
+  }
+  if (lock == nullptr || child.ending) return;
+  if (running_.size() > 1 && !ending_)
+    fail(base::make_error(base::Code::kNoQuorum, "no quorum confirms the lock of the import"));
+  kill_descendants({node_.pid()});
+  child.pid = 0;
+  if (!ending_ && guards_)
+    say(std::string(lock->is_lost() ? "the lock is lost" : "no quorum has confirmed the lock in time") +
+        ", so the program was stopped");
+}
+
+// Judges what the program has done at its very end.
+void Supervisor::look_again() {
+  if (paths_.back().is_pattern())
+    if (const auto existing = existing_of(data_dir_, paths_)) guard_paths(*existing);
+  if (!ending_) turn_guard();
+  if (!ending_) serve_program(base::now());
+  guard_.report_reads(base::now());
 }
 
 std::optional<Ending> Supervisor::run(const std::vector<std::string>& words,
                                       const std::vector<std::string>& environment, const ClusterLock* lock) {
-  role_ = lock != nullptr ? Role::kExclusive : Role::kProgram;
-  const auto started = start_child(role_, words, environment);
-  if (!started) {
-    say(started.error().message);
-    return Ending{started.error().code == base::Code::kNotFound ? 127 : 126};  // as a shell
-  }
-  child_ = *started;
-  std::optional<GroupReaper> reaper;
-  if (lock != nullptr) reaper.emplace(child_);
-  bool was_warned = false;
-  while (child_ != 0 && !ending_ && (lock == nullptr || keeps_lock(*lock, was_warned))) turn(kTick);
-  if (lock != nullptr) kill_descendants({node_.pid()});
-  child_ = 0;
-  if (guards_) check(guard_.read_events());
-  guard_.report_opens(base::now());
-  const std::optional<Ending> ended = std::exchange(child_ending_, std::nullopt);
-  if (was_warned && stop_signal_ != 0) ending_ = Ending{128 + stop_signal_, stop_signal_};
-  if (ending_ || was_warned) return std::nullopt;
+  Child child;
+  const auto started = lock != nullptr ? child.watchdog.emplace().start(lock->timer(), words, environment)
+                                       : start_child(Role::kProgram, words, environment);
+  if (!started) return ending_of(started.error());
+  child.pid = *started;
+  running_.push_back(&child);
+  wait_for(child, lock);
+  if (child.ending && guards_ && running_.size() == 1) look_again();
+  running_.pop_back();
+  if (!child.ending && stop_signal_ != 0 && !ending_) ending_ = Ending{128 + stop_signal_, stop_signal_};
+  if (ending_) return std::nullopt;
   if (lock == nullptr && node_.pid() != 0 && own_children().size() > 1)
     say("the program has left processes behind, and their node stops now; keep the program in the foreground");
-  return ended;
+  return child.ending;
 }
 
 }  // namespace cli

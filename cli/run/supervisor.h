@@ -7,7 +7,6 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -18,28 +17,21 @@
 #include "cli/run/mapped_path.h"
 #include "cli/run/node_keeper.h"
 #include "cli/run/path_guard.h"
+#include "cli/run/program_notes.h"
 
 namespace cli {
 
-// How a process or the launcher ends.
-struct Ending {
-  int code = 0;
-  int signal = 0;  // not 0: by this signal
-};
-
 class Supervisor {
  public:
-  using Names = std::set<std::string>;
+  // Imports a SQLite file that the program has put at its path. It may call the methods below.
+  using Adopt = std::function<void(const MappedPath&)>;
 
   // Blocks the signals, so no other thread may run yet.
-  Supervisor(const Parsed& parsed, const std::string& data_dir, const std::vector<MappedPath>& paths);
-  ~Supervisor();
-  Supervisor(const Supervisor&) = delete;
-  Supervisor& operator=(const Supervisor&) = delete;
+  Supervisor(const Parsed& parsed, const std::string& data_dir, const std::vector<MappedPath>& paths, Adopt adopt);
 
   // Not empty: the launcher must end so. Every wait returns nothing then.
   [[nodiscard]] const std::optional<Ending>& ending() const { return ending_; }
-  // Prints the error, and sets ending().
+  // Kills the program, prints the error, and sets ending().
   void fail(const base::Error& error);
 
   // Waits for a quorum, without a limit. Returns which of the mapped databases exist.
@@ -54,29 +46,42 @@ class Supervisor {
                             const ClusterLock* lock);
   // A signal has asked the launcher to end, and was forwarded.
   [[nodiscard]] int stop_signal() const { return stop_signal_; }
+  bool take_empty_backup() { return guard_.take_empty_backup(); }  // see PathGuard
+  [[nodiscard]] std::string notes_address() const { return notes_.address(); }
 
  private:
   using Answer = base::Future<base::Result<Names>>;
+  struct Child {
+    pid_t pid = 0;                     // 0: it has ended
+    std::optional<Watchdog> watchdog;  // then `pid` is that of the watchdog
+    std::optional<Ending> ending;
+  };
+
   // Which databases exist, after a barrier.
   std::shared_ptr<Answer> ask_node();
-  void turn(base::Micros patience);
+  void turn(base::Micros patience, int notes_fd = -1);
+  void turn_guard();
   void take_signals();
   void reap();
-  void check(const base::Status& guarded);
-  bool keeps_lock(const ClusterLock& lock, bool& was_warned) const;
+  void check(const base::Status& status);
+  void serve_program(base::Micros quiet_since);
+  void adopt(const MappedPath& mapped);
+  void wait_for(Child& child, const ClusterLock* lock);
+  void look_again();
 
   const std::string data_dir_;
-  Names names_;
-  const int signals_;
+  const std::vector<MappedPath> paths_;
+  const Adopt adopt_;
+  const Descriptor signals_;
   NodeKeeper node_;
   PathGuard guard_;
+  ProgramNotes notes_;
   bool guards_ = false;
+  bool is_adopting_ = false;
   std::unique_ptr<base::ThreadLane> asker_;
   std::shared_ptr<Answer> answer_;  // shared with the thread; to the question that the guard waits for
   base::Micros ask_at_ = 0;
-  pid_t child_ = 0;
-  Role role_ = Role::kProgram;
-  std::optional<Ending> child_ending_;
+  std::vector<Child*> running_;  // the program, and behind it the import of its template
   std::optional<Ending> ending_;
   int stop_signal_ = 0;
 };

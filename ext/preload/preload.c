@@ -4,22 +4,20 @@
 // It holds no mutex of its own while it calls the dynamic loader: a constructor may call dlopen() with the loader's lock held.
 #include <dlfcn.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <link.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include "ext/preload/elf_symbols.h"
+#include "ext/preload/settings.h"
+#include "ext/preload/sqlite_finder.h"
 #include "ext/preload/stand_in.h"
 
 #define SEEN_MAX 4096  // objects that are not read again; more only cost time
-#define FOUND_MAX 8    // new copies of SQLite in one dlopen()
+#define FOUND_MAX 16   // new objects with SQLite in one dlopen()
 
 typedef void* (*Dlopen)(const char*, int);
 
@@ -27,15 +25,13 @@ static atomic_int is_active;
 static atomic_ullong seen[SEEN_MAX];
 static atomic_int seen_count;
 
+// An object that seems to have SQLite.
 struct Found {
   unsigned long long key;
   uintptr_t base;
-  const char* name;
-  struct SqliteSymbols symbols;
-};
-struct Search {
-  int count;
-  struct Found found[FOUND_MAX];
+  char* name;
+  struct Image image;
+  uintptr_t vfs_array;
 };
 
 // Constructors of other libraries run before ours, and may need it.
@@ -47,13 +43,6 @@ static Dlopen real_dlopen(void) {
   memcpy(&function, &symbol, sizeof function);
   atomic_store(&real, function);
   return function;
-}
-
-// FNV-1a of the name, from the address. Another object may be loaded where one was unloaded.
-static unsigned long long key_of(const struct dl_phdr_info* object) {
-  unsigned long long key = object->dlpi_addr;
-  for (const char* at = object->dlpi_name; *at != '\0'; ++at) key = (key ^ (unsigned char)*at) * 0x100000001b3ULL;
-  return key | 1;
 }
 
 static int was_seen(unsigned long long key) {
@@ -69,50 +58,40 @@ static void note_seen(unsigned long long key) {
   if (at < SEEN_MAX) atomic_store(&seen[at], key);
 }
 
-// The file may have been replaced since it was loaded. Then its program headers differ.
-static int has_sqlite(const struct dl_phdr_info* object, struct SqliteSymbols* symbols) {
-  const int fd = open(object->dlpi_name[0] == '\0' ? "/proc/self/exe" : object->dlpi_name, O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return 0;
-  struct stat info;
-  const size_t size = fstat(fd, &info) == 0 ? (size_t)info.st_size : 0;
-  void* const file = mmap(NULL, size, PROT_READ, MAP_PRIVATE, fd, 0);
-  close(fd);
-  if (file == MAP_FAILED) return 0;
-  const int found = find_sqlite_symbols(file, size, symbols) &&
-                    memmem(file, size, object->dlpi_phdr, object->dlpi_phnum * sizeof *object->dlpi_phdr) != NULL;
-  munmap(file, size);
-  return found;
-}
-
+// Stops at the first new object that has an array of VFS objects. Another thread may not have relocated that object yet.
 static int look_at_object(struct dl_phdr_info* object, size_t size, void* context) {
   (void)size;
-  struct Search* const search = context;
-  struct Found found = {.key = key_of(object), .base = object->dlpi_addr, .name = object->dlpi_name};
-  if (was_seen(found.key)) return 0;
-  if (has_sqlite(object, &found.symbols) && (found.name = strdup(found.name)) != NULL)
-    search->found[search->count++] = found;
-  else
-    note_seen(found.key);
-  return search->count == FOUND_MAX;
+  struct Found* const found = context;
+  found->key = hash_text(object->dlpi_addr, object->dlpi_name);  // another object may come where one was unloaded
+  if (was_seen(found->key)) return 0;
+  image_of_object(object, &found->image);
+  found->base = object->dlpi_addr;
+  found->vfs_array = find_vfs_array(&found->image, 0);
+  if (found->vfs_array != 0 && (found->name = strdup(object->dlpi_name)) != NULL) return 1;
+  note_seen(found->key);
+  return 0;
+}
+
+// False: the object has gone.
+static int take_copies(const struct Found* found) {
+  // This waits if another thread is still loading the object, and keeps it loaded.
+  void* const handle =
+      real_dlopen()(found->name[0] == '\0' ? NULL : found->name, RTLD_LAZY | RTLD_NOLOAD | RTLD_NODELETE);
+  struct link_map* loaded = NULL;
+  if (handle == NULL || dlinfo(handle, RTLD_DI_LINKMAP, &loaded) != 0 || loaded->l_addr != found->base) return 0;
+  for (uintptr_t array = found->vfs_array; array != 0; array = find_vfs_array(&found->image, array))
+    if (is_unix_vfs(&found->image, array)) put_stand_in(handle, found->name, &found->image, array);
+  return 1;
 }
 
 static void find_copies(void) {
   const int errno_before = errno;
-  struct Search search = {0};
-  dl_iterate_phdr(look_at_object, &search);
-  for (int at = 0; at < search.count; ++at) {
-    const struct Found* const found = &search.found[at];
-    // This waits if another thread is still loading the object, and keeps it loaded.
-    void* const handle =
-        real_dlopen()(found->name[0] == '\0' ? NULL : found->name, RTLD_LAZY | RTLD_NOLOAD | RTLD_NODELETE);
-    struct link_map* loaded = NULL;
-    if (handle != NULL && dlinfo(handle, RTLD_DI_LINKMAP, &loaded) == 0 && loaded->l_addr == found->base) {
-      put_stand_in(found->base, &found->symbols);
-      note_seen(found->key);
-    }
-    free((void*)found->name);
+  struct Found found;
+  for (int left = FOUND_MAX; left > 0 && dl_iterate_phdr(look_at_object, &found) != 0; --left) {
+    if (take_copies(&found)) note_seen(found.key);
+    free(found.name);
+    dlerror();
   }
-  if (search.count > 0) dlerror();
   errno = errno_before;
 }
 
@@ -176,7 +155,7 @@ __attribute__((visibility("default"))) void* dlopen(const char* name, int flags)
 }
 
 __attribute__((constructor)) static void begin(void) {
-  if (!read_settings()) return;
+  if (!read_settings() || !guard_stand_ins_for_fork()) return;
   atomic_store(&is_active, 1);
   find_copies();
 }

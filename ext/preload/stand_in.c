@@ -6,12 +6,11 @@
 //   afterwards               stand-in "hiqlite" (default)  ->  the VFS "hiqlite"  ->  that copy, "unix"
 //
 // It stays the default: SQLite shares a database in memory only between connections with the same VFS object.
-// The object is static in SQLite, so the change outlives sqlite3_shutdown(). The program can still call sqlite3_config().
+// The object is static in SQLite, so the change outlives sqlite3_shutdown().
 #include "ext/preload/stand_in.h"
 
 #include <dlfcn.h>
 #include <errno.h>
-#include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -20,19 +19,37 @@
 #include <unistd.h>
 
 #include "base/sqlite.h"
+#include "ext/preload/settings.h"
+#include "ext/preload/sqlite_finder.h"
 
 #define COPIES_MAX 16  // of SQLite in one process
 #define FILE_ROOM 256  // what the VFS hiqlite may add to szOsFile; SQLite reads that before it calls us
 
+static const char kNoTable[] =
+    "it cannot load extensions; build it without SQLITE_OMIT_LOAD_EXTENSION, or link the system's libsqlite3";
+
 typedef int (*Entry)(sqlite3*, char**, const sqlite3_api_routines*);
 
 struct Copy {
-  uintptr_t base;
-  struct SqliteSymbols symbols;
+  void* handle;
+  char* library;
+  struct Image image;
   sqlite3_vfs* stand_in;
   sqlite3_vfs lower;
   _Atomic(sqlite3_vfs*) target;
   atomic_int tried;  // to load the extension
+  atomic_int has_complained;
+  // Written under load_mutex, before `tried` is set.
+  int version;
+  char problem[400];  // why the copy is not reached
+};
+
+// What is needed until SQLite itself hands out its table.
+struct Routines {
+  int (*libversion_number)(void);
+  sqlite3_vfs* (*vfs_find)(const char*);
+  int (*auto_extension)(void (*)(void));
+  int (*open_v2)(const char*, sqlite3**, int, const char*);
 };
 
 static struct Copy copies[COPIES_MAX];
@@ -40,29 +57,37 @@ static atomic_int copy_count;
 static pthread_mutex_t put_mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_mutex_t load_mutex = PTHREAD_MUTEX_INITIALIZER;
 static __thread int is_loading;
-static const sqlite3_api_routines* taken_api;  // under load_mutex
+static _Atomic(const sqlite3_api_routines*) taken_api;
 
-// Copied early: php-fpm and others clear their environment, and change their directory.
-static char* setting_sql;
-static char* setting_files;
-static char extension_path[PATH_MAX + sizeof "libhiqlite.so"];
+static void note_problem(struct Copy* copy, const char* problem) {
+  snprintf(copy->problem, sizeof copy->problem, "%s", problem);
+}
 
-// ISO C has no cast from a number or from void* to a function.
-#define FUNCTION_AT(type, address)     \
-  (((union {                           \
-     uintptr_t number;                 \
-     type function;                    \
-   }){.number = (uintptr_t)(address)}) \
-       .function)
-typedef int (*Plain)(void);
-typedef int (*Config)(int, ...);
-typedef sqlite3_vfs* (*VfsFind)(const char*);
-typedef int (*AutoExtension)(Entry);
-typedef int (*Open)(const char*, sqlite3**, int, const char*);
+// ISO C has no cast from void* to a function.
+static int find_exported(const struct Copy* copy, const char* name, void* function) {
+  void* const address = dlsym(copy->handle, name);
+  memcpy(function, &address, sizeof address);
+  return is_code(&copy->image, (uintptr_t)address);
+}
 
-static void say_unreached(const char* why) {
-  dprintf(STDERR_FILENO, "hiqlite run: a SQLite in %s (pid %d) cannot open the replicated databases: %s\n",
-          program_invocation_short_name, (int)getpid(), why);
+// The text of a problem, or null. Exported names come first: they also serve a processor whose code the finder cannot read.
+static const char* find_routines(struct Copy* copy, struct Routines* routines) {
+  const int is_exported = find_exported(copy, "sqlite3_libversion_number", &routines->libversion_number) &&
+                          find_exported(copy, "sqlite3_vfs_find", &routines->vfs_find) &&
+                          find_exported(copy, "sqlite3_auto_extension", &routines->auto_extension) &&
+                          find_exported(copy, "sqlite3_open_v2", &routines->open_v2);
+  dlerror();
+  if (is_exported) {
+    copy->version = routines->libversion_number();
+    return NULL;
+  }
+  const struct Tables tables = find_tables(&copy->image, (uintptr_t)copy->stand_in);
+  if (tables.count == 0) return kNoTable;
+  if (tables.count > 1) return "the file has several copies of SQLite, which cannot be told apart; build it with one";
+  const sqlite3_api_routines* const table = (const sqlite3_api_routines*)tables.address;
+  *routines = (struct Routines){table->libversion_number, table->vfs_find, table->auto_extension, table->open_v2};
+  copy->version = tables.version;
+  return NULL;
 }
 
 static struct Copy* copy_of(const sqlite3_vfs* stand_in) {
@@ -79,7 +104,7 @@ static sqlite3_vfs* target_of(const sqlite3_vfs* stand_in) { return atomic_load(
 static int take_api(sqlite3* db, char** message, const sqlite3_api_routines* api) {
   (void)db;
   (void)message;
-  taken_api = api;
+  atomic_store(&taken_api, api);
   return SQLITE_OK;
 }
 
@@ -89,61 +114,67 @@ static void run_extension(struct Copy* copy, sqlite3* db, Entry entry, const sql
   api->vfs_register(&copy->lower, 0);
   char* message = NULL;
   const int loaded = entry(db, &message, api) & 0xff;
-  if (loaded == SQLITE_OK && api->exec(db, setting_sql, NULL, NULL, &message) == SQLITE_OK) {
+  if (loaded == SQLITE_OK && api->exec(db, setting_sql(), NULL, NULL, &message) == SQLITE_OK) {
     atomic_store(&copy->target, api->vfs_find(NULL));
     api->vfs_register(copy->stand_in, 1);
   } else {
-    say_unreached(message != NULL ? message : "out of memory");
+    note_problem(copy, message != NULL ? message : "out of memory");
     copy->stand_in->zName = "unix";
   }
   api->free(message);
 }
 
-static void load_extension(struct Copy* copy) {
-  void* const library = dlopen(extension_path, RTLD_NOW | RTLD_LOCAL);
-  void* const entry = library != NULL ? dlsym(library, "sqlite3_hiqlite_init") : NULL;
-  if (entry == NULL) {
-    say_unreached(dlerror());
-    return;
-  }
+// The last checks of the routines: they return the version that their code has, and know the very VFS that SQLite is calling.
+// From then on only the table is used that SQLite itself hands out.
+static const char* load_extension(struct Copy* copy) {
+  struct Routines routines;
+  const char* const problem = find_routines(copy, &routines);
+  if (problem != NULL) return problem;
+  if (routines.libversion_number() != copy->version || routines.vfs_find("unix") != copy->stand_in)
+    return "it calls functions of another copy of SQLite; link the program with one copy";
+  void* const library = dlopen(extension_path(), RTLD_NOW | RTLD_LOCAL);
+  void* const symbol = library != NULL ? dlsym(library, "sqlite3_hiqlite_init") : NULL;
+  if (symbol == NULL) return dlerror();
+  Entry entry;
+  memcpy(&entry, &symbol, sizeof entry);
   sqlite3* db = NULL;
-  taken_api = NULL;
-  FUNCTION_AT(AutoExtension, copy->base + copy->symbols.auto_extension)(take_api);
-  const int rc = FUNCTION_AT(Open, copy->base + copy->symbols.open_v2)(":memory:", &db, SQLITE_OPEN_READWRITE, NULL);
-  const sqlite3_api_routines* const api = taken_api;
-  if (api == NULL) {
-    say_unreached("it was built with SQLITE_OMIT_LOAD_EXTENSION; build it without, or link the system's libsqlite3");
-    return;
-  }
-  if (api->libversion_number() >= 3013000) api->cancel_auto_extension((void (*)(void))take_api);
+  atomic_store(&taken_api, NULL);
+  routines.auto_extension((void (*)(void))take_api);
+  const int rc = routines.open_v2(":memory:", &db, SQLITE_OPEN_READWRITE, NULL);
+  const sqlite3_api_routines* const api = atomic_load(&taken_api);
+  if (api == NULL) return kNoTable;
+  if (copy->version >= 3013000) api->cancel_auto_extension((void (*)(void))take_api);
   if (rc == SQLITE_OK)
-    run_extension(copy, db, FUNCTION_AT(Entry, entry), api);
+    run_extension(copy, db, entry, api);
   else
-    say_unreached(api->errmsg(db));
+    note_problem(copy, api->errmsg(db));
   api->close(db);
+  return NULL;
 }
 
-static int has_mapped_name(const char* path) {
-  const char* const slash = strrchr(path, '/');
-  char between[NAME_MAX + 3];
-  snprintf(between, sizeof between, "/%s/", slash != NULL ? slash + 1 : path);
-  return strstr(setting_files, between) != NULL;
+static void load_once(struct Copy* copy) {
+  pthread_mutex_lock(&load_mutex);
+  is_loading = 1;
+  const char* const problem = atomic_load(&copy->tried) ? NULL : load_extension(copy);
+  if (problem != NULL) note_problem(copy, problem);
+  is_loading = 0;
+  atomic_store(&copy->tried, 1);
+  pthread_mutex_unlock(&load_mutex);
 }
 
 // SQLite calls it first, for every database that has a file.
 static int x_full_pathname(sqlite3_vfs* self, const char* name, int size, char* out) {
   struct Copy* const copy = copy_of(self);
-  if (!atomic_load(&copy->tried) && !is_loading) {
-    pthread_mutex_lock(&load_mutex);
-    is_loading = 1;
-    if (!atomic_load(&copy->tried)) load_extension(copy);
-    is_loading = 0;
-    atomic_store(&copy->tried, 1);
-    pthread_mutex_unlock(&load_mutex);
-  }
+  if (!atomic_load(&copy->tried) && !is_loading) load_once(copy);
   sqlite3_vfs* const target = target_of(self);
-  if (target == &copy->lower && has_mapped_name(name)) return SQLITE_CANTOPEN;  // never a plain file
-  return target->xFullPathname(target, name, size, out);
+  const char* const path = (copy->lower.xFullPathname(&copy->lower, name, size, out) & 0xff) == SQLITE_OK ? out : name;
+  const int is_mapped = may_be_mapped(path) || may_be_mapped(name);
+  if (is_mapped || is_check()) tell_launcher(copy->library, copy->version, copy->problem, path);
+  if (target != &copy->lower || !is_mapped) return target->xFullPathname(target, name, size, out);
+  if (!atomic_exchange(&copy->has_complained, 1))
+    dprintf(STDERR_FILENO, "hiqlite run: the SQLite in %s (pid %d) cannot open the replicated database %s: %s\n",
+            copy->library, (int)getpid(), path, copy->problem);
+  return SQLITE_CANTOPEN;  // never a plain file
 }
 
 static int x_open(sqlite3_vfs* self, const char* name, sqlite3_file* file, int flags, int* out_flags) {
@@ -167,10 +198,23 @@ static int x_get_last_error(sqlite3_vfs* self, int size, char* out) {
   return target->xGetLastError(target, size, out);
 }
 
-static void add_copy(uintptr_t base, const struct SqliteSymbols* symbols, sqlite3_vfs* vfs) {
-  struct Copy* const copy = &copies[atomic_load(&copy_count)];
-  copy->base = base;
-  copy->symbols = *symbols;
+// The program may have deleted the file, as sqlite-jdbc does.
+static char* library_path(const char* name) {
+  char* const path = realpath(name[0] != '\0' ? name : "/proc/self/exe", NULL);
+  return path != NULL ? path : strdup(name[0] != '\0' ? name : program_invocation_name);
+}
+
+// Null: the VFS is a stand-in already, or there is no room.
+static struct Copy* add_copy(void* handle, const char* name, const struct Image* image, sqlite3_vfs* vfs) {
+  const int count = atomic_load(&copy_count);
+  for (int at = 0; at < count; ++at)
+    if (copies[at].stand_in == vfs) return NULL;
+  char* const library = count < COPIES_MAX ? library_path(name) : NULL;
+  if (library == NULL) return NULL;
+  struct Copy* const copy = &copies[count];
+  copy->handle = handle;
+  copy->library = library;
+  copy->image = *image;
   copy->stand_in = vfs;
   copy->lower = *vfs;
   atomic_store(&copy->target, &copy->lower);
@@ -182,38 +226,17 @@ static void add_copy(uintptr_t base, const struct SqliteSymbols* symbols, sqlite
   vfs->xSleep = x_sleep;
   vfs->xGetLastError = x_get_last_error;
   vfs->xFullPathname = x_full_pathname;
+  return copy;
 }
 
-static int is_bound(uintptr_t base, uintptr_t binding, uintptr_t function) {
-  return binding != 0 && *(const uintptr_t*)(base + binding) == function;
-}
-
-// An earlier copy exports the same names, as with LD_PRELOAD. The later copy then calls into it, is never initialised, and would crash.
-// SQLITE_OMIT_LOAD_EXTENSION leaves no binding of sqlite3_vfs_find(). In a program without PIE, that of sqlite3_free() may lead to the program.
-static int is_interposed(uintptr_t base, const struct SqliteSymbols* symbols, const struct Copy* earlier) {
-  return is_bound(base, symbols->vfs_find_binding, earlier->base + earlier->symbols.vfs_find) ||
-         is_bound(base, symbols->free_binding, earlier->base + earlier->symbols.free);
-}
-
-static void put_once(uintptr_t base, const struct SqliteSymbols* symbols) {
-  const int count = atomic_load(&copy_count);
-  for (int at = 0; at < count; ++at)
-    if (copies[at].base == base || is_interposed(base, symbols, &copies[at])) return;
-  if (count == COPIES_MAX) return;
-  sqlite3_mem_methods allocator;
-  // sqlite3_config() fails once SQLite is initialised.
-  const int was_unused = symbols->config != 0 && symbols->shutdown != 0 &&
-                         FUNCTION_AT(Config, base + symbols->config)(SQLITE_CONFIG_GETMALLOC, &allocator) == SQLITE_OK;
-  if (symbols->initialize != 0) FUNCTION_AT(Plain, base + symbols->initialize)();
-  sqlite3_vfs* const vfs = FUNCTION_AT(VfsFind, base + symbols->vfs_find)("unix");
-  if (vfs != NULL && vfs->xFullPathname != x_full_pathname) add_copy(base, symbols, vfs);
-  if (was_unused) FUNCTION_AT(Plain, base + symbols->shutdown)();
-}
-
-void put_stand_in(uintptr_t base, const struct SqliteSymbols* symbols) {
+void put_stand_in(void* handle, const char* name, const struct Image* image, uintptr_t unix_vfs) {
   pthread_mutex_lock(&put_mutex);
-  put_once(base, symbols);
+  struct Copy* const copy = add_copy(handle, name, image, (sqlite3_vfs*)unix_vfs);
   pthread_mutex_unlock(&put_mutex);
+  if (copy == NULL || !is_check()) return;
+  struct Routines routines;
+  const char* const problem = find_routines(copy, &routines);
+  tell_launcher(copy->library, copy->version, problem != NULL ? problem : "", "");
 }
 
 // A fork never copies a change that is half done.
@@ -226,16 +249,6 @@ static void after_fork(void) {
   pthread_mutex_unlock(&load_mutex);
 }
 
-int read_settings(void) {
-  const char* const sql = secure_getenv(HQL_RUN_SQL);
-  const char* const files = secure_getenv(HQL_RUN_FILES);
-  Dl_info self;
-  if (sql == NULL || files == NULL || strcmp(program_invocation_short_name, "hiqlite") == 0 ||
-      dladdr(copies, &self) == 0 || realpath(self.dli_fname, extension_path) == NULL)
-    return 0;
-  memcpy(strrchr(extension_path, '/') + 1, "libhiqlite.so", sizeof "libhiqlite.so");
-  setting_sql = strdup(sql);
-  setting_files = strdup(files);
-  if (setting_sql == NULL || setting_files == NULL) return 0;
+int guard_stand_ins_for_fork(void) {
   return !pthread_atfork(before_fork, after_fork, after_fork);  // tidy: allow(atfork) this is not the extension
 }

@@ -4,13 +4,10 @@
 
 #include <stdint.h>
 
-#include "ext/preload/elf_symbols.h"
+#include "ext/preload/image.h"
 
-// The variables in which `hiqlite run` tells its program what to do (cli/run/preloading.cc).
-#define HQL_RUN_SQL "HIQLITE_RUN_SQL"      // runs when the extension is loaded
-#define HQL_RUN_FILES "HIQLITE_RUN_FILES"  // the names of the mapped files, each between slashes
-
-// Takes over the settings. False: there are none, or this process is `hiqlite` itself. Once, before the other function.
-int read_settings(void);
-// For the copy of SQLite that is loaded at `base`, and stays loaded. Idempotent. It leaves a SQLite that was not initialised so.
-void put_stand_in(uintptr_t base, const struct SqliteSymbols* symbols);
+// Once, before the other function. False: out of memory.
+int guard_stand_ins_for_fork(void);
+// For the object `handle` of dlopen(), which stays loaded. `name`: of its file; empty for the program. `unix_vfs`: from find_vfs_array().
+// Idempotent. It calls no function of that SQLite, so the program can still configure and initialise it.
+void put_stand_in(void* handle, const char* name, const struct Image* image, uintptr_t unix_vfs);

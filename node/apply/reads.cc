@@ -25,7 +25,8 @@ bool acquires(const cache::Command& command) {
 
 // The caller has seen everything before its lock already. A renewal that waits could lose the lock.
 bool of_lock_holder(const cache::Command& command) {
-  return std::holds_alternative<cache::Unlock>(command) || std::holds_alternative<cache::RenewLock>(command);
+  return std::holds_alternative<cache::Unlock>(command) || std::holds_alternative<cache::RenewLock>(command) ||
+         std::holds_alternative<cache::KeepSession>(command);
 }
 
 }  // namespace

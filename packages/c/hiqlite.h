@@ -16,7 +16,7 @@ enum {
   HQL_STOPPED = 68,
   // The call is not possible in this state.
   HQL_MISUSE = 69,
-  // This connection was opened before the fork; open it again in the child.
+  // This connection was in use during the fork; open it again in the child.
   HQL_FORKED = 70,
   // No leader or no majority in time; not applied.
   HQL_NO_QUORUM = 71,

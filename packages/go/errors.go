@@ -23,7 +23,7 @@ const (
 	CodeStopped Code = 68
 	// The call is not possible in this state.
 	CodeMisuse Code = 69
-	// This connection was opened before the fork; open it again in the child.
+	// This connection was in use during the fork; open it again in the child.
 	CodeForked Code = 70
 	// No leader or no majority in time; not applied.
 	CodeNoQuorum Code = 71

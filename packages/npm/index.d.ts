@@ -27,7 +27,7 @@ export const codes: {
   readonly HQL_STOPPED: 68;
   /** The call is not possible in this state. */
   readonly HQL_MISUSE: 69;
-  /** This connection was opened before the fork; open it again in the child. */
+  /** This connection was in use during the fork; open it again in the child. */
   readonly HQL_FORKED: 70;
   /** No leader or no majority in time; not applied. */
   readonly HQL_NO_QUORUM: 71;

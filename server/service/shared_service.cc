@@ -22,8 +22,9 @@ using base::Value;
 
 // Rows of one answer. The loop lane makes the answers for other processes, and must not be busy with one for long.
 constexpr std::size_t kRowsMax = 1000;
-constexpr Micros kMatchingMax = 10 * base::kMillisecond;  // the same for a pattern that few keys match
-constexpr std::uint32_t kReadMs = 5'000;                  // a read waits so long for the rows of a transaction
+constexpr Micros kMatchingMax = 10 * base::kMillisecond;    // the same for a pattern that few keys match
+constexpr std::uint32_t kReadMs = 5'000;                    // a read waits so long for the rows of a transaction
+constexpr Micros kProcessSessionMax = 600 * base::kSecond;  // so no lock outlives its client for long
 
 Bytes bytes_of(const std::string& text) { return base::copy_of(base::view_of(text)); }
 Bytes bytes_of(const Json& json) { return bytes_of(base::dump_json(json)); }
@@ -36,10 +37,13 @@ Json left_ms(node::Node& node, Micros at) {
 
 // What only a node itself may write: it knows its own sessions, and who waits.
 bool of_node(const cache::Command& command) {
-  return std::holds_alternative<cache::Lock>(command) || std::holds_alternative<cache::LeaveQueue>(command) ||
-         std::holds_alternative<cache::CloseConnection>(command) ||
-         std::holds_alternative<cache::KeepSession>(command) || std::holds_alternative<cache::EndSession>(command) ||
-         std::holds_alternative<cache::Limits>(command);
+  if (const auto* const lock = std::get_if<cache::Lock>(&command))
+    return !lock->owner.session.is_of_process() || lock->queue || lock->session_timeout > kProcessSessionMax;
+  if (const auto* const keep = std::get_if<cache::KeepSession>(&command))
+    return !keep->session.is_of_process() || keep->timeout > kProcessSessionMax;
+  if (const auto* const end = std::get_if<cache::EndSession>(&command)) return !end->session.is_of_process();
+  return std::holds_alternative<cache::LeaveQueue>(command) ||
+         std::holds_alternative<cache::CloseConnection>(command) || std::holds_alternative<cache::Limits>(command);
 }
 
 // Whether the answer says that the command found another value than it wanted, or none.

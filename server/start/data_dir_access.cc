@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <charconv>
 #include <cstring>
@@ -131,7 +132,33 @@ Status set_entries(const std::filesystem::path& dir, gid_t readers) {
   return {};
 }
 
+// By descriptor, because the present owner can put a link in the place of any name meanwhile. `parent` is AT_FDCWD for the data directory.
+bool give_tree(int parent, const std::string& name, base::FileOwner owner) {
+  constexpr std::array kLater = {"shared", "copy", "backup", "begin-work"};  // folders that a running node adds
+  const int fd = ::openat(parent, name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC);
+  if (fd < 0) return errno == ENOENT;
+  struct stat info {};
+  bool given = ::fstat(fd, &info) == 0;
+  if (given && info.st_uid != owner.user && (S_ISDIR(info.st_mode) || info.st_nlink == 1))
+    given = ::fchownat(fd, "", owner.user, owner.group, AT_EMPTY_PATH) == 0;
+  std::error_code error;
+  if (given && S_ISDIR(info.st_mode))
+    for (std::filesystem::directory_iterator at("/proc/self/fd/" + std::to_string(fd), error), end;
+         given && !error && at != end; at.increment(error))
+      if (const std::string inner = at->path().filename().string();
+          parent != AT_FDCWD || of_node(inner) || std::find(kLater.begin(), kLater.end(), inner) != kLater.end())
+        given = give_tree(fd, inner, owner);
+  ::close(fd);
+  return given && !error;
+}
+
 }  // namespace
+
+Status give_data_dir(const std::string& data_dir, base::FileOwner owner) {
+  if (give_tree(AT_FDCWD, data_dir, owner)) return {};
+  return base::make_error(Code::kPermission, "cannot give data_dir \"" + data_dir + "\" to " + user_name(owner.user) +
+                                                 ": " + base::errno_text(errno));
+}
 
 base::Result<Readers> readers_of(const std::string& data_group) {
   if (data_group.empty()) return Readers();

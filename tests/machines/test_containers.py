@@ -60,6 +60,16 @@ def service_takes_over_from_a_container(workspace):
     service.stop()
 
 
+def service_takes_over_from_another_container(workspace):
+    """Neither can signal the other."""
+    replacement, _ = single(workspace)
+    replacement.start(before=as_process_1("--mount-proc"), command=("serve", "--while-used"))
+    service = Server(replacement.config, replacement.data_dir, 1).start(before=as_process_1("--mount-proc"))
+    assert replacement.process.wait(timeout=PATIENCE) == 0
+    service.execute("CREATE TABLE t(x)")
+    service.kill()
+
+
 def launcher_with_the_outer_proc(workspace):
     """An exclusive command leaves a daemon behind. The launcher finds it in a /proc that has other ids, and kills it."""
     if SANITIZED:
@@ -72,4 +82,5 @@ def launcher_with_the_outer_proc(workspace):
 
 
 if __name__ == "__main__":
-    main(memory_limits, two_containers_on_one_volume, service_takes_over_from_a_container, launcher_with_the_outer_proc)
+    main(memory_limits, two_containers_on_one_volume, service_takes_over_from_a_container, service_takes_over_from_another_container,
+         launcher_with_the_outer_proc)

@@ -391,16 +391,17 @@ TEST(ShimOpen, DroppedBeforeItsFirstRead_OpensNothingOfTheNextOfItsName) {
   EXPECT_EQ(reader.rows("SELECT sum(x) FROM t"), "3000");
 }
 
-TEST(ShimOpen, ForkedChild_IsRefusedWhatItsParentOpened) {
+TEST(ShimOpen, ForkedChild_IsRefusedTheTransactionOfItsParent) {
   World world;
   Db db("app.db");
-  ASSERT_EQ(db.exec("CREATE TABLE t(x)"), SQLITE_OK);
+  Db idle("app.db");
+  ASSERT_EQ(db.exec("CREATE TABLE t(x); BEGIN; SELECT * FROM t"), SQLITE_OK);
   world.settle();  // a thread inside the address sanitizer's allocator would leave it locked in the child
   const pid_t child = ::fork();
   ASSERT_GE(child, 0);
   if (child == 0) {
     const bool write_refused = db.exec("INSERT INTO t VALUES (1)") == code(SQLITE_MISUSE, Code::kForked);
-    const bool read_refused = db.exec("SELECT * FROM t") == code(SQLITE_MISUSE, Code::kForked);
+    const bool read_refused = idle.exec("SELECT * FROM t") == base::extended_code(Code::kNotStarted);
     sqlite3* again = nullptr;
     // No node can be started here (vfs::set_autostart()).
     const bool open_refused = sqlite3_open_v2("file:app.db?vfs=hiqlite", &again,
@@ -410,7 +411,7 @@ TEST(ShimOpen, ForkedChild_IsRefusedWhatItsParentOpened) {
   int status = 0;
   ASSERT_EQ(::waitpid(child, &status, 0), child);
   EXPECT_EQ(status, 0);
-  EXPECT_EQ(db.exec("INSERT INTO t VALUES (1)"), SQLITE_OK);
+  EXPECT_EQ(db.exec("INSERT INTO t VALUES (1); COMMIT"), SQLITE_OK);
 }
 
 TEST(ShimNames, LiteralUri_IsReadLikeAUri) {

@@ -49,9 +49,14 @@ bool may_write_next(const EmptyFile& state) {
 int lock_for_reading(sqlite3_file* file) {
   EmptyFile& state = state_of(file);
   Opening& opening = state.opening;
+  if (opening.node->inherited()) {
+    auto own = own_binding(*opening.node);
+    if (!own) return fail(own.error());
+    opening.node = std::move(*own);
+  }
   const std::shared_ptr<BoundNode> node = opening.node;
   const NodeUse use(*node);
-  if (!use) return fail(node->inherited() ? forked_error() : node->stopped_error());
+  if (!use) return fail(node->stopped_error());
   const base::Result<bool> missing = may_write_next(state) ? false : is_missing(opening);
   if (!missing) return fail(missing.error());
   if (*missing) {

@@ -2,6 +2,8 @@
 #include "vfs/mapped/mappings.h"
 
 #include <algorithm>
+#include <array>
+#include <cerrno>
 #include <cstring>
 #include <filesystem>
 #include <set>
@@ -12,6 +14,7 @@
 #include "base/os/forked_mutex.h"
 #include "base/text/percent.h"
 #include "pages/tx.h"
+#include "vfs/mapped/pattern.h"
 #include "vfs/mapped/placeholder.h"
 #include "vfs/shim/names.h"
 
@@ -24,7 +27,6 @@ struct Entry {
   Mapping mapping;
   // Where its path has led so far. After a link such as current/ is switched, a program may still run in the old folder.
   std::set<std::string> places;
-  bool was_used = false;
 };
 
 struct Mappings {
@@ -41,6 +43,10 @@ Mappings& mappings() {
 std::string file_name(const std::string& path) { return path.substr(path.rfind('/') + 1); }
 bool has_wildcard(const std::string& text) { return text.find_first_of("*?[") != std::string::npos; }
 bool has_folder(const Mapping& mapping) { return mapping.literal || mapping.path.find('/') != std::string::npos; }
+
+PathPattern pattern_of(const Mapping& mapping) {
+  return {mapping.name.empty() ? file_name(mapping.path) : mapping.name, mapping.pattern};
+}
 
 // Empty: SQLite cannot resolve it.
 std::string resolved(sqlite3_vfs* lower, const std::string& path) {
@@ -71,6 +77,23 @@ std::optional<std::string> identity_in(sqlite3_vfs* lower, Entry& entry, const s
   return !mapping.literal && matches_path(now, path) ? std::optional(path) : std::nullopt;
 }
 
+// The rest of `path`, if that is a file of the entry's pattern.
+std::optional<std::string> member_of(sqlite3_vfs* lower, Entry& entry, const std::string& path) {
+  entry.places.insert(resolved(lower, entry.mapping.path));
+  for (const std::string& folder : entry.places) {
+    if (folder.empty() || !path.starts_with(folder + "/")) continue;
+    std::string rest = path.substr(folder.size() + 1);
+    if (pattern_of(entry.mapping).matches(rest)) return rest;
+  }
+  return std::nullopt;
+}
+
+// The sqlite3 shell reads the header of a file before it opens the database.
+Mapping found_at(const std::string& path, const std::string& name, const Mapping& mapping) {
+  if (std::strcmp(program_invocation_short_name, "sqlite3") == 0) excuse_read(path);
+  return Mapping{path, name, mapping.literal, mapping.parameters};
+}
+
 base::Error one_database(base::Code code, const std::string& first, const std::string& second,
                          const std::string& name) {
   return base::make_error(code, first + " and " + second + " would both be the database " + name +
@@ -97,13 +120,14 @@ base::Status add_parameter(Mapping& mapping, const std::string& pair) {
   const std::size_t equals = pair.find('=');
   const std::string key = pair.substr(0, equals);
   std::string value;
+  constexpr std::array kKeys = {"name", "pattern", "consistency", "pipeline", "failed_commit", "lost_write", "fence"};
   if (equals == std::string::npos || !base::decode_percent(pair.substr(equals + 1), false, value) || value.empty() ||
-      (key != "name" && key != "consistency" && key != "pipeline" && key != "failed_commit" && key != "lost_write"))
-    return base::make_error(
-        base::Code::kArgument,
-        "\"" + pair +
-            "\" in a mapped path: expected name=, consistency=, pipeline=, failed_commit= or lost_write= with a value");
-  (key == "name" ? mapping.name : mapping.parameters[key]) = value;
+      std::find(kKeys.begin(), kKeys.end(), key) == kKeys.end())
+    return base::make_error(base::Code::kArgument,
+                            "\"" + pair +
+                                "\" in a mapped path: expected name=, pattern=, consistency=, pipeline=, "
+                                "failed_commit=, lost_write= or fence= with a value");
+  (key == "name" ? mapping.name : key == "pattern" ? mapping.pattern : mapping.parameters[key]) = value;
   return {};
 }
 
@@ -125,12 +149,14 @@ base::Result<Mapping> parse_mapping(const std::string& text) {
     HQL_TRY(add_parameter(mapping, text.substr(begin, end - begin)));
   }
   HQL_TRY(pages::valid_database_name(database_of(mapping, "")));
+  if (!mapping.pattern.empty()) HQL_TRY(pattern_of(mapping).check());
   HQL_TRY(parse_plain_request(nullptr, mapping));
   return mapping;
 }
 
 std::string uri_of(const Mapping& mapping) {
   std::string query = mapping.name.empty() ? "" : "&name=" + base::encode_percent(mapping.name);
+  if (!mapping.pattern.empty()) query += "&pattern=" + base::encode_percent(mapping.pattern);
   for (const auto& [key, value] : mapping.parameters) query += "&" + key + "=" + base::encode_percent(value);
   if (!query.empty()) query[0] = '?';
   return std::string(kScheme) + base::encode_percent(mapping.path, "/") + query;
@@ -141,7 +167,8 @@ base::Status set_mappings(sqlite3_vfs* lower, const std::vector<std::string>& te
   std::map<std::string, std::string> places;  // by name
   for (const std::string& text : texts) {
     HQL_ASSIGN(entry, make_entry(lower, text));
-    if (entry.mapping.literal || (has_folder(entry.mapping) && !has_wildcard(file_name(text)))) {
+    if (entry.mapping.literal ? entry.mapping.pattern.empty()
+                              : has_folder(entry.mapping) && !has_wildcard(file_name(text))) {
       const std::string& place = *entry.places.begin();
       const auto& [name, first] = *places.emplace(database_of(entry.mapping, place), place).first;
       if (first != place) return one_database(base::Code::kArgument, first, place, name);
@@ -159,12 +186,17 @@ base::Result<std::optional<Mapping>> find_mapping(sqlite3_vfs* lower, const std:
   Mappings& all = mappings();
   const base::MutexLock lock(all.mutex);
   for (Entry& entry : all.entries) {
+    if (!entry.mapping.pattern.empty()) {
+      const std::optional<std::string> member = member_of(lower, entry, path);
+      if (!member) continue;
+      HQL_ASSIGN(name, pattern_of(entry.mapping).database_of(*member));
+      return std::optional(found_at(path, name, entry.mapping));
+    }
     const std::optional<std::string> identity = identity_in(lower, entry, path);
     if (!identity) continue;
     const auto& [name, first] = *all.path_of_name.emplace(database_of(entry.mapping, path), *identity).first;
     if (first != *identity) return one_database(base::Code::kRefused, first, *identity, name);
-    if (!std::exchange(entry.was_used, true)) signal_use(path);
-    return std::optional(Mapping{path, name, entry.mapping.literal, entry.mapping.parameters});
+    return std::optional(found_at(path, name, entry.mapping));
   }
   return std::optional<Mapping>();
 }

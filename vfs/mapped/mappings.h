@@ -4,6 +4,8 @@
 //   ./app.db, tenants/*.db   a path. The folders that exist are literal; the rest may have wildcards
 //   file:/srv/app.db?name=shop.db&consistency=linearizable&pipeline=full
 //                            one literal path, percent-encoded; every parameter is optional
+//   file:/srv/users?pattern=*/db.sqlite&name=users
+//                            the same for the files of a folder (pattern.h); `name` is the prefix of their databases
 //
 // shim.cc sets them, and its xFullPathname asks. Any thread.
 #pragma once
@@ -23,6 +25,7 @@ struct Mapping {
   std::string name;                               // of the database; empty: that of the file
   bool literal = false;                           // it was given as a URI
   std::map<std::string, std::string> parameters;  // defaults for those of the open
+  std::string pattern = {};                       // not empty: `path` is a folder
 };
 
 // kArgument.

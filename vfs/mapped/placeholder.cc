@@ -11,6 +11,7 @@
 #include <cstdlib>
 #include <string_view>
 
+#include "base/os/file_owner.h"
 #include "base/os/posix_env.h"
 #include "base/text/c_locale.h"
 
@@ -45,6 +46,7 @@ base::Error cannot_put(const std::string& path) {
 base::Status write_spare(std::string& spare, const std::string& text, mode_t mode, const std::string& path) {
   const int fd = ::mkostemp(spare.data(), O_CLOEXEC);
   if (fd < 0) return cannot_put(path);
+  base::give_to_owner_of(path.substr(0, path.rfind('/') + 1), fd);
   errno = ENOSPC;  // if the write is short
   const bool whole = ::write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size());
   base::Status written = whole && ::fchmod(fd, mode) == 0 && ::fdatasync(fd) == 0 ? base::ok() : cannot_put(path);
@@ -70,7 +72,7 @@ AtPath look_at(const std::string& path) {
   return info.st_size == kPlaceholderSize ? AtPath::kPlaceholder : AtPath::kOther;
 }
 
-void signal_use(const std::string& path) {
+void excuse_read(const std::string& path) {
   struct stat info {};
   if (::stat(path.c_str(), &info) == 0 && (info.st_size == kPlaceholderSize || info.st_size == kReservationSize))
     ::chmod(path.c_str(), info.st_mode & 07777);
@@ -89,7 +91,7 @@ std::optional<Origin> parse_placeholder(std::string_view text) {
 std::optional<Origin> read_placeholder(const std::string& path) {
   const auto bytes = base::read_file(base::posix_env(), path, kPlaceholderSize);
   auto origin = bytes ? parse_placeholder(base::text_of(*bytes)) : std::nullopt;
-  if (origin) signal_use(path);
+  if (origin) excuse_read(path);
   return origin;
 }
 
@@ -99,7 +101,8 @@ base::Status put_placeholder(const std::string& path, AtPath kind, const std::st
   if (found == kind || found == AtPath::kPlaceholder) return {};
   if (found == AtPath::kOther) return base::make_error(base::Code::kExists, path + " is another file");
   if (struct stat info{}; ::stat(path.c_str(), &info) == 0) mode = info.st_mode & 0777;
-  std::string spare = path.substr(0, path.rfind('/') + 1) + ".hiqlite-XXXXXX";
+  std::string spare = path.substr(0, path.rfind('/') + 1) +
+                      std::string(kind == AtPath::kReserved ? kSpareReservationPrefix : kSparePrefix) + "XXXXXX";
   HQL_TRY(write_spare(spare, placeholder_text(kind, database, data_dir), mode, path));
   const int rc = found == AtPath::kNothing ? rename_to_free(spare, path) : std::rename(spare.c_str(), path.c_str());
   const int why = errno;

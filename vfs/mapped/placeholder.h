@@ -26,9 +26,11 @@ enum class AtPath : std::uint8_t {
 
 // Follows links.
 AtPath look_at(const std::string& path);
-// Some programs read the header of a file before SQLite opens it, such as the sqlite3 shell. This tells `hiqlite run` that such a read was
-// harmless: it sets the mode that the placeholder already has, which inotify reports.
-void signal_use(const std::string& path);
+// Tells `hiqlite run` that the last read of the placeholder was harmless. It sets the mode that the placeholder already has, which inotify reports.
+void excuse_read(const std::string& path);
+// How the names of the files begin that put_placeholder() renames to the path.
+inline constexpr std::string_view kSparePrefix = ".hiqlite-";
+inline constexpr std::string_view kSpareReservationPrefix = ".hiqlite-reserved-";
 
 // What a placeholder stands for. A very long `data_dir` is cut off.
 struct Origin {
@@ -41,7 +43,7 @@ std::optional<Origin> parse_placeholder(std::string_view text);
 std::optional<Origin> read_placeholder(const std::string& path);
 
 // Puts `kind`, kReserved or kPlaceholder, at `path` in one step. It does nothing if that is there, and never turns a placeholder into a
-// reservation. `path` is no link. `mode`: that of a new file; one that replaces another has that one's.
+// reservation. `path` is no link. `mode`: that of a new file; one that replaces another has that one's. Root gives the file to the owner of the folder.
 // kExists: another file is there. kIo, kPermission.
 base::Status put_placeholder(const std::string& path, AtPath kind, const std::string& database,
                              const std::string& data_dir, mode_t mode = 0644);

@@ -1,5 +1,6 @@
 // What holds for a Pipeline after each advance() (ARCHITECTURE 5.3). The simulator checks it after every task.
 #include "base/check.h"
+#include "vfs/pipeline/fence.h"
 #include "vfs/pipeline/pipeline.h"
 
 namespace vfs {
@@ -9,7 +10,8 @@ void check_group(const Group& group) {
   CHECK(!group.members.empty());
   CHECK(group.members.back().digest == group.header.digest_after);
   CHECK(group.state < Group::State::kProposed || group.attempts > 0);
-  const bool needs_own_entry = group.of_executor || group.header.part_count > 0 || !group.header.joined.empty();
+  const bool needs_own_entry =
+      group.of_executor || group.header.part_count > 0 || has_more_than_fence(group.header.joined);
   CHECK(group.alone || !needs_own_entry);
   if (!group.alone) return;
   CHECK(group.members.size() == 1);

@@ -8,6 +8,7 @@
 
 #include "base/planted_bug.h"
 #include "pages/sums.h"
+#include "vfs/pipeline/fence.h"
 
 namespace vfs {
 namespace {
@@ -27,6 +28,9 @@ constexpr const char* kPredecessorUnconfirmed =
     "no quorum confirmed the transaction before this one; nothing was written";
 
 // Nothing begins on it.
+constexpr char kPredecessorFailed[] =
+    "a transaction before this one has failed; nothing was written, run the transaction again";
+
 bool bars(const Group& group) { return group.alone && !PLANTED_BUG("begins_on_barrier"); }
 
 }  // namespace
@@ -99,8 +103,7 @@ void Pipeline::join(Client who, Change change, const Files& files, const HashOf&
   pages::TxHeader& header = change.tx.header;
   if (!files.usable) return reject(files.usable.error());
   if (!had_lock || ((header.digest_before != tip_digest(files) || !tip(files)) && !PLANTED_BUG("joins_failed_base")))
-    return reject(error(Code::kLeaseLost,
-                        "a transaction before this one has failed; nothing was written, run the transaction again"));
+    return reject(error(Code::kLeaseLost, kPredecessorFailed));
 
   std::uint64_t digest = tip_digest(files);
   for (pages::PageNo page = tip_size(files); page > header.size_after; --page)
@@ -111,14 +114,17 @@ void Pipeline::join(Client who, Change change, const Files& files, const HashOf&
   header.db = parts_.db;
   header.page_size = parts_.page_size;
   header.parent = files.published;
-  const bool has_commands = !header.joined.empty() && !PLANTED_BUG("barrier_joins_group");
+  const bool has_commands = has_more_than_fence(header.joined) && !PLANTED_BUG("barrier_joins_group");
   change.alone = change.alone || change.of_executor || header.part_count > 0 || has_commands ||
                  header.size_after < tip_size(files);
   const Micros now = parts_.gate->now();
   const bool open = !groups_.empty() && groups_.back().state == State::kOpen;
   base::Status added;
   // Members wait for the deadline of their group. So a commit that goes on trying shares no group with an ordinary commit.
-  if (open && !change.alone && std::abs(change.deadline - groups_.back().deadline) <= parts_.gate->commit_timeout()) {
+  const bool has_same_fence =
+      open && (header.joined == groups_.back().header.joined || PLANTED_BUG("barrier_joins_group"));
+  if (has_same_fence && !change.alone &&
+      std::abs(change.deadline - groups_.back().deadline) <= parts_.gate->commit_timeout()) {
     added = groups_.back().add(std::move(change), digest, done);
   } else {
     if (open) groups_.back().state = State::kClosed;
@@ -220,9 +226,10 @@ void Pipeline::decided(std::uint64_t number, Outcome outcome) {
   failed_through_ = std::max(failed_through_, number);  // its successors may have failed before it
   answer(group, {failure}, 0);
   groups_.pop_front();
-  const bool unknown = failure.kind == OutcomeKind::kUnknown;
-  if (!PLANTED_BUG("successor_outlives_failure"))
-    fail_from(0, unknown ? error(Code::kNoQuorum, kPredecessorUnconfirmed) : failure.error);
+  base::Error why = failure.error;
+  if (failure.kind == OutcomeKind::kUnknown) why = error(Code::kNoQuorum, kPredecessorUnconfirmed);
+  if (why.code == Code::kFenced) why = error(Code::kLeaseLost, kPredecessorFailed);  // they may have no fence
+  if (!PLANTED_BUG("successor_outlives_failure")) fail_from(0, why);
 }
 
 void Pipeline::settle_first(const Files& files) {

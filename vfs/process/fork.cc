@@ -45,8 +45,10 @@ void inherit_files() noexcept { inherits.store(true, std::memory_order_relaxed);
 
 base::Error forked_error() {
   return base::make_error(base::Code::kForked,
-                          "this connection was opened before process " + std::to_string(::getpid()) +
-                              " was forked, and belongs to its parent; open the database again in this process");
+                          "this connection had a transaction or an unfinished statement when process " +
+                              std::to_string(::getpid()) +
+                              " was forked, and belongs to its parent; end them before the fork, or open the database "
+                              "again in this process");
 }
 
 base::Status watch_sqlite_for_fork() {

@@ -1,6 +1,6 @@
 // What a fork of the host's process means to the VFS (R2, ARCHITECTURE 9). The child has copies of its parent's objects, but none of its threads and
-// none of its locks. So nothing that was made before the fork is used or freed in the child: connections fail with HQL_FORKED, and the child gets a
-// binding of its own, to the node of its parent. Any thread.
+// none of its locks. So nothing that was made before the fork is used or freed in the child: the child gets a binding of its own, to the node of
+// its parent. An idle connection moves to that binding (inherited_file.h); any other fails with HQL_FORKED. Any thread.
 #pragma once
 
 #include "base/result.h"
@@ -17,7 +17,7 @@ bool inherits_files() noexcept;
 // Says so. For child handlers of pthread_atfork; async-signal-safe.
 void inherit_files() noexcept;
 
-// kForked, for a connection that was opened before the fork.
+// kForked, for a connection that was not idle during the fork.
 base::Error forked_error();
 
 // Installs handlers for pthread_atfork, which count forks and hold SQLite's static mutexes meanwhile: another thread may have had one of them, and

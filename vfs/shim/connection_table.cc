@@ -167,6 +167,18 @@ std::pair<std::shared_ptr<BoundNode>, std::string> node_of_path(const std::strin
   return found;
 }
 
+base::Result<std::shared_ptr<BoundNode>> own_binding(const BoundNode& inherited) {
+  const std::string path = inherited.db_dir() + "/";
+  if (const auto found = find_by_path(path).first; found != nullptr && found->inherited())
+    HQL_TRY(choose_node(std::nullopt));
+  const std::shared_ptr<BoundNode> own = find_by_path(path).first;
+  if (own == nullptr) return inherited.stopped_error();
+  if (!own->inherited()) return own;
+  return base::make_error(base::Code::kForked,
+                          "this connection is to the node of " + inherited.binding().data_dir +
+                              ", which only the parent of this process uses; call hql_start() with its configuration");
+}
+
 std::vector<ShimConnection*> writers_of(const sqlite3* db, const ShimConnection* except) {
   std::vector<ShimConnection*> found;
   Table& all = table();

@@ -81,6 +81,8 @@ base::Result<std::shared_ptr<BoundNode>> choose_node(std::optional<base::NodeId>
 // The node whose database directory contains `path`, and the rest of the path. Null when there is none.
 // If it is the node of the parent, and this process has not used that since the fork, it does now.
 std::pair<std::shared_ptr<BoundNode>, std::string> node_of_path(const std::string& path);
+// In a forked child: its own binding to the node of `inherited`, which is made if need be. kForked, kStopped; errors of choose_node().
+base::Result<std::shared_ptr<BoundNode>> own_binding(const BoundNode& inherited);
 // The main database files of `db`, in any schema, whose transactions hold WRITER, except `except`.
 // The caller must be inside a call of that handle, so that the files cannot change meanwhile.
 std::vector<ShimConnection*> writers_of(const sqlite3* db, const ShimConnection* except);

@@ -115,7 +115,7 @@ base::Result<Change> make_change(ShimConnection& connection, ChainWriter& chain)
   header.digest_before = tip.digest;
   header.page_size = connection.page_size;
   header.size_after = capture.size_after();
-  header.joined = connection.joined;
+  header.joined = connection.fence ? with_fence(connection.joined, *connection.fence) : connection.joined;
   if (connection.mark != nullptr && connection.mark->requests) change.tx.requests = connection.mark->requests();
   header.request_count = static_cast<std::uint32_t>(change.tx.requests.size());
   change.of_executor = !change.tx.requests.empty();
@@ -277,11 +277,12 @@ base::Status join(void* db, base::Bytes joined) {
     if (joined.empty()) return base::ok();
     return base::make_error(base::Code::kMisuse, "there is no open write transaction on a replicated database");
   }
-  if (joined.size() > pages::kJoinedBytesMax)
+  const std::size_t size = connection->fence ? with_fence(joined, *connection->fence).size() : joined.size();
+  if (size > pages::kJoinedBytesMax)
     return base::make_error(base::Code::kTooLarge, "database " + connection->name +
                                                        ": what the transaction carries for caches, counters and "
                                                        "messages has " +
-                                                       std::to_string(joined.size()) + " bytes; the limit is " +
+                                                       std::to_string(size) + " bytes; the limit is " +
                                                        std::to_string(pages::kJoinedBytesMax));
   connection->joined = std::move(joined);
   return base::ok();

@@ -1,6 +1,7 @@
 // Names, URI parameters and page 1 (vfs/shim/names.h).
 #include "vfs/shim/names.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <cstring>
 #include <functional>
@@ -31,6 +32,14 @@ std::string find_refused(const Lookup& lookup) {
   for (const char* const key : {"nolock", "immutable"})
     if (const auto value = lookup(key); value && truthy(*value)) return std::string(key) + "=" + *value;
   return {};
+}
+
+base::Result<Fence> parse_fence(const std::string& text) {
+  const std::size_t colon = std::min(text.find(':'), text.size());
+  const auto token = parse_number("fence", text.substr(0, colon));
+  if (!token || colon + 1 >= text.size() || text.size() - colon - 1 > kFenceLockSizeMax)
+    return bad_value("fence", text, "<token>:<key of a lock>");
+  return Fence{text.substr(colon + 1), *token};
 }
 
 base::Result<OpenRequest> parse_parameters(OpenRequest request, const Lookup& lookup) {
@@ -75,6 +84,10 @@ base::Result<OpenRequest> parse_parameters(OpenRequest request, const Lookup& lo
   if (const auto what = lookup("lost_write")) {
     if (*what != "exit" && *what != "error") return bad_value("lost_write", *what, "exit or error");
     request.lost_write = *what == "exit" ? LostWrite::kExit : LostWrite::kError;
+  }
+  if (const auto text = lookup("fence")) {
+    HQL_ASSIGN(fence, parse_fence(*text));
+    request.fence = std::move(fence);
   }
   return request;
 }

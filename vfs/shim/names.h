@@ -1,7 +1,7 @@
 // From the name that a program opens to a database of a node (ARCHITECTURE 4);
 // and page 1 of a new database. Pure functions, except those that read URIs.
 //   file:app.db?vfs=hiqlite[&node=2][&page_size=4096][&auto_vacuum=full][&timeout_ms=3000][&consistency=linearizable][&pipeline=full]
-//              [&failed_commit=open][&lost_write=exit]
+//              [&failed_commit=open][&lost_write=exit][&fence=17:job]
 // Drivers that open without SQLITE_OPEN_URI pass this text as a
 // file name. If our VFS is the default one, it means the same.
 #pragma once
@@ -15,6 +15,7 @@
 #include "base/result.h"
 #include "pages/tx.h"
 #include "vfs/mapped/mappings.h"
+#include "vfs/pipeline/fence.h"
 #include "vfs/pipeline_mode.h"
 #include "vfs/read_level.h"
 
@@ -45,6 +46,7 @@ struct OpenRequest {
   std::optional<PipelineMode> pipeline;       // empty: as the node is configured
   std::optional<FailedCommit> failed_commit;  // empty: kOpen on a mapped path, else kRollback
   LostWrite lost_write = LostWrite::kError;
+  std::optional<Fence> fence;
   std::string at;  // a time: the database as it was then, to be read only; empty: as it is
   // hql_import: a plain file of that name is allowed, because it is the file to copy.
   bool importing = false;

@@ -94,6 +94,7 @@ std::string unreplicated_file(void* opaque) {
   const char* const path = sqlite3_db_filename(db, "main");
   if (path == nullptr || *path == '\0' || connection_info(db).managed || sqlite3_db_readonly(db, "main") == 1)
     return {};
+  if (std::strstr(path, "/.cache/") != nullptr) return {};  // Deno has its own there
   struct Told {
     base::Mutex mutex;
     base::ForkedMutex in_child{mutex};

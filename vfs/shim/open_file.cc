@@ -180,6 +180,7 @@ base::Status open_managed(const Opening& opening, sqlite3_file* file, int* out_f
       request.failed_commit ? *request.failed_commit == FailedCommit::kOpen : !request.plain.empty();
   connection->failure.exits = request.lost_write == LostWrite::kExit;
   connection->level = request.level;
+  connection->fence = request.fence;
   connection->mode = executor_mark != nullptr ? PipelineMode::kOff : request.pipeline;
   if (auto attached = database->attach(*connection); !attached) {
     lower_file->pMethods->xClose(lower_file);

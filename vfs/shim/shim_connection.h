@@ -110,7 +110,8 @@ class ShimConnection final : public Connection {
   Tip tip;                                 // what came with the write lock, without the layers
   std::shared_ptr<BlindStatements> blind;  // once it was needed
   Capture capture;
-  base::Bytes joined;  // join()
+  base::Bytes joined;          // join()
+  std::optional<Fence> fence;  // from the URI
   Postponed postponed = Postponed::kNo;
   bool backup_target = false;  // sqlite3_backup_step() began it
   CommitFailure failure;
@@ -138,6 +139,9 @@ inline constexpr int kShimFileSize = (static_cast<int>(sizeof(MainFile)) + 15) /
 static_assert(sizeof(WalFile) <= kShimFileSize);
 inline sqlite3_file* lower_of(sqlite3_file* file) {
   return reinterpret_cast<sqlite3_file*>(reinterpret_cast<std::byte*>(file) + kShimFileSize);
+}
+inline WalFile* wal_file_above(sqlite3_file* lower) {
+  return reinterpret_cast<WalFile*>(reinterpret_cast<std::byte*>(lower) - kShimFileSize);
 }
 
 // The connection of a main file of ours. Null for every other file.

@@ -8,6 +8,7 @@
 #include "base/os/posix_env.h"
 #include "vfs/boundary.h"
 #include "vfs/process/child_file.h"
+#include "vfs/process/inherited_file.h"
 #include "vfs/process/moved_file.h"
 #include "vfs/shim/held_commit.h"
 #include "vfs/shim/last_error.h"
@@ -26,6 +27,13 @@ ShimConnection& of(sqlite3_file* file) { return *reinterpret_cast<MainFile*>(fil
 
 // The file below. Behind a fork that is the parent's, whose mutexes may be locked for ever: then one that does nothing.
 sqlite3_file* below(sqlite3_file* file) { return of(file).node->inherited() ? parents_file() : lower_of(file); }
+
+int take_over(sqlite3_file* file) noexcept {
+  return boundary(SQLITE_IOERR_NOMEM, [file] {
+    const base::Status taken = take_over_if_inherited(file);
+    return taken ? SQLITE_OK : report(&of(file), taken.error());
+  });
+}
 
 int refuse_write(ShimConnection& connection, const char* what) {
   return report(&connection, base::make_error(base::Code::kRefused,
@@ -79,6 +87,7 @@ int x_file_size(sqlite3_file* file, sqlite3_int64* size) noexcept {
 // Allows only SHARED. With EXCLUSIVE, the last connection that closes would checkpoint and delete the WAL (R16).
 int x_lock(sqlite3_file* file, int level) noexcept {
   if (level > SQLITE_LOCK_SHARED) return SQLITE_BUSY;
+  if (const int rc = take_over(file); rc != SQLITE_OK) return rc;
   sqlite3_file* const lower = below(file);
   return lower->pMethods->xLock(lower, level);
 }
@@ -99,6 +108,7 @@ int x_file_control(sqlite3_file* file, int operation, void* argument) noexcept {
     switch (operation) {
       case SQLITE_FCNTL_PRAGMA:
         restrict_pragma(static_cast<char**>(argument));
+        if (const int rc = take_over(file); rc != SQLITE_OK) return rc;
         // After SQLITE_NOTFOUND SQLite answers it, with its own column names and types.
         return obey_first_pragma(of(file), static_cast<char**>(argument));
       case SQLITE_FCNTL_PDB:
@@ -220,9 +230,10 @@ int checkpoint_lock(UserCheckpoint& checkpoint, int offset, int count, bool lock
 
 int x_shm_lock(sqlite3_file* file, int offset, int count, int flags) noexcept {
   return boundary(SQLITE_IOERR_NOMEM, [&] {
-    ShimConnection& connection = of(file);
     const bool locks = (flags & SQLITE_SHM_LOCK) != 0;
-    if (connection.node->inherited()) return locks ? report(&connection, forked_error()) : SQLITE_OK;
+    if (of(file).node->inherited())
+      if (const int rc = locks ? take_over(file) : SQLITE_OK; rc != SQLITE_OK || !locks) return rc;
+    ShimConnection& connection = of(file);
     if (connection.checkpoint.runs()) return checkpoint_lock(connection.checkpoint, offset, count, locks);
     if (offset >= kLockReadFirst) return (flags & SQLITE_SHM_SHARED) != 0 ? read_lock(connection, locks) : SQLITE_OK;
     if (!locks) {

@@ -30,6 +30,8 @@ class PrivateWal {
   // --- the index ---
   // For xShmMap. It stays until the object ends.
   std::byte* region(std::size_t number);
+  // SQLite keeps its pointers to the regions of `former`, which must not be used again.
+  void take_index_of(PrivateWal& former) { regions_ = std::move(former.regions_); }
   // A header that SQLite has never seen, so it empties its page cache. 0 pages: as many as the file has.
   // A checkpoint reports `frames`; all of them count as checkpointed.
   void show_new_state(pages::PageNo page_count, FrameNo frames = 0);

@@ -42,7 +42,7 @@ codes! {
     Stopped = 68, "HQL_STOPPED";
     /// The call is not possible in this state.
     Misuse = 69, "HQL_MISUSE";
-    /// This connection was opened before the fork; open it again in the child.
+    /// This connection was in use during the fork; open it again in the child.
     Forked = 70, "HQL_FORKED";
     /// No leader or no majority in time; not applied.
     NoQuorum = 71, "HQL_NO_QUORUM";

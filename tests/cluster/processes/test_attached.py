@@ -5,6 +5,7 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import (BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, host_environment, main, read_plain, scaled, sqlite_shell,  # noqa: E402
@@ -317,6 +318,32 @@ def idle_process_starts_a_clean_server(workspace):
         guest.kill()
 
 
+def service_meets_one_replacement(workspace):
+    """Replacement servers start without a pause, as from a program with many threads. Only the one that ran before the service gets the node."""
+    server = server_alone(workspace).start()
+    server.stop()
+    words = [BIN, "serve", "--while-used", "-c", server.config, "--data-dir", server.data_dir]
+    first = Server(server.config, server.data_dir, 1).start(command=("serve", "--while-used"))
+    losers, ends = [], threading.Event()
+
+    def compete():
+        while not ends.is_set():
+            losers.append(subprocess.run(words, env=host_environment(), capture_output=True, text=True, timeout=4 * PATIENCE, check=False))
+
+    threads = [threading.Thread(target=compete) for _ in range(3)]
+    for thread in threads:
+        thread.start()
+    try:
+        wait_until(lambda: losers, "a second replacement")
+        server.start()
+    finally:
+        ends.set()
+        for thread in threads:
+            thread.join()
+    assert first.process.wait(timeout=PATIENCE) == 0 and server.status()["pid"] == server.process.pid
+    assert {(done.returncode, done.stdout.split(" of ")[0], done.stderr) for done in losers} == {(0, "hiqlite: another process runs the node", "")}
+
+
 def commit_gets_its_outcome_from_the_log(workspace):
     """The owner is killed at each step of a commit. The next owner finds it in the log or lets it be proposed again: it counts once."""
     steps = [(point, f"INSERT INTO t VALUES (randomblob({size}))") for size in (1, 3_000_000) for point in ("attached.commit", "attached.outcome")]
@@ -400,4 +427,5 @@ def commit_in_doubt_without_an_answer(workspace):
 if __name__ == "__main__":
     main(workers_of_one_node, killed_in_a_write_transaction, owner_dies_before_the_commit, start_again_after_the_owner_has_ended,
          reader_and_writer_on_one_thread, same_limits_as_the_owner, damaged_page_is_repaired, idle_process_starts_a_clean_server,
+         service_meets_one_replacement,
          commit_gets_its_outcome_from_the_log, commit_in_doubt_in_a_cluster, commit_in_doubt_without_an_answer)

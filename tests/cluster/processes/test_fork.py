@@ -65,9 +65,8 @@ def code(run):
         return boot.execute("SELECT hql_last_error()").fetchone()[0].split(":")[1].strip()
 
 def child(name):
-    # What was opened before the fork is refused, also a plain file of the node. Everything else works, the grandchild too.
-    assert code(lambda: db.execute("SELECT * FROM t").fetchall()) == "HQL_FORKED"
-    assert code(lambda: db.execute("INSERT INTO t VALUES (1, 1)")) == "HQL_FORKED"
+    # A connection that was idle goes on. A plain file of the node is refused. Everything else works, the grandchild too.
+    db.executescript("BEGIN IMMEDIATE; UPDATE t SET n = n; SELECT count(*) FROM t; COMMIT")
     path = connect().execute("PRAGMA database_list").fetchone()[2]
     assert code(lambda: sqlite3.connect(f"file:{path}?mode=ro", uri=True).execute("SELECT 1")) == "HQL_FORKED"
     assert boot.execute("SELECT hql_execute_opts(?, ?)", ('{"db":"app.db"}', "UPDATE t SET n = n")).fetchone()[0] >= 0
@@ -120,6 +119,14 @@ assert kept.execute("SELECT count(*), sum(length(x)) FROM big").fetchone() == (5
 kept.execute("UPDATE big SET x = 1")
 kept.execute("COMMIT")
 assert kept.execute("SELECT sum(x) FROM big").fetchone() == (500,) and kept.execute("PRAGMA integrity_check").fetchone() == ("ok",)
+
+# A connection that was not idle is refused.
+kept.executescript("BEGIN; SELECT count(*) FROM big")
+pid = os.fork()
+if pid == 0:
+    os._exit(9 if code(lambda: kept.execute("DELETE FROM big")) == "HQL_FORKED" else 1)
+assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 9
+kept.execute("COMMIT")
 
 workers = [multiprocessing.get_context("fork").Process(target=child, args=(f"{TURN}-worker{n}",)) for n in range(2)]
 for worker in workers:

@@ -373,16 +373,8 @@ def go_sqlite3(workspace):
 
 
 def go_without_symbols(workspace):
-    """Nothing can reach the SQLite of a stripped program. On its own, the program would create a plain file and succeed."""
-    application = go_service(workspace, "-ldflags=-s")
-    folder = os.path.join(workspace.path, "copy")
-    os.mkdir(folder)
-    node, _ = single(workspace)
-    done = subprocess.run([*Copy(application, node, folder, None).run_words(), *application.words, "migrate"], cwd=folder, env=host_environment(),
-                          stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=4 * PATIENCE, check=False)
-    print(done.stderr, end="")
-    assert done.returncode != 0 and "symbols" in done.stderr, done
-    assert os.listdir(folder) == [], os.listdir(folder)
+    with Deployment(workspace, go_service(workspace, "-ldflags=-s -w")) as deployment:
+        deployment.play()
 
 
 if __name__ == "__main__":

@@ -5,13 +5,15 @@ import os
 import signal
 import subprocess
 
-from launching import HIQLITE, Machine, finish, is_running
+from launching import HIQLITE, PYTHON, Machine, ask, finish, is_running
 
 # isort: split
 from harness import PATIENCE, Cluster, host_environment, main, wait_until
 
-# Its child has the lock too, so a process that is left behind counts.
-WORKER = 'exec 9>../flock; flock -n 9 || echo overlap >> ../starts; echo "$0 $$" >> ../starts; tail -f /dev/null & wait'
+# Its child has the lock too, so a process that is left behind counts. That child leaves the session, and its parent.
+WORKER = 'exec 9>../flock; flock -n 9 || echo overlap >> ../starts; echo "$0 $$" >> ../starts; setsid -f tail -f /dev/null; tail -f /dev/null & wait'
+# A stalled disk must not end a program that should go on.
+PATIENT = ["--singleton", "cron", "--lease-ms", "20000"]
 
 
 @contextlib.contextmanager
@@ -47,7 +49,7 @@ def ctrl_c_ends_a_shell_and_its_child(workspace):
 
 def singleton_fails_over(workspace):
     with three_machines(workspace) as (_, machines):
-        launchers = [machine.start("sh", "-c", WORKER, str(at), options=["--singleton", "cron"]) for at, machine in enumerate(machines)]
+        launchers = [machine.start("sh", "-c", WORKER, str(at), options=["--singleton", "cron", "--lease-ms", "6000"]) for at, machine in enumerate(machines)]
 
         def started(count):
             """The machine and the process of that start."""
@@ -77,26 +79,91 @@ def singleton_stops_without_its_node(workspace):
         standby = new.start("sh", "-c", WORKER, "new", options=["--singleton", "cron"])
         old.server.pause()
         wait_until(lambda: len(old.lines("../starts")) > 1, "the failover", 2 * PATIENCE)
-        assert not is_running(pid) and "no quorum confirms the lock" in old.log()
+        assert not is_running(pid) and "no quorum has confirmed the lock" in old.log()
         old.server.go_on()
         standby.terminate()
         wait_until(lambda: len(old.lines("../starts")) > 2, "the return to the first machine")
         assert [line.split()[0] for line in old.lines("../starts")] == ["old", "new", "old"]
 
 
-def singleton_outlives_an_election(workspace):
+def watchdog_of(launcher):
+    return int(wait_until(lambda: subprocess.run(["pgrep", "-P", str(launcher.pid), "hql-watchdog"], capture_output=True, check=False).stdout, "a watchdog"))
+
+
+def singleton_ends_with_a_stopped_launcher_or_watchdog(workspace):
+    with three_machines(workspace) as (_, machines):
+        for count, machine in enumerate(machines, 1):
+            machine.start("sh", "-c", f"trap '' TERM; {WORKER}", str(count), options=["--singleton", "cron"])
+            if count > 1:
+                machine.wait_for_log("standing by")
+                former = machines[count - 2]
+                if count == 2:
+                    former.launchers[0].send_signal(signal.SIGSTOP)
+                else:
+                    os.kill(watchdog_of(former.launchers[0]), signal.SIGSTOP)
+                    former.server.pause()
+            wait_until(lambda count=count: any(line.startswith(f"{count} ") for line in machines[0].lines("../starts")), f"start {count}")
+        machines[1].server.go_on()
+        assert "overlap" not in machines[0].lines("../starts")
+
+
+def former_holder_is_fenced(workspace):
+    """Neither the launcher nor its watchdog runs, so the program outlives its lease."""
+    with three_machines(workspace) as (_, (old, new, other)):
+        former = old.start_sql(options=["--singleton", "cron", "--lease-ms", "6000"])
+        bystander = other.start_sql()
+        assert ask(former, "CREATE TABLE t AS SELECT 'old' AS x") == "[]"
+        watchdog = watchdog_of(former)
+        former.send_signal(signal.SIGSTOP)
+        os.kill(watchdog, signal.SIGSTOP)
+        try:
+            assert ask(new.start_sql(options=PATIENT), "INSERT INTO t VALUES ('new')") == "[]"
+            assert ask(former, "INSERT INTO t VALUES ('late')") == "error: constraint failed" and "HQL_FENCED" in old.log()
+            assert ask(bystander, "INSERT INTO t VALUES ('other')") == "[]"
+            assert ask(former, "SELECT group_concat(x) FROM t") == "[('old,new,other',)]"
+        finally:
+            os.kill(watchdog, signal.SIGCONT)
+        wait_until(lambda: not is_running(watchdog), "the watchdog to end the program, and itself")
+
+
+def singleton_outlives_elections_and_restarts(workspace):
     with three_machines(workspace) as (cluster, machines):
         leader = cluster.leader()
-        machine = next(each for each in machines if each.server is not leader)
-        launcher = machine.start_sql(options=["--singleton", "cron"])
-        launcher.stdin.write("CREATE TEMP TABLE mine(x)\n")
-        launcher.stdin.flush()
-        assert launcher.stdout.readline() == "[]\n"
-        leader.kill()
-        launcher.stdin.write("CREATE TABLE t AS SELECT * FROM mine\n")
-        assert finish(launcher) == 0 and launcher.stdout.read() == "[]\n"
+        machine, standby = (each for each in machines if each.server is not leader)
+        launcher = machine.start_sql(options=PATIENT)
+        assert [ask(launcher, sql) for sql in ("CREATE TEMP TABLE mine AS SELECT 1", "CREATE TABLE t(x)")] == ["[]", "[]"]
+        standby.start("touch", "started", options=PATIENT)
+        standby.wait_for_log("standing by")
+        for server, end in (leader, leader.kill), (machine.server, machine.server.stop), (machine.server, machine.server.kill):
+            end()
+            server.start()
+            cluster.wait_healthy()
+            assert ask(launcher, "INSERT INTO t SELECT * FROM mine") == "[]"
+        holder = "SELECT node FROM hql_locks WHERE key = 'hiqlite-run/singleton/cron'"
+        assert ask(launcher, holder) == f"[({machine.server.node_id},)]" and not os.path.exists(standby.path("started"))
+        assert finish(launcher) == 0 and finish(standby.launchers[0]) == 0
+
+
+def fenced_commits_share_entries(workspace):
+    program = """
+import sqlite3, threading
+def write():
+    db = sqlite3.connect("app.db", isolation_level=None, timeout=60)
+    for _ in range(100):
+        db.execute("INSERT INTO t VALUES (1)")
+db = sqlite3.connect("app.db")
+db.execute("CREATE TABLE t(x)")
+before = db.execute("SELECT hql_last_index()").fetchone()[0]
+threads = [threading.Thread(target=write) for _ in range(8)]
+[thread.start() for thread in threads], [thread.join() for thread in threads]
+print(*db.execute("SELECT count(*), hql_last_index() - ? FROM t", (before,)).fetchone())
+"""
+    with three_machines(workspace) as (_, machines):
+        rows, entries = map(int, machines[0].run(PYTHON, "-c", program, options=PATIENT).stdout.split())
+        assert rows == 800 > entries, (rows, entries)
 
 
 if __name__ == "__main__":
     main(init_on_all_nodes_at_once, ctrl_c_ends_a_shell_and_its_child, singleton_fails_over, singleton_stops_without_its_node,
-         singleton_outlives_an_election)
+         singleton_ends_with_a_stopped_launcher_or_watchdog, former_holder_is_fenced, singleton_outlives_elections_and_restarts,
+         fenced_commits_share_entries)

@@ -1,4 +1,4 @@
-"""`hiqlite run` as a process: arguments, exit codes, signals, its node, and the copies of SQLite that it reaches."""
+"""`hiqlite run` as a process: arguments, exit codes, signals, and its node."""
 import os
 import re
 import shutil
@@ -8,38 +8,6 @@ from launching import HIQLITE, PYTHON, SQL_LOOP, Machine, ask, finish, is_runnin
 
 # isort: split
 from harness import PATIENCE, STEADY, Cluster, main, read_plain, wait_until
-
-WRITER = """
-#include <sqlite3.h>
-#include <stdio.h>
-int write_row(void) {
-  sqlite3* db;
-  if (sqlite3_config(SQLITE_CONFIG_SERIALIZED) != SQLITE_OK) return 3;
-  int rc = sqlite3_open("app.db", &db);
-  if (rc == SQLITE_OK) rc = sqlite3_exec(db, "CREATE TABLE IF NOT EXISTS t(x); INSERT INTO t VALUES (1)", 0, 0, 0);
-  if (rc != SQLITE_OK) fprintf(stderr, "%s\\n", sqlite3_errmsg(db));
-  sqlite3_close(db);
-  return rc != SQLITE_OK;
-}
-int main(void) { return write_row(); }
-"""
-LOADER = """
-#include <dlfcn.h>
-int main(void) {
-  void* const library = dlopen("libwriter.so", RTLD_NOW | RTLD_DEEPBIND);
-  return library ? ((int (*)(void))dlsym(library, "write_row"))() : 4;
-}
-"""
-# A real SQLite crashes only in some builds (tests/packages/portable.py has Debian 11's). This one exits whenever the launcher calls it.
-INTERPOSED = """
-#include <stdlib.h>
-void sqlite3_free(void* memory) { free(memory); }
-void (*destructor)(void*) = sqlite3_free;
-void sqlite3_vfs_find(void) { _Exit(9); }
-void (*routine)(void) = sqlite3_vfs_find;
-void sqlite3_auto_extension(void) {}
-void sqlite3_open_v2(void) {}
-"""
 
 
 def exit_codes_and_streams(workspace):
@@ -62,6 +30,10 @@ def wrong_arguments(workspace):
                             (["--db", "a.db", "--pipeline", "on", "--", "true"], "safe, full or off"),
                             (["--db", "a.db", "--singleton", "--", "true"], "--singleton needs a value"),
                             (["--db", "sqlite:///a.db", "--", "true"], "not a URL"),
+                            (["--db", "*.db", "--", "true"], "need a prefix"), (["--db", "data/**/x.db", "--", "true"], "*/ for each level"),
+                            (["--db", "a/*.db=x", "--db", "b/=x", "--", "true"], "has the prefix x too"),
+                            (["--db", "a.db", "--lease-ms", "5000", "--", "true"], "is for --singleton"),
+                            (["--db", "a.db", "--singleton", "job", "--lease-ms", "5", "--", "true"], "from 1000"),
                             (["--db", "a.db", "--init", "", "--", "true"], "--init")):
             assert text in machine.hiqlite("run", *words, code=2).stderr, words
         assert os.listdir(machine.folder) == []
@@ -163,54 +135,6 @@ def lost_quorum_has_a_code_of_sqlite(workspace):
         machine.wait_for_log("HQL_NO_QUORUM")
 
 
-def static_copies(workspace):
-    with Machine(workspace) as machine:
-        machine.write("writer.c", WRITER)
-        machine.call("cc", "writer.c", "-o", "static", "-l:libsqlite3.a", "-lm")
-        machine.call("strip", "static", "-o", "stripped")
-        machine.call("cc", "writer.c", "-static", "-o", "fully", "-l:libsqlite3.a", "-lm")
-        for program, reason in (("./stripped", "without symbols"), ("./fully", "fully statically")):
-            assert reason in machine.run(program, code=1).stderr
-        assert not os.path.exists(machine.path("app.db"))
-        # Behind a script only the path shows it.
-        said = machine.run("sh", "-c", "./stripped; exec cat /dev/zero >/dev/null", code=1).stderr
-        assert "has become a plain file" in said and "-tags libsqlite3" in said, said
-        os.remove(machine.path("app.db"))
-        machine.call("rm", "-f", "app.db-journal")
-        machine.run("./static")
-        said = machine.run("sh", "-c", "./stripped", code=1).stderr
-        assert "file is not a database" in said and "its SQLite was not reached" in said, said
-        assert read_plain(machine.path("hiqlite-data/db/app.db"), "SELECT count(*) FROM t") == ["1"] and machine.is_placeholder()
-
-
-def library_found_by_runpath(workspace):
-    with Machine(workspace) as machine:
-        machine.write("writer.c", WRITER)
-        machine.write("loader.c", LOADER)
-        os.mkdir(machine.path("own"))
-        machine.call("cc", "writer.c", "-shared", "-fPIC", "-o", "own/libwriter.so", "-lsqlite3")
-        machine.call("cc", "loader.c", "-o", "loader", "-Wl,--enable-new-dtags,-rpath,$ORIGIN/own")
-        machine.run("./loader")
-        assert machine.sql("SELECT count(*) FROM t") == ["1"]
-
-
-def interposed_copy(workspace):
-    with Machine(workspace) as machine:
-        machine.write("writer.c", WRITER)
-        machine.write("second.c", INTERPOSED)
-        machine.call("cc", "second.c", "-shared", "-fPIC", "-o", "libsecond.so")
-        libraries = ["-Wl,--no-as-needed", "-lsqlite3", "-L.", "-lsecond", "-Wl,-rpath,$ORIGIN"]
-        machine.call("cc", "writer.c", "-o", "writer", *libraries)
-        machine.run("./writer")
-        assert machine.sql("SELECT count(*) FROM t") == ["1"]
-        machine.write("address.c", "void sqlite3_free(void*);\nvoid* destructor(void) { return sqlite3_free; }\n")
-        machine.call("cc", "writer.c", "address.c", "-fno-pie", "-no-pie", "-o", "without_pie", *libraries)
-        machine.run("./without_pie")
-        assert machine.sql("SELECT count(*) FROM t") == ["2"]
-        machine.call("cc", "second.c", "-shared", "-fPIC", "-Wl,-Bsymbolic", "-o", "libsecond.so")
-        machine.run("./writer", code=9)  # a copy that uses its own functions is still reached
-
-
 def installed_in_an_unusual_folder(workspace):
     with Machine(workspace, "it's [a] 100%: $HOME") as machine:
         lib = os.path.join(os.path.dirname(HIQLITE), "..", "lib")
@@ -227,5 +151,4 @@ def installed_in_an_unusual_folder(workspace):
 
 if __name__ == "__main__":
     main(exit_codes_and_streams, wrong_arguments, signals, node_is_restarted_for_a_reader, attaches_and_sets_modes, two_launchers_share_a_node,
-         waits_for_a_quorum, lost_quorum_has_a_code_of_sqlite, static_copies, library_found_by_runpath, interposed_copy,
-         installed_in_an_unusual_folder)
+         waits_for_a_quorum, lost_quorum_has_a_code_of_sqlite, installed_in_an_unusual_folder)

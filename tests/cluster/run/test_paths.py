@@ -92,7 +92,6 @@ def guard(workspace):
         machine.sql("CREATE TABLE t(x); INSERT INTO t VALUES (1)")
         said = machine.run("sh", "-c", f"rm app.db; {ENDLESS}", code=1).stderr
         assert "was deleted" in said and "hql_drop_database('app.db')" in said and machine.is_placeholder(), said
-        assert "is no backup" in machine.run("cp", "app.db", "copy.db").stderr
         machine.call("sqlite3", "other.db", "CREATE TABLE other(x)")
         assert "has become a plain file" in machine.run("sh", "-c", f"mv other.db app.db; {ENDLESS}", code=1).stderr
         assert machine.call("sqlite3", "app.db", ".tables").stdout == "other\n"

@@ -51,7 +51,7 @@ class Misuse(Error, sqlite3.InterfaceError):
 
 
 class Forked(Error, sqlite3.InterfaceError):
-    """This connection was opened before the fork; open it again in the child."""
+    """This connection was in use during the fork; open it again in the child."""
     code, number = "HQL_FORKED", 70
 
 

@@ -43,7 +43,7 @@ module Hiqlite
     NotStarted = define('HQL_NOT_STARTED', 67) # no node runs in this process; call hql_start()
     Stopped = define('HQL_STOPPED', 68) # the node was stopped or is stopping
     Misuse = define('HQL_MISUSE', 69) # the call is not possible in this state
-    Forked = define('HQL_FORKED', 70) # this connection was opened before the fork; open it again in the child
+    Forked = define('HQL_FORKED', 70) # this connection was in use during the fork; open it again in the child
     NoQuorum = define('HQL_NO_QUORUM', 71) # no leader or no majority in time; not applied
     WaitingForNodes = define('HQL_WAITING_FOR_NODES', 72) # the cluster has not been formed yet
     Timeout = define('HQL_TIMEOUT', 73) # a deadline passed; not applied

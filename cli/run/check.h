@@ -1,0 +1,13 @@
+// hiqlite run --check: runs a program on its plain files, without a node, and says which copies of SQLite it has and what they open. Main thread.
+#pragma once
+
+#include <vector>
+
+#include "cli/run/mapped_path.h"
+
+namespace cli {
+
+// Returns the exit code: 0 if the launcher can replicate `paths`; without paths, every database that the program has opened.
+int check_program(const Parsed& parsed, const std::vector<MappedPath>& paths);
+
+}  // namespace cli

@@ -1,0 +1,117 @@
+// See program_file.h.
+#include "cli/run/program_file.h"
+
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+#include <string_view>
+
+#include "ext/preload/sqlite_finder.h"
+
+namespace cli {
+namespace {
+
+std::string find_in_path(const std::string& command) {
+  if (command.find('/') != std::string::npos) return command;
+  const char* const folders = std::getenv("PATH");
+  std::istringstream list(folders != nullptr ? folders : "/bin:/usr/bin");
+  for (std::string folder; std::getline(list, folder, ':');)
+    if (std::string path = (std::filesystem::path(folder) / command).string(); ::access(path.c_str(), X_OK) == 0)
+      return path;
+  return {};
+}
+
+// The command in "#!/usr/bin/node" or "#!/usr/bin/env node". Empty: the file is no script.
+std::string interpreter_of(const std::string& path) {
+  std::array<char, 256> line{};  // as much as the system reads
+  std::ifstream(path).getline(line.data(), line.size());
+  if (line[0] != '#' || line[1] != '!') return {};
+  std::istringstream words(&line[2]);
+  std::string word;
+  words >> word;
+  while ((word.ends_with("/env") || word.starts_with('-')) && words >> word) continue;
+  return word;
+}
+
+// Texts are written backwards, so that this program does not contain them.
+bool contains_reversed(std::string_view file, std::string text) {
+  std::reverse(text.begin(), text.end());
+  return ::memmem(file.data(), file.size(), text.data(), text.size()) != nullptr;
+}
+
+// The dynamic loader ignores LD_PRELOAD for a program that gains privileges.
+std::string why_privileged(int fd, const struct stat& info, uid_t user) {
+  if (struct statvfs mount{}; ::fstatvfs(fd, &mount) == 0 && (mount.f_flag & ST_NOSUID) != 0) return {};
+  const bool other_user = (info.st_mode & S_ISUID) != 0 && info.st_uid != user;
+  if (other_user || ((info.st_mode & S_ISGID) != 0 && info.st_gid != ::getgid()))
+    return "is setuid or setgid, so the system ignores LD_PRELOAD. Run a copy without that bit";
+  if (user == 0 || ::fgetxattr(fd, "security.capability", nullptr, 0) <= 0) return {};
+  return "has file capabilities (see getcap), so the system ignores LD_PRELOAD. Remove them with `setcap -r`, and give "
+         "them to the launcher instead: AmbientCapabilities= of systemd, or `setpriv --ambient-caps`";
+}
+
+std::string why_content_is_unreached(std::string_view file) {
+  Image image{};
+  if (image_of_file(file.data(), file.size(), &image) == 0) return {};
+  const bool is_musl = image.interpreter != nullptr && std::strstr(image.interpreter, "ld-musl") != nullptr;
+  const bool has_sqlite = find_vfs_array(&image, 0) != 0;
+  if (is_musl && (has_sqlite || contains_reversed(file, "os.3etilqsbil")))  // libsqlite3.so
+    return "is built for musl, as on Alpine. Use a build for glibc, such as an image based on Debian";
+  if (has_sqlite && image.interpreter == nullptr)
+    return "has a SQLite of its own and is linked fully statically, so it loads no library. Use a build that is linked "
+           "dynamically with glibc, such as that of your distribution or of conda-forge";
+  // Only a Go program is read in full.
+  const auto has_go_header = [](const Segment& segment) {
+    const std::string_view start(reinterpret_cast<const char*>(segment.bytes), segment.size);
+    return (segment.flags & PF_W) != 0 && start.find("\xff Go buildinf:") != std::string_view::npos;
+  };
+  if (has_sqlite || std::none_of(image.segments, image.segments + image.count, has_go_header) ||
+      !contains_reversed(file, "nmuloc_emaner_etilqs"))  // sqlite_rename_column, which only SQLite itself has
+    return {};
+  return "has SQLite translated to Go or WebAssembly, such as modernc.org/sqlite. Build it with CGO_ENABLED=1 and "
+         "mattn/go-sqlite3";
+}
+
+}  // namespace
+
+std::string why_unreached(const std::string& path, uid_t user) {
+  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  if (fd < 0) return {};  // its start will say why
+  struct stat info {};
+  const auto size = static_cast<std::size_t>(::fstat(fd, &info) == 0 ? info.st_size : 0);
+  std::string why = why_privileged(fd, info, user);
+  void* const file = ::mmap(nullptr, size, PROT_READ, MAP_PRIVATE, fd, 0);
+  ::close(fd);
+  if (file == MAP_FAILED) return {};
+  const std::string_view bytes(static_cast<const char*>(file), size);
+  if (!bytes.starts_with(ELFMAG)) why.clear();  // a script gains no privileges
+  if (why.empty()) why = why_content_is_unreached(bytes);
+  ::munmap(file, size);
+  return why;
+}
+
+std::string executable_of(const std::string& command) {
+  const std::string path = find_in_path(command);
+  if (std::error_code missing; !std::filesystem::is_regular_file(path, missing)) return {};
+  const std::string interpreter = interpreter_of(path);
+  return interpreter.empty() ? path : find_in_path(interpreter);
+}
+
+base::Status check_reach(const std::string& command) {
+  const std::string path = executable_of(command);
+  const std::string why = why_unreached(path, ::getuid());
+  return why.empty() ? base::ok() : base::make_error(base::Code::kRefused, path + " " + why);
+}
+
+}  // namespace cli

@@ -1,0 +1,20 @@
+// What the file of a program tells before it runs: whether the preload library can reach its SQLite. Main thread.
+#pragma once
+
+#include <sys/types.h>
+
+#include <string>
+
+#include "base/result.h"
+
+namespace cli {
+
+// Why the SQLite of this executable is out of reach, and the remedy. Empty: nothing is known against it. `user`: who runs it.
+std::string why_unreached(const std::string& path, uid_t user);
+
+// The file that this command runs: for a script, its interpreter. Empty: there is none.
+std::string executable_of(const std::string& command);
+// kRefused: that file is out of reach. A program that starts another passes.
+base::Status check_reach(const std::string& command);
+
+}  // namespace cli

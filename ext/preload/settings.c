@@ -1,0 +1,100 @@
+// See settings.h.
+#include "ext/preload/settings.h"
+
+#include <dlfcn.h>
+#include <errno.h>
+#include <fnmatch.h>
+#include <limits.h>
+#include <stdatomic.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#define TOLD_MAX 256
+#define PAGE_SIZE_MIN 512  // the size of a SQLite file is a multiple; that of a placeholder is not
+
+static char* sql;
+static char* files;
+static char* patterns;  // each with a zero behind it, and one more at the end
+static char extension[PATH_MAX + sizeof "libhiqlite.so"];
+static struct sockaddr_un launcher = {.sun_family = AF_UNIX};
+static char secret[64];
+static int launcher_is_root;
+static atomic_ullong told[TOLD_MAX];
+
+int read_settings(void) {
+  const char* const given_sql = secure_getenv(HQL_RUN_SQL);
+  const char* const given_files = secure_getenv(HQL_RUN_FILES);
+  const char* const given_patterns = secure_getenv(HQL_RUN_PATTERNS);
+  const char* const given_launcher = secure_getenv(HQL_RUN_LAUNCHER);
+  Dl_info self;
+  if (given_sql == NULL || given_files == NULL || strcmp(program_invocation_short_name, "hiqlite") == 0 ||
+      dladdr(extension, &self) == 0 || realpath(self.dli_fname, extension) == NULL)
+    return 0;
+  memcpy(strrchr(extension, '/') + 1, "libhiqlite.so", sizeof "libhiqlite.so");
+  if (given_launcher != NULL && sscanf(given_launcher, "%*s %63s %63s", launcher.sun_path + 1, secret) == 2)
+    launcher_is_root = given_launcher[0] == '0';
+  sql = strdup(given_sql);
+  files = strdup(given_files);
+  patterns = strdup(given_patterns != NULL ? given_patterns : "");
+  for (char* end = patterns; end != NULL && (end = strchr(end, '\n')) != NULL;) *end++ = '\0';
+  return sql != NULL && files != NULL && patterns != NULL;
+}
+
+const char* setting_sql(void) { return sql; }
+const char* extension_path(void) { return extension; }
+int is_check(void) { return files[0] == '\0'; }
+
+int may_be_mapped(const char* path) {
+  const char* const slash = strrchr(path, '/');
+  char between[NAME_MAX + 3];
+  snprintf(between, sizeof between, "/%s/", slash != NULL ? slash + 1 : path);
+  if (strstr(files, between) != NULL) return 1;
+  for (const char* pattern = patterns; *pattern != '\0'; pattern += strlen(pattern) + 1)
+    if (fnmatch(pattern, path, FNM_PATHNAME) == 0) return 1;
+  return 0;
+}
+
+unsigned long long hash_text(unsigned long long seed, const char* text) {
+  for (; *text != '\0'; ++text) seed = (seed ^ (unsigned char)*text) * 0x100000001b3ULL;
+  return seed | 1;
+}
+
+static int is_plain_file(const char* path) {
+  struct stat info;
+  return stat(path, &info) == 0 && S_ISREG(info.st_mode) && info.st_size > 0 && info.st_size % PAGE_SIZE_MIN == 0;
+}
+
+// Without a launcher to hear it, the open goes on, and says itself what is wrong.
+static void send_note(const char* const fields[NOTE_FIELDS], int waits) {
+  struct iovec parts[NOTE_FIELDS];
+  for (int at = 0; at < NOTE_FIELDS; ++at) parts[at] = (struct iovec){(void*)fields[at], strlen(fields[at]) + 1};
+  const struct msghdr note = {.msg_iov = parts, .msg_iovlen = NOTE_FIELDS};
+  const size_t size = offsetof(struct sockaddr_un, sun_path) + 1 + strlen(launcher.sun_path + 1);
+  const int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | (waits ? 0 : SOCK_NONBLOCK), 0);
+  if (fd < 0) return;
+  char end;
+  if (connect(fd, (const struct sockaddr*)&launcher, (socklen_t)size) == 0 && sendmsg(fd, &note, MSG_NOSIGNAL) > 0)
+    while (waits && recv(fd, &end, 1, 0) < 0 && errno == EINTR) continue;
+  close(fd);
+}
+
+void tell_launcher(const char* library, int version, const char* problem, const char* path) {
+  if (secret[0] == '\0') return;
+  const int errno_before = errno;
+  const uid_t user = geteuid();
+  const unsigned long long key = hash_text(hash_text(hash_text(2ULL * user + 1, library), problem), path);
+  atomic_ullong* const slot = &told[(key >> 32) % TOLD_MAX];
+  const int is_new = atomic_load(slot) != key;
+  const int waits = !is_check() && (is_plain_file(path) || (is_new && launcher_is_root && user != 0));
+  char number[16];
+  snprintf(number, sizeof number, "%d", version);
+  if (is_new || waits) send_note((const char* const[NOTE_FIELDS]){secret, library, number, problem, path}, waits);
+  atomic_store(slot, key);
+  errno = errno_before;
+}

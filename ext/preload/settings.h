@@ -1,0 +1,38 @@
+// What `hiqlite run` (cli/run/preloading.cc) tells the preload library, and what the library tells it back (cli/run/program_notes.h).
+// Any thread.
+#pragma once
+
+#define HQL_RUN_SQL "HIQLITE_RUN_SQL"            // runs when the extension is loaded
+#define HQL_RUN_FILES "HIQLITE_RUN_FILES"        // the names of the mapped files, each between slashes; empty: --check
+#define HQL_RUN_PATTERNS "HIQLITE_RUN_PATTERNS"  // the mapped patterns for fnmatch(), each with a newline behind it
+#define HQL_RUN_LAUNCHER \
+  "HIQLITE_RUN_LAUNCHER"  // the launcher's user id, its abstract socket and a secret, between spaces
+
+// A note is one packet on a connection of its own. It has the secret and these texts, each with a zero behind it.
+// The launcher closes the connection when it has done what the note asks for.
+enum NoteField {
+  NOTE_SECRET,
+  NOTE_LIBRARY,  // the file that has this copy of SQLite
+  NOTE_VERSION,  // as sqlite3_libversion_number(); 0: unknown
+  NOTE_PROBLEM,  // why the copy is not reached, and the remedy; or empty
+  NOTE_PATH,     // the database that it opens; empty: the copy was just found
+  NOTE_FIELDS,
+};
+#define NOTE_SIZE_MAX 12288
+
+#ifndef __cplusplus
+// Takes over the settings, early: php-fpm and others clear their environment. False: there are none, or this process is `hiqlite` itself.
+// Once, before the other functions.
+int read_settings(void);
+const char* setting_sql(void);
+const char* extension_path(void);
+int is_check(void);
+// By the name of the file, so it may say yes too often. `path` is absolute.
+int may_be_mapped(const char* path);
+
+// Sends a note, unless this process has sent the same one lately. It waits for the launcher where that must act before the open: to import
+// a plain file, or to give its node to the user of this process.
+void tell_launcher(const char* library, int version, const char* problem, const char* path);
+// FNV-1a. Never 0.
+unsigned long long hash_text(unsigned long long seed, const char* text);
+#endif

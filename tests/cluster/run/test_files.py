@@ -1,0 +1,161 @@
+"""What programs do with their files under `hiqlite run`: a database for each user, templates, backups by file copy, and pools before a fork."""
+import os
+import shutil
+
+from launching import PYTHON, Machine, ask, finish
+
+# isort: split
+from harness import STEADY, Cluster, main, wait_until
+
+PRELUDE = """
+import contextlib, os, shutil, signal, sqlite3, sys
+def sql(path, text):
+    os.makedirs(os.path.dirname(path) or ".", exist_ok=True)
+    with contextlib.closing(sqlite3.connect(path, isolation_level=None, timeout=60)) as db:
+        return [row for statement in text.split(";") for row in db.execute(statement)]
+"""
+USERS = "users/*/db.sqlite"
+NAMES = ["ann", "bob@example.org", "Zoë Ø", "a--b", "-", "a_2Db", "it's [x]?"]
+TEMPLATE = PRELUDE + """
+if not os.path.exists(sys.argv[1]):
+    shutil.copyfile("template.db", sys.argv[1])
+sql(sys.argv[1], "INSERT INTO t VALUES ('new')")
+"""
+
+
+def python(machine, program, *words, **how):
+    return machine.run(PYTHON, "-c", PRELUDE + program, *words, **how)
+
+
+def databases(machine):
+    return machine.hiqlite("exec", "SELECT name FROM hql_databases").stdout
+
+
+def database_for_each_user(workspace):
+    cluster = Cluster(workspace, 2, STEADY).start().wait_healthy()
+    with Machine(workspace, "one", cluster.servers[0]) as one, Machine(workspace, "two", cluster.servers[1]) as two:
+        os.makedirs(one.path("users/old"))
+        one.call("sqlite3", "users/old/db.sqlite", "CREATE TABLE t AS SELECT 'old' AS x")
+        assert "users/old/db.sqlite exists and is not replicated" in one.run("true", db=USERS, code=1).stderr
+        idle = two.start("cat", db=USERS)
+        assert ask(idle, "ready") == "ready"
+        python(one, "for name in sys.argv[1:]: sql(f'users/{name}/db.sqlite', f'CREATE TABLE t AS SELECT {len(name)} AS x')", *NAMES,
+               db=USERS, options=["--import"])
+        wait_until(lambda: all(os.path.exists(two.path(f"users/{name}/db.sqlite")) for name in [*NAMES, "old"]), "the placeholders on the other node")
+        assert "users--ann--db.sqlite" in databases(two) and sorted(os.listdir(two.path("users"))) == sorted([*NAMES, "old"])
+        read = "print([sql(f'users/{name}/db.sqlite', 'SELECT x FROM t')[0][0] for name in sys.argv[1:]])"
+        assert python(two, read, *NAMES, "old", db=USERS).stdout == f"{[*map(len, NAMES), 'old']}\n"
+
+        said = python(one, "sql('users/ann/cache.sqlite', 'CREATE TABLE t(x)'); sql('users/' + 'x' * 60 + '/db.sqlite', 'SELECT 1')", db=USERS, code=1).stderr
+        assert "cache.sqlite was opened as a plain file" in said and "is longer than 64 bytes" in said, said
+        assert not os.listdir(one.path("users/" + "x" * 60))
+        drop = "sql('users/ann/db.sqlite', 'SELECT 1'); sql(':memory:', \"SELECT hql_drop_database('users--ann--db.sqlite')\"); shutil.rmtree('users/ann')"
+        python(one, drop, db=USERS)
+        wait_until(lambda: not os.path.exists(two.path("users/ann/db.sqlite")), "the placeholder to go")
+        assert "still uses" in two.hiqlite("leave", "--db", USERS, code=1).stderr
+        assert finish(idle) == 0
+
+        python(one, "sql('users/late/db.sqlite', 'CREATE TABLE t AS SELECT 4 AS x')", db=USERS)
+        two.hiqlite("leave", "--db", USERS)
+        assert two.call(PYTHON, "-c", PRELUDE + read, *NAMES[1:], "late").stdout == f"{[*map(len, NAMES[1:]), 4]}\n"
+
+
+def folder_with_other_files(workspace):
+    with Machine(workspace) as machine:
+        os.mkdir(machine.path("data"))
+        for name, size in ("empty.lock", 0), ("picture.png", 4096), ("notes.txt", 997):
+            machine.write("data/" + name, "x" * size)
+        program = "for path in 'data/main.db', 'data/other': sql(path, 'CREATE TABLE t(x); INSERT INTO t VALUES (1)')"
+        python(machine, program, db="data", options=["--db", "data/main.db"])
+        assert sorted(name for name in os.listdir(machine.path("hiqlite-data/db")) if name.endswith(("main.db", "other"))) == ["data--other", "main.db"]
+        both = {"db": "data/", "options": ["--db", "data/main.db"]}
+        said = python(machine, "shutil.copy('data/other', 'data/clone'); sql('data/clone', 'SELECT 1'); signal.pause()", **both, code=1).stderr
+        assert "data/clone is a copy of the placeholder" in said, said
+        os.remove(machine.path("data/clone"))
+        assert "data/other was deleted" in python(machine, "os.remove('data/other')", **both, code=1).stderr
+        assert [len(machine.text("data/" + name)) for name in ("empty.lock", "picture.png", "notes.txt")] == [0, 4096, 997]
+        assert "is a file of the node" in machine.run("true", db="hiqlite-data/*/*.db=x", code=1).stderr
+
+
+def template_on_all_nodes_at_once(workspace):
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
+    machines = [Machine(workspace, f"machine{server.node_id}", server) for server in cluster.servers]
+    with machines[0] as one, machines[1] as two, machines[2] as three:
+        one.call("sqlite3", "template.db", "CREATE TABLE t AS SELECT 'template' AS x")
+        for other in two, three:
+            shutil.copy(one.path("template.db"), other.folder)
+        program = TEMPLATE.replace("\nsql(sys", "\nprint(input(), flush=True); input()\nsql(sys")
+        launchers = [each.start(PYTHON, "-c", program, "app.db", options=["--import"]) for each in machines]
+        assert [ask(launcher, "copied") for launcher in launchers] == ["copied"] * 3
+        for launcher in launchers:
+            launcher.stdin.write("\n")
+            launcher.stdin.flush()
+        assert [finish(launcher) for launcher in launchers] == [0, 0, 0]
+        assert three.sql("SELECT x FROM t") == ["template", "new", "new", "new"] and all(each.is_placeholder() for each in machines)
+
+
+def templates(workspace):
+    with Machine(workspace) as machine:
+        machine.call("sqlite3", "template.db", "CREATE TABLE t AS SELECT 'template' AS x")
+        assert "adopt it with --import" in machine.run(PYTHON, "-c", TEMPLATE, "no.db", db="no.db", code=1).stderr
+        machine.run(PYTHON, "-c", TEMPLATE, "one.db", db="one.db", options=["--import", "--singleton", "job"])
+        machine.run("sqlite3", "init.db", "INSERT INTO t VALUES ('program')", db="init.db",
+                    options=["--import", "--init", "cp template.db init.db; sqlite3 init.db \"INSERT INTO t VALUES ('init')\""])
+        machine.run("cp", "template.db", "unopened.db", db="unopened.db", options=["--import"])
+        machine.run(PYTHON, "-c", TEMPLATE, "data/ann.db", db="data/*.db", options=["--import"])
+        assert [machine.sql("SELECT group_concat(x) FROM t", db=db)[0] for db in ("one.db", "init.db", "unopened.db", "data/ann.db=data--ann.db")] == [
+            "template,new", "template,init,program", "template", "template,new"]
+        # A reset to the template would hide the data.
+        assert "--replace" in machine.run("cp", "template.db", "one.db", db="one.db", options=["--import"], code=1).stderr
+
+
+def backups_by_file_copy(workspace):
+    use = "sql('app.db', 'SELECT * FROM t'); "
+    with Machine(workspace) as machine:
+        os.mkdir(machine.path("backups"))
+        machine.sql("CREATE TABLE t(x); INSERT INTO t VALUES (1)")
+        for words in ["cp", "app.db", "backups"], ["tar", "czf", "backups/all.tgz", "app.db"], [PYTHON, "-c", PRELUDE + use + "shutil.copy('app.db', 'b')"]:
+            assert "hiqlite export --db app.db" in machine.run(*words, code=1).stderr, words
+        # A read of the header looks the same as these.
+        for words in [PYTHON, "-c", PRELUDE + "shutil.copy('app.db', 'backups'); " + use], ["sh", "-c", "cp app.db backups; sqlite3 app.db .tables"]:
+            assert "is no backup" in machine.run(*words).stderr, words
+        assert "is no backup" in machine.run("true", options=["--init", "cp app.db before.db"]).stderr
+
+        for restore in ("shutil.copy('backups/app.db', 'app.db')", "shutil.copy('backups/app.db', 'backups/b'); os.replace('backups/b', 'app.db')",
+                        "os.remove('app.db')", "os.rename('app.db', 'backups/old')", "open('app.db', 'w').close()"):
+            said = python(machine, f"{use}{restore}; {use}", code=1).stderr
+            assert "was deleted" in said and "is unchanged" in said and machine.is_placeholder(), (restore, said)
+        python(machine, "os.utime('app.db'); os.chmod('app.db', 0o600); " + use)
+        python(machine, "sql('app.db', \"VACUUM INTO 'real.db'; DELETE FROM t\"); sqlite3.connect('real.db').backup(sqlite3.connect('app.db'))")
+        assert machine.sql("SELECT * FROM t") == ["1"]
+
+
+def pool_before_a_fork(workspace):
+    """Each row has the number of rows before it, so a stale page in any process would repeat a number."""
+    program = """
+unread, db = (sqlite3.connect("app.db", isolation_level=None, timeout=60) for _ in range(2))
+db.executescript("PRAGMA journal_mode = WAL; PRAGMA mmap_size = 1000000; CREATE TABLE t(x); CREATE TEMP TABLE mine(x); SELECT * FROM t")
+later = sqlite3.connect("app.db", isolation_level=None, timeout=60)
+
+def work(depth):
+    for each in db, unread, later:
+        each.executescript("BEGIN IMMEDIATE; INSERT INTO t SELECT count(*) FROM t; COMMIT")
+    db.execute("SELECT * FROM mine").fetchall()
+    pids = [os.fork() or work(depth - 1) or os._exit(0) for _ in range(depth)]
+    assert [os.waitpid(pid, 0)[1] for pid in pids] == [0] * depth
+
+for pid in [os.fork() or work(2) or sys.exit(0) for _ in range(3)]:
+    assert os.waitpid(pid, 0)[1] == 0
+work(0)
+print(db.execute("SELECT count(*), count(DISTINCT x) FROM t").fetchall(), db.execute("PRAGMA integrity_check").fetchall())
+"""
+    server = Cluster(workspace, 3, STEADY).start().wait_healthy().followers()[0]
+    with Machine(workspace, server=server) as machine:
+        assert python(machine, program).stdout == "[(48, 48)] [('ok',)]\n"
+        busy = "db = sqlite3.connect('app.db'); rows = db.execute('SELECT * FROM t'); sys.exit(os.wait()[1] >> 8 if os.fork() else db.execute('DELETE FROM t'))"
+        assert "end them before the fork" in python(machine, busy, code=1).stderr
+        assert machine.sql("SELECT count(*) FROM t") == ["48"]
+
+
+if __name__ == "__main__":
+    main(database_for_each_user, folder_with_other_files, template_on_all_nodes_at_once, templates, backups_by_file_copy, pool_before_a_fork)

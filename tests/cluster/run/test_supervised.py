@@ -1,0 +1,92 @@
+"""`hiqlite run` under a supervisor: what systemd passes to a service, and the users and capabilities of a container. libsystemd is the judge."""
+import ctypes.util
+import os
+import shutil
+import socket
+import struct
+import subprocess
+
+from launching import HIQLITE, PYTHON, Machine
+
+# isort: split
+from harness import PATIENCE, host_environment, main, read_plain
+from skips import skip
+
+NOBODY = 65534
+AS_NOBODY = f"setpriv --reuid={NOBODY} --regid={NOBODY} --clear-groups"
+SERVICE = """
+import ctypes, os, socket
+systemd = ctypes.CDLL("libsystemd.so.0")
+print(systemd.sd_watchdog_enabled(0, None), systemd.sd_listen_fds(0), "LISTEN_PIDFDID" in os.environ, os.environ["SYSTEMD_EXEC_PID"] == str(os.getpid()))
+socket.socket(fileno=3).accept()[0].sendall(b"hello")
+systemd.sd_notify(0, b"WATCHDOG=1")
+"""
+MANAGER = 'export WATCHDOG_PID=$$ LISTEN_PID=$$ SYSTEMD_EXEC_PID=$$; exec "$@" 3<&0 </dev/null'
+
+
+def watchdog_and_socket_activation(workspace):
+    if not ctypes.util.find_library("systemd"):
+        skip("libsystemd is missing", "libsystemd")
+    with Machine(workspace) as machine, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager, socket.create_server(("127.0.0.1", 0)) as listener:
+        manager.bind(machine.path("notify"))
+        manager.settimeout(PATIENCE)
+        environment = host_environment(NOTIFY_SOCKET=machine.path("notify"), WATCHDOG_USEC="60000000", LISTEN_FDS="1", LISTEN_PIDFDID="1")
+        for options in [], ["--singleton", "job"]:
+            with socket.create_connection(listener.getsockname(), PATIENCE) as client:
+                done = subprocess.run(["sh", "-c", MANAGER, "sh", HIQLITE, "run", "--db", "app.db", *options, "--", PYTHON, "-c", SERVICE], check=True,
+                                      cwd=machine.folder, env=environment, stdin=listener, stdout=subprocess.PIPE, text=True, timeout=PATIENCE)
+                assert done.stdout == "1 1 False True\n" and client.recv(9) == b"hello", done
+            assert manager.recv(99) == b"WATCHDOG=1"  # and nothing from the node
+
+
+def image(workspace):
+    """A machine whose `hiqlite` every user can run."""
+    if os.geteuid() != 0:
+        skip("only root can change to another user")
+    os.chmod(workspace.path, 0o755)
+    machine = Machine(workspace)
+    os.chmod(machine.folder, 0o755)
+    for name in "bin/hiqlite", "lib/libhiqlite.so", "lib/libhiqlite-core.so", "lib/libhiqlite-preload.so":
+        os.makedirs(machine.path(os.path.dirname(name)), 0o755, exist_ok=True)
+        shutil.copy(os.path.join(os.path.dirname(HIQLITE), "..", name), machine.path(name))
+    machine.call("chmod", "-R", "a+rX", ".")
+    return machine
+
+
+def entry_point_changes_its_user(workspace):
+    write = "sqlite3 data/app.db 'CREATE TABLE IF NOT EXISTS t(x); INSERT INTO t VALUES (1)'"
+    with image(workspace) as machine:
+        def run(script, data_dir, *options, code=0):
+            return machine.call("bin/hiqlite", "run", "--data-dir", data_dir, "--db", "data/app.db", *options, "--", "sh", "-ec", script, code=code)
+
+        # The node's directory is beside the program's, inside it, or the same.
+        for data_dir, options in ("node", []), ("data/node", ["--singleton", "job", "--lease-ms", "20000"]), ("data", []):
+            machine.call("rm", "-rf", "data", "node")
+            os.mkdir(machine.path("data"))
+            os.chmod(machine.path("data"), 0o755)
+            entry = f"{write}; chown -R {NOBODY}:{NOBODY} data; exec {AS_NOBODY} {write}"
+            assert "restarting the node as that user" in run(entry, data_dir, *options).stderr
+            assert run(entry, data_dir, *options).stderr == ""
+            assert not machine.call("find", data_dir, "-user", "root").stdout
+            assert read_plain(machine.path(f"{data_dir}/db/app.db"), "SELECT count(*) FROM t") == ["4"]
+
+        machine.call("rm", "-rf", "data")
+        said = run(f"chmod 755 data; exec {AS_NOBODY} {write}", "private", code=1).stderr
+        assert "who may not write to" in said and os.stat(machine.path("private")).st_uid == 0, said
+
+
+def file_capabilities(workspace):
+    with image(workspace) as machine:
+        os.chown(machine.folder, NOBODY, NOBODY)
+        shutil.copy(shutil.which("sqlite3"), machine.path("program"))
+        bind_service = struct.pack("<5I", 0x02000001, 1 << 10, 0, 0, 0)
+        os.setxattr(machine.path("program"), "security.capability", bind_service)
+        words = ["bin/hiqlite", "run", "--db", "app.db", "--", "./program", "app.db", "CREATE TABLE t(x)"]
+        assert "setcap -r" in machine.call(*AS_NOBODY.split(), *words, code=1).stderr and not os.path.exists(machine.path("app.db"))
+        os.removexattr(machine.path("program"), "security.capability")
+        machine.call(*AS_NOBODY.split(), "--inh-caps=+net_bind_service", "--ambient-caps=+net_bind_service", *words)  # the remedy
+        assert machine.is_placeholder()
+
+
+if __name__ == "__main__":
+    main(watchdog_and_socket_activation, entry_point_changes_its_user, file_capabilities)
