@@ -1,15 +1,21 @@
 #!/usr/bin/python3 -B
 """What `hiqlite run` costs: at a program's start, for each statement, and for an unmodified Django project beside plain SQLite and PostgreSQL.
+Also how long --singleton takes to fail over.
 
 Prints a Markdown table for each part, and its progress on standard error. The contenders take turns, and figures are medians. No delay is added
 between the nodes. Plain SQLite is in WAL mode, and syncs each commit. PostgreSQL and Django are installed if they are missing.
 """
 import argparse
 import contextlib
+import os
+import random
+import signal
 import statistics
+import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterable, Sequence
+from pathlib import Path
 
 import latency_django
 from latency_django import sqlite_site
@@ -20,9 +26,19 @@ from latency_ours import Ours
 from latency_postgres import Postgres
 from latency_rows import INSERT, READ, ROWS
 from latency_table import OURS, errors, latencies, rate
-from loopback import Failed, parser_with_build, run, run_main, scratch
+from loopback import Failed, parser_with_build, run, run_main, scratch, start
 
 READ_ONE_ROW = "import sqlite3, sys; (n,) = sqlite3.connect(sys.argv[1]).execute('SELECT n FROM account WHERE id = 1').fetchone()"
+# Not position-independent, so its table of routines is somewhere among 100 MB of constants, as in Bun.
+LARGE_PROGRAM = r"""
+#include <sqlite3.h>
+__asm__(".section .rodata; .incbin \"ballast\"; .text");
+int main(int count, char** words) {
+  sqlite3* db;
+  return sqlite3_open(words[1], &db) || sqlite3_exec(db, "SELECT n FROM account WHERE id = 1", 0, 0, 0) || sqlite3_close(db);
+}
+"""
+CHILDREN = ["/bin/sh", "-c", "for n in $(seq 100); do /bin/true; done"]
 LEVELS = ("local", "current", "linearizable")
 STATEMENTS = {"point `SELECT`": READ, "`INSERT`": INSERT}
 TURNS_PER_ROUND = 5  # of each statement: short turns spread the machine's noise over all contenders
@@ -54,13 +70,22 @@ def elapsed_ms(words: Sequence[object]) -> float:
     return (time.perf_counter() - begin) * 1000
 
 
+def build_large_program(folder: Path) -> Path:
+    (folder / "ballast").write_bytes(os.urandom(100 << 20))
+    (folder / "large.c").write_text(LARGE_PROGRAM)
+    run("cc", "-s", "-no-pie", "large.c", "-l:libsqlite3.a", "-lm", "-o", "large", cwd=folder)
+    return folder / "large"
+
+
 def measure_starts(stack: contextlib.ExitStack, ours: Ours, options: argparse.Namespace) -> str:
     """From the start of a process to its end, so the launcher's exit counts too."""
-    plain, lines = plain_file(ours.folder), []
+    plain, large, lines = plain_file(ours.folder), build_large_program(ours.folder), []
     for place, nodes, node in places(ours):
         programs: dict[str, tuple[list[object], list[object]]] = {
             "`/bin/true`": (["/bin/true"], ["/bin/true"]),
             "Python reads one row": ([PYTHON, "-c", READ_ONE_ROW, plain], [PYTHON, "-c", READ_ONE_ROW, nodes.mapped_path(node)]),
+            "a stripped program of 100 MB reads one row": ([large, plain], [large, nodes.mapped_path(node)]),
+            "a shell starts 100 children without SQLite": ([*CHILDREN], [*CHILDREN]),
         }
         for title, (alone, launched) in programs.items():
             pairs = [(elapsed_ms(alone), elapsed_ms([*nodes.launcher(node), *launched])) for _ in range(options.starts)]
@@ -93,6 +118,39 @@ def measure_statements(stack: contextlib.ExitStack, ours: Ours, options: argpars
             alone, loaded, launched = (statistics.median(times_us[client]) for client in (plain, *pair))
             lines.append([f"{title}, {name}", f"{alone:,.1f}", f"{loaded:,.1f}", f"{launched:,.1f}", f"{launched / loaded:.2f}"])
     return table(["statement from Python", "plain SQLite (µs)", "loads the extension (µs)", "`hiqlite run` (µs)", "ratio of the last two"], lines)
+
+
+def fail_over_ms(nodes: Nodes, lost: int) -> float:
+    """The node falls silent and its launcher dies, as with their machine. The time ends when the next program has committed a row."""
+    program = [PYTHON, "-c", "import sqlite3, sys; db = sqlite3.connect(sys.argv[1], isolation_level=None, timeout=60); "
+               "db.execute('UPDATE account SET n = n + 1 WHERE id = 1'); print(flush=True); input()"]
+    with contextlib.ExitStack() as stack:
+        def launch(node: int) -> "subprocess.Popen[str]":
+            return start(stack, *nodes.launcher(node, "--singleton", "job"), *program, nodes.mapped_path(node),
+                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+
+        holder = launch(lost)
+        assert holder.stdout and holder.stdout.readline()
+        standby = launch(lost % 3 + 1)
+        time.sleep(1 + random.random())  # tidy: allow(sleep) the loss comes at any moment between two renewals
+        nodes.servers[lost].send_signal(signal.SIGSTOP)
+        stack.callback(nodes.servers[lost].send_signal, signal.SIGCONT)
+        holder.kill()
+        begin = time.perf_counter()
+        assert standby.stdout and standby.stdout.readline()
+        return (time.perf_counter() - begin) * 1000
+
+
+def measure_singleton(stack: contextlib.ExitStack, ours: Ours, options: argparse.Namespace) -> str:
+    nodes, lines = ours.cluster, []
+    for title, step in ("a follower", 1), ("the leader", 0):
+        times = []
+        for number in range(1, options.rounds * 3 + 1):
+            nodes.settle()
+            times.append(fail_over_ms(nodes, (nodes.leader() + step - 1) % 3 + 1))
+            print(f"  round {number}  {title:12}{times[-1]:7,.0f} ms", file=sys.stderr)
+        lines.append([title, f"{statistics.median(times):,.0f}", f"{max(times):,.0f}"])
+    return table(["the lost machine of `--singleton` is", "median (ms)", "worst (ms)"], lines)
 
 
 def check_purchases(name: str, nodes: Nodes, results: Sequence[Result]) -> None:
@@ -133,7 +191,7 @@ def django_cells(rounds: list[Result]) -> list[str]:
     return [f"{rate(rounds):,.0f}", latencies(rounds), f"{errors(rounds).total():,}"]
 
 
-PARTS = {"start": measure_starts, "statement": measure_statements, "django": measure_django}
+PARTS = {"start": measure_starts, "statement": measure_statements, "singleton": measure_singleton, "django": measure_django}
 
 
 def main() -> None:

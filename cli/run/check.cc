@@ -44,7 +44,7 @@ void add_notes(ProgramNotes& notes, Findings& findings) {
   for (std::vector<Note> taken; !(taken = notes.take()).empty();)
     for (const Note& note : taken) {
       Finding& finding = findings[note.library];
-      finding.version = note.version;
+      finding.version = std::max(finding.version, note.version);
       if (!note.problem.empty()) finding.problem = note.problem;
       if (!note.path.empty() && finding.databases.insert(note.path).second && finding.databases.size() <= kListedMax)
         say("the program opens " + note.path);
@@ -117,7 +117,8 @@ std::string objection(const Findings& findings, const std::vector<MappedPath>& p
   for (const auto& [file, finding] : findings) {
     if (!finding.problem.empty() &&
         (finding.is_executable ? paths.empty() || !is_opened(paths) : opens(finding, paths)))
-      return file + " is out of reach";
+      return file + " is out of reach" +
+             (paths.empty() && findings.size() > 1 ? "; with --db, only the files that you name count" : "");
     for (const std::string& path : finding.databases)
       if (const auto named = file_at(paths, path); !named) return named.error().message;
   }
@@ -143,7 +144,8 @@ int report_findings(const Findings& findings, const std::vector<MappedPath>& pat
 
 }  // namespace
 
-int check_program(const Parsed& parsed, const std::vector<MappedPath>& paths) {
+int check_program(const Parsed& parsed, const std::vector<MappedPath>& paths,
+                  const std::vector<vfs::Mapping>& mappings) {
   Findings findings;
   if (add_executable(executable_of(parsed.words[0]), findings)) return report_findings(findings, paths);
   Preloading preloading;
@@ -154,7 +156,7 @@ int check_program(const Parsed& parsed, const std::vector<MappedPath>& paths) {
   say("the program runs on its plain files, as without the launcher" + (unused.empty() ? "" : "; not used:" + unused));
   const Descriptor signals(take_over_signals());
   ProgramNotes notes;
-  const auto child = start_child(Role::kProgram, parsed.words, preloading.environment({}, {}, notes.address()));
+  const auto child = start_child(Role::kProgram, parsed.words, preloading.environment({}, mappings, notes.address()));
   if (!child) return ending_of(child.error()).code;
   const Ending ended = observe(*child, signals.get(), notes, findings);
   if (ended.code != 0 && ended.signal != SIGINT && ended.signal != SIGTERM)

@@ -4,10 +4,12 @@
 #include <vector>
 
 #include "cli/run/mapped_path.h"
+#include "vfs/mapped/mappings.h"
 
 namespace cli {
 
 // Returns the exit code: 0 if the launcher can replicate `paths`; without paths, every database that the program has opened.
-int check_program(const Parsed& parsed, const std::vector<MappedPath>& paths);
+int check_program(const Parsed& parsed, const std::vector<MappedPath>& paths,
+                  const std::vector<vfs::Mapping>& mappings);
 
 }  // namespace cli

@@ -59,13 +59,14 @@ base::Status Preloading::find_library() {
 
 std::vector<std::string> Preloading::environment(const std::string& data_dir, const std::vector<vfs::Mapping>& mappings,
                                                  const std::string& launcher) const {
+  const bool is_check = data_dir.empty();
   std::string sql = "SELECT ";
-  if (!mappings.empty()) sql += "hql_remote(" + sql_text("unix:" + data_dir) + ", '{\"lazy\":true}'), ";
+  if (!is_check) sql += "hql_remote(" + sql_text("unix:" + data_dir) + ", '{\"lazy\":true}'), ";
   sql += "hql_default_vfs(1";
-  std::string files = mappings.empty() ? "" : "/";
+  std::string files = is_check ? "check/" : "/";
   std::string patterns;
   for (const vfs::Mapping& mapping : mappings) {
-    sql += ", " + sql_text(vfs::uri_of(mapping));
+    if (!is_check) sql += ", " + sql_text(vfs::uri_of(mapping));
     const MappedPath mapped{.path = mapping.path, .pattern = mapping.pattern};
     if (mapped.is_pattern())
       patterns += mapped.shell_pattern() + "\n";
@@ -79,7 +80,7 @@ std::vector<std::string> Preloading::environment(const std::string& data_dir, co
   set_variable(environment, HQL_RUN_FILES, files);
   set_variable(environment, HQL_RUN_PATTERNS, patterns);
   set_variable(environment, HQL_RUN_LAUNCHER, launcher);
-  if (mappings.empty()) set_variable(environment, "HQL_LOG_LEVEL", "error");  // no warning for each plain file
+  if (is_check) set_variable(environment, "HQL_LOG_LEVEL", "error");  // no warning for each plain file
   return environment;
 }
 

@@ -19,7 +19,7 @@ class Preloading {
   // kNotFound: the library is not installed. kIo.
   base::Status find_library();
   // This process's environment, and what the library needs. It is valid while this object exists.
-  // Without mappings it is for --check: every file stays plain. `launcher`: ProgramNotes::address().
+  // Without `data_dir` it is for --check: every file stays plain. `launcher`: ProgramNotes::address().
   [[nodiscard]] std::vector<std::string> environment(const std::string& data_dir,
                                                      const std::vector<vfs::Mapping>& mappings,
                                                      const std::string& launcher) const;

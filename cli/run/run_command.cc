@@ -262,7 +262,7 @@ int run_run(const Parsed& parsed) {
   const auto mappings = paths ? mappings_of(parsed, *paths) : paths.error();
   if (!mappings) return usage_error(*parsed.command, mappings.error().message);
   if (const std::string wrong = wrong_usage(parsed); !wrong.empty()) return usage_error(*parsed.command, wrong);
-  if (parsed.has("check")) return check_program(parsed, *paths);
+  if (parsed.has("check")) return check_program(parsed, *paths, *mappings);
   const auto ending = launch(parsed, *paths, *mappings);
   return ending ? end_like(*ending) : report(ending.error());
 }

@@ -15,7 +15,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define TOLD_MAX 256
+#define TOLD_MAX 509       // a prime
+#define WARNINGS_MAX 100   // a program may create a new file for every request
 #define PAGE_SIZE_MIN 512  // the size of a SQLite file is a multiple; that of a placeholder is not
 
 static char* sql;
@@ -25,6 +26,8 @@ static char extension[PATH_MAX + sizeof "libhiqlite.so"];
 static struct sockaddr_un launcher = {.sun_family = AF_UNIX};
 static char secret[64];
 static int launcher_is_root;
+static int is_quiet;
+static atomic_int warnings;
 static atomic_ullong told[TOLD_MAX];
 
 int read_settings(void) {
@@ -39,6 +42,8 @@ int read_settings(void) {
   memcpy(strrchr(extension, '/') + 1, "libhiqlite.so", sizeof "libhiqlite.so");
   if (given_launcher != NULL && sscanf(given_launcher, "%*s %63s %63s", launcher.sun_path + 1, secret) == 2)
     launcher_is_root = given_launcher[0] == '0';
+  const char* const level = secure_getenv("HQL_LOG_LEVEL");
+  is_quiet = level != NULL && (strcmp(level, "error") == 0 || strcmp(level, "off") == 0);
   sql = strdup(given_sql);
   files = strdup(given_files);
   patterns = strdup(given_patterns != NULL ? given_patterns : "");
@@ -48,7 +53,8 @@ int read_settings(void) {
 
 const char* setting_sql(void) { return sql; }
 const char* extension_path(void) { return extension; }
-int is_check(void) { return files[0] == '\0'; }
+int is_check(void) { return files[0] != '/'; }
+int has_mappings(void) { return strcmp(files, "check/") != 0 || patterns[0] != '\0'; }
 
 int may_be_mapped(const char* path) {
   const char* const slash = strrchr(path, '/');
@@ -56,13 +62,28 @@ int may_be_mapped(const char* path) {
   snprintf(between, sizeof between, "/%s/", slash != NULL ? slash + 1 : path);
   if (strstr(files, between) != NULL) return 1;
   for (const char* pattern = patterns; *pattern != '\0'; pattern += strlen(pattern) + 1)
-    if (fnmatch(pattern, path, FNM_PATHNAME) == 0) return 1;
+    if (fnmatch(pattern, path, FNM_PATHNAME) == 0) return 1;  // tidy: allow(locale) it has only * and escapes
   return 0;
 }
 
 unsigned long long hash_text(unsigned long long seed, const char* text) {
   for (; *text != '\0'; ++text) seed = (seed ^ (unsigned char)*text) * 0x100000001b3ULL;
   return seed | 1;
+}
+
+static atomic_ullong* slot_of(unsigned long long key) { return &told[key % TOLD_MAX]; }
+
+// With vfs=unix the program says that it means a plain file. Deno has files of its own in ~/.cache.
+void warn_of_plain_file(const char* filename) {
+  for (const char* key = filename + strlen(filename) + 1; *key != '\0'; key += strlen(key) + 1, key += strlen(key) + 1)
+    if (strcmp(key, "vfs") == 0) return;
+  const unsigned long long key = hash_text(0, filename);
+  if (is_quiet || strstr(filename, "/.cache/") != NULL || atomic_exchange(slot_of(key), key) == key ||
+      atomic_fetch_add(&warnings, 1) >= WARNINGS_MAX)
+    return;
+  dprintf(STDERR_FILENO,
+          "hiqlite: %s was opened as a plain file, which is not replicated; `hiqlite run --db %s` replicates it\n",
+          filename, filename);
 }
 
 static int is_plain_file(const char* path) {
@@ -89,7 +110,7 @@ void tell_launcher(const char* library, int version, const char* problem, const 
   const int errno_before = errno;
   const uid_t user = geteuid();
   const unsigned long long key = hash_text(hash_text(hash_text(2ULL * user + 1, library), problem), path);
-  atomic_ullong* const slot = &told[(key >> 32) % TOLD_MAX];
+  atomic_ullong* const slot = slot_of(key);
   const int is_new = atomic_load(slot) != key;
   const int waits = !is_check() && (is_plain_file(path) || (is_new && launcher_is_root && user != 0));
   char number[16];

@@ -2,8 +2,9 @@
 // Any thread.
 #pragma once
 
-#define HQL_RUN_SQL "HIQLITE_RUN_SQL"            // runs when the extension is loaded
-#define HQL_RUN_FILES "HIQLITE_RUN_FILES"        // the names of the mapped files, each between slashes; empty: --check
+#define HQL_RUN_SQL "HIQLITE_RUN_SQL"  // runs when the extension is loaded
+#define HQL_RUN_FILES \
+  "HIQLITE_RUN_FILES"  // the names of the mapped files, each between slashes; for --check, behind "check"
 #define HQL_RUN_PATTERNS "HIQLITE_RUN_PATTERNS"  // the mapped patterns for fnmatch(), each with a newline behind it
 #define HQL_RUN_LAUNCHER \
   "HIQLITE_RUN_LAUNCHER"  // the launcher's user id, its abstract socket and a secret, between spaces
@@ -27,12 +28,15 @@ int read_settings(void);
 const char* setting_sql(void);
 const char* extension_path(void);
 int is_check(void);
+int has_mappings(void);  // only --check may have none
 // By the name of the file, so it may say yes too often. `path` is absolute.
 int may_be_mapped(const char* path);
 
 // Sends a note, unless this process has sent the same one lately. It waits for the launcher where that must act before the open: to import
 // a plain file, or to give its node to the user of this process.
 void tell_launcher(const char* library, int version, const char* problem, const char* path);
+// Says once that this database is not replicated. `filename`: as xOpen gets it, with its URI parameters behind it.
+void warn_of_plain_file(const char* filename);
 // FNV-1a. Never 0.
 unsigned long long hash_text(unsigned long long seed, const char* text);
 #endif

@@ -70,6 +70,13 @@ static int find_exported(const struct Copy* copy, const char* name, void* functi
   return is_code(&copy->image, (uintptr_t)address);
 }
 
+static int exports_names(const struct Copy* copy) {
+  void* function;
+  const int is_exported = find_exported(copy, "sqlite3_vfs_find", &function);
+  dlerror();
+  return is_exported;
+}
+
 // The text of a problem, or null. Exported names come first: they also serve a processor whose code the finder cannot read.
 static const char* find_routines(struct Copy* copy, struct Routines* routines) {
   const int is_exported = find_exported(copy, "sqlite3_libversion_number", &routines->libversion_number) &&
@@ -162,15 +169,22 @@ static void load_once(struct Copy* copy) {
   pthread_mutex_unlock(&load_mutex);
 }
 
+// Only one copy of a process can have the extension. So a copy waits for a mapped file, unless it is a shared library and alone.
+static int wants_extension(const struct Copy* copy, int is_mapped) {
+  return is_mapped || !has_mappings() || (atomic_load(&copy_count) == 1 && exports_names(copy));
+}
+
 // SQLite calls it first, for every database that has a file.
 static int x_full_pathname(sqlite3_vfs* self, const char* name, int size, char* out) {
   struct Copy* const copy = copy_of(self);
-  if (!atomic_load(&copy->tried) && !is_loading) load_once(copy);
-  sqlite3_vfs* const target = target_of(self);
   const char* const path = (copy->lower.xFullPathname(&copy->lower, name, size, out) & 0xff) == SQLITE_OK ? out : name;
   const int is_mapped = may_be_mapped(path) || may_be_mapped(name);
-  if (is_mapped || is_check()) tell_launcher(copy->library, copy->version, copy->problem, path);
-  if (target != &copy->lower || !is_mapped) return target->xFullPathname(target, name, size, out);
+  if (!atomic_load(&copy->tried) && !is_loading && wants_extension(copy, is_mapped)) load_once(copy);
+  const int tried = atomic_load(&copy->tried);
+  sqlite3_vfs* const target = target_of(self);
+  if (is_mapped || is_check())
+    tell_launcher(copy->library, tried ? copy->version : 0, tried ? copy->problem : "", path);
+  if (target != &copy->lower || !is_mapped || is_check()) return target->xFullPathname(target, name, size, out);
   if (!atomic_exchange(&copy->has_complained, 1))
     dprintf(STDERR_FILENO, "hiqlite run: the SQLite in %s (pid %d) cannot open the replicated database %s: %s\n",
             copy->library, (int)getpid(), path, copy->problem);
@@ -179,6 +193,9 @@ static int x_full_pathname(sqlite3_vfs* self, const char* name, int size, char* 
 
 static int x_open(sqlite3_vfs* self, const char* name, sqlite3_file* file, int flags, int* out_flags) {
   sqlite3_vfs* const target = target_of(self);
+  const int writes_database = (flags & SQLITE_OPEN_MAIN_DB) != 0 && (flags & SQLITE_OPEN_READWRITE) != 0;
+  if (writes_database && name != NULL && target == &copy_of(self)->lower)
+    warn_of_plain_file(name);  // else the extension does
   return target->xOpen(target, name, file, flags, out_flags);
 }
 static int x_delete(sqlite3_vfs* self, const char* path, int sync_dir) {

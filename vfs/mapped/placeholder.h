@@ -43,8 +43,8 @@ std::optional<Origin> parse_placeholder(std::string_view text);
 std::optional<Origin> read_placeholder(const std::string& path);
 
 // Puts `kind`, kReserved or kPlaceholder, at `path` in one step. It does nothing if that is there, and never turns a placeholder into a
-// reservation. `path` is no link. `mode`: that of a new file; one that replaces another has that one's. Root gives the file to the owner of the folder.
-// kExists: another file is there. kIo, kPermission.
+// reservation. `path` is no link. `mode`: that of a new file; one that replaces another has that one's.
+// Root gives the file to the owner of the folder. kExists: another file is there. kIo, kPermission.
 base::Status put_placeholder(const std::string& path, AtPath kind, const std::string& database,
                              const std::string& data_dir, mode_t mode = 0644);
 

@@ -1,6 +1,6 @@
 // A connection that was idle during a fork goes on in the child, as on a plain file. SQLite then holds no lock that matters and has no transaction,
-// so only what is below SQLite is new: a ShimConnection of the child's own binding, with files and locks of its own. That of the parent is neither used
-// nor freed (vfs/process/fork.h). SQL threads.
+// so only what is below SQLite is new: a ShimConnection of the child's own binding, with files and locks of its own. That of the parent is
+// neither used nor freed (vfs/process/fork.h). SQL threads.
 #pragma once
 
 #include "base/result.h"

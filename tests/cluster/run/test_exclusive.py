@@ -49,7 +49,8 @@ def ctrl_c_ends_a_shell_and_its_child(workspace):
 
 def singleton_fails_over(workspace):
     with three_machines(workspace) as (_, machines):
-        launchers = [machine.start("sh", "-c", WORKER, str(at), options=["--singleton", "cron", "--lease-ms", "6000"]) for at, machine in enumerate(machines)]
+        launchers = [machine.start("sh", "-c", WORKER, str(at), options=["--singleton", "cron", "--lease-ms", "6000"])
+                     for at, machine in enumerate(machines)]
 
         def started(count):
             """The machine and the process of that start."""
@@ -87,7 +88,8 @@ def singleton_stops_without_its_node(workspace):
 
 
 def watchdog_of(launcher):
-    return int(wait_until(lambda: subprocess.run(["pgrep", "-P", str(launcher.pid), "hql-watchdog"], capture_output=True, check=False).stdout, "a watchdog"))
+    words = ["pgrep", "-P", str(launcher.pid), "hql-watchdog"]
+    return int(wait_until(lambda: subprocess.run(words, capture_output=True, check=False).stdout, "a watchdog"))
 
 
 def singleton_ends_with_a_stopped_launcher_or_watchdog(workspace):
@@ -119,6 +121,9 @@ def former_holder_is_fenced(workspace):
         try:
             assert ask(new.start_sql(options=PATIENT), "INSERT INTO t VALUES ('new')") == "[]"
             assert ask(former, "INSERT INTO t VALUES ('late')") == "error: constraint failed" and "HQL_FENCED" in old.log()
+            for sql in "BEGIN IMMEDIATE", "INSERT INTO t VALUES ('late')", "SELECT hql_counter_add('late')":
+                assert ask(former, sql).startswith("[")
+            assert ask(former, "COMMIT") == "error: constraint failed", "a command does not displace the fence"
             assert ask(bystander, "INSERT INTO t VALUES ('other')") == "[]"
             assert ask(former, "SELECT group_concat(x) FROM t") == "[('old,new,other',)]"
         finally:

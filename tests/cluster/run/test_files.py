@@ -46,11 +46,12 @@ def database_for_each_user(workspace):
         read = "print([sql(f'users/{name}/db.sqlite', 'SELECT x FROM t')[0][0] for name in sys.argv[1:]])"
         assert python(two, read, *NAMES, "old", db=USERS).stdout == f"{[*map(len, NAMES), 'old']}\n"
 
-        said = python(one, "sql('users/ann/cache.sqlite', 'CREATE TABLE t(x)'); sql('users/' + 'x' * 60 + '/db.sqlite', 'SELECT 1')", db=USERS, code=1).stderr
+        unmapped = "sql('users/ann/cache.sqlite', 'CREATE TABLE t(x)'); sql('users/' + 'x' * 60 + '/db.sqlite', 'SELECT 1')"
+        said = python(one, unmapped, db=USERS, code=1).stderr
         assert "cache.sqlite was opened as a plain file" in said and "is longer than 64 bytes" in said, said
         assert not os.listdir(one.path("users/" + "x" * 60))
-        drop = "sql('users/ann/db.sqlite', 'SELECT 1'); sql(':memory:', \"SELECT hql_drop_database('users--ann--db.sqlite')\"); shutil.rmtree('users/ann')"
-        python(one, drop, db=USERS)
+        drop = "sql('users/ann/db.sqlite', 'SELECT 1'); sql(':memory:', \"SELECT hql_drop_database('users--ann--db.sqlite')\")"
+        python(one, drop + "; shutil.rmtree('users/ann')", db=USERS)
         wait_until(lambda: not os.path.exists(two.path("users/ann/db.sqlite")), "the placeholder to go")
         assert "still uses" in two.hiqlite("leave", "--db", USERS, code=1).stderr
         assert finish(idle) == 0
@@ -67,7 +68,8 @@ def folder_with_other_files(workspace):
             machine.write("data/" + name, "x" * size)
         program = "for path in 'data/main.db', 'data/other': sql(path, 'CREATE TABLE t(x); INSERT INTO t VALUES (1)')"
         python(machine, program, db="data", options=["--db", "data/main.db"])
-        assert sorted(name for name in os.listdir(machine.path("hiqlite-data/db")) if name.endswith(("main.db", "other"))) == ["data--other", "main.db"]
+        replicated = [name for name in os.listdir(machine.path("hiqlite-data/db")) if name.endswith(("main.db", "other"))]
+        assert sorted(replicated) == ["data--other", "main.db"]
         both = {"db": "data/", "options": ["--db", "data/main.db"]}
         said = python(machine, "shutil.copy('data/other', 'data/clone'); sql('data/clone', 'SELECT 1'); signal.pause()", **both, code=1).stderr
         assert "data/clone is a copy of the placeholder" in said, said
@@ -103,7 +105,8 @@ def templates(workspace):
                     options=["--import", "--init", "cp template.db init.db; sqlite3 init.db \"INSERT INTO t VALUES ('init')\""])
         machine.run("cp", "template.db", "unopened.db", db="unopened.db", options=["--import"])
         machine.run(PYTHON, "-c", TEMPLATE, "data/ann.db", db="data/*.db", options=["--import"])
-        assert [machine.sql("SELECT group_concat(x) FROM t", db=db)[0] for db in ("one.db", "init.db", "unopened.db", "data/ann.db=data--ann.db")] == [
+        paths = "one.db", "init.db", "unopened.db", "data/ann.db=data--ann.db"
+        assert [machine.sql("SELECT group_concat(x) FROM t", db=db)[0] for db in paths] == [
             "template,new", "template,init,program", "template", "template,new"]
         # A reset to the template would hide the data.
         assert "--replace" in machine.run("cp", "template.db", "one.db", db="one.db", options=["--import"], code=1).stderr
@@ -114,7 +117,8 @@ def backups_by_file_copy(workspace):
     with Machine(workspace) as machine:
         os.mkdir(machine.path("backups"))
         machine.sql("CREATE TABLE t(x); INSERT INTO t VALUES (1)")
-        for words in ["cp", "app.db", "backups"], ["tar", "czf", "backups/all.tgz", "app.db"], [PYTHON, "-c", PRELUDE + use + "shutil.copy('app.db', 'b')"]:
+        beside = [PYTHON, "-c", PRELUDE + use + "shutil.copy('app.db', 'b')"]
+        for words in ["cp", "app.db", "backups"], ["tar", "czf", "backups/all.tgz", "app.db"], beside:
             assert "hiqlite export --db app.db" in machine.run(*words, code=1).stderr, words
         # A read of the header looks the same as these.
         for words in [PYTHON, "-c", PRELUDE + "shutil.copy('app.db', 'backups'); " + use], ["sh", "-c", "cp app.db backups; sqlite3 app.db .tables"]:
@@ -152,7 +156,8 @@ print(db.execute("SELECT count(*), count(DISTINCT x) FROM t").fetchall(), db.exe
     server = Cluster(workspace, 3, STEADY).start().wait_healthy().followers()[0]
     with Machine(workspace, server=server) as machine:
         assert python(machine, program).stdout == "[(48, 48)] [('ok',)]\n"
-        busy = "db = sqlite3.connect('app.db'); rows = db.execute('SELECT * FROM t'); sys.exit(os.wait()[1] >> 8 if os.fork() else db.execute('DELETE FROM t'))"
+        busy = "db = sqlite3.connect('app.db'); rows = db.execute('SELECT * FROM t'); "
+        busy += "sys.exit(os.wait()[1] >> 8 if os.fork() else db.execute('DELETE FROM t'))"
         assert "end them before the fork" in python(machine, busy, code=1).stderr
         assert machine.sql("SELECT count(*) FROM t") == ["48"]
 

@@ -93,6 +93,19 @@ def interposed_copy(workspace):
         assert "libsqlite4.so.0: found; it has opened no file" in said, said
 
 
+def two_copies(workspace):
+    """The stripped copy opens a file first, and before the system's is loaded. Only the system's opens the mapped file."""
+    with with_sources(workspace) as machine:
+        machine.call("cc", "writer.c", "-shared", "-fPIC", "-o", "libwriter.so", "-lsqlite3")
+        own = 'int sqlite3_open(const char*, void**); void* db; sqlite3_open("own.db", &db);\n  void* const library'
+        machine.write("loader.c", LOADER.replace("void* const library", own))
+        machine.call("cc", "loader.c", "-s", "-o", "loader", "-Wl,-rpath,$ORIGIN", *STATIC)
+        assert "ready" in machine.run("./loader", options=["--check"]).stderr
+        assert "two copies of SQLite" in machine.hiqlite("run", "--check", "--", "./loader", code=1).stderr
+        os.remove(machine.path("app.db"))
+        assert "own.db was opened as a plain file" in machine.run("./loader").stderr and rows(machine) == 1
+
+
 def doubtful_tables_are_refused(workspace):
     """No function of such a table is called, and no plain file appears."""
     with with_sources(workspace) as machine:
@@ -164,5 +177,5 @@ def check_of_a_server(workspace):
 
 
 if __name__ == "__main__":
-    main(stripped_copies, library_found_by_runpath, interposed_copy, doubtful_tables_are_refused, programs_out_of_reach, check_changes_nothing,
-         check_of_a_server)
+    main(stripped_copies, library_found_by_runpath, interposed_copy, two_copies, doubtful_tables_are_refused, programs_out_of_reach,
+         check_changes_nothing, check_of_a_server)

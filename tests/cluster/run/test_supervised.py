@@ -17,7 +17,8 @@ AS_NOBODY = f"setpriv --reuid={NOBODY} --regid={NOBODY} --clear-groups"
 SERVICE = """
 import ctypes, os, socket
 systemd = ctypes.CDLL("libsystemd.so.0")
-print(systemd.sd_watchdog_enabled(0, None), systemd.sd_listen_fds(0), "LISTEN_PIDFDID" in os.environ, os.environ["SYSTEMD_EXEC_PID"] == str(os.getpid()))
+print(systemd.sd_watchdog_enabled(0, None), systemd.sd_listen_fds(0), "LISTEN_PIDFDID" in os.environ,
+      os.environ["SYSTEMD_EXEC_PID"] == str(os.getpid()))
 socket.socket(fileno=3).accept()[0].sendall(b"hello")
 systemd.sd_notify(0, b"WATCHDOG=1")
 """
@@ -27,14 +28,16 @@ MANAGER = 'export WATCHDOG_PID=$$ LISTEN_PID=$$ SYSTEMD_EXEC_PID=$$; exec "$@" 3
 def watchdog_and_socket_activation(workspace):
     if not ctypes.util.find_library("systemd"):
         skip("libsystemd is missing", "libsystemd")
-    with Machine(workspace) as machine, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager, socket.create_server(("127.0.0.1", 0)) as listener:
+    manager, listener = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM), socket.create_server(("127.0.0.1", 0))
+    with Machine(workspace) as machine, manager, listener:
         manager.bind(machine.path("notify"))
         manager.settimeout(PATIENCE)
         environment = host_environment(NOTIFY_SOCKET=machine.path("notify"), WATCHDOG_USEC="60000000", LISTEN_FDS="1", LISTEN_PIDFDID="1")
         for options in [], ["--singleton", "job"]:
             with socket.create_connection(listener.getsockname(), PATIENCE) as client:
-                done = subprocess.run(["sh", "-c", MANAGER, "sh", HIQLITE, "run", "--db", "app.db", *options, "--", PYTHON, "-c", SERVICE], check=True,
-                                      cwd=machine.folder, env=environment, stdin=listener, stdout=subprocess.PIPE, text=True, timeout=PATIENCE)
+                done = subprocess.run(["sh", "-c", MANAGER, "sh", HIQLITE, "run", "--db", "app.db", *options, "--", PYTHON, "-c", SERVICE],
+                                      check=True, cwd=machine.folder, env=environment, stdin=listener, stdout=subprocess.PIPE, text=True,
+                                      timeout=PATIENCE)
                 assert done.stdout == "1 1 False True\n" and client.recv(9) == b"hello", done
             assert manager.recv(99) == b"WATCHDOG=1"  # and nothing from the node
 

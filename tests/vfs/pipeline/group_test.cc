@@ -44,6 +44,26 @@ TEST_F(ShimGroup, TransactionsBehindAnEntry_ShareTheNextOne) {
   expect_sound();
 }
 
+TEST_F(ShimGroup, OnlyTransactionsWithTheSameFence_ShareAnEntry) {
+  std::vector<Db*> writers;
+  for (const std::string fence : {"&fence=7:job", "&fence=7:job", "&fence=8:job", "", ""})
+    writers.push_back(&writer(kNext, "safe" + fence));
+  std::vector<Job*> jobs{&in_flight(kFirst)};
+  for (Db* const db : writers) jobs.push_back(&behind(*db, kNext));
+  decide(Fate::kCommits);
+  expect_codes(jobs, SQLITE_OK, SQLITE_OK);
+  EXPECT_EQ(entries(), before + 4);
+  expect_sound();
+}
+
+TEST_F(ShimGroup, SuccessorsOfAFencedEntry_MayRunAgain) {
+  const auto jobs = pending(2);
+  world.gate().decide_held(
+      vfs::Outcome{vfs::OutcomeKind::kNotApplied, {}, base::make_error(Code::kFenced, "because of the test")});
+  expect_codes(jobs, base::extended_code(Code::kFenced), kLeaseLost);
+  expect_sound();
+}
+
 TEST_F(ShimGroup, TransactionThatWaitsForACommit_IsCounted) {
   const auto waits = [this] { return world.database("app.db").status().commit_waits; };
   Db& strict = writer(kStrict);
