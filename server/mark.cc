@@ -69,8 +69,6 @@ void Mark::clear() {
   set_ = false;
 }
 
-int Mark::duplicate_for_exec() const { return set_ ? ::dup(fd_) : -1; }
-
 base::Status wait_for_writers(const std::string& data_dir, base::Micros deadline) {
   const std::string path = data_dir + "/" + kWriters;
   if (::access(path.c_str(), F_OK) != 0) return {};  // nobody has ever been attached; the disk may be full

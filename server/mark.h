@@ -31,8 +31,6 @@ class Mark {
   // For kWriters, by a connection with a private WAL: it only shows people which process writes. A new owner may start.
   base::Status set_beside_owner();
   void clear();
-  // A descriptor that holds the mark, and stays open across an exec. -1: the mark is not set.
-  [[nodiscard]] int duplicate_for_exec() const;
 
  private:
   base::Status set_from(off_t first_byte);

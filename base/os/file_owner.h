@@ -31,6 +31,13 @@ inline bool is_own(const std::string& path) {
   return owner && owner->user == ::geteuid();
 }
 
+// By the mode of `path`, and the user's primary group.
+inline bool may_write(FileOwner user, const std::string& path) {
+  struct stat info {};
+  if (::stat(path.c_str(), &info) != 0) return false;
+  return (info.st_mode & (info.st_uid == user.user ? S_IWUSR : info.st_gid == user.group ? S_IWGRP : S_IWOTH)) != 0;
+}
+
 // Gives the file `fd` to the owner of `path`, as SQLite does with a `-wal`. Does nothing unless this process is root and the file is root's, empty
 // and has one name: so a link that the other user has planted gains nothing.
 inline void give_to_owner_of(const std::string& path, int fd) {

@@ -152,9 +152,10 @@ base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, c
 
 base::Status adopt(sqlite3* host, const MappedPath& mapped, const std::string& data_dir, const RunImport& run_import) {
   if (vfs::look_at(mapped.path) != AtPath::kOther) return {};
+  HQL_TRY(check_links(mapped, data_dir));
   HQL_TRY(check_unused(mapped));
   HQL_TRY(settle(mapped));
-  HQL_ASSIGN(hash, hash_of(mapped.path));
+  HQL_ASSIGN(hash, hash_of(mapped.place()));
   // The id tells it from an earlier database of this name.
   const char* const key_sql = "SELECT (SELECT 'hiqlite-run/import/' || id FROM hql_databases WHERE name = ?1)";
   HQL_ASSIGN(key, ask_sql(host, key_sql, mapped.name));
@@ -162,7 +163,7 @@ base::Status adopt(sqlite3* host, const MappedPath& mapped, const std::string& d
   if (known != hash) {
     HQL_TRY(run_import());
     HQL_TRY(check_unused(mapped));
-    HQL_ASSIGN(after, hash_of(mapped.path));
+    HQL_ASSIGN(after, hash_of(mapped.place()));
     if (after != hash)
       return base::make_error(base::Code::kBusy, mapped.given +
                                                      " was changed during its import; stop the program that "

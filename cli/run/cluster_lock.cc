@@ -110,14 +110,11 @@ void ClusterLock::await_release(std::uint64_t token) {
   });
 }
 
-// The log answers these commands without waiting for the databases, so a large transaction does not delay them. hql_unlock() can end the lock
-// before its session; that is noticed within half a lease.
+// The lock lasts as long as its session. The log answers without waiting for the databases, so a large transaction does not delay a renewal.
 base::Result<bool> ClusterLock::renew() {
   if (!has_session_) return is_held_with(token_);
   HQL_ASSIGN(is_alive, apply(cache::KeepSession{session_, lease_}));
-  if (number_in(is_alive) == 0 || ++renewals_ % (kRenewalsInLease / 2) != 0) return number_in(is_alive) != 0;
-  const auto renewed = apply(cache::RenewLock{key_, token_});
-  return renewed || renewed.error().code != base::Code::kLockLost;
+  return number_in(is_alive) != 0;
 }
 
 void ClusterLock::confirm() {
@@ -142,11 +139,12 @@ void ClusterLock::confirm() {
 // The counter may be deleted only while no successor can have set it: that is within the lease.
 void ClusterLock::release() {
   if (token_ == 0) return;
-  if (has_session_) line_.reset();  // the node may have restarted since the last renewal
-  if (has_session_)
+  if (has_session_) {
+    line_.reset();  // the node may have restarted since the last renewal
     static_cast<void>(apply(cache::EndSession{session_}));
-  else if (!lost_ && time_left() > lease_ / 2)
+  } else if (!lost_ && time_left() > lease_ / 2) {
     static_cast<void>(apply(cache::CounterRemove{key_}));
+  }
 }
 
 }  // namespace cli

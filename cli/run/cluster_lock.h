@@ -60,7 +60,6 @@ class ClusterLock {
   cache::Session session_;
   bool has_session_ = true;  // false: the node is of a release without sessions of processes
   base::Micros usable_at_ = 0;
-  unsigned renewals_ = 0;
   std::atomic<std::uint64_t> token_{0};
   std::atomic<base::Micros> valid_until_{0};
   std::atomic<bool> lost_{false};

@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 #include <system_error>
 
+#include "base/os/file_owner.h"
 #include "base/text/json.h"
 #include "pages/tx.h"
 #include "server/service/ask.h"
@@ -185,19 +186,46 @@ base::Result<std::vector<MappedPath>> files_of(const std::vector<MappedPath>& pa
       continue;
     }
     const vfs::PathPattern pattern = pattern_of(mapped);
+    std::set<std::string> rests;
     for (const std::string& name : existing)
-      if (const auto rest = pattern.path_of(name); rest && places.insert(folder + "/" + *rest).second)
-        files.push_back(member_of(mapped, *rest, name));
+      if (const auto rest = pattern.path_of(name)) rests.insert(*rest);
     for (const std::string& place : files_on_disk(mapped)) {
       const std::string rest = place.substr(folder.size() + 1);
-      if (!pattern.matches(rest) || !places.insert(place).second) continue;
-      const auto name = pattern.database_of(rest);
-      if (!(name && known.count(*name) != 0) && !is_database_file(place)) continue;
-      if (!name) return name.error();
-      files.push_back(member_of(mapped, rest, *name));
+      if (!pattern.matches(rest) || rests.count(rest) != 0 || places.count(place) != 0) continue;
+      if (const auto name = pattern.database_of(rest); (name && known.count(*name) != 0) || is_database_file(place))
+        rests.insert(rest);
+    }
+    for (const std::string& rest : rests) {
+      if (!places.insert(folder + "/" + rest).second) continue;
+      HQL_ASSIGN(name, pattern.database_of(rest));
+      const MappedPath member = member_of(mapped, rest, name);
+      // SQLite resolves links before the pattern is asked. So a link is at best another name of a mapped file.
+      const std::string place = member.place();
+      if (place == folder + "/" + rest)
+        files.push_back(member);
+      else if (const auto target = file_at(paths, place); existing.count(name) != 0 || !target || !*target)
+        return base::make_error(
+            base::Code::kRefused,
+            member.given + " leads through a link to " + place +
+                ", and a pattern follows no link. Give that file its own --db, or use a bind mount");
     }
   }
   return files;
+}
+
+base::Status check_links(const MappedPath& mapped, const std::string& data_dir) {
+  const auto user = ::geteuid() == 0 ? base::owner_of(data_dir) : std::nullopt;
+  if (!user || user->user == 0) return {};
+  std::error_code missing;
+  fs::path folder = fs::path(mapped.place()).parent_path();
+  while (!fs::exists(folder, missing)) folder = folder.parent_path();
+  for (fs::path part = mapped.path; part.has_relative_path(); part = part.parent_path())
+    if (struct stat info{}; ::lstat(part.c_str(), &info) == 0 && S_ISLNK(info.st_mode) && info.st_uid == user->user &&
+                            !base::may_write(*user, folder.string()))
+      return base::make_error(base::Code::kPermission, part.string() + " is a link of the node's user to " +
+                                                           folder.string() +
+                                                           ", where that user may not write; root does not follow it");
+  return {};
 }
 
 base::Result<Names> existing_of(const std::string& data_dir, const std::vector<MappedPath>& paths) {

@@ -36,9 +36,11 @@ base::Result<std::vector<MappedPath>> mapped_paths(const Parsed& parsed);
 // The file of `paths` that is at `place`, which need not exist. kArgument: a pattern has it, but cannot name its database.
 base::Result<std::optional<MappedPath>> file_at(const std::vector<MappedPath>& paths, const std::string& place);
 // The single files, and the files of the patterns: those that have a database in `existing`, and the placeholders and SQLite files on disk.
-// A file is not opened if `known` has its database. Errors: those of file_at().
+// A file is not opened if `known` has its database. Errors: those of file_at(); kRefused: a link leads out of a pattern.
 base::Result<std::vector<MappedPath>> files_of(const std::vector<MappedPath>& paths, const Names& existing,
                                                const Names& known = {});
+// kPermission: root would follow a link of the node's user to a folder that is not that user's.
+base::Status check_links(const MappedPath& mapped, const std::string& data_dir);
 // Which databases of `paths` exist, as a quorum confirms. Any thread. Errors: those of server::ask().
 base::Result<Names> existing_of(const std::string& data_dir, const std::vector<MappedPath>& paths);
 // " -c FILE", or "": for commands in messages.

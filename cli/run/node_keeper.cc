@@ -23,12 +23,6 @@ constexpr base::Micros kPauseMax = 10 * base::kSecond;
 constexpr base::Micros kPauseMin = 250 * base::kMillisecond;
 constexpr base::Micros kStopMax = 20 * base::kSecond;
 
-bool may_write(base::FileOwner user, const std::string& folder) {
-  struct stat info {};
-  if (::stat(folder.c_str(), &info) != 0) return false;
-  return (info.st_mode & (info.st_uid == user.user ? S_IWUSR : info.st_gid == user.group ? S_IWGRP : S_IWOTH)) != 0;
-}
-
 }  // namespace
 
 NodeKeeper::NodeKeeper(const Parsed& parsed, std::string data_dir)
@@ -37,6 +31,14 @@ NodeKeeper::NodeKeeper(const Parsed& parsed, std::string data_dir)
       user_mark_(data_dir_, server::kUsers) {
   if (parsed.has("config")) words_.insert(words_.end(), {"-c", parsed.get("config")});
   words_.insert(words_.end(), {"--data-dir", data_dir_});
+}
+
+NodeKeeper::~NodeKeeper() {
+  stop();
+  if (!heir_ || has_answered_) return;
+  say("the node has not started as user id " + std::to_string(heir_->user) + "; that user must be able to run " +
+      own_program() + ", and to read the configuration and its files");
+  if (const auto given = server::give_data_dir(data_dir_, former_owner_); !given) say(given.error().message);
 }
 
 // An entry point may have changed the owner while the node ran as root, so some files can still be root's.
@@ -48,23 +50,29 @@ base::Result<pid_t> NodeKeeper::start() {
   return start_child(Role::kNode, words_, own_environment(), user);
 }
 
+// Empty: nothing is against it.
+std::string NodeKeeper::why_not_given(base::FileOwner user, uid_t owner, const std::string& place) const {
+  if (pid_ == 0 || (user_ != 0 && owner != user.user)) return "run the program as the user of " + data_dir_;
+  if (const std::string folder = place.substr(0, place.rfind('/')); !base::may_write(user, folder))
+    return "the new user may not write to " + folder + "; give it that folder with chown";
+  const base::Status may = server::may_give_data_dir(data_dir_, user);
+  return may ? "" : may.error().message;
+}
+
 bool NodeKeeper::give_to(base::FileOwner user, const std::string& place) {
   if (::geteuid() != 0 || user.user == 0 || heir_) return false;
   const auto owner = base::owner_of(data_dir_);
   if (!owner || user.user == (pid_ != 0 ? user_ : owner->user)) return false;
-  const std::string folder = place.substr(0, place.rfind('/') + 1);
-  const bool is_free = pid_ != 0 && (user_ == 0 || owner->user == user.user);
   const std::string change = "the program has changed to user id " + std::to_string(user.user);
-  if (!is_free || !may_write(user, folder)) {
-    say(change + (is_free ? ", who may not write to " + folder + "; give that folder to this user"
-                          : ", but the node of " + data_dir_ + " runs as another user; run both as the same user"));
+  if (const std::string why = why_not_given(user, owner->user, place); !why.empty()) {
+    say(change + ", but the node stays with its user: " + why);
     return false;
   }
-  say(change + "; restarting the node as that user, who gets " + data_dir_ +
-      " and must be able to read the configuration");
+  say(change + "; restarting the node as that user, who gets " + data_dir_);
   stop();
   pid_ = 0;
   heir_ = user;
+  former_owner_ = *owner;
   has_answered_ = false;
   start_at_ = 0;
   return true;

@@ -19,7 +19,7 @@ namespace cli {
 class NodeKeeper {
  public:
   NodeKeeper(const Parsed& parsed, std::string data_dir);
-  ~NodeKeeper() { stop(); }
+  ~NodeKeeper();
   NodeKeeper(const NodeKeeper&) = delete;
   NodeKeeper& operator=(const NodeKeeper&) = delete;
 
@@ -37,6 +37,7 @@ class NodeKeeper {
  private:
   void stop();
   base::Result<pid_t> start();
+  [[nodiscard]] std::string why_not_given(base::FileOwner user, uid_t owner, const std::string& place) const;
 
   const std::string data_dir_;
   std::vector<std::string> words_;
@@ -44,6 +45,7 @@ class NodeKeeper {
   pid_t pid_ = 0;
   uid_t user_ = 0;                       // of the child
   std::optional<base::FileOwner> heir_;  // from give_to()
+  base::FileOwner former_owner_{};
   bool has_answered_ = false;
   base::Micros start_at_ = 0;  // not earlier
   base::Micros started_at_ = 0;

@@ -61,6 +61,7 @@ base::Status PathGuard::follow(const MappedPath& mapped, std::vector<Guarded*>& 
   const std::filesystem::path folder = std::filesystem::path(place).parent_path();
   std::error_code error;
   if (!guarded.place.empty() && !std::filesystem::exists(folder, error)) return {};  // a link is being switched
+  HQL_TRY(check_links(mapped, data_dir_));
   HQL_TRY(make_folder(folder));
   places_.erase(guarded.place);
   places_[place] = mapped.name;
@@ -153,6 +154,7 @@ base::Result<std::optional<MappedPath>> PathGuard::note_use(const std::string& p
   if (guarded == nullptr) return std::optional<MappedPath>();
   guarded->is_adopting = may_be_template(*guarded) && !guarded->had_journal && vfs::look_at(place) == AtPath::kOther;
   guarded->was_used = true;
+  was_used_ = true;
   return guarded->is_adopting ? std::optional(guarded->mapped) : std::nullopt;
 }
 
@@ -195,14 +197,15 @@ void PathGuard::note_event(const inotify_event& event, const std::string& place)
     guarded->written_at = base::now();
     touched_.insert(guarded->mapped.name);
   }
+  const bool follows_attrib = std::exchange(guarded->had_attrib, (event.mask & IN_ATTRIB) != 0);
   if (place != guarded->place) {
     guarded->had_journal = guarded->had_journal || (event.mask & IN_CREATE) != 0;
   } else if (own_rename) {
     guarded->has_placeholder = guarded->has_placeholder || own_rename.mapped();
   } else if ((event.mask & kChanges) != 0) {
     guarded->was_changed = guarded->was_changed || guarded->has_placeholder;
-  } else if ((event.mask & IN_ATTRIB) != 0) {
-    guarded->reads = std::max(0, guarded->reads - 1);
+  } else if ((event.mask & IN_CLOSE_NOWRITE) != 0 && follows_attrib) {
+    guarded->reads = std::max(0, guarded->reads - 2);  // the open of the excuse, and the one that it is for
   } else if ((event.mask & IN_OPEN) != 0 && guarded->has_placeholder && guarded->reads++ == 0) {
     guarded->read_at = base::now();
   }
@@ -273,33 +276,27 @@ void PathGuard::note_copy(const std::string& place) {
   const auto origin = vfs::look_at(place) == AtPath::kPlaceholder ? vfs::read_placeholder(place) : std::nullopt;
   const auto found = origin ? guarded_.find(origin->database) : guarded_.end();
   if (found == guarded_.end()) return;
-  found->second.was_copied = true;
-  found->second.was_reported = true;
+  was_copied_ = true;
+  found->second.reads = std::max(0, found->second.reads - 1);
   say(place + " has no data: it is a copy of " + found->second.mapped.given + ", which is only a placeholder. " +
       backup_advice(found->second));
 }
 
-void PathGuard::report_reads(base::Micros until) {
+void PathGuard::report_reads(base::Micros until, base::Micros pause) {
   constexpr int kReportsMax = 3;  // `tar` reads all files of a pattern
+  if (reported_at_ != 0 && base::now() < reported_at_ + pause) return;
   int count = 0;
   for (auto& [name, guarded] : guarded_)
-    if (guarded.reads > 0 && guarded.read_at <= until && !std::exchange(guarded.was_reported, true) &&
-        ++count <= kReportsMax)
+    if (guarded.read_at <= until && std::exchange(guarded.reads, 0) > 0 && ++count <= kReportsMax)
       say(guarded.mapped.given + " was read as a plain file, but it is only a placeholder. " + backup_advice(guarded) +
           ". If a program says \"file is not a database\", its SQLite was not reached; " + kCheckAdvice);
+  if (count > 0) reported_at_ = base::now();
   if (count > kReportsMax) say(std::to_string(count - kReportsMax) + " more placeholders were read as plain files");
 }
 
 bool PathGuard::take_empty_backup() {
-  bool was_copied = false;
-  bool was_read = false;
-  bool was_used = false;
-  for (auto& [name, guarded] : guarded_) {
-    was_copied = std::exchange(guarded.was_copied, false) || was_copied;
-    was_read = std::exchange(guarded.reads, 0) > 0 || was_read;
-    was_used = was_used || guarded.was_used;
-  }
-  return was_copied || (was_read && !was_used);
+  const bool was_read = std::exchange(reported_at_, 0) != 0;
+  return std::exchange(was_copied_, false) || (was_read && !was_used_);
 }
 
 }  // namespace cli

@@ -37,8 +37,8 @@ class PathGuard {
   // After note_use() or take_templates() has returned the file, and whether or not it was adopted.
   void end_adoption(const MappedPath& mapped);
 
-  // Says once for each placeholder that it was read as a file, if that was before `until`.
-  void report_reads(base::Micros until);
+  // Says which placeholders were read as files before `until`, unless it has said so within the last `pause`.
+  void report_reads(base::Micros until, base::Micros pause);
   // Whether a placeholder was surely taken for the data: its copy was seen, or it was read and no SQLite has opened any database.
   // That is forgotten then.
   bool take_empty_backup();
@@ -56,8 +56,7 @@ class PathGuard {
     base::Micros written_at = 0;
     int reads = 0;  // without a vfs::excuse_read()
     base::Micros read_at = 0;
-    bool was_reported = false;
-    bool was_copied = false;
+    bool had_attrib = false;  // the last event was IN_ATTRIB
   };
   base::Status follow(const MappedPath& mapped, std::vector<Guarded*>& marked);
   base::Status follow_all(const std::vector<MappedPath>& files);
@@ -81,6 +80,9 @@ class PathGuard {
   Names touched_;                              // by events since the last check
   std::map<std::uint32_t, bool> own_renames_;  // by cookie: whether it puts a placeholder, and no reservation
   bool lacks_watch_ = false;
+  bool was_used_ = false;  // any file
+  bool was_copied_ = false;
+  base::Micros reported_at_ = 0;  // the last reads
 };
 
 }  // namespace cli

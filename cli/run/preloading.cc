@@ -1,6 +1,7 @@
 // See preloading.h.
 #include "cli/run/preloading.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -48,7 +49,8 @@ base::Status Preloading::find_library() {
                                                        own_program());
   if (library_.find_first_of(" :$") == std::string::npos) return {};
   std::string folder = "/tmp/hiqlite-run-XXXXXX";
-  if (::mkdtemp(folder.data()) != nullptr) link_folder_ = folder;
+  if (::mkdtemp(folder.data()) != nullptr && ::chmod(folder.c_str(), 0711) == 0)
+    link_folder_ = folder;  // the program may change its user
   const std::string link = folder + "/" + kLibrary;
   if (link_folder_.empty() || ::symlink(library_.c_str(), link.c_str()) != 0)
     return base::make_error(base::Code::kIo, "LD_PRELOAD cannot hold the path " + library_ +

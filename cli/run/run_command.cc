@@ -119,24 +119,24 @@ class Launch {
       if (const auto existing = supervisor_.await_quorum()) supervisor_.guard_paths(*existing);
       if (supervisor_.ending()) break;
       if (!lock->is_held()) continue;
-      init_lock_ = key == kInitLock ? lock.get() : nullptr;
+      runs_init_ = key == kInitLock;
       const auto ended = supervisor_.run(words, environment(lock.get()), lock.get());
-      init_lock_ = nullptr;
+      runs_init_ = false;
       if (ended) return *ended;
     }
     return *supervisor_.ending();
   }
 
-  base::Status run_import(const MappedPath& mapped, const ClusterLock& lock) {
+  base::Status run_import(const MappedPath& mapped, const ClusterLock* lock) {
     // Standard output is the program's.
-    std::vector<std::string> words = {"/bin/sh",  "-c",          "exec \"$@\" >/dev/null",
-                                      "sh",       own_program(), "import",
-                                      "--db",     mapped.name,   "--format",
-                                      "sqlite",   "--data-dir",  data_dir_,
-                                      mapped.path};
+    std::vector<std::string> words = {"/bin/sh",     "-c",          "exec \"$@\" >/dev/null",
+                                      "sh",          own_program(), "import",
+                                      "--db",        mapped.name,   "--format",
+                                      "sqlite",      "--data-dir",  data_dir_,
+                                      mapped.place()};
     if (parsed_.has("config")) words.insert(words.end(), {"-c", parsed_.get("config")});
     say("importing " + mapped.given + " into the database " + mapped.name);
-    const auto ended = supervisor_.run(words, own_environment(), &lock);
+    const auto ended = supervisor_.run(words, own_environment(), lock);
     if (ended && ended->code == 0) return {};
     return base::make_error(
         base::Code::kExists,
@@ -149,11 +149,10 @@ class Launch {
   bool import_files(const std::vector<MappedPath>& files) {
     const auto is_file = [](const MappedPath& mapped) { return vfs::look_at(mapped.path) == vfs::AtPath::kOther; };
     if (!parsed_.has("import") || std::none_of(files.begin(), files.end(), is_file)) return true;
-    const auto taken = init_lock_ == nullptr ? take_lock(kInitLock, kInitWait) : nullptr;
-    const ClusterLock* const lock = init_lock_ != nullptr ? init_lock_ : taken.get();
-    const base::Connection host = lock != nullptr ? attach() : nullptr;
+    const auto lock = runs_init_ ? nullptr : take_lock(kInitLock, kInitWait);
+    const base::Connection host = runs_init_ || lock != nullptr ? attach() : nullptr;
     return host != nullptr && std::all_of(files.begin(), files.end(), [&](const MappedPath& mapped) {
-             return succeeds(adopt(host.get(), mapped, data_dir_, [&] { return run_import(mapped, *lock); }));
+             return succeeds(adopt(host.get(), mapped, data_dir_, [&] { return run_import(mapped, lock.get()); }));
            });
   }
 
@@ -183,7 +182,7 @@ class Launch {
   const std::vector<MappedPath>& paths_;
   const std::vector<vfs::Mapping> mappings_;
   const Preloading& preloading_;
-  const ClusterLock* init_lock_ = nullptr;  // while --init runs
+  bool runs_init_ = false;
   Supervisor supervisor_;
   std::list<server::Mark> marks_;
 };

@@ -82,7 +82,7 @@ void Supervisor::take_signals() {
     if (child != nullptr && child->pid != 0 && child->watchdog)
       child->watchdog->pass_signal(of_terminal ? -number : number);
     if (child != nullptr && child->pid != 0 && !child->watchdog && !of_terminal) ::kill(child->pid, number);
-    if (stops && (child == nullptr || is_adopting_)) ending_ = Ending{128 + number, number};
+    if (stops && (child == nullptr || holds_program_)) ending_ = Ending{128 + number, number};
   }
 }
 
@@ -96,7 +96,7 @@ void Supervisor::turn_guard() {
   if (!existing || ending_) return;
   const base::Micros begin = base::now();
   check(*existing ? guard_.update(**existing) : guard_.check());
-  guard_.report_reads(begin - kSayAfter);
+  guard_.report_reads(begin - kSayAfter, kSayEvery);
   answer_ = nullptr;
   ask_at_ = base::now() + std::clamp((base::now() - begin) * kPauseInChecks, kAskEvery, 10 * kAskEvery);
 }
@@ -145,9 +145,9 @@ void Supervisor::await_lock(const ClusterLock& lock, const std::string& waiting)
 }
 
 void Supervisor::adopt(const MappedPath& mapped) {
-  is_adopting_ = true;
+  holds_program_ = true;
   if (!ending_) adopt_(mapped);
-  is_adopting_ = false;
+  holds_program_ = false;
   guard_.end_adoption(mapped);
 }
 
@@ -156,7 +156,12 @@ void Supervisor::serve_program(base::Micros quiet_since) {
   for (const Note& note : notes_.take()) {
     if (ending_ || !note.problem.empty()) continue;
     const auto mapped = file_at(paths_, note.path);
-    if (mapped && *mapped && node_.give_to(note.user, note.path)) await_quorum();
+    if (mapped && *mapped && node_.give_to(note.user, note.path)) {
+      reap();  // the stop of the node has taken SIGCHLD
+      holds_program_ = true;
+      await_quorum();
+      holds_program_ = false;
+    }
     const auto adoptable = guard_.note_use(note.path);
     if (!adoptable) check(adoptable.error());
     if (adoptable && *adoptable) adopt(**adoptable);
@@ -174,12 +179,12 @@ void Supervisor::wait_for(Child& child, const ClusterLock* lock) {
     turn(std::clamp<base::Micros>(time_left(), 0, kTick), is_program ? notes_.fd() : -1);
     if (is_program && !ending_) serve_program(base::now() - kTemplateRest);
   }
-  if (lock == nullptr || child.ending) return;
+  if (child.ending) return;
   if (running_.size() > 1 && !ending_)
     fail(base::make_error(base::Code::kNoQuorum, "no quorum confirms the lock of the import"));
   kill_descendants({node_.pid()});
   child.pid = 0;
-  if (!ending_ && guards_)
+  if (!ending_ && guards_ && lock != nullptr)
     say(std::string(lock->is_lost() ? "the lock is lost" : "no quorum has confirmed the lock in time") +
         ", so the program was stopped");
 }
@@ -190,7 +195,7 @@ void Supervisor::look_again() {
     if (const auto existing = existing_of(data_dir_, paths_)) guard_paths(*existing);
   if (!ending_) turn_guard();
   if (!ending_) serve_program(base::now());
-  guard_.report_reads(base::now());
+  guard_.report_reads(base::now(), 0);
 }
 
 std::optional<Ending> Supervisor::run(const std::vector<std::string>& words,
@@ -206,7 +211,7 @@ std::optional<Ending> Supervisor::run(const std::vector<std::string>& words,
   running_.pop_back();
   if (!child.ending && stop_signal_ != 0 && !ending_) ending_ = Ending{128 + stop_signal_, stop_signal_};
   if (ending_) return std::nullopt;
-  if (lock == nullptr && node_.pid() != 0 && own_children().size() > 1)
+  if (lock == nullptr && running_.empty() && node_.pid() != 0 && own_children().size() > 1)
     say("the program has left processes behind, and their node stops now; keep the program in the foreground");
   return child.ending;
 }

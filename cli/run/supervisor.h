@@ -77,7 +77,7 @@ class Supervisor {
   PathGuard guard_;
   ProgramNotes notes_;
   bool guards_ = false;
-  bool is_adopting_ = false;
+  bool holds_program_ = false;  // it waits in an open, so a signal must end the launcher's own waits
   std::unique_ptr<base::ThreadLane> asker_;
   std::shared_ptr<Answer> answer_;  // shared with the thread; to the question that the guard waits for
   base::Micros ask_at_ = 0;

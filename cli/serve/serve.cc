@@ -1,7 +1,5 @@
 // hiqlite serve: the node as a daemon. It is an ordinary SQLite program that loads the extension and calls hql_start().
 // So the daemon runs the same code as an application. It may include sqlite3.h because it is the host.
-#include <fcntl.h>
-#include <sys/file.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -21,10 +19,12 @@
 #include "base/text/json.h"
 #include "cli/command.h"
 #include "cli/host.h"
+#include "cli/node_files.h"
 #include "cli/process_ids.h"
 #include "cli/serve/client_memory.h"
 #include "cli/serve/client_stack.h"
 #include "cli/serve/free_memory.h"
+#include "cli/serve/replacement.h"
 #include "cli/serve/restart.h"
 #include "net/client_socket.h"
 #include "server/mark.h"
@@ -32,8 +32,7 @@
 namespace cli {
 namespace {
 
-constexpr char kDefaultAddress[] = "127.0.0.1:8200";    // as `hiqlite generate-config` gives it to the first node
-constexpr char kMarkVariable[] = "HIQLITE_SERVE_MARK";  // the descriptor of the mark from before an exec
+constexpr char kDefaultAddress[] = "127.0.0.1:8200";  // as `hiqlite generate-config` gives it to the first node
 constexpr rlim_t kDescriptorsWanted = 65536;
 
 // Runs a query and returns one value as text. On failure it prints SQLite's message and sets `failed` to the exit code.
@@ -87,9 +86,8 @@ bool wait_for_the_end(sqlite3* db, const sigset_t& signals, const node::Config& 
   constexpr int kUnusedMax = 10;  // s
   const timespec second{1, 0};
   for (int unused = 0; unused < kUnusedMax;) {
-    if (::sigtimedwait(&signals, nullptr, &second) > 0) return false;
-    if (while_used && server::is_marked(config.data_dir, server::kServer))
-      return false;  // it may be unable to signal us
+    if (while_used ? is_replacement_ended(config.data_dir, signals) : ::sigtimedwait(&signals, nullptr, &second) > 0)
+      return false;
     int failed = kOk;
     const auto status = base::read_json_or_discard(query(db, "SELECT hql_status('brief')", "", failed));
     const bool may_end = while_used && status.is_object() && status.value("alone", false);
@@ -114,9 +112,7 @@ std::string words_of(const std::string& process) {
 }
 
 // This process becomes a new `hiqlite serve` with the same arguments and the same id. What it held is free then, as after its end.
-// Only its mark stays, so that no replacement server starts meanwhile.
-void begin_anew(const server::Mark& mark) {
-  if (const int fd = mark.duplicate_for_exec(); fd >= 0) ::setenv(kMarkVariable, std::to_string(fd).c_str(), 1);
+void begin_anew() {
   std::string words = words_of("self");
   std::vector<char*> arguments;
   for (std::size_t at = 0; at < words.size(); at += std::strlen(&words[at]) + 1) arguments.push_back(&words[at]);
@@ -125,32 +121,16 @@ void begin_anew(const server::Mark& mark) {
   std::perror("hiqlite: cannot restart");
 }
 
-// A replacement server holds a lock on the directory itself. False: another process has it.
-bool lock_directory(int fd, int kind) { return fd < 0 || ::flock(fd, kind | LOCK_NB) == 0 || errno != EWOULDBLOCK; }
-
-int open_directory(const std::string& data_dir) { return ::open(data_dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); }
-
-bool has_replacement(const std::string& data_dir) {
-  const int fd = open_directory(data_dir);
-  const bool is_free = lock_directory(fd, LOCK_SH);
-  if (fd >= 0) ::close(fd);
-  return !is_free;
-}
-
-// Programs that use the node start an owner for it when theirs has gone (server/new_owner.h), also in the moment in which somebody restarts the
-// service. That one ends for the service: at once by a signal, or in another PID namespace when it sees the service's mark.
-// False: `owner` is another kind of process, or did not end in time.
-bool takes_the_place_of(int owner, const std::string& data_dir, const sigset_t& signals) {
+// A replacement server of an earlier release needs a signal (cli/serve/replacement.h). False: `owner` is another kind of process, or did not
+// end in time.
+bool takes_the_place_of(int owner, const sigset_t& signals) {
   constexpr int kLooksMax = 3000;
   const timespec pause{0, 20'000'000};
-  const std::string process = std::to_string(owner);
-  const bool is_seen =
-      owner > 0 && process_ids("self").size() == 1 && words_of(process).find("--while-used") != std::string::npos;
-  if (is_seen) ::kill(owner, SIGTERM);
-  if (!is_seen && !has_replacement(data_dir)) return !server::is_marked(data_dir, server::kOwner);  // it has just ended
+  if (owner <= 0 || process_ids("self").size() != 1) return false;  // /proc cannot say what it is
+  if (words_of(std::to_string(owner)).find("--while-used") == std::string::npos) return false;
+  if (::kill(owner, SIGTERM) != 0) return errno == ESRCH;
   for (int look = 0; look < kLooksMax; ++look) {
-    if (is_seen ? words_of(process).empty() : !has_replacement(data_dir))
-      return true;  // also if nobody has waited for it yet
+    if (words_of(std::to_string(owner)).empty()) return true;  // also if nobody has waited for it yet
     if (::sigtimedwait(&signals, nullptr, &pause) > 0) return false;
   }
   return false;
@@ -190,22 +170,6 @@ void leave_application() {
   ::unsetenv("NOTIFY_SOCKET");
 }
 
-// Only one replacement server of a directory goes on, and none while the service is coming back. The service sets its mark before it looks for
-// an owner, and a replacement takes this lock before it looks for the mark. So the service meets at most one replacement.
-bool may_replace(const std::string& data_dir) {
-  // The descriptor stays open until the process ends.
-  return lock_directory(open_directory(data_dir), LOCK_EX) && !server::is_marked(data_dir, server::kServer);
-}
-
-// Before the first start the directory is the user's, and hql_start() checks what is in it.
-void mark_service(server::Mark& mark, const std::string& data_dir) {
-  if (::access((data_dir + "/id").c_str(), F_OK) == 0) static_cast<void>(mark.set());
-  const char* const former = ::getenv(kMarkVariable);
-  if (former == nullptr) return;
-  ::close(static_cast<int>(std::strtol(former, nullptr, 10)));
-  ::unsetenv(kMarkVariable);
-}
-
 int leave_to_other_server(const std::string& data_dir) {
   std::printf("hiqlite: another process runs the node of %s\n", data_dir.c_str());
   return kOk;
@@ -237,10 +201,13 @@ int run_serve(const Parsed& parsed) {
   std::signal(SIGPIPE, SIG_IGN);
 
   server::Mark mark(config->data_dir, server::kServer);
-  if (!parsed.has("while-used"))
-    mark_service(mark, config->data_dir);
-  else if (!may_replace(config->data_dir))
-    return leave_to_other_server(config->data_dir);
+  // Before the first start the directory is the user's, and hql_start() checks what is in it.
+  const auto identity = read_identity(base::posix_env(), config->data_dir + "/id");
+  if (parsed.has("while-used")) {
+    if (!may_replace(config->data_dir)) return leave_to_other_server(config->data_dir);
+  } else if (identity && identity->node == config->node_id && mark.set()) {
+    if (!await_end_of_replacement(config->data_dir, signals)) return kOk;
+  }
   limit_client_memory();
   const auto host = open_host();
   if (!host) return report(host.error());
@@ -256,13 +223,11 @@ int run_serve(const Parsed& parsed) {
   if (!owner) return report(owner.error());
   if (*owner != ::getpid()) {  // hql_start() has only attached to it
     if (parsed.has("while-used")) return leave_to_other_server(config->data_dir);
-    if (takes_the_place_of(*owner, config->data_dir, signals)) begin_anew(mark);
+    if (takes_the_place_of(*owner, signals)) begin_anew();
     return report_owner(*owner, status);
   }
-  if (!parsed.has("while-used"))
-    static_cast<void>(mark.set());
-  else if (!has_replacement(config->data_dir))
-    may_replace(config->data_dir);  // the directory is new
+  if (!parsed.has("while-used")) static_cast<void>(mark.set());
+  if (parsed.has("while-used") && !identity) may_replace(config->data_dir);  // the directory may be new
   announce(status, ready_fd);
 
   const bool anew = wait_for_the_end(db, signals, *config, parsed.has("while-used"));
@@ -270,7 +235,7 @@ int run_serve(const Parsed& parsed) {
   tell_system(anew ? "STATUS=restarting" : "STOPPING=1");
   query(db, anew ? "SELECT hql_stop(1000)" : "SELECT hql_stop()", "", failed);
   if (anew) {
-    begin_anew(mark);
+    begin_anew();
     ::_exit(kFailed);  // the supervisor restarts it
   }
   // A statement does not end; its message is printed. The node has stopped all the same, and the system ends the rest.

@@ -90,11 +90,24 @@ Result<node::CommandTicket> decode_ticket(const std::string& bytes) {
   return ticket;
 }
 
+// The next holder would start its process at once, beside that of the launcher.
+bool ends_lock_of_launcher(node::Node& node, const cache::Command& command) {
+  const auto* const unlock = std::get_if<cache::Unlock>(&command);
+  const auto* const renew = std::get_if<cache::RenewLock>(&command);
+  if (unlock == nullptr && renew == nullptr) return false;
+  const auto held = node.shared()->locks().holder(unlock != nullptr ? unlock->key : renew->key);
+  return held && held->owner.session.is_of_process();
+}
+
 void apply(node::Node& node, const rpc::Call& call, Answered done) {
   auto command = cache::decode_command(call.request);
   if (!command) return done(command.error());
   if (of_node(*command))
     return done(base::make_error(base::Code::kProtocol, "a command that only a node itself may write"));
+  if (ends_lock_of_launcher(node, *command))
+    return done(base::make_error(
+        base::Code::kRefused,
+        "`hiqlite run` holds this lock for its program; stop that launcher instead. hql_locks names its node"));
   const Micros deadline = deadline_in(node, call.timeout_ms);
   const auto kept = std::make_shared<const cache::Command>(std::move(*command));
   if (call.op == rpc::Op::kApply)

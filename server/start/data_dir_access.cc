@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <charconv>
 #include <cstring>
@@ -132,27 +131,47 @@ Status set_entries(const std::filesystem::path& dir, gid_t readers) {
   return {};
 }
 
+// With the folders that a running node adds.
+bool is_given(const std::string& name) {
+  return of_node(name) || name == "shared" || name == "copy" || name == "backup" || name == "begin-work";
+}
+
 // By descriptor, because the present owner can put a link in the place of any name meanwhile. `parent` is AT_FDCWD for the data directory.
 bool give_tree(int parent, const std::string& name, base::FileOwner owner) {
-  constexpr std::array kLater = {"shared", "copy", "backup", "begin-work"};  // folders that a running node adds
   const int fd = ::openat(parent, name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC);
   if (fd < 0) return errno == ENOENT;
   struct stat info {};
   bool given = ::fstat(fd, &info) == 0;
-  if (given && info.st_uid != owner.user && (S_ISDIR(info.st_mode) || info.st_nlink == 1))
+  const bool is_volume = parent == AT_FDCWD && info.st_uid == 0 && base::may_write(owner, name);
+  if (given && info.st_uid != owner.user && !is_volume && (S_ISDIR(info.st_mode) || info.st_nlink == 1))
     given = ::fchownat(fd, "", owner.user, owner.group, AT_EMPTY_PATH) == 0;
   std::error_code error;
   if (given && S_ISDIR(info.st_mode))
     for (std::filesystem::directory_iterator at("/proc/self/fd/" + std::to_string(fd), error), end;
          given && !error && at != end; at.increment(error))
-      if (const std::string inner = at->path().filename().string();
-          parent != AT_FDCWD || of_node(inner) || std::find(kLater.begin(), kLater.end(), inner) != kLater.end())
+      if (const std::string inner = at->path().filename().string(); parent != AT_FDCWD || is_given(inner))
         given = give_tree(fd, inner, owner);
   ::close(fd);
   return given && !error;
 }
 
 }  // namespace
+
+Status may_give_data_dir(const std::string& data_dir, base::FileOwner owner) {
+  const auto refusal = [&](const std::string& why) {
+    return base::make_error(Code::kPermission, "data_dir \"" + data_dir + "\" " + why + "; give that to " +
+                                                   user_name(owner.user) + " with chown -R");
+  };
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(data_dir, error), end; !error && at != end; at.increment(error)) {
+    const std::string name = at->path().filename().string();
+    if (!is_given(name) && name != base::kLostAndFound && !base::may_write(owner, data_dir))
+      return refusal("is a directory with other files, such as " + name);
+    if (std::error_code gone; is_given(name) && at->is_symlink(gone) && !base::may_write(owner, at->path().string()))
+      return refusal("has \"" + name + "\" in another place");
+  }
+  return {};
+}
 
 Status give_data_dir(const std::string& data_dir, base::FileOwner owner) {
   if (give_tree(AT_FDCWD, data_dir, owner)) return {};

@@ -28,6 +28,8 @@ base::Status check_owner(const std::string& data_dir);
 // A directory that also has other files, or is root's, keeps its own mode. kPermission names the file and what to do.
 base::Status set_access(const std::string& data_dir, std::optional<gid_t> readers);
 
+// Whether that user could run the node after give_data_dir(). kPermission: not without files that are not the node's.
+base::Status may_give_data_dir(const std::string& data_dir, base::FileOwner owner);
 // For root, while no node runs: gives the directory and the node's files in it to another user. It follows no link, and leaves a file with
 // several names as it is. kPermission.
 base::Status give_data_dir(const std::string& data_dir, base::FileOwner owner);

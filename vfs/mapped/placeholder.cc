@@ -73,9 +73,12 @@ AtPath look_at(const std::string& path) {
 }
 
 void excuse_read(const std::string& path) {
-  struct stat info {};
-  if (::stat(path.c_str(), &info) == 0 && (info.st_size == kPlaceholderSize || info.st_size == kReservationSize))
-    ::chmod(path.c_str(), info.st_mode & 07777);
+  const AtPath found = look_at(path);
+  const int fd =
+      found == AtPath::kPlaceholder || found == AtPath::kReserved ? ::open(path.c_str(), O_RDONLY | O_CLOEXEC) : -1;
+  if (fd < 0) return;
+  if (struct stat info{}; ::fstat(fd, &info) == 0) ::fchmod(fd, info.st_mode & 07777);
+  ::close(fd);
 }
 
 std::optional<Origin> parse_placeholder(std::string_view text) {

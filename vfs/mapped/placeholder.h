@@ -26,7 +26,8 @@ enum class AtPath : std::uint8_t {
 
 // Follows links.
 AtPath look_at(const std::string& path);
-// Tells `hiqlite run` that the last read of the placeholder was harmless. It sets the mode that the placeholder already has, which inotify reports.
+// Tells `hiqlite run` that the last read of the placeholder was harmless. It sets the mode that the placeholder already has, while that is open
+// for reading. inotify reports those events, and neither chmod nor touch makes them.
 void excuse_read(const std::string& path);
 // How the names of the files begin that put_placeholder() renames to the path.
 inline constexpr std::string_view kSparePrefix = ".hiqlite-";

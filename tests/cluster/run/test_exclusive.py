@@ -146,6 +146,7 @@ def singleton_outlives_elections_and_restarts(workspace):
             assert ask(launcher, "INSERT INTO t SELECT * FROM mine") == "[]"
         holder = "SELECT node FROM hql_locks WHERE key = 'hiqlite-run/singleton/cron'"
         assert ask(launcher, holder) == f"[({machine.server.node_id},)]" and not os.path.exists(standby.path("started"))
+        assert "stop that launcher" in ask(launcher, holder.replace("node", "hql_unlock(key, token)"))
         assert finish(launcher) == 0 and finish(standby.launchers[0]) == 0
 
 

@@ -75,6 +75,10 @@ def folder_with_other_files(workspace):
         assert "data/clone is a copy of the placeholder" in said, said
         os.remove(machine.path("data/clone"))
         assert "data/other was deleted" in python(machine, "os.remove('data/other')", **both, code=1).stderr
+        os.symlink("other", machine.path("data/alias"))
+        assert python(machine, "print(sql('data/alias', 'SELECT * FROM t'))", **both).stdout == "[(1,)]\n"
+        machine.call("sh", "-c", "sqlite3 outside.db 'CREATE TABLE t(x)'; ln -s ../outside.db data/out")
+        assert "a pattern follows no link" in machine.run("true", **both, code=1).stderr
         assert [len(machine.text("data/" + name)) for name in ("empty.lock", "picture.png", "notes.txt")] == [0, 4096, 997]
         assert "is a file of the node" in machine.run("true", db="hiqlite-data/*/*.db=x", code=1).stderr
 
@@ -118,7 +122,7 @@ def backups_by_file_copy(workspace):
         os.mkdir(machine.path("backups"))
         machine.sql("CREATE TABLE t(x); INSERT INTO t VALUES (1)")
         beside = [PYTHON, "-c", PRELUDE + use + "shutil.copy('app.db', 'b')"]
-        for words in ["cp", "app.db", "backups"], ["tar", "czf", "backups/all.tgz", "app.db"], beside:
+        for words in ["cp", "app.db", "backups"], ["sh", "-c", "tar czf backups/all.tgz app.db; chmod 644 app.db; touch -c app.db"], beside:
             assert "hiqlite export --db app.db" in machine.run(*words, code=1).stderr, words
         # A read of the header looks the same as these.
         for words in [PYTHON, "-c", PRELUDE + "shutil.copy('app.db', 'backups'); " + use], ["sh", "-c", "cp app.db backups; sqlite3 app.db .tables"]:

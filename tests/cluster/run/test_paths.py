@@ -136,6 +136,8 @@ def switched_link(workspace):
         script = "sqlite3 current/app.db 'CREATE TABLE t(x)'; ln -sfn two current; sqlite3 current/app.db 'INSERT INTO t VALUES (1)'"
         machine.run("sh", "-ec", script, db="current/app.db")
         assert machine.sql("SELECT * FROM t", db="current/app.db") == ["1"] and machine.is_placeholder("two/app.db")
+        machine.call("sh", "-ec", "sqlite3 one/real.db 'CREATE TABLE t AS SELECT 2'; ln -s one/real.db link.db")
+        assert machine.sql("SELECT * FROM t", db="link.db", options=["--import"]) == ["2"] and machine.is_placeholder("one/real.db")
 
 
 def default_vfs(workspace):

@@ -75,7 +75,23 @@ def entry_point_changes_its_user(workspace):
 
         machine.call("rm", "-rf", "data")
         said = run(f"chmod 755 data; exec {AS_NOBODY} {write}", "private", code=1).stderr
-        assert "who may not write to" in said and os.stat(machine.path("private")).st_uid == 0, said
+        assert "may not write to" in said, said
+        entry = f"chown {NOBODY} data; exec {AS_NOBODY} {write}"
+        machine.write("secret.toml", "")
+        os.chmod(machine.path("secret.toml"), 0o600)
+        assert "read the configuration" in run(entry, "private", "-c", "secret.toml", code=None).stderr
+        machine.write("private/other", "")
+        assert "with other files" in run(entry, "private", code=1).stderr
+        assert not machine.call("find", "private", "!", "-user", "root").stdout
+
+
+def root_follows_no_link_of_the_user(workspace):
+    with image(workspace) as machine:
+        machine.call("sh", "-ec", f"mkdir -m 700 data secret; sqlite3 secret/root.db 'CREATE TABLE t(x)'; ln -s ../secret/root.db data/app.db; "
+                     f"chown -Rh {NOBODY} data")
+        for db, code in ("data/app.db", 8), ("data/", 1):
+            said = machine.call("bin/hiqlite", "run", "--data-dir", "data", "--db", db, "--import", "--", "true", code=code).stderr
+            assert "follow" in said and os.listdir(machine.path("secret")) == ["root.db"], said
 
 
 def file_capabilities(workspace):
@@ -92,4 +108,4 @@ def file_capabilities(workspace):
 
 
 if __name__ == "__main__":
-    main(watchdog_and_socket_activation, entry_point_changes_its_user, file_capabilities)
+    main(watchdog_and_socket_activation, entry_point_changes_its_user, root_follows_no_link_of_the_user, file_capabilities)
