@@ -109,10 +109,6 @@ base::Status check_origin(const MappedPath& mapped, const std::string& data_dir)
                                 ": check -c. To move the data, run `hiqlite leave` with that node, then --import "
                                 "with this one. To use this node's database instead, delete the placeholder");
   if (origin->database == mapped.name) return {};
-  if (mapped.is_member)
-    return base::make_error(base::Code::kExists, stands_for + ", not " + mapped.name +
-                                                     ". If it is a copy, delete it. Else give the prefix or the --db " +
-                                                     mapped.given + "=" + origin->database + " that it had");
   return base::make_error(base::Code::kExists, stands_for + ", not " + mapped.name + ": give --db " + mapped.given +
                                                    "=" + origin->database + ", or delete the placeholder");
 }

@@ -58,23 +58,26 @@ bool add_executable(const std::string& path, Findings& findings) {
   return !why.empty();
 }
 
-// Returns how the program has ended.
-Ending observe(pid_t child, int signals, ProgramNotes& notes, Findings& findings) {
+// Returns the exit code of the program; 0 if it was asked to end.
+int observe(pid_t child, int signals, ProgramNotes& notes, Findings& findings) {
   std::set<std::string> seen;
+  bool was_asked = false;
   base::Micros hint_at = base::now() + kHintAfter;
   for (;;) {
     std::array<pollfd, 2> waiting{{{signals, POLLIN, 0}, {notes.fd(), POLLIN, 0}}};
     ::poll(waiting.data(), waiting.size(), kLookEveryMs);
     for (const std::string& program : programs_of_descendants())
       if (seen.insert(program).second && add_executable(program, findings)) say(program + " is out of reach");
-    for (signalfd_siginfo info{}; ::read(signals, &info, sizeof info) == sizeof info;)
-      if (info.ssi_signo != SIGCHLD && info.ssi_signo != SIGPIPE && info.ssi_code != SI_KERNEL)
-        ::kill(child, static_cast<int>(info.ssi_signo));
+    for (signalfd_siginfo info{}; ::read(signals, &info, sizeof info) == sizeof info;) {
+      const auto number = static_cast<int>(info.ssi_signo);
+      was_asked = was_asked || number == SIGINT || number == SIGTERM || number == SIGQUIT;
+      if (number != SIGCHLD && number != SIGPIPE && info.ssi_code != SI_KERNEL) ::kill(child, number);
+    }
     int status = 0;
     pid_t ended = 0;
     while (ended != child && (ended = ::waitpid(-1, &status, WNOHANG)) > 0) continue;
     add_notes(notes, findings);
-    if (ended == child) return ending_of(status);
+    if (ended == child) return was_asked ? 0 : ending_of(status).code;
     if (hint_at == 0 || base::now() < hint_at) continue;
     say("use the program until it has opened its databases; Ctrl-C then ends it, and prints the result");
     hint_at = 0;
@@ -104,7 +107,7 @@ std::string describe(const std::string& file, const Finding& finding) {
 }
 
 // Why the launcher could not replicate the program. Empty: it could.
-std::string objection(const Findings& findings, const std::vector<MappedPath>& paths) {
+std::string objection(const Findings& findings, const std::vector<MappedPath>& paths, int code) {
   const auto opens = [](const Finding& finding, const std::vector<MappedPath>& wanted) {
     return std::any_of(finding.databases.begin(), finding.databases.end(), [&wanted](const std::string& path) {
       const auto file = file_at(wanted, path);
@@ -122,6 +125,7 @@ std::string objection(const Findings& findings, const std::vector<MappedPath>& p
     for (const std::string& path : finding.databases)
       if (const auto named = file_at(paths, path); !named) return named.error().message;
   }
+  if (code != 0) return "the program has failed with exit code " + std::to_string(code);
   if (findings.empty())
     return "no SQLite was found. A script may have started a static program, which --check can test by itself; or it "
            "has removed LD_PRELOAD; "
@@ -131,13 +135,14 @@ std::string objection(const Findings& findings, const std::vector<MappedPath>& p
   return is_opened({}) ? "" : "the program has opened no database file";
 }
 
-int report_findings(const Findings& findings, const std::vector<MappedPath>& paths) {
+int report_findings(const Findings& findings, const std::vector<MappedPath>& paths, int code) {
   std::string text;
   for (const auto& [file, finding] : findings) text += describe(file, finding);
-  const std::string why = objection(findings, paths);
+  const std::string why = objection(findings, paths, code);
   text += !why.empty()    ? "Result: not ready: " + why + ".\n"
           : paths.empty() ? "Result: ready. Give --db for each file to replicate, and --import for those that exist.\n"
                           : "Result: ready. Run it without --check, and with --import if its files exist.\n";
+  if (why.empty()) text += "Its other files, such as uploads and search indexes, are not replicated.\n";
   std::fputs(text.c_str(), stderr);
   return why.empty() ? kOk : kFailed;
 }
@@ -147,7 +152,7 @@ int report_findings(const Findings& findings, const std::vector<MappedPath>& pat
 int check_program(const Parsed& parsed, const std::vector<MappedPath>& paths,
                   const std::vector<vfs::Mapping>& mappings) {
   Findings findings;
-  if (add_executable(executable_of(parsed.words[0]), findings)) return report_findings(findings, paths);
+  if (add_executable(executable_of(parsed.words[0]), findings)) return report_findings(findings, paths, 0);
   Preloading preloading;
   if (const auto found = preloading.find_library(); !found) return report(found.error());
   std::string unused;
@@ -158,10 +163,8 @@ int check_program(const Parsed& parsed, const std::vector<MappedPath>& paths,
   ProgramNotes notes;
   const auto child = start_child(Role::kProgram, parsed.words, preloading.environment({}, mappings, notes.address()));
   if (!child) return ending_of(child.error()).code;
-  const Ending ended = observe(*child, signals.get(), notes, findings);
-  if (ended.code != 0 && ended.signal != SIGINT && ended.signal != SIGTERM)
-    say("the program has ended with " + std::to_string(ended.code));
-  return report_findings(findings, paths);
+  const int code = observe(*child, signals.get(), notes, findings);
+  return report_findings(findings, paths, code);
 }
 
 }  // namespace cli

@@ -62,11 +62,6 @@ std::vector<char*> pass_on_identity(std::vector<std::string>& environment) {
   return places;
 }
 
-// False: see errno.
-bool become(const base::FileOwner& user) {
-  return ::setgroups(1, &user.group) == 0 && ::setgid(user.group) == 0 && ::setuid(user.user) == 0;
-}
-
 // After become(), which clears the signal for the parent's death.
 void enter_role(Role role, pid_t launcher, const std::vector<int>& descriptors) {
   if (role != Role::kWatchdog) ::prctl(PR_SET_PDEATHSIG, role == Role::kExclusive ? SIGKILL : SIGTERM);
@@ -97,6 +92,15 @@ pid_t parent_of(pid_t process) {
 }
 
 }  // namespace
+
+std::optional<base::FileOwner> user_for_root(const std::string& data_dir) {
+  const auto owner = ::geteuid() == 0 ? base::owner_of(data_dir) : std::nullopt;
+  return owner && owner->user != 0 ? owner : std::nullopt;
+}
+
+bool become(const base::FileOwner& user) {
+  return ::setgroups(1, &user.group) == 0 && ::setgid(user.group) == 0 && ::setuid(user.user) == 0;
+}
 
 Ending ending_of(int status) {
   return WIFSIGNALED(status) ? Ending{128 + WTERMSIG(status), WTERMSIG(status)} : Ending{WEXITSTATUS(status)};

@@ -35,6 +35,11 @@ Ending ending_of(const base::Error& not_started);
 // Makes this process the parent of its orphaned descendants. Returns a signalfd.
 int take_over_signals();
 
+// For root: the user of this node, if that is another. Only that user may run the node, import and export.
+std::optional<base::FileOwner> user_for_root(const std::string& data_dir);
+// For root. Async-signal-safe. False: see errno.
+bool become(const base::FileOwner& user);
+
 // `words[0]` is looked for in PATH. `environment`: NAME=VALUE. `user`: for root, who runs it. kNotFound, kPermission: it cannot be run.
 base::Result<pid_t> start_child(Role role, const std::vector<std::string>& words, std::vector<std::string> environment,
                                 std::optional<base::FileOwner> user = std::nullopt);

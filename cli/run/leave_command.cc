@@ -2,12 +2,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <cstdio>
+#include <cstring>
 #include <filesystem>
 #include <tuple>
 
 #include "base/os/posix_env.h"
 #include "cli/run/adoption.h"
+#include "cli/run/child.h"
 #include "cli/run/mapped_path.h"
 #include "cli/transfer/session.h"
 #include "exec/copy.h"
@@ -21,7 +24,7 @@ namespace {
 
 base::Status may_leave(const MappedPath& mapped, const std::string& data_dir) {
   if (server::is_marked(data_dir, mapped.mark()))
-    return base::make_error(base::Code::kBusy, "`hiqlite run` still uses the database " + mapped.name +
+    return base::make_error(base::Code::kBusy, "`hiqlite run` still uses " + mapped.given +
                                                    " on this node; stop the program here and on all other nodes first");
   if (mapped.is_pattern()) return {};
   const std::string place = mapped.place();
@@ -44,7 +47,7 @@ base::Status may_leave(const MappedPath& mapped, const std::string& data_dir) {
 base::Status write_back(const MappedPath& mapped, const Session& session) {
   const std::string place = mapped.place();
   const std::string partial = place + ".partial-" + base::hex16(base::posix_env().random());
-  session.supervisor.progress("exporting", 0, 0);
+  if (!mapped.is_member) session.supervisor.progress("exporting", 0, 0);
   const auto pages = exec::export_file(mapped.name, partial, {});
   if (struct stat former{}; ::stat(place.c_str(), &former) == 0) {
     ::chmod(partial.c_str(), former.st_mode & 0777);
@@ -59,18 +62,24 @@ base::Status write_back(const MappedPath& mapped, const Session& session) {
   return base::posix_env().sync_dir(std::filesystem::path(place).parent_path().string());
 }
 
-// A pattern may have databases whose placeholders this machine has not got yet. After an interruption, some of its files are plain already.
+// For a file of a pattern. After an interruption some are plain already. The others that have no database become what SQLite would have left.
+bool needs_data(const MappedPath& mapped, const Names& existing, const std::string& data_dir) {
+  const vfs::AtPath found = vfs::look_at(mapped.path);
+  if (found == vfs::AtPath::kOther) std::printf("%s is no placeholder, and stays as it is.\n", mapped.given.c_str());
+  if (found == vfs::AtPath::kOther) return false;
+  if (existing.count(mapped.name) != 0 || !vfs::PathRecord(data_dir).has_path(mapped.name, mapped.place())) return true;
+  if (found == vfs::AtPath::kReserved) return ::truncate(mapped.path.c_str(), 0) != 0;
+  std::printf("The database %s was dropped; removing %s.\n", mapped.name.c_str(), mapped.given.c_str());
+  return ::unlink(mapped.path.c_str()) != 0;
+}
+
+// A pattern may have databases whose placeholders this machine has not got yet.
 base::Result<std::vector<MappedPath>> files_to_leave(const std::vector<MappedPath>& paths, const Session& session) {
   const std::string& data_dir = session.config.data_dir;
   HQL_ASSIGN(existing, existing_of(data_dir, paths));
   HQL_ASSIGN(files, files_of(paths, existing));
-  std::erase_if(files, [&existing](const MappedPath& mapped) {
-    const vfs::AtPath found = mapped.is_member ? vfs::look_at(mapped.path) : vfs::AtPath::kNothing;
-    const bool is_unwritten = found == vfs::AtPath::kReserved && existing.count(mapped.name) == 0;
-    if (is_unwritten) std::ignore = ::truncate(mapped.path.c_str(), 0);
-    if (found == vfs::AtPath::kOther) std::printf("%s is no placeholder, and stays as it is.\n", mapped.given.c_str());
-    return is_unwritten || found == vfs::AtPath::kOther;
-  });
+  std::erase_if(files,
+                [&](const MappedPath& mapped) { return mapped.is_member && !needs_data(mapped, existing, data_dir); });
   for (const MappedPath& mapped : files) {
     HQL_TRY(may_leave(mapped, data_dir));
     HQL_TRY(check_origin(mapped, data_dir));
@@ -96,10 +105,9 @@ base::Result<std::string> leave(const Parsed& parsed, const std::vector<MappedPa
       std::filesystem::create_directories(std::filesystem::path(mapped.path).parent_path(), ignored);
     HQL_TRY(write_back(mapped, session));
     session.clear_progress();
-    std::printf(
-        "%s is a plain SQLite file again. It misses later writes of a program that still runs on another node.\n",
-        mapped.given.c_str());
+    std::printf("%s is a plain SQLite file again.\n", mapped.given.c_str());
   }
+  std::puts("A plain file misses the later writes of a program that still runs on another node.");
   const std::string options = config_option(parsed);
   std::printf("%s, while `hiqlite serve%s` runs: hiqlite exec%s \"SELECT hql_drop_database('%s')\"\n",
               files.size() == 1 ? "The database stays. To drop it" : "The databases stay. To drop one", options.c_str(),
@@ -116,6 +124,9 @@ int run_leave(const Parsed& parsed) {
   if (!config) return report(config.error());
   for (const MappedPath& mapped : *paths)
     if (const auto may = may_leave(mapped, config->data_dir); !may) return report(may.error());
+  if (const auto user = user_for_root(config->data_dir); user && !become(*user))
+    return report(base::make_error(base::Code::kPermission,
+                                   "cannot change to the user of " + config->data_dir + ": " + std::strerror(errno)));
   Parsed first = parsed;
   first.options["db"] = paths->front().name;
   const int code = run_session(first, [&](Session& session) { return leave(parsed, *paths, session); });

@@ -12,6 +12,7 @@
 
 #include "base/os/file_owner.h"
 #include "base/text/json.h"
+#include "cli/run/child.h"
 #include "pages/tx.h"
 #include "server/service/ask.h"
 #include "vfs/mapped/pattern.h"
@@ -64,10 +65,13 @@ std::vector<std::string> files_on_disk(const MappedPath& mapped) {
   return files;
 }
 
-// A folder may also have the program's other files.
-bool is_database_file(const std::string& place) {
+// A folder may also have the program's other files. The copy of a placeholder is one of those, and SQLite cannot open it.
+bool is_database_file(const std::string& place, const std::string& database) {
   constexpr std::uintmax_t kPageSizeMin = 512;
-  if (vfs::look_at(place) != vfs::AtPath::kOther) return vfs::read_placeholder(place).has_value();
+  if (vfs::look_at(place) != vfs::AtPath::kOther) {
+    const auto origin = vfs::read_placeholder(place);
+    return origin && origin->database == database;
+  }
   std::error_code irregular;
   if (fs::file_size(place, irregular) % kPageSizeMin != 0 || irregular) return false;
   std::array<char, sizeof "SQLite format 3"> start{};
@@ -192,16 +196,18 @@ base::Result<std::vector<MappedPath>> files_of(const std::vector<MappedPath>& pa
     for (const std::string& place : files_on_disk(mapped)) {
       const std::string rest = place.substr(folder.size() + 1);
       if (!pattern.matches(rest) || rests.count(rest) != 0 || places.count(place) != 0) continue;
-      if (const auto name = pattern.database_of(rest); (name && known.count(*name) != 0) || is_database_file(place))
+      if (const auto name = pattern.database_of(rest);
+          (name && known.count(*name) != 0) || is_database_file(place, name ? *name : ""))
         rests.insert(rest);
     }
     for (const std::string& rest : rests) {
-      if (!places.insert(folder + "/" + rest).second) continue;
+      const std::string direct = (fs::path(folder) / rest).string();
+      if (!places.insert(direct).second) continue;
       HQL_ASSIGN(name, pattern.database_of(rest));
       const MappedPath member = member_of(mapped, rest, name);
       // SQLite resolves links before the pattern is asked. So a link is at best another name of a mapped file.
       const std::string place = member.place();
-      if (place == folder + "/" + rest)
+      if (place == direct)
         files.push_back(member);
       else if (const auto target = file_at(paths, place); existing.count(name) != 0 || !target || !*target)
         return base::make_error(
@@ -214,8 +220,8 @@ base::Result<std::vector<MappedPath>> files_of(const std::vector<MappedPath>& pa
 }
 
 base::Status check_links(const MappedPath& mapped, const std::string& data_dir) {
-  const auto user = ::geteuid() == 0 ? base::owner_of(data_dir) : std::nullopt;
-  if (!user || user->user == 0) return {};
+  const auto user = user_for_root(data_dir);
+  if (!user) return {};
   std::error_code missing;
   fs::path folder = fs::path(mapped.place()).parent_path();
   while (!fs::exists(folder, missing)) folder = folder.parent_path();

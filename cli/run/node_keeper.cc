@@ -36,15 +36,12 @@ NodeKeeper::NodeKeeper(const Parsed& parsed, std::string data_dir)
 NodeKeeper::~NodeKeeper() {
   stop();
   if (!heir_ || has_answered_) return;
-  say("the node has not started as user id " + std::to_string(heir_->user) + "; that user must be able to run " +
-      own_program() + ", and to read the configuration and its files");
   if (const auto given = server::give_data_dir(data_dir_, former_owner_); !given) say(given.error().message);
 }
 
 // An entry point may have changed the owner while the node ran as root, so some files can still be root's.
 base::Result<pid_t> NodeKeeper::start() {
-  std::optional<base::FileOwner> user = heir_ ? heir_ : ::geteuid() == 0 ? base::owner_of(data_dir_) : std::nullopt;
-  if (user && user->user == 0) user.reset();
+  const std::optional<base::FileOwner> user = heir_ ? heir_ : user_for_root(data_dir_);
   if (user) HQL_TRY(server::give_data_dir(data_dir_, *user));
   user_ = user ? user->user : ::geteuid();
   return start_child(Role::kNode, words_, own_environment(), user);
@@ -111,6 +108,9 @@ std::optional<int> NodeKeeper::ended(int status) {
   const int code = WIFEXITED(status) ? WEXITSTATUS(status) : int{kFailed};
   if (code == kOk || code == kOwnedExit) return std::nullopt;  // another process runs it, or it was told to stop
   if (WIFSIGNALED(status)) say(std::string("the node has died: ") + ::strsignal(WTERMSIG(status)));
+  if (!has_answered_ && user_ != ::geteuid())
+    say("the node has not started as user id " + std::to_string(user_) +
+        ", who must be able to read the configuration, its folder and its files");
   return has_answered_ ? std::nullopt : std::optional(code);
 }
 

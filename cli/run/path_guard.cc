@@ -40,8 +40,6 @@ base::Status make_folder(const std::filesystem::path& folder) {
   return {};
 }
 
-bool is_placeholder(AtPath found) { return found == AtPath::kPlaceholder || found == AtPath::kReserved; }
-
 }  // namespace
 
 PathGuard::PathGuard(const Parsed& parsed, std::vector<MappedPath> paths, std::string data_dir)
@@ -66,13 +64,6 @@ base::Status PathGuard::follow(const MappedPath& mapped, std::vector<Guarded*>& 
   places_.erase(guarded.place);
   places_[place] = mapped.name;
   guarded = {.mapped = mapped, .place = place, .was_used = guarded.was_used, .written_at = base::now()};
-  const auto origin =
-      mapped.is_member && is_placeholder(vfs::look_at(place)) ? vfs::read_placeholder(place) : std::nullopt;
-  if (origin && origin->database != mapped.name)
-    return base::make_error(base::Code::kRefused, mapped.given + " is a copy of the placeholder of the database " +
-                                                      origin->database +
-                                                      ", and has none of its data. Delete it. Copy a database with "
-                                                      "VACUUM INTO, and keep a template outside the pattern");
   const int watch = ::inotify_add_watch(events_.get(), folder.c_str(), kEvents);
   if (watch >= 0) folders_[watch] = folder.string();
   if (watch < 0 && !std::exchange(lacks_watch_, true))

@@ -44,9 +44,7 @@ std::string interpreter_of(const std::string& path) {
   return word;
 }
 
-// Texts are written backwards, so that this program does not contain them.
-bool contains_reversed(std::string_view file, std::string text) {
-  std::reverse(text.begin(), text.end());
+bool contains(std::string_view file, std::string_view text) {
   return ::memmem(file.data(), file.size(), text.data(), text.size()) != nullptr;
 }
 
@@ -61,26 +59,32 @@ std::string why_privileged(int fd, const struct stat& info, uid_t user) {
          "them to the launcher instead: AmbientCapabilities= of systemd, or `setpriv --ambient-caps`";
 }
 
+// Only a Go program is read in full, and only if its data leaves a doubt.
+bool has_translated_sqlite(std::string_view file, const Image& image, std::uintptr_t vfs_array) {
+  const auto has_go_header = [](const Segment& segment) {
+    const std::string_view data(reinterpret_cast<const char*>(segment.bytes), segment.size);
+    return (segment.flags & PF_W) != 0 && contains(data, "\xff Go buildinf:");
+  };
+  return (vfs_array == 0 || is_unix_vfs(&image, vfs_array) == 0) &&
+         std::any_of(image.segments, image.segments + image.count, has_go_header) &&
+         !contains(file, "mattn/go-sqlite3") &&
+         (contains(file, "modernc.org/sqlite") || contains(file, "ncruces/go-sqlite3"));
+}
+
 std::string why_content_is_unreached(std::string_view file) {
   Image image{};
   if (image_of_file(file.data(), file.size(), &image) == 0) return {};
+  const std::uintptr_t vfs_array = find_vfs_array(&image, 0);
+  if (has_translated_sqlite(file, image, vfs_array))
+    return "has SQLite translated to Go or WebAssembly, such as modernc.org/sqlite. Build it with CGO_ENABLED=1 and "
+           "mattn/go-sqlite3";
   const bool is_musl = image.interpreter != nullptr && std::strstr(image.interpreter, "ld-musl") != nullptr;
-  const bool has_sqlite = find_vfs_array(&image, 0) != 0;
-  if (is_musl && (has_sqlite || contains_reversed(file, "os.3etilqsbil")))  // libsqlite3.so
+  if (is_musl && (vfs_array != 0 || contains(file, "libsqlite3.so")))
     return "is built for musl, as on Alpine. Use a build for glibc, such as an image based on Debian";
-  if (has_sqlite && image.interpreter == nullptr)
+  if (vfs_array != 0 && image.interpreter == nullptr)
     return "has a SQLite of its own and is linked fully statically, so it loads no library. Use a build that is linked "
            "dynamically with glibc, such as that of your distribution or of conda-forge";
-  // Only a Go program is read in full.
-  const auto has_go_header = [](const Segment& segment) {
-    const std::string_view start(reinterpret_cast<const char*>(segment.bytes), segment.size);
-    return (segment.flags & PF_W) != 0 && start.find("\xff Go buildinf:") != std::string_view::npos;
-  };
-  if (has_sqlite || std::none_of(image.segments, image.segments + image.count, has_go_header) ||
-      !contains_reversed(file, "nmuloc_emaner_etilqs"))  // sqlite_rename_column, which only SQLite itself has
-    return {};
-  return "has SQLite translated to Go or WebAssembly, such as modernc.org/sqlite. Build it with CGO_ENABLED=1 and "
-         "mattn/go-sqlite3";
+  return {};
 }
 
 }  // namespace

@@ -63,18 +63,18 @@ std::vector<Note> ProgramNotes::take() {
       continue;
     }
     watch(connection.get(), EPOLL_CTL_DEL);
-    std::array<std::string, NOTE_FIELDS> fields;
+    std::array<std::string, kNoteFields> fields;
     std::istringstream in(packet);
     for (std::string& field : fields) std::getline(in, field, '\0');
     ucred peer{};
     socklen_t peer_size = sizeof peer;
-    if (fields[NOTE_SECRET] != secret_ ||
+    if (fields[kNoteSecret] != secret_ ||
         ::getsockopt(connection.get(), SOL_SOCKET, SO_PEERCRED, &peer, &peer_size) != 0)
       continue;
-    notes.push_back({fields[NOTE_LIBRARY],
-                     static_cast<int>(std::strtol(fields[NOTE_VERSION].c_str(), nullptr, 10)),
-                     fields[NOTE_PROBLEM],
-                     fields[NOTE_PATH],
+    notes.push_back({fields[kNoteLibrary],
+                     static_cast<int>(std::strtol(fields[kNoteVersion].c_str(), nullptr, 10)),
+                     fields[kNoteProblem],
+                     fields[kNotePath],
                      {peer.uid, peer.gid},
                      std::move(connection)});
   }

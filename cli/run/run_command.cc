@@ -24,6 +24,7 @@ namespace {
 // One for the cluster: two programs may share some of their databases.
 constexpr char kInitLock[] = "hiqlite-run/init";
 constexpr char kSingletonLock[] = "hiqlite-run/singleton/";
+constexpr int kFilesInProgress = 20;
 constexpr std::size_t kSingletonNameMax = 64;
 constexpr char kInitWait[] = "waiting for the --init or --import of another launcher";
 // A lease outlasts an election and a restart of the node. That of --singleton leaves time for both an election and the next start within 3 s.
@@ -136,7 +137,7 @@ class Launch {
                                       mapped.place()};
     if (parsed_.has("config")) words.insert(words.end(), {"-c", parsed_.get("config")});
     say("importing " + mapped.given + " into the database " + mapped.name);
-    const auto ended = supervisor_.run(words, own_environment(), lock);
+    const auto ended = supervisor_.run(words, own_environment(), lock, user_for_root(data_dir_));
     if (ended && ended->code == 0) return {};
     return base::make_error(
         base::Code::kExists,
@@ -151,7 +152,11 @@ class Launch {
     if (!parsed_.has("import") || std::none_of(files.begin(), files.end(), is_file)) return true;
     const auto lock = runs_init_ ? nullptr : take_lock(kInitLock, kInitWait);
     const base::Connection host = runs_init_ || lock != nullptr ? attach() : nullptr;
+    const auto count = std::count_if(files.begin(), files.end(), is_file);
+    std::ptrdiff_t done = 0;
     return host != nullptr && std::all_of(files.begin(), files.end(), [&](const MappedPath& mapped) {
+             if (is_file(mapped) && ++done % kFilesInProgress == 0)
+               say("file " + std::to_string(done) + " of " + std::to_string(count));
              return succeeds(adopt(host.get(), mapped, data_dir_, [&] { return run_import(mapped, lock.get()); }));
            });
   }

@@ -19,7 +19,7 @@ namespace {
 constexpr base::Micros kTick = 100 * base::kMillisecond;
 constexpr base::Micros kQuickTick = 5 * base::kMillisecond;  // while the program waits for its start
 constexpr base::Micros kAskEvery = 500 * base::kMillisecond;
-constexpr int kPauseInChecks = 50;  // with thousands of files, their checks take 2 % of a core at most
+constexpr base::Micros kPauseForFile = 2 * base::kMillisecond;  // so that the checks of thousands of files cost little
 constexpr base::Micros kSayAfter = 2 * base::kSecond;
 constexpr base::Micros kSayEvery = 30 * base::kSecond;
 // A template that the program does not open is imported when nobody has written it for so long.
@@ -94,11 +94,11 @@ void Supervisor::turn_guard() {
   if (answer_ == nullptr && base::now() >= ask_at_) answer_ = ask_node();
   const auto existing = answer_ != nullptr ? answer_->poll() : std::nullopt;
   if (!existing || ending_) return;
-  const base::Micros begin = base::now();
+  const auto count = static_cast<base::Micros>(*existing ? (*existing)->size() : 0);
   check(*existing ? guard_.update(**existing) : guard_.check());
-  guard_.report_reads(begin - kSayAfter, kSayEvery);
+  guard_.report_reads(base::now() - kSayAfter, kSayEvery);
   answer_ = nullptr;
-  ask_at_ = base::now() + std::clamp((base::now() - begin) * kPauseInChecks, kAskEvery, 10 * kAskEvery);
+  ask_at_ = base::now() + std::clamp(count * kPauseForFile, kAskEvery, 10 * kAskEvery);
 }
 
 void Supervisor::turn(base::Micros patience, int notes_fd) {
@@ -185,8 +185,8 @@ void Supervisor::wait_for(Child& child, const ClusterLock* lock) {
   kill_descendants({node_.pid()});
   child.pid = 0;
   if (!ending_ && guards_ && lock != nullptr)
-    say(std::string(lock->is_lost() ? "the lock is lost" : "no quorum has confirmed the lock in time") +
-        ", so the program was stopped");
+    say("the program was ended, because its lock was not renewed in time: the node had no quorum, or the launcher was "
+        "paused");
 }
 
 // Judges what the program has done at its very end.
@@ -199,10 +199,11 @@ void Supervisor::look_again() {
 }
 
 std::optional<Ending> Supervisor::run(const std::vector<std::string>& words,
-                                      const std::vector<std::string>& environment, const ClusterLock* lock) {
+                                      const std::vector<std::string>& environment, const ClusterLock* lock,
+                                      std::optional<base::FileOwner> user) {
   Child child;
-  const auto started = lock != nullptr ? child.watchdog.emplace().start(lock->timer(), words, environment)
-                                       : start_child(Role::kProgram, words, environment);
+  const auto started = lock != nullptr ? child.watchdog.emplace().start(lock->timer(), words, environment, user)
+                                       : start_child(Role::kProgram, words, environment, user);
   if (!started) return ending_of(started.error());
   child.pid = *started;
   running_.push_back(&child);

@@ -41,9 +41,9 @@ class Supervisor {
   // Waits until a process may run under the lock, or it is lost. Says `waiting` if that takes long.
   void await_lock(const ClusterLock& lock, const std::string& waiting);
   // Runs a process to its end. Nothing: the launcher must end, or the process was stopped because `lock` was not confirmed.
-  // With a lock no descendant is left.
+  // With a lock no descendant is left. `user`: as for start_child().
   std::optional<Ending> run(const std::vector<std::string>& words, const std::vector<std::string>& environment,
-                            const ClusterLock* lock);
+                            const ClusterLock* lock, std::optional<base::FileOwner> user = std::nullopt);
   // A signal has asked the launcher to end, and was forwarded.
   [[nodiscard]] int stop_signal() const { return stop_signal_; }
   bool take_empty_backup() { return guard_.take_empty_backup(); }  // see PathGuard

@@ -106,7 +106,7 @@ void LeaseTimer::set(base::Micros end) const {
 
 // Only the main thread starts processes, so no other child gets the two descriptors that an exec keeps.
 base::Result<pid_t> Watchdog::start(const LeaseTimer& timer, const std::vector<std::string>& words,
-                                    const std::vector<std::string>& environment) {
+                                    const std::vector<std::string>& environment, std::optional<base::FileOwner> user) {
   std::array<int, 2> ends{-1, -1};
   ::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data());
   socket_ = Descriptor(ends[0]);
@@ -117,7 +117,7 @@ base::Result<pid_t> Watchdog::start(const LeaseTimer& timer, const std::vector<s
     return base::make_error(base::Code::kIo, std::string("cannot start the watchdog: ") + std::strerror(errno));
   std::vector<std::string> all = {kName, "watchdog", std::to_string(its_socket.get()), std::to_string(its_timer.get())};
   all.insert(all.end(), words.begin(), words.end());
-  return start_child(Role::kWatchdog, all, environment);
+  return start_child(Role::kWatchdog, all, environment, user);
 }
 
 void Watchdog::pass_signal(int number) const {
@@ -141,7 +141,11 @@ int run_watchdog(const std::vector<std::string>& words) {
   if (pollfd expired{timer, POLLIN, 0}; ::poll(&expired, 1, 0) != 0) return kOk;  // the launcher was stopped meanwhile
   const auto child = start_child(Role::kExclusive, {words.begin() + 2, words.end()}, own_environment());
   const std::optional<Ending> ended = child ? Watch(launcher, timer, *child, signals).wait() : ending_of(child.error());
+  while (::waitpid(-1, nullptr, WNOHANG) > 0) continue;
+  const bool has_left_some = ended && ended->code == 0 && !own_children().empty();
   kill_descendants({});
+  if (has_left_some)
+    say("the program has left processes behind, which were killed with its lock; keep the program in the foreground");
   if (ended) ::send(launcher, &*ended, sizeof *ended, MSG_NOSIGNAL);
   return kOk;
 }

@@ -44,7 +44,7 @@ class Watchdog {
  public:
   // Returns the id of the watchdog. Errors: those of start_child(), for the watchdog itself; kIo.
   base::Result<pid_t> start(const LeaseTimer& timer, const std::vector<std::string>& words,
-                            const std::vector<std::string>& environment);
+                            const std::vector<std::string>& environment, std::optional<base::FileOwner> user);
   // As kill(): a negative number goes to the process group.
   void pass_signal(int number) const;
   // After the watchdog has ended. Nothing: the lease has run out, or the watchdog was killed.

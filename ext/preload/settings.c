@@ -73,10 +73,15 @@ unsigned long long hash_text(unsigned long long seed, const char* text) {
 
 static atomic_ullong* slot_of(unsigned long long key) { return &told[key % TOLD_MAX]; }
 
+const char* uri_parameter(const char* filename, const char* key) {
+  for (const char* at = filename + strlen(filename) + 1; *at != '\0'; at += strlen(at) + 1, at += strlen(at) + 1)
+    if (strcmp(at, key) == 0) return at + strlen(at) + 1;
+  return NULL;
+}
+
 // With vfs=unix the program says that it means a plain file. Deno has files of its own in ~/.cache.
 void warn_of_plain_file(const char* filename) {
-  for (const char* key = filename + strlen(filename) + 1; *key != '\0'; key += strlen(key) + 1, key += strlen(key) + 1)
-    if (strcmp(key, "vfs") == 0) return;
+  if (uri_parameter(filename, "vfs") != NULL) return;
   const unsigned long long key = hash_text(0, filename);
   if (is_quiet || strstr(filename, "/.cache/") != NULL || atomic_exchange(slot_of(key), key) == key ||
       atomic_fetch_add(&warnings, 1) >= WARNINGS_MAX)
@@ -92,10 +97,10 @@ static int is_plain_file(const char* path) {
 }
 
 // Without a launcher to hear it, the open goes on, and says itself what is wrong.
-static void send_note(const char* const fields[NOTE_FIELDS], int waits) {
-  struct iovec parts[NOTE_FIELDS];
-  for (int at = 0; at < NOTE_FIELDS; ++at) parts[at] = (struct iovec){(void*)fields[at], strlen(fields[at]) + 1};
-  const struct msghdr note = {.msg_iov = parts, .msg_iovlen = NOTE_FIELDS};
+static void send_note(const char* const fields[kNoteFields], int waits) {
+  struct iovec parts[kNoteFields];
+  for (int at = 0; at < kNoteFields; ++at) parts[at] = (struct iovec){(void*)fields[at], strlen(fields[at]) + 1};
+  const struct msghdr note = {.msg_iov = parts, .msg_iovlen = kNoteFields};
   const size_t size = offsetof(struct sockaddr_un, sun_path) + 1 + strlen(launcher.sun_path + 1);
   const int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | (waits ? 0 : SOCK_NONBLOCK), 0);
   if (fd < 0) return;
@@ -115,7 +120,7 @@ void tell_launcher(const char* library, int version, const char* problem, const 
   const int waits = !is_check() && (is_plain_file(path) || (is_new && launcher_is_root && user != 0));
   char number[16];
   snprintf(number, sizeof number, "%d", version);
-  if (is_new || waits) send_note((const char* const[NOTE_FIELDS]){secret, library, number, problem, path}, waits);
+  if (is_new || waits) send_note((const char* const[kNoteFields]){secret, library, number, problem, path}, waits);
   atomic_store(slot, key);
   errno = errno_before;
 }

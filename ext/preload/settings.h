@@ -12,12 +12,12 @@
 // A note is one packet on a connection of its own. It has the secret and these texts, each with a zero behind it.
 // The launcher closes the connection when it has done what the note asks for.
 enum NoteField {
-  NOTE_SECRET,
-  NOTE_LIBRARY,  // the file that has this copy of SQLite
-  NOTE_VERSION,  // as sqlite3_libversion_number(); 0: unknown
-  NOTE_PROBLEM,  // why the copy is not reached, and the remedy; or empty
-  NOTE_PATH,     // the database that it opens; empty: the copy was just found
-  NOTE_FIELDS,
+  kNoteSecret,
+  kNoteLibrary,  // the file that has this copy of SQLite
+  kNoteVersion,  // as sqlite3_libversion_number(); 0: unknown
+  kNoteProblem,  // why the copy is not reached, and the remedy; or empty
+  kNotePath,     // the database that it opens; empty: the copy was just found
+  kNoteFields,
 };
 #define NOTE_SIZE_MAX 12288
 
@@ -35,7 +35,9 @@ int may_be_mapped(const char* path);
 // Sends a note, unless this process has sent the same one lately. It waits for the launcher where that must act before the open: to import
 // a plain file, or to give its node to the user of this process.
 void tell_launcher(const char* library, int version, const char* problem, const char* path);
-// Says once that this database is not replicated. `filename`: as xOpen gets it, with its URI parameters behind it.
+// `filename`: as xOpen gets it for a database, with its URI parameters behind it. Null: it has no such parameter.
+const char* uri_parameter(const char* filename, const char* key);
+// Says once that this database is not replicated.
 void warn_of_plain_file(const char* filename);
 // FNV-1a. Never 0.
 unsigned long long hash_text(unsigned long long seed, const char* text);

@@ -131,6 +131,21 @@ static void run_extension(struct Copy* copy, sqlite3* db, Entry entry, const sql
   api->free(message);
 }
 
+// The extension refuses both too, but its advice is for programs that load it themselves.
+static int has_rival(struct Copy* copy, const sqlite3_vfs* default_vfs) {
+  if (default_vfs != copy->stand_in && default_vfs != NULL && strcmp(default_vfs->zName, "hiqlite") != 0)
+    snprintf(copy->problem, sizeof copy->problem,
+             "its default VFS is \"%s\", as in builds with encryption; use a driver with stock SQLite",
+             default_vfs->zName);
+  for (int at = 0; at < atomic_load(&copy_count); ++at)
+    if (atomic_load(&copies[at].target) != &copies[at].lower)
+      snprintf(
+          copy->problem, sizeof copy->problem,
+          "two copies of SQLite are in the process, and that in %s came first; open the replicated files with that one",
+          copies[at].library);
+  return copy->problem[0] != '\0';
+}
+
 // The last checks of the routines: they return the version that their code has, and know the very VFS that SQLite is calling.
 // From then on only the table is used that SQLite itself hands out.
 static const char* load_extension(struct Copy* copy) {
@@ -139,6 +154,7 @@ static const char* load_extension(struct Copy* copy) {
   if (problem != NULL) return problem;
   if (routines.libversion_number() != copy->version || routines.vfs_find("unix") != copy->stand_in)
     return "it calls functions of another copy of SQLite; link the program with one copy";
+  if (has_rival(copy, routines.vfs_find(NULL))) return NULL;
   void* const library = dlopen(extension_path(), RTLD_NOW | RTLD_LOCAL);
   void* const symbol = library != NULL ? dlsym(library, "sqlite3_hiqlite_init") : NULL;
   if (symbol == NULL) return dlerror();
@@ -191,9 +207,17 @@ static int x_full_pathname(sqlite3_vfs* self, const char* name, int size, char* 
   return SQLITE_CANTOPEN;  // never a plain file
 }
 
+static int is_on(const char* value) {
+  return value != NULL && strchr("0nf", value[0]) == NULL && strcmp(value, "off") != 0;
+}
+
 static int x_open(sqlite3_vfs* self, const char* name, sqlite3_file* file, int flags, int* out_flags) {
   sqlite3_vfs* const target = target_of(self);
   const int writes_database = (flags & SQLITE_OPEN_MAIN_DB) != 0 && (flags & SQLITE_OPEN_READWRITE) != 0;
+  if (is_check() && (flags & SQLITE_OPEN_MAIN_DB) != 0 && name != NULL && (may_be_mapped(name) || !has_mappings()) &&
+      (is_on(uri_parameter(name, "immutable")) || is_on(uri_parameter(name, "nolock"))))
+    tell_launcher(copy_of(self)->library, 0,
+                  "it opens a file with immutable=1 or nolock=1, which is refused; turn that off", name);
   if (writes_database && name != NULL && target == &copy_of(self)->lower)
     warn_of_plain_file(name);  // else the extension does
   return target->xOpen(target, name, file, flags, out_flags);

@@ -66,6 +66,13 @@ base::Status open_path(const Opening& opening, sqlite3_file* file, int* out_flag
     return base::make_error(base::Code::kNotFound, request.plain + " is a folder");
   if (found == AtPath::kOther) HQL_TRY(check_other_file(opening));
   HQL_ASSIGN(missing, is_missing(opening));
+  const auto origin =
+      missing && request.of_pattern && found == AtPath::kPlaceholder ? read_placeholder(request.plain) : std::nullopt;
+  if (origin && origin->database != opening.name)
+    return base::make_error(
+        base::Code::kExists,
+        request.plain + " is the placeholder of the database " + origin->database + ", not " + opening.name +
+            ": it was copied or renamed, or the prefix has changed. Delete it, and copy a database with VACUUM INTO");
   const bool creates = (opening.flags & SQLITE_OPEN_CREATE) != 0;
   if (missing && creates && found == AtPath::kPlaceholder)
     warn_of_path(request.plain + " stood for a database, but this node has none of the name " + opening.name +

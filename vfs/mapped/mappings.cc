@@ -91,7 +91,7 @@ std::optional<std::string> member_of(sqlite3_vfs* lower, Entry& entry, const std
 // The sqlite3 shell reads the header of a file before it opens the database.
 Mapping found_at(const std::string& path, const std::string& name, const Mapping& mapping) {
   if (std::strcmp(program_invocation_short_name, "sqlite3") == 0) excuse_read(path);
-  return Mapping{path, name, mapping.literal, mapping.parameters};
+  return Mapping{path, name, mapping.literal, mapping.parameters, mapping.pattern};
 }
 
 base::Error one_database(base::Code code, const std::string& first, const std::string& second,

@@ -1,7 +1,7 @@
 // The text file that stands at a mapped path. Programs find that the path exists, and a SQLite without the extension fails on it with
 // "file is not a database" (docs/internals/formats.md, "Mapped paths").
 //
-// Its size tells it from other files, so the extension never opens it: `hiqlite run` takes an open for the sign of such a SQLite. No SQLite file
+// Its size tells it from other files, so the extension need not open it: `hiqlite run` reports an open that has no excuse. No SQLite file
 // has that size, because it is no multiple of 512. Any thread.
 #pragma once
 

@@ -140,7 +140,9 @@ base::Result<OpenRequest> parse_plain_request(const char* filename, const Mappin
     const auto fallback = mapping.parameters.find(key);
     return given || fallback == mapping.parameters.end() ? given : fallback->second;
   };
-  return parse_parameters({.name = mapping.name, .plain = mapping.path, .literal = mapping.literal}, lookup);
+  return parse_parameters(
+      {.name = mapping.name, .plain = mapping.path, .literal = mapping.literal, .of_pattern = !mapping.pattern.empty()},
+      lookup);
 }
 
 std::optional<std::uint32_t> parse_page_size(const char* text) {

@@ -38,6 +38,7 @@ struct OpenRequest {
   std::string name;      // as written; node and directory are not known yet
   std::string plain;     // the path that hql_default_vfs(1, ...) maps to this database, or empty
   bool literal = false;  // of that mapping
+  bool of_pattern = false;
   std::optional<base::NodeId> node;
   std::uint32_t page_size = 4096;
   AutoVacuum auto_vacuum = AutoVacuum::kNone;

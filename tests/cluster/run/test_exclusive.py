@@ -29,6 +29,7 @@ def init_on_all_nodes_at_once(workspace):
         launchers = [machine.start("sqlite3", "app.db", "SELECT count(*) > 0 FROM t", options=["--init", migrate]) for machine in machines * 2]
         assert [(finish(launcher), launcher.stdout.read()) for launcher in launchers] == [(0, "1\n")] * 6
         assert machines[0].sql("SELECT count(*) FROM t") == ["6"]
+        assert "left processes behind" in machines[0].run("setsid", "-f", "tail", "-f", "/dev/null", options=PATIENT).stderr
         said = machines[0].run("touch", "started", options=["--init", "exit 3"], code=3).stderr
         assert "--init has failed" in said and not os.path.exists(machines[0].path("started"))
 
@@ -80,7 +81,7 @@ def singleton_stops_without_its_node(workspace):
         standby = new.start("sh", "-c", WORKER, "new", options=["--singleton", "cron"])
         old.server.pause()
         wait_until(lambda: len(old.lines("../starts")) > 1, "the failover", 2 * PATIENCE)
-        assert not is_running(pid) and "no quorum has confirmed the lock" in old.log()
+        assert not is_running(pid) and "its lock was not renewed in time" in old.log()
         old.server.go_on()
         standby.terminate()
         wait_until(lambda: len(old.lines("../starts")) > 2, "the return to the first machine")

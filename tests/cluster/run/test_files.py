@@ -57,7 +57,8 @@ def database_for_each_user(workspace):
         assert finish(idle) == 0
 
         python(one, "sql('users/late/db.sqlite', 'CREATE TABLE t AS SELECT 4 AS x')", db=USERS)
-        two.hiqlite("leave", "--db", USERS)
+        one.hiqlite("exec", "SELECT hql_drop_database('users--old--db.sqlite')")
+        assert "removing users/old/db.sqlite" in two.hiqlite("leave", "--db", USERS).stdout
         assert two.call(PYTHON, "-c", PRELUDE + read, *NAMES[1:], "late").stdout == f"{[*map(len, NAMES[1:]), 4]}\n"
 
 
@@ -71,9 +72,8 @@ def folder_with_other_files(workspace):
         replicated = [name for name in os.listdir(machine.path("hiqlite-data/db")) if name.endswith(("main.db", "other"))]
         assert sorted(replicated) == ["data--other", "main.db"]
         both = {"db": "data/", "options": ["--db", "data/main.db"]}
-        said = python(machine, "shutil.copy('data/other', 'data/clone'); sql('data/clone', 'SELECT 1'); signal.pause()", **both, code=1).stderr
-        assert "data/clone is a copy of the placeholder" in said, said
-        os.remove(machine.path("data/clone"))
+        said = python(machine, "shutil.copy('data/other', 'data/clone'); sql('data/clone', 'SELECT 1')", **both, code=1).stderr
+        assert "data/clone is the placeholder of the database data--other" in said and "killed" not in said, said
         assert "data/other was deleted" in python(machine, "os.remove('data/other')", **both, code=1).stderr
         os.symlink("other", machine.path("data/alias"))
         assert python(machine, "print(sql('data/alias', 'SELECT * FROM t'))", **both).stdout == "[(1,)]\n"

@@ -7,7 +7,7 @@ import signal
 from launching import HIQLITE, PYTHON, SQL_LOOP, Machine, ask, finish, is_running
 
 # isort: split
-from harness import PATIENCE, STEADY, Cluster, main, read_plain, wait_until
+from harness import PATIENCE, STEADY, Cluster, main, wait_until
 
 
 def exit_codes_and_streams(workspace):

@@ -160,6 +160,8 @@ def check_changes_nothing(workspace):
         for text in f"SQLite {VERSION} in /", "libsqlite3.so", ": reached\n", f"  opens {machine.path('data/ann.db')}\n", "not used: --import":
             assert text in done.stderr, done.stderr
         assert "has not opened other.db" in machine.hiqlite("run", "--check", "--db", "other.db", "--", PYTHON, "-c", program, code=1).stderr
+        assert "immutable=1" in machine.hiqlite("run", "--check", "--", "sqlite3", "file:app.db?immutable=1", ".tables", code=1).stderr
+        assert "failed with exit code 1" in machine.hiqlite("run", "--check", "--", "sqlite3", "app.db", "SELECT y", code=1).stderr
         assert "no SQLite was found" in machine.hiqlite("run", "--check", "--", "true", code=1).stderr
         said = machine.hiqlite("run", "--check", "--", "sh", "-c", build(machine, "stripped", "-s", *STATIC)).stderr
         assert f"SQLite {VERSION} in {machine.path('stripped')}: reached" in said, said

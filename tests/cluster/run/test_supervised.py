@@ -74,6 +74,13 @@ def entry_point_changes_its_user(workspace):
             assert read_plain(machine.path(f"{data_dir}/db/app.db"), "SELECT count(*) FROM t") == ["4"]
 
         machine.call("rm", "-rf", "data")
+        machine.call("sqlite3", "template.db", "CREATE TABLE t AS SELECT 7 AS x")
+        os.chmod(machine.path("template.db"), 0o644)
+        run(f"chown {NOBODY} data; {AS_NOBODY} cp template.db data/app.db; exec {AS_NOBODY} {write}", "imported", "--import")
+        machine.call("bin/hiqlite", "leave", "--data-dir", "imported", "--db", "data/app.db")
+        assert read_plain(machine.path("data/app.db"), "SELECT sum(x) FROM t") == ["8"] and os.stat(machine.path("data/app.db")).st_uid == NOBODY
+
+        machine.call("rm", "-rf", "data")
         said = run(f"chmod 755 data; exec {AS_NOBODY} {write}", "private", code=1).stderr
         assert "may not write to" in said, said
         entry = f"chown {NOBODY} data; exec {AS_NOBODY} {write}"
