@@ -222,11 +222,8 @@ db.execute('CREATE TABLE t(x)')
 sys.stdout.flush()
 child = os.fork()
 if child == 0:
-    try:
-        db.execute('INSERT INTO t VALUES(1)')
-        print('the child used a connection of its parent')
-    except sqlite3.Error:
-        pass
+    db.execute('INSERT INTO t VALUES(0)')
+    db.commit()
     own = sqlite3.connect('file:app.db?vfs=hiqlite', uri=True)
     own.execute('INSERT INTO t VALUES(1)')
     own.commit()
@@ -236,7 +233,7 @@ db.execute('INSERT INTO t VALUES(2)')
 db.commit()
 print(db.execute('SELECT group_concat(x) FROM t').fetchone()[0])
 """, cwd=self.dir)
-        self.assertEqual((result.returncode, result.stdout), (0, "0\n1,2\n"), result.stderr)
+        self.assertEqual((result.returncode, result.stdout), (0, "0\n0,1,2\n"), result.stderr)
 
 
 @unittest.skipIf(hosts.SANITIZE, "a sanitizer's runtime walks the loaded objects before this host is ready; the release build runs it")

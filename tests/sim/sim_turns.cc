@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "tests/sim/sim_image.h"
+#include "vfs/pipeline/fence.h"
 
 namespace sim {
 
@@ -242,9 +243,13 @@ void SimImage::commit_on_tip(const TransactionPtr& transaction, bool is_chain) {
 
 void SimImage::join_group(const CommitPtr& commit) {
   const TransactionPtr& transaction = commit->transaction;
+  const LocalWork& work = transaction->work;
+  // As the shim. Commands are left to the pipeline.
+  const bool has_own_fence =
+      !work.joined.empty() && !vfs::has_more_than_fence(work.joined) && !work.manner.fence_of_uri;
   vfs::Change change{.tx = std::move(commit->submission.tx),
                      .changed = commit->hashes,
-                     .alone = transaction->mode == vfs::PipelineMode::kOff,
+                     .alone = transaction->mode == vfs::PipelineMode::kOff || has_own_fence,
                      .of_executor = transaction->work.executor,
                      .deadline = transaction->work.deadline};
   const vfs::Pipeline::HashOf hash_of = [this](PageNo page) { return sums_.at(page); };

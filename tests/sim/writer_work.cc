@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "cache/joined.h"
+#include "vfs/pipeline/fence.h"
 
 namespace sim {
 namespace {
@@ -38,6 +39,20 @@ void WriterWork::write_some() {
   const auto ids = cluster_.ids();
   const NodeId id = ids[static_cast<std::size_t>(random_.below(ids.size()))];
   for (std::uint64_t count = 1 + random_.below(4); count > 0; --count) write(id);
+  if (++bursts_ % 16 == 0) write_as_former_holder(id);
+}
+
+// Its transactions may share an entry with each other, and with nobody else.
+void WriterWork::write_as_former_holder(NodeId id) {
+  if (!cluster_.up(id) || cluster_.image(id, kDatabase) == nullptr) return;
+  Cluster::Besides besides;
+  besides.manner.fence_of_uri = true;
+  besides.joined = [](std::uint64_t) { return vfs::with_fence({}, {"never held", 1}); };
+  besides.done = [this](OpState state, const base::Error&) {
+    if (state == OpState::kAcked)
+      cluster_.invariants().breach("a transaction has committed without the lock of its fence");
+  };
+  for (int count = 0; count < 3; ++count) cluster_.local_write(id, 5 * kSecond, 1, besides);
 }
 
 void WriterWork::write(NodeId id) {

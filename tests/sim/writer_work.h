@@ -35,6 +35,7 @@ class WriterWork {
   Manner manner();
   bool is_old_library();  // asked for each attached process
   void run(const Errand& errand);
+  void write_as_former_holder(base::NodeId id);
   // A transaction whose fence does not hold: the next turn must begin without it.
   void write_void(base::NodeId id, const char* database);
   // Since check_turns() began the leader has changed, or a connection was lost: leases have ended by that.
@@ -59,6 +60,7 @@ class WriterWork {
   std::size_t errands_ = 0;  // that are not done
   std::map<base::NodeId, std::uint64_t> seen_events_;
   std::string wrong_;
+  unsigned bursts_ = 0;
 };
 
 }  // namespace sim
