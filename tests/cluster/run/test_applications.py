@@ -14,8 +14,8 @@ import sys
 import urllib.parse
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from applications.deployment import SOURCES, Application, Copy, Deployment, Failed, NotesService, is_listening, need, run  # noqa: E402
-from harness import PATIENCE, host_environment, main  # noqa: E402
+from applications.deployment import SOURCES, Application, Deployment, Failed, NotesService, is_listening, need, run  # noqa: E402
+from harness import PATIENCE, main  # noqa: E402
 from harness.hosts import node22, skip  # noqa: E402
 
 from packages import npm_modules, pip_packages  # noqa: E402  hosts.py has added its folder
