@@ -12,6 +12,7 @@
 
 #include "base/result.h"
 #include "vfs/gate.h"
+#include "vfs/pipeline/fence.h"
 #include "vfs/shim/shim_database.h"
 
 struct sqlite3_api_routines;
@@ -89,6 +90,7 @@ struct ConnectionInfo {
   base::LogId last_commit;  // of this connection
   // The last published transaction when its write transaction began. The executor's is computed on exactly that one.
   base::LogId last_seen;
+  std::optional<Fence> fence = {};  // of its URI
 };
 ConnectionInfo connection_info(void* db);
 // The handle has open read transactions on replicated databases, and everything up to this log index is in what they

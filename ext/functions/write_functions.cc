@@ -107,6 +107,7 @@ Result<rpc::Call> call_of(sqlite3* db, Request& request, const Options& options)
   request.foreign_keys = foreign_keys != 0 ? 1 : 0;
   request.timeout_ms = options.timeout_ms;
   request.fence = options.fence;
+  if (!request.fence && info.fence) request.fence = cache::Fence{info.fence->lock, info.fence->token};
   request.once = options.once;
   const std::uint32_t timeout = options.timeout_ms != 0 ? options.timeout_ms : defaults.timeout_ms;
   return rpc::Call{.op = rpc::Op::kExecute, .text = database, .timeout_ms = timeout, .request = exec::encode(request)};

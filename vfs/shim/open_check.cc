@@ -126,7 +126,11 @@ ConnectionInfo connection_info(void* db) {
     const EmptyFile* const empty = empty_main_of(static_cast<sqlite3*>(db));
     if (empty == nullptr) return info;
     const NodeBinding& node = empty->opening.node->binding();
-    return {.managed = true, .node = node.id, .data_dir = node.data_dir, .name = empty->opening.name};
+    return {.managed = true,
+            .node = node.id,
+            .data_dir = node.data_dir,
+            .name = empty->opening.name,
+            .fence = empty->opening.request.fence};
   }
   info.managed = true;
   info.node = connection->node->binding().id;
@@ -135,6 +139,7 @@ ConnectionInfo connection_info(void* db) {
   info.name = connection->name;
   info.holds_writer = connection->lock.is_writing();
   info.last_commit = connection->last_commit;
+  info.fence = connection->fence;
   if (info.holds_writer) info.last_seen = connection->tip.published;
   return info;
 }

@@ -125,6 +125,7 @@ def former_holder_is_fenced(workspace):
             for sql in "BEGIN IMMEDIATE", "INSERT INTO t VALUES ('late')", "SELECT hql_counter_add('late')":
                 assert ask(former, sql).startswith("[")
             assert ask(former, "COMMIT") == "error: constraint failed", "a command does not displace the fence"
+            assert "HQL_FENCED" in ask(former, "SELECT hql_execute('INSERT INTO t VALUES (?)', 'forwarded')")
             assert ask(bystander, "INSERT INTO t VALUES ('other')") == "[]"
             assert ask(former, "SELECT group_concat(x) FROM t") == "[('old,new,other',)]"
         finally:
@@ -145,6 +146,7 @@ def singleton_outlives_elections_and_restarts(workspace):
             server.start()
             cluster.wait_healthy()
             assert ask(launcher, "INSERT INTO t SELECT * FROM mine") == "[]"
+            assert ask(launcher, "SELECT hql_execute('INSERT INTO t VALUES (2)')") == "[(1,)]"
         holder = "SELECT node FROM hql_locks WHERE key = 'hiqlite-run/singleton/cron'"
         assert ask(launcher, holder) == f"[({machine.server.node_id},)]" and not os.path.exists(standby.path("started"))
         assert "stop that launcher" in ask(launcher, holder.replace("node", "hql_unlock(key, token)"))
