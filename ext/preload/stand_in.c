@@ -11,6 +11,7 @@
 
 #include <dlfcn.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -34,6 +35,7 @@ struct Copy {
   void* handle;
   char* library;
   struct Image image;
+  int has_symbols;
   sqlite3_vfs* stand_in;
   sqlite3_vfs lower;
   _Atomic(sqlite3_vfs*) target;
@@ -185,9 +187,10 @@ static void load_once(struct Copy* copy) {
   pthread_mutex_unlock(&load_mutex);
 }
 
-// Only one copy of a process can have the extension. So a copy waits for a mapped file, unless it is a shared library and alone.
+// Only one copy of a process can have the extension, so a stripped copy waits for a mapped file. Any other loads it for its first file:
+// programs rely on its functions there.
 static int wants_extension(const struct Copy* copy, int is_mapped) {
-  return is_mapped || !has_mappings() || (atomic_load(&copy_count) == 1 && exports_names(copy));
+  return is_mapped || !has_mappings() || copy->has_symbols || exports_names(copy);
 }
 
 // SQLite calls it first, for every database that has a file.
@@ -245,6 +248,18 @@ static char* library_path(const char* name) {
   return path != NULL ? path : strdup(name[0] != '\0' ? name : program_invocation_name);
 }
 
+static int has_symbol_table(const char* path) {
+  const int fd = open(path, O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return 0;
+  ElfW(Ehdr) start;
+  ElfW(Shdr) section = {0};
+  const size_t count = pread(fd, &start, sizeof start, 0) == sizeof start ? start.e_shnum : 0;
+  for (size_t at = 0; at < count && section.sh_type != SHT_SYMTAB; ++at)
+    if (pread(fd, &section, sizeof section, (off_t)(start.e_shoff + at * sizeof section)) != sizeof section) break;
+  close(fd);
+  return section.sh_type == SHT_SYMTAB;
+}
+
 // Null: the VFS is a stand-in already, or there is no room.
 static struct Copy* add_copy(void* handle, const char* name, const struct Image* image, sqlite3_vfs* vfs) {
   const int count = atomic_load(&copy_count);
@@ -256,6 +271,7 @@ static struct Copy* add_copy(void* handle, const char* name, const struct Image*
   copy->handle = handle;
   copy->library = library;
   copy->image = *image;
+  copy->has_symbols = has_symbol_table(library);
   copy->stand_in = vfs;
   copy->lower = *vfs;
   atomic_store(&copy->target, &copy->lower);

@@ -68,6 +68,14 @@ def stripped_copies(workspace):
             assert rows(machine) == count and content(machine, "program") == before, options
 
 
+def functions_on_a_plain_file(workspace):
+    with with_sources(workspace) as machine:
+        machine.write("writer.c", WRITER.replace("app.db", "plain.db").replace("VALUES (1)", "VALUES (hql_version())"))
+        for options in STATIC, ["-lsqlite3"]:
+            assert "plain.db was opened as a plain file" in machine.run(build(machine, "program", *options)).stderr
+        assert read_plain(machine.path("plain.db"), "SELECT count(x) FROM t") == ["2"]
+
+
 def library_found_by_runpath(workspace):
     with with_sources(workspace) as machine:
         os.mkdir(machine.path("own"))
@@ -179,5 +187,5 @@ def check_of_a_server(workspace):
 
 
 if __name__ == "__main__":
-    main(stripped_copies, library_found_by_runpath, interposed_copy, two_copies, doubtful_tables_are_refused, programs_out_of_reach,
-         check_changes_nothing, check_of_a_server)
+    main(stripped_copies, functions_on_a_plain_file, library_found_by_runpath, interposed_copy, two_copies, doubtful_tables_are_refused,
+         programs_out_of_reach, check_changes_nothing, check_of_a_server)
