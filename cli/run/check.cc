@@ -35,11 +35,6 @@ struct Finding {
 };
 using Findings = std::map<std::string, Finding>;  // by file
 
-std::string version_text(int number) {
-  return std::to_string(number / 1000000) + "." + std::to_string(number / 1000 % 1000) + "." +
-         std::to_string(number % 1000);
-}
-
 void add_notes(ProgramNotes& notes, Findings& findings) {
   for (std::vector<Note> taken; !(taken = notes.take()).empty();)
     for (const Note& note : taken) {
@@ -87,9 +82,9 @@ int observe(pid_t child, int signals, ProgramNotes& notes, Findings& findings) {
 std::string describe(const std::string& file, const Finding& finding) {
   std::string problem = finding.problem;
   if (problem.empty() && finding.version != 0 && finding.version < ext::kSqliteVersionMin)
-    problem = "SQLite " + version_text(ext::kSqliteVersionMin) + " or newer is needed";
+    problem = "SQLite " + ext::version_text(ext::kSqliteVersionMin) + " or newer is needed";
   std::string text = finding.is_executable  ? ""
-                     : finding.version != 0 ? "SQLite " + version_text(finding.version) + " in "
+                     : finding.version != 0 ? "SQLite " + ext::version_text(finding.version) + " in "
                                             : "SQLite in ";
   text += file +
           (!problem.empty()            ? ": NOT reached: " + problem

@@ -11,11 +11,6 @@
 namespace ext {
 namespace {
 
-std::string version_text(int number) {
-  return std::to_string(number / 1000000) + "." + std::to_string(number / 1000 % 1000) + "." +
-         std::to_string(number % 1000);
-}
-
 base::Error refused(std::string message) { return base::make_error(base::Code::kRefused, std::move(message)); }
 
 // The option that has removed routines which nothing can replace, or null. See sqlite3Apis in SQLite's loadext.c.
@@ -29,6 +24,11 @@ const char* unsupported_option(const sqlite3_api_routines* api) {
 }
 
 }  // namespace
+
+std::string version_text(int number) {
+  return std::to_string(number / 1000000) + "." + std::to_string(number / 1000 % 1000) + "." +
+         std::to_string(number % 1000);
+}
 
 base::Status check_host(const sqlite3_api_routines* api) {
   const int version = api->libversion_number();

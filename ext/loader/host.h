@@ -2,6 +2,8 @@
 // Called once per load by ext/loader/entry.cc on the host's thread, before anything is registered.
 #pragma once
 
+#include <string>
+
 #include "base/result.h"
 #include "base/sqlite.h"
 
@@ -9,6 +11,8 @@ namespace ext {
 
 // 3.35.0: the oldest SQLite whose routine table and WAL behaviour the code relies on.
 inline constexpr int kSqliteVersionMin = 3035000;
+// "3.40.1" for 3040001.
+std::string version_text(int number);
 
 // kRefused says what was found and what to do: SQLite is too old, was
 // built with SQLITE_THREADSAFE=0, lacks virtual tables or WAL, or its default VFS is not "unix".

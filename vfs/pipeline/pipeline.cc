@@ -27,10 +27,10 @@ constexpr int kAttemptsMax = 8;
 constexpr const char* kPredecessorUnconfirmed =
     "no quorum confirmed the transaction before this one; nothing was written";
 
-// Nothing begins on it.
 constexpr char kPredecessorFailed[] =
     "a transaction before this one has failed; nothing was written, run the transaction again";
 
+// Nothing begins on it.
 bool bars(const Group& group) { return group.alone && !PLANTED_BUG("begins_on_barrier"); }
 
 }  // namespace
@@ -120,9 +120,9 @@ void Pipeline::join(Client who, Change change, const Files& files, const HashOf&
   const Micros now = parts_.gate->now();
   const bool open = !groups_.empty() && groups_.back().state == State::kOpen;
   base::Status added;
-  // Members wait for the deadline of their group. So a commit that goes on trying shares no group with an ordinary commit.
   const bool has_same_fence =
       open && (header.joined == groups_.back().header.joined || PLANTED_BUG("barrier_joins_group"));
+  // Members wait for the deadline of their group. So a commit that goes on trying shares no group with an ordinary commit.
   if (has_same_fence && !change.alone &&
       std::abs(change.deadline - groups_.back().deadline) <= parts_.gate->commit_timeout()) {
     added = groups_.back().add(std::move(change), digest, done);
