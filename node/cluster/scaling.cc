@@ -39,8 +39,7 @@ void Scaling::tick() {
 
   std::map<Member, base::Micros> gone;
   for (const Member member : members) {
-    const bool was_listed = std::find(listed_.begin(), listed_.end(), member.incarnation) != listed_.end();
-    if (!was_listed || site_.config.lists(member.id) || peers_.connected(member.id)) continue;
+    if (!has_left_list(member) || peers_.connected(member.id)) continue;
     gone[member] = gone_since_.contains(member) ? gone_since_.at(member) : site_.now();
   }
   gone_since_ = std::move(gone);
@@ -51,9 +50,16 @@ void Scaling::tick() {
                                 [&](const auto& each) { return site_.now() - each.second >= patience; });
   if (due == gone_since_.end()) return;
   // An order names an id. Only a current configuration tells that the id is still that of the incarnation that left.
-  if (driver_.core().is_leader() || (status.leader && driver_.core().caught_up()))
-    return ask_for_removal(due->first.id);
-  warn_of_lost_quorum(status.configuration);
+  if (!driver_.core().is_leader() && !(status.leader && driver_.core().caught_up()))
+    return warn_of_lost_quorum(status.configuration);
+  // A leader that needs the votes of departed pods shows that `replicas` was raised again. The other pods are about to start.
+  const Quorum rest = quorum_of(status.configuration, [this](Member member) { return !has_left_list(member); });
+  if (rest.reachable >= rest.needed) ask_for_removal(due->first.id);
+}
+
+bool Scaling::has_left_list(Member member) const {
+  return !site_.config.lists(member.id) &&
+         std::find(listed_.begin(), listed_.end(), member.incarnation) != listed_.end();
 }
 
 // A write that fails, as on a full disk, is repeated with the next tick.

@@ -22,6 +22,7 @@ class Scaling {
   void tick();
 
  private:
+  [[nodiscard]] bool has_left_list(base::Member member) const;
   void remember(const std::vector<base::Member>& members);
   void ask_for_removal(base::NodeId id);
   void warn_of_lost_quorum(const raft::Configuration& configuration);

@@ -123,11 +123,11 @@ class Release:
             self.pods[ordinal].delete(signal.SIGKILL)
         self.wait(lambda: not self.down & set(self.pods), "the end of the pods")
 
-    def ask(self, pod, path, *statements):
+    def ask(self, pod, path, *statements, seconds=PATIENCE):
         """The JSON that the API answers; None for an error."""
         scheme = pod.container["readinessProbe"]["httpGet"].get("scheme", "HTTP")
         headers = {"Authorization": f"Bearer {pod.environment['HQL_SECRET_API']}", "Content-Type": "application/json"}
-        status, text = pod.request(scheme, 8200, path, PATIENCE, json.dumps(statements) if statements else None, headers)
+        status, text = pod.request(scheme, 8200, path, seconds, json.dumps(statements) if statements else None, headers)
         answer = json.loads(text) if status == 200 else None
         return None if answer is None or "error" in answer or any("error" in each for each in answer.get("results", [])) else answer
 
@@ -157,7 +157,8 @@ class Writes:
             if self.stopping.wait(0.01):
                 return
             ready = [pod for pod in list(self.release.pods.values()) if pod.ready]
-            if ready and self.release.ask(ready[number % len(ready)], "/db/execute", ["INSERT INTO written VALUES (?)", number]):
+            # A pod that has lost its address never answers. Such a write is not acknowledged, and the next row goes to another pod.
+            if ready and self.release.ask(ready[number % len(ready)], "/db/execute", ["INSERT INTO written VALUES (?)", number], seconds=5):
                 self.acknowledged.append(number)
 
     def __enter__(self):
@@ -166,8 +167,8 @@ class Writes:
         self.go_on()
         return self
 
-    def go_on(self):
-        wanted = len(self.acknowledged) + 10
+    def go_on(self, rows=10):
+        wanted = len(self.acknowledged) + rows
         self.release.wait(lambda: len(self.acknowledged) >= wanted, "acknowledged writes")
 
     def check(self):

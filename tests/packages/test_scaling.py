@@ -57,15 +57,21 @@ def outage_shrinks_nothing(workspace):
 
 
 def down_to_one(workspace, replicas):
-    """The pod that is left has no majority, and may lack acknowledged rows. It says so, and the former value brings the cluster back."""
-    with Release(workspace) as release, Writes(scale(release, replicas)):
+    """The pod that is left has no majority, and may lack acknowledged rows. It says so, and the former value brings the cluster back.
+    The pod that starts last is still a member then."""
+    with Release(workspace) as release, Writes(scale(release, replicas)) as writes:
         release.apply("replicas: 1")
         release.wait(release.is_updated, "the last pod")
         pod = release.pods[0]
         release.wait(lambda: "replicas" in (release.ask(pod, "/status") or {}).get("last_error", ""), "a status that names the cause")
         release.wait(lambda: "set `replicas` back" in pod.log.read_text(), "a log line that names the remedy")
         assert not pod.ready and release.ask(pod, "/db/execute?timeout=1s", "INSERT INTO written VALUES (-1)") is None
-        scale(release, replicas)
+        release.down.add(replicas - 1)
+        release.apply(f"replicas: {replicas}")
+        writes.go_on(100)
+        assert len(release.ask(pod, "/status")["members"]) == replicas
+        release.down.clear()
+        release.roll_out().wait_for_voters(replicas)
 
 
 def three_to_one(workspace):
