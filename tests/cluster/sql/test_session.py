@@ -4,7 +4,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, host_environment, main, read_plain, sqlite_shell  # noqa: E402
+from harness import EXTENSION, host_environment, main, read_plain, sqlite_shell, without_sanitizer  # noqa: E402
 
 SESSION = """
 .load {extension}
@@ -194,5 +194,5 @@ except sqlite3.Error:
 
 
 if __name__ == "__main__":
-    main(shell_session, plain_reader_beside, literal_name_is_never_a_plain_file, literal_name_creates_under_the_default_vfs,
-         plain_name_means_the_database, failed_request_leaves_nothing, open_after_a_stop)
+    main(shell_session, literal_name_is_never_a_plain_file, literal_name_creates_under_the_default_vfs, plain_name_means_the_database,
+         failed_request_leaves_nothing, *without_sanitizer(plain_reader_beside, open_after_a_stop))
