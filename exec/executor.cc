@@ -287,8 +287,8 @@ void SqlExecutor::run_job(Job& job, std::size_t place) {
   sqlite3_db_config(db_, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &enforced);
   if (enforced != request.foreign_keys)
     sqlite3_db_config(db_, SQLITE_DBCONFIG_ENABLE_FKEY, int{request.foreign_keys}, &enforced);
-  const bool savepoint =
-      job.careful || may_have_several(request) || request.foreign_keys == 1 || request.fence || !request.once.empty();
+  const bool savepoint = job.careful || may_have_several(request) || request.foreign_keys == 1 ||
+                         !request.fences.empty() || !request.once.empty();
   if (savepoint && run_->control("SAVEPOINT hql_request") != SQLITE_OK) {
     job.answer = error_of(db_);
     return;
@@ -299,7 +299,9 @@ void SqlExecutor::run_job(Job& job, std::size_t place) {
                                                      : base::Micros{params_.statement_timeout_ms} * base::kMillisecond;
   base::Micros until = params_.gate->now() + limit;
   if (job.request.deadline != 0) until = std::min(until, job.request.deadline);
-  const base::Status fenced = request.fence ? params_.fence(db_, request.fence->key, request.fence->token) : base::ok();
+  base::Status fenced;
+  for (const cache::Fence& fence : request.fences)
+    if (fenced) fenced = params_.fence(db_, fence.key, fence.token);
   if (fenced) {
     tell(Stage::kRuns, place, until);
     const BusyScope busy(*busy_);

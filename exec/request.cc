@@ -15,7 +15,8 @@ constexpr std::uint8_t kNamed = 4;
 constexpr std::uint8_t kOwnDatabase = 8;
 constexpr std::uint8_t kOnce = 16;
 constexpr std::uint8_t kWithTables = 32;
-constexpr std::uint8_t kKnown = kForeignKeys | kFenced | kNamed | kOwnDatabase | kOnce | kWithTables;
+constexpr std::uint8_t kMoreFences = 64;  // their number comes before the first
+constexpr std::uint8_t kKnown = kForeignKeys | kFenced | kNamed | kOwnDatabase | kOnce | kWithTables | kMoreFences;
 
 base::Error malformed(const char* what) {
   return base::make_error(base::Code::kCorrupt,
@@ -54,13 +55,14 @@ base::Bytes encode(const Request& request) {
   out.u8(kVersion);
   out.u8(static_cast<std::uint8_t>(request.kind));
   out.u32(request.timeout_ms);
-  out.u8(static_cast<std::uint8_t>((request.foreign_keys != 0 ? kForeignKeys : 0) | (request.fence ? kFenced : 0) |
-                                   (named ? kNamed : 0) | (request.own_database ? kOwnDatabase : 0) |
-                                   (request.once.empty() ? 0 : kOnce) |
-                                   (request.column_names == ColumnNames::kWithTable ? kWithTables : 0)));
-  if (request.fence) {
-    out.text(request.fence->key);
-    out.u64(request.fence->token);
+  out.u8(static_cast<std::uint8_t>(
+      (request.foreign_keys != 0 ? kForeignKeys : 0) | (request.fences.empty() ? 0 : kFenced) |
+      (request.fences.size() > 1 ? kMoreFences : 0) | (named ? kNamed : 0) | (request.own_database ? kOwnDatabase : 0) |
+      (request.once.empty() ? 0 : kOnce) | (request.column_names == ColumnNames::kWithTable ? kWithTables : 0)));
+  if (request.fences.size() > 1) out.u8(static_cast<std::uint8_t>(request.fences.size() - 1));
+  for (const cache::Fence& fence : request.fences) {
+    out.text(fence.key);
+    out.u64(fence.token);
   }
   if (!request.once.empty()) out.text(request.once);
   out.varint(request.statements.size());
@@ -88,10 +90,10 @@ base::Result<Request> decode_request(base::ByteView bytes) {
   request.foreign_keys = flags & kForeignKeys;
   request.own_database = (flags & kOwnDatabase) != 0;
   if ((flags & kWithTables) != 0) request.column_names = ColumnNames::kWithTable;
-  if ((flags & kFenced) != 0) {
-    request.fence = cache::Fence{in.text(), 0};
-    request.fence->token = in.u64();
-  }
+  const std::size_t more_fences = (flags & kMoreFences) != 0 ? in.u8() : 0;
+  if ((flags & kMoreFences) != 0 && (more_fences == 0 || (flags & kFenced) == 0)) return malformed("request");
+  request.fences.resize((flags & kFenced) != 0 ? 1 + more_fences : 0);
+  for (cache::Fence& fence : request.fences) fence = {in.text(), in.u64()};
   if ((flags & kOnce) != 0) request.once = in.text();
   if ((flags & kOnce) != 0 && (request.once.empty() || request.once.size() > kOnceSizeMax)) return malformed("request");
   const std::uint64_t statements = in.varint();
@@ -136,7 +138,7 @@ std::uint64_t fingerprint(const Request& request) {
   Request same = request;
   same.timeout_ms = 0;
   same.once.clear();
-  same.fence.reset();
+  same.fences.clear();
   return base::xxh3(encode(same));
 }
 

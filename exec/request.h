@@ -45,8 +45,8 @@ struct Request {
   std::uint32_t timeout_ms = 0;   // 0: the leader's statement_timeout_ms
   std::uint8_t foreign_keys = 0;  // 1: enforce them (PRAGMA foreign_keys of the calling connection)
   std::vector<Statement> statements;
-  // The request is refused (kFenced) unless this lock is held with its token when the log reaches the request.
-  std::optional<cache::Fence> fence;
+  // The request is refused (kFenced) unless each lock is held with its token when the log reaches the request. At most 256.
+  std::vector<cache::Fence> fences;
   // Not empty: a request with this key that was applied to this database within the last hour is answered again, and not applied.
   std::string once;
   bool own_database = false;  // the statements see nothing of what all databases share (exec/sandbox/confine.h)

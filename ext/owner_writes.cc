@@ -127,7 +127,7 @@ Result<Bytes> execute(const NodePlace& place, const rpc::Call& call, std::uint32
   auto first = server::ask_owner(place, call, timeout_ms);
   if (!failed_with(first, Code::kUnknownOutcome) || call.once) return first;
   const auto request = exec::decode_request(call.request);
-  if (!request || !request->fence || request->once.empty() || base::now() >= deadline) return first;
+  if (!request || request->fences.empty() || request->once.empty() || base::now() >= deadline) return first;
   auto again = ask_until(place, call, deadline);
   // An owner that ends may still accept a connection.
   while ((failed_with(again, Code::kUnknownOutcome) || failed_with(again, Code::kStopped)) && base::now() < deadline) {

@@ -30,6 +30,9 @@ namespace {
 
 using vfs::AtPath;
 
+// SQL for the counter that says that a file of a pattern was imported. It outlives the database ?1.
+constexpr char kImportedKey[] = "'hiqlite-run/imported/' || ?1";
+
 // The system gives a write lease only on a file that nobody else has open. It gives none at all on some file systems.
 base::Status check_unused(const MappedPath& mapped) {
   const int fd = ::open(mapped.path.c_str(), O_RDONLY | O_CLOEXEC);
@@ -131,7 +134,8 @@ base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, c
                                                      "=other.db; or share that one: --db " + mapped.given + "=" +
                                                      mapped.name);
   HQL_TRY(check_origin(mapped, data_dir));
-  if (exists || vfs::look_at(place) != AtPath::kPlaceholder) return {};
+  if (exists) return vfs::check_not_restored(place, mapped.name, data_dir);
+  if (vfs::look_at(place) != AtPath::kPlaceholder) return {};
   if (!vfs::read_placeholder(place))
     return base::make_error(base::Code::kExists, mapped.given + " exists and is no SQLite file; move it away");
   if (is_known()) {
@@ -144,6 +148,22 @@ base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, c
                                                      "node: " +
                                                      (parsed.has("config") ? "check -c" : "give -c or --data-dir") +
                                                      " and =NAME. To begin with an empty database, delete the file");
+}
+
+base::Status check_not_dropped(const Parsed& parsed, sqlite3* host, const MappedPath& mapped,
+                               const std::string& data_dir) {
+  if (!mapped.is_member || vfs::look_at(mapped.path) != AtPath::kOther ||
+      vfs::PathRecord(data_dir).has_path(mapped.name, mapped.place()))
+    return {};
+  const std::string sql = std::string("SELECT hql_counter_get(") + kImportedKey +
+                          ") > 0 AND NOT EXISTS (SELECT 1 FROM hql_databases WHERE name = ?1)";
+  HQL_ASSIGN(was_dropped, ask_sql(host, sql.c_str(), mapped.name));
+  if (was_dropped != "1") return {};
+  return base::make_error(base::Code::kExists,
+                          mapped.given + " is not imported: the database " + mapped.name +
+                              " was imported on another machine, and then dropped. Delete the file, or move it away. "
+                              "To bring the database back, first run: hiqlite import" +
+                              config_option(parsed) + " --db " + mapped.name + " " + mapped.given);
 }
 
 base::Status adopt(sqlite3* host, const MappedPath& mapped, const std::string& data_dir, const RunImport& run_import) {
@@ -168,6 +188,8 @@ base::Status adopt(sqlite3* host, const MappedPath& mapped, const std::string& d
     HQL_ASSIGN(new_key, ask_sql(host, key_sql, mapped.name));
     HQL_TRY(ask_sql(host, ("SELECT hql_counter_set(?1, " + hash + ")").c_str(), new_key));
   }
+  if (mapped.is_member)
+    HQL_TRY(ask_sql(host, (std::string("SELECT hql_counter_set(") + kImportedKey + ", 1)").c_str(), mapped.name));
   HQL_ASSIGN(aside, put_aside(mapped, data_dir));
   say(mapped.given + (known == hash ? " was imported before, so the database stays as it is" : " is now replicated") +
       "; the original is " + aside);

@@ -246,8 +246,10 @@ base::Status PathGuard::judge(const Guarded& guarded) const {
 base::Status PathGuard::check_one(const Guarded& guarded) const {
   base::Status verdict = judge(guarded);
   if (!verdict && (guarded.exists || guarded.has_placeholder) &&
-      make_folder(std::filesystem::path(guarded.place).parent_path()))
+      make_folder(std::filesystem::path(guarded.place).parent_path())) {
     static_cast<void>(vfs::put_placeholder(guarded.place, AtPath::kPlaceholder, guarded.mapped.name, data_dir_));
+    static_cast<void>(vfs::check_not_restored(guarded.place, guarded.mapped.name, data_dir_));  // the verdict says it
+  }
   return verdict;
 }
 

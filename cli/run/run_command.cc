@@ -51,7 +51,8 @@ class Launch {
         paths_(paths),
         mappings_(std::move(mappings)),
         preloading_(preloading),
-        supervisor_(parsed, data_dir_, paths, [this](const MappedPath& mapped) { import_files({mapped}); }) {}
+        supervisor_(parsed, data_dir_, paths,
+                    [this](const MappedPath& mapped) { import_files({mapped}, Found::kAsTemplate); }) {}
 
   Ending run() {
     if (!prepare_paths()) return *supervisor_.ending();
@@ -146,8 +147,9 @@ class Launch {
             config_option(parsed_) + " --db " + mapped.name + " --replace " + mapped.given);
   }
 
+  enum class Found : std::uint8_t { kAtStart, kAsTemplate };
   // The command of --init has the lock already.
-  bool import_files(const std::vector<MappedPath>& files) {
+  bool import_files(const std::vector<MappedPath>& files, Found found) {
     const auto is_file = [](const MappedPath& mapped) { return vfs::look_at(mapped.path) == vfs::AtPath::kOther; };
     if (!parsed_.has("import") || std::none_of(files.begin(), files.end(), is_file)) return true;
     const auto lock = runs_init_ ? nullptr : take_lock(kInitLock, kInitWait);
@@ -157,6 +159,8 @@ class Launch {
     return host != nullptr && std::all_of(files.begin(), files.end(), [&](const MappedPath& mapped) {
              if (is_file(mapped) && ++done % kFilesInProgress == 0)
                say("file " + std::to_string(done) + " of " + std::to_string(count));
+             if (found == Found::kAtStart && !succeeds(check_not_dropped(parsed_, host.get(), mapped, data_dir_)))
+               return false;
              return succeeds(adopt(host.get(), mapped, data_dir_, [&] { return run_import(mapped, lock.get()); }));
            });
   }
@@ -175,7 +179,7 @@ class Launch {
           vfs::look_at(mapped.path) == vfs::AtPath::kNothing)
         say("there is no file " + mapped.given + " to import; the database " + mapped.name +
             " begins empty, unless the program copies a template there");
-    if (!import_files(*files)) return false;
+    if (!import_files(*files, Found::kAtStart)) return false;
     supervisor_.guard_paths(*existing);
     return !supervisor_.ending();
   }

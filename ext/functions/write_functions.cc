@@ -90,6 +90,19 @@ Request request_of(RequestKind kind, exec::Statement statement) {
   return request_of(kind, std::move(one));
 }
 
+// Those of the call, of its connection, and of a mapping of its database.
+std::vector<cache::Fence> fences_of(const Options& options, const vfs::ConnectionInfo& info,
+                                    const std::string& database) {
+  std::vector<cache::Fence> fences;
+  if (options.fence) fences.push_back(*options.fence);
+  for (const std::optional<vfs::Fence>& each : {info.fence, vfs::fence_of_mapping(database)}) {
+    if (!each) continue;
+    cache::Fence fence{each->lock, each->token};
+    if (std::find(fences.begin(), fences.end(), fence) == fences.end()) fences.push_back(std::move(fence));
+  }
+  return fences;
+}
+
 // For the database that the call means: the one in its options, else the
 // connection's main database if that is one of the node's, else `filename_db`.
 Result<rpc::Call> call_of(sqlite3* db, Request& request, const Options& options) {
@@ -106,8 +119,7 @@ Result<rpc::Call> call_of(sqlite3* db, Request& request, const Options& options)
   sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &foreign_keys);
   request.foreign_keys = foreign_keys != 0 ? 1 : 0;
   request.timeout_ms = options.timeout_ms;
-  request.fence = options.fence;
-  if (!request.fence && info.fence) request.fence = cache::Fence{info.fence->lock, info.fence->token};
+  request.fences = fences_of(options, info, database);
   request.once = options.once;
   const std::uint32_t timeout = options.timeout_ms != 0 ? options.timeout_ms : defaults.timeout_ms;
   return rpc::Call{.op = rpc::Op::kExecute, .text = database, .timeout_ms = timeout, .request = exec::encode(request)};

@@ -292,7 +292,7 @@ TEST_F(ExecutorTest, NamedParameters_AreFoundByAnySign) {
 // Its fence is asked for inside its transaction, and goes with the request when that fails.
 TEST_F(ExecutorTest, FencedRequest_IsAloneAndFailsWithItsFence) {
   Request fenced = insert(1);
-  fenced.fence = cache::Fence{"job", 7};
+  fenced.fences = {{"job", 7}};
   const auto needs_own_batch = [this](const base::Bytes& body) {
     return executor_->needs_own_batch({origin(1), body});
   };

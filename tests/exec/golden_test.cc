@@ -29,8 +29,15 @@ TEST(Golden, Request_IsVersion1) {
 TEST(Golden, FencedRequest_IsVersion1) {
   Request request;
   request.statements.push_back({"DELETE FROM t", {}});
-  request.fence = cache::Fence{"job", 17};
+  request.fences = {{"job", 17}};
   expect_damage(check_golden("request_fenced_v1", encode(request)), Damage::kNoticed, reencoded(decode_request));
+}
+
+TEST(Golden, RequestWithTwoFences_IsVersion1) {
+  Request request;
+  request.statements.push_back({"DELETE FROM t", {}});
+  request.fences = {{"job", 17}, {"cron", 5}};
+  expect_damage(check_golden("request_two_fences_v1", encode(request)), Damage::kNoticed, reencoded(decode_request));
 }
 
 TEST(Golden, NamedRequest_IsVersion1) {

@@ -15,7 +15,7 @@ Request sample() {
       {"INSERT INTO t VALUES (?1, ?2, ?3, ?4, ?5)",
        {std::monostate{}, std::int64_t{-7}, 1.5, std::string("a\0b", 3), Blob{{std::byte{0}, std::byte{255}}}}});
   request.statements.push_back({"DELETE FROM t WHERE id = :id", {std::int64_t{1}}, {"id"}});
-  request.fence = cache::Fence{"job", 1ULL << 40};
+  request.fences = {{"job", 1ULL << 40}, {"cron", 2}};
   request.once = "key";
   request.own_database = true;
   request.column_names = ColumnNames::kWithTable;
@@ -29,7 +29,7 @@ TEST(Request, RoundTrip_EveryValueType_IsEqual) {
   EXPECT_EQ(back->kind, request.kind);
   EXPECT_EQ(back->timeout_ms, 1234u);
   EXPECT_EQ(back->foreign_keys, 1);
-  EXPECT_EQ(back->fence, request.fence);
+  EXPECT_EQ(back->fences, request.fences);
   EXPECT_EQ(back->once, "key");
   EXPECT_TRUE(back->own_database);
   EXPECT_EQ(back->column_names, ColumnNames::kWithTable);

@@ -47,7 +47,7 @@ std::vector<fuzz::Seed> fuzz::seeds() {
   many.kind = exec::RequestKind::kTransaction;
   many.statements = {{"DELETE FROM t", {}}, {"INSERT INTO t VALUES (?)", {std::int64_t{1}}}};
   exec::Request fenced = one;
-  fenced.fence = cache::Fence{"job", 17};
+  fenced.fences = {{"job", 17}};
   exec::Request named = one;
   named.kind = exec::RequestKind::kEach;
   named.statements[0].names = {"a", "", "b", "c", "d"};

@@ -66,6 +66,7 @@ base::Status open_path(const Opening& opening, sqlite3_file* file, int* out_flag
     return base::make_error(base::Code::kNotFound, request.plain + " is a folder");
   if (found == AtPath::kOther) HQL_TRY(check_other_file(opening));
   HQL_ASSIGN(missing, is_missing(opening));
+  if (!missing) HQL_TRY(check_not_restored(request.plain, opening.name, opening.node->binding().data_dir));
   const auto origin =
       missing && request.of_pattern && found == AtPath::kPlaceholder ? read_placeholder(request.plain) : std::nullopt;
   if (origin && origin->database != opening.name)

@@ -29,6 +29,18 @@ std::string stamp_of(const std::string& path) {
          std::to_string(file.st_mtim.tv_nsec) + "," + std::to_string(wal.st_size);
 }
 
+// Differs in a copy of the file, and stays when the file grows. A new file may get the inode of a deleted one.
+std::string identity_of(const std::string& path) {
+  struct statx file {};
+  ::statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_BTIME, &file);
+  return std::to_string(file.stx_ino) + "," + std::to_string(file.stx_btime.tv_sec) + "," +
+         std::to_string(file.stx_btime.tv_nsec);
+}
+
+std::string original_line(const std::string& database, const std::string& path) {
+  return "original " + database + " " + base::encode_percent(path, "/");
+}
+
 bool contains(const std::vector<std::string>& all, const std::string& wanted) {
   return std::find(all.begin(), all.end(), wanted) != all.end();
 }
@@ -80,6 +92,16 @@ void PathRecord::add_path(const std::string& database, const std::string& path) 
 
 bool PathRecord::has_path(const std::string& database, const std::string& path) const {
   return contains(values("path " + database), path);
+}
+
+void PathRecord::set_original(const std::string& database, const std::string& path, bool is_original) const {
+  if (had_original(database, path) != is_original)
+    append(original_line(database, path) + " " + (is_original ? identity_of(file()) : "none") + "\n");
+}
+
+bool PathRecord::had_original(const std::string& database, const std::string& path) const {
+  const std::vector<std::string> records = values(original_line(database, path));
+  return !records.empty() && records.back() == identity_of(file());
 }
 
 std::optional<std::string> PathRecord::other_path(const std::string& database, const std::string& path) const {

@@ -27,6 +27,11 @@ class PathRecord {
   // Another path that has stood for the database, and still has a placeholder.
   [[nodiscard]] std::optional<std::string> other_path(const std::string& database, const std::string& path) const;
 
+  // A placeholder was put at `path`. `is_original`: its copies can be told from it.
+  void set_original(const std::string& database, const std::string& path, bool is_original) const;
+  // What was set last. False if this record is itself a copy.
+  [[nodiscard]] bool had_original(const std::string& database, const std::string& path) const;
+
  private:
   [[nodiscard]] std::string file() const { return data_dir_ + "/paths"; }
   void append(const std::string& line) const;

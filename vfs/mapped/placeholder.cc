@@ -10,16 +10,21 @@
 #include <cstdio>
 #include <cstdlib>
 #include <string_view>
+#include <tuple>
 
 #include "base/os/file_owner.h"
 #include "base/os/posix_env.h"
 #include "base/text/c_locale.h"
+#include "vfs/mapped/path_record.h"
 
 namespace vfs {
 namespace {
 
 constexpr off_t kPlaceholderSize = 997;
 constexpr off_t kReservationSize = 991;
+// An original has more blocks than its text needs. No copy has them, and an overwrite frees them; touch, chmod and chown do not.
+constexpr off_t kOriginalSpace = 8192;
+constexpr off_t kStatBlock = 512;
 constexpr std::string_view kBeforeDatabase =
     "This file is a placeholder of hiqlite. It has no data, and a copy of it is no backup.\n"
     "It stands for the replicated database ";
@@ -38,7 +43,9 @@ std::string placeholder_text(AtPath kind, const std::string& database, const std
 
 base::Error cannot_put(const std::string& path) {
   const bool denied = errno == EACCES || errno == EPERM || errno == EROFS;
-  return base::make_error(denied ? base::Code::kPermission : base::Code::kIo,
+  return base::make_error(denied            ? base::Code::kPermission
+                          : errno == EEXIST ? base::Code::kExists
+                                            : base::Code::kIo,
                           "cannot write the placeholder " + path + ": " + base::errno_text(errno));
 }
 
@@ -47,7 +54,8 @@ base::Status write_spare(std::string& spare, const std::string& text, mode_t mod
   const int fd = ::mkostemp(spare.data(), O_CLOEXEC);
   if (fd < 0) return cannot_put(path);
   base::give_to_owner_of(path.substr(0, path.rfind('/') + 1), fd);
-  errno = ENOSPC;  // if the write is short
+  std::ignore = ::fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, kOriginalSpace);  // not every file system can
+  errno = ENOSPC;                                                         // if the write is short
   const bool whole = ::write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size());
   base::Status written = whole && ::fchmod(fd, mode) == 0 && ::fdatasync(fd) == 0 ? base::ok() : cannot_put(path);
   ::close(fd);
@@ -59,6 +67,26 @@ base::Status write_spare(std::string& spare, const std::string& text, mode_t mod
 int rename_to_free(const std::string& from, const std::string& to) {
   const int rc = ::renameat2(AT_FDCWD, from.c_str(), AT_FDCWD, to.c_str(), RENAME_NOREPLACE);
   return rc != 0 && (errno == EINVAL || errno == ENOSYS) ? ::link(from.c_str(), to.c_str()) : rc;
+}
+
+bool is_original(const std::string& path) {
+  struct stat info {};
+  return ::stat(path.c_str(), &info) == 0 && info.st_blocks * kStatBlock >= kOriginalSpace;
+}
+
+// kExists: `found` is kNothing, and somebody else was faster.
+base::Status replace(const std::string& path, AtPath found, AtPath kind, const std::string& database,
+                     const std::string& data_dir, mode_t mode) {
+  if (struct stat info{}; ::stat(path.c_str(), &info) == 0) mode = info.st_mode & 0777;
+  std::string spare = path.substr(0, path.rfind('/') + 1) +
+                      std::string(kind == AtPath::kReserved ? kSpareReservationPrefix : kSparePrefix) + "XXXXXX";
+  HQL_TRY(write_spare(spare, placeholder_text(kind, database, data_dir), mode, path));
+  const bool is_marked = is_original(spare);
+  const int rc = found == AtPath::kNothing ? rename_to_free(spare, path) : std::rename(spare.c_str(), path.c_str());
+  const base::Status put = rc == 0 ? base::ok() : cannot_put(path);
+  ::unlink(spare.c_str());
+  if (put && kind == AtPath::kPlaceholder) PathRecord(data_dir).set_original(database, path, is_marked);
+  return put;
 }
 
 }  // namespace
@@ -103,17 +131,22 @@ base::Status put_placeholder(const std::string& path, AtPath kind, const std::st
   const AtPath found = look_at(path);
   if (found == kind || found == AtPath::kPlaceholder) return {};
   if (found == AtPath::kOther) return base::make_error(base::Code::kExists, path + " is another file");
-  if (struct stat info{}; ::stat(path.c_str(), &info) == 0) mode = info.st_mode & 0777;
-  std::string spare = path.substr(0, path.rfind('/') + 1) +
-                      std::string(kind == AtPath::kReserved ? kSpareReservationPrefix : kSparePrefix) + "XXXXXX";
-  HQL_TRY(write_spare(spare, placeholder_text(kind, database, data_dir), mode, path));
-  const int rc = found == AtPath::kNothing ? rename_to_free(spare, path) : std::rename(spare.c_str(), path.c_str());
-  const int why = errno;
-  const base::Status put = rc == 0 ? base::ok() : cannot_put(path);
-  ::unlink(spare.c_str());
-  return rc != 0 && why == EEXIST && look_at(path) != AtPath::kNothing  // somebody else was faster
-             ? put_placeholder(path, kind, database, data_dir, mode)
-             : put;
+  const base::Status put = replace(path, found, kind, database, data_dir, mode);
+  const bool was_second = !put && put.error().code == base::Code::kExists && look_at(path) != AtPath::kNothing;
+  return was_second ? put_placeholder(path, kind, database, data_dir, mode) : put;
+}
+
+base::Status check_not_restored(const std::string& path, const std::string& database, const std::string& data_dir) {
+  if (look_at(path) != AtPath::kPlaceholder || is_original(path) || !PathRecord(data_dir).had_original(database, path))
+    return {};
+  const base::Status renewed = replace(path, AtPath::kPlaceholder, AtPath::kPlaceholder, database, data_dir, 0);
+  return base::make_error(base::Code::kExists,
+                          path +
+                              " was replaced by a copy of a placeholder, as by the restore of a file copy. Such a copy "
+                              "has no data, so the database " +
+                              database + " is unchanged. To restore a SQLite file: hiqlite import [-c CONFIG] --db " +
+                              database + " --replace FILE. To go on with the data as it is, " +
+                              (renewed ? "start again" : "delete the copy"));
 }
 
 }  // namespace vfs

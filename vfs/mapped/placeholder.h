@@ -48,5 +48,8 @@ std::optional<Origin> read_placeholder(const std::string& path);
 // Root gives the file to the owner of the folder. kExists: another file is there. kIo, kPermission.
 base::Status put_placeholder(const std::string& path, AtPath kind, const std::string& database,
                              const std::string& data_dir, mode_t mode = 0644);
+// kExists: a copy has replaced the placeholder that was put at `path`. A new placeholder is put there, so the error comes once.
+// The database exists. A copy is not noticed on a file system without fallocate(), nor if it came with a copy of `data_dir`.
+base::Status check_not_restored(const std::string& path, const std::string& database, const std::string& data_dir);
 
 }  // namespace vfs

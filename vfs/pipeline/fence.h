@@ -12,6 +12,7 @@ namespace vfs {
 struct Fence {
   std::string lock;
   std::uint64_t token = 0;
+  bool operator==(const Fence&) const = default;
 };
 inline constexpr std::size_t kFenceLockSizeMax = 1024;
 

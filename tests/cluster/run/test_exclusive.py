@@ -126,8 +126,44 @@ def former_holder_is_fenced(workspace):
                 assert ask(former, sql).startswith("[")
             assert ask(former, "COMMIT") == "error: constraint failed", "a command does not displace the fence"
             assert "HQL_FENCED" in ask(former, "SELECT hql_execute('INSERT INTO t VALUES (?)', 'forwarded')")
+            own = ask(former, "SELECT json_object('fence', json_array('own', hql_lock('own', 600000)))")[3:-4]
+            assert "singleton/cron" in ask(former, f"SELECT hql_execute_opts('{own}', 'DELETE FROM t')"), "nor does a fence of the program"
             assert ask(bystander, "INSERT INTO t VALUES ('other')") == "[]"
             assert ask(former, "SELECT group_concat(x) FROM t") == "[('old,new,other',)]"
+        finally:
+            os.kill(watchdog, signal.SIGCONT)
+        wait_until(lambda: not is_running(watchdog), "the watchdog to end the program, and itself")
+
+
+def every_way_to_a_mapped_database_is_fenced(workspace):
+    program = """
+import json, os, signal, sqlite3, sys
+def attempt(path, sql, *values):
+    try:
+        sqlite3.connect(path, uri=True, isolation_level=None).execute(sql, values).fetchall()
+        return "ok"
+    except sqlite3.Error as error:
+        return "fenced" if "HQL_FENCED" in str(error) or str(error) == "constraint failed" else "refused"
+for path in "app.db", "users/ann.db":
+    attempt(path, "CREATE TABLE t(x)")
+for step, _ in enumerate(sys.stdin, 1):
+    print(*[attempt(f"file:{name}?vfs=hiqlite", "INSERT INTO t VALUES (1)") for name in ("app.db", "users--ann.db")],
+          attempt(":memory:", "SELECT hql_execute_opts(?, 'INSERT INTO t VALUES (2)')", '{"db":"app.db"}'),
+          attempt("file:app.db?fence=1:own", "INSERT INTO t VALUES (3)"),
+          attempt("file:other.db?vfs=hiqlite", f"CREATE TABLE t{step}(x)"), flush=True)
+"""
+    with three_machines(workspace) as (_, (old, new, _)):
+        os.mkdir(old.path("users"))
+        former = old.start(PYTHON, "-c", program, options=["--db", "users/*.db", "--singleton", "cron", "--lease-ms", "6000"])
+        assert ask(former, "") == "ok ok ok refused ok" and "would replace the fence" in old.log()
+        watchdog = watchdog_of(former)
+        former.send_signal(signal.SIGSTOP)
+        os.kill(watchdog, signal.SIGSTOP)
+        try:
+            successor = new.start_sql(options=PATIENT)
+            assert ask(successor, "DELETE FROM t") == "[]"
+            assert ask(former, "") == "fenced fenced fenced refused ok"
+            assert ask(successor, "SELECT * FROM t") == "[]"
         finally:
             os.kill(watchdog, signal.SIGCONT)
         wait_until(lambda: not is_running(watchdog), "the watchdog to end the program, and itself")
@@ -174,5 +210,5 @@ print(*db.execute("SELECT count(*), hql_last_index() - ? FROM t", (before,)).fet
 
 if __name__ == "__main__":
     main(init_on_all_nodes_at_once, ctrl_c_ends_a_shell_and_its_child, singleton_fails_over, singleton_stops_without_its_node,
-         singleton_ends_with_a_stopped_launcher_or_watchdog, former_holder_is_fenced, singleton_outlives_elections_and_restarts,
-         fenced_commits_share_entries)
+         singleton_ends_with_a_stopped_launcher_or_watchdog, former_holder_is_fenced, every_way_to_a_mapped_database_is_fenced,
+         singleton_outlives_elections_and_restarts, fenced_commits_share_entries)

@@ -5,7 +5,7 @@ import shutil
 from launching import PYTHON, Machine, ask, finish
 
 # isort: split
-from harness import STEADY, Cluster, main, wait_until
+from harness import EXTENSION, STEADY, Cluster, main, wait_until
 
 PRELUDE = """
 import contextlib, os, shutil, signal, sqlite3, sys
@@ -60,6 +60,28 @@ def database_for_each_user(workspace):
         one.hiqlite("exec", "SELECT hql_drop_database('users--old--db.sqlite')")
         assert "removing users/old/db.sqlite" in two.hiqlite("leave", "--db", USERS).stdout
         assert two.call(PYTHON, "-c", PRELUDE + read, *NAMES[1:], "late").stdout == f"{[*map(len, NAMES[1:]), 4]}\n"
+
+
+def dropped_user_stays_dropped(workspace):
+    cluster = Cluster(workspace, 2, STEADY).start().wait_healthy()
+    how = {"db": "users/*.db", "options": ["--import"]}
+    with Machine(workspace, "one", cluster.servers[0]) as one, Machine(workspace, "two", cluster.servers[1]) as two:
+        for machine, rows in (one, 2), (two, 1):
+            os.mkdir(machine.path("users"))
+            machine.call("sqlite3", "users/ann.db", f"CREATE TABLE t AS SELECT {rows} AS x")
+        one.run("true", **how)
+        drop = "SELECT hql_drop_database('users--ann.db')"
+        one.hiqlite("exec", drop)
+        said = two.run("true", **how, code=1).stderr
+        assert "users/ann.db is not imported" in said and "then dropped" in said and "users--ann.db" not in databases(one), said
+        assert two.call("sqlite3", "users/ann.db", "SELECT * FROM t").stdout == "1\n"
+
+        os.rename(two.path("users/ann.db"), two.path("template.db"))
+        two.run(PYTHON, "-c", TEMPLATE, "users/ann.db", **how)
+        assert one.sql("SELECT group_concat(x) FROM t", db="users/ann.db=users--ann.db") == ["1,new"], "a new user of that name"
+        one.hiqlite("exec", drop)
+        os.replace(one.path("users/ann.db.before-hiqlite"), one.path("users/ann.db"))
+        assert one.run("sqlite3", "users/ann.db", "SELECT * FROM t", **how).stdout == "2\n", "dropped to be imported again"
 
 
 def folder_with_other_files(workspace):
@@ -138,6 +160,31 @@ def backups_by_file_copy(workspace):
         assert machine.sql("SELECT * FROM t") == ["1"]
 
 
+def restore_by_file_copy_between_runs(workspace):
+    mapped = f"""
+boot = sqlite3.connect(":memory:")
+boot.enable_load_extension(True)
+boot.load_extension({EXTENSION!r})
+boot.execute("SELECT hql_start(?), hql_default_vfs(1, 'app.db')", ['{{"data_dir":"hiqlite-data"}}']).fetchall()
+print(sql("app.db", "SELECT * FROM t"))
+"""
+    with Machine(workspace) as machine:
+        machine.sql("CREATE TABLE t AS SELECT 1")
+        machine.call("cp", "-a", "app.db", "backup")
+        for restore in "cp backup app.db", "cp -a backup app.db", "cp -a backup new; mv new app.db":
+            machine.call("sh", "-c", restore)
+            said = machine.run("touch", "started", code=1).stderr
+            assert "is unchanged" in said and "--replace" in said and not os.path.exists(machine.path("started")), (restore, said)
+            assert machine.sql("SELECT * FROM t") == ["1"]
+        machine.call("cp", "backup", "app.db")
+        assert "unable to open" in machine.call(PYTHON, "-c", PRELUDE + mapped, code=1).stderr
+        assert machine.call(PYTHON, "-c", PRELUDE + mapped).stdout == "[(1,)]\n"
+        whole = "tar cf all.tar app.db hiqlite-data; rm -r app.db hiqlite-data; tar xf all.tar"
+        for harmless in "touch app.db; chmod 600 app.db; chown $(id -u) app.db", "mv app.db away; mv away app.db", whole:
+            machine.call("sh", "-c", harmless)
+            assert machine.sql("SELECT * FROM t") == ["1"], harmless
+
+
 def pool_before_a_fork(workspace):
     """Each row has the number of rows before it, so a stale page in any process would repeat a number."""
     program = """
@@ -167,4 +214,5 @@ print(db.execute("SELECT count(*), count(DISTINCT x) FROM t").fetchall(), db.exe
 
 
 if __name__ == "__main__":
-    main(database_for_each_user, folder_with_other_files, template_on_all_nodes_at_once, templates, backups_by_file_copy, pool_before_a_fork)
+    main(database_for_each_user, dropped_user_stays_dropped, folder_with_other_files, template_on_all_nodes_at_once, templates, backups_by_file_copy,
+         restore_by_file_copy_between_runs, pool_before_a_fork)
