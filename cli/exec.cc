@@ -18,6 +18,7 @@
 #include "exec/sandbox/sql_outline.h"
 #include "exec/vacuum.h"
 #include "server/rpc/call.h"
+#include "vfs/process/launcher_fence.h"
 
 namespace cli {
 namespace {
@@ -192,6 +193,7 @@ int run_exec(const Parsed& parsed) {
                  : returns_no_rows(parsed.words[0]) ? exec::RequestKind::kExecute
                                                     : exec::RequestKind::kTransaction;
   request.foreign_keys = config->foreign_keys ? 1 : 0;
+  if (const auto fence = vfs::launcher_fence(config->data_dir)) request.fences = {{fence->lock, fence->token}};
   request.statements.push_back({parsed.words[0], {}});
   for (std::size_t i = 1; i < parsed.words.size(); ++i)
     request.statements[0].params.push_back(parameter_of(parsed.words[i]));

@@ -13,6 +13,7 @@
 #include "vfs/boundary.h"
 #include "vfs/mapped/mapped_file.h"
 #include "vfs/mapped/mappings.h"
+#include "vfs/process/launcher_fence.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/names.h"
 #include "vfs/shim/postponed_commit.h"
@@ -245,6 +246,7 @@ base::Result<sqlite3_vfs*> lower_vfs(const sqlite3_api_routines* api) {
 
 base::Status register_vfs() {
   HQL_TRY(watch_for_fork());
+  read_launcher_fence();
   Registration& ours = registration();
   base::MutexLock lock(ours.mutex);
   if (ours.done) return base::ok();

@@ -90,11 +90,9 @@ struct ConnectionInfo {
   base::LogId last_commit;  // of this connection
   // The last published transaction when its write transaction began. The executor's is computed on exactly that one.
   base::LogId last_seen;
-  std::optional<Fence> fence = {};  // of its URI, or of a mapping
+  std::optional<Fence> fence = {};  // of its URI, or of the launcher
 };
 ConnectionInfo connection_info(void* db);
-// The fence of the mapping that has this database (vfs/mapped/mappings.h). It covers every write of this process to the database.
-std::optional<Fence> fence_of_mapping(const std::string& database);
 // The handle has open read transactions on replicated databases, and everything up to this log index is in what they
 // read. {}: it has none. `db` is a sqlite3*; the caller is inside a call of it.
 base::Index snapshot_of(void* db);

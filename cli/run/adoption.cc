@@ -22,6 +22,7 @@
 #include "cli/run/child.h"
 #include "exec/connection.h"
 #include "server/service/ask.h"
+#include "vfs/mapped/original.h"
 #include "vfs/mapped/path_record.h"
 #include "vfs/mapped/placeholder.h"
 
@@ -30,8 +31,12 @@ namespace {
 
 using vfs::AtPath;
 
-// SQL for the counter that says that a file of a pattern was imported. It outlives the database ?1.
-constexpr char kImportedKey[] = "'hiqlite-run/imported/' || ?1";
+// A counter has the id of the database into which a file of a pattern was imported last. It outlives that database.
+constexpr char kNoteImportSql[] =
+    "SELECT hql_counter_set('hiqlite-run/imported/' || name, id) FROM hql_databases WHERE name = ?1";
+constexpr char kWasDroppedSql[] =
+    "SELECT hql_counter_get('hiqlite-run/imported/' || ?1) NOT IN (SELECT 0 UNION SELECT id FROM hql_databases WHERE "
+    "name = ?1)";
 
 // The system gives a write lease only on a file that nobody else has open. It gives none at all on some file systems.
 base::Status check_unused(const MappedPath& mapped) {
@@ -134,8 +139,7 @@ base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, c
                                                      "=other.db; or share that one: --db " + mapped.given + "=" +
                                                      mapped.name);
   HQL_TRY(check_origin(mapped, data_dir));
-  if (exists) return vfs::check_not_restored(place, mapped.name, data_dir);
-  if (vfs::look_at(place) != AtPath::kPlaceholder) return {};
+  if (exists || vfs::look_at(place) != AtPath::kPlaceholder) return {};
   if (!vfs::read_placeholder(place))
     return base::make_error(base::Code::kExists, mapped.given + " exists and is no SQLite file; move it away");
   if (is_known()) {
@@ -150,20 +154,34 @@ base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, c
                                                      " and =NAME. To begin with an empty database, delete the file");
 }
 
+base::Status check_not_restored(const std::vector<MappedPath>& files, const Names& existing,
+                                const std::string& data_dir) {
+  const vfs::PathRecord record(data_dir);
+  base::Status first;
+  int count = 0;
+  for (const MappedPath& mapped : files) {
+    if (!existing.contains(mapped.name) || vfs::look_at(mapped.path) != AtPath::kPlaceholder) continue;
+    const base::Status checked = vfs::check_not_restored(mapped.place(), mapped.name, data_dir);
+    if (!checked && count++ == 0) first = checked;
+    if (vfs::is_original(mapped.place()))
+      record.set_original(mapped.name, mapped.place(), true);  // it may have been moved here
+  }
+  if (count > 1) say(std::to_string(count) + " placeholders were replaced by copies; the error names the first");
+  return first;
+}
+
 base::Status check_not_dropped(const Parsed& parsed, sqlite3* host, const MappedPath& mapped,
                                const std::string& data_dir) {
   if (!mapped.is_member || vfs::look_at(mapped.path) != AtPath::kOther ||
       vfs::PathRecord(data_dir).has_path(mapped.name, mapped.place()))
     return {};
-  const std::string sql = std::string("SELECT hql_counter_get(") + kImportedKey +
-                          ") > 0 AND NOT EXISTS (SELECT 1 FROM hql_databases WHERE name = ?1)";
-  HQL_ASSIGN(was_dropped, ask_sql(host, sql.c_str(), mapped.name));
+  HQL_ASSIGN(was_dropped, ask_sql(host, kWasDroppedSql, mapped.name));
   if (was_dropped != "1") return {};
   return base::make_error(base::Code::kExists,
                           mapped.given + " is not imported: the database " + mapped.name +
                               " was imported on another machine, and then dropped. Delete the file, or move it away. "
-                              "To bring the database back, first run: hiqlite import" +
-                              config_option(parsed) + " --db " + mapped.name + " " + mapped.given);
+                              "To bring its data back, move it away and run: hiqlite import" +
+                              config_option(parsed) + " --db " + mapped.name + " FILE");
 }
 
 base::Status adopt(sqlite3* host, const MappedPath& mapped, const std::string& data_dir, const RunImport& run_import) {
@@ -188,8 +206,7 @@ base::Status adopt(sqlite3* host, const MappedPath& mapped, const std::string& d
     HQL_ASSIGN(new_key, ask_sql(host, key_sql, mapped.name));
     HQL_TRY(ask_sql(host, ("SELECT hql_counter_set(?1, " + hash + ")").c_str(), new_key));
   }
-  if (mapped.is_member)
-    HQL_TRY(ask_sql(host, (std::string("SELECT hql_counter_set(") + kImportedKey + ", 1)").c_str(), mapped.name));
+  if (mapped.is_member) HQL_TRY(ask_sql(host, kNoteImportSql, mapped.name));
   HQL_ASSIGN(aside, put_aside(mapped, data_dir));
   say(mapped.given + (known == hash ? " was imported before, so the database stays as it is" : " is now replicated") +
       "; the original is " + aside);

@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "base/sqlite.h"
 #include "cli/command.h"
@@ -16,11 +17,13 @@ base::Status check_file(const Parsed& parsed, const MappedPath& mapped);
 // `data_dir` must run.
 base::Status check_origin(const MappedPath& mapped, const std::string& data_dir);
 // `exists`: the database, as a quorum has confirmed. Removes the placeholder of a database that was dropped.
-// kNotFound: a placeholder is there whose database this node has never seen. kExists: another path of this machine has that name,
-// or a copy has replaced the placeholder.
+// kNotFound: a placeholder is there whose database this node has never seen. kExists: another path of this machine has that name.
 base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, const std::string& data_dir,
                                bool exists);
 
+// kExists: copies have replaced placeholders. All of those are renewed, so that the next start succeeds.
+base::Status check_not_restored(const std::vector<MappedPath>& files, const Names& existing,
+                                const std::string& data_dir);
 // For the files that are there at the start, before adopt(). kExists: the file of a pattern would bring back a database that was imported
 // and dropped while this machine was away. Where the path has had its placeholder, somebody has put the file there since, on purpose.
 base::Status check_not_dropped(const Parsed& parsed, sqlite3* host, const MappedPath& mapped,

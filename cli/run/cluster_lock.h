@@ -19,6 +19,7 @@
 #include "cli/run/watchdog.h"
 #include "net/local/local_client.h"
 #include "server/rpc/call.h"
+#include "vfs/pipeline/fence.h"
 
 namespace cli {
 
@@ -37,8 +38,8 @@ class ClusterLock {
   [[nodiscard]] bool is_held() const { return !is_lost() && time_left() > timer_.margins().term; }
   [[nodiscard]] bool is_lost() const { return lost_.load(); }
   [[nodiscard]] const LeaseTimer& timer() const { return timer_; }
-  // The value of the URI parameter `fence`, once the lock was held.
-  [[nodiscard]] std::string fence() const { return std::to_string(token_.load()) + ":" + key_; }
+  // Once the lock was held.
+  [[nodiscard]] vfs::Fence fence() const { return {key_, token_.load()}; }
 
  private:
   // Its thread.

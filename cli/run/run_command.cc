@@ -14,8 +14,10 @@
 #include "cli/run/preloading.h"
 #include "cli/run/program_file.h"
 #include "cli/run/supervisor.h"
+#include "ext/preload/settings.h"
 #include "vfs/mapped/placeholder.h"
 #include "vfs/pipeline_mode.h"
+#include "vfs/process/launcher_fence.h"
 #include "vfs/read_level.h"
 
 namespace cli {
@@ -82,10 +84,10 @@ class Launch {
 
   // Every commit of a process that runs under a lock counts only while that lock is held.
   std::vector<std::string> environment(const ClusterLock* lock) const {
-    std::vector<vfs::Mapping> mappings = mappings_;
-    if (lock != nullptr)
-      for (vfs::Mapping& mapping : mappings) mapping.parameters["fence"] = lock->fence();
-    return preloading_.environment(data_dir_, mappings, supervisor_.notes_address());
+    static_assert(std::string_view(HQL_RUN_FENCE) == vfs::kLauncherFenceVariable);
+    std::vector<std::string> variables = preloading_.environment(data_dir_, mappings_, supervisor_.notes_address());
+    if (lock != nullptr) set_variable(variables, HQL_RUN_FENCE, vfs::launcher_fence_text(data_dir_, lock->fence()));
+    return variables;
   }
 
   // False: the launcher must end.
@@ -144,7 +146,8 @@ class Launch {
         base::Code::kExists,
         mapped.given + " stays where it is, and the program cannot use it. If the database " + mapped.name +
             " already has the data that you want, move the file away. To replace its data, first run: hiqlite import" +
-            config_option(parsed_) + " --db " + mapped.name + " --replace " + mapped.given);
+            config_option(parsed_) + " --db " + mapped.name + " --replace " + mapped.given +
+            ", and then move the file away");
   }
 
   enum class Found : std::uint8_t { kAtStart, kAsTemplate };
@@ -174,8 +177,9 @@ class Launch {
     if (!files) return succeeds(files.error());
     for (const MappedPath& mapped : *files)
       if (!succeeds(check_placeholder(parsed_, mapped, data_dir_, existing->count(mapped.name) != 0))) return false;
+    if (!succeeds(check_not_restored(*files, *existing, data_dir_))) return false;
     for (const MappedPath& mapped : *files)
-      if (parsed_.has("import") && existing->count(mapped.name) == 0 &&
+      if (parsed_.has("import") && !mapped.is_member && existing->count(mapped.name) == 0 &&
           vfs::look_at(mapped.path) == vfs::AtPath::kNothing)
         say("there is no file " + mapped.given + " to import; the database " + mapped.name +
             " begins empty, unless the program copies a template there");

@@ -28,6 +28,7 @@
 #include "cli/serve/restart.h"
 #include "net/client_socket.h"
 #include "server/mark.h"
+#include "vfs/process/launcher_fence.h"
 
 namespace cli {
 namespace {
@@ -186,6 +187,7 @@ void allow_descriptors() {
 }  // namespace
 
 int run_serve(const Parsed& parsed) {
+  ::unsetenv(vfs::kLauncherFenceVariable);  // a server outlives the lock of the program that has started it
   const long ready_fd = parsed.number("ready-fd", -1, 0, 1 << 20);
   const auto config = load_config(parsed);
   if (!config) return report(config.error());

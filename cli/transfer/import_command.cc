@@ -12,6 +12,7 @@
 #include "exec/transfer/import.h"
 #include "exec/transfer/text_file.h"
 #include "server/http/copy_file.h"
+#include "vfs/mapped/placeholder.h"
 
 namespace cli {
 namespace {
@@ -105,6 +106,10 @@ int run_import(const Parsed& parsed) {
     return report(base::make_error(base::Code::kNotFound, path + ": " + std::strerror(errno)));
   if (S_ISDIR(info.st_mode))
     return usage_error(*parsed.command, path + " is a folder; name a file, or use `hiqlite migrate`");
+  if (vfs::look_at(path) == vfs::AtPath::kPlaceholder && vfs::read_placeholder(path))
+    return report(base::make_error(base::Code::kArgument,
+                                   path + " is a placeholder of `hiqlite run`, or a copy of one, and has no data; "
+                                          "import a file of `hiqlite export`, or restore a backup"));
   return run_session(parsed, [&](Session& session) -> base::Result<std::string> {
     // A file is read more than once, so a pipe goes to the disk first.
     const http::CopyFile piped(session.config.data_dir);

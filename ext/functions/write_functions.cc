@@ -13,6 +13,7 @@
 #include "ext/functions/sql_function.h"
 #include "ext/runtime.h"
 #include "server/service/answers.h"
+#include "vfs/process/launcher_fence.h"
 #include "vfs/shim.h"
 
 namespace ext {
@@ -90,12 +91,12 @@ Request request_of(RequestKind kind, exec::Statement statement) {
   return request_of(kind, std::move(one));
 }
 
-// Those of the call, of its connection, and of a mapping of its database.
-std::vector<cache::Fence> fences_of(const Options& options, const vfs::ConnectionInfo& info,
-                                    const std::string& database) {
+// Those of the call, of its connection, and of the launcher.
+std::vector<cache::Fence> fences_of(const Options& options, const vfs::ConnectionInfo& info, const Target& target) {
+  const std::string& data_dir = target.owned != nullptr ? target.owned->data_dir() : target.attached;
   std::vector<cache::Fence> fences;
   if (options.fence) fences.push_back(*options.fence);
-  for (const std::optional<vfs::Fence>& each : {info.fence, vfs::fence_of_mapping(database)}) {
+  for (const std::optional<vfs::Fence>& each : {info.fence, vfs::launcher_fence(data_dir)}) {
     if (!each) continue;
     cache::Fence fence{each->lock, each->token};
     if (std::find(fences.begin(), fences.end(), fence) == fences.end()) fences.push_back(std::move(fence));
@@ -119,7 +120,8 @@ Result<rpc::Call> call_of(sqlite3* db, Request& request, const Options& options)
   sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &foreign_keys);
   request.foreign_keys = foreign_keys != 0 ? 1 : 0;
   request.timeout_ms = options.timeout_ms;
-  request.fences = fences_of(options, info, database);
+  HQL_ASSIGN(target, target_of(db));
+  request.fences = fences_of(options, info, target);
   request.once = options.once;
   const std::uint32_t timeout = options.timeout_ms != 0 ? options.timeout_ms : defaults.timeout_ms;
   return rpc::Call{.op = rpc::Op::kExecute, .text = database, .timeout_ms = timeout, .request = exec::encode(request)};

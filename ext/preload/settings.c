@@ -22,6 +22,7 @@
 static char* sql;
 static char* files;
 static char* patterns;  // each with a zero behind it, and one more at the end
+static char* fence;
 static char extension[PATH_MAX + sizeof "libhiqlite.so"];
 static struct sockaddr_un launcher = {.sun_family = AF_UNIX};
 static char secret[64];
@@ -35,6 +36,7 @@ int read_settings(void) {
   const char* const given_files = secure_getenv(HQL_RUN_FILES);
   const char* const given_patterns = secure_getenv(HQL_RUN_PATTERNS);
   const char* const given_launcher = secure_getenv(HQL_RUN_LAUNCHER);
+  const char* const given_fence = secure_getenv(HQL_RUN_FENCE);
   Dl_info self;
   if (given_sql == NULL || given_files == NULL || strcmp(program_invocation_short_name, "hiqlite") == 0 ||
       dladdr(extension, &self) == 0 || realpath(self.dli_fname, extension) == NULL)
@@ -48,8 +50,11 @@ int read_settings(void) {
   files = strdup(given_files);
   patterns = strdup(given_patterns != NULL ? given_patterns : "");
   for (char* end = patterns; end != NULL && (end = strchr(end, '\n')) != NULL;) *end++ = '\0';
-  return sql != NULL && files != NULL && patterns != NULL;
+  fence = strdup(given_fence != NULL ? given_fence : "");
+  return sql != NULL && files != NULL && patterns != NULL && fence != NULL;
 }
+
+int restore_fence(void) { return fence[0] == '\0' || setenv(HQL_RUN_FENCE, fence, 0) == 0; }
 
 const char* setting_sql(void) { return sql; }
 const char* extension_path(void) { return extension; }

@@ -6,6 +6,7 @@
 #define HQL_RUN_FILES \
   "HIQLITE_RUN_FILES"  // the names of the mapped files, each between slashes; for --check, behind "check"
 #define HQL_RUN_PATTERNS "HIQLITE_RUN_PATTERNS"  // the mapped patterns for fnmatch(), each with a newline behind it
+#define HQL_RUN_FENCE "HIQLITE_RUN_FENCE"        // the extension reads it (vfs/process/launcher_fence.h)
 #define HQL_RUN_LAUNCHER \
   "HIQLITE_RUN_LAUNCHER"  // the launcher's user id, its abstract socket and a secret, between spaces
 
@@ -26,6 +27,8 @@ enum NoteField {
 // Once, before the other functions.
 int read_settings(void);
 const char* setting_sql(void);
+// Before the extension is loaded. Puts HQL_RUN_FENCE back if the program has cleared its environment, as php-fpm does. 0: out of memory.
+int restore_fence(void);
 const char* extension_path(void);
 int is_check(void);
 int has_mappings(void);  // only --check may have none

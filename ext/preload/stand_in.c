@@ -122,7 +122,7 @@ static void run_extension(struct Copy* copy, sqlite3* db, Entry entry, const sql
   copy->stand_in->zName = "hiqlite";
   api->vfs_register(&copy->lower, 0);
   char* message = NULL;
-  const int loaded = entry(db, &message, api) & 0xff;
+  const int loaded = restore_fence() ? entry(db, &message, api) & 0xff : SQLITE_NOMEM;
   if (loaded == SQLITE_OK && api->exec(db, setting_sql(), NULL, NULL, &message) == SQLITE_OK) {
     atomic_store(&copy->target, api->vfs_find(NULL));
     api->vfs_register(copy->stand_in, 1);

@@ -47,9 +47,12 @@ void check_record(const std::string& text) {
   const vfs::PathRecord record(folder);
   static_cast<void>(record.may_be_imported("app.db", path));
   static_cast<void>(record.other_path("app.db", path));
+  record.create();
+  static_cast<void>(record.had_original("app.db", path));
   record.add_path("app.db", path);
   const bool kept = record.has_path("app.db", path);
   ::unlink((folder + "/paths").c_str());
+  ::unlink((folder + "/paths.mark").c_str());
   ::rmdir(folder.c_str());
   FUZZ_REQUIRE(kept);
   fuzz::accepted();

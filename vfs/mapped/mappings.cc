@@ -16,7 +16,6 @@
 #include "pages/tx.h"
 #include "vfs/mapped/pattern.h"
 #include "vfs/mapped/placeholder.h"
-#include "vfs/shim.h"
 #include "vfs/shim/names.h"
 
 namespace vfs {
@@ -181,19 +180,6 @@ base::Status set_mappings(sqlite3_vfs* lower, const std::vector<std::string>& te
   all.entries = std::move(entries);
   all.path_of_name.clear();
   return base::ok();
-}
-
-std::optional<Fence> fence_of_mapping(const std::string& database) {
-  Mappings& all = mappings();
-  const base::MutexLock lock(all.mutex);
-  for (const Entry& entry : all.entries) {
-    const Mapping& mapping = entry.mapping;
-    if (!mapping.parameters.contains("fence")) continue;
-    if (mapping.pattern.empty() ? database_of(mapping, "") != database : !pattern_of(mapping).path_of(database))
-      continue;
-    if (const auto request = parse_plain_request(nullptr, mapping)) return request->fence;
-  }
-  return std::nullopt;
 }
 
 base::Result<std::optional<Mapping>> find_mapping(sqlite3_vfs* lower, const std::string& path) {

@@ -12,6 +12,7 @@
 #include "base/file_names.h"
 #include "base/os/posix_env.h"
 #include "base/text/percent.h"
+#include "vfs/mapped/original.h"
 #include "vfs/mapped/placeholder.h"
 
 namespace vfs {
@@ -29,14 +30,6 @@ std::string stamp_of(const std::string& path) {
          std::to_string(file.st_mtim.tv_nsec) + "," + std::to_string(wal.st_size);
 }
 
-// Differs in a copy of the file, and stays when the file grows. A new file may get the inode of a deleted one.
-std::string identity_of(const std::string& path) {
-  struct statx file {};
-  ::statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_BTIME, &file);
-  return std::to_string(file.stx_ino) + "," + std::to_string(file.stx_btime.tv_sec) + "," +
-         std::to_string(file.stx_btime.tv_nsec);
-}
-
 std::string original_line(const std::string& database, const std::string& path) {
   return "original " + database + " " + base::encode_percent(path, "/");
 }
@@ -48,6 +41,13 @@ bool contains(const std::vector<std::string>& all, const std::string& wanted) {
 }  // namespace
 
 void PathRecord::create() const {
+  if (!is_original(mark_file())) {
+    ::unlink(mark_file().c_str());
+    if (const int fd = ::open(mark_file().c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600); fd >= 0) {
+      make_original(fd);
+      ::close(fd);
+    }
+  }
   if (::access(file().c_str(), F_OK) == 0) return;
   std::string text;
   if (const auto names = base::posix_env().list(data_dir_ + "/db"))
@@ -94,14 +94,16 @@ bool PathRecord::has_path(const std::string& database, const std::string& path) 
   return contains(values("path " + database), path);
 }
 
-void PathRecord::set_original(const std::string& database, const std::string& path, bool is_original) const {
-  if (had_original(database, path) != is_original)
-    append(original_line(database, path) + " " + (is_original ? identity_of(file()) : "none") + "\n");
+void PathRecord::set_original(const std::string& database, const std::string& path, bool is_marked) const {
+  if (is_original(mark_file()) && had_original(database, path) != is_marked)
+    append(original_line(database, path) + " " + (is_marked ? "1," : "0,") + stamp_of(mark_file()) + "\n");
 }
 
-bool PathRecord::had_original(const std::string& database, const std::string& path) const {
-  const std::vector<std::string> records = values(original_line(database, path));
-  return !records.empty() && records.back() == identity_of(file());
+std::optional<bool> PathRecord::had_original(const std::string& database, const std::string& path) const {
+  if (!is_original(mark_file())) return false;
+  const std::vector<std::string> lines = values(original_line(database, path));
+  if (lines.empty() || !lines.back().ends_with("," + stamp_of(mark_file()))) return std::nullopt;
+  return lines.back().starts_with('1');
 }
 
 std::optional<std::string> PathRecord::other_path(const std::string& database, const std::string& path) const {

@@ -27,13 +27,16 @@ class PathRecord {
   // Another path that has stood for the database, and still has a placeholder.
   [[nodiscard]] std::optional<std::string> other_path(const std::string& database, const std::string& path) const;
 
-  // A placeholder was put at `path`. `is_original`: its copies can be told from it.
-  void set_original(const std::string& database, const std::string& path, bool is_original) const;
-  // What was set last. False if this record is itself a copy.
-  [[nodiscard]] bool had_original(const std::string& database, const std::string& path) const;
+  // A placeholder was put at `path`. `is_marked`: its copies can be told from it (original.h).
+  void set_original(const std::string& database, const std::string& path, bool is_marked) const;
+  // What was set last. Nothing: it was never set, or the data directory was copied or restored since.
+  // False also where a copy of the data directory would not be noticed.
+  [[nodiscard]] std::optional<bool> had_original(const std::string& database, const std::string& path) const;
 
  private:
   [[nodiscard]] std::string file() const { return data_dir_ + "/paths"; }
+  // Empty. A start writes it anew if it is a copy, so that it gets another stamp.
+  [[nodiscard]] std::string mark_file() const { return file() + ".mark"; }
   void append(const std::string& line) const;
   // What follows `start` in the lines that begin with it.
   [[nodiscard]] std::vector<std::string> values(const std::string& start) const;

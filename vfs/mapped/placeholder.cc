@@ -10,11 +10,11 @@
 #include <cstdio>
 #include <cstdlib>
 #include <string_view>
-#include <tuple>
 
 #include "base/os/file_owner.h"
 #include "base/os/posix_env.h"
 #include "base/text/c_locale.h"
+#include "vfs/mapped/original.h"
 #include "vfs/mapped/path_record.h"
 
 namespace vfs {
@@ -22,9 +22,6 @@ namespace {
 
 constexpr off_t kPlaceholderSize = 997;
 constexpr off_t kReservationSize = 991;
-// An original has more blocks than its text needs. No copy has them, and an overwrite frees them; touch, chmod and chown do not.
-constexpr off_t kOriginalSpace = 8192;
-constexpr off_t kStatBlock = 512;
 constexpr std::string_view kBeforeDatabase =
     "This file is a placeholder of hiqlite. It has no data, and a copy of it is no backup.\n"
     "It stands for the replicated database ";
@@ -54,8 +51,8 @@ base::Status write_spare(std::string& spare, const std::string& text, mode_t mod
   const int fd = ::mkostemp(spare.data(), O_CLOEXEC);
   if (fd < 0) return cannot_put(path);
   base::give_to_owner_of(path.substr(0, path.rfind('/') + 1), fd);
-  std::ignore = ::fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, kOriginalSpace);  // not every file system can
-  errno = ENOSPC;                                                         // if the write is short
+  make_original(fd);
+  errno = ENOSPC;  // if the write is short
   const bool whole = ::write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size());
   base::Status written = whole && ::fchmod(fd, mode) == 0 && ::fdatasync(fd) == 0 ? base::ok() : cannot_put(path);
   ::close(fd);
@@ -67,11 +64,6 @@ base::Status write_spare(std::string& spare, const std::string& text, mode_t mod
 int rename_to_free(const std::string& from, const std::string& to) {
   const int rc = ::renameat2(AT_FDCWD, from.c_str(), AT_FDCWD, to.c_str(), RENAME_NOREPLACE);
   return rc != 0 && (errno == EINVAL || errno == ENOSYS) ? ::link(from.c_str(), to.c_str()) : rc;
-}
-
-bool is_original(const std::string& path) {
-  struct stat info {};
-  return ::stat(path.c_str(), &info) == 0 && info.st_blocks * kStatBlock >= kOriginalSpace;
 }
 
 // kExists: `found` is kNothing, and somebody else was faster.
@@ -137,15 +129,20 @@ base::Status put_placeholder(const std::string& path, AtPath kind, const std::st
 }
 
 base::Status check_not_restored(const std::string& path, const std::string& database, const std::string& data_dir) {
-  if (look_at(path) != AtPath::kPlaceholder || is_original(path) || !PathRecord(data_dir).had_original(database, path))
-    return {};
+  if (look_at(path) != AtPath::kPlaceholder || is_original(path)) return {};
+  const std::optional<bool> had_original = PathRecord(data_dir).had_original(database, path);
+  if (is_original(path)) return {};  // another process has renewed it meanwhile, and that is what the record says
+  // Only its owner renews a copy that is no fault, because other users would lose their access.
+  const auto owner = base::owner_of(path);
+  if (!had_original.value_or(owner && owner->user == ::geteuid())) return {};
   const base::Status renewed = replace(path, AtPath::kPlaceholder, AtPath::kPlaceholder, database, data_dir, 0);
+  if (!had_original) return {};
   return base::make_error(base::Code::kExists,
                           path +
                               " was replaced by a copy of a placeholder, as by the restore of a file copy. Such a copy "
-                              "has no data, so the database " +
-                              database + " is unchanged. To restore a SQLite file: hiqlite import [-c CONFIG] --db " +
-                              database + " --replace FILE. To go on with the data as it is, " +
+                              "has no data, so it has not changed the database " +
+                              database + ". To restore a SQLite file: hiqlite import [-c CONFIG] --db " + database +
+                              " --replace FILE. To go on with the data as it is, " +
                               (renewed ? "start again" : "delete the copy"));
 }
 

@@ -49,7 +49,7 @@ std::optional<Origin> read_placeholder(const std::string& path);
 base::Status put_placeholder(const std::string& path, AtPath kind, const std::string& database,
                              const std::string& data_dir, mode_t mode = 0644);
 // kExists: a copy has replaced the placeholder that was put at `path`. A new placeholder is put there, so the error comes once.
-// The database exists. A copy is not noticed on a file system without fallocate(), nor if it came with a copy of `data_dir`.
+// A copy at a new path, or beside a copy of `data_dir`, is renewed without an error. The database exists. Needs fallocate() (original.h).
 base::Status check_not_restored(const std::string& path, const std::string& database, const std::string& data_dir);
 
 }  // namespace vfs

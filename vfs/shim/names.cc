@@ -34,14 +34,6 @@ std::string find_refused(const Lookup& lookup) {
   return {};
 }
 
-base::Result<Fence> parse_fence(const std::string& text) {
-  const std::size_t colon = std::min(text.find(':'), text.size());
-  const auto token = parse_number("fence", text.substr(0, colon));
-  if (!token || colon + 1 >= text.size() || text.size() - colon - 1 > kFenceLockSizeMax)
-    return bad_value("fence", text, "<token>:<key of a lock>");
-  return Fence{text.substr(colon + 1), *token};
-}
-
 base::Result<OpenRequest> parse_parameters(OpenRequest request, const Lookup& lookup) {
   request.ours = true;
   request.refused = find_refused(lookup);
@@ -143,6 +135,14 @@ base::Result<OpenRequest> parse_plain_request(const char* filename, const Mappin
   return parse_parameters(
       {.name = mapping.name, .plain = mapping.path, .literal = mapping.literal, .of_pattern = !mapping.pattern.empty()},
       lookup);
+}
+
+base::Result<Fence> parse_fence(const std::string& text) {
+  const std::size_t colon = std::min(text.find(':'), text.size());
+  const auto token = parse_number("fence", text.substr(0, colon));
+  if (!token || colon + 1 >= text.size() || text.size() - colon - 1 > kFenceLockSizeMax)
+    return bad_value("fence", text, "<token>:<key of a lock>");
+  return Fence{text.substr(colon + 1), *token};
 }
 
 std::optional<std::uint32_t> parse_page_size(const char* text) {

@@ -63,6 +63,8 @@ base::Result<OpenRequest> parse_open_request(const char* filename);
 // The same for a name without vfs=hiqlite that has this mapping.
 base::Result<OpenRequest> parse_plain_request(const char* filename, const Mapping& mapping);
 
+// "<token>:<key of a lock>". kArgument.
+base::Result<Fence> parse_fence(const std::string& text);
 // The values of these URI parameters and pragmas. Nothing: it is none.
 std::optional<std::uint32_t> parse_page_size(const char* text);
 std::optional<AutoVacuum> parse_auto_vacuum(const char* text);

@@ -13,7 +13,7 @@
 #include "base/text/c_locale.h"
 #include "vfs/mapped/mapped_file.h"
 #include "vfs/process/child_file.h"
-#include "vfs/shim.h"
+#include "vfs/process/launcher_fence.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/names.h"
 #include "vfs/shim/shim_connection.h"
@@ -168,11 +168,12 @@ base::Status open_managed(const Opening& opening, sqlite3_file* file, int* out_f
     return base::make_error(base::Code::kRefused,
                             "database " + opening.name + ": " + refused +
                                 " would bypass the locks of the node; open it without that parameter");
-  const std::optional<Fence> mapped_fence = executor_opens() ? std::nullopt : fence_of_mapping(opening.name);
-  if (mapped_fence && request.fence && request.fence != mapped_fence)
+  const std::optional<Fence> of_launcher =
+      executor_opens() ? std::nullopt : launcher_fence(opening.node->binding().data_dir);
+  if (of_launcher && request.fence && request.fence != of_launcher)
     return base::make_error(base::Code::kRefused,
                             "database " + opening.name + ": fence= would replace the fence of the lock \"" +
-                                mapped_fence->lock + "\"; call hql_fence() in each transaction instead");
+                                of_launcher->lock + "\"; call hql_fence() in each transaction instead");
   HQL_ASSIGN(database, find_or_create(opening));
   sqlite3_file* const lower_file = lower_of(file);
   database->make_room();
@@ -186,7 +187,7 @@ base::Status open_managed(const Opening& opening, sqlite3_file* file, int* out_f
       request.failed_commit ? *request.failed_commit == FailedCommit::kOpen : !request.plain.empty();
   connection->failure.exits = request.lost_write == LostWrite::kExit;
   connection->level = request.level;
-  connection->fence = mapped_fence ? mapped_fence : request.fence;
+  connection->fence = of_launcher ? of_launcher : request.fence;
   connection->mode = executor_mark != nullptr ? PipelineMode::kOff : request.pipeline;
   if (auto attached = database->attach(*connection); !attached) {
     lower_file->pMethods->xClose(lower_file);

@@ -9,6 +9,7 @@ from launching import HIQLITE, PYTHON, Machine, ask, finish, is_running
 
 # isort: split
 from harness import PATIENCE, Cluster, host_environment, main, wait_until
+from harness.files import Files
 
 # Its child has the lock too, so a process that is left behind counts. That child leaves the session, and its parent.
 WORKER = 'exec 9>../flock; flock -n 9 || echo overlap >> ../starts; echo "$0 $$" >> ../starts; setsid -f tail -f /dev/null; tail -f /dev/null & wait'
@@ -137,36 +138,53 @@ def former_holder_is_fenced(workspace):
 
 def every_way_to_a_mapped_database_is_fenced(workspace):
     program = """
-import json, os, signal, sqlite3, sys
+import os, sqlite3, subprocess, sys
+hiqlite, config = sys.argv[1:]
+environment = dict(os.environ)
+os.environ.clear()
 def attempt(path, sql, *values):
     try:
         sqlite3.connect(path, uri=True, isolation_level=None).execute(sql, values).fetchall()
         return "ok"
     except sqlite3.Error as error:
         return "fenced" if "HQL_FENCED" in str(error) or str(error) == "constraint failed" else "refused"
+def command(name, *words):
+    done = subprocess.run([hiqlite, name, "-c", config, *words], input="x\\n7\\n", env=environment, capture_output=True, text=True)
+    return "ok" if done.returncode == 0 else "fenced" if "HQL_FENCED" in done.stderr else repr(done.stderr)
 for path in "app.db", "users/ann.db":
     attempt(path, "CREATE TABLE t(x)")
-for step, _ in enumerate(sys.stdin, 1):
-    print(*[attempt(f"file:{name}?vfs=hiqlite", "INSERT INTO t VALUES (1)") for name in ("app.db", "users--ann.db")],
-          attempt(":memory:", "SELECT hql_execute_opts(?, 'INSERT INTO t VALUES (2)')", '{"db":"app.db"}'),
-          attempt("file:app.db?fence=1:own", "INSERT INTO t VALUES (3)"),
-          attempt("file:other.db?vfs=hiqlite", f"CREATE TABLE t{step}(x)"), flush=True)
+attempt(":memory:", "SELECT hql_default_vfs(1, 'app.db')")
+insert = "INSERT INTO t VALUES (1)"
+for _ in sys.stdin:
+    print(*[attempt(path, insert) for path in ("file:app.db?fence=1:own", "app.db", "file:users--ann.db?vfs=hiqlite")],
+          attempt(":memory:", "SELECT hql_execute_opts(?, ?)", '{"db":"app.db"}', insert), command("exec", "--db", "app.db", insert),
+          command("shell", "app.db", insert), command("import", "--db", "app.db", "--table", "t", "--format", "csv", "-"), flush=True)
 """
     with three_machines(workspace) as (_, (old, new, _)):
         os.mkdir(old.path("users"))
-        former = old.start(PYTHON, "-c", program, options=["--db", "users/*.db", "--singleton", "cron", "--lease-ms", "6000"])
-        assert ask(former, "") == "ok ok ok refused ok" and "would replace the fence" in old.log()
+        former = old.start(PYTHON, "-c", program, HIQLITE, old.server.config, options=["--db", "users/*.db", "--singleton", "cron", "--lease-ms", "6000"])
+        assert (said := ask(former, "")) == "refused" + " ok" * 6 and "would replace the fence" in old.log(), said
         watchdog = watchdog_of(former)
         former.send_signal(signal.SIGSTOP)
         os.kill(watchdog, signal.SIGSTOP)
         try:
             successor = new.start_sql(options=PATIENT)
             assert ask(successor, "DELETE FROM t") == "[]"
-            assert ask(former, "") == "fenced fenced fenced refused ok"
+            assert (said := ask(former, "")) == "refused" + " fenced" * 6, said
             assert ask(successor, "SELECT * FROM t") == "[]"
         finally:
             os.kill(watchdog, signal.SIGCONT)
         wait_until(lambda: not is_running(watchdog), "the watchdog to end the program, and itself")
+
+
+def server_does_not_inherit_a_fence(workspace):
+    """A program can start a replacement server, which outlives the program's lock."""
+    cluster = Cluster(workspace, 1)
+    stale = {"HIQLITE_RUN_FENCE": f"{cluster.servers[0].data_dir} 7:job"}
+    cluster.start(**stale).wait_healthy()
+    assert Files(workspace, cluster).put("x\n1\n", table="t")["rows"] == 1
+    with Machine(workspace, server=cluster.servers[0]) as machine:
+        assert "HQL_FENCED" in machine.hiqlite("exec", "DELETE FROM t", code=None, **stale).stderr
 
 
 def singleton_outlives_elections_and_restarts(workspace):
@@ -211,4 +229,4 @@ print(*db.execute("SELECT count(*), hql_last_index() - ? FROM t", (before,)).fet
 if __name__ == "__main__":
     main(init_on_all_nodes_at_once, ctrl_c_ends_a_shell_and_its_child, singleton_fails_over, singleton_stops_without_its_node,
          singleton_ends_with_a_stopped_launcher_or_watchdog, former_holder_is_fenced, every_way_to_a_mapped_database_is_fenced,
-         singleton_outlives_elections_and_restarts, fenced_commits_share_entries)
+         server_does_not_inherit_a_fence, singleton_outlives_elections_and_restarts, fenced_commits_share_entries)

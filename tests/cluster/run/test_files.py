@@ -74,6 +74,9 @@ def dropped_user_stays_dropped(workspace):
         one.hiqlite("exec", drop)
         said = two.run("true", **how, code=1).stderr
         assert "users/ann.db is not imported" in said and "then dropped" in said and "users--ann.db" not in databases(one), said
+        one.run("sqlite3", "users/ann.db", "PRAGMA user_version = 3", **how)
+        assert "then dropped" in two.run("true", **how, code=1).stderr, "also when the name is in use again"
+        one.hiqlite("exec", drop)
         assert two.call("sqlite3", "users/ann.db", "SELECT * FROM t").stdout == "1\n"
 
         os.rename(two.path("users/ann.db"), two.path("template.db"))
@@ -174,15 +177,27 @@ print(sql("app.db", "SELECT * FROM t"))
         for restore in "cp backup app.db", "cp -a backup app.db", "cp -a backup new; mv new app.db":
             machine.call("sh", "-c", restore)
             said = machine.run("touch", "started", code=1).stderr
-            assert "is unchanged" in said and "--replace" in said and not os.path.exists(machine.path("started")), (restore, said)
+            assert "has not changed the database" in said and "--replace" in said and not os.path.exists(machine.path("started")), (restore, said)
             assert machine.sql("SELECT * FROM t") == ["1"]
+        assert "is a placeholder" in machine.hiqlite("import", "--db", "app.db", "--replace", "backup", code=1).stderr
         machine.call("cp", "backup", "app.db")
         assert "unable to open" in machine.call(PYTHON, "-c", PRELUDE + mapped, code=1).stderr
         assert machine.call(PYTHON, "-c", PRELUDE + mapped).stdout == "[(1,)]\n"
-        whole = "tar cf all.tar app.db hiqlite-data; rm -r app.db hiqlite-data; tar xf all.tar"
-        for harmless in "touch app.db; chmod 600 app.db; chown $(id -u) app.db", "mv app.db away; mv away app.db", whole:
+        for harmless in ("touch app.db; chmod 600 app.db; chown $(id -u) app.db", "mv app.db away; mv away app.db",
+                         "mkdir all; cp -a app.db hiqlite-data all; cp -a all/. ."):
             machine.call("sh", "-c", harmless)
             assert machine.sql("SELECT * FROM t") == ["1"], harmless
+        machine.call("cp", "backup", "app.db")
+        assert "was replaced by a copy" in machine.run("true", code=1).stderr, "also after a restore of the whole folder"
+        machine.call("sh", "-c", "mkdir moved; mv app.db moved")
+        machine.run("true", db="moved/app.db")
+        machine.call("cp", "backup", "moved/app.db")
+        assert "was replaced by a copy" in machine.run("true", db="moved/app.db", code=1).stderr
+
+        python(machine, "for name in 'abc': sql(f'users/{name}.db', 'CREATE TABLE t(x)')", db="users/*.db")
+        machine.call("sh", "-c", "cp -a users old; rm -r users; mv old users")
+        assert "3 placeholders were replaced" in machine.run("true", db="users/*.db", code=1).stderr
+        machine.run("true", db="users/*.db")
 
 
 def pool_before_a_fork(workspace):

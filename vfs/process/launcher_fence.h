@@ -1,0 +1,21 @@
+// The fence of a process that `hiqlite run` has started under a lock. It covers every write of that process through the launcher's node, on any
+// connection. The environment carries it, so that children have it too, also those that are `hiqlite` commands. Any thread.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "vfs/pipeline/fence.h"
+
+namespace vfs {
+
+inline constexpr char kLauncherFenceVariable[] = "HIQLITE_RUN_FENCE";
+
+// The value of that variable. `data_dir` is absolute.
+std::string launcher_fence_text(const std::string& data_dir, const Fence& fence);
+// Only the first call reads the variable; a program may clear its environment later.
+void read_launcher_fence();
+// Nothing: the process has no such fence, or `data_dir` is that of another node.
+std::optional<Fence> launcher_fence(const std::string& data_dir);
+
+}  // namespace vfs
