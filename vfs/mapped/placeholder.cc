@@ -75,7 +75,7 @@ base::Status replace(const std::string& path, AtPath found, AtPath kind, const s
   HQL_TRY(write_spare(spare, placeholder_text(kind, database, data_dir), mode, path));
   const bool is_marked = is_original(spare);
   const int rc = found == AtPath::kNothing ? rename_to_free(spare, path) : std::rename(spare.c_str(), path.c_str());
-  const base::Status put = rc == 0 ? base::ok() : cannot_put(path);
+  base::Status put = rc == 0 ? base::ok() : cannot_put(path);
   ::unlink(spare.c_str());
   if (put && kind == AtPath::kPlaceholder) PathRecord(data_dir).set_original(database, path, is_marked);
   return put;

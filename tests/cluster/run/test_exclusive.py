@@ -162,7 +162,8 @@ for _ in sys.stdin:
 """
     with three_machines(workspace) as (_, (old, new, _)):
         os.mkdir(old.path("users"))
-        former = old.start(PYTHON, "-c", program, HIQLITE, old.server.config, options=["--db", "users/*.db", "--singleton", "cron", "--lease-ms", "6000"])
+        former = old.start(PYTHON, "-c", program, HIQLITE, old.server.config,
+                           options=["--db", "users/*.db", "--singleton", "cron", "--lease-ms", "6000"])
         assert (said := ask(former, "")) == "refused" + " ok" * 6 and "would replace the fence" in old.log(), said
         watchdog = watchdog_of(former)
         former.send_signal(signal.SIGSTOP)
