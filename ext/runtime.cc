@@ -7,6 +7,7 @@
 #include "ext/node_table.h"
 #include "ext/owner_writes.h"
 #include "server/service/ask.h"
+#include "vfs/process/launcher_fence.h"
 #include "vfs/shim.h"
 
 namespace ext {
@@ -83,6 +84,24 @@ Result<Target> target_of(sqlite3* db) {
 
 Result<std::unique_ptr<net::LocalClient>> line_to(const Target& target, std::uint32_t timeout_ms) {
   return target.remote != nullptr ? target.remote->line(timeout_ms) : server::line_to_owner(*target.place, timeout_ms);
+}
+
+std::optional<vfs::Fence> launcher_fence_of(const Target& target) {
+  return vfs::launcher_fence(target.owned != nullptr ? target.owned->data_dir() : target.attached);
+}
+
+Status check_launcher_lock(sqlite3* db) {
+  HQL_ASSIGN(target, target_of(db));
+  const std::optional<vfs::Fence> fence = launcher_fence_of(target);
+  if (!fence) return {};
+  const std::uint32_t timeout_ms = defaults_of(db).timeout_ms;
+  const rpc::Call check{
+      .op = rpc::Op::kLockCheck, .text = fence->lock, .number = fence->token, .timeout_ms = timeout_ms};
+  HQL_ASSIGN(reply, call(db, check, timeout_ms));
+  HQL_ASSIGN(held, rpc::decode_number(reply));
+  if (held != 0) return {};
+  return base::make_error(
+      Code::kFenced, "the launcher of this program has lost the lock \"" + fence->lock + "\"; nothing was changed");
 }
 
 Result<Bytes> call(sqlite3* db, const rpc::Call& request, std::uint32_t timeout_ms) {

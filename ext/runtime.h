@@ -17,6 +17,7 @@
 #include "server/new_owner.h"
 #include "server/rpc/call.h"
 #include "vfs/gate.h"
+#include "vfs/pipeline/fence.h"
 
 namespace server {
 class OwnedNode;
@@ -76,6 +77,10 @@ base::Result<Target> target_of(sqlite3* db);
 std::uint64_t targets_known();
 // A connection of its own to a target that is not in this process. Errors: those of line_to_owner(), or of Remote::line().
 base::Result<std::unique_ptr<net::LocalClient>> line_to(const Target& target, std::uint32_t timeout_ms);
+// The fence of vfs/process/launcher_fence.h, if it is for that node.
+std::optional<vfs::Fence> launcher_fence_of(const Target& target);
+// Before an operation whose log entry has no room for a fence. kFenced: a quorum says that the launcher's lock has ended. Errors of call().
+base::Status check_launcher_lock(sqlite3* db);
 // Sends one request to that node. Waits at most `timeout_ms` and a little more for the answer.
 // Errors: those of target_of() and of the operation.
 base::Result<base::Bytes> call(sqlite3* db, const rpc::Call& request, std::uint32_t timeout_ms);

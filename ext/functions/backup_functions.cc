@@ -64,6 +64,7 @@ void fn_restore(sqlite3_context* context, int count, sqlite3_value** values) noe
       HQL_ASSIGN(id, arguments.text(0, "id"));
       wish["id"] = id;
     }
+    HQL_TRY(check_launcher_lock(sqlite3_context_db_handle(context)));
     return give_answer(context, rpc::Op::kRestore, base::dump_json(wish));
   });
 }

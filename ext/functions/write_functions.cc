@@ -13,7 +13,6 @@
 #include "ext/functions/sql_function.h"
 #include "ext/runtime.h"
 #include "server/service/answers.h"
-#include "vfs/process/launcher_fence.h"
 #include "vfs/shim.h"
 
 namespace ext {
@@ -93,10 +92,9 @@ Request request_of(RequestKind kind, exec::Statement statement) {
 
 // Those of the call, of its connection, and of the launcher.
 std::vector<cache::Fence> fences_of(const Options& options, const vfs::ConnectionInfo& info, const Target& target) {
-  const std::string& data_dir = target.owned != nullptr ? target.owned->data_dir() : target.attached;
   std::vector<cache::Fence> fences;
   if (options.fence) fences.push_back(*options.fence);
-  for (const std::optional<vfs::Fence>& each : {info.fence, vfs::launcher_fence(data_dir)}) {
+  for (const std::optional<vfs::Fence>& each : {info.fence, launcher_fence_of(target)}) {
     if (!each) continue;
     cache::Fence fence{each->lock, each->token};
     if (std::find(fences.begin(), fences.end(), fence) == fences.end()) fences.push_back(std::move(fence));
@@ -285,6 +283,7 @@ void fn_drop_database(sqlite3_context* context, int count, sqlite3_value** value
   guarded(context, [&]() -> Status {
     const Arguments arguments("hql_drop_database", count, values);
     HQL_ASSIGN(name, arguments.text(0, "name"));
+    HQL_TRY(check_launcher_lock(sqlite3_context_db_handle(context)));
     const auto timeout = defaults_of(sqlite3_context_db_handle(context)).timeout_ms;
     HQL_TRY(
         call(sqlite3_context_db_handle(context), {.op = rpc::Op::kDrop, .text = name, .timeout_ms = timeout}, timeout));

@@ -117,6 +117,7 @@ def former_holder_is_fenced(workspace):
         former = old.start_sql(options=["--singleton", "cron", "--lease-ms", "6000"])
         bystander = other.start_sql()
         assert ask(former, "CREATE TABLE t AS SELECT 'old' AS x") == "[]"
+        assert ask(former, """SELECT hql_execute_opts('{"db":"x"}', 'CREATE TABLE t(x)'), hql_drop_database('x')""") == "[(0, 1)]"
         watchdog = watchdog_of(former)
         former.send_signal(signal.SIGSTOP)
         os.kill(watchdog, signal.SIGSTOP)
@@ -129,6 +130,8 @@ def former_holder_is_fenced(workspace):
             assert "HQL_FENCED" in ask(former, "SELECT hql_execute('INSERT INTO t VALUES (?)', 'forwarded')")
             own = ask(former, "SELECT json_object('fence', json_array('own', hql_lock('own', 600000)))")[3:-4]
             assert "singleton/cron" in ask(former, f"SELECT hql_execute_opts('{own}', 'DELETE FROM t')"), "nor does a fence of the program"
+            for call in "hql_drop_database('app.db')", "hql_restore('latest')":
+                assert "HQL_FENCED" in ask(former, "SELECT " + call)
             assert ask(bystander, "INSERT INTO t VALUES ('other')") == "[]"
             assert ask(former, "SELECT group_concat(x) FROM t") == "[('old,new,other',)]"
         finally:
