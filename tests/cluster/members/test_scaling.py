@@ -121,7 +121,8 @@ def below_the_majority(workspace):
     wait_until(lambda: "lists 1 of the 3 voters" in pods.pods[1].status()["last_error"], "the node to say what is wrong")
     assert pods.pods[1].status()["state"] == "no_quorum"
     pods.start([2], 3)
-    pods.wait_voters([1, 2])  # pod 3 is late
+    pods.wait_ready([1, 2])
+    pods.keep_voters([1, 2, 3])  # pod 3 is late
     pods.start([3], 3)
     pods.wait_voters([1, 2, 3])
     pods.restart([1], 3)
