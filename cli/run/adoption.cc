@@ -156,16 +156,17 @@ base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, c
 
 base::Status check_not_restored(const std::vector<MappedPath>& files, const Names& existing,
                                 const std::string& data_dir) {
-  const vfs::PathRecord record(data_dir);
+  std::vector<vfs::PathRecord::Placeholder> originals;
   base::Status first;
   int count = 0;
   for (const MappedPath& mapped : files) {
     if (!existing.contains(mapped.name) || vfs::look_at(mapped.path) != AtPath::kPlaceholder) continue;
-    const base::Status checked = vfs::check_not_restored(mapped.place(), mapped.name, data_dir);
+    const std::string place = mapped.place();
+    const base::Status checked = vfs::check_not_restored(place, mapped.name, data_dir);
     if (!checked && count++ == 0) first = checked;
-    if (vfs::is_original(mapped.place()))
-      record.set_original(mapped.name, mapped.place(), true);  // it may have been moved here
+    if (vfs::is_original(place)) originals.push_back({mapped.name, place});
   }
+  vfs::PathRecord(data_dir).set_originals(originals, true);  // they may have been moved here
   if (count > 1) say(std::to_string(count) + " placeholders were replaced by copies; the error names the first");
   return first;
 }

@@ -49,6 +49,7 @@ void check_record(const std::string& text) {
   static_cast<void>(record.other_path("app.db", path));
   record.create();
   static_cast<void>(record.had_original("app.db", path));
+  record.set_originals({{"app.db", path}}, true);
   record.add_path("app.db", path);
   const bool kept = record.has_path("app.db", path);
   ::unlink((folder + "/paths").c_str());

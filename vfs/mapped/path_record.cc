@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <map>
 #include <system_error>
 
 #include "base/file_names.h"
@@ -94,9 +95,17 @@ bool PathRecord::has_path(const std::string& database, const std::string& path) 
   return contains(values("path " + database), path);
 }
 
-void PathRecord::set_original(const std::string& database, const std::string& path, bool is_marked) const {
-  if (is_original(mark_file()) && had_original(database, path) != is_marked)
-    append(original_line(database, path) + " " + (is_marked ? "1," : "0,") + stamp_of(mark_file()) + "\n");
+void PathRecord::set_originals(const std::vector<Placeholder>& placeholders, bool are_marked) const {
+  if (!is_original(mark_file())) return;
+  std::map<std::string, std::string> states;  // by "<database> <path>"; the last line counts
+  for (const std::string& line : values("original"))
+    states[line.substr(0, line.rfind(' '))] = line.substr(line.rfind(' ') + 1);
+  const std::string state = (are_marked ? "1," : "0,") + stamp_of(mark_file());
+  std::string lines;
+  for (const auto& [database, path] : placeholders)
+    if (states[std::string(database).append(" ").append(path)] != state)
+      lines.append(original_line(database, path)).append(" ").append(state).append("\n");
+  if (!lines.empty()) append(lines);
 }
 
 std::optional<bool> PathRecord::had_original(const std::string& database, const std::string& path) const {

@@ -27,8 +27,12 @@ class PathRecord {
   // Another path that has stood for the database, and still has a placeholder.
   [[nodiscard]] std::optional<std::string> other_path(const std::string& database, const std::string& path) const;
 
-  // A placeholder was put at `path`. `is_marked`: its copies can be told from it (original.h).
-  void set_original(const std::string& database, const std::string& path, bool is_marked) const;
+  struct Placeholder {
+    std::string database;
+    std::string path;
+  };
+  // `are_marked`: their copies can be told from them (original.h). Reads and writes the record once.
+  void set_originals(const std::vector<Placeholder>& placeholders, bool are_marked) const;
   // What was set last. Nothing: it was never set, or the data directory was copied or restored since.
   // False also where a copy of the data directory would not be noticed.
   [[nodiscard]] std::optional<bool> had_original(const std::string& database, const std::string& path) const;
