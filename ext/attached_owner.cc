@@ -6,10 +6,12 @@
 #include "base/os/posix_env.h"
 #include "ext/owner_line.h"
 #include "ext/owner_reads.h"
+#include "ext/runtime.h"
 #include "server/idle_lines.h"
 #include "server/new_owner.h"
 #include "server/rpc/attached_call.h"
 #include "server/service/ask.h"
+#include "vfs/process/launcher_fence.h"
 
 namespace ext {
 namespace {
@@ -33,6 +35,8 @@ class RealOwner final : public vfs::Owner {
     return rpc::decode_database_info(reply);
   }
   Result<base::DatabaseId> create(const pages::CreateDatabase& create, Micros deadline) override {
+    const auto ask = [this](const rpc::Call& check) { return server::ask_owner(place_, check, check.timeout_ms); };
+    if (const auto fence = vfs::launcher_fence(place_.data_dir)) HQL_TRY(check_lock(*fence, ms_until(deadline), ask));
     const std::uint32_t timeout = ms_until(deadline);
     HQL_ASSIGN(reply,
                server::ask_owner(

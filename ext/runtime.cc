@@ -90,18 +90,22 @@ std::optional<vfs::Fence> launcher_fence_of(const Target& target) {
   return vfs::launcher_fence(target.owned != nullptr ? target.owned->data_dir() : target.attached);
 }
 
+Status check_lock(const vfs::Fence& fence, std::uint32_t timeout_ms,
+                  const std::function<Result<Bytes>(const rpc::Call&)>& ask) {
+  HQL_ASSIGN(reply,
+             ask({.op = rpc::Op::kLockCheck, .text = fence.lock, .number = fence.token, .timeout_ms = timeout_ms}));
+  HQL_ASSIGN(held, rpc::decode_number(reply));
+  if (held != 0) return {};
+  return base::make_error(Code::kFenced,
+                          "the launcher of this program has lost the lock \"" + fence.lock + "\"; nothing was changed");
+}
+
 Status check_launcher_lock(sqlite3* db) {
   HQL_ASSIGN(target, target_of(db));
   const std::optional<vfs::Fence> fence = launcher_fence_of(target);
   if (!fence) return {};
-  const std::uint32_t timeout_ms = defaults_of(db).timeout_ms;
-  const rpc::Call check{
-      .op = rpc::Op::kLockCheck, .text = fence->lock, .number = fence->token, .timeout_ms = timeout_ms};
-  HQL_ASSIGN(reply, call(db, check, timeout_ms));
-  HQL_ASSIGN(held, rpc::decode_number(reply));
-  if (held != 0) return {};
-  return base::make_error(
-      Code::kFenced, "the launcher of this program has lost the lock \"" + fence->lock + "\"; nothing was changed");
+  return check_lock(*fence, defaults_of(db).timeout_ms,
+                    [db](const rpc::Call& check) { return call(db, check, check.timeout_ms); });
 }
 
 Result<Bytes> call(sqlite3* db, const rpc::Call& request, std::uint32_t timeout_ms) {

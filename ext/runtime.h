@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -79,7 +80,10 @@ std::uint64_t targets_known();
 base::Result<std::unique_ptr<net::LocalClient>> line_to(const Target& target, std::uint32_t timeout_ms);
 // The fence of vfs/process/launcher_fence.h, if it is for that node.
 std::optional<vfs::Fence> launcher_fence_of(const Target& target);
-// Before an operation whose log entry has no room for a fence. kFenced: a quorum says that the launcher's lock has ended. Errors of call().
+// Before an operation whose log entry has no room for a fence. kFenced: a quorum says that the launcher's lock has ended. Errors of `ask`.
+base::Status check_lock(const vfs::Fence& fence, std::uint32_t timeout_ms,
+                        const std::function<base::Result<base::Bytes>(const rpc::Call&)>& ask);
+// The same for the node of the connection, if this process has such a fence.
 base::Status check_launcher_lock(sqlite3* db);
 // Sends one request to that node. Waits at most `timeout_ms` and a little more for the answer.
 // Errors: those of target_of() and of the operation.

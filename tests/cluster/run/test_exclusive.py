@@ -158,7 +158,10 @@ for path in "app.db", "users/ann.db":
     attempt(path, "CREATE TABLE t(x)")
 attempt(":memory:", "SELECT hql_default_vfs(1, 'app.db')")
 insert = "INSERT INTO t VALUES (1)"
-for _ in sys.stdin:
+for line in sys.stdin:
+    if line.strip():
+        print(attempt(line.strip(), "CREATE TABLE t(x)"), flush=True)
+        continue
     print(*[attempt(path, insert) for path in ("file:app.db?fence=1:own", "app.db", "file:users--ann.db?vfs=hiqlite")],
           attempt(":memory:", "SELECT hql_execute_opts(?, ?)", '{"db":"app.db"}', insert), command("exec", "--db", "app.db", insert),
           command("shell", "app.db", insert), command("import", "--db", "app.db", "--table", "t", "--format", "csv", "-"), flush=True)
@@ -176,6 +179,8 @@ for _ in sys.stdin:
             assert ask(successor, "DELETE FROM t") == "[]"
             assert (said := ask(former, "")) == "refused" + " fenced" * 6, said
             assert ask(successor, "SELECT * FROM t") == "[]"
+            assert ask(former, "file:late.db?vfs=hiqlite") == "fenced"
+            assert ask(successor, "SELECT name FROM hql_databases WHERE name = 'late.db'") == "[]"
         finally:
             os.kill(watchdog, signal.SIGCONT)
         wait_until(lambda: not is_running(watchdog), "the watchdog to end the program, and itself")
