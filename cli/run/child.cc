@@ -23,6 +23,7 @@
 
 #include "base/file_names.h"
 #include "base/os/posix_env.h"
+#include "base/os/spawn.h"
 #include "cli/process_ids.h"
 
 namespace cli {
