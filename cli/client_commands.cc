@@ -6,9 +6,11 @@
 #include <cstdio>
 #include <iostream>
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
+#include "base/text/utc_time.h"
 #include "cli/command.h"
 #include "net/local/local_client.h"
 #include "server/rpc/call.h"
@@ -82,7 +84,7 @@ Result<Json> wait_healthy(const node::Config& config, const Deadline& deadline) 
 }
 
 // Says, for people, why the next node should not be restarted or wiped yet.
-std::string not_redundant(const Json& status) {
+std::string not_complete(const Json& status) {
   std::string why;
   const auto add = [&why](const std::string& what) { why += (why.empty() ? "" : ", ") + what; };
   for (const Json& id : status["missing"]) add("node " + shown(id) + " is not connected");
@@ -92,13 +94,22 @@ std::string not_redundant(const Json& status) {
 }
 
 // Waits until every node of the cluster is a voter that is up and
-// has caught up. Then the next one may be restarted or replaced.
-base::Status wait_redundant(const node::Config& config, const Deadline& deadline) {
+// has caught up. Then the next one may be restarted or replaced. `wanted`: the word of --wait.
+base::Status wait_complete(const node::Config& config, const std::string& wanted, const Deadline& deadline) {
   for (;;) {
     HQL_ASSIGN(status, wait_healthy(config, deadline));
-    if (status.value("redundant", false)) return base::ok();
+    if (status.value("complete", status.value("redundant", false))) {  // an older node has only the second field
+      // Waiting longer would not help, and scripts use this word with one and two voters too.
+      if (wanted == "redundant" && status.value("survives", 0) == 0)
+        std::fprintf(
+            stderr,
+            "hiqlite status: warning: every voter is up, but the cluster survives no failure: it has %s of the "
+            "3 voters that this needs; add voters, or use --wait complete\n",
+            shown(status["quorum"]["voters"]).c_str());
+      return base::ok();
+    }
     if (deadline.left_ms() == 0)
-      return base::make_error(base::Code::kTimeout, "the cluster is not redundant yet: " + not_redundant(status));
+      return base::make_error(base::Code::kTimeout, "the cluster is not " + wanted + " yet: " + not_complete(status));
     ::poll(nullptr, 0, kAskAgainMs);
   }
 }
@@ -200,6 +211,31 @@ void print_unending(const char* what, const Json& statement) {
               shown(statement["sql"]).c_str());
 }
 
+// Nothing, unless the cluster uses an older format than this node understands.
+void print_held_format(const Json& status) {
+  const int used = status.value("cluster_format", 0);
+  if (used >= status.value("format", 0)) return;
+  std::string holders;
+  for (const Json& member : status["members"]) {
+    const Json format = member.value("format", Json());
+    if (!format.is_null() && format > used) continue;
+    holders += (holders.empty() ? "; held by node " : ", node ") + shown(member["id"]) +
+               (format.is_null() ? " (not connected)" : " (format_max, or an older release)");
+  }
+  if (!holders.empty()) std::printf("format %d of %s%s\n", used, shown(status["format"]).c_str(), holders.c_str());
+}
+
+// " (3 min ago)". Empty: an older node tells no time.
+std::string age_of(const Json& time) {
+  const auto at = base::parse_time(shown(time));
+  if (!at) return "";
+  const base::Micros seconds = std::max<base::Micros>(0, base::posix_env().wall_clock() - *at) / base::kSecond;
+  constexpr std::pair<base::Micros, const char*> kUnits[] = {{86400, " days"}, {3600, " h"}, {60, " min"}};
+  for (const auto& [size, unit] : kUnits)
+    if (seconds >= 2 * size) return " (" + std::to_string(seconds / size) + unit + " ago)";
+  return " (" + std::to_string(seconds) + " s ago)";
+}
+
 void print_status(const Json& status) {
   std::printf("node %s: %s, %s, term %s, leader %s\n", shown(status["node_id"]).c_str(), shown(status["state"]).c_str(),
               shown(status["role"]).c_str(), shown(status["term"]).c_str(), shown(status["leader_id"]).c_str());
@@ -219,10 +255,15 @@ void print_status(const Json& status) {
   if (const std::string error = status.value("raft_error", ""); !error.empty())
     std::printf("Raft: %s\n", error.c_str());
   print_quorum(status);
+  if (status.contains("read_lease")) std::printf("read lease: %s\n", shown(status["read_lease"]).c_str());
+  print_held_format(status);
   if (const Json blocked = status.value("blocked", Json()); !blocked.is_null()) print_unending("blocked", blocked);
   for (const Json& runaway : status.value("runaways", Json::array())) print_unending("runaway", runaway);
   print_backup(status.value("backup", Json()));
-  if (!shown(status["last_error"]).empty()) std::printf("last error: %s\n", shown(status["last_error"]).c_str());
+  if (const std::string error = shown(status["last_error"]); !error.empty())
+    std::printf("last error: %s%s\n", error.c_str(), age_of(status.value("last_error_time", Json())).c_str());
+  for (const Json& warning : status.value("warnings", Json::array()))
+    std::printf("warning: %s\n", warning.value("text", "").c_str());
   std::printf("\n");
   std::vector<const char*> columns = {"id", "role", "raft_addr", "reachable"};
   if (status["role"] == "leader") columns.push_back("match_index");  // no other node knows it
@@ -246,14 +287,15 @@ int run_status(const Parsed& parsed) {
   const long timeout = parsed.number("timeout", kDefaultTimeoutMs, 0, kTimeoutMsMax);
   if (parsed.has("wait")) {
     const std::string wanted = parsed.get("wait");
-    if (wanted != "healthy" && wanted != "redundant")
-      return usage_error(*parsed.command, "--wait \"" + wanted + "\": expected \"healthy\" or \"redundant\"");
+    if (wanted != "healthy" && wanted != "complete" && wanted != "redundant")
+      return usage_error(*parsed.command,
+                         "--wait \"" + wanted + "\": expected \"healthy\", \"complete\" or \"redundant\"");
     const Deadline deadline(timeout);
     if (wanted == "healthy") {
       if (const auto healthy = wait_healthy(*config, deadline); !healthy)
         return report(with_raft_error(*config, healthy.error()));
-    } else if (const auto redundant = wait_redundant(*config, deadline); !redundant) {
-      return report(with_raft_error(*config, redundant.error()));
+    } else if (const auto complete = wait_complete(*config, wanted, deadline); !complete) {
+      return report(with_raft_error(*config, complete.error()));
     }
   }
   const bool wants_all = parsed.has("field") ? parsed.get("field") == "databases" : parsed.has("json");

@@ -1,6 +1,7 @@
 // The order persist -> send -> apply.
 #include "node/driver.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/fault.h"
@@ -18,6 +19,8 @@ using base::Status;
 constexpr std::size_t kCommittedReadMax = std::size_t{4} << 20;  // payload bytes of one read for the applier
 constexpr Index kAnyIndex{UINT64_MAX};
 constexpr base::Micros kFullRetry = 200 * base::kMillisecond;  // a full log is asked again this often
+constexpr base::Micros kHung = base::kSecond;                  // a batch that takes longer is reported before it ends
+constexpr std::uint64_t kTimedBytes = std::uint64_t{1} << 20;  // a sound disk needs longer for more
 
 wal::Append to_append(const raft::PersistJob& job) {
   wal::Append append;
@@ -132,9 +135,14 @@ void Driver::write(std::shared_ptr<std::vector<wal::Append>> appends) {
   const bool later = sync_interval_ > 0 && holds_ == 0;
   const wal::Durability wanted = later ? wal::Durability::kWritten : wal::Durability::kSynced;
   log_lane_.post([this, batch = appends_, wanted] {
+    const base::Micros began = env_.now();
     Status status = log_.append_batch(*batch, wanted);
+    const base::Micros took = env_.now() - began;
     // The log's thread has nothing to do until its next batch: it may look after this one's consequences itself.
-    loop_.post_and_help([this, status = std::move(status)] { persisted(status); });
+    loop_.post_and_help([this, wanted, took, status = std::move(status)] {
+      if (status && wanted == wal::Durability::kSynced) note_sync(took);
+      persisted(status);
+    });
   });
 }
 
@@ -175,14 +183,31 @@ void Driver::sync_later() {
   sync_due_ = true;
   loop_.post_at(env_.now() + sync_interval_, [this] {
     if (halted_) return;
-    with_log([](wal::Log& log) { return log.sync(); },
-             [this](const Status& status) {
-               sync_due_ = false;
-               if (halted_) return;
-               if (!status) return fail(status.error());
-               sync_later();
-             });
+    log_lane_.post([this] {
+      const base::Micros began = env_.now();
+      Status status = log_.sync();
+      loop_.post([this, took = env_.now() - began, status = std::move(status)] {
+        sync_due_ = false;
+        if (halted_) return;
+        if (!status) return fail(status.error());
+        note_sync(took);
+        sync_later();
+      });
+    });
   });
+}
+
+void Driver::note_sync(base::Micros took) {
+  const std::uint64_t bytes = appended_bytes_ - std::exchange(timed_bytes_, appended_bytes_);
+  sync_times_.add(env_.now(), took / static_cast<base::Micros>(std::max<std::uint64_t>(1, bytes / kTimedBytes)));
+}
+
+std::optional<base::Micros> Driver::sync_time() const {
+  const base::Micros now = env_.now();
+  const std::optional<base::Micros> usual = sync_times_.median(now);
+  const base::Micros waited = in_flight_ && !full_ && !halted_ ? now - in_flight_since_ : 0;
+  if (waited > std::max(kHung, usual.value_or(0))) return waited;
+  return usual;
 }
 
 void Driver::hold_synced(std::function<void(Status)> held) {

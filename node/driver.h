@@ -10,10 +10,12 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "base/env.h"
 #include "base/lane.h"
+#include "base/recent_times.h"
 #include "raft/core.h"
 #include "wal/log.h"
 
@@ -72,6 +74,9 @@ class Driver {
   [[nodiscard]] bool full() const { return full_ || log_.full(); }
   // When the batch in flight was handed to the log lane; 0 when none is.
   [[nodiscard]] base::Micros in_flight_since() const { return in_flight_ ? in_flight_since_ : 0; }
+  // How long the disk lately takes to write and sync a batch, or a MiB of a larger one; or how long the present batch has hung.
+  // Nothing: the log was hardly synced lately.
+  [[nodiscard]] std::optional<base::Micros> sync_time() const;
   [[nodiscard]] std::uint64_t appended_bytes() const { return appended_bytes_; }
 
  private:
@@ -80,6 +85,7 @@ class Driver {
   void write(std::shared_ptr<std::vector<wal::Append>> appends);
   void persisted(const base::Status& status);
   void sync_later();
+  void note_sync(base::Micros took);
   void answer_recorded(base::Index recorded);
   void fail(const base::Error& why);
   void drain_committed();
@@ -105,6 +111,8 @@ class Driver {
   int holds_ = 0;          // hold_synced() without release_synced()
   base::Micros in_flight_since_ = 0;
   std::uint64_t appended_bytes_ = 0;
+  std::uint64_t timed_bytes_ = 0;  // appended_bytes_ at the last sync that was timed
+  base::RecentTimes sync_times_;
   std::deque<base::Entry> committed_;
   bool draining_ = false;
   bool reading_committed_ = false;

@@ -14,6 +14,11 @@
 
 namespace node {
 
+struct LastError {
+  std::string text;
+  base::Micros at = 0;  // wall clock, when it last happened; 0: there is none
+};
+
 class Events {
  public:
   static constexpr std::size_t kKeptMax = 1000;  // older ones are dropped
@@ -39,9 +44,14 @@ class Events {
   }
   void set_last_error(const std::string& text) {
     base::MutexLock lock(mutex_);
-    last_error_ = text;
+    last_error_ = {text, env_.wall_clock()};
   }
-  std::string last_error() const {
+  // The cause of that error is gone, and its advice would mislead. A later error stays.
+  void withdraw_error(const std::string& text) {
+    base::MutexLock lock(mutex_);
+    if (last_error_.text == text) last_error_ = {};
+  }
+  LastError last_error() const {
     base::MutexLock lock(mutex_);
     return last_error_;
   }
@@ -59,7 +69,7 @@ class Events {
   mutable base::Mutex mutex_;
   std::uint64_t sequence_ GUARDED_BY(mutex_) = 0;
   std::deque<Event> events_ GUARDED_BY(mutex_);
-  std::string last_error_ GUARDED_BY(mutex_);
+  LastError last_error_ GUARDED_BY(mutex_);
 };
 
 }  // namespace node

@@ -71,6 +71,7 @@ struct NodeStatus {
   std::string state = "starting";          // docs/reference/status.md, "States"
   std::string state_reason;                // for people: why a node that has a leader is not healthy
   std::optional<base::Micros> lag;         // Health::lag()
+  std::optional<base::Micros> sync_time;   // Driver::sync_time()
   std::string read_lease = "unavailable";  // ReadLease::state()
   base::NodeId node_id;
   base::Incarnation incarnation;
@@ -87,6 +88,7 @@ struct NodeStatus {
       0;                       // write transactions of the cluster that this node has seen take effect since its start
   std::uint64_t commands = 0;  // the same for changes of caches, counters, locks and messages
   std::string last_error;
+  base::Micros last_error_at = 0;  // wall clock; 0: there is none
   std::vector<MemberStatus> members;
   std::vector<DatabaseStatus>
       databases;  // the first kDatabasesShown, and those that have stopped; Node::databases() has all
@@ -97,7 +99,7 @@ struct NodeStatus {
   std::size_t voters_reachable = 0;
   std::size_t voters_needed = 0;
   std::size_t survives = 0;           // so many more voters may be lost, and a majority that has everything is left
-  bool redundant = false;             // every configured node is a voter, is up and has caught up
+  bool complete = false;              // every configured node is a voter, is up and has caught up
   bool alone = false;                 // no other node is configured, and none has ever been a member
   std::optional<CopyStatus> copying;  // databases are being taken from another node
   std::optional<BlockedStatus> blocked;

@@ -101,7 +101,7 @@ Status NodeImpl::recover(pages::ImageFactory& images, bool belongs) {
   };
   HQL_ASSIGN(recovered, recover_node(data_dir_.opened, rooms_->meta.get(), images, ahead, load_shared));
   for (const std::string& warning : recovered.warnings) {
-    if (site_.events.last_error().empty()) site_.events.set_last_error(warning);  // else it is the damage
+    if (site_.events.last_error().text.empty()) site_.events.set_last_error(warning);  // else it is the damage
     site_.events.add("ahead_of_log", warning);
     base::log_warn("node: " + warning);
   }

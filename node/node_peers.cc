@@ -71,8 +71,10 @@ void NodeImpl::tell_vitals(const std::string& word) {
 
 void NodeImpl::peer_trouble(const base::Error& why) {
   const std::string text = explain_refusal(base::to_string(why));
-  if (site_.life.over() || text == site_.events.last_error()) return;  // it comes again with every attempt
+  if (site_.life.over()) return;
+  const bool repeated = text == site_.events.last_error().text;  // it comes again with every attempt
   site_.events.set_last_error(text);
+  if (repeated) return;
   site_.events.add("refused", text);
   rooms_->board.refresh();
 }

@@ -160,8 +160,8 @@ void StatusBoard::count_losses(NodeStatus& next, const raft::Status& raft) const
            std::any_of(learners.begin(), learners.end(),
                        [&](const auto& info) { return same(info) && info.stays_learner; });
   };
-  next.redundant = complete == next.voters && std::all_of(nodes.begin(), nodes.end(), settled) &&
-                   std::all_of(learners.begin(), learners.end(), [](const auto& info) { return info.stays_learner; });
+  next.complete = complete == next.voters && std::all_of(nodes.begin(), nodes.end(), settled) &&
+                  std::all_of(learners.begin(), learners.end(), [](const auto& info) { return info.stays_learner; });
 }
 
 std::vector<MemberStatus> StatusBoard::members(const raft::Status& raft) const {
@@ -201,15 +201,19 @@ void StatusBoard::refresh() {
   next.state = state_word();
   if (const auto reason = reason_of(next.state)) next.state_reason = reason->message;
   next.lag = health_.lag();
+  next.sync_time = driver_.sync_time();
   next.read_lease = read_lease_.state();
   next.format = site_.parts.format;
   next.cluster_format = peers_.cluster_format();
   next.missing = bootstrap_.missing();
   std::erase_if(next.missing, [this](NodeId id) { return members_.was_removed(id); });
   next.cluster_id = cluster_id(bootstrap_.cluster());
-  next.last_error = site_.events.last_error();
+  LastError last = site_.events.last_error();
   if (bootstrap_.guards_data())
-    next.last_error = waits_for_data(site_, bootstrap_) + (next.last_error.empty() ? "" : ". Also: ") + next.last_error;
+    last = {waits_for_data(site_, bootstrap_) + (last.text.empty() ? "" : ". Also: ") + last.text,
+            site_.parts.env->wall_clock()};
+  next.last_error = std::move(last.text);
+  next.last_error_at = last.at;
   next.alone = members_.alone();
   next.role = "follower";
   next.log_bytes = log_.bytes();

@@ -128,8 +128,8 @@ void ApiServer::start(const Service& service, base::Lane& maintenance, base::Tas
 void ApiServer::serve_routes(const Service& service, base::Lane& maintenance) {
   node::Node& node = service.node;
   http::Routes routes;
-  vitals_ = std::make_unique<http::Vitals>(node, *server_, maintenance);
-  http::add_node_routes(routes, {node, *server_, [service] { return status_json(service); }, *vitals_,
+  vitals_ = std::make_unique<http::Vitals>(node, *server_, service.warnings, maintenance);
+  http::add_node_routes(routes, {node, *server_, [service] { return status_json(service); }, *vitals_, service.warnings,
                                  [&backups = service.backups] { return backups.health(); }});
   vitals_->add_routes(routes);
   listeners_ = std::make_unique<http::Listeners>(node);

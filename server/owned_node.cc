@@ -26,6 +26,8 @@
 #include "net/loop_lane.h"
 #include "net/peer/tcp_transport.h"
 #include "node/key_values.h"
+#include "server/api/admin/vitals.h"
+#include "server/api/admin/warnings.h"
 #include "server/api_server.h"
 #include "server/mark.h"
 #include "server/new_owner.h"
@@ -124,8 +126,10 @@ class RealNode final : public OwnedNode {
   }
   [[nodiscard]] Service service() const {
     const auto api = [server = api_.get()] { return server->address(); };
-    return {*node_, *scratch_, *writers_, *backups_, api, raft_trouble_, api_->watch(), api_->feeds()};
+    return {*node_, *scratch_, *writers_, *backups_, api, raft_trouble_, api_->watch(), api_->feeds(), *warnings_};
   }
+  [[nodiscard]] http::Readings readings() const;
+  void tell_vitals_without_http();
   Status listen(const node::Config& config);
   [[nodiscard]] exec::ExecutorParams executor_params();
   void write_node_json();
@@ -156,6 +160,7 @@ class RealNode final : public OwnedNode {
   std::unique_ptr<exec::KvFile> kv_file_;
   std::unique_ptr<AttachedWriters> writers_;
   std::unique_ptr<Backups> backups_;
+  std::unique_ptr<http::Warnings> warnings_;
   std::unique_ptr<ApiServer> api_;
   std::unique_ptr<net::LocalServer> server_;
   bool bound_ = false;
@@ -193,6 +198,24 @@ Status RealNode::listen(const node::Config& config) {
   base::log_warn("net: " + raft_trouble_);
   node_->note("peer", raft_trouble_);
   return {};
+}
+
+http::Readings RealNode::readings() const {
+  http::Readings readings;
+  readings.status = node_->status();
+  readings.backups = backups_->health();
+  if (transport_) readings.round_trips = transport_->round_trips();
+  readings.certificates = certificates_->ends();
+  return readings;
+}
+
+// An HTTP server tells the vitals itself, from the moment that it has its address.
+void RealNode::tell_vitals_without_http() {
+  if (!transport_ || !api_->address().address.empty()) return;
+  loop_->post_at(base::posix_env().now() + http::Vitals::kEvery, [this] {
+    http::Vitals::tell_briefly(*node_, *warnings_);
+    tell_vitals_without_http();
+  });
 }
 
 // This file is only for people and scripts. A node whose disk is full must still start, so that it can be read.
@@ -305,6 +328,7 @@ Status RealNode::run(node::Config config) {
   HQL_TRY(writers_->hold_for_commits_in_doubt(data_dir()));  // before the node applies anything
   HQL_ASSIGN(backups, Backups::make(*node_, *loop_, failure_of("hql-backup")));
   backups_ = std::move(backups);
+  warnings_ = std::make_unique<http::Warnings>(*node_, [this] { return readings(); });
   api_ = std::make_unique<ApiServer>(*node_, certificates_->api());
 
   write_node_json();
@@ -319,6 +343,7 @@ Status RealNode::run(node::Config config) {
   api_->start(
       service(), *maintenance_, [this] { write_node_json(); }, failure_of("hql-listen"));
   backups_->start();
+  tell_vitals_without_http();
   const base::MutexLock lock(use_mutex_);
   used_ = node_.get();
   return {};
@@ -376,10 +401,11 @@ Status RealNode::stop(base::Micros deadline) {
     if (lane != nullptr) lane->stop();
   if (loop_) loop_->stop();
   server_.reset();
-  transport_.reset();
   end_use();
+  transport_.reset();
   failing_ = nullptr;
   api_.reset();
+  warnings_.reset();
   backups_.reset();
   node_.reset();
   writers_.reset();

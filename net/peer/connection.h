@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/recent_times.h"
 #include "base/result.h"
 #include "base/transport.h"
 #include "net/crypto.h"
@@ -81,6 +82,8 @@ class Connection final : public Stream::Owner, public std::enable_shared_from_th
   // Dialler, after on_ready(): opens the connection for frames and handles what was read in the meantime.
   void resume();
   void ping();
+  // Pings, if a measurement of the round trip is due.
+  void measure_round_trip(base::Micros time);
   // Tells the peer why, then closes. The owner gets no more calls.
   void refuse(Refusal refusal, const std::string& text);
   // Closes at once. The owner gets no more calls. Idempotent.
@@ -101,6 +104,7 @@ class Connection final : public Stream::Owner, public std::enable_shared_from_th
   // When the peer last made room in a full buffer of the kernel. (What
   // the kernel takes while it has room says nothing about the peer.)
   [[nodiscard]] base::Micros last_drained() const { return last_drained_; }
+  [[nodiscard]] const base::RecentTimes& round_trips() const { return round_trips_; }
   // "127.0.0.1:4711", for messages about a peer that has not said who it is.
   [[nodiscard]] const std::string& remote() const { return remote_; }
 
@@ -171,6 +175,9 @@ class Connection final : public Stream::Owner, public std::enable_shared_from_th
   base::Micros begun_at_ = 0;
   base::Micros last_received_ = 0;
   base::Micros last_drained_ = 0;
+  base::Micros measured_at_ = 0;  // when the last ping for round_trips_ left
+  bool measuring_ = false;        // its pong has not arrived
+  base::RecentTimes round_trips_;
   std::string remote_;
 
   Stream stream_;  // without TLS of its own: frames are sealed and encrypted in slices

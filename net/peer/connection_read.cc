@@ -163,6 +163,7 @@ void Connection::on_sealed_frame(base::ByteView payload) {
       if (queued_bytes_ < kPongQueueMax) enqueue(FrameKind::kPong, nullptr);
       return;
     case FrameKind::kPong:
+      if (std::exchange(measuring_, false)) round_trips_.add(last_received_, last_received_ - measured_at_);
       return;
     case FrameKind::kRefuse: {
       auto message = decode_refuse(payload);

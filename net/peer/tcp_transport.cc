@@ -208,6 +208,25 @@ void TcpTransport::Impl::tick() {
   }
   std::erase_if(peers_, [](const auto& each) { return each.second.guest && each.second.idle(); });
   for (auto& [id, peer] : peers_) check_silence(peer, time);
+  measure_round_trips(time);
+}
+
+// On the control channel, where no data is queued before the ping.
+void TcpTransport::Impl::measure_round_trips(base::Micros time) {
+  std::map<base::NodeId, base::Micros> measured;
+  for (const auto& [id, peer] : peers_) {
+    if (peer.phase != Peer::Phase::kUp) continue;
+    Connection& control = *peer.channels[channel_slot(base::Channel::kControl)];
+    if (const auto median = control.round_trips().median(time)) measured[id] = *median;
+    control.measure_round_trip(time);
+  }
+  const base::MutexLock lock(round_trips_mutex_);
+  round_trips_ = std::move(measured);
+}
+
+std::map<base::NodeId, base::Micros> TcpTransport::Impl::round_trips() const {
+  const base::MutexLock lock(round_trips_mutex_);
+  return round_trips_;
 }
 
 void TcpTransport::Impl::check_silence(Peer& peer, base::Micros time) {
@@ -527,5 +546,6 @@ void TcpTransport::stop() {
 const std::string& TcpTransport::address() const { return impl_->address(); }
 bool TcpTransport::is_up(base::NodeId peer) const { return impl_->is_up(peer); }
 std::optional<base::Error> TcpTransport::last_error() const { return impl_->last_error(); }
+std::map<base::NodeId, base::Micros> TcpTransport::round_trips() const { return impl_->round_trips(); }
 
 }  // namespace net

@@ -18,6 +18,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -88,6 +89,8 @@ class TcpTransport final : public base::Transport {
   [[nodiscard]] bool is_up(base::NodeId peer) const;
   // The newest error that was reported. Any thread.
   [[nodiscard]] std::optional<base::Error> last_error() const;
+  // The recent round trip to each peer that has been up for some seconds. A peer answers without its disk. Any thread.
+  [[nodiscard]] std::map<base::NodeId, base::Micros> round_trips() const;
 
  private:
   class Impl;

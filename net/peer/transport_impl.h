@@ -1,6 +1,6 @@
 // The inside of TcpTransport: peers, their sessions, dialling, the
 // listener. Private to net/peer/tcp_transport.cc, net/peer/accepting.cc and net/peer/dialling.cc.
-// Loop lane only, except last_error().
+// Loop lane only, except last_error() and round_trips().
 #pragma once
 
 #include <uv.h>
@@ -62,6 +62,7 @@ class TcpTransport::Impl final : public ConnectionOwner, public std::enable_shar
   [[nodiscard]] const std::string& address() const { return address_; }
   [[nodiscard]] LoopLane& lane() { return lane_; }
   [[nodiscard]] std::optional<base::Error> last_error() const;
+  [[nodiscard]] std::map<base::NodeId, base::Micros> round_trips() const;
 
   base::Bytes hello_for(base::Channel channel) override;
   void on_authenticated(Connection& connection) override;
@@ -133,6 +134,7 @@ class TcpTransport::Impl final : public ConnectionOwner, public std::enable_shar
   [[nodiscard]] base::Micros tick_time() const { return options_.dead_time / 20; }
   [[nodiscard]] base::Micros ping_time() const { return options_.dead_time / 5; }
   void check_silence(Peer& peer, base::Micros time);
+  void measure_round_trips(base::Micros time);
   base::Result<Digest> tag_digest();
   [[nodiscard]] Identity identity() const;
   [[nodiscard]] Encryption encryption() const {
@@ -205,6 +207,8 @@ class TcpTransport::Impl final : public ConnectionOwner, public std::enable_shar
 
   mutable base::Mutex error_mutex_;
   std::optional<base::Error> last_error_ GUARDED_BY(error_mutex_);
+  mutable base::Mutex round_trips_mutex_;
+  std::map<base::NodeId, base::Micros> round_trips_ GUARDED_BY(round_trips_mutex_);
 };
 
 }  // namespace net

@@ -72,6 +72,12 @@ Result<std::shared_ptr<EVP_PKEY>> read_key(const Pem& pem, const std::string& pa
                                      : "`tls_key_password` does not open it");
 }
 
+// 0: the time cannot be read.
+base::Micros end_of(const X509* certificate) {
+  std::tm parts{};
+  return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &parts) == 1 ? ::timegm(&parts) * base::kSecond : 0;
+}
+
 base::Status check_dates(const Pem& pem, const X509* certificate) {
   if (X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0)
     return wrong(pem, "is not valid before " + text_of(X509_get0_notBefore(certificate)) +
@@ -146,6 +152,25 @@ Result<Certificate> Certificate::read(const Pem& chain, const Pem& key, const st
     return wrong(key, "is not the key of the certificate in " + chain.name);
   HQL_TRY(check_dates(chain, out.leaf()));
   return out;
+}
+
+base::Micros Certificate::expires_at() const {
+  base::Micros first = end_of(leaf());
+  for (const auto& each : chain_) first = std::min(first, end_of(each.get()));
+  return first;
+}
+
+// During a rotation the file has an old and a new authority, perhaps with the same key.
+std::optional<base::Micros> Certificate::authority_expires_at(const Pem& authorities) const {
+  const auto all = read_certificates(authorities);
+  if (!all) return std::nullopt;
+  const TlsErrors errors;
+  std::optional<base::Micros> last;
+  for (const auto& authority : *all)
+    for (const auto& own : chain_)
+      if (X509_check_issued(authority.get(), own.get()) == X509_V_OK)
+        last = std::max(last.value_or(0), end_of(authority.get()));
+  return last;
 }
 
 Result<Certificate> Certificate::self_signed(const std::string& name, const std::vector<std::string>& hosts) {

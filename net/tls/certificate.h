@@ -3,9 +3,11 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "base/ids.h"
 #include "base/result.h"
 
 struct evp_pkey_st;
@@ -32,6 +34,11 @@ class Certificate {
   [[nodiscard]] x509_st* leaf() const { return chain_.front().get(); }
   [[nodiscard]] const std::vector<std::shared_ptr<x509_st>>& chain() const { return chain_; }  // begins with leaf()
   [[nodiscard]] evp_pkey_st* key() const { return key_.get(); }
+
+  // When the first certificate of the chain expires, by the wall clock.
+  [[nodiscard]] base::Micros expires_at() const;
+  // When the last of those `authorities` expires that have signed a certificate of the chain. Nothing: none has, or they cannot be read.
+  [[nodiscard]] std::optional<base::Micros> authority_expires_at(const Pem& authorities) const;
 
  private:
   std::vector<std::shared_ptr<x509_st>> chain_;

@@ -36,6 +36,7 @@ void Scaling::tick() {
   const raft::Status status = driver_.core().status();
   const std::vector<Member> members = status.configuration.all();
   remember(members);
+  if (status.leader && !warning_.empty()) site_.events.withdraw_error(std::exchange(warning_, {}));
 
   std::map<Member, base::Micros> gone;
   for (const Member member : members) {
@@ -50,8 +51,8 @@ void Scaling::tick() {
                                 [&](const auto& each) { return site_.now() - each.second >= patience; });
   if (due == gone_since_.end()) return;
   // An order names an id. Only a current configuration tells that the id is still that of the incarnation that left.
-  if (!driver_.core().is_leader() && !(status.leader && driver_.core().caught_up()))
-    return warn_of_lost_quorum(status.configuration);
+  if (!status.leader) return warn_of_lost_quorum(status.configuration);
+  if (!driver_.core().is_leader() && !driver_.core().caught_up()) return;
   // A leader that needs the votes of departed pods shows that `replicas` was raised again. The other pods are about to start.
   const Quorum rest = quorum_of(status.configuration, [this](Member member) { return !has_left_list(member); });
   if (rest.reachable >= rest.needed) ask_for_removal(due->first.id);
@@ -100,10 +101,11 @@ void Scaling::ask_for_removal(NodeId id) {
 // The departed may hold the only copies of acknowledged writes, so the rest must not go on without them.
 void Scaling::warn_of_lost_quorum(const raft::Configuration& configuration) {
   const Quorum left = quorum_of(configuration, [this](Member member) { return site_.config.lists(member.id); });
-  if (left.reachable >= left.needed || std::exchange(warned_, true)) return;
-  site_.events.error("`nodes` lists " + std::to_string(left.reachable) + " of the " + std::to_string(left.voters) +
-                     " voters, and removing the others needs " + std::to_string(left.needed) +
-                     "; no data is lost: set `replicas` back, then see \"Scale\" in docs/operations/kubernetes.md");
+  if (left.reachable >= left.needed || !warning_.empty()) return;
+  warning_ = "`nodes` lists " + std::to_string(left.reachable) + " of the " + std::to_string(left.voters) +
+             " voters, and removing the others needs " + std::to_string(left.needed) +
+             "; no data is lost: set `replicas` back, then see \"Scale\" in docs/operations/kubernetes.md";
+  site_.events.error(warning_);
 }
 
 }  // namespace node

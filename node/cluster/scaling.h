@@ -6,6 +6,7 @@
 #pragma once
 
 #include <map>
+#include <string>
 #include <vector>
 
 #include "node/cluster/leader_requests.h"
@@ -36,7 +37,7 @@ class Scaling {
   bool storing_ = false;
   std::map<base::Member, base::Micros> gone_since_;  // departed members
   bool asking_ = false;
-  bool warned_ = false;
+  std::string warning_;  // of a lost quorum, until there is a leader again
 };
 
 }  // namespace node

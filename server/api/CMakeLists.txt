@@ -9,7 +9,7 @@ target_link_libraries(hql_dashboard PUBLIC hql_flags)
 
 hql_library(api
   SOURCES
-    admin/disk_use.cc admin/history.cc admin/metrics.cc admin/node_routes.cc admin/process.cc admin/vitals.cc
+    admin/disk_use.cc admin/history.cc admin/metrics.cc admin/node_routes.cc admin/process.cc admin/vitals.cc admin/warnings.cc
     dashboard/dashboard.cc
     events/changes_route.cc events/event_stream.cc events/listeners.cc
     files/exports.cc files/file_api.cc files/file_call.cc files/gzip.cc files/imports.cc

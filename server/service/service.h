@@ -21,7 +21,8 @@ class Feeds;
 }
 namespace http {
 class SqlWatch;
-}
+class Warnings;
+}  // namespace http
 
 namespace server {
 
@@ -47,6 +48,7 @@ struct Service {
   const std::string& raft_trouble;  // server/start/own_name.h
   const http::SqlWatch& watch;
   const changes::Feeds& feeds;
+  const http::Warnings& warnings;
 };
 
 // Runs one request. `asker` is who asks: its locks and topics end with it (node::Node::connection_closed()).

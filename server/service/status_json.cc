@@ -2,10 +2,13 @@
 #include <unistd.h>
 
 #include <nlohmann/json.hpp>
+#include <vector>
 
 #include "base/build_commit.h"
 #include "base/text/json.h"
+#include "base/text/utc_time.h"
 #include "node/key_values.h"
+#include "server/api/admin/warnings.h"
 #include "server/api/sql/sql_watch.h"
 #include "server/service/backup/backups.h"
 #include "server/service/service.h"
@@ -76,10 +79,32 @@ void add_unending(Json& json, std::optional<node::BlockedStatus> blocked, const 
         {"database", blocked->database}, {"sql", blocked->sql}, {"over_ms", blocked->over / base::kMillisecond}};
 }
 
+Json json_of(const std::vector<http::Warning>& warnings) {
+  Json json = Json::array();
+  for (const http::Warning& warning : warnings)
+    json.push_back({{"kind", warning.kind}, {"node", warning.node.value}, {"text", warning.text}});
+  return json;
+}
+
+Json row_of(const node::MemberStatus& member) {
+  return {{"id", member.id.value},
+          {"incarnation", base::hex16(member.incarnation.value)},
+          {"role", member.role},
+          {"raft_addr", member.raft_addr},
+          {"api_addr", member.api_addr},
+          {"reachable", member.reachable},
+          {"match_index", member.match.value},
+          {"format", member.format != 0 ? Json(member.format) : Json(nullptr)}};
+}
+
+// A node that is alone has no other node to wait for, and programs wait for this field there too.
+bool is_redundant(const node::NodeStatus& status) { return status.complete && (status.survives > 0 || status.alone); }
+
 }  // namespace
 
 std::string status_json(const Service& service) {
-  const node::NodeStatus status = service.node.status();
+  const http::Readings readings = service.warnings.read();
+  const node::NodeStatus& status = readings.status;
   const node::Config& config = service.node.config();
   const node::NodeAddress* self = config.self();
   const ApiAddress api = service.api();
@@ -89,6 +114,7 @@ std::string status_json(const Service& service) {
       {"cluster_format", status.cluster_format},
       {"state", status.state},
       {"state_reason", status.state_reason},
+      {"warnings", json_of(service.warnings.all(readings))},
       {"read_lease", status.read_lease},
       {"build_commit", base::build_commit()},
       {"node_id", status.node_id.value},
@@ -116,12 +142,14 @@ std::string status_json(const Service& service) {
       {"transactions", status.transactions},
       {"commands", status.commands},
       {"last_error", status.last_error},
+      {"last_error_time", status.last_error.empty() ? Json(nullptr) : Json(base::time_text(status.last_error_at))},
       {"managed", nullptr},
       {"members", Json::array()},
       {"missing", Json::array()},
       {"quorum", {{"voters", status.voters}, {"reachable", status.voters_reachable}, {"needed", status.voters_needed}}},
       {"survives", status.survives},
-      {"redundant", status.redundant},
+      {"complete", status.complete},
+      {"redundant", is_redundant(status)},
       {"alone", status.alone},
       {"copying", nullptr},
       {"backup", nullptr},
@@ -139,15 +167,7 @@ std::string status_json(const Service& service) {
   json["backup"] = base::read_json_or_discard(service.backups.status());
   if (const auto store = service.node.key_values().status()) json["kv"] = json_of(*store);
   add_unending(json, status.blocked, service.watch);
-  for (const auto& member : status.members)
-    json["members"].push_back({{"id", member.id.value},
-                               {"incarnation", base::hex16(member.incarnation.value)},
-                               {"role", member.role},
-                               {"raft_addr", member.raft_addr},
-                               {"api_addr", member.api_addr},
-                               {"reachable", member.reachable},
-                               {"match_index", member.match.value},
-                               {"format", member.format != 0 ? Json(member.format) : Json(nullptr)}});
+  for (const auto& member : status.members) json["members"].push_back(row_of(member));
   for (const auto id : status.missing) json["missing"].push_back(id.value);
   for (const auto& database : status.databases) json["databases"].push_back(row_of(database));
   return base::dump_json(json);

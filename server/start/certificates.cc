@@ -74,7 +74,24 @@ base::Status Certificates::open(Kind& kind, const node::Config& config) {
   HQL_ASSIGN(made, net::TlsContext::make(wanted));
   kind.context = std::move(made);
   kind.seen = kind.used = digest;
+  note_ends(kind.files, wanted);
   return {};
+}
+
+void Certificates::note_ends(const Files& files, const net::TlsSettings& used) {
+  const base::MutexLock lock(mutex_);
+  ends_[files.cert_key] = used.certificate.expires_at();
+  if (!used.authorities) return;
+  ends_.erase("tls_ca");
+  if (const auto at = used.certificate.authority_expires_at(*used.authorities)) ends_["tls_ca"] = *at;
+}
+
+std::vector<http::CertificateEnd> Certificates::ends() const {
+  const base::MutexLock lock(mutex_);
+  std::vector<http::CertificateEnd> all;
+  all.reserve(ends_.size());
+  for (const auto& [key, at] : ends_) all.push_back({key, at});
+  return all;
 }
 
 base::Result<std::unique_ptr<Certificates>> Certificates::load(const node::Config& config) {
@@ -132,6 +149,7 @@ void Certificates::look(Kind& kind) {
   if (changed) {
     const auto wanted = settings(kind.files, *content);
     changed = wanted ? kind.context->change(*wanted) : base::Status(wanted.error());
+    if (changed) note_ends(kind.files, *wanted);
   }
   if (changed) {
     kind.used = *digest;

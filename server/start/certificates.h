@@ -4,16 +4,19 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/lane.h"
+#include "base/mutex.h"
 #include "base/result.h"
 #include "net/crypto.h"
 #include "net/tls/tls_context.h"
 #include "node/config/config.h"
+#include "server/api/admin/warnings.h"
 
 namespace server {
 
@@ -30,6 +33,9 @@ class Certificates {
 
   // Why clients or other nodes will refuse the files that were read: their usage, host or CA. Not after watch().
   [[nodiscard]] std::vector<std::string> faults() const;
+
+  // When the certificates in use expire; only those from files. Any thread.
+  [[nodiscard]] std::vector<http::CertificateEnd> ends() const;
 
   // Looks at the files from now on. `tell` gets what happened, for people. `lane` must end before this object does.
   void watch(base::Lane& lane, std::function<void(const std::string&)> tell);
@@ -64,6 +70,7 @@ class Certificates {
   static base::Result<net::TlsSettings> settings(const Files& files, const Content& content);
   base::Status open(Kind& kind, const node::Config& config);
   static std::string fault_of(const Kind& kind);
+  void note_ends(const Files& files, const net::TlsSettings& used);
   void look_later();
   void look(Kind& kind);
 
@@ -71,6 +78,8 @@ class Certificates {
   Kind api_;
   base::Lane* lane_ = nullptr;
   std::function<void(const std::string&)> tell_;
+  mutable base::Mutex mutex_;
+  std::map<std::string, base::Micros> ends_ GUARDED_BY(mutex_);  // by the key of the configuration
 };
 
 }  // namespace server

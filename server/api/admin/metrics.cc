@@ -84,6 +84,9 @@ void add_node(Page& page, const node::NodeStatus& status) {
   page.gauge("role", "1 for the role that this node has.");
   for (const char* const role : {"leader", "follower", "candidate", "learner"})
     page.count(status.role == role ? 1 : 0, {{"role", role}});
+  page.gauge("read_lease", "1 for the state of this node's read lease.");
+  for (const char* const state : {"held", "idle", "slow", "unavailable"})
+    page.count(status.read_lease == state ? 1 : 0, {{"state", state}});
   page.gauge("leader_id", "The leader's id; 0 when none is known.");
   page.count(status.leader_id.value);
   page.gauge("raft_term", "The current Raft term.");
@@ -124,6 +127,27 @@ void add_members(Page& page, const node::NodeStatus& status) {
   for (const node::MemberStatus& member : status.members)
     page.count(status.durable_index.value - std::min(status.durable_index.value, member.match.value),
                {{"id", std::to_string(member.id.value)}});
+}
+
+// Only the warnings about this node, so that an alert fires once, with the right instance. Then the values behind them.
+void add_warnings(Page& page, const Readings& readings, const std::vector<Warning>& warnings) {
+  const node::NodeStatus& status = readings.status;
+  page.gauge("warning", "1 while the status has a warning of that kind about this node.");
+  for (const std::string& kind : Warnings::kinds()) {
+    const auto fits = [&](const Warning& each) { return each.node == status.node_id && each.kind == kind; };
+    page.count(std::any_of(warnings.begin(), warnings.end(), fits) ? 1 : 0, {{"kind", kind}});
+  }
+  page.gauge("log_sync_seconds", "Median time of the last syncs of the Raft log; 0: too few in two minutes.");
+  page.add(static_cast<double>(status.sync_time.value_or(0)) / base::kSecond);
+  page.gauge("member_round_trip_seconds", "Median time of the last round trips to a connected node; 0 to itself.");
+  page.add(0, {{"id", std::to_string(status.node_id.value)}});
+  for (const auto& [id, time] : readings.round_trips)
+    page.add(static_cast<double>(time) / base::kSecond, {{"id", std::to_string(id.value)}});
+  page.gauge("certificate_expiry_timestamp_seconds",
+             "When the first certificate from this node's TLS files expires; 0: it has no such files.");
+  const auto first = std::min_element(readings.certificates.begin(), readings.certificates.end(),
+                                      [](const auto& one, const auto& other) { return one.at < other.at; });
+  page.count(first == readings.certificates.end() ? 0 : first->at / base::kSecond);
 }
 
 void add_databases(Page& page, const node::NodeStatus& status) {
@@ -293,15 +317,17 @@ void add_backups(Page& page, const BackupHealth& backups) {
 
 }  // namespace
 
-std::string metrics_text(node::Node& node, const Server& server, const BackupHealth& backups) {
-  const node::NodeStatus status = node.status();
+std::string metrics_text(node::Node& node, const Server& server, const Warnings& warnings) {
+  const Readings readings = warnings.read();
+  const node::NodeStatus& status = readings.status;
   Page page;
   add_node(page, status);
   add_members(page, status);
+  add_warnings(page, readings, warnings.all(readings));
   add_databases(page, status);
   add_shared(page, node);
   add_key_values(page, node);
-  add_backups(page, backups);
+  add_backups(page, readings.backups);
   add_http(page, server);
   add_users(page, server);
   add_process(page);

@@ -255,7 +255,7 @@ Json part_of(Json json, const std::string& key) {
 void metrics(const NodeView& view, const Request& request, const SharedAnswer& answer) {
   if (request.caller->confined())
     return send_error(*answer, 403, "metrics are about all databases, and this user has `databases` of its own");
-  answer->send(200, "text/plain; version=0.0.4; charset=utf-8", metrics_text(view.node, view.server, view.backups()));
+  answer->send(200, "text/plain; version=0.0.4; charset=utf-8", metrics_text(view.node, view.server, view.warnings));
 }
 
 Json user_json(const Caller& caller) {
@@ -278,6 +278,7 @@ Json account_json(const Account& account) {
 // What belongs to others is for those who may do everything: errors of the node may quote who has caused them.
 void hide_others(Json& json, const Caller& caller) {
   json["last_error"] = "";
+  json["last_error_time"] = nullptr;
   json["state_reason"] = "";
   json["blocked"] = nullptr;
   json["runaways"] = Json::array();

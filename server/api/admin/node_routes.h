@@ -8,6 +8,7 @@
 #include "node/node.h"
 #include "server/api/admin/backup_health.h"
 #include "server/api/admin/vitals.h"
+#include "server/api/admin/warnings.h"
 #include "server/http/routes.h"
 #include "server/http/server.h"
 
@@ -19,6 +20,7 @@ struct NodeView {
   const Server& server;
   std::function<std::string()> status;  // what hql_status('brief') says; any thread
   const Vitals& vitals;
+  const Warnings& warnings;
   std::function<BackupHealth()> backups;  // any thread
 };
 

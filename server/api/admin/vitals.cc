@@ -59,10 +59,21 @@ T value_of(const Json& json, const char* key, T otherwise) {
   return fits ? found->template get<T>() : otherwise;
 }
 
+// `sequence` makes each word differ from the one before, so that the others see that this node runs.
+Json brief_word(const Warnings& warnings, const Readings& readings, base::Micros now) {
+  Json word = {{"sequence", now}, {"version", HQL_VERSION}, {"build_commit", base::build_commit()}};
+  warnings.add_to_vitals(readings, word);
+  return word;
+}
+
 }  // namespace
 
-Vitals::Vitals(node::Node& node, Server& server, base::Lane& disk)
-    : node_(node), server_(server), disk_(node.config().data_dir, disk) {}
+Vitals::Vitals(node::Node& node, Server& server, const Warnings& warnings, base::Lane& disk)
+    : node_(node), server_(server), warnings_(warnings), disk_(node.config().data_dir, disk) {}
+
+void Vitals::tell_briefly(node::Node& node, const Warnings& warnings) {
+  node.tell_vitals(base::dump_json(brief_word(warnings, warnings.read(), base::posix_env().now())));
+}
 
 Moment Vitals::look(const node::NodeStatus& status, base::Micros now) {
   const AnswerTimes& answers = server_.counts().answers;
@@ -87,12 +98,15 @@ Moment Vitals::look(const node::NodeStatus& status, base::Micros now) {
           within(answers, answers_.front(), 0.99)};
 }
 
-std::string Vitals::own_word(const node::NodeStatus& status, base::Micros now) {
+std::string Vitals::own_word(const Readings& readings, base::Micros now) {
+  const node::NodeStatus& status = readings.status;
   disk_.look(now);
   Json numbers = Json::array();
   for (const float number : look(status, now)) numbers.push_back(std::isfinite(number) ? Json(number) : Json(nullptr));
-  Json word = {{"sequence", ++sequence_},   {"version", HQL_VERSION},    {"build_commit", base::build_commit()},
-               {"disk_used", disk_.used()}, {"disk_free", disk_.free()}, {"numbers", std::move(numbers)}};
+  Json word = brief_word(warnings_, readings, now);
+  word["disk_used"] = disk_.used();
+  word["disk_free"] = disk_.free();
+  word["numbers"] = std::move(numbers);
   if (const auto ended = server_.login().sessions().ended(); !ended.empty()) word["sessions_ended"] = ended;
   if (status.role == "leader")
     for (const node::MemberStatus& member : status.members)
@@ -130,8 +144,9 @@ void Vitals::hear(base::NodeId from, const std::string& text) {
 
 void Vitals::tick() {
   const base::Micros now = base::posix_env().now();
-  const node::NodeStatus status = node_.status();
-  const std::string own = own_word(status, now);
+  const Readings readings = warnings_.read();
+  const node::NodeStatus& status = readings.status;
+  const std::string own = own_word(readings, now);
   for (auto& [id, told] : nodes_) told.here = false;
   hear(status.node_id, own);
   for (const auto& [id, word] : node_.peer_vitals())

@@ -1,5 +1,5 @@
-// Vitals: what every node of the cluster says of itself, for people: version, disk, lag, and the numbers of the last hour. Each node looks at itself
-// once a second and tells the others (node/cluster/peer_vitals.h), so any of them can show all. On the loop of the server.
+// Vitals: what every node of the cluster says of itself, for people: version, disk, lag, warnings, and the numbers of the last hour.
+// Each node looks at itself once a second and tells the others (node/cluster/peer_vitals.h), so any of them can show all. On the loop of the server.
 //
 // The word of a node is JSON. What is missing or of another type is not known; what is not known here is left alone: nodes may be of other versions.
 #pragma once
@@ -15,6 +15,7 @@
 #include "node/node.h"
 #include "server/api/admin/disk_use.h"
 #include "server/api/admin/history.h"
+#include "server/api/admin/warnings.h"
 #include "server/http/answer_times.h"
 #include "server/http/routes.h"
 #include "server/http/server.h"
@@ -28,7 +29,10 @@ class Vitals {
   static constexpr std::size_t kNodesMax = 32;         // whose last hour is kept
 
   // All outlive this object, and this object every answer of the node. `disk`: a lane that may wait.
-  Vitals(node::Node& node, Server& server, base::Lane& disk);
+  Vitals(node::Node& node, Server& server, const Warnings& warnings, base::Lane& disk);
+
+  // For a node without an HTTP server, in place of tick(): tells the others its version and its warnings. Any thread.
+  static void tell_briefly(node::Node& node, const Warnings& warnings);
 
   void tick();
   void add_routes(Routes& routes);
@@ -50,14 +54,14 @@ class Vitals {
     bool fresh = false;  // `numbers` are not in `history` yet
   };
   Moment look(const node::NodeStatus& status, base::Micros now);
-  std::string own_word(const node::NodeStatus& status, base::Micros now);
+  std::string own_word(const Readings& readings, base::Micros now);
   void hear(base::NodeId from, const std::string& word);
   void history(const Request& request, Answer& answer) const;
 
   node::Node& node_;
   Server& server_;
+  const Warnings& warnings_;
   DiskUse disk_;
-  std::uint64_t sequence_ = 0;
   struct Before {
     base::Micros time = 0;
     std::uint64_t transactions = 0;

@@ -1,5 +1,6 @@
 """Nodes with node_id_from = "k8s": the members follow `nodes`, and nothing else shrinks the cluster (docs/operations/kubernetes.md, "Scale")."""
 import os
+import re
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
@@ -120,8 +121,10 @@ def below_the_majority(workspace):
     pods.start([1], 1)
     wait_until(lambda: "lists 1 of the 3 voters" in pods.pods[1].status()["last_error"], "the node to say what is wrong")
     assert pods.pods[1].status()["state"] == "no_quorum"
+    assert re.search(r"\nlast error: `nodes` lists .* \(\d+ (s|min) ago\)\n", pods.pods[1].run("status").stdout)
     pods.start([2], 3)
     pods.wait_ready([1, 2])
+    wait_until(lambda: "lists 1 of" not in pods.pods[1].status()["last_error"], "the error to end with its cause")
     pods.keep_voters([1, 2, 3])  # pod 3 is late
     pods.start([3], 3)
     pods.wait_voters([1, 2, 3])
