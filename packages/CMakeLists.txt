@@ -6,6 +6,7 @@ install(FILES c/hiqlite.h DESTINATION include COMPONENT extension)
 install(TARGETS hiqlite_preload LIBRARY DESTINATION ${HQL_LIBDIR} COMPONENT program)
 install(TARGETS hiqlite RUNTIME DESTINATION bin COMPONENT program)
 install(FILES debian/hiqlite.sysusers DESTINATION lib/sysusers.d RENAME hiqlite.conf COMPONENT program)
+install(FILES prometheus/alerts.yml DESTINATION share/hiqlite/prometheus COMPONENT program)
 configure_file(install_service.cmake install_service.cmake @ONLY)
 install(SCRIPT ${CMAKE_CURRENT_BINARY_DIR}/install_service.cmake COMPONENT program)
 
