@@ -28,6 +28,8 @@ std::optional<Refusal> Connection::refusal_of_caller(const Routes::Found& found)
     if (auto refusal = check_host(request, hall_.own_host)) return refusal;
   if (!proof_.bearer)
     if (auto refusal = check_origin(request)) return refusal;
+  if (!hall_.login.needed() || proof_.caller->user().name == kEverybody)
+    if (auto refusal = check_proxied_name(request, hall_.own_host)) return refusal;
   if (proof_.session)
     if (auto refusal = check_cookie_use(request)) return refusal;
   if (found.access == Access::kLogin)
@@ -89,6 +91,7 @@ void Connection::on_head() {
   if (request.method == "OPTIONS" && hall_.login.needed() && !parser_.has_body() &&
       request.headers.count("access-control-request-method") != 0) {
     // A browser asks before it lets a page of another host send its own headers. The page still needs the secret.
+    // Never allow X-Requested-With: check_origin() takes it as proof of the same origin.
     refusal_ = Refusal{204,
                        "",
                        {{"Access-Control-Allow-Origin", "*"},

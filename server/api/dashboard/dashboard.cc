@@ -51,7 +51,7 @@ void add_dashboard_routes(Routes& routes) {
     routes.add(
         "GET", path,
         [](const Request&, const std::shared_ptr<Answer>& answer) {
-          answer->send_with(302, {{"Location", kHome}}, "");
+          answer->send_with(302, {{"Location", "dashboard/"}}, "");  // relative: a proxy may add a prefix
         },
         Access::kPublic);
 }

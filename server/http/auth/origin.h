@@ -11,7 +11,12 @@
 namespace http {
 
 // Nothing: the request may go on. 403 when its `Origin` or `Sec-Fetch-Site` says that a page of another host has sent it.
+// A proxy may rewrite `Host`, so `Origin` need not match it if the browser vouches for the page: by `Sec-Fetch-Site: same-origin`, or, since plain
+// HTTP lacks that header, by the dashboard's `X-Requested-With`. Another origin needs a CORS preflight to send that, and this server grants none.
 std::optional<Refusal> check_origin(const Request& request);
+// For a request without credentials, after check_origin(). A proxy that rewrites `Host` hides DNS rebinding from check_host(). So the same rule
+// applies to the name in `Origin`, unless a certificate has proved that name. 403.
+std::optional<Refusal> check_proxied_name(const Request& request, const std::string& own_host);
 // For a request that has logged in by a cookie, which the browser adds by itself. What may change something must also have a header that only
 // scripts of this host can send: `X-Requested-With`, or a JSON body's `Content-Type`. 403.
 std::optional<Refusal> check_cookie_use(const Request& request);

@@ -98,8 +98,9 @@ std::string Sessions::renew(Session session, const std::string& password, bool s
   return cookie(text + "." + seal(text, password), secure);
 }
 
+// Without `Path` a browser takes the folder of /session as it sees it (RFC 6265, 5.1.4). So other applications behind a proxy do not get the cookie.
 std::string Sessions::cookie(const std::string& token, bool secure) const {
-  return name_ + "=" + token + "; Path=/; HttpOnly; SameSite=Strict" + (secure ? "; Secure" : "") +
+  return name_ + "=" + token + "; HttpOnly; SameSite=Strict" + (secure ? "; Secure" : "") +
          (token.empty() ? "; Max-Age=0" : "");
 }
 

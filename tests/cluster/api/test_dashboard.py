@@ -38,7 +38,7 @@ def post(address, path, body):
 
 def check_files(address):
     """They need no login, are compressed, and are sent once."""
-    assert fetch(address, "/")[1]["Location"] == "/dashboard/"
+    assert fetch(address, "/")[1]["Location"] == "dashboard/"
     status, headers, page = fetch(address, "/dashboard/")
     assert status == 200 and b"main.js" in page and "default-src 'none'" in headers["Content-Security-Policy"], headers
     assert headers["X-Content-Type-Options"] == "nosniff" and "Content-Encoding" not in headers

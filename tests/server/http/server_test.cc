@@ -342,7 +342,7 @@ TEST_F(ServerTest, Session_ByACookie_ServesTheOwnPageOnly_AndEnds) {
     return "Cookie: other=1; " + answer.substr(at, answer.find(';', at) - at) + "\r\n";
   };
   const std::string begun = ask("POST /session", basic);
-  EXPECT_TRUE(has(begun, "; Path=/; HttpOnly; SameSite=Strict\r\n")) << begun;
+  EXPECT_TRUE(has(begun, "; HttpOnly; SameSite=Strict\r\n")) << begun;
   EXPECT_TRUE(has(ask("POST /session", basic + "X-Forwarded-Proto: https\r\n"), "; Secure\r\n"));
   const std::string cookie = cookie_in(begun);
   EXPECT_EQ(status_of_answer(ask("GET /echo", cookie)), 200);

@@ -27,13 +27,16 @@ export function unanswered(writes) {
   return new Failure('The node has not answered.' + (writes ? ' If this was a write, it may have been applied: look before you repeat it.' : ''), 0);
 }
 
-// The Failure for an answer with this status and text. `quiet`: 401 does not ask for a login.
-export function refusal(status, text, quiet = false) {
+// The Failure for an answer with this status and text. `quiet`: 401 does not ask for a login. `writes`: as for unanswered().
+export function refusal(status, text, {quiet = false, writes = false} = {}) {
   let why = text;
   try {
     why = JSON.parse(text).error || text;
   } catch {
-    /* not JSON: the text itself */
+    // The node's errors are JSON, so this is a proxy's. It may have passed the request on before it gave up.
+    if (status >= 500) return new Failure(`${unanswered(writes).message} A proxy reports HTTP ${status}.`, 0);
+    if (status === 413) why = 'A proxy refuses a request of this size (HTTP 413). Raise its limit; in nginx that is client_max_body_size.';
+    else if (/^\s*(<|$)/.test(text)) why = `A proxy refuses this request (HTTP ${status}).`;
   }
   if (status === 401 && !quiet) askForLogin(/^the session has ended/.test(why) ? 'Your session has ended, or the password was changed.' : '');
   return new Failure(why, status);
@@ -57,6 +60,7 @@ async function content_of(response) {
 
 // The bytes of the answer. `path` is relative to the address of the node: "status". `body`: JSON text, or a Blob with its type.
 async function exchange(path, {body, method = body === undefined ? 'GET' : 'POST', timeout = 60000, quiet = false, headers = {}} = {}) {
+  const writes = method !== 'GET' && path !== 'session';
   let response;
   let content;
   try {
@@ -70,9 +74,9 @@ async function exchange(path, {body, method = body === undefined ? 'GET' : 'POST
     });
     content = await content_of(response);
   } catch (error) {
-    throw error instanceof Failure ? error : unanswered(body !== undefined);
+    throw error instanceof Failure ? error : unanswered(writes);
   }
-  if (!response.ok) throw refusal(response.status, new TextDecoder().decode(content), quiet);
+  if (!response.ok) throw refusal(response.status, new TextDecoder().decode(content), {quiet, writes});
   return content;
 }
 

@@ -33,7 +33,7 @@ function send(path, body, {signal, writes = false, stops = () => true}, prepare)
     request.onload = async () => {
       const {status, response} = request;
       if (status === 200) resolve(response);
-      else reject(refusal(status, response instanceof Blob ? await response.text() : response));
+      else reject(refusal(status, response instanceof Blob ? await response.text() : response, {writes}));
     };
     request.onerror = () => reject(unanswered(writes));
     request.onabort = () => reject(signal.reason);
