@@ -110,6 +110,30 @@ paths:
       responses:
         '200': {description: Up to this index, content: {application/json: {schema: {type: object, properties: {index: {type: integer}}}}}}
         default: {$ref: '#/components/responses/Error'}
+  /backup:
+    get:
+      tags: [node]
+      summary: The last backup that POST /backup has started since the start of this node
+      responses:
+        '200':
+          description: Its state; `backup.running` in /status has the progress
+          content: &backup_run
+            application/json:
+              schema:
+                type: object
+                required: [state]
+                properties:
+                  state: {type: string, enum: [none, running, done, failed]}
+                  started: {type: string, format: date-time}
+                  id: {type: string, description: when it is done}
+                  error: {type: string, description: when it has failed}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      tags: [node]
+      summary: Starts a full backup to all targets; 409 while the last one runs
+      responses:
+        '202': {description: It has started, content: *backup_run}
+        default: {$ref: '#/components/responses/Error'}
   /reap:
     post:
       tags: [node]

@@ -14,6 +14,7 @@
 #include "server/http/auth/session_routes.h"
 #include "server/http/reply.h"
 #include "server/service/answers.h"
+#include "server/service/backup/backup_routes.h"
 #include "server/service/backup/backups.h"
 #include "server/service/remote_service.h"
 #include "server/start/inputs.h"
@@ -154,6 +155,7 @@ void ApiServer::serve_routes(const Service& service, base::Lane& maintenance) {
     listeners_->tick();
   });
   server_->repeat(http::SqlWatch::kLookEvery, [this] { watch_.look(); });
+  add_backup_routes(routes, service.backups);
   add_remote_routes(routes, service, *readers_);
   server_->start(std::move(routes));
 }

@@ -1,0 +1,14 @@
+// POST /backup starts a full backup, and GET /backup tells its outcome (docs/guides/dashboard.md, "Make a backup"). On the loop of the server.
+// No request waits for the backup, which can take longer than a proxy or a browser waits.
+#pragma once
+
+#include "server/http/routes.h"
+
+namespace server {
+
+class Backups;
+
+// `backups` must outlive every request.
+void add_backup_routes(http::Routes& routes, Backups& backups);
+
+}  // namespace server
