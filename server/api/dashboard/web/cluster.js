@@ -1,10 +1,11 @@
 // The view "Cluster": how it is, in a sentence and a picture; the nodes; what happened lately.
 import {add_node} from './add_node.js';
 import {ask, read} from './api.js';
+import {BackupButton} from './backup.js';
 import {confirm} from './dialogs.js';
 import {bytes, count, duration, h, plural, say} from './dom.js';
 import {Drawing} from './drawing.js';
-import {look, may, state} from './state.js';
+import {blocked_writers, look, may, state} from './state.js';
 
 const SOON = 100; // ms
 const clock = (time) => new Date(time).toLocaleTimeString('en-GB');
@@ -47,6 +48,8 @@ function verdict(status) {
     return {mood: 'bad', title: `A database has stopped: ${stopped[0].name}`, text: status.last_error || `It is ${stopped[0].state}.`};
   if (status.state !== 'healthy')
     return {mood: 'warn', title: `Node ${status.node_id} is ${status.state.replaceAll('_', ' ')}`, text: status.last_error};
+  const blocked = blocked_writers();
+  if (blocked) return {mood: 'warn', title: 'Writers are blocked', text: `A transaction on node ${blocked.node} keeps a write lock. Reads go on.`};
   if (voters === 1) return {mood: 'good', title: 'Healthy', text: 'One node alone: without it, there is no service.'};
   if (status.survives === 0)
     return {
@@ -183,6 +186,8 @@ function backups_of({backup}) {
   };
 }
 
+const warning_line = () => h('p', {class: 'warning'}, h('span'));
+
 export class ClusterView {
   constructor() {
     this.drawing = new Drawing();
@@ -190,6 +195,8 @@ export class ClusterView {
     this.sentence = h('p');
     this.verdict = h('div', {class: 'verdict', role: 'status'}, this.headline, this.sentence);
     this.alarm = h('p', {class: 'error wide backup-alarm', role: 'alert', hidden: true});
+    this.warnings = h('div', {class: 'warnings stack wide', role: 'status', hidden: true});
+    this.backup = new BackupButton();
     this.facts = h('dl', {class: 'facts'});
     this.rows = h('tbody');
     this.add = h('button', {class: 'small add', hidden: true, onclick: add_node}, 'Add a node');
@@ -200,8 +207,9 @@ export class ClusterView {
       {class: 'cluster'},
       this.verdict,
       this.alarm,
+      this.warnings,
       h('section', {class: 'card picture', 'aria-label': 'Picture'}, this.drawing.element),
-      h('section', {class: 'card', 'aria-label': 'Numbers'}, this.facts),
+      h('section', {class: 'card', 'aria-label': 'Numbers'}, this.facts, this.backup.element),
       h(
         'section',
         {class: 'card wide'},
@@ -239,6 +247,8 @@ export class ClusterView {
     say(this.sentence, text);
     this.alarm.hidden = !status.backup?.error;
     say(this.alarm, `Backup alarm: ${status.backup?.error}`);
+    this.show_warnings(status);
+    this.backup.update();
     const nodes = status.members.map((member) => node_of(status, member)).sort((a, b) => a.id - b.id);
     this.drawing.update({
       nodes,
@@ -253,6 +263,16 @@ export class ClusterView {
     );
     this.show_rows(status, nodes);
     if (!state.silent_since) this.show_events();
+  }
+
+  // The elements stay while only the figures in the texts change.
+  show_warnings(status) {
+    const warnings = status.warnings.filter(({kind, node}) => kind !== 'backup_fails' || node !== status.node_id); // the alarm says more
+    const kinds = warnings.map(({kind}) => kind).join();
+    if (this.kinds_shown !== kinds) this.warnings.replaceChildren(...warnings.map(warning_line));
+    this.kinds_shown = kinds;
+    this.warnings.hidden = warnings.length === 0;
+    warnings.forEach(({text}, i) => say(this.warnings.children[i].firstChild, `${text[0].toUpperCase()}${text.slice(1)}. `));
   }
 
   show_facts(status, leader) {

@@ -6,7 +6,7 @@ import {LiveView} from './live.js';
 import {TopicView} from './topic.js';
 import {WRONG, get, log_in, log_out, onLogin} from './api.js';
 import {duration, h, say} from './dom.js';
-import {follow, state} from './state.js';
+import {blocked_writers, follow, state} from './state.js';
 
 const main = document.getElementById('main');
 const banner = document.getElementById('banner');
@@ -50,8 +50,10 @@ function show_silence() {
         links.length > 0 && ['Look at the cluster from ', links, '.'],
         h('small', {'aria-hidden': 'true'}),
       ),
+      h('p', {class: 'refusal'}),
     );
   }
+  say(banner.querySelector('.refusal'), state.refusal);
   say(banner.querySelector('small'), duration(Date.now() - silent_since));
 }
 
@@ -63,7 +65,7 @@ function update() {
     enter.hidden = status.http?.user.name !== '*';
     leave.hidden = ['*', 'nobody'].includes(status.http?.user.name);
     pill.title = `logged in as ${status.http?.user.name}`;
-    pill.className = `pill ${silent_since ? 'bad' : status.state === 'healthy' ? 'good' : 'warn'}`;
+    pill.className = `pill ${silent_since ? 'bad' : status.state === 'healthy' && !blocked_writers() ? 'good' : 'warn'}`;
   }
   view.update();
 }

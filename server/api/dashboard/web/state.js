@@ -11,6 +11,7 @@ export const state = {
   databases: new Set(), // all names, sorted; another Set whenever they change
   speed: {transactions: 0, busy: false}, // of the last second
   silent_since: 0, // ms; 0: the node answers
+  refusal: '', // while it is silent: why the status was refused, if it was
   gone_since: new Map(), // node id -> when it was first seen unreachable
   takeover: null, // {from, to, time}: the last change of the leader
 };
@@ -19,6 +20,8 @@ export const state = {
 export const may = (permission) => !state.status?.http || state.status.http.user.may.includes(permission);
 // Some databases only: then what belongs to the whole cluster is not for this user.
 export const confined = () => state.status?.http.user.databases.length > 0;
+// The warning that writers wait for a long transaction, if there is one.
+export const blocked_writers = () => state.status.warnings.find(({kind}) => kind === 'blocked_writers');
 
 let told = () => {};
 let followers = 0;
@@ -72,6 +75,7 @@ export async function look() {
     note_members(status);
   } catch (failure) {
     if (failure.status === 401) return false;
+    state.refusal = failure.status ? failure.message : '';
     state.silent_since ||= Date.now();
   }
   told();
