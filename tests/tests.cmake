@@ -3,7 +3,7 @@ include(${CMAKE_CURRENT_LIST_DIR}/schedule.cmake)
 
 # A test of plain scripts/check finds these first in its PATH, and they fail. So it cannot come to depend on them unnoticed.
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/not_in_plain_check)
-foreach(program bun cargo chromedriver chromium deno gem go helm micromamba nginx node npm npx php pip pip3 ruby rustc)
+foreach(program bun cargo chromedriver chromium deno gem go helm micromamba nginx node npm npx php pip pip3 promtool ruby rustc)
   file(CREATE_LINK ${CMAKE_SOURCE_DIR}/tests/house/not_in_plain_check ${CMAKE_BINARY_DIR}/not_in_plain_check/${program} SYMBOLIC)
 endforeach()
 

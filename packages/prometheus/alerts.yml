@@ -4,6 +4,13 @@ groups:
   # The node applies the limits, so these alerts agree with `hiqlite status`, which shows the values.
   - name: hiqlite-warnings
     rules:
+      # No `for`: the node has waited already, and transaction_timeout_ms may end the transaction before a second scrape.
+      - alert: HiqliteBlockedWriters
+        expr: hiqlite_warning{kind="blocked_writers"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "A transaction on {{ $labels.instance }} blocks other writers"
+          description: "hql_activity names its process, and hql_cancel(id) ends it."
       - alert: HiqliteSlowDisk
         expr: hiqlite_warning{kind="slow_disk"} == 1
         for: 5m

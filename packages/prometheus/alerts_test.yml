@@ -31,6 +31,17 @@ tests:
           - {labels: '{alertname="HiqliteCertificateExpires", instance="c"}', value: 1}
           - {labels: '{alertname="HiqliteBackupFails", instance="d"}', value: 1}
 
+  - name: blocked writers fire at once, and end with the transaction
+    interval: 1m
+    input_series:
+      - {series: 'hiqlite_warning{job="hiqlite", instance="a", kind="blocked_writers"}', values: 0 0 1}
+      - {series: 'hiqlite_warning{job="hiqlite", instance="b", kind="blocked_writers"}', values: 1 1 0}
+    promql_expr_test:
+      - expr: *by_instance
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="HiqliteBlockedWriters", instance="a"}', value: 1}
+
   - name: no backup fires once for a cluster
     interval: 1m
     input_series:

@@ -1,5 +1,5 @@
 # Real processes. Sanitized builds preload their runtime into the host programs and switch DEEPBIND off (docs/internals/testing.md).
-foreach(name three_nodes identity replacing members scaling states upgrade upgrade_reads handover timeouts)
+foreach(name three_nodes identity replacing members scaling states upgrade upgrade_reads handover timeouts warnings)
   hql_python_test(cluster_${name} SCRIPT members/test_${name}.py LABELS cluster)
 endforeach()
 foreach(name same_name damage interval full_disk first_reads copies rot years large large_copy many)
@@ -84,6 +84,8 @@ endif()
 # Each scene of these has an outside judge.
 hql_python_test(cluster_frameworks SCRIPT processes/test_frameworks.py LABELS cluster outside)
 hql_python_test(cluster_dashboard_data SCRIPT api/test_dashboard_data.py LABELS cluster outside)
+hql_python_test(cluster_dashboard_proxy SCRIPT api/test_dashboard_proxy.py LABELS cluster outside)
+hql_python_test(cluster_dashboard_operate SCRIPT api/test_dashboard_operate.py LABELS cluster)
 hql_python_test(cluster_openapi SCRIPT api/test_openapi.py LABELS cluster outside)
 hql_python_test(cluster_backup_s3 SCRIPT backup/test_backup_s3.py LABELS cluster outside)
 add_executable(flooder harness/flooder.c)

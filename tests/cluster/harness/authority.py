@@ -20,13 +20,13 @@ class Authority:
                        "[node]\nsubjectAltName = IP:127.0.0.1\nauthorityKeyIdentifier = keyid\n")
         self.make(name, "ca")
 
-    def make(self, name, kind, *words):
+    def make(self, name, kind, *words, days=10):
         """`<name>.key` and `<name>.pem`, each replaced at once."""
         path = os.path.join(self.folder, name)
         openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-config", self.config, "-extensions", kind,
-                "-subj", f"/CN={name}", "-days", "10", "-keyout", path + ".key.new", "-out", path + ".pem.new", *words)
+                "-subj", f"/CN={name}", "-days", str(days), "-keyout", path + ".key.new", "-out", path + ".pem.new", *words)
         for end in (".key", ".pem"):
             os.replace(path + end + ".new", path + end)
 
-    def issue(self, name):
-        self.make(name, "node", "-CA", self.ca, "-CAkey", self.ca.replace(".pem", ".key"))
+    def issue(self, name, days=10):
+        self.make(name, "node", "-CA", self.ca, "-CAkey", self.ca.replace(".pem", ".key"), days=days)

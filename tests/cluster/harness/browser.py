@@ -14,7 +14,7 @@ ENTER = "\ue007"
 
 
 class Browser:
-    def __init__(self):
+    def __init__(self, *flags):
         outside_judge("a browser")
         for name in ("chromium", "chromedriver"):
             if shutil.which(name) is None:
@@ -27,7 +27,7 @@ class Browser:
         else:
             raise AssertionError("chromedriver has ended")
         self.port = int(match[1])
-        arguments = ["--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--window-size=1280,900"]
+        arguments = ["--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--window-size=1280,900", *flags]
         if os.geteuid() == 0:
             arguments.append("--no-sandbox")
         wanted = {"goog:loggingPrefs": {"browser": "ALL"}, "goog:chromeOptions": {"args": arguments, "binary": shutil.which("chromium")},
