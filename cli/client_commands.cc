@@ -10,6 +10,7 @@
 
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
+#include "base/text/json_writer.h"
 #include "base/text/utc_time.h"
 #include "cli/command.h"
 #include "net/local/local_client.h"
@@ -274,6 +275,36 @@ void print_status(const Json& status) {
     std::printf("... of %zu databases; --json and SELECT * FROM hql_databases have all\n", count);
 }
 
+// Nothing, while nothing runs. A node of an earlier release does not know the question.
+void print_activity(const Result<Json>& all) {
+  constexpr std::size_t kRowsMax = 20;
+  constexpr std::size_t kSqlMax = 60;
+  if (!all && all.error().code != base::Code::kProtocol) std::printf("\nactivity: %s\n", all.error().message.c_str());
+  if (!all) return;
+  Json rows = all->value("activity", Json::array());
+  const std::size_t count = rows.size();
+  auto& listed = rows.get_ref<Json::array_t&>();
+  std::stable_partition(listed.begin(), listed.end(), [](const Json& row) { return row["state"] == "writing"; });
+  listed.resize(std::min(count, kRowsMax));
+  for (Json& row : rows) {
+    for (Json& cell : row) cell = cell.is_null() ? "" : shown(cell);
+    if (const std::string sql = row["sql"]; sql.size() > kSqlMax)
+      row["sql"] = std::string(base::whole_characters(sql, kSqlMax)) + "...";
+  }
+  if (count > 0) {
+    std::printf("\nactivity; hiqlite exec \"SELECT hql_cancel('ID')\" ends one:\n");
+    print_rows(rows, {"id", "node", "database", "state", "pid", "program", "user", "age_ms", "sql"});
+  }
+  if (count > kRowsMax) std::printf("... of %zu; --field activity and SELECT * FROM hql_activity have all\n", count);
+  for (const Json& node : all->value("missing", Json::array()))
+    std::printf("the activity of node %s is not known\n", shown(node).c_str());
+}
+
+Result<Json> activity_of(const rpc::AskNode& ask_node) {
+  HQL_ASSIGN(reply, ask_node({.op = rpc::Op::kActivity}));
+  return base::read_json(base::text_of(reply), "the activity");
+}
+
 }  // namespace
 
 Result<Bytes> ask(const node::Config& config, const rpc::Call& call, long timeout_ms) {
@@ -301,7 +332,9 @@ int run_status(const Parsed& parsed) {
   const bool wants_all = parsed.has("field") ? parsed.get("field") == "databases" : parsed.has("json");
   const rpc::AskNode ask_node =
       parsed.has("wait") ? patient_asker(*config, Deadline(timeout)) : asker(*config, timeout);
-  const auto reply = (wants_all ? rpc::full_status : rpc::brief_status)(ask_node);
+  // It may wait for a silent node, so --json, which scripts poll, does not ask for it.
+  const auto reply = parsed.get("field") == "activity" ? activity_of(ask_node)
+                                                       : (wants_all ? rpc::full_status : rpc::brief_status)(ask_node);
   if (!reply) return report(reply.error());
   const Json& status = *reply;
   if (parsed.has("field")) {
@@ -312,6 +345,7 @@ int run_status(const Parsed& parsed) {
     std::printf("%s\n", base::dump_json_indented(status, 2).c_str());
   } else {
     print_status(status);
+    if (!parsed.has("wait")) print_activity(activity_of(ask_node));
   }
   return kOk;
 }

@@ -156,6 +156,28 @@ paths:
       responses:
         '200': {description: Names and points, content: {application/json: {schema: {type: object, properties: {node: {type: integer}, names: {type: array, items: {type: string}}, points: {type: array, items: {type: array, items: {type: [number, 'null']}}}}}}}}
         default: {$ref: '#/components/responses/Error'}
+  /activity:
+    get:
+      tags: [node]
+      summary: Write locks, old readers and running statements of all nodes
+      responses:
+        '200': {description: The rows that the user may see, content: {application/json: {schema: {type: object, properties: {activity: {type: array, items: {type: object}}, missing: {type: array, items: {type: integer}}}}}}}
+        default: {$ref: '#/components/responses/Error'}
+  /activity/{id}:
+    delete:
+      tags: [node]
+      summary: Cancels a statement or transaction
+      parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+      responses:
+        '200': {description: False if it has ended or already commits, content: {application/json: {schema: {type: object, properties: {cancelled: {type: boolean}}}}}}
+        default: {$ref: '#/components/responses/Error'}
+  /slow_log:
+    get:
+      tags: [node]
+      summary: Slow transactions and statements of all nodes
+      responses:
+        '200': {description: The rows that the user may see, content: {application/json: {schema: {type: object, properties: {slow_log: {type: array, items: {type: object}}, missing: {type: array, items: {type: integer}}}}}}}
+        default: {$ref: '#/components/responses/Error'}
   /topics/{topic}:
     get:
       tags: [node]

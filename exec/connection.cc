@@ -25,7 +25,10 @@ base::Result<base::Connection> open_connection(const std::string& name, int flag
 
 base::Error last_error(sqlite3* db, const std::string& what) {
   const base::Error ours = vfs::last_error();
-  return !ours.message.empty() ? ours : base::sqlite_error(db, what);
+  if (!ours.message.empty()) return ours;
+  base::Error error = base::sqlite_error(db, what);
+  if (error.sqlite_code == SQLITE_BUSY) error.message += vfs::last_lock_holder();
+  return error;
 }
 
 }  // namespace exec

@@ -30,6 +30,9 @@
 #include "exec/sandbox/overrun.h"
 #include "exec/statements.h"
 #include "exec/transaction.h"
+#include "vfs/activity/board.h"
+#include "vfs/activity/served_statement.h"
+#include "vfs/boundary.h"
 #include "vfs/shim.h"
 
 namespace exec {
@@ -46,8 +49,10 @@ struct Job {
   ExecuteRequest request;
   base::Result<Request> decoded = base::make_error(base::Code::kInternal, "not decoded");
   base::Result<Answer> answer = base::make_error(base::Code::kInternal, "not run");
-  bool settled = false;  // its error is final, whatever happens to the batch
-  bool careful = false;  // it failed and left changes, which only a savepoint can undo
+  bool settled = false;                       // its error is final, whatever happens to the batch
+  bool careful = false;                       // it failed and left changes, which only a savepoint can undo
+  std::optional<base::Micros> run_time = {};  // nothing: it has not begun
+  std::string longest_sql = {};
 };
 
 constexpr base::Micros kReactMax = 50 * base::kMillisecond;  // of a statement whose time is over
@@ -58,6 +63,20 @@ bool may_have_several(const Request& request) {
     return true;
   return (request.kind == RequestKind::kEach || request.kind == RequestKind::kAll) &&
          request.statements.front().sql.find(';') != std::string::npos;
+}
+
+// All that a request did not spend in its own statements or in the commit, it has waited for other writers.
+void log_if_slow(const ExecutorParams& params, const std::string& database, const ExecuteRequest& request,
+                 vfs::SlowTransaction slow, base::Micros now) {
+  if (!params.activity || !params.activity->is_slow(now - request.taken_at)) return;
+  static_cast<void>(vfs::boundary(0, [&] {
+    slow.database = database;
+    slow.client = request.client;
+    if (slow.sql.empty()) slow.sql = first_sql(request.body, vfs::ActivitySlot::kSqlMax);
+    slow.lock = now - request.taken_at - slow.run - slow.replication;
+    params.activity->note_slow(slow);
+    return 0;
+  }));
 }
 
 // Counts the statements that run.
@@ -174,6 +193,7 @@ class SqlExecutor final : public node::Executor {
   BatchResult run_batch(std::vector<ExecuteRequest> batch);
   base::Status begin();
   base::Status run_jobs(std::vector<Job>& jobs);
+  int commit_jobs(std::vector<Job>& jobs);
   void run_job(Job& job, std::size_t place);
   base::Result<Answer> run_once(const Request& request, base::Micros deadline);
   static BatchResult refused(std::vector<Job>& jobs, vfs::OutcomeKind kind, const base::Error& error);
@@ -297,7 +317,8 @@ void SqlExecutor::run_job(Job& job, std::size_t place) {
   // The statement ends a little earlier than its caller gives up, so that the caller still gets the reason.
   const base::Micros limit = request.timeout_ms != 0 ? base::Micros{request.timeout_ms} * base::kMillisecond / 10 * 9
                                                      : base::Micros{params_.statement_timeout_ms} * base::kMillisecond;
-  base::Micros until = params_.gate->now() + limit;
+  const base::Micros began = params_.gate->now();
+  base::Micros until = began + limit;
   if (job.request.deadline != 0) until = std::min(until, job.request.deadline);
   base::Status fenced;
   for (const cache::Fence& fence : request.fences)
@@ -305,14 +326,17 @@ void SqlExecutor::run_job(Job& job, std::size_t place) {
   if (fenced) {
     tell(Stage::kRuns, place, until);
     const BusyScope busy(*busy_);
-    set_running(
-        Running{place, Overrun(request.statements.empty() ? "" : request.statements.front().sql.c_str(), until)});
+    const char* const sql = request.statements.empty() ? "" : request.statements.front().sql.c_str();
+    vfs::ServedStatement served({db_, params_.node, database_, "", sql, vfs::activity_id(job.request.origin)});
+    set_running(Running{place, Overrun(sql, until)});
     // After an interrupt nothing may begin: the node may be waiting for the end of what runs (wait_for_end()).
     if (interrupted_.load())
       job.answer = base::make_error(base::Code::kInterrupted, "the batch was interrupted");
     else
       job.answer = run_once(request, until);
     set_running({});
+    job.run_time = params_.gate->now() - began;
+    job.longest_sql = served.longest_sql();
   } else {
     job.answer = fenced.error();
   }
@@ -369,6 +393,21 @@ base::Status SqlExecutor::run_jobs(std::vector<Job>& jobs) {
   }
 }
 
+int SqlExecutor::commit_jobs(std::vector<Job>& jobs) {
+  const base::Micros began = params_.gate->now();
+  int rc = SQLITE_OK;
+  if (sqlite3_get_autocommit(db_) == 0) {
+    vfs::set_last_error({});
+    rc = run_->control("COMMIT");
+  }
+  const base::Micros now = params_.gate->now();
+  for (Job& job : jobs)
+    if (job.run_time)
+      log_if_slow(params_, database_, job.request,
+                  {.sql = std::move(job.longest_sql), .run = *job.run_time, .replication = now - began}, now);
+  return rc;
+}
+
 BatchResult SqlExecutor::refused(std::vector<Job>& jobs, vfs::OutcomeKind kind, const base::Error& error) {
   BatchResult result;
   result.outcome = {kind, {}, error};
@@ -409,11 +448,7 @@ BatchResult SqlExecutor::run_batch(std::vector<ExecuteRequest> batch) {
   tell(Stage::kCommits);
   BatchResult result;
   result.snapshot = vfs::connection_info(db_).last_seen;
-  int rc = SQLITE_OK;
-  if (sqlite3_get_autocommit(db_) == 0) {
-    vfs::set_last_error({});
-    rc = run_->control("COMMIT");
-  }
+  const int rc = commit_jobs(jobs);
   jobs_ = nullptr;  // a rollback needs no request records
   const base::LogId last_commit = vfs::connection_info(db_).last_commit;
   result.changed = proposed_;
@@ -451,6 +486,10 @@ class Executors final : public ExecutorFactory {
   explicit Executors(ExecutorParams params) : params_(std::move(params)) {}
   std::unique_ptr<node::Executor> make(const std::string& database, base::DatabaseId id) override {
     return std::make_unique<SqlExecutor>(params_, database, id, busy_);
+  }
+  std::string note_timeout(const std::string& database, const ExecuteRequest& request) override {
+    log_if_slow(params_, database, request, {}, params_.gate->now());
+    return params_.activity ? params_.activity->holder_of(database) : "";
   }
   // Each has a thread, and keeps a database open: about ten descriptors.
   [[nodiscard]] std::size_t keep_max() const override {

@@ -14,6 +14,10 @@
 #include "node/forward/executor.h"
 #include "vfs/gate.h"
 
+namespace vfs {
+class ActivityBoard;
+}
+
 namespace exec {
 
 // How far a batch is.
@@ -42,6 +46,7 @@ struct ExecutorParams {
   std::function<base::Status(sqlite3*, const std::string& key, base::Bytes answer)> keep_answer;
   // Is told of every stage before it begins. Executor lane. For exec/jail/jailed.h.
   std::function<void(const Progress&)> progress;
+  std::shared_ptr<vfs::ActivityBoard> activity;  // for the slow log, shared with the node; may be null
   // For requests that a leader may have died of (exec/jail/jail.h).
   std::string program;                           // `hiqlite`; empty: there is none
   std::string data_dir;                          // of the node

@@ -77,9 +77,10 @@ base::Bytes encode(const Request& request) {
   return out.take();
 }
 
-base::Result<Request> decode_request(base::ByteView bytes) {
-  base::Reader in(bytes);
-  Request request;
+namespace {
+
+// Reads what comes before the statements, and returns the flags.
+base::Result<std::uint8_t> decode_head(base::Reader& in, Request& request) {
   if (in.u8() != kVersion) return malformed("request");
   const std::uint8_t kind = in.u8();
   if (kind < 1 || kind > 7) return malformed("request");
@@ -96,6 +97,22 @@ base::Result<Request> decode_request(base::ByteView bytes) {
   for (cache::Fence& fence : request.fences) fence = {in.text(), in.u64()};
   if ((flags & kOnce) != 0) request.once = in.text();
   if ((flags & kOnce) != 0 && (request.once.empty() || request.once.size() > kOnceSizeMax)) return malformed("request");
+  return flags;
+}
+
+}  // namespace
+
+std::string first_sql(base::ByteView request, std::size_t size_max) {
+  base::Reader in(request);
+  Request head;
+  if (!decode_head(in, head) || in.varint() == 0) return "";
+  return std::string(base::text_of(in.blob()).substr(0, size_max));
+}
+
+base::Result<Request> decode_request(base::ByteView bytes) {
+  base::Reader in(bytes);
+  Request request;
+  HQL_ASSIGN(flags, decode_head(in, request));
   const std::uint64_t statements = in.varint();
   if (statements > kStatementCountMax)
     return base::make_error(base::Code::kTooLarge,

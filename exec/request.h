@@ -70,6 +70,8 @@ base::Result<Answer> decode_answer(base::ByteView bytes);
 
 // Whether the encoded request has a fence: its transaction is for it alone. Reads only its beginning; hostile input (R18).
 bool wants_own_batch(base::ByteView request);
+// The beginning of the first SQL text of an encoded request, without decoding its values. Hostile input (R18).
+std::string first_sql(base::ByteView request, std::size_t size_max);
 // Equal for requests that do the same, whatever time they have.
 std::uint64_t fingerprint(const Request& request);
 inline constexpr std::size_t kOnceSizeMax = 256;

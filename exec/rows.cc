@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/text/json_writer.h"
 #include "exec/sandbox/sql_outline.h"
+#include "vfs/shim.h"
 
 namespace exec {
 namespace {
@@ -197,6 +198,7 @@ base::Error error_of(sqlite3* db) {
   base::Error error = base::make_error(base::Code::kSql, std::string(base::whole_characters(message, kMessageMax)) +
                                                              (message.size() > kMessageMax ? "..." : ""));
   error.sqlite_code = sqlite3_extended_errcode(db);
+  if (error.sqlite_code == SQLITE_BUSY) error.message += vfs::last_lock_holder();
   if ((error.sqlite_code & 0xff) == SQLITE_NOMEM)
     error.message += ": the statement needs more than the node can give it; not applied";
   return error;

@@ -13,6 +13,7 @@ namespace {
 using Executed = std::function<void(base::Result<node::ExecuteReply>)>;
 
 struct Kept {
+  vfs::Client client;
   std::string database;
   base::Bytes request;
   base::Micros deadline = 0;
@@ -22,7 +23,7 @@ struct Kept {
 // Of a database that is not there: whether it is a write, which creates it.
 void look(node::Node& node, Scratch& scratch, const std::shared_ptr<Kept>& kept) {
   const auto execute = [&node, kept] {
-    node.execute(kept->database, std::move(kept->request), kept->deadline, kept->done);
+    node.execute_for(kept->client, kept->database, std::move(kept->request), kept->deadline, kept->done);
   };
   scratch.would_write(kept->request, kept->deadline, [&node, kept, execute](const base::Result<bool>& writes) {
     if (!writes) return kept->done(writes.error());
@@ -40,18 +41,19 @@ void look(node::Node& node, Scratch& scratch, const std::shared_ptr<Kept>& kept)
 
 }  // namespace
 
-void submit(node::Node& node, Scratch& scratch, std::string database, base::Bytes request, base::Micros deadline,
-            Executed done) {
+void submit(node::Node& node, Scratch& scratch, vfs::Client client, std::string database, base::Bytes request,
+            base::Micros deadline, Executed done) {
   if (database.empty()) database = node.config().filename_db;
   if (database == node.config().filename_db || !pages::valid_database_name(database) || node.database_id(database))
-    return node.execute(database, std::move(request), deadline, std::move(done));
+    return node.execute_for(std::move(client), database, std::move(request), deadline, std::move(done));
   // Shared by the steps, which run one after another.
-  const auto kept = std::make_shared<Kept>(Kept{std::move(database), std::move(request), deadline, std::move(done)});
+  const auto kept = std::make_shared<Kept>(
+      Kept{std::move(client), std::move(database), std::move(request), deadline, std::move(done)});
   // It may be on its way from a backup (node/apply/door.h).
   node.when_recovered(kept->database, deadline, [&node, &scratch, kept](const base::Status& passed) {
     if (!passed) return kept->done(passed.error());
     if (node.database_id(kept->database))
-      return node.execute(kept->database, std::move(kept->request), kept->deadline, kept->done);
+      return node.execute_for(kept->client, kept->database, std::move(kept->request), kept->deadline, kept->done);
     look(node, scratch, kept);
   });
 }

@@ -15,8 +15,8 @@ namespace exec {
 // `request` is encoded (exec/request.h). `database` empty: `filename_db` of the configuration. `deadline` is of Env::now().
 // `done` is called on the loop lane, or inside the call. kNotFound: there is no such database, and the request only reads.
 // Other errors are those of node::Node::execute(). `node` and `scratch` must outlive the answer.
-void submit(node::Node& node, Scratch& scratch, std::string database, base::Bytes request, base::Micros deadline,
-            std::function<void(base::Result<node::ExecuteReply>)> done);
+void submit(node::Node& node, Scratch& scratch, vfs::Client client, std::string database, base::Bytes request,
+            base::Micros deadline, std::function<void(base::Result<node::ExecuteReply>)> done);
 
 // The error for an HTTP client when the server has no memory for the results in `reply`: without_results() of exec/request.h.
 base::Error no_room_for_results(const node::ExecuteReply& reply);

@@ -8,6 +8,7 @@
 #include "server/mark.h"
 #include "server/rpc/attached_call.h"
 #include "server/service/ask.h"
+#include "vfs/activity/client.h"
 
 namespace ext {
 namespace {
@@ -56,6 +57,7 @@ class Line final : public vfs::OwnerLine {
     if (!request.reserves) static_cast<void>(mark_.set_beside_owner());
     lost_ = {db, turn->ticket, turn->tip.published, {}};
     size_ = turn->tip.page_count;
+    turn->tip.ticket = vfs::activity_id(turn->ticket);
     return std::move(turn->tip);
   }
   Result<vfs::Tip> tip() override {

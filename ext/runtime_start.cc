@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstdlib>
 #include <exception>
 #include <new>
 #include <nlohmann/json.hpp>
@@ -16,6 +17,7 @@
 #include "ext/attached_owner.h"
 #include "ext/lifecycle.h"
 #include "ext/node_table.h"
+#include "server/activity/attached_board.h"
 #include "server/service/ask.h"
 #include "server/start/find_config.h"
 #include "vfs/process/fork.h"
@@ -99,7 +101,8 @@ std::vector<std::string> paths_in(std::string list) {
 }
 
 // Takes over what the owner's configuration says about the SQL of this process.
-Result<CallDefaults> follow_config_behind(const std::string& data_dir, base::NodeId id) {
+Result<CallDefaults> follow_config_behind(const std::string& data_dir, base::NodeId id,
+                                          vfs::ActivitySettings& activity) {
   HQL_ASSIGN(reply, server::ask(data_dir, {rpc::Op::kConfig}, 0));
   // Root may attach too. It loads no code that the node's user names, only that of its own configuration.
   const bool same_user = base::is_own(data_dir);
@@ -112,6 +115,9 @@ Result<CallDefaults> follow_config_behind(const std::string& data_dir, base::Nod
     if (key == "filename_db") defaults.database = value;
     if (key == "commit_timeout_ms") std::from_chars(value.data(), value.data() + value.size(), defaults.timeout_ms);
     if (key == "foreign_keys") defaults.foreign_keys = value == "true";
+    if (key == "slow_log_ms")
+      activity.slow_log_ms = static_cast<std::uint32_t>(std::strtoul(value.c_str(), nullptr, 10));
+    if (key == "log_statements") activity.log_statements = value == "true" ? 1 : 0;
     if (key == "defaults") like_hiqlite = value == "hiqlite";
     if (key == "extensions" && same_user) exec::use_extensions(id, paths_in(value));
   }
@@ -265,7 +271,8 @@ Result<base::NodeId> attach_to_owner(server::NodePlace place) {
   HQL_ASSIGN(owner, node_behind(place.data_dir));
   const auto& [id, data_dir] = owner;
   place.data_dir = data_dir;
-  HQL_ASSIGN(defaults, follow_config_behind(data_dir, id));
+  const auto board = server::make_attached_board(data_dir);
+  HQL_ASSIGN(defaults, follow_config_behind(data_dir, id, board->settings()));
   watch_forks();
   NodeTable& all = node_table();
   base::NodeId before;
@@ -274,11 +281,12 @@ Result<base::NodeId> attach_to_owner(server::NodePlace place) {
     if (all.attached == data_dir) return id;
     before = all.attached_id;
   }
-  auto watch = server::watch_owner(place);
+  auto watch = server::watch_owner(place, [board] { board->interrupt_cancelled(); });
   if (before) vfs::unbind_node(before);
   auto node =
       vfs::AttachedNode::make(make_owner(place, base::Micros{defaults.timeout_ms} * base::kMillisecond), data_dir);
-  const vfs::NodeBinding binding = node->binding(id);
+  vfs::NodeBinding binding = node->binding(id);
+  binding.activity = board;
   vfs::bind_node(binding);
   {
     const base::MutexLock lock(all.mutex);

@@ -15,6 +15,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstring>
 #include <utility>
 
 #include "base/os/descriptors.h"
@@ -188,6 +189,19 @@ ClientSocket::Io ClientSocket::wait(base::Micros deadline) {
     state = receive(deadline);
   }
   return state;
+}
+
+ClientSocket::Io ClientSocket::write_with(int fd, base::ByteView bytes, base::Micros deadline) {
+  iovec part{const_cast<std::byte*>(bytes.data()), bytes.size()};
+  alignas(cmsghdr) char control[CMSG_SPACE(sizeof fd)] = {};
+  msghdr message{.msg_iov = &part, .msg_iovlen = 1, .msg_control = control, .msg_controllen = sizeof control};
+  cmsghdr* const rights = CMSG_FIRSTHDR(&message);
+  rights->cmsg_len = CMSG_LEN(sizeof fd);
+  rights->cmsg_level = SOL_SOCKET;
+  rights->cmsg_type = SCM_RIGHTS;
+  std::memcpy(CMSG_DATA(rights), &fd, sizeof fd);
+  const ssize_t sent = ::sendmsg(fd_, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+  return sent > 0 ? write_all(bytes.subspan(static_cast<std::size_t>(sent)), deadline) : Io::kClosed;
 }
 
 ClientSocket::Io ClientSocket::read_all(base::MutableByteView out, base::Micros deadline) {

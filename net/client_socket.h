@@ -38,6 +38,8 @@ class ClientSocket {
     kClosed,  // the other side has ended the connection, or it is broken
   };
   Io write_all(base::ByteView bytes, base::Micros deadline);
+  // After open_local(): also passes the descriptor `fd`. `bytes` is not empty.
+  Io write_with(int fd, base::ByteView bytes, base::Micros deadline);
   Io read_all(base::MutableByteView out, base::Micros deadline);
   // kDone: there is something to read. Looks at least once, also when the deadline has passed.
   Io wait(base::Micros deadline);

@@ -1,6 +1,8 @@
 // See stream.h. libuv ends all requests of a handle before it calls that handle closed, so they need no reference of their own.
 #include "net/stream.h"
 
+#include <fcntl.h>
+
 #include <array>
 #include <vector>
 
@@ -38,7 +40,7 @@ void Stream::guard(const Work& work) noexcept {
 }
 
 int Stream::open(std::shared_ptr<Owner> owner, Kind kind) {
-  const int rc = kind == Kind::kTcp ? uv_tcp_init(lane_.loop(), tcp()) : uv_pipe_init(lane_.loop(), &handle_.pipe, 0);
+  const int rc = kind == Kind::kTcp ? uv_tcp_init(lane_.loop(), tcp()) : uv_pipe_init(lane_.loop(), &handle_.pipe, 1);
   handle_.any.data = this;
   if (rc == 0) owner_ = std::move(owner);
   return rc;
@@ -52,6 +54,19 @@ int Stream::connected(int status) {
 int Stream::accept(uv_stream_t* listener) { return connected(uv_accept(listener, raw())); }
 
 int Stream::adopt(int fd) { return connected(uv_tcp_open(tcp(), fd)); }
+
+// libuv hands a descriptor out only inside a handle.
+int Stream::take_descriptor() {
+  auto carrier = std::make_unique<uv_pipe_t>();
+  if (closed_ || uv_pipe_pending_count(&handle_.pipe) == 0 || uv_pipe_init(lane_.loop(), carrier.get(), 0) != 0)
+    return -1;
+  auto* const handle = reinterpret_cast<uv_handle_t*>(carrier.release());
+  int fd = -1;
+  if (uv_accept(raw(), reinterpret_cast<uv_stream_t*>(handle)) == 0 && uv_fileno(handle, &fd) == 0)
+    fd = ::fcntl(fd, F_DUPFD_CLOEXEC, 0);
+  uv_close(handle, [](uv_handle_t* closed) { delete reinterpret_cast<uv_pipe_t*>(closed); });
+  return fd;
+}
 
 int Stream::connect(const sockaddr* address) {
   return uv_tcp_connect(&connect_, tcp(), address, [](uv_connect_t* request, int status) {

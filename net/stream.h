@@ -53,6 +53,8 @@ class Stream {
   int accept(uv_stream_t* listener);
   // Takes `fd` if it succeeds.
   int adopt(int fd);
+  // Of a Unix socket: the next descriptor that has arrived, which the caller then closes. -1: there is none.
+  int take_descriptor();
   int connect(const sockaddr* address);
 
   // Null: plain.

@@ -8,7 +8,8 @@ hql_library(node
     cluster/member_order.cc cluster/members.cc cluster/membership.cc cluster/peers.cc cluster/scaling.cc cluster/takeover.cc
     config/config.cc config/config_file.cc config/config_keys.cc config/config_text.cc config/config_value.cc config/config_variables.cc
     config/hiqlite_keys.cc
-    forward/command_batch.cc forward/earlier_commands.cc forward/execution.cc forward/first_page.cc forward/forward.cc forward/statements.cc
+    forward/command_batch.cc forward/earlier_commands.cc forward/execution.cc forward/execution_activity.cc
+    forward/first_page.cc forward/forward.cc forward/statements.cc
     read/acknowledgements.cc read/freshness.cc read/lease_holders.cc read/lease_message.cc read/read_lease.cc
     snapshot/catchup.cc snapshot/copy.cc snapshot/copy_fetch.cc snapshot/copy_server.cc snapshot/page_spool.cc
     storage/ahead.cc storage/data_dir.cc storage/disk_room.cc storage/format1.cc storage/held_data.cc storage/identity.cc storage/log_budget.cc

@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/env.h"
@@ -183,8 +184,12 @@ class Node : public vfs::OwnerGate, public base::TransportHandler {
   // --- any thread; `done` on the loop lane, exactly once -------------------------------------------------------------------
   // hql_execute and its family. `database` by name; created on the leader when missing. Forwarded to the leader, exactly once (R7),
   // answered when this node has applied the result (read your writes).
-  virtual void execute(const std::string& database, base::Bytes body, base::Micros deadline,
-                       std::function<void(base::Result<ExecuteReply>)> done) = 0;
+  virtual void execute_for(vfs::Client client, const std::string& database, base::Bytes body, base::Micros deadline,
+                           std::function<void(base::Result<ExecuteReply>)> done) = 0;
+  void execute(const std::string& database, base::Bytes body, base::Micros deadline,
+               std::function<void(base::Result<ExecuteReply>)> done) {
+    execute_for({}, database, std::move(body), deadline, std::move(done));
+  }
   // --- caches, counters, locks, messages (cache/) ---
   // Runs a command at its place in the log, exactly once. Errors are those of the command (kFull, kLockLost, ...) or of the way there, as for
   // execute().
@@ -268,6 +273,14 @@ class Node : public vfs::OwnerGate, public base::TransportHandler {
   // `hiqlite bootstrap --force`: forms the cluster without the nodes that are missing, or takes it over when its majority is lost (ARCHITECTURE 6.2).
   // Says for people what is done and what may be lost; kExplain changes nothing. kMisuse: not the time, or not the node, to do this.
   virtual void force_bootstrap(Force how, std::function<void(base::Result<std::string>)> done) = 0;
+
+  // --- for server/activity/; loop lane, and without a quorum too ---
+  virtual void visit_requests(const RequestVisitor& visit) = 0;
+  // True: the request is refused with `why`. False: it is answered, or proposed.
+  virtual bool cancel_request(const base::Origin& request, const base::Error& why) = 0;
+  // False: that node is not connected, or of a release without such messages.
+  virtual bool send_activity(base::NodeId to, base::ByteView message) = 0;
+  virtual void on_activity(std::function<void(base::NodeId from, base::ByteView message)> hear) = 0;
 
   // Any thread, a consistent copy.
   virtual NodeStatus status() = 0;

@@ -76,7 +76,7 @@ void NodeImpl::submit(vfs::Submission submission, std::function<void(Outcome)> d
   proposal->done = std::move(done);
   proposal->sent = std::move(submission.sent);
   site_.post_and_help([this, proposal = std::move(*proposal), count = submission.transactions]() mutable {
-    if (proposal.of_executor && !rooms_->statements.may_propose(proposal.db))
+    if (proposal.of_executor && !rooms_->statements.begin_proposal(proposal.db))
       return proposal.done(not_applied(
           base::make_error(Code::kLeaseLost, "its batch was taken in an earlier term; it was not applied")));
     if (proposal.of_executor) return rooms_->lease_exchange.propose(std::move(proposal));  // its requests were paced
@@ -159,8 +159,8 @@ void NodeImpl::release_log() {
   site_.post([this] { rooms_->driver.release_synced(); });
 }
 
-void NodeImpl::execute(const std::string& database, base::Bytes body, Micros deadline,
-                       std::function<void(Result<ExecuteReply>)> done) {
+void NodeImpl::execute_for(vfs::Client client, const std::string& database, base::Bytes body, Micros deadline,
+                           std::function<void(Result<ExecuteReply>)> done) {
   const auto refuse = [&](const base::Error& why) { site_.post([why, done = std::move(done)] { done(why); }); };
   if (const Status valid = pages::valid_database_name(database); !valid) return refuse(valid.error());
   if (body.size() > kRequestBytesMax)
@@ -168,10 +168,11 @@ void NodeImpl::execute(const std::string& database, base::Bytes body, Micros dea
         Code::kTooLarge, "the request has " + std::to_string(body.size()) + " bytes of SQL and values, limit " +
                              std::to_string(kRequestBytesMax) + ": use several, or plain SQL on the leader"));
   const bool waits = door_.keeps_out();
-  site_.post_and_help([this, database, body = std::move(body), deadline, waits, done = std::move(done)]() mutable {
+  site_.post_and_help([this, client = std::move(client), database, body = std::move(body), deadline, waits,
+                       done = std::move(done)]() mutable {
     if (site_.life.end()) return done(*site_.life.end());
-    auto begin = [this, database, body = std::move(body), deadline, done]() mutable {
-      rooms_->statements.begin(database, std::move(body), deadline, acknowledging(std::move(done)));
+    auto begin = [this, client = std::move(client), database, body = std::move(body), deadline, done]() mutable {
+      rooms_->statements.begin(database, std::move(body), deadline, acknowledging(std::move(done)), std::move(client));
     };
     if (!waits) return paced(database_rate_, deadline, std::move(begin), done);
     door_.wait(deadline, [this, deadline, begin = std::move(begin), done](const Status& passed) {

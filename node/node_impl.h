@@ -22,8 +22,8 @@ class NodeImpl final : public Node, public Hub {
   void start() override;
   void stop(std::function<void()> done) override;
 
-  void execute(const std::string& database, base::Bytes body, base::Micros deadline,
-               std::function<void(base::Result<ExecuteReply>)> done) override;
+  void execute_for(vfs::Client client, const std::string& database, base::Bytes body, base::Micros deadline,
+                   std::function<void(base::Result<ExecuteReply>)> done) override;
   void apply(cache::Command command, base::Micros deadline,
              std::function<void(base::Result<cache::Applied>)> done) override;
   void reserve_command(base::Micros deadline, std::function<void(CommandTicket)> done) override;
@@ -82,6 +82,14 @@ class NodeImpl final : public Node, public Hub {
   base::Index applied() override { return rooms_->databases.applied(); }
   base::Index readable() override;
   std::vector<Event> events(std::uint64_t since) override { return site_.events.since(since); }
+  void visit_requests(const RequestVisitor& visit) override { rooms_->statements.visit_requests(visit); }
+  bool cancel_request(const base::Origin& request, const base::Error& why) override {
+    return !site_.life.over() && rooms_->statements.cancel(request, why);
+  }
+  bool send_activity(base::NodeId to, base::ByteView message) override;
+  void on_activity(std::function<void(base::NodeId, base::ByteView)> hear) override {
+    hear_activity_ = std::move(hear);
+  }
   void tell_vitals(const std::string& word) override;
   std::map<base::NodeId, std::string> peer_vitals() const override { return vitals_.all(); }
   void note(std::string kind, std::string text) override { site_.events.add(std::move(kind), std::move(text)); }
@@ -175,6 +183,7 @@ class NodeImpl final : public Node, public Hub {
   std::unique_ptr<Rooms> rooms_;  // from attach() on
   Door door_;
   PeerVitals vitals_;
+  std::function<void(base::NodeId, base::ByteView)> hear_activity_;
   RateLimit database_rate_;
   RateLimit cache_rate_;
   base::Micros members_checked_at_ = 0;

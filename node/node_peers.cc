@@ -69,6 +69,11 @@ void NodeImpl::tell_vitals(const std::string& word) {
     site_.post([this, frame = make_vitals(word)] { rooms_->peers.send_to_all(frame); });
 }
 
+bool NodeImpl::send_activity(base::NodeId to, base::ByteView message) {
+  return !site_.life.over() && rooms_->peers.takes(to, Level::kActivity) &&
+         rooms_->peers.send(to, base::Channel::kData, FrameKind::kActivity, message);
+}
+
 void NodeImpl::peer_trouble(const base::Error& why) {
   const std::string text = explain_refusal(base::to_string(why));
   if (site_.life.over()) return;
@@ -129,6 +134,9 @@ void NodeImpl::on_frame(base::NodeId from, base::Channel, base::ByteView bytes) 
       return rooms_->key_values.on_frame(peer, *frame);
     case FrameKind::kReadLease:
       return on_read_lease(peer, *frame);
+    case FrameKind::kActivity:
+      if (hear_activity_) hear_activity_(from, frame->body);
+      return;
     case FrameKind::kBootstrap:
     case FrameKind::kAnnouncement:
       return;

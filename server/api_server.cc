@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "net/address.h"
+#include "server/activity/activity_routes.h"
 #include "server/api/admin/node_routes.h"
 #include "server/api/dashboard/dashboard.h"
 #include "server/api/events/changes_route.h"
@@ -133,6 +134,7 @@ void ApiServer::serve_routes(const Service& service, base::Lane& maintenance) {
   http::add_node_routes(routes, {node, *server_, [service] { return status_json(service); }, *vitals_, service.warnings,
                                  [&backups = service.backups] { return backups.health(); }});
   vitals_->add_routes(routes);
+  add_activity_routes(routes, service.activity);
   listeners_ = std::make_unique<http::Listeners>(node);
   listeners_->add_routes(routes);
   http::add_session_routes(routes, *server_);

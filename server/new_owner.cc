@@ -61,6 +61,7 @@ struct OwnerWatch {
   base::Lane& lane;
   NodePlace place;
   std::string program;
+  base::Task each_time;
   base::Micros start_at = 0;  // not earlier
   bool missed = false;        // at the last look
   int starts = 0;             // since an owner has answered
@@ -80,6 +81,7 @@ void look_at_owner(OwnerWatch watch) {
   }
   if (!missing && watch.starts > 0 && line_to(watch.place.data_dir, 0)) watch.starts = 0;
   watch.missed = missing;
+  watch.each_time();
   watch.lane.post_at(base::now() + kWatchEvery, [watch] { look_at_owner(watch); });
 }
 
@@ -165,13 +167,13 @@ base::Result<base::Bytes> ask_owner(const NodePlace& place, const rpc::Call& req
   }
 }
 
-std::unique_ptr<base::ThreadLane> watch_owner(const NodePlace& place) {
+std::unique_ptr<base::ThreadLane> watch_owner(const NodePlace& place, base::Task each_time) {
   const std::string program = place.config.empty() ? std::string() : find_program();
   if (program.empty()) return nullptr;
   // Without memory the watch ends. Calls still start an owner then.
   auto lane = base::ThreadLane::start(
       "hql-watch", [](const std::string&) {}, base::ThreadLane::Urgency::kPatient);
-  lane->post([watch = OwnerWatch{*lane, place, program}] { look_at_owner(watch); });
+  lane->post([watch = OwnerWatch{*lane, place, program, std::move(each_time)}] { look_at_owner(watch); });
   return lane;
 }
 

@@ -32,8 +32,9 @@ base::Result<std::unique_ptr<net::LocalClient>> line_to_owner(const NodePlace& p
 base::Result<base::Bytes> ask_owner(const NodePlace& place, const rpc::Call& request, std::uint32_t timeout_ms);
 
 // A thread that starts the next owner when there is none, also while this process only reads or is idle. It ends with the object.
+// It also calls `each_time`, four times a second.
 // Null: this process cannot start an owner.
-std::unique_ptr<base::ThreadLane> watch_owner(const NodePlace& place);
+std::unique_ptr<base::ThreadLane> watch_owner(const NodePlace& place, base::Task each_time);
 
 // The pause before the next question to an owner that is missing or stopping.
 void wait_for_next_owner();

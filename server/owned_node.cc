@@ -26,6 +26,8 @@
 #include "net/loop_lane.h"
 #include "net/peer/tcp_transport.h"
 #include "node/key_values.h"
+#include "server/activity/cluster_activity.h"
+#include "server/activity/node_activity.h"
 #include "server/api/admin/vitals.h"
 #include "server/api/admin/warnings.h"
 #include "server/api_server.h"
@@ -126,7 +128,8 @@ class RealNode final : public OwnedNode {
   }
   [[nodiscard]] Service service() const {
     const auto api = [server = api_.get()] { return server->address(); };
-    return {*node_, *scratch_, *writers_, *backups_, api, raft_trouble_, api_->watch(), api_->feeds(), *warnings_};
+    return {*node_,        *scratch_,     *writers_,     *backups_,  api,
+            raft_trouble_, api_->watch(), api_->feeds(), *warnings_, *cluster_activity_};
   }
   [[nodiscard]] http::Readings readings() const;
   void tell_vitals_without_http();
@@ -135,6 +138,7 @@ class RealNode final : public OwnedNode {
   void write_node_json();
   void open_kv_file(const node::Config& config);
   Status serve_processes();
+  void make_activity();
   void end_use();
 
   const std::string data_dir_;
@@ -155,6 +159,8 @@ class RealNode final : public OwnedNode {
   std::unique_ptr<Certificates> certificates_;
   std::unique_ptr<net::TcpTransport> transport_;
   std::unique_ptr<vfs::Images> images_;
+  std::unique_ptr<NodeActivity> activity_;
+  std::unique_ptr<ClusterActivity> cluster_activity_;
   std::unique_ptr<exec::ExecutorFactory> executors_;
   std::unique_ptr<exec::Scratch> scratch_;
   std::unique_ptr<exec::KvFile> kv_file_;
@@ -205,6 +211,7 @@ http::Readings RealNode::readings() const {
   readings.status = node_->status();
   readings.backups = backups_->health();
   if (transport_) readings.round_trips = transport_->round_trips();
+  readings.blocked_writers = activity_->blocked_writers();
   readings.certificates = certificates_->ends();
   return readings;
 }
@@ -251,14 +258,26 @@ Status RealNode::serve_processes() {
   HQL_ASSIGN(server, net::LocalServer::listen(*loop_, data_dir() + "/sock"));
   server_ = std::move(server);
   loop_->post([this] {
-    server_->start([this](std::uint64_t client, base::ByteView request,
-                          net::LocalServer::Reply reply) { serve(service(), client, request, std::move(reply)); },
-                   [this](std::uint64_t client) {
-                     writers_->ended(client);
-                     node_->connection_closed(client);
-                   });
+    server_->start(
+        [this](std::uint64_t client, base::ByteView request, net::LocalServer::Reply reply) {
+          Service of_client = service();
+          of_client.client = [this, client] { return activity_->client_of(client); };
+          serve(of_client, client, request, std::move(reply));
+        },
+        [this](std::uint64_t client) {
+          writers_->ended(client);
+          activity_->ended(client);
+          node_->connection_closed(client);
+        });
   });
   return {};
+}
+
+void RealNode::make_activity() {
+  NodeActivity::Lines lines{[this](std::uint64_t line) { return server_->pid_of(line); },
+                            [this](std::uint64_t line) { return server_->take_descriptor(line); }};
+  activity_ = std::make_unique<NodeActivity>(*node_, *images_, std::move(lines));
+  cluster_activity_ = std::make_unique<ClusterActivity>(*node_, *activity_, *loop_);
 }
 
 exec::ExecutorParams RealNode::executor_params() {
@@ -273,6 +292,7 @@ exec::ExecutorParams RealNode::executor_params() {
   params.keep_answer = [this](sqlite3* db, const std::string& key, base::Bytes answer) {
     return keep_answer(*node_, db, key, std::move(answer));
   };
+  params.activity = activity_->board();
   params.program = find_program();
   params.data_dir = data_dir();
   params.tell = [node = node_.get()](const std::string& text) { node->note("jail", text); };
@@ -321,9 +341,10 @@ Status RealNode::run(node::Config config) {
   params.wal_file_max = config.wal_file_max;
   params.group_reads = inputs.readers.has_value();
   images_ = vfs::Images::make(params);
+  make_activity();
   executors_ = exec::make_executors(executor_params());
   scratch_ = std::make_unique<exec::Scratch>(*loop_, failure_of("hql-scratch"));
-  writers_ = std::make_unique<AttachedWriters>(*node_, *images_, *loop_, *apply_, *maintenance_);
+  writers_ = std::make_unique<AttachedWriters>(*node_, *images_, *loop_, *apply_, *maintenance_, *activity_->board());
   HQL_TRY(node_->attach(*images_, *executors_, transport_.get()));
   HQL_TRY(writers_->hold_for_commits_in_doubt(data_dir()));  // before the node applies anything
   HQL_ASSIGN(backups, Backups::make(*node_, *loop_, failure_of("hql-backup")));
@@ -334,11 +355,13 @@ Status RealNode::run(node::Config config) {
   write_node_json();
   vfs::bind_node({id_, data_dir(), node_.get(),
                   [this](const std::string& name) { return find_usable(*node_, *images_, name); },
-                  [this](const std::string& name, const std::string& at) { return backups_->past(name, at); }});
+                  [this](const std::string& name, const std::string& at) { return backups_->past(name, at); },
+                  activity_->board()});
   bound_ = true;
   open_kv_file(config);  // before anybody can ask for a key
   HQL_TRY(serve_processes());
   certificates_->watch(*maintenance_, [this](const std::string& what) { node_->note("tls", what); });
+  cluster_activity_->start();
   node_->start();
   api_->start(
       service(), *maintenance_, [this] { write_node_json(); }, failure_of("hql-listen"));
@@ -368,6 +391,7 @@ Status RealNode::stop(base::Micros deadline) {
   }
   if (server_) server_->stop();
   if (writers_) loop_->post([this] { writers_->stop(); });
+  if (cluster_activity_) loop_->post([this] { cluster_activity_->stop(); });
   if (node_) {
     const auto done = std::make_shared<Signal>();
     node_->stop([done] { done->fire(); });
@@ -411,6 +435,8 @@ Status RealNode::stop(base::Micros deadline) {
   writers_.reset();
   scratch_.reset();
   executors_.reset();
+  cluster_activity_.reset();
+  activity_.reset();
   images_.reset();
   exec::use_extensions(id_, {});
   ::unlink((data_dir() + "/node.json").c_str());

@@ -20,6 +20,8 @@ struct sqlite3_vfs;
 
 namespace vfs {
 
+class ActivityBoard;
+
 // One node of this process, as the shim sees it. There may be several (URI parameter node=<id>).
 struct NodeBinding {
   base::NodeId id;
@@ -29,6 +31,7 @@ struct NodeBinding {
   std::function<ShimDatabase*(const std::string& name)> find;
   // Makes a plain file of the database as it was at a time, and returns its path, which ends in kPastSuffix. Empty: this process cannot.
   std::function<base::Result<std::string>(const std::string& name, const std::string& at)> past = {};
+  std::shared_ptr<ActivityBoard> activity = nullptr;  // shared with the connections. Null: nobody looks at them
 };
 
 // The VFS below ours, "unix". kRefused: the default VFS is neither that nor the stand-in of `hiqlite run` (ext/preload/stand_in.c).
@@ -67,6 +70,12 @@ base::Error last_error();
 bool has_last_error();
 void set_last_error(const base::Error& error);
 void clear_last_error();
+// If the last failure of this thread was SQLITE_BUSY for the write lock: why, with the holder if that is known. Else "".
+// It is no last error, because the busy handler may still get the lock.
+const std::string& last_busy_reason();
+// Only its end, as ActivityBoard::holder_of() says it.
+std::string last_lock_holder();
+void set_busy_reason(std::string reason);
 // A new write begins. HQL_COMMITTED of an earlier one is cleared, because the program would take it for this one's.
 void forget_committed_error();
 // How often the last error of this thread was set or cleared.

@@ -45,6 +45,9 @@ constexpr const char* kAboutBuild[] = {"hql_version", "hql_build_commit"};
 // deleted rows are. The second one can also be written to.
 constexpr const char* kRevealing[] = {"sqlite_stmt", "sqlite_dbpage"};
 
+// These wait for the other nodes.
+constexpr const char* kAboutCluster[] = {"hql_activity", "hql_slow_log"};
+
 // fts3_tokenizer() takes the address of code as a value. The node would call that address.
 constexpr const char* kForeignCode[] = {"load_extension", "fts3_tokenizer"};
 
@@ -89,6 +92,9 @@ std::string only_its_databases(const char* name) {
 std::string refused_table(Confined how, Sees sees, const char* name) {
   // It runs SQL on a connection of its own, which sees all and has no time limit.
   if (sqlite3_stricmp(name, "hql_query") == 0) return "hql_query() is not possible in " + place_of(how);
+  if ((how == Confined::kForwarded || how == Confined::kImport) && is_in(kAboutCluster, name))
+    return std::string(name) + " is not possible in " + place_of(how) +
+           ", which holds the write lock; send it as a read";
   if (is_in(kRevealing, name))
     return std::string(name) + " is not possible in " + place_of(how) + ": it shows what others do";
   return sees == Sees::kDatabase && sqlite3_strnicmp(name, "hql_", 4) == 0 ? only_its_databases(name) : "";
@@ -97,6 +103,9 @@ std::string refused_table(Confined how, Sees sees, const char* name) {
 std::string refused_function(Confined how, Sees sees, const std::string& where, const char* name) {
   if (is_in(kForeignCode, name)) return std::string(name) + "() is not possible in " + where;
   if (sqlite3_strnicmp(name, "hql_", 4) != 0) return "";
+  if (sqlite3_stricmp(name, "hql_cancel") == 0)
+    return "hql_cancel() is not possible in " + where +
+           "; use DELETE /activity/<id>, or call it on a connection of your own";
   if (sees == Sees::kDatabase && !is_in(kAboutBuild, name)) return only_its_databases(name);
   if (only_reads(how) || sees == Sees::kNodeToRead)
     return is_in(kLooking, name) ? ""

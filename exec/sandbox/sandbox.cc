@@ -10,6 +10,7 @@
 #include "exec/sandbox/leftovers.h"
 #include "exec/sandbox/sql_outline.h"
 #include "exec/sandbox/text_functions.h"
+#include "vfs/activity/served_statement.h"
 #include "vfs/boundary.h"
 #include "vfs/shim.h"
 
@@ -50,8 +51,12 @@ class Sandbox::Inside {
  public:
   explicit Inside(Sandbox& sandbox) : sandbox_(sandbox), confinement_(sandbox.policy_.how, sandbox.sees_) {
     sandbox_.inside_ = true;
+    sandbox_.served_ = vfs::ServedStatement::current();
   }
-  ~Inside() { sandbox_.inside_ = sandbox_.compiling_ = sandbox_.finishing_ = false; }
+  ~Inside() {
+    sandbox_.inside_ = sandbox_.compiling_ = sandbox_.finishing_ = false;
+    sandbox_.served_ = nullptr;
+  }
   Inside(const Inside&) = delete;
   Inside& operator=(const Inside&) = delete;
 
@@ -93,6 +98,7 @@ int Sandbox::progress(void* self) noexcept {
 }
 
 base::Status Sandbox::may_go_on() const {
+  if (served_ != nullptr) HQL_TRY(served_->may_go_on());
   if (policy_.may_go_on) HQL_TRY(policy_.may_go_on());
   if (deadline_ != 0 && base::now() > deadline_) return out_of_time(policy_.how);
   return {};
@@ -197,6 +203,14 @@ base::Result<bool> Sandbox::step_with_interrupter(sqlite3_stmt* statement) {
 }
 
 base::Result<std::int64_t> Sandbox::run(sqlite3_stmt* statement, const std::function<base::Status()>& on_row) {
+  if (vfs::ServedStatement* const served = vfs::ServedStatement::current(); served != nullptr && statement != nullptr) {
+    const char* const sql = sqlite3_sql(statement);
+    served->begin_run(sql);
+    // A cancelled transaction can only end. If it has written, the shim refuses its commit.
+    if (auto allowed = served->may_go_on();
+        !allowed && verb_of(sql) != Verb::kRollback && verb_of(sql) != Verb::kCommit)
+      return allowed.error();
+  }
   const std::int64_t before = total_changes_of(db());
   for (;;) {
     HQL_ASSIGN(has_row, step(statement));

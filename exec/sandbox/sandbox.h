@@ -14,6 +14,10 @@
 #include "exec/sandbox/confine.h"
 #include "exec/sandbox/interrupter.h"
 
+namespace vfs {
+class ServedStatement;
+}
+
 namespace exec {
 
 // kTimeout, with the names of the limits that such SQL has.
@@ -87,8 +91,9 @@ class Sandbox {
   const base::Connection db_;
   const Policy policy_;
   const bool disarmed_;
-  std::unique_ptr<Interrupter> interrupter_;  // null if SQLite has a progress handler, or the SQL has no limits
-  base::Compiled probe_;                      // of refresh_schema()
+  std::unique_ptr<Interrupter> interrupter_;      // null if SQLite has a progress handler, or the SQL has no limits
+  base::Compiled probe_;                          // of refresh_schema()
+  const vfs::ServedStatement* served_ = nullptr;  // while inside_; hql_cancel() ends it
   Sees sees_ = Sees::kNode;
   base::Micros deadline_ = 0;
   std::string denied_;   // why the authorizer refused

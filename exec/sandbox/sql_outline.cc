@@ -9,7 +9,6 @@
 namespace exec {
 namespace {
 
-constexpr std::size_t kOutlineMax = 100;                     // bytes
 constexpr std::size_t kOutlinedMax = std::size_t{64} << 10;  // bytes of SQL that are read for it: a loop may ask
 
 struct Token {
@@ -84,16 +83,52 @@ bool follows(std::string_view sql, Match how, std::initializer_list<std::string_
   return false;
 }
 
+// Where a token in double quotes may be a value: behind an operator, and in the lists of VALUES and IN.
+class ValuePlaces {
+ public:
+  // Takes each token that is no space. `rest` follows it.
+  bool has_value(std::string_view token, std::string_view rest) {
+    const bool is_value =
+        token.front() == '"' && (after_operator_ || depth_ > 0) && !rest.starts_with('.') && !after_dot_;
+    if (token == "(" && (before_list_ || depth_ > 0 || after_operand_)) ++depth_;
+    const bool ends_list = token == ")" && depth_ > 0 && --depth_ == 0;
+    if (is_word(token, "SELECT") || token == ";") depth_ = 0;
+    before_list_ = is_word(token, "VALUES") || is_word(token, "IN") || ends_list || (before_list_ && token == ",");
+    after_dot_ = token == ".";
+    const bool is_operator =
+        token == "=" || token == "<" || token == ">" || token == "|" ||
+        std::any_of(std::begin(kWords), std::end(kWords), [token](auto word) { return is_word(token, word); });
+    after_operand_ = after_operator_ || is_operator;
+    // A doubled quote inside the text begins another token.
+    after_operator_ = is_operator || (is_value && rest.starts_with('"')) || (in_between_ && is_word(token, "AND"));
+    in_between_ = is_word(token, "BETWEEN") || (in_between_ && !is_word(token, "AND"));
+    return is_value;
+  }
+
+ private:
+  static constexpr std::string_view kWords[] = {"LIKE",    "GLOB", "MATCH", "REGEXP", "IS",
+                                                "BETWEEN", "THEN", "ELSE",  "DEFAULT"};
+  int depth_ = 0;
+  bool before_list_ = false;
+  bool after_operator_ = false;
+  bool after_operand_ =
+      false;  // or after its operator: a bracket here begins an expression or the arguments of a function
+  bool after_dot_ = false;
+  bool in_between_ = false;
+};
+
 }  // namespace
 
-std::string outline_of(std::string_view sql) {
+std::string outline_of(std::string_view sql, std::size_t size_max) {
   std::string out;
+  ValuePlaces places;
   sql = sql.substr(0, kOutlinedMax);
-  for (auto before = Token::Kind::kSpace; !sql.empty() && out.size() < kOutlineMax;) {
-    const Token token = first_token(sql);
+  for (auto before = Token::Kind::kSpace; !sql.empty() && out.size() < size_max;) {
+    Token token = first_token(sql);
     sql.remove_prefix(token.text.size());
+    if (token.kind != Token::Kind::kSpace && places.has_value(token.text, sql)) token.kind = Token::Kind::kValue;
     if (token.kind == Token::Kind::kOther)
-      out += token.text.substr(0, kOutlineMax - out.size());
+      out += token.text.substr(0, size_max - out.size());
     else if (token.kind != before)
       out += token.kind == Token::Kind::kValue ? '?' : ' ';
     before = token.kind;

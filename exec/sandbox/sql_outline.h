@@ -12,7 +12,8 @@
 namespace exec {
 
 // Its beginning as others may see it, in a status or a log: one short line, without comments, and with "?" for each text and number.
-std::string outline_of(std::string_view sql);
+// SQLite also takes "text" in double quotes as a value. So such a name becomes "?" too where a value may stand.
+std::string outline_of(std::string_view sql, std::size_t size_max = 100);
 // How many statements it has, at least 1. Those in the body of a trigger count too.
 std::size_t count_statements(std::string_view sql);
 // Whether it has only white space, comments and semicolons.

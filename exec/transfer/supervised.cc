@@ -18,8 +18,9 @@ base::Error explained(const base::Error& error, const Supervisor& supervisor) {
   base::Error known = supervisor.explain ? supervisor.explain(error) : error;
   const int code = known.code == base::Code::kSql ? known.sqlite_code & 0xff : SQLITE_ERROR;
   if (code == SQLITE_BUSY)
-    return base::make_error(base::Code::kBusy,
-                            "another transaction has kept the write lock for longer than commit_timeout_ms");
+    return base::make_error(
+        base::Code::kBusy,
+        "another transaction has kept the write lock for longer than commit_timeout_ms" + vfs::last_lock_holder());
   if (code == SQLITE_FULL) return base::make_error(base::Code::kFull, "the disk of this node is full; make room");
   return known;
 }

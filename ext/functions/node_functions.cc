@@ -148,8 +148,24 @@ void fn_debug(sqlite3_context* context, int, sqlite3_value**) noexcept {
 void fn_last_error(sqlite3_context* context, int, sqlite3_value**) noexcept {
   guarded(context, [&]() -> Status {
     look_for_failed_commands(sqlite3_context_db_handle(context));
-    const base::Error error = vfs::last_error();
+    const std::string& busy = vfs::last_busy_reason();
+    const base::Error error = busy.empty() ? vfs::last_error() : base::make_error(base::Code::kBusy, busy);
     if (!error.message.empty()) give_text(context, base::to_string(error));
+    return {};
+  });
+}
+
+// hql_cancel(id) -> 1; 0: it has ended, or its commit has begun; NULL for NULL
+void fn_cancel(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
+  guarded(context, [&]() -> Status {
+    constexpr std::uint32_t kAnswerMs = 5000;
+    const Arguments arguments("hql_cancel", count, values);
+    HQL_TRY(arguments.expect(1, 1, "hql_cancel(id)"));
+    if (sqlite3_value_type(values[0]) == SQLITE_NULL) return {};  // the row of an unreachable node
+    HQL_ASSIGN(id, arguments.text(0, "id"));
+    HQL_ASSIGN(reply, call(sqlite3_context_db_handle(context), {.op = rpc::Op::kCancel, .text = id}, kAnswerMs));
+    HQL_ASSIGN(cancelled, rpc::decode_number(reply));
+    sqlite3_result_int(context, cancelled != 0 ? 1 : 0);
     return {};
   });
 }
@@ -362,6 +378,7 @@ constexpr SqlFunction kFunctions[] = {
     {"hql_leader", 0, kReads, fn_leader},
     {"hql_last_error", 0, kReads, fn_last_error},
     {"hql_default_vfs", -1, kActs, fn_default_vfs},
+    {"hql_cancel", -1, kActs, fn_cancel},
     {"hql_transfer_leader", -1, kActs, fn_transfer_leader},
     {"hql_last_index", 0, kReads, fn_last_index},
     {"hql_wait_index", -1, kActs, fn_wait_index},

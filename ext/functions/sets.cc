@@ -77,6 +77,18 @@ const std::vector<Set>& all_sets() {
        rpc::Op::kEvents,
        nullptr,
        1},
+      {"hql_activity",
+       "CREATE TABLE x(id TEXT, node INTEGER, database TEXT, state TEXT, pid INTEGER, program TEXT, user TEXT, "
+       "age_ms INTEGER, sql TEXT, blocked_by TEXT)",
+       {"id", "node", "database", "state", "pid", "program", "user", "age_ms", "sql", "blocked_by"},
+       rpc::Op::kActivity,
+       "activity"},
+      {"hql_slow_log",
+       "CREATE TABLE x(time TEXT, node INTEGER, database TEXT, pid INTEGER, program TEXT, user TEXT, total_ms INTEGER, "
+       "lock_ms INTEGER, run_ms INTEGER, replication_ms INTEGER, sql TEXT)",
+       {"time", "node", "database", "pid", "program", "user", "total_ms", "lock_ms", "run_ms", "replication_ms", "sql"},
+       rpc::Op::kSlowLog,
+       "slow_log"},
       {"hql_caches",
        "CREATE TABLE x(name TEXT, entries INTEGER, bytes INTEGER, hits INTEGER, misses INTEGER)",
        {"name", "entries", "bytes", "hits", "misses"},
@@ -185,6 +197,9 @@ class SetRows final : public TableRows {
       return fetch();
     }
     next_ = json.is_object() ? json.value("next", std::uint64_t{0}) : 0;
+    if (set_.op == rpc::Op::kActivity && json.is_object())
+      for (const Json& node : json.value("missing", Json::array()))
+        json[set_.array].push_back({{"node", node}, {"state", "unreachable"}});
     if (set_.array != nullptr && json.is_object()) json = std::move(json[set_.array]);
     rows_ = json.is_array() ? std::move(json) : Json::array({json});
     if (has_glob)

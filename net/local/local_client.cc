@@ -31,6 +31,13 @@ base::Result<base::Bytes> result_of(const LocalHeader& header, base::Bytes paylo
   return payload;
 }
 
+base::Bytes request_frame(std::uint64_t id, base::ByteView request) {
+  base::Writer out;
+  out.raw(encode_header(LocalHeader{static_cast<std::uint32_t>(request.size()), LocalKind::kRequest, id}));
+  out.raw(request);
+  return out.take();
+}
+
 }  // namespace
 
 LocalClient::LocalClient(std::string name, std::unique_ptr<ClientSocket> socket)
@@ -72,10 +79,7 @@ base::Status LocalClient::read_all(base::MutableByteView out, base::Micros deadl
 }
 
 base::Status LocalClient::send_request(std::uint64_t id, base::ByteView request, base::Micros deadline) {
-  base::Writer out;
-  out.raw(encode_header(LocalHeader{static_cast<std::uint32_t>(request.size()), LocalKind::kRequest, id}));
-  out.raw(request);
-  const base::Status sent = write_all(out.view(), deadline);
+  const base::Status sent = write_all(request_frame(id, request), deadline);
   return sent ? sent : refusal_or(id, sent.error());
 }
 
@@ -132,6 +136,19 @@ base::Status LocalClient::tell(base::ByteView request, std::int64_t timeout_ms) 
   base::Status sent = send_request(next_id_++, request, deadline);
   if (!sent) close_socket();
   return sent;
+}
+
+base::Status LocalClient::tell_with(int fd, base::ByteView request, std::int64_t timeout_ms) {
+  const base::Micros deadline = now() + timeout_ms * base::kMillisecond;
+  HQL_TRY(open_socket(deadline));
+  if (socket_->write_with(fd, request_frame(next_id_++, request), deadline) == ClientSocket::Io::kDone) return {};
+  close_socket();
+  return closed_by_node(name_);
+}
+
+void LocalClient::discard_replies() {
+  for (base::Bytes payload; connected() && socket_->wait(0) != ClientSocket::Io::kLate;)
+    static_cast<void>(read_any(payload, now()));  // an error closes the connection
 }
 
 base::Result<std::uint64_t> LocalClient::send(base::ByteView request, std::int64_t timeout_ms) {

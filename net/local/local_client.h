@@ -46,6 +46,10 @@ class LocalClient {
                                         std::int64_t timeout_ms);
   // Sends a request whose reply nobody wants. Errors as for call(): then the server did not get it.
   base::Status tell(base::ByteView request, std::int64_t timeout_ms);
+  // The same on a new connection, with the descriptor `fd` (LocalServer::take_descriptor()).
+  base::Status tell_with(int fd, base::ByteView request, std::int64_t timeout_ms);
+  // For a client that only tells: drops the replies that have arrived. connected() then knows whether the server has closed.
+  void discard_replies();
   // Several requests at once. send() does not wait for the reply, but returns the number for take(). call() must not be used on this client.
   // Errors: as for call(), then the server did not get it. It does not connect again.
   base::Result<std::uint64_t> send(base::ByteView request, std::int64_t timeout_ms);

@@ -12,7 +12,7 @@
 #include <algorithm>
 #include <array>
 #include <future>
-#include <set>
+#include <map>
 #include <utility>
 
 #include "base/check.h"
@@ -46,6 +46,7 @@ class LocalServer::Impl : public std::enable_shared_from_this<LocalServer::Impl>
   void start(Handler handler, Ended ended);
   void stop();
   LoopLane& lane() { return lane_; }
+  Stream* stream_for(std::uint64_t client);  // null: it has gone
 
  private:
   class Client;
@@ -70,7 +71,7 @@ class LocalServer::Impl : public std::enable_shared_from_this<LocalServer::Impl>
   Listener* listener_ = nullptr;
   Handler handler_;
   Ended ended_;
-  std::set<std::shared_ptr<Client>> clients_;
+  std::map<std::uint64_t, std::shared_ptr<Client>> clients_;
   std::uint64_t last_client_ = 0;
   bool stopped_ = false;
 };
@@ -88,6 +89,8 @@ class LocalServer::Impl::Client final : public Stream::Owner,
     return true;
   }
 
+  Stream& stream() { return stream_; }
+
   void close() {
     server_ = nullptr;
     stream_.close();
@@ -99,7 +102,7 @@ class LocalServer::Impl::Client final : public Stream::Owner,
     const auto keep = shared_from_this();
     Impl* const server = server_;
     close();
-    if (server == nullptr || server->clients_.erase(keep) == 0) return;
+    if (server == nullptr || server->clients_.erase(number_) == 0) return;
     if (server->ended_) server->ended_(number_);
   }
 
@@ -201,12 +204,12 @@ void LocalServer::Impl::on_incoming(int status) {
   const auto client = std::make_shared<Client>(*this, lane_, ++last_client_);
   if (!client->accept(reinterpret_cast<uv_stream_t*>(&listener_->pipe)) || clients_.size() >= kClientsMax)
     return client->close();
-  clients_.insert(client);
+  clients_[last_client_] = client;
 }
 
 void LocalServer::Impl::stop() {
   if (std::exchange(stopped_, true)) return;
-  for (const auto& client : std::exchange(clients_, {})) client->close();
+  for (const auto& [number, client] : std::exchange(clients_, {})) client->close();
   if (listener_ == nullptr) return;
   remove_file();
   const base::ClosingDescriptor closing(std::exchange(fd_, -1));  // uv_close closes it
@@ -276,6 +279,24 @@ base::Result<std::unique_ptr<LocalServer>> LocalServer::listen(LoopLane& lane, c
 LocalServer::LocalServer(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
 LocalServer::~LocalServer() { stop(); }
 void LocalServer::start(Handler handler, Ended ended) { impl_->start(std::move(handler), std::move(ended)); }
+
+Stream* LocalServer::Impl::stream_for(std::uint64_t client) {
+  const auto found = clients_.find(client);
+  return found != clients_.end() ? &found->second->stream() : nullptr;
+}
+
+std::uint32_t LocalServer::pid_of(std::uint64_t client) const {
+  const Stream* const stream = impl_->stream_for(client);
+  ucred peer{};
+  socklen_t size = sizeof peer;
+  if (stream == nullptr || ::getsockopt(stream->fd(), SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0) return 0;
+  return static_cast<std::uint32_t>(peer.pid);
+}
+
+int LocalServer::take_descriptor(std::uint64_t client) {
+  Stream* const stream = impl_->stream_for(client);
+  return stream != nullptr ? stream->take_descriptor() : -1;
+}
 
 void LocalServer::stop() {
   if (impl_->lane().is_current()) return impl_->stop();

@@ -42,6 +42,10 @@ class LocalServer {
 
   // Accepts connections from now on.
   void start(Handler handler, Ended ended = {});
+  // The process of a client. 0: it has gone, or has no id in this PID namespace.
+  [[nodiscard]] std::uint32_t pid_of(std::uint64_t client) const;
+  // A descriptor that the client has sent, which the caller then closes. -1: there is none.
+  int take_descriptor(std::uint64_t client);
   // Closes everything and removes the file. On the lane it does so at once;
   // another thread waits for the lane. Call it before the lane's own stop().
   // Idempotent.

@@ -127,7 +127,7 @@ Result<Frame> parse_frame(base::ByteView bytes) {
   Frame frame;
   frame.cluster = in.u64();
   if (!in.ok()) return malformed("node");
-  if (version != kWireVersion || kind < 1 || kind > static_cast<std::uint8_t>(FrameKind::kReadLease))
+  if (version != kWireVersion || kind < 1 || kind > static_cast<std::uint8_t>(FrameKind::kActivity))
     return base::make_error(
         Code::kProtocol, "unknown frame of version " + std::to_string(version) + " and kind " + std::to_string(kind));
   frame.kind = static_cast<FrameKind>(kind);
@@ -166,7 +166,7 @@ Result<base::Format> decode_announcement(const Frame& frame) {
 }
 
 Level announced_level(const Frame& frame) {
-  return frame.body.size() > 1 ? std::min(static_cast<Level>(frame.body[1]), Level::kClaims) : Level::kBase;
+  return frame.body.size() > 1 ? std::min(static_cast<Level>(frame.body[1]), Level::kActivity) : Level::kBase;
 }
 
 base::Bytes encode(const Forward& forward) {
@@ -179,6 +179,11 @@ base::Bytes encode(const Forward& forward) {
   out.text(forward.database);
   out.blob(forward.body);
   out.u8(forward.deaths);
+  if (forward.client.pid != 0) {
+    out.u32(forward.client.pid);
+    out.text(forward.client.program);
+    out.text(forward.client.user);
+  }
   return out.take();
 }
 
@@ -192,6 +197,10 @@ Result<Forward> decode_forward(base::ByteView body) {
   forward.database = in.text();
   forward.body = base::copy_of(in.blob());
   forward.deaths = in.u8();
+  if (in.ok() && !in.at_end()) {
+    forward.client = {.pid = in.u32(), .program = in.text(), .user = in.text()};
+    if (forward.client.pid == 0) return malformed("forward");
+  }
   if (!in.at_end()) return malformed("forward");
   if (!forward.database.empty()) HQL_TRY(pages::valid_database_name(forward.database));
   return forward;

@@ -14,6 +14,7 @@
 #include "node/config/config.h"
 #include "node/storage/meta.h"
 #include "raft/config.h"
+#include "vfs/activity/client.h"
 
 namespace node {
 
@@ -66,6 +67,7 @@ enum class FrameKind : std::uint8_t {
   kKeyValues = 14,     // kv/message.h
   kAnnouncement = 15,  // of no cluster; with JSON in place of the cluster id it has vitals
   kReadLease = 16,     // node/read/lease_message.h; from format 3 on
+  kActivity = 17,      // server/activity/cluster_activity.h; to a node of Level::kActivity
 };
 
 struct Frame {
@@ -87,6 +89,7 @@ enum class Level : std::uint8_t {
   kBase = 0,
   kOneRoundTrip = 1,  // raft::ConditionalCommit, LeaseWord::Kind::kEarlyGrant
   kClaims = 2,        // LeaseWord::Kind::kClaim and kClaimsSent
+  kActivity = 3,      // FrameKind::kActivity, Forward::client
 };
 // The newest format that the sender understands, and its level. A node that has never heard of announcements ignores this frame.
 base::SharedBytes make_announcement(base::Format known, Level level = Level::kBase);
@@ -104,6 +107,7 @@ struct Forward {
   std::string database;  // empty: the body is a command of the shared state (cache/command.h)
   base::Bytes body;
   std::uint8_t deaths = 0;  // leaders that ended without a word while they had it: perhaps of it (ARCHITECTURE 5.4)
+  vfs::Client client = {};  // its node is not sent; without a pid nothing is
 };
 base::Bytes encode(const Forward& forward);
 base::Result<Forward> decode_forward(base::ByteView body);

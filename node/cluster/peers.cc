@@ -120,7 +120,7 @@ void Peers::announce() {
   for (auto& [id, peer] : peers_) {
     if (peer.told) continue;
     const base::Format format = std::max(format_of(site_.self), peer.hello.format);
-    peer.told = transport_->send(id, base::Channel::kControl, make_announcement(format, Level::kClaims));
+    peer.told = transport_->send(id, base::Channel::kControl, make_announcement(format, Level::kActivity));
   }
 }
 
@@ -175,6 +175,11 @@ void Peers::leave() {
 bool Peers::send(NodeId to, base::Channel channel, FrameKind kind, base::ByteView body) {
   if (transport_ == nullptr || !connected(to)) return false;
   return transport_->send(to, channel, make_frame(kind, cluster(), body));
+}
+
+bool Peers::takes(NodeId id, Level level) const {
+  const auto found = peers_.find(id);
+  return found != peers_.end() && found->second.level >= level;
 }
 
 void Peers::send(const raft::Message& message) {

@@ -67,6 +67,8 @@ class Peers {
   // False: it surely did not leave.
   bool send(base::NodeId to, base::Channel channel, FrameKind kind, base::ByteView body);
   void send(const raft::Message& message);
+  // Whether that node is connected, and takes the messages of this level.
+  [[nodiscard]] bool takes(base::NodeId id, Level level) const;
   void send_to_all(const base::SharedBytes& frame) {
     for (const auto& [id, peer] : peers_) transport_->send(id, base::Channel::kControl, frame);
   }

@@ -106,6 +106,8 @@ struct Config {
   std::string webhook_db;                   // empty: filename_db
   std::vector<std::string> webhook_tables;  // empty: all
   std::string webhook_secret;
+  int slow_log_ms = 1000;  // 0: no slow log
+  bool log_statements = false;
   std::string log_level = "warn";    // error | warn | info | debug
   std::string log_format = "text";   // text | json
   std::string source;                // file name for messages, or "(defaults)"

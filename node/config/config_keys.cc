@@ -453,6 +453,13 @@ const ConfigKey kKeys[] = {
     {"webhook_secret", "secret", "Key of the HMAC-SHA256 signature of each post.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.webhook_secret); },
      [](const Config& c) { return hidden(c.webhook_secret); }},
+    {"slow_log_ms", "integer",
+     "A transaction or statement that takes this long goes into hql_slow_log, 1..3600000. If the key is set, it also "
+     "goes to standard error. 0: no slow log.",
+     [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 0, 3600000, c.slow_log_ms); },
+     [](const Config& c) { return std::to_string(c.slow_log_ms); }},
+    {"log_statements", "boolean", "Write statements to standard error of the process that runs them, without values.",
+     set_flag<&Config::log_statements>, flag_of<&Config::log_statements>},
     {"log_level", "string", "\"error\", \"warn\", \"info\" or \"debug\". Messages go to standard error.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(value, one_of(at, raw, {"error", "warn", "info", "debug"}));

@@ -12,7 +12,6 @@ struct Unused {
 constexpr Unused kUnused[] = {
     {"cache_storage_disk", "caches are always stored on disk"},
     {"insecure_cookie", "the dashboard's cookie is Secure exactly over HTTPS"},
-    {"log_statements", "statements are not logged; log_level sets what is"},
     {"logs_until_snapshot", "log_keep limits the Raft log, in bytes"},
     {"password_dashboard", "the dashboard asks for secret_api, or for a user of api_users_file"},
     {"prepared_statement_cache_capacity", "each connection caches its own statements"},

@@ -45,10 +45,6 @@ bool passing(const Error& error) {
   }
 }
 
-Error not_run_in_time() {
-  return base::make_error(Code::kTimeout, "the deadline passed before the statement was run; not applied");
-}
-
 Error blocked_by(const Execution::Blocked& blocked) {
   return base::make_error(Code::kTimeout, "database " + blocked.database +
                                               " is blocked by a statement that cannot be interrupted (\"blocked\" in "
@@ -82,9 +78,9 @@ void Execution::give_back(const std::vector<Origin>& commands) {
     if (line.running_term != term_) continue;  // this term may have run a request of that batch again
     for (std::size_t place = 0; place < line.batch.size(); ++place) {
       if (line.last->withdraw(place)) {
-        not_begun.insert(line.batch[place]);
+        not_begun.insert(line.batch[place].request.origin);
       } else if (hooks_.now() - line.since > kSuspectAfter) {
-        suspects.insert(line.batch[place]);
+        suspects.insert(line.batch[place].request.origin);
       }
     }
   }
@@ -221,8 +217,10 @@ void Execution::take(Forward request, Reply reply) {
   }
   Queued queued;
   // A little earlier than its origin gives up, which then hears that it was not run.
-  queued.deadline = hooks_.now() + base::Micros{request.timeout_ms} * base::kMillisecond / 10 * 9;
-  queued.request = {request.origin, std::move(request.body), queued.deadline, request.deaths};
+  const base::Micros now = hooks_.now();
+  queued.deadline = now + base::Micros{request.timeout_ms} * base::kMillisecond / 10 * 9;
+  queued.request = {request.origin, std::move(request.body),   queued.deadline,
+                    request.deaths, std::move(request.client), now};
   enqueue(request.database, std::move(queued));
 }
 
@@ -321,15 +319,15 @@ void Execution::create_again() {
 }
 
 // Refuses what nobody waits for any more. The deadlines are in no order.
-bool Execution::expire(std::deque<Queued>& queue, const Error& why) {
+bool Execution::expire(std::deque<Queued>& queue, const std::function<Error(const Queued&)>& why) {
   const base::Micros now = hooks_.now();
   const auto waits = [now](const Queued& queued) { return queued.deadline > now; };
   if (std::all_of(queue.begin(), queue.end(), waits)) return false;
-  std::vector<Origin> late;
+  std::vector<std::pair<Origin, Error>> late;
   for (const Queued& queued : queue)
-    if (!waits(queued)) late.push_back(queued.request.origin);
+    if (!waits(queued)) late.emplace_back(queued.request.origin, why(queued));
   queue.erase(std::stable_partition(queue.begin(), queue.end(), waits), queue.end());
-  for (const Origin& origin : late) refuse(origin, why);
+  for (const auto& [origin, error] : late) refuse(origin, error);
   return true;
 }
 
@@ -374,7 +372,7 @@ void Execution::pump(DatabaseId db) {
     line.executor = factory_.make(database->name, db);
   }
   if (gathers(db, line)) return;
-  std::vector<Queued> batch = next_batch(line);
+  std::vector<Queued> batch = next_batch(db, line);
   if (!batch.empty()) run(*database, std::move(batch));
 }
 
@@ -400,7 +398,7 @@ bool Execution::gathers(DatabaseId db, Line& line) {
   return true;
 }
 
-std::vector<Execution::Queued> Execution::next_batch(Line& line) {
+std::vector<Execution::Queued> Execution::next_batch(DatabaseId db, Line& line) {
   const base::Micros now = hooks_.now();
   std::vector<Queued> batch;
   std::size_t bytes = 0;
@@ -414,7 +412,7 @@ std::vector<Execution::Queued> Execution::next_batch(Line& line) {
     if (!batch.empty() && (alone || elsewhere || bytes + size > kBatchBytesMax)) break;
     line.queued_bytes -= size;
     if (next.deadline <= now) {
-      refuse(next.request.origin, not_run_in_time());
+      refuse(next.request.origin, not_run_in_time(db, next));
     } else {
       bytes += size;
       complete = alone;
@@ -430,23 +428,19 @@ void Execution::run(const Ledger::Database& database, std::vector<Queued> batch)
   Line& line = lines_[database.id];
   std::vector<ExecuteRequest> requests;
   requests.reserve(batch.size());
-  line.batch.clear();
-  line.deadlines.clear();
-  for (const Queued& queued : batch) {
-    requests.push_back(queued.request);
-    line.batch.push_back(queued.request.origin);
-    line.deadlines.push_back(queued.deadline);
-  }
+  for (const Queued& queued : batch) requests.push_back(queued.request);
+  line.batch = std::move(batch);
+  line.proposed = false;
   const bool jailed = requests.front().deaths != 0;
   if (jailed && !line.jail) line.jail = factory_.make_jail(database.name, database.id);
   line.last = jailed && line.jail ? line.jail.get() : line.executor.get();
   line.running = true;
   line.running_term = term_;
   line.since = hooks_.now();
-  line.last->run(std::move(requests),
-                 [this, db = database.id, term = term_, batch = std::move(batch)](BatchResult result) mutable {
-                   finished(db, term, std::move(batch), std::move(result));
-                 });
+  line.last->run(std::move(requests), [this, db = database.id, term = term_](BatchResult result) {
+    settle(db, term, std::move(result));
+    check_idle();
+  });
 }
 
 // A request that does not end at its limit is answered, and its batch can commit no more: so the answer is true whenever the function returns.
@@ -457,7 +451,7 @@ void Execution::watch(DatabaseId db, Line& line) {
   if (!overdue || overdue->request >= line.batch.size()) return;
   if (!std::exchange(line.given_up, true)) {
     line.last->interrupt();
-    refuse(line.batch[overdue->request],
+    refuse(line.batch[overdue->request].request.origin,
            base::make_error(
                Code::kTimeout,
                "the statement ran longer than its limit (commit_timeout_ms, statement_timeout_ms, or the call's "
@@ -468,18 +462,18 @@ void Execution::watch(DatabaseId db, Line& line) {
   line.blocked = Blocked{database != nullptr ? database->name : std::string(), overdue->sql, overdue->since};
   hooks_.blocked(*line.blocked);
   if (hooks_.another_can_lead()) return;  // which runs the others of the batch
-  const std::vector<Origin> batch = line.batch;
-  for (const Origin& origin : batch) refuse(origin, blocked_by(*line.blocked));
+  for (const Queued& queued : line.batch) refuse(queued.request.origin, blocked_by(*line.blocked));
 }
 
 // A batch may wait for the write lock, or for one of its statements, for longer than the callers of its other requests do.
-void Execution::withdraw_late(Line& line) {
+void Execution::withdraw_late(DatabaseId db, Line& line) {
   if (line.running_term != term_) return;
   const base::Micros now = hooks_.now();
-  std::vector<Origin> late;
-  for (std::size_t place = 0; place < line.batch.size(); ++place)
-    if (line.deadlines[place] <= now && line.last->withdraw(place)) late.push_back(line.batch[place]);
-  for (const Origin& origin : late) refuse(origin, not_run_in_time());
+  for (std::size_t place = 0; place < line.batch.size(); ++place) {
+    const Queued& queued = line.batch[place];
+    if (queued.deadline <= now && !is_answered(queued) && line.last->withdraw(place))
+      refuse(queued.request.origin, not_run_in_time(db, queued));
+  }
 }
 
 std::optional<Execution::Blocked> Execution::blocked() const {
@@ -503,17 +497,12 @@ void Execution::check_idle() {
   if (idle_) std::exchange(idle_, nullptr)();
 }
 
-void Execution::finished(DatabaseId db, base::Term term, std::vector<Queued> batch, BatchResult result) {
-  settle(db, term, std::move(batch), std::move(result));
-  check_idle();
-}
-
-void Execution::settle(DatabaseId db, base::Term term, std::vector<Queued> batch, BatchResult result) {
+void Execution::settle(DatabaseId db, base::Term term, BatchResult result) {
   const auto it = lines_.find(db);
   CHECK(it != lines_.end());
   Line& line = it->second;
   line.running = false;
-  line.batch.clear();
+  std::vector<Queued> batch = std::exchange(line.batch, {});
   line.blocked.reset();
   line.gathering = {};
   line.unapplied = {};
@@ -536,10 +525,6 @@ void Execution::settle(DatabaseId db, base::Term term, std::vector<Queued> batch
     return;
   }
   if (given_up) {  // nothing of it was committed, and who did not end has its answer
-    std::erase_if(batch, [this](const Queued& queued) {
-      const auto taken = taken_.find(queued.request.origin);
-      return taken == taken_.end() || taken->second.answered;  // its origin may have forgotten it since
-    });
     run_again(db, std::move(batch), 0);
     return;
   }
@@ -581,6 +566,7 @@ void Execution::not_applied(DatabaseId db, std::vector<Queued> batch, const Batc
 void Execution::run_again(DatabaseId db, std::vector<Queued> batch, base::Micros delay) {
   Line& line = lines_[db];
   for (auto it = batch.rbegin(); it != batch.rend(); ++it) {
+    if (is_answered(*it)) continue;
     line.queued_bytes += it->request.body.size();
     line.queue.push_front(std::move(*it));
   }
@@ -645,21 +631,36 @@ bool Execution::may_propose(DatabaseId db) const {
   return term_ && it != lines_.end() && it->second.running && it->second.running_term == term_ && !it->second.given_up;
 }
 
+bool Execution::begin_proposal(DatabaseId db) {
+  if (!may_propose(db)) return false;
+  lines_.at(db).proposed = true;
+  return true;
+}
+
+// Its origin may have forgotten it since.
+bool Execution::is_answered(const Queued& queued) const {
+  const auto taken = taken_.find(queued.request.origin);
+  return taken == taken_.end() || taken->second.answered;
+}
+
 void Execution::tick() {
   for (auto& [db, line] : lines_) watch(db, line);
   if (!term_) return;
   for (auto it = creating_.begin(); it != creating_.end();) {
     const std::string why = it->second.refusal ? " (" + it->second.refusal->message + ")" : "";
-    expire(it->second.waiting, base::make_error(Code::kTimeout, "the database could not be created in time" + why +
-                                                                    "; the statement was not applied"));
+    expire(it->second.waiting, [&why](const Queued&) {
+      return base::make_error(Code::kTimeout,
+                              "the database could not be created in time" + why + "; the statement was not applied");
+    });
     it = it->second.waiting.empty() ? creating_.erase(it) : std::next(it);
   }
   create_again();
   retire_idle(kExecutorIdle, lines_.size());
   for (auto& [db, line] : lines_) {
-    withdraw_late(line);
+    withdraw_late(db, line);
     const std::optional<Error> stopped = line.blocked ? blocked_by(*line.blocked) : hooks_.stopped(db);
-    if (!expire(line.queue, stopped ? *stopped : not_run_in_time())) continue;
+    const auto why = [&, id = db](const Queued& queued) { return stopped ? *stopped : not_run_in_time(id, queued); };
+    if (!expire(line.queue, why)) continue;
     line.queued_bytes = 0;
     for (const Queued& queued : line.queue) line.queued_bytes += queued.request.body.size();
   }

@@ -76,6 +76,11 @@ class Execution {
   // Whether the batch that runs on `db` was taken in the current term. One of an earlier term must propose nothing: its origins learn
   // that it is absent and send it again (R7).
   [[nodiscard]] bool may_propose(base::DatabaseId db) const;
+  // The same, for the proposal itself. From then on only the log decides about the requests of the batch.
+  [[nodiscard]] bool begin_proposal(base::DatabaseId db);
+  // As Node::visit_requests() and cancel_request(); in execution_activity.cc.
+  void visit_requests(const RequestVisitor& visit) const;
+  bool cancel(const base::Origin& request, const base::Error& why);
   [[nodiscard]] std::optional<Blocked> blocked() const;
 
  private:
@@ -96,12 +101,12 @@ class Execution {
   };
   struct Line {
     std::unique_ptr<Executor> executor;
-    std::unique_ptr<Executor> jail;       // for what a leader may have died of (ARCHITECTURE 5.4)
-    Executor* last = nullptr;             // the one of them that runs, or ran last
-    std::vector<base::Origin> batch;      // what runs
-    std::vector<base::Micros> deadlines;  // of `batch`
+    std::unique_ptr<Executor> jail;  // for what a leader may have died of (ARCHITECTURE 5.4)
+    Executor* last = nullptr;        // the one of them that runs, or ran last
+    std::vector<Queued> batch;       // what runs
+    bool proposed = false;
     base::Micros since = 0;
-    bool given_up = false;           // a request of it does not end: the batch must not commit any more
+    bool given_up = false;  // a request of it does not end, or was cancelled: the batch must not commit any more
     std::optional<Blocked> blocked;  // for so long that it may never end
     std::deque<Queued> queue;
     std::size_t queued_bytes = 0;
@@ -127,20 +132,22 @@ class Execution {
   void expect_callers(base::DatabaseId db, Line& line, const std::vector<Queued>& batch, base::Index committed);
   // Whether the next batch waits for the callers of the last one. Then a timer calls pump().
   bool gathers(base::DatabaseId db, Line& line);
-  std::vector<Queued> next_batch(Line& line);
+  std::vector<Queued> next_batch(base::DatabaseId db, Line& line);
   void run(const Ledger::Database& database, std::vector<Queued> batch);
   void watch(base::DatabaseId db, Line& line);
-  void withdraw_late(Line& line);
+  void withdraw_late(base::DatabaseId db, Line& line);
+  base::Error not_run_in_time(base::DatabaseId db, const Queued& queued);
+  [[nodiscard]] bool is_answered(const Queued& queued) const;
   void ask_create(const std::string& name);
   void create_again();
-  bool expire(std::deque<Queued>& queue, const base::Error& why);  // whether there was any
+  bool expire(std::deque<Queued>& queue,
+              const std::function<base::Error(const Queued&)>& why);  // whether there was any
   void refuse_queue(Line& line, const base::Error& why);
   void erase(std::map<base::DatabaseId, Line>::iterator line);
   // Ends the executors that had nothing to do for `idle`, and the one that had nothing for the longest time when there are `count_max`.
   void retire_idle(base::Micros idle, std::size_t count_max);
   void check_idle();
-  void settle(base::DatabaseId db, base::Term term, std::vector<Queued> batch, BatchResult result);
-  void finished(base::DatabaseId db, base::Term term, std::vector<Queued> batch, BatchResult result);
+  void settle(base::DatabaseId db, base::Term term, BatchResult result);
   void not_applied(base::DatabaseId db, std::vector<Queued> batch, const BatchResult& result);
   void unchanged(base::DatabaseId db, std::vector<Queued> batch, BatchResult result);
   void settle_unchanged();

@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/result.h"
+#include "vfs/activity/client.h"
 #include "vfs/gate.h"
 
 namespace node {
@@ -22,7 +23,13 @@ struct ExecuteRequest {
   base::Bytes body;           // exec/request.h
   base::Micros deadline = 0;  // nobody waits for its end after that; 0: there is none
   std::uint8_t deaths = 0;    // Forward::deaths
+  vfs::Client client = {};
+  base::Micros taken_at = 0;  // by the leader
 };
+
+// Is shown a request that the leader has not answered yet.
+enum class RequestStage : std::uint8_t { kQueued, kInBatch, kProposed };
+using RequestVisitor = std::function<void(const std::string& database, const ExecuteRequest&, RequestStage)>;
 
 struct ExecuteResult {
   base::Origin origin;
@@ -76,6 +83,8 @@ class ExecutorFactory {
   virtual ~ExecutorFactory() = default;
   // Called once per database on the loop lane; must not block (opening happens with the first batch).
   virtual std::unique_ptr<Executor> make(const std::string& database, base::DatabaseId id) = 0;
+  // The request has not begun by its deadline. Returns what to add to its error: who was in its way. Loop lane.
+  virtual std::string note_timeout(const std::string& /*database*/, const ExecuteRequest& /*request*/) { return ""; }
   // So many may exist before the idle ones are ended.
   [[nodiscard]] virtual std::size_t keep_max() const { return 64; }
   // For requests that a leader may have died of: whatever they do, this node does not. Null: there is no such place.

@@ -56,8 +56,10 @@ std::set<base::Incarnation> requesters_of(const base::Entry& entry) {
   return requesters;
 }
 
-void Forwards::begin(std::uint64_t sequence, std::string database, base::Bytes body, base::Micros deadline, Done done) {
+void Forwards::begin(std::uint64_t sequence, std::string database, base::Bytes body, base::Micros deadline, Done done,
+                     vfs::Client client) {
   Pending pending;
+  pending.client = std::move(client);
   pending.database = std::move(database);
   pending.body = std::move(body);
   pending.deadline = deadline;
@@ -114,6 +116,7 @@ void Forwards::try_send(Iterator it) {
   forward.database = pending.database;
   forward.body = pending.body;
   forward.deaths = pending.deaths;
+  forward.client = pending.client;
   const bool was_sent = pending.sent;
   pending.sent = true;
   pending.given_back = false;

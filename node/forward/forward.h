@@ -38,7 +38,8 @@ class Forwards {
   Forwards(base::Incarnation incarnation, std::uint64_t boot, Hooks hooks)
       : incarnation_(incarnation), boot_(boot), hooks_(std::move(hooks)) {}
 
-  void begin(std::uint64_t sequence, std::string database, base::Bytes body, base::Micros deadline, Done done);
+  void begin(std::uint64_t sequence, std::string database, base::Bytes body, base::Micros deadline, Done done,
+             vfs::Client client = {});
   // A leader ignores the sequences below the lowest one that is pending. This keeps `sequence` usable until `deadline`.
   void reserve(std::uint64_t sequence, base::Micros deadline) { reserved_[sequence] = deadline; }
   // Ends the reservation; call begin() next. False: there was none.
@@ -63,6 +64,7 @@ class Forwards {
     base::Bytes body;
     base::Micros deadline = 0;
     Done done;
+    vfs::Client client;
     bool sent = false;  // in `term`, outcome open
     base::Term term;
     base::Term declined_in;  // its leader will not run it, so it waits for the next one

@@ -79,9 +79,11 @@ Execution::Hooks Statements::execution_hooks() {
   return hooks;
 }
 
-void Statements::begin(const std::string& database, base::Bytes body, Micros deadline, Forwards::Done done) {
+void Statements::begin(const std::string& database, base::Bytes body, Micros deadline, Forwards::Done done,
+                       vfs::Client client) {
   if (site_.life.end() || site_.life.stopping()) return done(hub_.unavailable());
-  forwards_.begin(site_.next_origin().sequence, database, std::move(body), deadline, std::move(done));
+  forwards_.begin(site_.next_origin().sequence, database, std::move(body), deadline, std::move(done),
+                  std::move(client));
 }
 
 // A request without a database.
@@ -133,7 +135,11 @@ std::optional<Forwards::Target> Statements::target() const {
 }
 
 bool Statements::send(NodeId leader, Forward forward) {
-  if (leader != site_.self.id) return peers_.send(leader, base::Channel::kData, FrameKind::kForward, encode(forward));
+  if (leader != site_.self.id) {
+    if (!peers_.takes(leader, Level::kActivity)) forward.client = {};
+    return peers_.send(leader, base::Channel::kData, FrameKind::kForward, encode(forward));
+  }
+  forward.client.node = leader;
   // Not inside the call: the answer must not come before the caller has noted that it was sent.
   site_.post([this, forward = std::move(forward)]() mutable {
     if (!site_.life.over()) take(std::move(forward), [this](const ForwardReply& reply) { forwards_.on_reply(reply); });
@@ -145,6 +151,7 @@ void Statements::on_forward(const Peer& from, const Frame& frame) {
   const Member to = from.member;
   auto forward = decode_forward(frame.body);
   if (!forward || forward->origin.incarnation != to.incarnation) return peers_.reject(to.id, frame);
+  forward->client.node = to.id;
   take(std::move(*forward), [this, to](const ForwardReply& reply) {
     if (site_.life.over() || !peers_.reachable(to)) return;  // it asks again when it is back
     peers_.send(to.id, base::Channel::kData, FrameKind::kForwardReply, encode(reply));

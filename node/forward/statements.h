@@ -26,7 +26,8 @@ class Statements {
              ExecutorFactory& executors);
 
   // As Node::execute().
-  void begin(const std::string& database, base::Bytes body, base::Micros deadline, Forwards::Done done);
+  void begin(const std::string& database, base::Bytes body, base::Micros deadline, Forwards::Done done,
+             vfs::Client client = {});
   // Runs at its place in the log, exactly once; the answer is ExecuteReply::applied. Without an answer by `deadline`: kUnknownOutcome.
   void begin(const cache::Command& command, base::Micros deadline, Forwards::Done done);
   // As the calls of Node for commands with a ticket.
@@ -36,7 +37,9 @@ class Statements {
   // Start-up: what recovery has decided.
   void restore(EarlierCommands commands) { earlier_ = std::move(commands); }
   // Whether the batch that runs on `db` may still propose (R7).
-  [[nodiscard]] bool may_propose(base::DatabaseId db) const { return execution_.may_propose(db); }
+  [[nodiscard]] bool begin_proposal(base::DatabaseId db) { return execution_.begin_proposal(db); }
+  void visit_requests(const RequestVisitor& visit) const { execution_.visit_requests(visit); }
+  bool cancel(const base::Origin& request, const base::Error& why) { return execution_.cancel(request, why); }
 
   // A statement that only the end of this process will end.
   [[nodiscard]] std::optional<Execution::Blocked> blocked() const { return execution_.blocked(); }

@@ -74,6 +74,11 @@ constexpr unsigned kArguments[] = {
     kText | kNumber | kTimeout,                     // kWaitReadable
     kText,                                          // kTruncateWal
     kText | kTimeout | kRequest | kKey,             // kFreshen
+    0,                                              // kActivity
+    0,                                              // kSlowLog
+    kText,                                          // kCancel
+    kText,                                          // kShareActivity
+    kText,                                          // kNoteSlow
 };
 static_assert(std::size(kArguments) == static_cast<std::size_t>(kLastOp));
 
@@ -108,6 +113,7 @@ bool may_repeat(const Call& call) {
     case Op::kBackup:
     case Op::kRestore:
     case Op::kDeleteBackup:
+    case Op::kCancel:
     case Op::kKvPut:  // it would win over what somebody else has put meanwhile
       return false;
     default:

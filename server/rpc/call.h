@@ -92,8 +92,14 @@ enum class Op : std::uint8_t {
   kTruncateWal = 62,   // for attached processes. text: database -> (nothing); kBusy: a transaction needs the -wal
   // Waits as vfs::Gate::freshen(). A request is a read of caches or counters, which the same node then answers.
   kFreshen = 63,  // text: database or kNoDatabase, key: read level, timeout, request -> its reply; without one: Fresh
+  // server/activity/
+  kActivity = 64,       // -> JSON: activity, missing
+  kSlowLog = 65,        // -> JSON: slow_log, missing
+  kCancel = 66,         // text: id -> number: 1 when it is cancelled
+  kShareActivity = 67,  // for attached processes. text: JSON; with the descriptor of a table -> (nothing)
+  kNoteSlow = 68,       // for attached processes. text: a row of the slow log -> (nothing)
 };
-inline constexpr Op kLastOp = Op::kFreshen;
+inline constexpr Op kLastOp = Op::kNoteSlow;
 // No database has this name, so a wait for it concerns only the log.
 inline constexpr char kNoDatabase[] = "/";
 

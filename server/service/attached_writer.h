@@ -9,6 +9,7 @@
 
 #include "base/mutex.h"
 #include "server/service/attached_writers.h"
+#include "vfs/activity/client.h"
 
 namespace server {
 
@@ -49,6 +50,7 @@ class AttachedWriters::Writer final : public vfs::Connection {
   bool is_executor() const override { return false; }
   bool is_committing() const override { return committing.load(); }
   const char* kind() const override { return "attached process"; }
+  vfs::HolderName holder_name() const override { return {vfs::activity_id(ticket), line}; }
   std::optional<base::Error> doomed() {
     const base::MutexLock lock(mutex_);
     return doomed_;

@@ -9,6 +9,7 @@
 #include "server/rpc/attached_call.h"
 #include "server/service/attached_writer.h"
 #include "server/service/find_commit.h"
+#include "vfs/activity/board.h"
 
 namespace server {
 namespace {
@@ -155,8 +156,10 @@ void AttachedWriters::ask_lock(std::uint64_t line, const rpc::Call& call, vfs::L
     if (stopped_ || writer->gone) return;
     if (!tip) {
       if (!request.reserves) waits_since_[writer->line] = request.since;
+      base::Error why = tip.error();
+      if (why.code == Code::kBusy) why.message += board_.holder_of(writer->database.params().name);
       end(writer->line);
-      return refused(tip.error());
+      return refused(why);
     }
     writer->state = request.reserves ? Writer::State::kReserved : Writer::State::kLocked;
     granted(writer, std::move(*tip));

@@ -22,8 +22,9 @@ vfs::Database* find_usable(node::Node& node, vfs::Images& images, const std::str
 
 class AttachedWriters {
  public:
-  AttachedWriters(node::Node& node, vfs::Images& images, base::Lane& loop, base::Lane& apply, base::Lane& maintenance)
-      : node_(node), images_(images), loop_(loop), apply_(apply), maintenance_(maintenance) {}
+  AttachedWriters(node::Node& node, vfs::Images& images, base::Lane& loop, base::Lane& apply, base::Lane& maintenance,
+                  vfs::ActivityBoard& board)
+      : node_(node), images_(images), loop_(loop), apply_(apply), maintenance_(maintenance), board_(board) {}
 
   // Before the node starts, on the starting thread. Takes WRITER of each database whose writer waits for the outcome of a commit that it sent to the
   // former owner (R16). Its frames stay in the -wal until it sends kResumeCommit, gives up or ends. kOwned: a database cannot be held.
@@ -79,6 +80,7 @@ class AttachedWriters {
   base::Lane& loop_;
   base::Lane& apply_;
   base::Lane& maintenance_;
+  vfs::ActivityBoard& board_;
   std::map<std::uint64_t, WriterPtr> writers_;
   std::map<std::string, WriterPtr> held_;        // by database: for a commit in doubt, until its process has a line
   std::map<std::uint64_t, Micros> waits_since_;  // of lines whose last request was refused (vfs::LockRequest::since)

@@ -74,6 +74,10 @@ std::string needs_files(rpc::Op op) {
       return "join group";
     case rpc::Op::kFindCommit:
       return "find commit";
+    case rpc::Op::kShareActivity:
+      return "share activity";
+    case rpc::Op::kNoteSlow:
+      return "note slow";
     default:
       return "";
   }
@@ -133,6 +137,7 @@ class RemoteCaller final : public http::Upgraded, public std::enable_shared_from
       : service_(service), readers_(readers), user_(std::move(user)), answer_(std::move(answer)) {
     static std::atomic<std::uint64_t> last{0};
     asker_ = kOfAnotherHost | ++last;
+    service_.client = [name = user_] { return vfs::this_process(name); };
   }
   ~RemoteCaller() override {
     if (keeps_) service_.node.connection_closed(asker_);
@@ -153,7 +158,7 @@ class RemoteCaller final : public http::Upgraded, public std::enable_shared_from
   void query(rpc::Call call, const Done& done);
   void send(std::uint64_t id, Result<Bytes> result);
 
-  const Service service_;
+  Service service_;
   http::SqlReaders& readers_;
   const std::string user_;
   const std::shared_ptr<http::Answer> answer_;  // shared with the server

@@ -12,6 +12,8 @@
 #include "exec/submit.h"
 #include "node/cluster/member_order.h"
 #include "node/key_values.h"
+#include "server/activity/cluster_activity.h"
+#include "server/activity/node_activity.h"
 #include "server/changes/feeds.h"
 #include "server/rpc/wait_readable.h"
 #include "server/service/attached_writers.h"
@@ -62,7 +64,8 @@ void execute(const Service& service, rpc::Call call, base::Micros deadline, Answ
     request->foreign_keys = 1;
     call.request = exec::encode(*request);
   }
-  exec::submit(service.node, service.scratch, std::move(call.text), std::move(call.request), deadline,
+  exec::submit(service.node, service.scratch, service.client ? service.client() : vfs::this_process(),
+               std::move(call.text), std::move(call.request), deadline,
                [done = std::move(done)](Result<node::ExecuteReply> reply) {
                  if (!reply) return done(reply.error());
                  done(rpc::encode(rpc::Executed{reply->committed.index, reply->rows_lost, std::move(reply->body)}));
@@ -161,6 +164,21 @@ void freshen(node::Node& node, std::uint64_t asker, const rpc::Call& call, base:
         if (read) return serve_shared(node, asker, *read, done);
         done(rpc::encode(rpc::Fresh{node.decided(), node.fresh_for(level)}));
       });
+}
+
+// The operations of attached processes come on the loop lane.
+void serve_activity(ClusterActivity& activity, std::uint64_t asker, const rpc::Call& call, const Answered& done) {
+  const auto listed = [done](const base::Json& all) { done(text_bytes(base::dump_json(all))); };
+  if (call.op == rpc::Op::kActivity) return activity.list_activity(listed);
+  if (call.op == rpc::Op::kSlowLog) return activity.list_slow(listed);
+  if (call.op == rpc::Op::kShareActivity) return plain(done)(activity.local().share(asker, call.text));
+  if (call.op == rpc::Op::kNoteSlow) {
+    activity.local().note_slow(call.text);
+    return done(Bytes());
+  }
+  activity.cancel(call.text, [done](const Result<bool>& cancelled) {
+    cancelled ? done(rpc::encode_number(*cancelled ? 1 : 0)) : done(cancelled.error());
+  });
 }
 
 node::Force force_of(std::uint64_t number) {
@@ -288,6 +306,12 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
     case rpc::Op::kJoinGroup:
     case rpc::Op::kFindCommit:
       return service.writers.serve(asker, std::move(*call), std::move(done));
+    case rpc::Op::kActivity:
+    case rpc::Op::kSlowLog:
+    case rpc::Op::kCancel:
+    case rpc::Op::kShareActivity:
+    case rpc::Op::kNoteSlow:
+      return serve_activity(service.activity, asker, *call, done);
     case rpc::Op::kQuery:
       return done(base::make_error(base::Code::kRefused, "a process of this host reads the files of the node itself"));
   }

@@ -28,6 +28,7 @@ namespace server {
 
 class AttachedWriters;
 class Backups;
+class ClusterActivity;
 
 // Where clients reach the node over HTTP (server/api_server.h).
 struct ApiAddress {
@@ -49,6 +50,8 @@ struct Service {
   const http::SqlWatch& watch;
   const changes::Feeds& feeds;
   const http::Warnings& warnings;
+  ClusterActivity& activity;
+  std::function<vfs::Client()> client = {};  // who asks; empty: this process
 };
 
 // Runs one request. `asker` is who asks: its locks and topics end with it (node::Node::connection_closed()).

@@ -18,9 +18,10 @@ OBEYED = {"node_id": 2, "nodes": ["2 localhost:8101 localhost:8201"], "data_dir"
           "log_sync": "immediate_async", "wal_size": 2097152, "tls_auto_certificates": True, "tls_raft_danger_tls_no_verify": True,
           "health_check_delay_secs": 7, "learner_only": True, "backup_cron": "0 0 4 * * Sunday *", "backup_keep_days": 9,
           "backup_keep_days_local": 8, "s3_url": "http://127.0.0.1:1", "s3_bucket": "b", "s3_region": "r", "s3_path_style": False, "s3_key": "k",
+          "log_statements": True,
           "enc_key_active": "k1", "rate_limit_cache_rps": 1, "rate_limit_cache_burst": 2, "rate_limit_db_rps": 3, "rate_limit_db_burst": 4}
 SECRETS = {"secret_raft": SECRET, "secret_api": SECRET, "s3_secret": SECRET, "enc_keys": ["k1/" + KEY_1]}
-UNUSED = {"log_statements": True, "prepared_statement_cache_capacity": 10, "read_pool_size": 2, "cache_storage_disk": False,
+UNUSED = {"prepared_statement_cache_capacity": 10, "read_pool_size": 2, "cache_storage_disk": False,
           "logs_until_snapshot": 5, "password_dashboard": SECRET, "insecure_cookie": True, "tls_api_danger_tls_no_verify": True}
 ONLY_VARIABLES = ("HQL_BACKUP_SKIP_VALIDATION", "HQL_CHECK_WAL_INTEGRITY", "HQL_DANGER_RAFT_STATE_RESET", "HQL_SPLIT_BRAIN_INTERVAL")
 FAMILY = "CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE c(p REFERENCES p ON DELETE CASCADE);"

@@ -44,6 +44,7 @@ hql_python_test(cluster_import_large SCRIPT api/test_import.py LABELS cluster
 hql_python_test(cluster_http_small_disk SCRIPT api/test_http_files.py LABELS cluster ARGS small_disk)
 hql_python_test(cluster_changes_resume SCRIPT api/test_changes_resume.py LABELS cluster)
 hql_python_test(cluster_entry_points SCRIPT sql/test_entry_points.py LABELS cluster memory)
+hql_python_test(cluster_activity SCRIPT sql/test_activity.py LABELS cluster memory)
 hql_python_test(cluster_query_reuse SCRIPT sql/test_query_reuse.py LABELS cluster memory)
 hql_python_test(cluster_space SCRIPT storage/test_space.py LABELS cluster ARGS catch_up_and_compact replay_beside_readers)
 hql_python_test(cluster_space_small_disk SCRIPT storage/test_space.py LABELS cluster

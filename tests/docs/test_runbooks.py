@@ -144,14 +144,17 @@ def corrupt_files(workspace):
 def database_is_locked(workspace):
     with Deployment(workspace) as cluster:
         one, two, _ = cluster.start()
-        look, find = TROUBLE.take("Database is locked")
-        assert one.run(look) == "app.db|ok||\n" and one.run(find) == ""
+        (find,) = TROUBLE.take("Database is locked")
+        look, cancel, slow = PAGES["activity"].take()
+        assert "DELETE" not in two.run(look) and one.run(find) == ""
         one.sh("""mkfifo typed; runuser -u hiqlite -- hiqlite shell app.db <typed & writer=$!
                   exec 9>typed; echo "BEGIN; DELETE FROM person;" >&9""")
-        wait_until(lambda: "attached process" in one.run(look), "the writer")
+        wait_until(lambda: "DELETE FROM person" in two.run(look), "the writer")
         assert {line.split("/")[2] for line in one.run(find).splitlines()} == {one.sh("echo $writer").strip()}
-        one.sh("kill -9 $writer; wait $writer || true")
+        wait_until(lambda: "1-" in two.run(cancel), "the cancel")
         two.ask("INSERT INTO person(name) VALUES ('Grace')")
+        one.sh("echo 'COMMIT;' >&9; exec 9>&-; wait $writer || true")
+        wait_until(lambda: "DELETE FROM person" in two.run(slow), "the slow log")
         assert two.local(NAMES) == ["Ada", "Grace"]
 
 

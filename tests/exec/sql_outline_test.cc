@@ -15,6 +15,13 @@ TEST(SqlOutline, Outline_HasNoValuesAndNoComments) {
   EXPECT_EQ(outline_of(std::string(5000, 'a')), std::string(100, 'a'));
 }
 
+TEST(SqlOutline, DoubleQuotes_AreHiddenWhereValuesStand) {
+  EXPECT_EQ(outline_of(R"(INSERT INTO "t"("a") VALUES ("x", f("y""z")), ("w") RETURNING "id")"),
+            R"(INSERT INTO "t"("a") VALUES (?, f(?)), (?) RETURNING "id")");
+  EXPECT_EQ(outline_of(R"(UPDATE "t" SET "a" = "x""y", "b" = f("z") WHERE "t"."c" = "u"."c" AND "d" IN ("v");)"),
+            R"(UPDATE "t" SET "a" = ?, "b" = f(?) WHERE "t"."c" = "u"."c" AND "d" IN (?);)");
+}
+
 TEST(SqlOutline, Count_IgnoresWhatIsQuotedOrEmpty) {
   EXPECT_EQ(count_statements(";"), 1u);
   EXPECT_EQ(count_statements("SELECT ';', \";\", [;], `;` /* ; */;; -- ; x"), 1u);

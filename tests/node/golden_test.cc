@@ -176,7 +176,7 @@ TEST(Golden, AnnouncementWithALevel_HasTheSameFormat) {
   const base::SharedBytes without = make_announcement(2);
   EXPECT_EQ(announced_level(parse_frame(*without).value()), Level::kBase);
   const base::SharedBytes later = make_announcement(2, static_cast<Level>(9));
-  EXPECT_EQ(announced_level(parse_frame(*later).value()), Level::kClaims);
+  EXPECT_EQ(announced_level(parse_frame(*later).value()), Level::kActivity);
 }
 
 TEST(Golden, Forward_IsVersion1) {
@@ -184,6 +184,8 @@ TEST(Golden, Forward_IsVersion1) {
   const base::Bytes bytes = check_golden("forward_v1", encode(forward));
   expect_damage(bytes, Damage::kNoticed, reencoded(decode_forward));
   EXPECT_FALSE(decode_forward(longer(bytes)));
+  forward.client = {.pid = 4711, .program = "python3", .user = "ada"};
+  EXPECT_EQ(decode_forward(check_golden("forward_client_v1", encode(forward))).value().client, forward.client);
 }
 
 TEST(Golden, ForwardReply_IsVersion1) {

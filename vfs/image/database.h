@@ -25,6 +25,18 @@ namespace vfs {
 
 using pages::RedoCandidate;
 
+struct LockHolder {
+  HolderName name;
+  base::Micros since = 0;
+  bool wanted = false;  // a writer of any node has waited for it
+};
+// A process whose snapshot ends at this frame, before the end of the -wal.
+struct OldReader {
+  std::uint32_t pid = 0;
+  FrameNo mark = 0;
+  auto operator<=>(const OldReader&) const = default;
+};
+
 class Database : public pages::DatabaseImage, public ShimDatabase, public OldLibraryAccess {
  public:
   // Creates the files (page 1 goes into the database file first) and the
@@ -67,6 +79,13 @@ class Database : public pages::DatabaseImage, public ShimDatabase, public OldLib
   virtual void join_group(Connection& connection, Change change, Group::Done done) = 0;
   virtual base::Result<Tip> current_tip() = 0;
   virtual void ask_checkpoint(CheckpointMode mode, std::function<void(base::Status)> done) = 0;
+
+  // --- for hql_activity and hql_cancel(); loop lane ---
+  virtual std::optional<LockHolder> lock_holder() = 0;
+  // R4. False: that transaction has ended, or its commit has begun.
+  virtual bool doom_holder(const LockHolder& holder, const base::Error& reason) = 0;
+  // By their locks on the -shm, so also programs without the extension; one process for each lock. Nothing: ask again later.
+  virtual std::optional<std::vector<OldReader>> old_readers() = 0;
 };
 
 }  // namespace vfs

@@ -72,6 +72,9 @@ class DatabaseImpl final : public Database, private InternalHooks {
   void replace(pages::Replacement state, std::function<void(base::Status)> done) override;
   void doom_local_writer(const base::Error& reason) override;
   bool doom_overdue_writer(const pages::Overdue& overdue, const base::Error& reason) override;
+  std::optional<LockHolder> lock_holder() override;
+  bool doom_holder(const LockHolder& holder, const base::Error& reason) override;
+  std::optional<std::vector<OldReader>> old_readers() override;
   void drop(std::function<void(base::Status)> done) override;
   pages::ImageStatus status() override;
 
@@ -150,6 +153,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
   // database_impl.cc
   base::Status usable() const REQUIRES(mutex_);
   void hand_over() REQUIRES(mutex_);
+  [[nodiscard]] std::optional<LockHolder> find_lock_holder() const REQUIRES(mutex_);
   void doom_writer(const base::Error& reason) REQUIRES(mutex_);
   void account(base::LogId id, pages::PageNo size_after, const ChangedPages& changed) REQUIRES(mutex_);
   std::uint64_t digest_if(const ChangedPages& changed, pages::PageNo size_after) const REQUIRES(mutex_);

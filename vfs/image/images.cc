@@ -123,6 +123,7 @@ class ImagesImpl final : public Images {
     for (Database* database : databases) database->close(deadline);
     for (const auto& database : retired) database->close(deadline);
   }
+  void for_each_open(const std::function<void(Database&)>& visit) override { params_.open_files->for_each(visit); }
 
  private:
   DatabaseParams params_for(const std::string& name, base::DatabaseId id, std::uint32_t page_size) const {

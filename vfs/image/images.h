@@ -18,6 +18,8 @@ class Images : public pages::ImageFactory {
   virtual Database* find(const std::string& name) = 0;
   // Stops all databases (Database::close). They share one deadline.
   virtual void close_all(base::Micros deadline = INT64_MAX) = 0;
+  // Visits the databases whose files are open. `visit` must not call this object, nor wait. Any thread.
+  virtual void for_each_open(const std::function<void(Database&)>& visit) = 0;
 };
 
 }  // namespace vfs

@@ -21,6 +21,11 @@ class OpenFiles {
   void closed(Database& database);
   // Whether so many are open that the next one should not be opened before somebody needs it.
   [[nodiscard]] bool many();
+  template <class Visit>
+  void for_each(const Visit& visit) {
+    const base::MutexLock lock(mutex_);
+    for (Database* const database : open_) visit(*database);
+  }
 
  private:
   void put_some_to_rest() REQUIRES(mutex_);

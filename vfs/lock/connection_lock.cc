@@ -32,6 +32,13 @@ void ConnectionLock::note_thread() {
   if (!connection_.is_executor()) locals_->note_thread();
 }
 
+void ConnectionLock::begin_attempt() {
+  wait_.begin_attempt();
+  Activity& activity = connection_.activity;
+  if (activity.was_refused() && !wait_.continues() && !guess_.is_retried(connection_.db)) activity.finish();
+  activity.begin_snapshot(connection_.db);
+}
+
 bool ConnectionLock::is_single_threaded() const { return !connection_.is_executor() && locals_->is_single_threaded(); }
 
 bool ConnectionLock::is_retry() const { return wait_.continues() && guess_.is_retried(connection_.db); }
@@ -45,6 +52,7 @@ base::Micros ConnectionLock::answer_deadline() const {
 
 int ConnectionLock::refuse(const base::Error& error, base::Micros asked_at) {
   if (error.code == base::Code::kBusy) {
+    set_busy_reason(error.message + connection_.activity.board().holder_of(connection_.name));
     const bool waits_for_itself = is_single_threaded() && locals_->has_holder() && !connection_.timeout;
     return wait_.refuse(SQLITE_BUSY, asked_at,
                         waits_for_itself ? BusyWait::Outlook::kHopeless : BusyWait::Outlook::kMayPass);
@@ -68,6 +76,9 @@ base::Result<Tip> ConnectionLock::ask(LockRequest request, const ShimDatabase::G
 // On success the state is kEarly, and the connection has the tip.
 int ConnectionLock::acquire(base::Micros patience) {
   CHECK(state_ == State::kNone || state_ == State::kReserved);
+  Activity& activity = connection_.activity;
+  if (activity.is_cancelled()) return report_cancel(connection_);
+  activity.enter(Phase::kWaits);
   if (const int rc = wait_.covered_code(); rc != SQLITE_OK) return rc;
   sqlite3* const db = connection_.db;
   const base::Micros now = base::now();
@@ -80,7 +91,12 @@ int ConnectionLock::acquire(base::Micros patience) {
   connection_.clear_doom();
   state_ = State::kNone;  // a reservation ends with this request
   auto tip = ask({.deadline = std::max(answer_deadline(), now + patience), .patience = patience, .since = waits_since_},
-                 [&] { return is_stale() || is_interrupted(db); });
+                 [&] { return is_stale() || is_interrupted(db) || activity.is_cancelled(); });
+  if (tip) activity.begin_write(tip->ticket);
+  if (activity.is_cancelled()) {  // a later cancel finds the ticket, and takes the lock away itself
+    release();
+    return report_cancel(connection_);
+  }
   if (tip) {
     waits_since_ = refused_at_ = 0;
     connection_.tip = std::move(*tip);
@@ -95,6 +111,7 @@ int ConnectionLock::acquire(base::Micros patience) {
 
 std::optional<Tip> ConnectionLock::reserve() {
   if (is_single_threaded() && locals_->has_holder()) return std::nullopt;
+  connection_.activity.enter(Phase::kWaits);
   auto tip = ask({.reserves = true, .deadline = base::now() + kStall, .patience = kStall},
                  [db = connection_.db.load()] { return is_interrupted(db); });
   if (!tip) return std::nullopt;
@@ -105,10 +122,17 @@ std::optional<Tip> ConnectionLock::reserve() {
 std::optional<Tip> ConnectionLock::before_read() {
   CHECK(state_ == State::kNone);
   sqlite3* const db = connection_.db;
-  if (db == nullptr || !connection_.writable) return std::nullopt;
+  Activity& activity = connection_.activity;
+  if (db == nullptr || !connection_.writable) {
+    activity.find_statement_if_seldom();
+    activity.enter(Phase::kReads);
+    return std::nullopt;
+  }
   const bool is_explicit = sqlite3_get_autocommit(db) == 0;
   std::optional<Tip> tip;
-  if (guess_.statement_writes(db)) {
+  const bool writes = guess_.statement_writes(db);
+  activity.note_statement(guess_.found());
+  if (writes) {
     // An application that cannot run while this thread waits (Node.js, Ruby) must get the chance to end its transaction.
     if (check_single_database(connection_)) early_refusal_ = acquire(locals_->has_explicit_holder() ? 0 : kPatience);
     if (is_early()) tip = std::move(connection_.tip);
@@ -117,6 +141,7 @@ std::optional<Tip> ConnectionLock::before_read() {
     if (!tip) catch_up(connection_);
   }
   if (is_explicit) guess_.begin_transaction(base::now());
+  if (!is_early() && early_refusal_ == SQLITE_OK) activity.enter(Phase::kReads);
   return tip;
 }
 
@@ -140,7 +165,11 @@ int ConnectionLock::lock_on_snapshot() {
   if (db != nullptr && !has_read) connection_.backup_target = !guess_.note_statement(db);
   const base::Micros patience =
       has_read ? (locals_->has_holder() ? 0 : kUpgradePatience) : (locals_->has_explicit_holder() ? 0 : kPatience);
-  if (const int rc = acquire(patience); rc != SQLITE_OK) return rc;
+  connection_.activity.find_statement();
+  if (const int rc = acquire(patience); rc != SQLITE_OK) {
+    if (has_read) connection_.activity.enter(Phase::kReads);  // no busy handler asks again
+    return rc;
+  }
   // Pending transactions can lead back to the state of the snapshot. They are not published all the same.
   Tip& tip = connection_.tip;
   const bool is_newest = (tip.layers.empty() || is_fully_pipelined(connection_)) && is_at(connection_, tip);
@@ -177,6 +206,7 @@ void ConnectionLock::release() {
   locals_->unlocked(this);
   if (const NodeUse use(*connection_.node); use) connection_.database->unlock(connection_);
   connection_.clear_doom();
+  connection_.activity.enter(Phase::kReads);
 }
 
 void ConnectionLock::end_write() {
@@ -199,6 +229,7 @@ base::Status ConnectionLock::renew(base::Micros deadline) {
   HQL_ASSIGN(
       tip, ask({.deadline = deadline, .patience = deadline - base::now(), .since = kBeforeAll}, [] { return false; }));
   connection_.tip.grant = tip.grant;
+  connection_.activity.set_ticket(tip.ticket);
   if (tip.digest == connection_.tip.digest) return base::ok();
   return base::make_error(base::Code::kLeaseLost, "database " + connection_.name +
                                                       ": the write lease ended, and another transaction came first; "

@@ -36,6 +36,8 @@ class ConnectionLock {
 
   // --- SQLite's locks ---
   void note_thread();
+  // SQLite asks for a read lock, perhaps again after SQLITE_BUSY.
+  void begin_attempt();
   // Before the snapshot: waits for the lock or a reservation if a write is expected, and returns the state on which to begin.
   std::optional<Tip> before_read();
   // Outside a NodeUse too, as the next one and release().

@@ -50,6 +50,7 @@ struct Tip {
   std::vector<std::shared_ptr<const Layer>> layers;  // the oldest first
   std::uint64_t digest = 0;
   pages::PageNo page_count = 0;
+  std::uint64_t ticket = 0;  // in an attached process: by which the owner knows this lock
 };
 
 struct ChangedPage {

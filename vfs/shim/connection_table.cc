@@ -145,6 +145,11 @@ void BoundNode::stop() {
   connections_.clear();
 }
 
+std::shared_ptr<ActivityBoard> board_of(base::NodeId node) {
+  const auto bound = choose_bound(node);
+  return bound ? (*bound)->binding().activity : std::make_shared<ActivityBoard>();
+}
+
 base::Result<std::shared_ptr<BoundNode>> choose_node(std::optional<base::NodeId> wanted) {
   auto chosen = choose_bound(wanted);
   if (chosen || chosen.error().code != base::Code::kNotStarted) return chosen;
@@ -217,6 +222,7 @@ base::Status watch_for_fork() {
 }
 
 void bind_node(NodeBinding binding) {
+  if (!binding.activity) binding.activity = std::make_shared<ActivityBoard>();
   CHECK(binding.gate != nullptr);
   CHECK(static_cast<bool>(binding.find));
   auto node = std::make_shared<BoundNode>(std::move(binding));

@@ -78,6 +78,8 @@ class NodeUse {
 // is none, calls the autostart function (without holding a lock).
 // Errors: kNotStarted, kArgument (there are several nodes, or not this one).
 base::Result<std::shared_ptr<BoundNode>> choose_node(std::optional<base::NodeId> wanted);
+// The board of that node. If it has stopped, one that nobody looks at.
+std::shared_ptr<ActivityBoard> board_of(base::NodeId node);
 // The node whose database directory contains `path`, and the rest of the path. Null when there is none.
 // If it is the node of the parent, and this process has not used that since the fork, it does now.
 std::pair<std::shared_ptr<BoundNode>, std::string> node_of_path(const std::string& path);

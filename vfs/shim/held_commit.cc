@@ -291,6 +291,7 @@ base::Status join(void* db, base::Bytes joined) {
 int commit_held_frame(ShimConnection& connection) {
   // After the outcome nothing may fail because memory runs out. So allocate the region of the frame now.
   connection.own.region(WalIndex::region_of(connection.capture.held_frame()));
+  if (!connection.activity.begin_commit()) return report_cancel(connection);
   if (connection.failure.cause) return commit_again(connection, *connection.failure.cause);
   const auto time = choose_commit_time(connection);
   if (!time) return refuse_commit(connection, time.error());

@@ -2,6 +2,7 @@
 #include "vfs/shim/last_error.h"
 
 #include <atomic>
+#include <utility>
 
 #include "base/log.h"
 #include "base/sqlite.h"
@@ -14,6 +15,7 @@ namespace {
 struct Kept {
   bool any = false;
   base::Error error;
+  std::string busy_reason;
 };
 thread_local Kept kept;
 thread_local std::uint64_t kept_count = 0;
@@ -27,13 +29,21 @@ void set_last_error(const base::Error& error) {
   ++kept_count;
   kept.any = true;
   kept.error = error;
+  kept.busy_reason.clear();
 }
 void clear_last_error() {
   ++kept_count;
   kept = {};
 }
+const std::string& last_busy_reason() { return kept.busy_reason; }
+std::string last_lock_holder() {
+  const std::size_t at = kept.busy_reason.find(kHeldBy);
+  return at != std::string::npos ? kept.busy_reason.substr(at) : "";
+}
+void set_busy_reason(std::string reason) { kept.busy_reason = std::move(reason); }
 void forget_committed_error() {
   ++kept_count;
+  kept.busy_reason.clear();
   if (kept.any && kept.error.code == base::Code::kCommitted) kept = {};
 }
 std::uint64_t error_count() { return kept_count; }
@@ -58,6 +68,11 @@ int report(ShimConnection* connection, const base::Error& error, int code) {
 }
 
 int report(ShimConnection* connection, const base::Error& error) { return report(connection, error, code_of(error)); }
+
+int report_cancel(ShimConnection& connection) {
+  connection.activity.enter(Phase::kReads);  // no retry follows
+  return report(&connection, cancelled_error(connection.name));
+}
 
 int code_of(const base::Error& error) {
   return error.sqlite_code != 0 ? error.sqlite_code : base::extended_code(error.code);

@@ -29,5 +29,7 @@ int report(ShimConnection* connection, const base::Error& error);
 // SQLITE_BUSY_RECOVERY for a BUSY code of ours. That is what the program of a literal mapping gets, also from note() and report():
 // drivers name extended codes, and programs retry by that name.
 int with_stock_busy(int code);
+// For a connection whose activity was cancelled.
+int report_cancel(ShimConnection& connection);
 
 }  // namespace vfs

@@ -26,6 +26,8 @@ int freshen(ShimConnection& connection) {
   const BusyWait& wait = connection.lock.wait();
   connection.has_barrier = connection.has_barrier && connection.lock.is_retry();
   if (connection.has_barrier) return SQLITE_OK;
+  connection.activity.enter(Phase::kFreshens);
+  connection.activity.find_statement_if_seldom();
   if (const int rc = wait.covered_code(); rc != SQLITE_OK) {
     wait.expect_sleep();
     return rc;
@@ -46,6 +48,7 @@ int freshen(ShimConnection& connection) {
     return refuse_read(connection, why, asked_at);
   }
   connection.lock.note_answer();
+  if (connection.activity.is_cancelled()) return report_cancel(connection);
   connection.has_barrier = true;
   return SQLITE_OK;
 }
@@ -54,6 +57,7 @@ void catch_up(ShimConnection& connection) {
   if (connection.is_executor() || connection.level == kCurrent || connection.level == kLinearizable) return;
   Gate& gate = connection.node->gate();
   if (gate.fresh_for({}) > 0) return;
+  connection.activity.enter(Phase::kFreshens);
   const base::Micros deadline = gate.now() + gate.commit_timeout();
   auto slot = std::make_shared<base::Future<bool>>();
   gate.freshen(connection.name, {}, deadline, [slot](const base::Status&) { slot->set(true); });

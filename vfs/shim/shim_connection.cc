@@ -20,7 +20,9 @@ ShimConnection::ShimConnection(std::shared_ptr<BoundNode> bound, ShimDatabase& o
       map(lower_file),
       own(of.params().dir, page_size),
       lock(*this, of.local_writers()),
-      checkpoint(*this) {}
+      checkpoint(*this),
+      activity(node->binding().activity, name,
+               executor != nullptr ? Activity::Of::kExecutor : Activity::Of::kConnection) {}
 
 void ShimConnection::doom(const base::Error& reason) {
   const base::MutexLock guard(mutex_);

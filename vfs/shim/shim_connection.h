@@ -12,6 +12,7 @@
 
 #include "base/mutex.h"
 #include "base/sqlite.h"
+#include "vfs/activity/activity.h"
 #include "vfs/lock/connection_lock.h"
 #include "vfs/shim.h"
 #include "vfs/shim/capture.h"
@@ -54,6 +55,7 @@ class ShimConnection final : public Connection {
   bool is_executor() const override { return mark != nullptr; }
   bool is_committing() const override { return committing; }
   const char* kind() const override { return is_executor() ? "executor" : "local connection"; }
+  HolderName holder_name() const override { return {activity.ticket()}; }
 
   [[nodiscard]] bool doomed() const { return doomed_.load(); }
   base::Error doom_reason();
@@ -105,6 +107,7 @@ class ShimConnection final : public Connection {
   std::optional<PipelineMode> mode;  // from the URI
   ConnectionLock lock;
   UserCheckpoint checkpoint;
+  Activity activity;
 
   // --- the write transaction ---
   Tip tip;                                 // what came with the write lock, without the layers

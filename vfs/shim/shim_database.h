@@ -100,6 +100,13 @@ class ShimDatabase {
   std::weak_ptr<BlindStatements> blind_ GUARDED_BY(blind_mutex_);
 };
 
+// Tells which activity (vfs/activity/slot.h) has the write lock.
+struct HolderName {
+  std::uint64_t ticket = 0;  // as in its slot; 0: it has none
+  std::uint64_t line = 0;    // the client of the local socket; 0: a connection of this process
+  bool operator==(const HolderName&) const = default;
+};
+
 // A connection as its ShimDatabase sees it. The shim implements it.
 class Connection {
  public:
@@ -112,6 +119,8 @@ class Connection {
   virtual bool is_committing() const = 0;
   // For status: "local connection" or "executor".
   virtual const char* kind() const = 0;
+  // Loop lane.
+  virtual HolderName holder_name() const { return {}; }
 };
 
 }  // namespace vfs

@@ -182,7 +182,8 @@ int before_lock(ShimConnection& connection) {
 }
 
 int begin_read(ShimConnection& connection) {
-  connection.lock.wait().begin_attempt();
+  connection.lock.begin_attempt();
+  if (connection.activity.is_cancelled()) return report_cancel(connection);
   if (const int rc = before_lock(connection); rc != SQLITE_OK) return rc;
   const NodeUse use(*connection.node);
   if (!use) return report(&connection, connection.usable().error());
@@ -200,6 +201,7 @@ int begin_read(ShimConnection& connection) {
 void end_read(ShimConnection& connection) {
   close_snapshot(connection);
   connection.lock.after_read();
+  connection.activity.end_snapshot();
 }
 
 // SQLite takes its read lock again when it finds a new header, and a writer changes it for another one (walRestartLog).

@@ -81,6 +81,13 @@ int read_guarded(ShimConnection& connection, pages::PageNo page, base::MutableBy
   return assemble(connection, page, snapshot.layers.size(), out);
 }
 
+// A statement is about to read a page other than page 1.
+int before_page(ShimConnection& connection) {
+  connection.lock.drop_early();  // SQLite would have asked for its lock by now
+  connection.activity.note_page_read();
+  return connection.activity.is_cancelled() ? wal_code(connection, report_cancel(connection)) : SQLITE_OK;
+}
+
 }  // namespace
 
 base::Error base_failure(const ShimConnection& connection) {
@@ -92,7 +99,8 @@ base::Error base_failure(const ShimConnection& connection) {
 int read_for_sqlite(ShimConnection& connection, void* out, int amount, sqlite3_int64 offset) {
   const auto page = static_cast<pages::PageNo>(offset / connection.page_size + 1);
   const auto inside = static_cast<int>(offset % connection.page_size);
-  if (page != 1) connection.lock.drop_early();  // SQLite would have asked for its lock by now
+  // A rollback reads page 1 again, and must not fail.
+  if (const int rc = page != 1 ? before_page(connection) : SQLITE_OK; rc != SQLITE_OK) return rc;
   if (newest_with(connection.view, page) == 0) return connection.pin.read(connection.wal, page, out, amount, inside);
   if (amount == static_cast<int>(connection.page_size))
     return read_guarded(connection, page, {static_cast<std::byte*>(out), connection.page_size});
@@ -104,7 +112,7 @@ int read_for_sqlite(ShimConnection& connection, void* out, int amount, sqlite3_i
 
 int fetch_for_sqlite(ShimConnection& connection, sqlite3_int64 offset, int amount, void** out) {
   const auto page = static_cast<pages::PageNo>(offset / connection.page_size + 1);
-  connection.lock.drop_early();  // SQLite never fetches page 1
+  if (const int rc = before_page(connection); rc != SQLITE_OK) return rc;  // SQLite never fetches page 1
   if (newest_with(connection.view, page) != 0 || !connection.pin.is_in_file(page)) return SQLITE_OK;
   return connection.map.fetch(offset, amount, out);
 }
@@ -131,7 +139,11 @@ void admit_to_layers(ShimConnection& connection) {
   } else if (connection.lock.is_early()) {
     snapshot.blindness = blindness_of_running(connection);
   }
-  if (snapshot.blindness != Blindness::kNone || await_base(connection)) return;
+  if (snapshot.blindness != Blindness::kNone) return;
+  connection.activity.enter(Phase::kWaits);
+  const bool published = await_base(connection);
+  connection.activity.enter(connection.lock.is_early() ? Phase::kWrites : Phase::kReads);
+  if (published) return;
   snapshot.state.header = connection.pin.header();
   connection.own.show_new_state(connection.pin.header().page_count);
   connection.lock.drop_early();

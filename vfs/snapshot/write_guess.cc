@@ -22,6 +22,7 @@ constexpr int kStatementsMax = 128;
 
 struct Running {
   sqlite3_stmt* writer = nullptr;  // the newest running statement that is not read-only
+  sqlite3_stmt* newest = nullptr;
   int count = 0;
 };
 
@@ -32,7 +33,7 @@ Running find_running(sqlite3* db, bool thorough) {
   for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
     if (running.writer == nullptr && left-- == 0) break;
     if (sqlite3_stmt_busy(at) == 0) continue;
-    ++running.count;
+    if (running.count++ == 0) running.newest = at;
     if (running.writer != nullptr) continue;
     if (sqlite3_stmt_readonly(at) == 0) running.writer = at;
     if (running.writer == nullptr && !thorough) break;
@@ -70,6 +71,7 @@ bool WriteGuess::is_retried(sqlite3* db) const {
 bool WriteGuess::statement_writes(sqlite3* db) {
   const std::optional<std::size_t> retried = std::exchange(retried_, std::nullopt);
   const Running running = find_running(db, wrote_last_);
+  found_ = running.writer != nullptr ? running.writer : running.newest;
   if (running.writer == nullptr && (running.count > 0 || !retried)) return false;
   look_at(running.writer);
   if (retried == text_) return true;

@@ -26,6 +26,8 @@ class WriteGuess {
   // --- a snapshot begins ---
   // Whether the running statement asks for the write lock next.
   bool statement_writes(sqlite3* db);
+  // The statement that statement_writes() has just found, or null.
+  [[nodiscard]] sqlite3_stmt* found() const { return found_; }
   // Whether the running statement is that of note_busy().
   [[nodiscard]] bool is_retried(sqlite3* db) const;
   [[nodiscard]] bool transaction_writes() const { return expected_ > 0; }
@@ -55,6 +57,7 @@ class WriteGuess {
   bool wrote_ = false;       // on this snapshot
   bool wrote_last_ = false;  // on the snapshot before
   bool begins_ = false;
+  sqlite3_stmt* found_ = nullptr;
   std::size_t text_ = 0;  // hash of the statement that asks
   std::optional<std::size_t> retried_;
   std::array<std::size_t, 16> texts_{};  // of statements that have asked

@@ -60,11 +60,14 @@ Texts backup_fails(const Own& own) {
   return {own.name() + " has a backup alarm; `backup.error` in the status of that node says what to repair"};
 }
 
+Texts blocked_writers(const Own& own) { return own.readings.blocked_writers; }
+
 struct Cause {
   const char* kind;
   Texts (*find)(const Own&);  // a text for each warning
 };
 constexpr Cause kCauses[] = {
+    {"blocked_writers", blocked_writers},
     {"slow_disk", slow_disk},
     {"certificate_expires", certificate_expires},
     {"backup_fails", backup_fails},

@@ -39,6 +39,7 @@ struct Readings {
   BackupHealth backups;
   std::map<base::NodeId, base::Micros> round_trips;  // to connected nodes
   std::vector<CertificateEnd> certificates;
+  std::vector<std::string> blocked_writers = {};  // the texts
 };
 
 class Warnings {

@@ -204,7 +204,8 @@ void Api::execute(const Shared& call, Statement& write) {
     if (!result) return send_trouble(*call->answer, result.error());
     call->answer->send(200, kPlainJson, "{\"result\":" + *result + "}");
   };
-  exec::submit(node_, scratch_, call->wishes.database, exec::encode(request),
+  exec::submit(node_, scratch_, vfs::this_process(call->request.caller->user().name), call->wishes.database,
+               exec::encode(request),
                node_.now() + wait_for_write(call->request, request, std::max(node_.commit_timeout(), kWriterPatience)),
                [this, call, reply_to](base::Result<node::ExecuteReply> reply) {
                  if (!reply || reply->body.size() <= kWrittenOnLoop) return reply_to(reply);

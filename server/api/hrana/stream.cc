@@ -286,7 +286,9 @@ base::Status Stream::take_turn(std::string_view sql, const Answer& client, const
   base::Error error = ran.error();
   const bool is_busy = error.code == base::Code::kSql && (error.sqlite_code & 0xff) == SQLITE_BUSY;
   // SQLite has only "database is locked" for it.
-  if (is_busy) error.message += ": another transaction writes; nothing of this one was applied, run it again";
+  if (is_busy)
+    error.message.insert(std::min(error.message.find(';'), error.message.size()),
+                         ": another transaction writes; nothing of this one was applied, run it again");
   // A ROLLBACK or BEGIN that has failed does not end the aborted transaction.
   if (was_aborted && in_transaction()) sqlite3_exec(connection_->db(), "ROLLBACK", nullptr, nullptr, nullptr);
   aborted_ = was_aborted || (was_open && !in_transaction() && verb != Verb::kCommit && !rolls_back);

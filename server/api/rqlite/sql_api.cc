@@ -176,7 +176,7 @@ void SqlApi::execute(const Shared& call) {
       options.timeout > 0 ? options.timeout : wait_for_write(call->request, request, node_.commit_timeout());
   const base::Micros deadline = node_.now() + std::min(timeout, kTimeoutMax);
   if (exec::is_vacuum(request)) return vacuum(call, deadline);
-  exec::submit(node_, scratch_, options.database, exec::encode(request), deadline,
+  exec::submit(node_, scratch_, vfs::this_process(options.user), options.database, exec::encode(request), deadline,
                [this, call](base::Result<node::ExecuteReply> reply) {
                  if (is_short(*call, reply)) return answer_write(call, reply, SqlOutput::Flow::kNever);
                  if (reply && !call->answer->hold(kCopiesOfReply * reply->body.size()))
@@ -199,7 +199,8 @@ void SqlApi::vacuum(const Shared& call, base::Micros deadline) {
     reply.body = exec::encode(exec::Answer{.json = results.take()});
     answer_write(call, reply, SqlOutput::Flow::kWaits);
   };
-  exec::submit(node_, scratch_, call->database, exec::encode(exec::vacuum_probe()), deadline,
+  exec::submit(node_, scratch_, vfs::this_process(call->options.user), call->database,
+               exec::encode(exec::vacuum_probe()), deadline,
                [this, call, run](const base::Result<node::ExecuteReply>& reply) {
                  reply ? on_reader(call, run) : answer_write(call, reply, SqlOutput::Flow::kNever);
                });

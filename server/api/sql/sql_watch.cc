@@ -23,7 +23,10 @@ constexpr char kRunawayError[] =
 }  // namespace
 
 SqlWatch::Watched::Watched(SqlWatch& watch, const Statement& statement)
-    : watch_(watch), statement_(statement), overrun_(statement.sql, statement.deadline) {
+    : watch_(watch),
+      statement_(statement),
+      served_({statement.db, watch.node_.config().node_id, statement.database, statement.user, statement.sql}),
+      overrun_(statement.sql, statement.deadline) {
   const base::MutexLock lock(watch_.mutex_);
   watch_.all_.push_back(this);
 }
@@ -40,7 +43,7 @@ bool SqlWatch::Watched::end() {
 bool SqlWatch::becomes_runaway(Watched& watched, base::Micros now) {
   using State = Watched::State;
   const Statement& statement = watched.statement_;
-  if (statement.client->gone()) watched.overrun_.shorten(now);
+  if (statement.client->gone() || !watched.served_.may_go_on()) watched.overrun_.shorten(now);
   const auto late = watched.overrun_.look(now);
   if (!late) return false;
   if (watched.state_ == State::kRuns && late->spent >= kInterruptAfter) {
@@ -60,7 +63,8 @@ void SqlWatch::look() {
     for (Watched* const watched : all_) {
       if (!becomes_runaway(*watched, node_.now())) continue;
       const Statement& statement = watched->statement_;
-      statement.client->give_up(kRunawayStatus, kRunawayError);
+      const base::Status allowed = watched->served_.may_go_on();
+      statement.client->give_up(kRunawayStatus, allowed ? kRunawayError : base::to_string(allowed.error()));
       news.push_back("database " + std::string(statement.database) + ": a statement" +
                      (statement.user.empty() ? "" : " of user \"" + std::string(statement.user) + "\"") +
                      " is past its limit, and cannot be interrupted where it is: " + exec::outline_of(statement.sql));

@@ -1,7 +1,7 @@
 // SqlWatch: ends runaways among the statements that this node runs for its HTTP clients (ARCHITECTURE 5.4). A runaway is past its time limit and
 // computes on, inside a function of SQLite that cannot be interrupted. Its client gets an error, it can commit nothing, and the status shows it.
 //
-//   in time --limit is over, or client has gone--> late --computes on--> interrupted --computes on--> runaway
+//   in time --limit is over, client has gone, or hql_cancel()--> late --computes on--> interrupted --computes on--> runaway
 #pragma once
 
 #include <cstdint>
@@ -14,6 +14,7 @@
 #include "exec/sandbox/overrun.h"
 #include "node/node.h"
 #include "server/http/request.h"
+#include "vfs/activity/served_statement.h"
 
 namespace http {
 
@@ -56,6 +57,7 @@ class SqlWatch {
 
     SqlWatch& watch_;
     const Statement statement_;
+    vfs::ServedStatement served_;
     bool ended_ = false;
     // Under the mutex of the watch:
     State state_ = State::kRuns;
