@@ -23,13 +23,16 @@ void fuzz::run(base::ByteView input) {
     FUZZ_REQUIRE(answer || answer.error().code == base::Code::kCorrupt);
     return;
   }
+  const base::ByteView bytes = in.rest();
+  const std::string first = exec::first_sql(bytes, 8);
   const auto request =
-      check_exact(in.rest(), exec::decode_request, [](const exec::Request& it) { return exec::encode(it); });
+      check_exact(bytes, exec::decode_request, [](const exec::Request& it) { return exec::encode(it); });
   if (!request) {
     FUZZ_REQUIRE(request.error().code == base::Code::kCorrupt || request.error().code == base::Code::kTooLarge);
     return;
   }
   FUZZ_REQUIRE(!request->statements.empty() && request->statements.size() <= exec::kStatementCountMax);
+  FUZZ_REQUIRE(first == request->statements.front().sql.substr(0, 8));
   for (const exec::Statement& statement : request->statements)
     FUZZ_REQUIRE(statement.params.size() <= exec::kParameterCountMax);
   FUZZ_REQUIRE(exec::returns_rows(*request) == (request->kind != exec::RequestKind::kExecute));

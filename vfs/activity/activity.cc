@@ -85,7 +85,7 @@ void Activity::log_slow(base::Micros end) {
 
 void Activity::begin_snapshot(sqlite3* db) {
   if (was_refused()) {
-    if (board_->now() - refused_at_ > kRetryWithin) finish();
+    if (board_->now() - refused_at_ > kRetryWithin && !is_cancelled()) finish();
     slot_->refused_at.store(refused_at_ = 0, kRelaxed);
   }
   has_snapshot_ = true;

@@ -176,6 +176,7 @@ int ConnectionLock::lock_on_snapshot() {
   tip.layers.clear();
   if (is_newest) return SQLITE_OK;
   drop_early();
+  if (!has_read) connection_.activity.enter(Phase::kWaits);
   wait_.forget_refusal();
   return SQLITE_BUSY_SNAPSHOT;
 }

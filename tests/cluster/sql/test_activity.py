@@ -262,7 +262,7 @@ def slow_log(workspace):
     """The test makes each part of the time itself, so the bounds hold on a machine of any speed."""
     server, web = alone(workspace, "slow_log_ms = 50\nlog_statements = true\n", HQL_FAULT="wal.sync:delay_ms=60")
     errors = workspace.path + "/errors"
-    with attached(workspace, server, errors=errors) as holder, attached(workspace, server) as waiter:
+    with attached(workspace, server, errors=errors) as holder, attached(workspace, server, errors=errors) as waiter:
         forget(holder)
         writes = [background.submit(waiter.ask, "INSERT INTO t SELECT 1", on="db"), web.later("/db/execute", ["INSERT INTO t SELECT 1 + 2"])]
         wait_until(lambda: sum(row["age_ms"] > 400 for row in web.rows(state="waiting")) == 2, "two old waiters")
