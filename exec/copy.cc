@@ -18,19 +18,25 @@ using base::Result;
 using base::Status;
 
 constexpr int kImportWaitMs = 10'000;  // for other writers
+constexpr int kPagesPerStep = 1024;
 
 Result<base::Connection> open(const std::string& name, int flags, const char* vfs_name) {
   return open_connection(name, flags, vfs_name, name);
 }
 
-// Copies all pages in one step, which is one transaction on the destination. `allowed` is asked when nobody else can write that any more.
-Status copy(sqlite3* to, sqlite3* from, const std::string& what, const std::function<Status()>& allowed = base::ok) {
+// Copies all pages in one transaction on the destination. `allowed` is asked before each step, when nobody else can write that any more.
+// `step_pages`: -1 for all. Otherwise `from` needs a read transaction, or each commit to it restarts the copy.
+Status copy(sqlite3* to, sqlite3* from, const std::string& what, int step_pages,
+            const std::function<Status()>& allowed) {
   vfs::set_last_error({});
   sqlite3_backup* backup = sqlite3_backup_init(to, "main", from, "main");
   if (backup == nullptr) return last_error(to, what);
   int step = sqlite3_backup_step(backup, 0);  // takes the write lock
-  Status may = step == SQLITE_OK ? allowed() : base::ok();
-  if (step == SQLITE_OK && may) step = sqlite3_backup_step(backup, -1);
+  Status may;
+  while (step == SQLITE_OK && may) {
+    may = allowed();
+    if (may) step = sqlite3_backup_step(backup, step_pages);
+  }
   const int finish = sqlite3_backup_finish(backup);
   if (!may) return may;
   if (step == SQLITE_DONE && finish == SQLITE_OK) return {};
@@ -97,14 +103,14 @@ Result<std::int64_t> import_file(const std::string& path, const std::string& nam
   const auto allowed = [&] { return old == OldTables::kReplace ? base::ok() : has_no_tables(uri, name); };
   HQL_TRY(allowed());  // before any writer has to wait
   if (page_count > 0) HQL_TRY(has_same_form(to.get(), from.get(), name));
-  HQL_TRY(copy(to.get(), from.get(), "hql_import(): " + path, allowed));
+  HQL_TRY(copy(to.get(), from.get(), "hql_import(): " + path, -1, allowed));
   from.reset();  // it may checkpoint the file
   vfs::note_import(to.get(), path);
   return page_count;
 }
 
 Result<std::int64_t> export_file(const std::string& name, const std::string& path,
-                                 const std::optional<base::NodeId>& node) {
+                                 const std::optional<base::NodeId>& node, const std::function<Status()>& may_go_on) {
   HQL_TRY(pages::valid_database_name(name));
   // For SQLite these two names mean a temporary database, which disappears when it is closed.
   if (path.empty() || path == ":memory:")
@@ -114,7 +120,11 @@ Result<std::int64_t> export_file(const std::string& name, const std::string& pat
     return base::make_error(Code::kExists, "hql_export(): \"" + path + "\" exists; remove it or give another path");
   HQL_ASSIGN(from, open(uri_of(name, node), SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI, "hiqlite"));
   HQL_ASSIGN(to, open(path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, "unix"));
-  HQL_TRY(copy(to.get(), from.get(), "hql_export(): " + path));
+  // This statement keeps the read transaction open. It does not parse the schema.
+  vfs::set_last_error({});
+  const base::Compiled reading = base::compile(from.get(), "PRAGMA schema_version");
+  if (!reading || sqlite3_step(reading.get()) != SQLITE_ROW) return last_error(from.get(), "hql_export(): " + path);
+  HQL_TRY(copy(to.get(), from.get(), "hql_export(): " + path, kPagesPerStep, may_go_on));
   if (sqlite3_exec(to.get(), "PRAGMA journal_mode=DELETE", nullptr, nullptr, nullptr) != SQLITE_OK)
     return last_error(to.get(), path);
   HQL_ASSIGN(page_count, pragma(to.get(), "PRAGMA page_count", path));

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -19,8 +20,9 @@ enum class OldTables : std::uint8_t { kRefuse, kReplace };
 base::Result<std::int64_t> import_file(const std::string& path, const std::string& name,
                                        const std::optional<base::NodeId>& node, OldTables old = OldTables::kRefuse);
 // Writes what this node has now of the database `name` into the new file `path`, with journal_mode=DELETE. Returns the number of pages.
-// kExists: there is a file. kArgument, kNotFound, kSql.
+// kExists: there is a file. kArgument, kNotFound, kSql, and the error of `may_go_on`, which is asked between parts of the copy.
 base::Result<std::int64_t> export_file(const std::string& name, const std::string& path,
-                                       const std::optional<base::NodeId>& node);
+                                       const std::optional<base::NodeId>& node,
+                                       const std::function<base::Status()>& may_go_on = base::ok);
 
 }  // namespace exec

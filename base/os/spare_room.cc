@@ -9,8 +9,8 @@ constexpr std::uint64_t kLeft = std::uint64_t{64}
 constexpr std::uint64_t kLook = std::uint64_t{64} << 10;
 
 std::string mib(std::uint64_t bytes) {
-  const std::uint64_t tenths = bytes * 10 / (std::uint64_t{1} << 20);
-  return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " MiB";
+  constexpr std::uint64_t kMib = std::uint64_t{1} << 20;
+  return std::to_string(bytes / kMib) + "." + std::to_string(bytes % kMib * 10 / kMib) + " MiB";
 }
 
 class SparingFile final : public File {
@@ -35,7 +35,7 @@ class SparingFile final : public File {
 
 Status SpareRoom::want(std::uint64_t bytes) {
   HQL_ASSIGN(free, env_.free_bytes(data_dir_));
-  if (free >= kLeft + bytes) return {};
+  if (free >= kLeft && free - kLeft >= bytes) return {};
   return make_error(Code::kFull, data_dir_ + " has " + mib(free) + " free; this needs " + mib(bytes) + ", and leaves " +
                                      mib(kLeft) + " to those who write; make room there");
 }

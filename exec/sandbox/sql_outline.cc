@@ -117,6 +117,23 @@ class ValuePlaces {
   bool in_between_ = false;
 };
 
+// optimize() of a full-text table, and our own functions, except those that look something up.
+bool is_writing_function(std::string_view name) {
+  if (name.size() > 2 && !is_of_word(name.front())) name = name.substr(1, name.size() - 2);
+  if (!is_word(name.substr(0, 4), "HQL_")) return is_word(name, "OPTIMIZE");
+  const std::string_view ending = name.substr(name.size() - 4);
+  return !is_word(ending, "_GET") && !is_word(ending, "_TTL");
+}
+
+// `first`: the first word of a statement. `rest`: what follows it.
+bool begins_read(std::string_view first, std::string_view rest, CommitIs commit) {
+  for (const std::string_view word : {"SELECT", "WITH", "VALUES", "EXPLAIN", "BEGIN", "ROLLBACK", "SAVEPOINT"})
+    if (is_word(first, word)) return true;
+  if (is_word(first, "PRAGMA"))
+    return follows(rest, Match::kWord, {"INTEGRITY_CHECK", "QUICK_CHECK", "FOREIGN_KEY_CHECK"});
+  return commit == CommitIs::kRead && (is_word(first, "COMMIT") || is_word(first, "END") || is_word(first, "RELEASE"));
+}
+
 }  // namespace
 
 std::string outline_of(std::string_view sql, std::size_t size_max) {
@@ -212,6 +229,15 @@ std::string_view without_dump_pragma(std::string_view sql) {
     return sql;
   const std::string_view value = take_token(rest);
   return (is_word(value, "OFF") || is_word(value, "ON")) && take_token(rest) == ";" ? rest : sql;
+}
+
+bool surely_reads(std::string_view sql, CommitIs commit) {
+  for (std::string_view before = ";", token; !(token = take_token(sql)).empty(); before = token) {
+    if (before == ";" && token != ";" && !begins_read(token, sql, commit)) return false;
+    if (is_word(token, "INTO") || is_word(token, "UPDATE") || is_word(token, "DELETE")) return false;  // behind WITH
+    if (token == "(" && is_writing_function(before)) return false;
+  }
+  return true;
 }
 
 bool has_transaction_control(std::string_view sql) {

@@ -50,6 +50,10 @@ Verb verb_of(std::string_view sql);
 bool surely_writes(std::string_view sql);
 // If the first statement is the PRAGMA foreign_keys that a dump has for the shell that reads it, the text behind it; else `sql`.
 std::string_view without_dump_pragma(std::string_view sql);
+// A COMMIT is a write if earlier statements of its transaction may have written.
+enum class CommitIs : std::uint8_t { kRead, kWrite };
+// Whether all its statements are queries or transaction control, and call no function that writes. False in case of doubt.
+bool surely_reads(std::string_view sql, CommitIs commit);
 // Whether one of its statements begins with BEGIN, COMMIT, ROLLBACK, SAVEPOINT or RELEASE. END does not count: it also ends a trigger.
 bool has_transaction_control(std::string_view sql);
 // In small letters: all functions that its CHECK constraints call, and other words. It knows nothing of quotes and comments, so none can hide a call.

@@ -37,12 +37,14 @@ class Rows final : public exec::ResultSink {
   ~Rows() override { caller_.account().add_rows(given_.rows - rows_before_); }
   Rows(const Rows&) = delete;
   Rows& operator=(const Rows&) = delete;
-  void columns(const std::vector<exec::Column>& columns) override { next_.columns(columns); }
+  void columns(const std::vector<exec::Column>& columns) override {
+    for (const exec::Column& column : columns) add_bytes(column.name.size() + column.type.size());
+    if (over_.empty()) next_.columns(columns);
+  }
   bool row(const std::vector<exec::Cell>& cells) override {
     const UserLimits& limits = caller_.limits();
-    for (const exec::Cell& cell : cells) given_.bytes += sizeof cell.integer + cell.text.size();
     if (limits.rows != 0 && given_.rows >= limits.rows) over_ = std::to_string(limits.rows) + " rows (`rows`)";
-    if (limits.bytes != 0 && given_.bytes > limits.bytes) over_ = std::to_string(limits.bytes) + " bytes (`bytes`)";
+    if (limits.bytes != 0) add_bytes(cells.size() * sizeof(std::int64_t) + exec::json_size_of(cells));
     if (!over_.empty()) return false;
     ++given_.rows;
     return next_.row(cells);
@@ -55,6 +57,12 @@ class Rows final : public exec::ResultSink {
   [[nodiscard]] const std::string& over() const { return over_; }
 
  private:
+  void add_bytes(std::size_t size) {
+    const std::uint64_t most = caller_.limits().bytes;
+    given_.bytes += size;
+    if (most != 0 && given_.bytes > most) over_ = std::to_string(most) + " bytes (`bytes`)";
+  }
+
   exec::ResultSink& next_;
   const Caller& caller_;
   Stream::Given& given_;

@@ -72,6 +72,8 @@ class Stream final : public SqlSession {
   base::Result<base::Compiled> compile(Statement& statement, const Answer& client);
   base::Status store(Statement& statement);
   void forget(std::int32_t sql_id);
+  // Its own SQL, or the stored one that it names.
+  base::Result<const std::string*> sql_of(const Statement& statement) const;
 
  private:
   base::Result<std::unique_ptr<SqlConnection>> connect(const std::string& uri, int flags) const;
@@ -79,8 +81,6 @@ class Stream final : public SqlSession {
   base::Status leave_stand_in(const Answer& client);
   base::Status follow_creation(const Answer& client);
   [[nodiscard]] bool needs_database(sqlite3_stmt* statement) const;
-  // Its own SQL, or the stored one that it names.
-  base::Result<const std::string*> sql_of(const Statement& statement) const;
   base::Status leave_aborted(std::string_view sql);
   [[nodiscard]] bool is_late() const;
   [[nodiscard]] bool only_reads() const;
