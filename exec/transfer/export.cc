@@ -24,23 +24,20 @@ base::Result<std::uint64_t> export_rows(base::Connection db, const ExportOptions
     return base::make_error(base::Code::kRefused, "an export needs a statement that only reads, and gives rows");
   HQL_TRY(check_columns(statement.get()));
   HQL_TRY(bind_all(statement.get(), options.query));
-  RowWriter writer(options, output.text());
+  RowWriter writer(options, output);
   HQL_TRY(writer.begin(columns_of(statement.get(), ColumnNames::kPlain)));
   std::vector<Cell> cells;
-  std::uint64_t count = 0;
+  RowCount rows{options.rows_max};
   HQL_TRY(connection.run(statement.get(), [&]() -> base::Status {
-    if (++count > options.rows_max && options.rows_max != 0)
-      return base::make_error(base::Code::kTooLarge,
-                              "an answer to this user may have " + std::to_string(options.rows_max) + " rows (`rows`)");
+    HQL_TRY(rows.add());
     read_row(statement.get(), cells);
-    if (supervisor.hold) HQL_TRY(supervisor.hold(json_size_of(cells)));
     if (const auto added = writer.add(cells); !added)
-      return base::make_error(added.error().code, "row " + std::to_string(count) + ", " + added.error().message);
-    return output.flush_if_full();
+      return base::make_error(added.error().code, "row " + std::to_string(rows.count) + ", " + added.error().message);
+    return output.status();
   }));
   writer.end();
   HQL_TRY(output.flush());
-  return count;
+  return rows.count;
 }
 
 }  // namespace
@@ -69,8 +66,19 @@ base::Result<std::uint64_t> export_text(base::Connection db, const ExportOptions
                                         const TakeText& take) {
   if (has_rows(options.format)) return export_rows(std::move(db), options, supervisor, take);
   HQL_ASSIGN(file, SqliteFile::of(std::move(db), supervisor));
-  HQL_TRY(write_dump(*file, options.tables, take));
-  return std::uint64_t{0};
+  return write_dump(*file, options.tables, take, options.rows_max);
+}
+
+base::Status check_row_count(base::Connection db, std::uint64_t rows_max, const Supervisor& supervisor) {
+  if (rows_max == 0) return {};
+  HQL_ASSIGN(file, SqliteFile::of(std::move(db), supervisor));
+  HQL_TRY(file->each_row("BEGIN"));
+  HQL_ASSIGN(names, file->table_names());
+  RowCount rows{rows_max};
+  for (const auto& name : names)
+    HQL_TRY(file->each_row("SELECT 1 FROM " + quoted_name(name[0]) + " NOT INDEXED",
+                           [&rows](sqlite3_stmt*) { return rows.add(); }));
+  return {};
 }
 
 }  // namespace exec::transfer

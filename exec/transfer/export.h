@@ -25,9 +25,11 @@ struct ExportOptions {
 // Reads `format`, `table`, `raw` and `bom`. `query`: may be empty. kArgument names the option.
 base::Result<ExportOptions> export_options(const Named& named, Statement query);
 
-// Returns the number of rows; 0 for SQL. kArgument: a value that the format cannot hold, with its row and column. kNotFound, kSql, kTimeout,
+// Returns the number of rows. kArgument: a value that the format cannot hold, with its row and column. kNotFound, kSql, kTimeout,
 // kTooLarge, and the errors of `take`. After an error the text is not whole.
 base::Result<std::uint64_t> export_text(base::Connection db, const ExportOptions& options, const Supervisor& supervisor,
                                         const TakeText& take);
+// For a copy as a SQLite file. kTooLarge: the tables of `db` together have more than `rows_max` rows; 0: no limit.
+base::Status check_row_count(base::Connection db, std::uint64_t rows_max, const Supervisor& supervisor);
 
 }  // namespace exec::transfer

@@ -1,13 +1,10 @@
 // See row_writer.h.
 #include "exec/transfer/row_writer.h"
 
-#include <csv.h>
-
 #include <algorithm>
 #include <set>
 #include <utility>
 
-#include "base/text/hex.h"
 #include "base/text/json_writer.h"
 #include "base/text/utf8.h"
 #include "exec/transfer/csv/csv_text.h"
@@ -19,15 +16,21 @@ namespace {
 
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
-// It has a separator of some dialect, or without quotes it would be read as something else: NULL, a number, a blob, SQL or JSON.
-bool needs_quotes(std::string_view text) {
+// It has a separator of some dialect, or ends with a space.
+bool always_needs_quotes(std::string_view text) {
   const auto is_special = [](unsigned char letter) {
     return letter < ' ' || letter == ',' || letter == ';' || letter == '|' || letter == '"';
   };
+  return std::any_of(text.begin(), text.end(), is_special) || text.ends_with(' ') || text.ends_with("\xc2\xa0");
+}
+
+// Without quotes or an apostrophe it would be read as something else: NULL, a number, a blob, SQL or JSON.
+bool is_ambiguous(std::string_view text) {
+  constexpr std::size_t kDecodedMax = std::size_t{1} << 20;  // blob_in() makes a copy
   std::string bytes;
-  return text.empty() || std::any_of(text.begin(), text.end(), is_special) || trimmed(text).size() != text.size() ||
-         text == kCsvNull || text.starts_with(kByteOrderMark) || text.starts_with('[') || text.starts_with('{') ||
-         text.starts_with("sep=") || number_in(text, '.') || blob_in(text, bytes);
+  return text.empty() || trimmed(text).size() != text.size() || text == kCsvNull || text.starts_with(kByteOrderMark) ||
+         text.starts_with('[') || text.starts_with('{') || text.starts_with("sep=") || number_in(text, '.') ||
+         (text.size() > kDecodedMax ? text[1] == '\'' : blob_in(text, bytes));
 }
 
 // An import looks for SQL at the beginning of a file.
@@ -37,11 +40,12 @@ bool may_be_sql(const std::string& first_name) {
 
 class JsonInto final : public base::JsonWriter {
  public:
-  explicit JsonInto(std::string& out) : out_(out) {}
+  explicit JsonInto(Output& out) : out_(out) {}
+  [[nodiscard]] bool wanted() const override { return out_.status().has_value(); }
 
  private:
-  void add(std::string_view part) override { out_ += part; }
-  std::string& out_;
+  void add(std::string_view part) override { out_.append(part); }
+  Output& out_;
 };
 
 }  // namespace
@@ -49,7 +53,7 @@ class JsonInto final : public base::JsonWriter {
 base::Status RowWriter::begin(std::vector<Column> columns) {
   columns_ = std::move(columns);
   const bool is_csv = options_.format == Format::kCsv;
-  if (options_.bom) out_ += kByteOrderMark;
+  if (options_.bom) out_.append(kByteOrderMark);
   std::set<std::string_view> names;
   for (const Column& column : columns_) {
     if (!base::is_utf8(column.name))
@@ -58,11 +62,11 @@ base::Status RowWriter::begin(std::vector<Column> columns) {
     if (!names.insert(column.name).second && !is_csv)
       return base::make_error(base::Code::kArgument, "two columns are named " + cited(column.name) +
                                                          ", and JSON would keep one; rename with AS");
-    if (is_csv && !kinds_.empty()) out_ += ',';
+    if (is_csv && !kinds_.empty()) out_.append(",");
     if (is_csv) add_csv_text(column.name, Kind::kText, kinds_.empty() && may_be_sql(column.name));
     kinds_.push_back(kind_of(column.type));
   }
-  out_ += is_csv ? "\r\n" : options_.format == Format::kJson ? "[" : "";
+  out_.append(is_csv ? "\r\n" : options_.format == Format::kJson ? "[" : "");
   return {};
 }
 
@@ -81,38 +85,34 @@ base::Status RowWriter::add(const std::vector<Cell>& cells) {
 }
 
 void RowWriter::end() {
-  if (options_.format == Format::kJson) out_ += "]\n";
+  if (options_.format == Format::kJson) out_.append("]\n");
 }
 
 void RowWriter::add_csv(const std::vector<Cell>& cells) {
   if (std::all_of(cells.begin(), cells.end(), [](const Cell& cell) { return cell.type == SQLITE_NULL; }))
-    out_ += kCsvNull;
+    out_.append(kCsvNull);
   base::RealDigits digits{};
   for (std::size_t i = 0; i < cells.size(); ++i) {
     const Cell& cell = cells[i];
-    if (i > 0) out_ += ',';
-    if (cell.type == SQLITE_INTEGER) out_ += std::to_string(cell.integer);
-    if (cell.type == SQLITE_FLOAT) out_ += base::json_real(cell.real, digits);
-    if (cell.type == SQLITE_BLOB) out_.append("x'").append(base::hex(base::view_of(cell.text))).append("'");
+    if (i > 0) out_.append(",");
+    if (cell.type == SQLITE_INTEGER) out_.append(std::to_string(cell.integer));
+    if (cell.type == SQLITE_FLOAT) out_.append(base::json_real(cell.real, digits));
+    if (cell.type == SQLITE_BLOB) out_.append("x'").append_hex(cell.text).append("'");
     if (cell.type == SQLITE_TEXT) add_csv_text(cell.text, kinds_[i], i == 0 && cell.text == columns_[0].name);
   }
-  out_ += "\r\n";
+  out_.append("\r\n");
 }
 
 void RowWriter::add_csv_text(std::string_view text, Kind kind, bool in_quotes) {
-  std::string marked;
-  if (!options_.raw && (kind == Kind::kNumber || needs_apostrophe(text))) text = marked.append("'").append(text);
-  if (!in_quotes && !needs_quotes(text)) {
-    out_ += text;
-    return;
-  }
-  const std::size_t begin = out_.size();
-  out_.resize(begin + 2 * text.size() + 2);
-  out_.resize(begin + csv_write(&out_[begin], out_.size() - begin, text.empty() ? "" : text.data(), text.size()));
+  const bool is_marked = !options_.raw && (kind == Kind::kNumber || needs_apostrophe(text));
+  in_quotes = in_quotes || always_needs_quotes(text) || (!is_marked && is_ambiguous(text));
+  if (in_quotes) out_.append("\"");
+  if (is_marked) out_.append("'");
+  in_quotes ? out_.append_escaped(text, '"').append("\"") : out_.append(text);
 }
 
 void RowWriter::add_json(const std::vector<Cell>& cells) {
-  if (has_rows_ && options_.format == Format::kJson) out_ += ",\n";
+  if (has_rows_ && options_.format == Format::kJson) out_.append(",\n");
   JsonInto json(out_);
   json.begin_object();
   for (std::size_t i = 0; i < cells.size(); ++i) {
@@ -125,7 +125,7 @@ void RowWriter::add_json(const std::vector<Cell>& cells) {
     if (cell.type == SQLITE_NULL) json.null();
   }
   json.end_object();
-  if (options_.format == Format::kJsonLines) out_ += '\n';
+  if (options_.format == Format::kJsonLines) out_.append("\n");
 }
 
 }  // namespace exec::transfer

@@ -15,7 +15,7 @@ namespace exec::transfer {
 class RowWriter {
  public:
   // Both must outlive this object.
-  RowWriter(const ExportOptions& options, std::string& out) : options_(options), out_(out) {}
+  RowWriter(const ExportOptions& options, Output& out) : options_(options), out_(out) {}
 
   // kArgument, for both: the format cannot hold a name or a value.
   base::Status begin(std::vector<Column> columns);
@@ -28,7 +28,7 @@ class RowWriter {
   void add_json(const std::vector<Cell>& cells);
 
   const ExportOptions& options_;
-  std::string& out_;
+  Output& out_;
   std::vector<Column> columns_;
   std::vector<Kind> kinds_;
   bool has_rows_ = false;

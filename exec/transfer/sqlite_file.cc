@@ -80,10 +80,15 @@ base::Status SqliteFile::check() {
   return damage->empty() ? base::ok() : base::make_error(base::Code::kSql, "the SQLite file is damaged: " + *damage);
 }
 
+base::Result<std::vector<std::vector<std::string>>> SqliteFile::table_names() {
+  return texts(
+      "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite\\_%' ESCAPE "
+      "'\\' AND rootpage <> 0 "
+      "ORDER BY name COLLATE NOCASE");
+}
+
 base::Result<std::string> SqliteFile::tables() {
-  HQL_ASSIGN(names, texts("SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite\\_%' ESCAPE "
-                          "'\\' AND rootpage <> 0 "
-                          "ORDER BY name COLLATE NOCASE"));
+  HQL_ASSIGN(names, table_names());
   base::JsonText out;
   out.begin_object().key("tables").begin_array();
   for (const auto& name : names)

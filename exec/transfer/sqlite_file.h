@@ -33,6 +33,8 @@ class SqliteFile {
 
   // kSql: it is damaged or not complete. Of one whose tables need a function of the application, only the length is checked.
   base::Status check();
+  // One row for each table that stores rows, except SQLite's own.
+  base::Result<std::vector<std::vector<std::string>>> table_names();
   // {"tables": [{"name": "product", "rows": 12}]}
   base::Result<std::string> tables();
   // The same database without its free pages, as a new file.

@@ -4,7 +4,9 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <string_view>
+#include <utility>
 
 #include "exec/rows.h"
 #include "exec/sandbox/sql_outline.h"
@@ -95,14 +97,13 @@ base::Result<std::string> rowid_of(SqliteFile& file, const std::string& table) {
 }
 
 // Rowids are written from the first gap on: a full-text index or a program may refer to them.
-base::Status write_rows(SqliteFile& file, const std::string& table, Output& output) {
+base::Status write_rows(SqliteFile& file, const std::string& table, RowCount& all_rows, Output& out) {
   HQL_ASSIGN(names, file.texts("SELECT name FROM pragma_table_xinfo(" + quoted_text(table) + ") WHERE hidden = 0"));
   HQL_ASSIGN(rowid, rowid_of(file, table));
   std::string columns;
   for (const auto& name : names) columns.append(columns.empty() ? "" : ",").append(quoted_name(name[0]));
   const std::string with_rowid = rowid.empty() ? columns : columns + "," + rowid;
   const SqlLiterals literals(file.db());
-  std::string& out = output.text();
   std::vector<Cell> cells;
   std::int64_t count = 0;
   std::size_t rows = 0;  // of the open statement, as `bytes`
@@ -110,63 +111,69 @@ base::Status write_rows(SqliteFile& file, const std::string& table, Output& outp
   bool has_gap = false;
   HQL_TRY(file.each_row(
       "SELECT " + with_rowid + " FROM " + quoted_name(table) + (rowid.empty() ? "" : " ORDER BY " + rowid),
-      [&](sqlite3_stmt* row) {
+      [&](sqlite3_stmt* row) -> base::Status {
+        HQL_TRY(all_rows.add());
         read_row(row, cells);
         const bool is_first_gap = !rowid.empty() && !has_gap && cells.back().integer != ++count;
         has_gap = has_gap || is_first_gap;
         if (rows > 0 && (is_first_gap || rows >= kRowsTogether || bytes + size_of(cells) > kBytesTogether)) {
-          out += ";\n";
+          out.append(";\n");
           rows = bytes = 0;
         }
-        out += rows++ > 0
-                   ? ",\n("
-                   : "INSERT INTO " + quoted_name(table) + "(" + (has_gap ? with_rowid : columns) + ") VALUES\n(";
+        out.append(rows++ > 0
+                       ? ",\n("
+                       : "INSERT INTO " + quoted_name(table) + "(" + (has_gap ? with_rowid : columns) + ") VALUES\n(");
         bytes += size_of(cells) + cells.size() * sizeof count;
         for (std::size_t i = 0; i < (has_gap ? cells.size() : names.size()); ++i)
           literals.append(out.append(i > 0 ? "," : ""), cells[i]);
-        out += ')';
-        return output.flush_if_full();
+        out.append(")");
+        return out.status();
       }));
-  if (rows > 0) out += ";\n";
+  if (rows > 0) out.append(";\n");
   return {};
 }
 
-// The rows of a table of SQLite's own that are about `objects`, by their first column, as SQL.
-base::Result<std::vector<std::vector<std::string>>> own_rows(SqliteFile& file, const std::string& table,
-                                                             const char* columns, const std::vector<Object>& objects) {
+// Calls `take` for the rows of a table of SQLite's own that are about `objects`, by their first column.
+base::Status each_own_row(SqliteFile& file, const std::string& table, const char* columns,
+                          const std::vector<Object>& objects,
+                          const std::function<base::Status(const std::vector<Cell>&)>& take) {
   HQL_ASSIGN(found, number_of(file.db(), "SELECT count(*) FROM sqlite_master WHERE name = " + quoted_text(table)));
-  if (found == 0) return std::vector<std::vector<std::string>>();
-  HQL_ASSIGN(rows, file.texts("SELECT " + std::string(columns) + " FROM " + table));
-  std::erase_if(rows, [&](const auto& row) { return !has_table(objects, row[0]); });
-  return rows;
+  if (found == 0) return {};
+  std::vector<Cell> cells;
+  return file.each_row("SELECT " + std::string(columns) + " FROM " + table, [&](sqlite3_stmt* row) {
+    if (!has_table(objects, base::column_text(row, 0))) return base::ok();
+    read_row(row, cells);
+    return take(cells);
+  });
 }
 
 // How far AUTOINCREMENT has counted. sqlite_sequence comes with the first table that counts.
-base::Status write_counts(SqliteFile& file, const std::vector<Object>& objects, std::string& out) {
-  HQL_ASSIGN(rows, own_rows(file, "sqlite_sequence", "name, quote(name), quote(seq)", objects));
-  for (const auto& row : rows) {
-    out.append("DELETE FROM sqlite_sequence WHERE name = ").append(row[1]).append(";\n");
-    out.append("INSERT INTO sqlite_sequence VALUES (").append(row[1]).append(", ").append(row[2]).append(");\n");
-  }
-  return {};
+base::Status write_counts(SqliteFile& file, const std::vector<Object>& objects, Output& out) {
+  return each_own_row(file, "sqlite_sequence", "name, quote(name), quote(seq)", objects, [&](const auto& row) {
+    out.append("DELETE FROM sqlite_sequence WHERE name = ").append(row[1].text).append(";\n");
+    out.append("INSERT INTO sqlite_sequence VALUES (").append(row[1].text).append(", ").append(row[2].text);
+    return out.append(");\n").status();
+  });
 }
 
-base::Status write_statistics(SqliteFile& file, const std::vector<Object>& objects, std::string& out) {
-  HQL_ASSIGN(rows,
-             own_rows(file, "sqlite_stat1", "tbl, quote(tbl) || ', ' || quote(idx) || ', ' || quote(stat)", objects));
-  if (!rows.empty()) out += "ANALYZE sqlite_master;\n";  // creates the table
-  for (const auto& row : rows) out.append("INSERT INTO sqlite_stat1 VALUES (").append(row[1]).append(");\n");
-  return {};
+base::Status write_statistics(SqliteFile& file, const std::vector<Object>& objects, Output& out) {
+  const char* const columns = "tbl, quote(tbl) || ', ' || quote(idx) || ', ' || quote(stat)";
+  bool is_first = true;
+  return each_own_row(file, "sqlite_stat1", columns, objects, [&](const auto& row) {
+    if (std::exchange(is_first, false)) out.append("ANALYZE sqlite_master;\n");  // creates the table
+    return out.append("INSERT INTO sqlite_stat1 VALUES (").append(row[1].text).append(");\n").status();
+  });
 }
 
 }  // namespace
 
-base::Status write_dump(SqliteFile& file, const std::vector<std::string>& tables, const TakeText& take) {
+base::Result<std::uint64_t> write_dump(SqliteFile& file, const std::vector<std::string>& tables, const TakeText& take,
+                                       std::uint64_t rows_max) {
   HQL_TRY(file.each_row("BEGIN"));
   HQL_ASSIGN(objects, objects_of(file, tables));
-  HQL_ASSIGN(output, Output::of(file.db(), file.supervisor(), take));
-  std::string& out = output.text();
-  out += kDumpBeginning;
+  HQL_ASSIGN(out, Output::of(file.db(), file.supervisor(), take));
+  RowCount rows{rows_max};
+  out.append(kDumpBeginning);
   for (const char* const pragma : {"user_version", "application_id"}) {
     HQL_ASSIGN(number, number_of(file.db(), std::string("PRAGMA ") + pragma));
     if (number != 0 && tables.empty())
@@ -184,18 +191,19 @@ base::Status write_dump(SqliteFile& file, const std::vector<std::string>& tables
           .append(quoted_text(object.sql))
           .append(");\n");
     } else {
-      out += ended(object.sql);
-      HQL_TRY(write_rows(file, object.name, output));
+      out.append(ended(object.sql));
+      HQL_TRY(write_rows(file, object.name, rows, out));
     }
   }
   if (!virtual_tables.empty())
-    out += "PRAGMA writable_schema=ON;\n" + virtual_tables + "PRAGMA writable_schema=RESET;\n";
+    out.append("PRAGMA writable_schema=ON;\n" + virtual_tables + "PRAGMA writable_schema=RESET;\n");
   HQL_TRY(write_counts(file, objects, out));
   for (const Object& object : objects)
-    if (object.type != "table") out += ended(object.sql);
+    if (object.type != "table") out.append(ended(object.sql));
   HQL_TRY(write_statistics(file, objects, out));
-  out += "COMMIT;\n";
-  return output.flush();
+  out.append("COMMIT;\n");
+  HQL_TRY(out.flush());
+  return rows.count;
 }
 
 }  // namespace exec::transfer

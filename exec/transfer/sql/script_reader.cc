@@ -31,7 +31,8 @@ base::Status read_statements(base::TextReader& text, const Supervisor& superviso
     if (supervisor.hold) HQL_TRY(supervisor.hold(buffer.size()));
     std::string_view rest = buffer;
     for (;;) {
-      const std::size_t size = statement_size(rest);
+      // find() is much faster than the tokenizer, for a long file that is not SQL.
+      const std::size_t size = rest.find(';') == std::string_view::npos ? std::string_view::npos : statement_size(rest);
       const bool has_semicolon = size != std::string_view::npos;
       const std::string_view piece = rest.substr(0, size);
       const std::string_view sql = without_blank_beginning(piece);

@@ -10,56 +10,56 @@
 
 #include "base/checksum.h"
 #include "base/ids.h"
-#include "base/text/hex.h"
 #include "base/text/json_writer.h"
 #include "base/text/utf8.h"
-#include "exec/transfer/supervised.h"
 
 namespace exec::transfer {
 namespace {
 
+bool needs_mark(char letter) { return letter == '\n' || letter == '\r' || letter == '\0'; }
+
 // The shell drops a CR before an LF, an editor changes both, and a zero byte ends SQL. So each stands as a mark that replace() takes back.
-void append_text(std::string& out, std::string_view text) {
-  if (std::none_of(text.begin(), text.end(),
-                   [](char letter) { return letter == '\n' || letter == '\r' || letter == '\0'; })) {
-    out += quoted_text(text);
+void append_text(Output& out, std::string_view text) {
+  if (std::none_of(text.begin(), text.end(), needs_mark)) {
+    out.append("'").append_escaped(text, '\'').append("'");
     return;
   }
   // No mark occurs in the text, and its only backslash is its first character. So no two overlap.
   std::string begin = "\\";
   for (std::uint64_t tries = 0; text.find(begin) != std::string_view::npos; ++tries)
     begin = "\\" + (tries == 0 ? "#" : base::hex16(base::xxh3(base::view_of(text), tries)));
-  std::string marked;
-  for (const char letter : text) {
-    if (letter == '\n' || letter == '\r' || letter == '\0')
-      marked.append(begin).push_back(letter == '\n' ? 'n' : letter == '\r' ? 'r' : '0');
-    else
-      marked += letter;
-  }
   std::string ends;
   for (const auto& [letter, name] : {std::pair{'\n', 'n'}, {'\r', 'r'}, {'\0', '0'}}) {
     if (text.find(letter) == std::string_view::npos) continue;
-    out += "replace(";
+    out.append("replace(");
     ends.append(",'").append(begin).append(1, name).append("',char(").append(std::to_string(letter)).append("))");
   }
-  out.append(quoted_text(marked)).append(ends);
+  out.append("'");
+  while (out.status()) {
+    const auto* const found = std::find_if(text.begin(), text.end(), needs_mark);
+    out.append_escaped({text.begin(), found}, '\'');
+    if (found == text.end()) break;
+    out.append(begin).append(*found == '\n' ? "n" : *found == '\r' ? "r" : "0");
+    text = {found + 1, text.end()};
+  }
+  out.append("'").append(ends);
 }
 
 }  // namespace
 
-void SqlLiterals::append(std::string& out, const Cell& cell) const {
+void SqlLiterals::append(Output& out, const Cell& cell) const {
   if (cell.type == SQLITE_INTEGER)
-    out += std::to_string(cell.integer);
+    out.append(std::to_string(cell.integer));
   else if (cell.type == SQLITE_FLOAT)
     append_real(out, cell.real);
   else if (cell.type == SQLITE_TEXT && base::is_utf8(cell.text))
     append_text(out, cell.text);
   else if (cell.type == SQLITE_TEXT)
-    out.append("CAST(X'").append(base::hex(base::view_of(cell.text))).append("' AS TEXT)");
+    out.append("CAST(X'").append_hex(cell.text).append("' AS TEXT)");
   else if (cell.type == SQLITE_BLOB)
-    out.append("X'").append(base::hex(base::view_of(cell.text))).append("'");
+    out.append("X'").append_hex(cell.text).append("'");
   else
-    out += "NULL";
+    out.append("NULL");
 }
 
 bool SqlLiterals::reads_back(std::string_view text, double value) const {
@@ -71,7 +71,7 @@ bool SqlLiterals::reads_back(std::string_view text, double value) const {
 }
 
 // SQLite does not round every decimal number correctly. More digits mostly help; powers of two always do.
-void SqlLiterals::append_real(std::string& out, double value) const {
+void SqlLiterals::append_real(Output& out, double value) const {
   constexpr int kMoreDigits = 18;
   constexpr int kMantissaBits = 53;
   constexpr int kShiftMax = 62;
@@ -83,7 +83,7 @@ void SqlLiterals::append_real(std::string& out, double value) const {
                                .ptr};
     if (!reads_back(text, value)) text = {};
   }
-  out += text;
+  out.append(text);
   if (!text.empty()) return;
   int exponent = 0;
   out.append("1.0*").append(

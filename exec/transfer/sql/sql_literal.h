@@ -6,6 +6,7 @@
 
 #include "base/sqlite_handle.h"
 #include "exec/results.h"
+#include "exec/transfer/output.h"
 
 namespace exec::transfer {
 
@@ -13,10 +14,10 @@ class SqlLiterals {
  public:
   // `db` shows how SQLite reads a number. It must outlive this object.
   explicit SqlLiterals(sqlite3* db) : cast_(base::compile(db, "SELECT CAST(?1 AS REAL)")) {}
-  void append(std::string& out, const Cell& cell) const;
+  void append(Output& out, const Cell& cell) const;
 
  private:
-  void append_real(std::string& out, double value) const;
+  void append_real(Output& out, double value) const;
   [[nodiscard]] bool reads_back(std::string_view text, double value) const;
 
   const base::Compiled cast_;
