@@ -17,7 +17,7 @@
 namespace net {
 
 // For a TCP socket: the system ends the connection when the other host has gone without a word. It notices that after some seconds of silence, or
-// when nothing of what was sent is taken for `untaken_ms`: also by one that is there and does not read.
+// when nothing of what was sent is taken for `untaken_ms`: also by one that is there and does not read. 0: the system's own time.
 void notice_gone_hosts(int fd, int untaken_ms);
 
 class ClientSocket {

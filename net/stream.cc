@@ -2,6 +2,7 @@
 #include "net/stream.h"
 
 #include <fcntl.h>
+#include <poll.h>
 
 #include <array>
 #include <vector>
@@ -18,6 +19,12 @@ void give_read_buffer(uv_handle_t*, std::size_t, uv_buf_t* out) {
 }
 
 Stream& stream_of(void* data) { return *static_cast<Stream*>(data); }
+
+// poll() always reports POLLERR and POLLHUP too.
+bool has_event(int fd, short events) {
+  pollfd polled{fd, events, 0};
+  return ::poll(&polled, 1, 0) == 1;
+}
 
 }  // namespace
 
@@ -135,6 +142,10 @@ int Stream::finish() {
   const int rc = tls_ && tls_->has_output() ? write({}, nullptr) : 0;
   return rc != 0 ? rc : uv_shutdown(&shutdown_, raw(), [](uv_shutdown_t*, int) {});
 }
+
+bool Stream::peer_has_ended() const { return has_event(fd_, POLLRDHUP); }
+
+bool Stream::is_broken() const { return has_event(fd_, 0); }
 
 void Stream::say_goodbye() {
   if (!tls_ || !owner_ || closed_) return;

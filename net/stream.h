@@ -74,6 +74,10 @@ class Stream {
   // Idempotent.
   void close(Closing how = Closing::kOrderly);
 
+  // These two ask the system, so they work while the stream is not read. The peer has sent its FIN, or the connection is broken.
+  [[nodiscard]] bool peer_has_ended() const;
+  // The connection was reset, or has timed out. Only before finish().
+  [[nodiscard]] bool is_broken() const;
   [[nodiscard]] bool reading() const { return reading_; }
   [[nodiscard]] bool closed() const { return closed_; }
   // Bytes of the writes that have not ended.

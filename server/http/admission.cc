@@ -46,6 +46,16 @@ std::optional<Refusal> Connection::refusal_of_size(std::uint64_t size) const {
                  {}};
 }
 
+// For a body that is kept in memory. `size`: announced, or received so far.
+std::optional<Refusal> Connection::refusal_of_body(std::uint64_t size) const {
+  if (size <= body_max_) return refusal_of_size(size);
+  const char* const where = body_max_ == hall_.limits.body_max ? "here (`http_body_max`)" : "by this route";
+  return Refusal{413,
+                 "a body of " + std::to_string(size) + " bytes, at most " + std::to_string(body_max_) + " are taken " +
+                     where + "; nothing was applied",
+                 {}};
+}
+
 std::optional<Refusal> Connection::refusal_of_head(const Routes::Found& found) {
   Request& request = parser_.request();
   const bool open = found.access == Access::kPublic;
@@ -55,17 +65,15 @@ std::optional<Refusal> Connection::refusal_of_head(const Routes::Found& found) {
   if (found.handler == nullptr)
     return Refusal{
         405, request.path + " takes " + found.allowed + ", not " + request.method, {{"Allow", found.allowed}}};
-  const std::size_t body_max = open ? 0 : hall_.limits.body_max;
   request.caller = proof_.caller;
-  if (!open && parser_.has_body() && hall_.routes.upload_for)
-    request.upload = hall_.routes.upload_for(request, parser_.body_announced(), on_loop(&Connection::update_reading));
-  if ((parser_.body_announced() > body_max && !request.upload) || (body_max == 0 && parser_.has_body()))
-    return Refusal{413,
-                   "a body of " + std::to_string(parser_.body_announced()) + " bytes, at most " +
-                       std::to_string(body_max) + " are taken here (`http_body_max`); nothing was applied",
-                   {}};
+  if (open && parser_.has_body()) return Refusal{413, request.path + " takes no body; nothing was applied", {}};
   if (open) return std::nullopt;
-  if (auto refusal = refusal_of_size(parser_.body_announced())) return refusal;
+  const Limits& limits = hall_.limits;
+  body_max_ = found.takes_large_body ? limits.body_max : std::min(limits.body_max, limits.small_body_max);
+  const std::uint64_t announced = parser_.body_announced();
+  if (parser_.has_body() && hall_.routes.upload_for)
+    request.upload = hall_.routes.upload_for(request, announced, on_loop(&Connection::on_upload_changed));
+  if (auto refusal = request.upload ? refusal_of_size(announced) : refusal_of_body(announced)) return refusal;
   if (hall_.upgraded >= hall_.limits.upgraded_max && has_word(parser_.request(), "upgrade", kServiceProtocol))
     return Refusal{503, "this node has reached its limit of remote clients; use another node", {{"Retry-After", "1"}}};
   if (room().is_full())
@@ -132,10 +140,16 @@ void Connection::judge_head() {
   }
 }
 
-// Hands what has arrived of the body to the upload, if the request has one.
-std::optional<Refusal> Connection::feed_upload() {
+void Connection::on_upload_changed() {
+  if (phase_ != Phase::kReading || !parser_.request().upload) return;
+  if (const auto refusal = feed_body()) refuse(*refusal, false);
+  update_reading();
+}
+
+// Checks the size of what has arrived of the body, and hands it to the upload, if the request has one.
+std::optional<Refusal> Connection::feed_body() {
   Request& request = parser_.request();
-  if (!request.upload) return std::nullopt;
+  if (!request.upload) return refusal_of_body(request.body.size());
   const std::size_t arrived = request.body.size();
   if (const auto taken = request.upload->take(request.body); !taken)
     return Refusal{status_of(taken.error().code), base::to_string(taken.error()) + "; nothing was applied", {}};

@@ -17,6 +17,8 @@ namespace {
 
 constexpr int kUntakenMs = 30'000;                        // of answers to a connection on which locks may hang
 constexpr std::size_t kAheadMax = std::size_t{64} << 10;  // of pipelined requests; above this, reading pauses
+// Faster responses are not split, for scripts that half-close and then call recv() only once.
+constexpr base::Micros kProbeAfter = base::kSecond;
 
 using base::now;
 
@@ -113,7 +115,7 @@ void Connection::take(std::string_view& data) {
     const Parser::Event event = parser_.feed(data);
     if (!begun && parser_.begun()) since_ = now();
     if (event == Parser::Event::kWrong) return refuse({parser_.status(), parser_.why(), {}}, false);
-    if (const auto refusal = feed_upload()) return refuse(*refusal, false);
+    if (const auto refusal = feed_body()) return refuse(*refusal, false);
     if (!count_body())
       return refuse({503,
                      "the server holds as many bytes of requests as it may; try again later; nothing was applied",
@@ -183,7 +185,6 @@ void Connection::on_whole() {
   whole_at_ = now();
   // The dashboard asks all the time, and who hears a topic waits for it: both would hide how fast the others are answered.
   counted_ = !is_dashboard(parser_.request()) && !parser_.request().path.starts_with("/topics/");
-  if (!refusal_) refusal_ = refusal_of_size(body_size_);  // of one that came in chunks
   if (refusal_) {
     refuse(*std::exchange(refusal_, {}), true);
     parser_.take();
@@ -299,6 +300,16 @@ void Connection::end_soon() {
   if (line_) on_outbox();
 }
 
+// For a connection that is not read, so that libuv reports nothing. False: its client has gone.
+bool Connection::probe_client(base::Micros time) {
+  if (line_) return stream_.reading() || !stream_.peer_has_ended();
+  if (!client_ended_ || time - whole_at_ < kProbeAfter) return true;
+  // A pipelined request may be a write, which runs also without its client.
+  if (ahead_.find_first_not_of("\r\n", ahead_taken_) != std::string::npos || !outbox_->probe()) return true;
+  net::notice_gone_hosts(stream_.fd(), 0);  // TCP keepalive finds a client that goes after the last probe
+  return !stream_.is_broken();
+}
+
 void Connection::check_time(base::Micros time) {
   const Limits& limits = hall_.limits;
   const base::Micros waited = time - since_;
@@ -320,6 +331,7 @@ void Connection::check_time(base::Micros time) {
         return close();
       }
       if (line_ && line_->overdue(time)) return close();
+      if (!probe_client(time)) return close();
       return on_outbox();  // usually there is nothing (Outbox::wake())
     }
     case Phase::kReading:

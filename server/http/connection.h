@@ -67,7 +67,9 @@ class Connection final : public net::Stream::Owner, public std::enable_shared_fr
   std::optional<Refusal> refusal_of_head(const Routes::Found& found);
   std::optional<Refusal> refusal_of_caller(const Routes::Found& found);
   [[nodiscard]] std::optional<Refusal> refusal_of_size(std::uint64_t size) const;
-  std::optional<Refusal> feed_upload();
+  [[nodiscard]] std::optional<Refusal> refusal_of_body(std::uint64_t size) const;
+  std::optional<Refusal> feed_body();
+  void on_upload_changed();
   bool count_for(const Account* user);
   [[nodiscard]] Outbox::Room room() const;
   void set_body_size(std::size_t size);
@@ -81,6 +83,7 @@ class Connection final : public net::Stream::Owner, public std::enable_shared_fr
   void write(std::vector<std::string> parts, std::size_t size);
   void on_written(std::size_t size, int status) override;
   void answered();
+  bool probe_client(base::Micros time);
   void farewell();
   void begin_line(std::shared_ptr<Upgraded> line);
   void feed_line(std::string_view bytes);
@@ -97,6 +100,7 @@ class Connection final : public net::Stream::Owner, public std::enable_shared_fr
   Login::Proof proof_;
   Held* held_ = nullptr;  // of who has logged in last; null: nobody, or who owns the node
   const Handler* handler_ = nullptr;
+  std::size_t body_max_ = 0;        // of the route of `handler_`
   std::optional<Refusal> refusal_;  // of a request without a body: sent when the request is whole
   std::string ahead_;               // what the client has sent behind the request that is being answered
   std::size_t ahead_taken_ = 0;

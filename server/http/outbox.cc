@@ -1,12 +1,18 @@
 // The bytes between an answer and its connection; see server/http/outbox.h.
 #include "server/http/outbox.h"
 
+#include <algorithm>
 #include <exception>
 #include <utility>
 
 #include "base/check.h"
 
 namespace http {
+namespace {
+
+constexpr std::size_t kProbeCountMax = kStatusLineStart.size();
+
+}  // namespace
 
 void Outbox::Room::add(std::size_t size) const {
   *of_all += size;
@@ -17,12 +23,18 @@ Outbox::Outbox(std::shared_ptr<base::Lane> lane, base::Task wake, std::size_t un
     : lane_(std::move(lane)), wake_(std::move(wake)), unsent_max_(unsent_max), room_(std::move(room)) {}
 
 void Outbox::keep(std::string bytes) {
+  if (!begun_) bytes.erase(0, probe_count_);  // the probes have sent these
+  enqueue(std::move(bytes));
+  probe_count_ = 0;
+  begun_ = true;
+}
+
+void Outbox::enqueue(std::string bytes) {
   const std::size_t size = bytes.size();
   parts_.push_back(std::move(bytes));
   parts_size_ += size;
   unsent_ += size;
   room_.add(size);
-  begun_ = true;
 }
 
 void Outbox::put(std::string bytes) {
@@ -58,6 +70,11 @@ bool Outbox::hold(std::size_t more) {
   held_ += more;
   room_.add(more);
   return true;
+}
+
+void Outbox::mark_read_only() {
+  const base::MutexLock lock(mutex_);
+  read_only_ = true;
 }
 
 void Outbox::give_up(std::string whole) {
@@ -100,7 +117,24 @@ bool Outbox::gone() const {
 Outbox::Taken Outbox::take() {
   const base::MutexLock lock(mutex_);
   woken_ = false;
-  return {std::exchange(parts_, {}), std::exchange(parts_size_, 0), end_};
+  Taken taken{std::exchange(parts_, {}), std::exchange(parts_size_, 0), end_};
+  if (!read_only_ || !begun_ || end_ != End::kOpen || taken.size == 0) return taken;
+  std::string& last = taken.parts.back();
+  parts_size_ = std::min(last.size(), kProbeCountMax - probe_count_);
+  if (parts_size_ > 0) parts_.push_back(last.substr(last.size() - parts_size_));
+  last.resize(last.size() - parts_size_);
+  if (last.empty()) taken.parts.pop_back();
+  taken.size -= parts_size_;
+  return taken;
+}
+
+bool Outbox::probe() {
+  const base::MutexLock lock(mutex_);
+  if (!read_only_ || end_ != End::kOpen) return false;
+  if (probe_count_ == kProbeCountMax) return true;
+  if (!begun_) enqueue(std::string(1, kStatusLineStart[probe_count_]));
+  ++probe_count_;
+  return true;
 }
 
 void Outbox::sent(std::size_t size) {

@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/lane.h"
@@ -14,6 +15,9 @@
 #include "server/http/share.h"
 
 namespace http {
+
+// Every response begins with it.
+inline constexpr std::string_view kStatusLineStart = "HTTP/1.1 ";
 
 class Outbox {
  public:
@@ -46,6 +50,8 @@ class Outbox {
   void end_with(std::string head, std::string last, End how);
   // See Answer::hold().
   bool hold(std::size_t more);
+  // See Answer::mark_read_only().
+  void mark_read_only();
   // Ends it with `whole` as the answer; as kBroken if something was put before. From then on gone() is true.
   void give_up(std::string whole);
   // Waits until there is room again. False: the client has gone.
@@ -60,12 +66,17 @@ class Outbox {
     End end = End::kOpen;
   };
   Taken take();
+  // A FIN does not tell close() from shutdown(SHUT_WR), but a closed socket answers data with a reset. So this gives take() one more byte of the
+  // response: of kStatusLineStart, or of the end of the last part, which take() has withheld. The client receives the same bytes as without it.
+  // Each TCP proxy on the way needs two more probes. Returns false, and does nothing, unless the answer is read-only and not yet whole.
+  bool probe();
   void sent(std::size_t size);
   // The client has gone.
   void abandon();
 
  private:
   void keep(std::string bytes) REQUIRES(mutex_);
+  void enqueue(std::string bytes) REQUIRES(mutex_);
   void wake() noexcept;
 
   const std::shared_ptr<base::Lane> lane_;
@@ -78,6 +89,8 @@ class Outbox {
   std::size_t parts_size_ GUARDED_BY(mutex_) = 0;
   std::size_t unsent_ GUARDED_BY(mutex_) = 0;  // of parts_, and what is being written
   std::size_t held_ GUARDED_BY(mutex_) = 0;
+  std::size_t probe_count_ GUARDED_BY(mutex_) = 0;  // since the last part
+  bool read_only_ GUARDED_BY(mutex_) = false;
   End end_ GUARDED_BY(mutex_) = End::kOpen;
   bool begun_ GUARDED_BY(mutex_) = false;
   bool woken_ GUARDED_BY(mutex_) = false;

@@ -51,7 +51,8 @@ std::string date_now() {
 }
 
 std::string first_lines(int status) {
-  return "HTTP/1.1 " + std::to_string(status) + " " + reason_of(status) + "\r\nDate: " + date_now() + "\r\n" + kVersion;
+  return std::string(kStatusLineStart) + std::to_string(status) + " " + reason_of(status) + "\r\nDate: " + date_now() +
+         "\r\n" + kVersion;
 }
 
 // A line break in a header would begin another one.

@@ -43,6 +43,7 @@ class ReplyWriter final : public Answer {
   void end_connection() { form_.keep_alive = false; }
   [[nodiscard]] bool hold(std::size_t more) const override { return outbox_->hold(more); }
   void give_up(int status, const std::string& why) const override;
+  void mark_read_only() override { outbox_->mark_read_only(); }
   [[nodiscard]] bool gone() const override { return outbox_->gone(); }
 
  private:

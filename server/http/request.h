@@ -58,6 +58,9 @@ class Answer {
   // For another thread than the one that answers, which does not come back. The client gets this error, or sees the answer break off if it has begun.
   // From then on it counts as gone. Does nothing after upgrade(): that connection has other requests too.
   virtual void give_up(int /*status*/, const std::string& /*why*/) const {}
+  // This request changes nothing, so its work may end when the client has closed the connection. The server then probes a client that has sent
+  // its FIN (Outbox::probe()). Not for event streams: the last bytes of each part are sent only with the next part.
+  virtual void mark_read_only() {}
   [[nodiscard]] virtual bool gone() const = 0;
 };
 

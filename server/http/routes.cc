@@ -7,10 +7,22 @@
 
 namespace http {
 
-void Routes::add(const std::string& method, const std::string& path, Handler handler, Access access) {
+Routes::Route& Routes::route_at(const std::string& method, const std::string& path) {
   const bool prefix = path.size() >= 2 && path.compare(path.size() - 2, 2, "/*") == 0;
   Methods& methods = prefix ? below_[path.substr(0, path.size() - 1)] : exact_[path];
-  methods[method] = Route{std::move(handler), access};
+  return methods[method];
+}
+
+void Routes::add(const std::string& method, const std::string& path, Handler handler, Access access) {
+  Route& route = route_at(method, path);
+  route.handler = std::move(handler);
+  route.access = access;
+}
+
+void Routes::allow_large_body(const std::string& path) {
+  Route& route = route_at("POST", path);
+  CHECK(route.handler != nullptr);
+  route.takes_large_body = true;
 }
 
 void Routes::add_in_front(const std::string& method, const std::string& path, Take take) {
@@ -40,6 +52,7 @@ Routes::Found Routes::find(const std::string& method, const std::string& path) c
     if (name != method && !(name == "GET" && method == "HEAD")) continue;
     out.handler = &route.handler;
     out.access = route.access;
+    out.takes_large_body = route.takes_large_body;
   }
   return out;
 }

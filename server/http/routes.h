@@ -28,9 +28,13 @@ class Routes {
   using Take = std::function<bool(Request&, const std::shared_ptr<Answer>&)>;
   void add_in_front(const std::string& method, const std::string& path, Take take);
 
+  // POST to `path`, which has been added, takes Limits::body_max bytes. Its handler must not parse a large body on the loop, or into a tree.
+  void allow_large_body(const std::string& path);
+
   struct Found {
     const Handler* handler = nullptr;  // null: no such path, or not with this method
     Access access = Access::kLogin;
+    bool takes_large_body = false;
     std::string allowed;  // the methods that the path has, as the header `Allow` lists them; "": no such path
   };
   [[nodiscard]] Found find(const std::string& method, const std::string& path) const;
@@ -43,8 +47,10 @@ class Routes {
   struct Route {
     Handler handler;
     Access access = Access::kLogin;
+    bool takes_large_body = false;
   };
   using Methods = std::map<std::string, Route>;
+  Route& route_at(const std::string& method, const std::string& path);
   [[nodiscard]] const Methods* methods_of(const std::string& path) const;
 
   std::map<std::string, Methods> exact_;

@@ -26,7 +26,7 @@ class Upload::Disk {
   base::Result<bool> add(std::string_view part) {
     const base::MutexLock lock(mutex_);
     if (!status_) return status_.error();
-    const bool first = waiting_.empty();
+    const bool first = waiting_.empty() && !part.empty();
     waiting_ += part;
     return first;
   }
@@ -47,10 +47,14 @@ class Upload::Disk {
       status = status_;
     }
     if (part.size() >= kWaitingMax) options_.on_room();
+    if (status && !file_) status = room_.want(options_.announced);
     if (status && !part.empty()) status = write(part);
     if (status) return written_;
-    const base::MutexLock lock(mutex_);
-    status_ = status;
+    {
+      const base::MutexLock lock(mutex_);
+      status_ = status;
+    }
+    options_.on_room();
     return status.error();
   }
 
@@ -59,7 +63,6 @@ class Upload::Disk {
  private:
   base::Status write(std::string_view part) REQUIRES(file_mutex_) {
     if (!file_) {
-      HQL_TRY(room_.want(options_.announced));
       HQL_ASSIGN(file, room_.open(path(), base::OpenMode::kCreate));
       file_ = std::move(file);
     }
@@ -79,28 +82,32 @@ class Upload::Disk {
   base::Status status_ GUARDED_BY(mutex_);
 };
 
-Upload::Upload(std::shared_ptr<base::Lane> lane, Options options)
-    : lane_(std::move(lane)), options_(std::move(options)) {}
+Upload::Upload(std::shared_ptr<base::Lane> lane, const Options& options)
+    : lane_(std::move(lane)), disk_(std::make_shared<Disk>(options)) {
+  post_write();  // checks the announced size before the first byte
+}
+
+void Upload::post_write() {
+  lane_->post([disk = disk_] { static_cast<void>(disk->write_waiting()); });  // `disk` keeps the error
+}
 
 // To remove a large file takes long, so the lane does it.
 Upload::~Upload() {
   try {
-    if (disk_) lane_->post([disk = std::move(disk_)] {});
+    lane_->post([disk = std::move(disk_)] {});
   } catch (const std::exception&) {  // no memory: it was removed here
   }
 }
 
 base::Status Upload::take(std::string& body) {
-  if (body.empty()) return {};
-  if (!disk_) disk_ = std::make_shared<Disk>(options_);
   HQL_ASSIGN(first, disk_->add(body));
   size_ += body.size();
   body.clear();
-  if (first) lane_->post([disk = disk_] { static_cast<void>(disk->write_waiting()); });  // `disk` keeps the error
+  if (first) post_write();
   return {};
 }
 
-bool Upload::has_room() const { return !disk_ || disk_->has_room(); }
+bool Upload::has_room() const { return disk_->has_room(); }
 
 base::Result<std::string> Upload::finish() {
   HQL_ASSIGN(written, disk_->write_waiting());

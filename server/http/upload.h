@@ -16,15 +16,15 @@ class Upload {
   struct Options {
     std::string data_dir;
     std::uint64_t announced = 0;  // bytes; 0: the client has not said
-    base::Task on_room;           // called on the lane, when has_room() has become true again
+    base::Task on_room;           // called on the lane, when has_room() has become true again, or take() has an error
   };
   // `lane` is shared by all uploads of a server.
-  Upload(std::shared_ptr<base::Lane> lane, Options options);
+  Upload(std::shared_ptr<base::Lane> lane, const Options& options);
   ~Upload();
   Upload(const Upload&) = delete;
   Upload& operator=(const Upload&) = delete;
 
-  // `body`: what has arrived and was not taken yet. Empties it. kFull, kIo: of an earlier part.
+  // `body`: what has arrived and was not taken yet. Empties it. kFull, kIo: of an earlier part, or of the announced size.
   base::Status take(std::string& body);
   [[nodiscard]] bool has_room() const;
   // Bytes that were taken.
@@ -34,10 +34,10 @@ class Upload {
 
  private:
   class Disk;
+  void post_write();
 
   const std::shared_ptr<base::Lane> lane_;
-  const Options options_;
-  std::shared_ptr<Disk> disk_;  // shared with the tasks of the lane; null: no byte so far
+  std::shared_ptr<Disk> disk_;  // shared with the tasks of the lane
   std::uint64_t size_ = 0;
 };
 

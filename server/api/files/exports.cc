@@ -92,20 +92,35 @@ base::Status write_text(FileCall& call, const transfer::ExportOptions& options, 
   return {};
 }
 
+// Refuses a database that is missing, or over the limits of the user, before it is copied.
+base::Status check_database(const FileCall& call, const transfer::Supervisor& supervisor) {
+  const Caller& caller = *call.request.caller;
+  HQL_ASSIGN(db, transfer::open_place(call.place, SQLITE_OPEN_READONLY, supervisor));
+  if (caller.limits().bytes != 0 && !call.request.has("vacuum")) {
+    HQL_ASSIGN(size,
+               transfer::number_of(db.get(), "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size"));
+    HQL_TRY(check_size(caller, static_cast<std::uint64_t>(size)));
+  }
+  return transfer::check_row_count(std::move(db), caller.limits().rows, supervisor);
+}
+
 base::Status write_database(FileCall& call, const std::string& path) {
   const bool is_empty = is_unwritten(call);
   const transfer::Supervisor supervisor = call.supervisor();
-  if (!is_empty)
-    HQL_TRY(transfer::open_place(call.place, SQLITE_OPEN_READONLY, supervisor));  // names a database that is missing
+  if (!is_empty) HQL_TRY(check_database(call, supervisor));
+  const transfer::Clock clock(supervisor, 0);
   const bool vacuums = is_empty || call.request.has("vacuum");
   const CopyFile copy(call.node.config().data_dir);
-  if (!is_empty) HQL_TRY(exec::export_file(call.place.database, vacuums ? copy.path() : path, call.place.node));
+  if (!is_empty)
+    HQL_TRY(exec::export_file(call.place.database, vacuums ? copy.path() : path, call.place.node,
+                              [&clock] { return clock.may_go_on(); }));
   if (!vacuums) return {};
   HQL_ASSIGN(file, transfer::SqliteFile::open(is_empty ? "" : copy.path(), supervisor));
   return file->vacuum_into(path);
 }
 
-void answer_with(FileCall& call, const transfer::ExportOptions& options) {
+void answer_with(FileCall& call, transfer::ExportOptions options) {
+  options.rows_max = call.request.caller->limits().rows;
   const CopyFile file(call.node.config().data_dir);
   base::Status status = options.format == transfer::Format::kSqlite ? write_database(call, file.path())
                                                                     : write_text(call, options, file.path());
@@ -129,8 +144,7 @@ void answer_export(FileCall& call) {
   if (!query) return send_error(*call.answer, query.error());
   auto options = transfer::export_options(call.request.query, std::move(*query));
   if (!options) return send_error(*call.answer, options.error());
-  options->rows_max = call.request.caller->limits().rows;
-  answer_with(call, *options);
+  answer_with(call, std::move(*options));
 }
 
 void answer_backup(FileCall& call) {

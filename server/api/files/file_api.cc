@@ -82,6 +82,7 @@ void FileApi::add_routes(Routes& routes) {
       begin(std::move(request), answer);
       return true;
     });
+  for (const char* const path : {"/db/export", "/db/import", "/db/load", "/boot"}) routes.allow_large_body(path);
   routes.upload_for = [this](const Request& head, std::uint64_t announced, base::Task on_room) {
     return upload_for(head, announced, std::move(on_room));
   };
@@ -111,6 +112,7 @@ void FileApi::begin(Request request, std::shared_ptr<Answer> answer) {
     return send_refusal(*answer, *refusal);
   // An import asks whether its database and its table exist.
   const bool writes = imports(action_of(request));
+  if (!writes) answer->mark_read_only();
   const bool waits = writes || (!options->level.is_local() && !request.has("noleader"));
   const vfs::ReadLevel level = writes ? vfs::kLinearizable : options->level;
   const base::Micros timeout = options->timeout > 0 ? options->timeout : node_.commit_timeout();

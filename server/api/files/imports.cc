@@ -96,6 +96,8 @@ base::Result<transfer::Report> import_of(FileCall& call, const KeptAnswers& answ
   if (job.is_sql_or_file && call.request.has("preview"))
     return base::make_error(base::Code::kArgument, "`preview` is a parameter of /db/import; nothing was changed");
   HQL_ASSIGN(options, transfer::import_options(call.request.query));
+  // Lines of progress must not be delayed, and they find a closed connection themselves.
+  if (options.preview != transfer::Preview::kNo && !supervisor.progress) call.answer->mark_read_only();
   HQL_ASSIGN(tables, tables_wanted(call.request));
   HQL_ASSIGN(once, once_of(call.request));
   HQL_ASSIGN(path, path_of_body(call));
@@ -129,6 +131,7 @@ base::Result<std::string> tables_of_body(FileCall& call) {
 }
 
 void list_tables(FileCall& call) {
+  call.answer->mark_read_only();
   const auto tables = tables_of_body(call);
   return tables ? call.answer->send(200, kJson, *tables) : send_error(*call.answer, tables.error());
 }

@@ -89,7 +89,7 @@ void Api::add_routes(Routes& routes) {
         },
         Access::kAsks);
   for (const char* const method : {"GET", "POST"})
-    routes.add_in_front(method, "/db/*", [this](const Request& request, const std::shared_ptr<Answer>& answer) {
+    routes.add_in_front(method, "/db/*", [this](Request& request, const std::shared_ptr<Answer>& answer) {
       return take(request, answer);
     });
   // Clients ask for the version before they log in.
@@ -100,18 +100,19 @@ void Api::add_routes(Routes& routes) {
   routes.add(
       "POST", "/v3-protobuf/*", [](const Request&, const std::shared_ptr<Answer>& answer) { say_version("", *answer); },
       Access::kAsks);
+  routes.allow_large_body("/v3-protobuf/*");
+  for (const std::string_view action : kActions) routes.allow_large_body("/" + std::string(action));
 }
 
-bool Api::take(const Request& request, const std::shared_ptr<Answer>& answer) {
+bool Api::take(Request& request, const std::shared_ptr<Answer>& answer) {
   auto [database, action] = split(request.path);
   if (request.method == "GET" && (is_in(kVersions, action) || action == "v3-protobuf")) {
     say_version(action, *answer);
     return true;
   }
   if (request.method != "POST" || !is_in(kActions, action)) return false;
-  Request named = request;
-  named.query.emplace("db", database);
-  begin(std::move(named), answer, action);
+  request.query.emplace("db", database);
+  begin(std::move(request), answer, action);
   return true;
 }
 
@@ -235,6 +236,7 @@ base::Task Api::serve(Call& call, Stream& stream, const std::string& baton) {
   if (const auto begun = stream.begin_request(call.request.caller); !begun)
     return [answer, why = begun.error()] { send_expired(*answer, why); };
   std::vector<StreamRequest>& requests = call.body.requests;
+  if (!call.wishes.may_write || only_reads(stream, requests)) answer->mark_read_only();
   if (call.action == "v3/cursor") {
     const auto output =
         std::make_shared<SqlOutput>(answer, Layout::kCompact, SqlOutput::Flow::kWaits, "application/x-ndjson");

@@ -45,7 +45,7 @@ class Api {
   using Shared = std::shared_ptr<Call>;
 
   // For the same paths behind /db/<name>. False: this is none of them.
-  bool take(const Request& request, const std::shared_ptr<Answer>& answer);
+  bool take(Request& request, const std::shared_ptr<Answer>& answer);
   void begin(Request request, std::shared_ptr<Answer> answer, const std::string& action);
   void parse(const Shared& call);
   static std::optional<Refusal> may_run(Call& call);

@@ -6,6 +6,7 @@
 
 #include "base/text/base64.h"
 #include "base/text/json_scan.h"
+#include "base/text/json_writer.h"
 #include "server/api/rqlite/sql_body.h"
 
 namespace http::hrana {
@@ -91,6 +92,14 @@ std::optional<std::int64_t> integer_in(const std::string& text) {
   return number;
 }
 
+// For an error message.
+std::string quoted_start(std::string_view text) {
+  constexpr std::size_t kQuotedMax = 100;
+  return std::string("\"")
+      .append(base::whole_characters(text, kQuotedMax))
+      .append(text.size() > kQuotedMax ? "...\"" : "\"");
+}
+
 // A value as it comes: its members can stand in any order.
 struct Written {
   std::string type;
@@ -129,7 +138,10 @@ class Reader final : public base::JsonHandler {
   Body body;
   std::string trouble;
 
-  bool null() override { return ignored_ > 0 || (!places_.empty() && !is_array(places_.back())) || wrong("null"); }
+  bool null() override {
+    if (ignored_ > 0) return count_value();
+    return (!places_.empty() && !is_array(places_.back())) || wrong("null");
+  }
   bool boolean(bool it) override { return scalar(Value(std::int64_t{it ? 1 : 0})); }
   // Only numbers with a minus sign come here, and Go writes the float -0.0 as -0.
   bool number_integer(std::int64_t it) override { return scalar(it == 0 ? Value(-0.0) : Value(it)); }
@@ -159,14 +171,19 @@ class Reader final : public base::JsonHandler {
     trouble = "requests[" + std::to_string(body.requests.size()) + "]";
     if (!steps_.empty()) trouble += ", step " + std::to_string(steps_.size());
     trouble += ": " + what + " is not what Hrana has there";
-    if (!key_.empty()) trouble += " (\"" + key_ + "\")";
+    if (!key_.empty()) trouble += " (" + quoted_start(key_) + ")";
     return false;
+  }
+
+  // The content of unknown members counts too.
+  bool count_value() {
+    return ++value_count_ <= kValuesMax || wrong("one more value or condition than " + std::to_string(kValuesMax));
   }
 
   bool open(char bracket) {
     if (ignored_ > 0) {
       ++ignored_;
-      return true;
+      return count_value();
     }
     if (places_.empty()) {
       if (bracket != '{') return wrong("an array");
@@ -181,7 +198,7 @@ class Reader final : public base::JsonHandler {
     }
     if (is_array(from)) return wrong("an array");
     ignored_ = 1;
-    return true;
+    return count_value();
   }
 
   bool enter(Place place) {
@@ -195,8 +212,11 @@ class Reader final : public base::JsonHandler {
     if (place == Place::kStep) step_.condition.reset();
     if (place == Place::kBatch) steps_.clear();
     if (place == Place::kNamedValue) named_.emplace_back();
-    if ((place == Place::kValue || place == Place::kCondition) && ++value_count_ > kValuesMax)
-      return wrong("one more value or condition than " + std::to_string(kValuesMax));
+    // A name counts instead of its value, which may be missing.
+    const bool counts = place == Place::kValue ? places_.back() == Place::kValues
+                                               : place == Place::kNamedValue || place == Place::kCondition;
+    if (counts && !count_value()) return false;
+    if (named_.size() > exec::kParameterCountMax) return wrong("so many values");
     if (place == Place::kValue) written_ = {};
     if (place == Place::kCondition) {
       if (conditions_.size() >= kConditionDepthMax) return wrong("a condition that is so deep");
@@ -238,7 +258,7 @@ class Reader final : public base::JsonHandler {
   }
 
   bool scalar(Value it) {
-    if (ignored_ > 0) return true;
+    if (ignored_ > 0) return count_value();
     if (places_.empty() || is_array(places_.back())) return wrong("a plain value");
     auto* const text = std::get_if<std::string>(&it);
     switch (places_.back()) {
@@ -250,7 +270,7 @@ class Reader final : public base::JsonHandler {
       case Place::kRequest:
         if (key_ != "type") return sql_member(it);
         kind_ = text == nullptr ? std::nullopt : find(kKinds, *text);
-        return kind_ || wrong(text == nullptr ? "this value" : "the type \"" + *text + "\"");
+        return kind_ || wrong(text == nullptr ? "this value" : "the type " + quoted_start(*text));
       case Place::kStatement:
         return sql_member(it);
       case Place::kCondition:

@@ -3,9 +3,11 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <set>
 #include <utility>
 
 #include "exec/rows.h"
+#include "exec/sandbox/sql_outline.h"
 #include "server/api/hrana/results.h"
 
 namespace http::hrana {
@@ -151,6 +153,21 @@ void run_cursor(Stream& stream, std::vector<Step>& steps, SqlOutput& output) {
     }
     went.push_back(!runs ? Went::kSkipped : ran ? Went::kWell : Went::kWrong);
   }
+}
+
+bool only_reads(const Stream& stream, const std::vector<StreamRequest>& requests) {
+  const auto commit = stream.in_transaction() ? exec::CommitIs::kWrite : exec::CommitIs::kRead;
+  std::set<std::int32_t> seen;  // many steps may name one long text
+  for (const StreamRequest& request : requests) {
+    if (request.kind == Kind::kCloseSql || request.kind == Kind::kDescribe) continue;
+    for (const Step& step : request.steps) {
+      const Statement& statement = step.statement;
+      if (!exec::surely_reads(statement.source.sql, commit)) return false;  // also the text of store_sql
+      if (!statement.sql_id || !seen.insert(*statement.sql_id).second) continue;
+      if (const auto stored = stream.sql_of(statement); stored && !exec::surely_reads(**stored, commit)) return false;
+    }
+  }
+  return true;
 }
 
 }  // namespace http::hrana

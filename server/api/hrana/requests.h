@@ -19,5 +19,7 @@ base::Status run_request(Stream& stream, StreamRequest& request, const Answer& c
 void run_in_pipeline(Stream& stream, StreamRequest& request, const Answer& client, base::JsonText& out);
 // Runs a batch and writes the entries of a cursor, one on each line. Waits for the client when it reads slowly.
 void run_cursor(Stream& stream, std::vector<Step>& steps, SqlOutput& output);
+// Whether these requests surely write nothing and commit no earlier write, by their SQL texts. Before they run.
+bool only_reads(const Stream& stream, const std::vector<StreamRequest>& requests);
 
 }  // namespace http::hrana

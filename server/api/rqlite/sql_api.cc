@@ -119,6 +119,7 @@ void SqlApi::add_routes(Routes& routes) {
     };
     routes.add_in_front(method, "/db/*", handler);
   }
+  for (const char* const path : {"/db/execute", "/db/request", "/db/query", "/db/*"}) routes.allow_large_body(path);
 }
 
 void SqlApi::take(Request request, std::shared_ptr<Answer> answer, Step then) {
@@ -246,6 +247,7 @@ void SqlApi::answer_write(const Shared& call, const base::Result<node::ExecuteRe
 void SqlApi::query(const Shared& call) {
   if (const auto refusal = admit(call->request, Permission::kQuery, call->database, count_of(call->statements)))
     return send_refusal(*call->answer, *refusal);
+  call->answer->mark_read_only();
   const auto run = [this, call] {
     on_reader(call, [this, call](SqlConnections& connections) { read(call, connections); });
   };

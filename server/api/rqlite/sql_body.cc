@@ -28,6 +28,9 @@ class BodyReader final : public base::MsgpackHandler {
                                         : base::scan_msgpack(body, "body", *this);
   }
 
+  // Blank ones count too.
+  [[nodiscard]] bool has_too_many_statements() const { return count_ > exec::kStatementCountMax; }
+
   std::vector<exec::Statement> statements;
   std::string trouble;
 
@@ -54,6 +57,7 @@ class BodyReader final : public base::MsgpackHandler {
   bool start_object() override {
     if (place_ != Place::kStatement || !has_sql_) return wrong("an object");
     place_ = Place::kNames;
+    values_before_names_ = values_;
     return true;
   }
   bool key(std::string& it) override {
@@ -63,7 +67,7 @@ class BodyReader final : public base::MsgpackHandler {
   bool end_object() override {
     place_ = Place::kStatement;
     name_.clear();
-    return true;
+    return values_ > values_before_names_ || count_value();  // an empty object counts as one
   }
   bool start_array() override {
     switch (place_) {
@@ -106,6 +110,11 @@ class BodyReader final : public base::MsgpackHandler {
               " where it may not be; expected is [\"sql\", [\"sql\", value, ...], [\"sql\", {\"name\": value}], ...]";
     return false;
   }
+  bool count_value() {
+    if (++values_ <= kValuesMax) return true;
+    trouble = "a request may hold at most " + std::to_string(kValuesMax) + " values; send several";
+    return false;
+  }
   bool value(Value it) {
     if (place_ == Place::kBlob) {
       const auto* const byte = std::get_if<std::int64_t>(&it);
@@ -115,10 +124,7 @@ class BodyReader final : public base::MsgpackHandler {
     }
     if ((place_ != Place::kStatement && place_ != Place::kNames) || !has_sql_) return wrong("a value");
     if (current_.params.size() >= exec::kParameterCountMax) return wrong("too many parameters");
-    if (++values_ > kValuesMax) {
-      trouble = "a request may hold at most " + std::to_string(kValuesMax) + " values; send several";
-      return false;
-    }
+    if (!count_value()) return false;
     if (place_ == Place::kNames) current_.names.resize(current_.params.size());
     if (place_ == Place::kNames || !current_.names.empty()) current_.names.push_back(name_);
     current_.params.push_back(std::move(it));
@@ -127,7 +133,7 @@ class BodyReader final : public base::MsgpackHandler {
   bool keep() {
     ++count_;
     if (current_.sql.find_first_not_of(" \t\r\n;") != std::string::npos) statements.push_back(std::move(current_));
-    return statements.size() <= exec::kStatementCountMax;
+    return !has_too_many_statements();
   }
 
   const Format format_;
@@ -136,6 +142,7 @@ class BodyReader final : public base::MsgpackHandler {
   bool has_sql_ = false;
   std::size_t count_ = 0;
   std::size_t values_ = 0;
+  std::size_t values_before_names_ = 0;
   std::string name_;
   exec::Statement current_;
   exec::Blob blob_;
@@ -168,7 +175,7 @@ void decode_blob_literals(exec::Statement& statement) {
 base::Result<std::vector<exec::Statement>> statements_in(const std::string& body, Format format) {
   BodyReader reader(format);
   const base::Status parsed = reader.read(body);
-  if (reader.statements.size() > exec::kStatementCountMax)
+  if (reader.has_too_many_statements())
     return base::make_error(base::Code::kTooLarge,
                             "a request may hold at most " + std::to_string(exec::kStatementCountMax) + " statements");
   if (!parsed)

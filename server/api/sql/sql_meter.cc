@@ -14,16 +14,22 @@ void SqlMeter::exceed(const std::string& limit) {
   over_ = "an answer to user \"" + caller_.user().name + "\" may have " + limit;
 }
 
+void SqlMeter::check_bytes(std::size_t more) {
+  const std::uint64_t most = caller_.limits().bytes;
+  if (most != 0 && output_.size() + more >= most) exceed(std::to_string(most) + " bytes (`bytes`)");
+}
+
 void SqlMeter::columns(const std::vector<exec::Column>& columns) {
-  if (shows_rows_ && has_room_for(0)) next_.columns(columns);
+  if (!shows_rows_) return;
+  check_bytes(0);  // many results without rows have many names
+  if (has_room_for(0)) next_.columns(columns);
 }
 
 bool SqlMeter::row(const std::vector<exec::Cell>& cells) {
   if (!shows_rows_) return false;
   const UserLimits& limits = caller_.limits();
   if (limits.rows != 0 && rows_ >= limits.rows) exceed(std::to_string(limits.rows) + " rows (`rows`)");
-  if (limits.bytes != 0 && output_.size() + exec::json_size_of(cells) >= limits.bytes)
-    exceed(std::to_string(limits.bytes) + " bytes (`bytes`)");
+  if (limits.bytes != 0) check_bytes(exec::json_size_of(cells));
   if (!over_.empty() || (output_.is_msgpack() && !has_room_for(exec::size_of(cells)))) return false;
   ++rows_;
   return next_.row(cells);

@@ -36,6 +36,7 @@ class SqlMeter final : public exec::ResultSink {
 
  private:
   bool has_room_for(std::size_t more);
+  void check_bytes(std::size_t more);
   void exceed(const std::string& limit);
   void end_over();
 

@@ -96,7 +96,7 @@ def http_bodies(workspace):
     cluster = Cluster(workspace, 1).start()
     cluster.wait_healthy()
     address = cluster.servers[0].status()["api_addr"]
-    deep = arrays(200_000)
+    deep = arrays(30_000)
     for method, path, body, expected in [("POST", "/leader", f'{{"id": {deep}}}', TOO_DEEP),
                                          ("DELETE", "/remove", f'{{"id": {deep}}}', TOO_DEEP),
                                          ("POST", "/db/execute", deep, "where it may not be"),

@@ -61,6 +61,7 @@ class ServerTest : public testing::Test {
     };
     routes.add("GET", "/echo", echo);
     routes.add("POST", "/echo", echo);
+    routes.allow_large_body("/echo");
     routes.add("GET", "/later/*", [this](const Request& request, std::shared_ptr<Answer> answer) {
       threads_.emplace_back(
           [path = request.path, answer = std::move(answer)] { answer->send(200, "text/plain", path); });

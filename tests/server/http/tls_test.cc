@@ -25,6 +25,7 @@ class TlsServer : public testing::Test {
     routes.add("POST", "/echo", [](const Request& request, const std::shared_ptr<Answer>& answer) {
       answer->send(200, "text/plain", request.body);
     });
+    routes.allow_large_body("/echo");
     server_->start(std::move(routes));
   }
   // Everything that the server says to `text`, until it hangs up.
