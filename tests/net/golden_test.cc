@@ -254,7 +254,7 @@ class DrawnDialler {
 
 // The golden files above are made by the test; here the transport itself agrees with them.
 TEST(Wire, PeerThatFollowsTheDrawing_IsUnderstood) {
-  Node two({.id = 2});
+  Node two({.id = 2, .dead_time = 3600 * base::kSecond});  // so that no ping comes between the expected frames
   two.start();
   two.set_peers({{base::NodeId(1), "127.0.0.1:1"}});
   DrawnDialler control(two.transport().address(), Channel::kControl);
