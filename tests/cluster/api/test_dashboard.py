@@ -515,7 +515,7 @@ def everybody(workspace):
                                                         "params": {"features": [{"name": "prefers-color-scheme", "value": scheme}]}})
             for view, ready in (("", ".verdict.good"), ("data/shop.db/product", "td[data-column='1']"),
                                 ("data/shop.db/product/structure", ".structure"), ("sql", "#sql"), ("live", ".chart output"),
-                                ("topic/prices", ".topic td.payload")):
+                                ("activity", ".slow_log"), ("topic/prices", ".topic td.payload")):
                 page.open(f"http://{address}/dashboard/#/{view}")
                 if view.startswith("topic"):
                     page.wait(".topic [role=status]", "was the last" if scheme == "dark" else "no message")

@@ -118,8 +118,7 @@ def with_login(workspace):
         site.wait_logged(r"POST /hiqlite/db/request\S* same-origin 200")
         site.check_other_origins(site.secure, "/hiqlite")
         site.check_writes(site.plain + "/host/", SECRET)
-        page.click("header button:not([hidden])")
-        page.wait(".login")
+        page.log_out()
         assert page.ask("GET", "/cookie") == []
         site.check_writes(site.plain + "/bare/below/dashboard", SECRET)
         site.wait_logged(r"POST /bare/below/db/request\S* - 200")

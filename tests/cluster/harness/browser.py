@@ -102,6 +102,12 @@ class Browser:
             return true"""
         wait_until(lambda: self.run(script, selector, value), f"the field {selector}")
 
+    def log_out(self):
+        """Returns after the reload, which would empty a login form that has appeared before it."""
+        self.run("document.body.id = 'before-logout'")
+        self.click("header button:not([hidden])")
+        self.wait("body:not(#before-logout) .login")
+
     def texts(self, selector):
         """The exact text of each such element."""
         return self.run("return [...document.querySelectorAll(arguments[0])].map((each) => each.textContent)", selector)

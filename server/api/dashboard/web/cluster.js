@@ -175,18 +175,19 @@ function restorable({restorable_time: time, restorable_lag_ms: lag}) {
   return `${utc(time)}, ${lag === 0 ? 'every commit' : `${duration(lag)} behind`}`;
 }
 
-// Of the node that this page comes from.
-function backups_of({backup}) {
+// Of the node that this page comes from. `run`: that of the button, which shows its own progress.
+function backups_of({backup}, run) {
   if (!backup) return {};
   const time = backup.last?.replace(/^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d).*/, '$1-$2-$3 $4:$5 UTC');
+  const last = (run.state !== 'running' && backup.running) || time;
   return {
-    ...(backup.running || time ? {'Last backup here': backup.running || time} : {}),
+    ...(last ? {'Last backup here': last} : {}),
     ...(backup.restorable_time || backup.error ? {'Restorable to': restorable(backup)} : {}),
     ...(backup.verified_time ? {'Last verified here': utc(backup.verified_time)} : {}),
   };
 }
 
-const warning_line = () => h('p', {class: 'warning'}, h('span'));
+const warning_line = ({kind}) => h('p', {class: 'warning'}, h('span'), kind === 'blocked_writers' && h('a', {href: '#/activity'}, 'Show the activity'));
 
 export class ClusterView {
   constructor() {
@@ -284,7 +285,7 @@ export class ClusterView {
       'Write rate': `${count(Math.round(state.speed.transactions))} transactions/s`,
       'Log on disk': bytes(status.log_bytes),
       'Acknowledged means': status.acknowledged,
-      ...backups_of(status),
+      ...backups_of(status, this.backup.run),
     };
     const text = JSON.stringify(facts);
     if (this.facts_shown === text) return;

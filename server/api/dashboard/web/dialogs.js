@@ -12,12 +12,12 @@ export function complain(element, message) {
 
 // Shows a form; resolves to what `answer(signal)` gives when the form is sent, or to null when it is left. `answer` may throw an Error: it is shown,
 // and the form stays, or comes back if it was left meanwhile. `signal` tells that it was left. `target` (dom.js) stands beside the button,
-// and `progress` above it.
-export function form({title, body, action, target, progress, grave = false, wide = false, error = complaint(), answer = () => true}) {
+// and `progress` above it. `leave` names the other button.
+export function form({title, body, action, leave = 'Cancel', target, progress, grave = false, wide = false, error = complaint(), answer = () => true}) {
   return new Promise((resolve) => {
     let running = null; // an AbortController while `answer` runs
     const send = h('button', {class: grave ? 'grave' : 'main'}, action);
-    const cancel = h('button', {type: 'button', onclick: () => dialog.close()}, 'Cancel');
+    const cancel = h('button', {type: 'button', onclick: () => dialog.close()}, leave);
     const end = (result) => {
       dialog.close();
       dialog.remove();

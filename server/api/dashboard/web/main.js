@@ -1,4 +1,5 @@
 // The page: login, the views by their address (#/cluster), and what stands above them.
+import {ActivityView} from './activity.js';
 import {ClusterView, page_of} from './cluster.js';
 import {ConsoleView} from './console.js';
 import {DataView} from './data.js';
@@ -14,7 +15,14 @@ const pill = document.getElementById('node');
 const enter = h('button', {class: 'small', hidden: true, onclick: () => ask_for_login('')}, 'Log in');
 const leave = h('button', {class: 'small', hidden: true, onclick: () => log_out().finally(() => location.reload())}, 'Log out');
 pill.after(enter, leave);
-const views = {cluster: new ClusterView(), data: new DataView(), sql: new ConsoleView(), live: new LiveView(), topic: new TopicView()};
+const views = {
+  cluster: new ClusterView(),
+  data: new DataView(),
+  sql: new ConsoleView(),
+  activity: new ActivityView(),
+  live: new LiveView(),
+  topic: new TopicView(),
+};
 const BELONGS = {topic: 'live'}; // what the navigation shows
 let view = null;
 
