@@ -27,8 +27,8 @@ struct NodeBinding {
   base::NodeId id;
   std::string data_dir;  // absolute, real path
   Gate* gate = nullptr;
-  // The open database of that name, or null. The pointer is valid until unbind_node() returns.
-  std::function<ShimDatabase*(const std::string& name)> find;
+  // The open database of that name, or null. Its holders share it, until unbind_node() returns at the latest.
+  std::function<std::shared_ptr<ShimDatabase>(const std::string& name)> find;
   // Makes a plain file of the database as it was at a time, and returns its path, which ends in kPastSuffix. Empty: this process cannot.
   std::function<base::Result<std::string>(const std::string& name, const std::string& at)> past = {};
   std::shared_ptr<ActivityBoard> activity = nullptr;  // shared with the connections. Null: nobody looks at them

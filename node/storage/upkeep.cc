@@ -89,6 +89,10 @@ void Upkeep::seal_when_idle(Micros idle) {
 
 void Upkeep::checkpoint(DatabaseId db, Micros idle) {
   ApplyQueue& applying = databases_.applying();
+  if (wals_.size() > 2 * databases_.ledger().databases().size())
+    std::erase_if(wals_, [&applying](const auto& each) {
+      return !each.second.checkpointing && !applying.image(each.first);
+    });  // dropped
   Wal& wal = wals_[db];
   if (wal.checkpointing || site_.life.over()) return;
   wal.bytes += applying.take_frames(db);

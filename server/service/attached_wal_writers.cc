@@ -34,7 +34,7 @@ struct AttachedWriters::Doubt {
 // kBeginWrite. The library has read already, so it does not wait for another transaction. It gets WRITER on top of the write lock.
 void AttachedWriters::begin(std::uint64_t line, const rpc::Call& call, const Answered& done) {
   const Micros deadline = std::min(deadline_in(node_, call.wait_ms), node_.now() + node_.commit_timeout());
-  vfs::Database* const database = images_.find(call.text);
+  const auto database = images_.find(call.text);
   const base::LogId before = database != nullptr ? database->committed_state().last : base::LogId{};
   ask_lock(line, call, {.mode = vfs::PipelineMode::kOff, .deadline = deadline}, done,
            [this, done, before](const WriterPtr& writer, const vfs::Tip& tip) {
@@ -156,9 +156,9 @@ void AttachedWriters::refuse_damaged(const WriterPtr& writer, pages::PageNo page
 base::Status AttachedWriters::hold_for_commits_in_doubt(const std::string& data_dir) {
   HQL_ASSIGN(names, databases_in_doubt(data_dir));
   for (const std::string& name : names) {
-    vfs::Database* const database = images_.find(name);
+    const auto database = images_.find(name);
     if (database == nullptr) continue;  // the node does not use the files that the process has open
-    const auto writer = std::make_shared<Writer>(0, *database);
+    const auto writer = std::make_shared<Writer>(0, database);
     writer->old = std::make_unique<Writer::OldLibrary>();
     held_[name] = writer;
     base::Status held = database->attach(*writer);

@@ -42,7 +42,8 @@ class AttachedWriters::Writer final : public vfs::Connection {
     Answered answer;
   };
 
-  Writer(std::uint64_t of_line, vfs::Database& of) : line(of_line), database(of) {}
+  Writer(std::uint64_t of_line, std::shared_ptr<vfs::Database> of)
+      : line(of_line), database(*of), held_(std::move(of)) {}
   void doom(const base::Error& reason) override {
     const base::MutexLock lock(mutex_);
     if (!doomed_) doomed_ = reason;
@@ -66,6 +67,7 @@ class AttachedWriters::Writer final : public vfs::Connection {
   std::unique_ptr<OldLibrary> old;
 
  private:
+  const std::shared_ptr<vfs::Database> held_;  // keeps `database` alive after a drop
   base::Mutex mutex_;
   std::optional<base::Error> doomed_ GUARDED_BY(mutex_);
 };

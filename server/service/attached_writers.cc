@@ -21,8 +21,8 @@ using base::Result;
 
 }  // namespace
 
-vfs::Database* find_usable(node::Node& node, vfs::Images& images, const std::string& name) {
-  vfs::Database* const database = images.find(name);
+std::shared_ptr<vfs::Database> find_usable(node::Node& node, vfs::Images& images, const std::string& name) {
+  const auto database = images.find(name);
   return database != nullptr && node.may_open(name, database->params().id) ? database : nullptr;
 }
 
@@ -32,7 +32,7 @@ void AttachedWriters::serve(std::uint64_t line, rpc::Call call, Answered done) {
   const Micros deadline = deadline_in(node_, call.timeout_ms);
   switch (call.op) {
     case rpc::Op::kDatabase: {
-      if (vfs::Database* const database = find_usable(node_, images_, call.text))
+      if (const auto database = find_usable(node_, images_, call.text))
         return done(rpc::encode(vfs::AttachedDatabaseInfo{database->params().id, database->params().page_size}));
       return done(base::make_error(Code::kNotFound, "no database \"" + call.text + "\"; hql_databases lists them"));
     }
@@ -97,7 +97,7 @@ void AttachedWriters::acknowledge(const vfs::Outcome& outcome, const Answered& d
 }
 
 void AttachedWriters::checkpoint(const rpc::Call& call, const Answered& done) {
-  vfs::Database* const database = images_.find(call.text);
+  const auto database = images_.find(call.text);
   if (database == nullptr) return done(base::make_error(Code::kNotFound, "no database \"" + call.text + "\""));
   database->ask_checkpoint(
       call.op == rpc::Op::kTruncateWal ? vfs::CheckpointMode::kTruncate : vfs::CheckpointMode::kPassive,
@@ -106,7 +106,7 @@ void AttachedWriters::checkpoint(const rpc::Call& call, const Answered& done) {
 
 // The files of a database are opened on a lane that may wait. Its line may be closed before that is done.
 void AttachedWriters::when_open(std::uint64_t line, rpc::Call call, const Answered& done, Begin what) {
-  vfs::Database* const database = images_.find(call.text);
+  const auto database = images_.find(call.text);
   if (database == nullptr || database->is_open()) return (this->*what)(line, call, done);
   waking_.insert(line);
   apply_.post([this, database, line, call = std::move(call), done, what] {
@@ -122,10 +122,10 @@ void AttachedWriters::when_open(std::uint64_t line, rpc::Call call, const Answer
 // A line with a reservation keeps its writer, by which the write lock knows it.
 Result<AttachedWriters::WriterPtr> AttachedWriters::writer_for(std::uint64_t line, const rpc::Call& call) {
   const base::DatabaseId db(call.number);
-  vfs::Database* const database = find_usable(node_, images_, call.text);
+  const auto database = find_usable(node_, images_, call.text);
   const auto found = writers_.find(line);
   if (found != writers_.end() && found->second->state == Writer::State::kReserved &&
-      &found->second->database == database && !finishing_)
+      &found->second->database == database.get() && !finishing_)
     return found->second;
   end(line);  // what is left of a transaction whose end was lost
   if (finishing_) return base::make_error(Code::kBusy, "the node is stopping; the next one will take this write");
@@ -135,7 +135,7 @@ Result<AttachedWriters::WriterPtr> AttachedWriters::writer_for(std::uint64_t lin
       return base::make_error(Code::kBusy, "database " + call.text + " is being copied to this node, or awaits repair");
     return base::make_error(Code::kDropped, "database " + call.text + " was dropped; open it again");
   }
-  const auto writer = std::make_shared<Writer>(line, *database);
+  const auto writer = std::make_shared<Writer>(line, database);
   HQL_TRY(database->attach_open(*writer));
   return writers_[line] = writer;
 }
@@ -188,7 +188,7 @@ void AttachedWriters::on_loop(base::Task task) {
 
 // These need no lock: a cursor may outlive it.
 void AttachedWriters::look(const rpc::Call& call, const Answered& done) {
-  vfs::Database* const database = images_.find(call.text);
+  const auto database = images_.find(call.text);
   if (database == nullptr) return done(base::make_error(Code::kDropped, "database " + call.text + " was dropped"));
   if (call.op == rpc::Op::kTip) {
     auto tip = database->current_tip();

@@ -18,7 +18,7 @@
 namespace server {
 
 // The database of that name, if connections may use it (Node::may_open()). Any thread.
-vfs::Database* find_usable(node::Node& node, vfs::Images& images, const std::string& name);
+std::shared_ptr<vfs::Database> find_usable(node::Node& node, vfs::Images& images, const std::string& name);
 
 class AttachedWriters {
  public:

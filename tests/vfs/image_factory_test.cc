@@ -27,7 +27,7 @@ TEST(Images, CreateFindCloseOpen_KeepTheDatabase) {
   EXPECT_EQ(images->find("app.db"), nullptr);
   auto image = images->create(source.create(), id_at(1));
   ASSERT_OK(image);
-  vfs::Database* found = images->find("app.db");
+  const auto found = images->find("app.db");
   ASSERT_NE(found, nullptr);
   EXPECT_EQ(found->params().id, base::DatabaseId(1));
   const auto job = source.transact("CREATE TABLE t(x)");
@@ -43,6 +43,29 @@ TEST(Images, CreateFindCloseOpen_KeepTheDatabase) {
   EXPECT_EQ(images->recorded_base("other.db").error().code, base::Code::kNotFound);
 }
 
+TEST(Images, DroppedDatabase_IsFreedAfterItsLastHolder) {
+  TempDir dir;
+  Node lanes(dir.path());
+  const pages::CreateDatabase create = Source().create();
+  auto images = vfs::Images::make(lanes.params());
+  std::uint64_t index = 0;
+  const auto create_and_drop = [&] {
+    auto image = images->create(create, id_at(++index));
+    auto found = images->find("app.db");
+    EXPECT_OK(wait_for([&](auto done) { (*image)->drop(done); }));
+    return found;
+  };
+  auto held = create_and_drop();
+  const std::weak_ptr<vfs::LocalWriters> part = held->local_writers();
+  create_and_drop();
+  create_and_drop();
+  EXPECT_FALSE(part.expired());
+  held.reset();
+  create_and_drop();
+  EXPECT_TRUE(part.expired());
+  images->close_all();
+}
+
 // TESTING case 11: the old connection's files stay nameless, the new database is another one.
 TEST(Images, DropAndCreateOfOneName_UnderAnOpenConnection) {
   TempDir dir;
@@ -54,7 +77,7 @@ TEST(Images, DropAndCreateOfOneName_UnderAnOpenConnection) {
   ASSERT_OK(first);
   const auto job = source.transact("CREATE TABLE t(x); INSERT INTO t VALUES(1)");
   ASSERT_OK(wait_for([&](auto done) { (*first)->publish(job, done); }));
-  vfs::Database* old = images->find("app.db");
+  const auto old = images->find("app.db");
   FakeConnection connection;
   ASSERT_OK(old->attach(connection));
   Plain reader(dir.path() + "/app.db", SQLITE_OPEN_READONLY);
@@ -106,7 +129,7 @@ TEST(Images, DroppedDatabases_KeepNoDescriptor) {
     pages::PublishJob again = job;
     again.id = id_at(2 + round * 2);
     ASSERT_OK(wait_for([&](auto done) { (*image)->publish(again, done); }));
-    vfs::Database* const database = images->find("app.db");
+    const auto database = images->find("app.db");
     FakeConnection connection;
     ASSERT_OK(database->attach(connection));
     if (round % 3 == 0) ASSERT_OK(lock_at_once(*database, connection));

@@ -509,7 +509,7 @@ World::~World() {
 }
 
 vfs::Database& World::database(const std::string& name) {
-  vfs::Database* const found = images_->find(name);
+  const auto found = images_->find(name);
   CHECK(found != nullptr);
   return *found;
 }

@@ -59,6 +59,8 @@ class Database : public pages::DatabaseImage, public ShimDatabase, public OldLib
   // If no reader is left, the WAL is gone afterwards and the file is a plain database.
   // Must not be called on a lane. An image that is destroyed without close() is repaired by recovery.
   virtual void close(base::Micros deadline = INT64_MAX) = 0;
+  // It was dropped, its files are closed, and no work is left. So its destructor does not block.
+  [[nodiscard]] virtual bool has_ended() = 0;
 
   // --- rest (vfs/image/open_files.h) ---
   // Since when nobody has used it (Env::now()). Nothing: it is in use, at rest or on its way there.

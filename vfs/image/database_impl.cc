@@ -217,6 +217,15 @@ void DatabaseImpl::let_files_go() {
   count_as_closed();
 }
 
+bool DatabaseImpl::has_ended() {
+  {
+    const base::MutexLock lock(outstanding_->mutex);
+    if (outstanding_->count > 0) return false;
+  }
+  const base::MutexLock lock(mutex_);
+  return state_ == pages::ImageState::kDropped && !names_gone_ && attached_.empty() && is_free();
+}
+
 void DatabaseImpl::close_wal() {
   for (int* const fd : {&wal_fd_, &wal_writeback_fd_})
     if (*fd >= 0) ::close(std::exchange(*fd, -1));

@@ -80,6 +80,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
 
   // --- Database ---
   void close(base::Micros deadline) override;
+  bool has_ended() override;
   const DatabaseParams& params() const override { return params_; }
   std::string file_path() const override { return path_; }
   void make_room() override;

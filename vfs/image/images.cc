@@ -2,6 +2,7 @@
 // on the apply lane or at start-up; find() may be called from any thread.
 #include "vfs/image/images.h"
 
+#include <atomic>
 #include <map>
 #include <vector>
 
@@ -12,13 +13,32 @@
 namespace vfs {
 namespace {
 
+// How many results of find() exist for one database. They and the table share the count.
+using Holders = std::shared_ptr<std::atomic<int>>;
+
+struct OpenImage {
+  Database* database = nullptr;
+  Holders holders;
+};
+struct RetiredImage {
+  std::unique_ptr<Database> database;
+  Holders holders;
+};
+
 // The factory and its images share this, because an image may be destroyed after the factory.
 struct Table {
   base::Mutex mutex;
-  std::map<std::string, Database*> open GUARDED_BY(mutex);
-  // Databases whose image the node has released. find() has promised
-  // its callers that the pointer is valid until close_all().
-  std::vector<std::unique_ptr<Database>> retired GUARDED_BY(mutex);
+  std::map<std::string, OpenImage> open GUARDED_BY(mutex);
+  std::vector<RetiredImage> retired GUARDED_BY(mutex);  // the node has released their images
+
+  // Destroys the dropped databases that nobody uses any more. Each creation and each drop does that for earlier ones.
+  void sweep() {
+    std::vector<RetiredImage> ended;  // destroyed after the mutex is released
+    const base::MutexLock lock(mutex);
+    for (RetiredImage& each : retired)
+      if (*each.holders == 0 && each.database->has_ended()) ended.push_back(std::move(each));
+    std::erase_if(retired, [](const RetiredImage& each) { return each.database == nullptr; });
+  }
 };
 
 // The image that the node gets. The database itself stays available to the shim.
@@ -27,12 +47,12 @@ class ListedImage final : public pages::DatabaseImage {
   ListedImage(std::shared_ptr<Table> table, std::unique_ptr<Database> database)
       : table_(std::move(table)), database_(std::move(database)) {
     const base::MutexLock lock(table_->mutex);
-    table_->open[database_->params().name] = database_.get();
+    table_->open[database_->params().name] = {database_.get(), holders_};
   }
   ~ListedImage() override {
     const base::MutexLock lock(table_->mutex);
     forget();
-    table_->retired.push_back(std::move(database_));
+    table_->retired.push_back({std::move(database_), holders_});
   }
   ListedImage(const ListedImage&) = delete;
   ListedImage& operator=(const ListedImage&) = delete;
@@ -63,6 +83,7 @@ class ListedImage final : public pages::DatabaseImage {
       const base::MutexLock lock(table_->mutex);
       forget();
     }
+    table_->sweep();
     database_->drop(std::move(done));
   }
   pages::ImageStatus status() override { return database_->status(); }
@@ -71,11 +92,12 @@ class ListedImage final : public pages::DatabaseImage {
  private:
   void forget() REQUIRES(table_->mutex) {
     const auto found = table_->open.find(database_->params().name);
-    if (found != table_->open.end() && found->second == database_.get()) table_->open.erase(found);
+    if (found != table_->open.end() && found->second.database == database_.get()) table_->open.erase(found);
   }
 
   const std::shared_ptr<Table> table_;
   std::unique_ptr<Database> database_;
+  const Holders holders_ = std::make_shared<std::atomic<int>>(0);
 };
 
 class ImagesImpl final : public Images {
@@ -87,6 +109,7 @@ class ImagesImpl final : public Images {
   base::Result<std::unique_ptr<pages::DatabaseImage>> create(const pages::CreateDatabase& create,
                                                              base::LogId id) override {
     HQL_TRY(pages::valid_database_name(create.name));
+    table_->sweep();
     return listed(
         Database::create(params_for(create.name, base::DatabaseId(id.index.value), create.page_size), id, create));
   }
@@ -106,22 +129,24 @@ class ImagesImpl final : public Images {
     HQL_TRY(pages::valid_database_name(name));
     return Database::recorded_base(*params_.env, params_.dir, name);
   }
-  Database* find(const std::string& name) override {
+  std::shared_ptr<Database> find(const std::string& name) override {
     const base::MutexLock lock(table_->mutex);
     const auto found = table_->open.find(name);
-    return found == table_->open.end() ? nullptr : found->second;
+    if (found == table_->open.end()) return nullptr;
+    ++*found->second.holders;
+    return {found->second.database, [holders = found->second.holders](Database*) { --*holders; }};
   }
   void close_all(base::Micros deadline) override {
     std::vector<Database*> databases;
-    std::vector<std::unique_ptr<Database>> retired;
+    std::vector<RetiredImage> retired;
     {
       const base::MutexLock lock(table_->mutex);
-      for (const auto& [name, database] : table_->open) databases.push_back(database);
+      for (const auto& [name, each] : table_->open) databases.push_back(each.database);
       table_->open.clear();
       retired.swap(table_->retired);
     }
     for (Database* database : databases) database->close(deadline);
-    for (const auto& database : retired) database->close(deadline);
+    for (const RetiredImage& each : retired) each.database->close(deadline);
   }
   void for_each_open(const std::function<void(Database&)>& visit) override { params_.open_files->for_each(visit); }
 

@@ -14,8 +14,8 @@ namespace vfs {
 class Images : public pages::ImageFactory {
  public:
   static std::unique_ptr<Images> make(DatabaseParams params);
-  // Any thread. Null when no database of that name is open. The pointer is valid until close_all().
-  virtual Database* find(const std::string& name) = 0;
+  // Any thread. Null when no database of that name is open. The pointer keeps a dropped database alive, but only until close_all().
+  virtual std::shared_ptr<Database> find(const std::string& name) = 0;
   // Stops all databases (Database::close). They share one deadline.
   virtual void close_all(base::Micros deadline = INT64_MAX) = 0;
   // Visits the databases whose files are open. `visit` must not call this object, nor wait. Any thread.

@@ -10,6 +10,8 @@
 namespace vfs {
 namespace {
 
+constexpr std::size_t kFreshNamesMax = 4096;  // names of dropped databases would stay for ever
+
 class Attached final : public AttachedNode, private Gate {
  public:
   Attached(std::unique_ptr<Owner> owner, std::string data_dir)
@@ -24,24 +26,27 @@ class Attached final : public AttachedNode, private Gate {
 
  private:
   // Each id once: a database that was dropped and created again is another one, and old connections still have the first.
-  ShimDatabase* find(const std::string& name) {
+  std::shared_ptr<ShimDatabase> find(const std::string& name) {
     const auto info = owner_->find(name);
     if (!info) return nullptr;
     const base::MutexLock lock(mutex_);
-    auto& database = databases_[info->id];
+    auto database = databases_[info->id].lock();
     if (!database) {
+      std::erase_if(databases_, [](const auto& each) { return each.second.expired(); });
       DatabaseParams params;
       params.dir = data_dir_ + "/db";
       params.name = name;
       params.id = info->id;
       params.page_size = info->page_size;
-      database = std::make_unique<AttachedDatabase>(*owner_, std::move(params));
+      database = std::make_shared<AttachedDatabase>(*owner_, std::move(params));
+      databases_[info->id] = database;
     }
-    return database.get();
+    return database;
   }
   // The database has everything that was acknowledged before the time that this returns; 0: that is not known.
   base::Micros raise_fresh_at(const std::string& database, base::Micros time) {
     const base::MutexLock lock(mutex_);
+    if (fresh_at_.size() > kFreshNamesMax) fresh_at_.clear();
     base::Micros& known = fresh_at_[database];
     return known = std::max(known, time);
   }
@@ -90,7 +95,8 @@ class Attached final : public AttachedNode, private Gate {
   std::atomic<base::Micros> local_until_{0};    // uptime; explicit transactions need not ask before then
   base::Mutex mutex_;
   std::map<std::string, base::Micros> fresh_at_ GUARDED_BY(mutex_);
-  std::map<base::DatabaseId, std::unique_ptr<AttachedDatabase>> databases_ GUARDED_BY(mutex_);
+  std::map<base::DatabaseId, std::weak_ptr<AttachedDatabase>> databases_
+      GUARDED_BY(mutex_);  // their connections own them
 };
 
 }  // namespace

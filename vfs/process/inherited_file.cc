@@ -64,11 +64,11 @@ base::Status take_over_if_inherited(sqlite3_file* file) {
   HQL_ASSIGN(node, own_binding(*parents.node));
   const NodeUse use(*node);
   if (!use) return node->stopped_error();
-  ShimDatabase* const database = node->binding().find(parents.name);
+  const auto database = node->binding().find(parents.name);
   if (database == nullptr || database->params().id != parents.database_id)
     return base::make_error(base::Code::kDropped,
                             "database " + parents.name + " was dropped while this connection was open");
-  auto own = std::make_unique<ShimConnection>(node, *database, parents.lower, nullptr);
+  auto own = std::make_unique<ShimConnection>(node, database, parents.lower, nullptr);
   copy_settings(parents, *own);
   HQL_TRY(database->attach(*own));
   if (auto opened = open_own_files(parents); !opened) {

@@ -64,7 +64,7 @@ base::Status follow_moved_file(ShimConnection& connection) {
   if (!connection.file_has_moved && !has_moved(connection)) return {};
   connection.file_has_moved = true;
   const NodeBinding& node = connection.node->binding();
-  const ShimDatabase* present = node.find(connection.name);
+  auto present = node.find(connection.name);
   if (present == nullptr) {
     // The node may be on its way to get it. The gate of an attached process answers inside the call.
     Gate& gate = connection.node->gate();

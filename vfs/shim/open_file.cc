@@ -104,8 +104,8 @@ base::Status wait_until_recovered(BoundNode& node, const std::string& name, cons
 }
 
 // Creates the database on all nodes and waits until this node has it open.
-base::Result<ShimDatabase*> create_database(sqlite3_vfs* lower, BoundNode& node, const std::string& name,
-                                            const OpenRequest& request) {
+base::Result<std::shared_ptr<ShimDatabase>> create_database(sqlite3_vfs* lower, BoundNode& node,
+                                                            const std::string& name, const OpenRequest& request) {
   if (!request.importing && request.plain.empty() && plain_file_exists(lower, name, node.db_dir() + "/" + name))
     return base::make_error(base::Code::kExists, "./" + name + " exists and is not replicated; SELECT hql_import('" +
                                                      name + "', '" + name +
@@ -123,15 +123,15 @@ base::Result<ShimDatabase*> create_database(sqlite3_vfs* lower, BoundNode& node,
                             "creation of database " + name + ": no answer in time; open it again");
   }
   if (!*created) return created->error();
-  if (ShimDatabase* const found = node.binding().find(name)) return found;
+  if (auto found = node.binding().find(name)) return found;
   return base::make_error(base::Code::kNotFound,
                           "database " + name + " was created and dropped again before it was opened");
 }
 
-base::Result<ShimDatabase*> find_or_create(const Opening& opening) {
+base::Result<std::shared_ptr<ShimDatabase>> find_or_create(const Opening& opening) {
   BoundNode& node = *opening.node;
   const std::string& name = opening.name;
-  if (ShimDatabase* const found = node.binding().find(name)) return found;
+  if (auto found = node.binding().find(name)) return found;
   if (opening.request.ours && (opening.flags & SQLITE_OPEN_CREATE) != 0)
     return create_database(opening.lower, node, name, opening.request);
   return base::make_error(base::Code::kNotFound, "node " + std::to_string(node.binding().id.value) +
@@ -178,7 +178,7 @@ base::Status open_managed(const Opening& opening, sqlite3_file* file, int* out_f
   sqlite3_file* const lower_file = lower_of(file);
   database->make_room();
   HQL_TRY(open_lower(opening, lower_file, out_flags));
-  auto connection = std::make_unique<ShimConnection>(opening.node, *database, lower_file, executor_mark);
+  auto connection = std::make_unique<ShimConnection>(opening.node, database, lower_file, executor_mark);
   connection->main_opening = {opening.lower, opening.filename, opening.flags};
   connection->timeout = request.timeout;
   connection->writable = (opening.flags & SQLITE_OPEN_READWRITE) != 0;

@@ -5,21 +5,21 @@
 
 namespace vfs {
 
-ShimConnection::ShimConnection(std::shared_ptr<BoundNode> bound, ShimDatabase& of, sqlite3_file* lower_file,
-                               ExecutorMark* executor)
+ShimConnection::ShimConnection(std::shared_ptr<BoundNode> bound, std::shared_ptr<ShimDatabase> of,
+                               sqlite3_file* lower_file, ExecutorMark* executor)
     : node(std::move(bound)),
-      database(&of),
-      database_id(of.params().id),
-      name(of.params().name),
-      path(of.file_path()),
-      page_size(of.params().page_size),
+      database(std::move(of)),
+      database_id(database->params().id),
+      name(database->params().name),
+      path(database->file_path()),
+      page_size(database->params().page_size),
       lower(lower_file),
       mark(executor),
       commit_timeout(node->gate().commit_timeout()),
       pin(lower_file, page_size),
       map(lower_file),
-      own(of.params().dir, page_size),
-      lock(*this, of.local_writers()),
+      own(database->params().dir, page_size),
+      lock(*this, database->local_writers()),
       checkpoint(*this),
       activity(node->binding().activity, name,
                executor != nullptr ? Activity::Of::kExecutor : Activity::Of::kConnection) {}

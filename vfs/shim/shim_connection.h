@@ -46,7 +46,8 @@ struct LowerOpening {
 
 class ShimConnection final : public Connection {
  public:
-  ShimConnection(std::shared_ptr<BoundNode> node, ShimDatabase& database, sqlite3_file* lower, ExecutorMark* mark);
+  ShimConnection(std::shared_ptr<BoundNode> node, std::shared_ptr<ShimDatabase> database, sqlite3_file* lower,
+                 ExecutorMark* mark);
   ~ShimConnection() override = default;
 
   // --- Connection ---
@@ -69,8 +70,8 @@ class ShimConnection final : public Connection {
   // Errors: kForked, kStopped, kDropped.
   base::Status usable() const;
 
-  const std::shared_ptr<BoundNode> node;  // shared: see BoundNode
-  ShimDatabase* database;                 // null after cut_off(); use inside a NodeUse
+  const std::shared_ptr<BoundNode> node;   // shared: see BoundNode
+  std::shared_ptr<ShimDatabase> database;  // null after cut_off(); use inside a NodeUse
   const base::DatabaseId database_id;
   const std::string name;
   const std::string path;
