@@ -70,10 +70,10 @@ inline constexpr long kTimeoutMsMax = 24L * 3600 * 1000;
 base::Result<base::Bytes> ask(const node::Config& config, const rpc::Call& call, long timeout_ms);
 // A file for SQLite, to be read only (shell.cc).
 std::string read_only_uri(const std::string& path);
-// Runs a statement that reads and calls hql_* functions, and returns its rows as a JSON array of objects (exec_here.cc).
-// Nothing: it is another statement, and the leader runs it. `name`: of the database.
+// Runs SQL that is about the node, and returns the JSON of its answer (exec_here.cc).
+// Nothing: it is other SQL, and the node runs it. `name`: of the database. `timeout_ms`: of --timeout.
 base::Result<std::optional<std::string>> exec_here(const node::Config& config, const std::string& name,
-                                                   const exec::Statement& source);
+                                                   const exec::Request& request, std::optional<long> timeout_ms);
 
 int run_requests(const std::string& data_dir);            // run_requests.cc
 int run_watchdog(const std::vector<std::string>& words);  // run/watchdog.cc: socket, timer, program

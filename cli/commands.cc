@@ -92,12 +92,13 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
        run_status,
        "hiqlite status -c cluster/node1.toml --wait redundant --timeout 60000"},
       {"exec",
-       "-c FILE [--db NAME] [--json | --csv] SQL [PARAMETER ...]",
-       "Runs one SQL statement on the leader; prints its rows, or how many it changed.",
+       "-c FILE [--db NAME] [--json | --csv] [SQL | -] [PARAMETER ...]",
+       "Runs one SQL statement, or a script from standard input; prints the rows, or how many were changed.",
        {kConfig,
         kDataDir,
         kDatabase,
-        {"--json", nullptr, nullptr, "print the rows as a JSON array of objects"},
+        {"--json", nullptr, nullptr,
+         "print the rows as a JSON array of objects; for several statements, what hql_batch() returns"},
         {"--csv", nullptr, nullptr, "print the rows as CSV"},
         {"--header", nullptr, nullptr, "print the column names first"},
         {"--", nullptr, nullptr, "no options follow: for parameters that begin with -"},
@@ -107,9 +108,11 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
        run_exec,
        "hiqlite exec -c cluster/node1.toml --db app.db \"INSERT INTO person(name) VALUES (?1)\" Ada",
        "A parameter is a number only if SQLite prints it the same way: 007, 1.10 and 12e4 stay text.\n"
-       "Scripts should pass text as a literal, such as \"'1'\". Rows are limited to 32 MiB of JSON.\n"
-       "Table-valued functions such as hql_events are the leader's. A statement that calls a scalar\n"
-       "hql_* function runs on this node and cannot write tables; its locks end with the command."},
+       "Shell scripts should pass text as a literal, such as \"'1'\". Rows are limited to 32 MiB of JSON.\n"
+       "A script is one transaction, of at most 64 MiB. SQL that only reads runs on this node: it sees every\n"
+       "acknowledged write, takes no write lock, and ends at Ctrl-C. SQL that reads only hql_* tables, such as\n"
+       "hql_events, needs no quorum. Neither does SQL that calls scalar hql_* functions and writes no table,\n"
+       "unless a function does; each call then commits by itself, and its locks end with the command."},
       {"shell",
        "-c FILE [DB] [SQL]",
        "Runs the stock sqlite3 shell on a database of this node: plain SQL and hql_* functions.",

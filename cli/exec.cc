@@ -1,8 +1,10 @@
-// exec: one SQL statement, run by the leader. The rows arrive as JSON (exec/request.h)
+// exec: an SQL statement or a script, run by the cluster. The rows arrive as JSON (exec/request.h)
 // and are printed while it is parsed, so a large result is not copied.
 #include <strings.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>
@@ -17,6 +19,7 @@
 #include "exec/request.h"
 #include "exec/sandbox/sql_outline.h"
 #include "exec/vacuum.h"
+#include "node/forward/execution.h"
 #include "server/rpc/call.h"
 #include "vfs/process/launcher_fence.h"
 
@@ -60,11 +63,11 @@ bool returns_no_rows(const std::string& sql) {
   return exec::surely_writes(sql) && ::strcasestr(sql.c_str(), "returning") == nullptr;
 }
 
-// Prints the rows of one statement as the sqlite3 shell does in its modes list and csv. Input: the answer to a
+// Prints the rows of each statement as the sqlite3 shell does in its modes list and csv. Input: the answer to a
 // kTransaction, [{"rows_changed":N, ..., "rows":[{column: value, ...}, ...]}].
 class RowPrinter final : public base::JsonHandler {
  public:
-  RowPrinter(bool csv, bool header) : csv_(csv), header_(header) {}
+  RowPrinter(bool csv, bool header) : csv_(csv), wants_header_(header) {}
   [[nodiscard]] bool has_rows() const { return has_rows_; }  // also true when there were no rows to print
 
   bool null() override { return cell("", true); }
@@ -82,7 +85,9 @@ class RowPrinter final : public base::JsonHandler {
     return true;
   }
   bool start_array() override {
-    if (++depth_ == kRows) has_rows_ = true;
+    if (++depth_ != kRows) return true;
+    has_rows_ = true;
+    header_ = wants_header_;
     return true;
   }
   bool end_array() override {
@@ -136,7 +141,8 @@ class RowPrinter final : public base::JsonHandler {
   }
 
   const bool csv_;
-  bool header_;  // the header is not printed yet
+  const bool wants_header_;
+  bool header_ = false;  // the header of this statement is not printed yet
   bool has_rows_ = false;
   int depth_ = 0;
   std::string names_;
@@ -178,29 +184,63 @@ base::Result<exec::Answer> vacuum(const node::Config& config, const std::string&
   return exec::Answer{.json = "[]"};
 }
 
+base::Result<std::string> read_script() {
+  std::string script;
+  std::vector<char> part(std::size_t{64} << 10);
+  while (std::feof(stdin) == 0) {
+    script.append(part.data(), std::fread(part.data(), 1, part.size(), stdin));
+    if (std::ferror(stdin) != 0)
+      return base::make_error(base::Code::kIo, std::string("standard input: ") + std::strerror(errno));
+    if (script.size() > node::kRequestBytesMax)
+      return base::make_error(base::Code::kTooLarge, "the script has more than " +
+                                                         std::to_string(node::kRequestBytesMax >> 20) +
+                                                         " MiB; `hiqlite import --format sql -` takes any size");
+  }
+  return script;
+}
+
+bool has_several_statements(std::string_view sql) {
+  const std::size_t size = exec::statement_size(sql);
+  return size != std::string_view::npos && !exec::is_blank(sql.substr(size));
+}
+
+exec::RequestKind request_kind_of(const Parsed& parsed, const std::string& sql) {
+  if (has_several_statements(sql))
+    return exec::without_dump_pragma(sql).size() != sql.size() ? exec::RequestKind::kDump : exec::RequestKind::kBatch;
+  if (parsed.has("json")) return exec::RequestKind::kReturning;
+  return returns_no_rows(sql) ? exec::RequestKind::kExecute : exec::RequestKind::kTransaction;
+}
+
 }  // namespace
 
 int run_exec(const Parsed& parsed) {
-  if (parsed.words.empty()) return usage_error(*parsed.command, "one SQL statement is required");
+  constexpr const char* kMissing = "one SQL statement is required, or a script on standard input";
+  if (parsed.words.empty() && ::isatty(STDIN_FILENO) == 1) return usage_error(*parsed.command, kMissing);
   if (parsed.has("json") && (parsed.has("csv") || parsed.has("header")))
     return usage_error(*parsed.command, "--json goes without --csv and --header");
+  const bool is_script = parsed.words.empty() || parsed.words[0] == "-";
+  auto sql = is_script ? read_script() : base::Result<std::string>(parsed.words[0]);
+  if (!sql) return report(sql.error());
+  if (is_script && exec::is_blank(*sql)) return usage_error(*parsed.command, kMissing);
+  if (!is_script && has_several_statements(*sql))
+    return report(base::make_error(base::Code::kArgument,
+                                   "one statement expected, more follow; send a script to standard input"));
   use_sqlite();
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   const long timeout = parsed.number("timeout", config->commit_timeout_ms, 1, kTimeoutMsMax);
   exec::Request request;
-  request.kind = parsed.has("json")                 ? exec::RequestKind::kReturning
-                 : returns_no_rows(parsed.words[0]) ? exec::RequestKind::kExecute
-                                                    : exec::RequestKind::kTransaction;
+  request.kind = request_kind_of(parsed, *sql);
   request.foreign_keys = config->foreign_keys ? 1 : 0;
   if (const auto fence = vfs::launcher_fence(config->data_dir)) request.fences = {{fence->lock, fence->token}};
-  request.statements.push_back({parsed.words[0], {}});
+  request.statements.push_back({std::move(*sql), {}});
   for (std::size_t i = 1; i < parsed.words.size(); ++i)
     request.statements[0].params.push_back(parameter_of(parsed.words[i]));
   const std::string database = parsed.get("db", config->filename_db);
-  const auto here = exec_here(*config, database, request.statements[0]);
+  const auto here =
+      exec_here(*config, database, request, parsed.has("timeout") ? std::optional(timeout) : std::nullopt);
   if (!here) return report(here.error());
-  if (*here) return print(parsed, parsed.has("json") ? **here : "[{\"rows\":" + **here + "}]");
+  if (*here) return print(parsed, **here);
   const auto answer =
       exec::is_vacuum(request) ? vacuum(*config, database, timeout) : forward(*config, database, request, timeout);
   if (!answer) return report(answer.error());

@@ -303,10 +303,7 @@ base::Result<Answer> SqlExecutor::run_once(const Request& request, base::Micros 
 void SqlExecutor::run_job(Job& job, std::size_t place) {
   const Request& request = *job.decoded;
   newest_kept_.clear();
-  int enforced = -1;
-  sqlite3_db_config(db_, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &enforced);
-  if (enforced != request.foreign_keys)
-    sqlite3_db_config(db_, SQLITE_DBCONFIG_ENABLE_FKEY, int{request.foreign_keys}, &enforced);
+  run_->set_foreign_keys(request);
   const bool savepoint = job.careful || may_have_several(request) || request.foreign_keys == 1 ||
                          !request.fences.empty() || !request.once.empty();
   if (savepoint && run_->control("SAVEPOINT hql_request") != SQLITE_OK) {
@@ -314,11 +311,8 @@ void SqlExecutor::run_job(Job& job, std::size_t place) {
     return;
   }
   const int changes_before = sqlite3_total_changes(db_);
-  // The statement ends a little earlier than its caller gives up, so that the caller still gets the reason.
-  const base::Micros limit = request.timeout_ms != 0 ? base::Micros{request.timeout_ms} * base::kMillisecond / 10 * 9
-                                                     : base::Micros{params_.statement_timeout_ms} * base::kMillisecond;
   const base::Micros began = params_.gate->now();
-  base::Micros until = began + limit;
+  base::Micros until = began + time_limit(request, params_.statement_timeout_ms);
   if (job.request.deadline != 0) until = std::min(until, job.request.deadline);
   base::Status fenced;
   for (const cache::Fence& fence : request.fences)
@@ -437,6 +431,7 @@ BatchResult SqlExecutor::run_batch(std::vector<ExecuteRequest> batch) {
   run_->clear_interrupt();
   if (interrupted_.load()) run_->interrupt();
   if (const auto begun = begin(); !begun) return refused(jobs, vfs::OutcomeKind::kNotApplied, begun.error());
+  run_->follow_statistics();
 
   proposed_ = false;
   const CommitOf commit(jobs_, &jobs);

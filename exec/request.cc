@@ -151,6 +151,11 @@ bool wants_own_batch(base::ByteView request) {
   return request.size() > kFlagsAt && (std::to_integer<std::uint8_t>(request[kFlagsAt]) & kFenced) != 0;
 }
 
+base::Micros time_limit(const Request& request, std::int64_t statement_timeout_ms) {
+  return request.timeout_ms != 0 ? base::Micros{request.timeout_ms} * base::kMillisecond / 10 * 9
+                                 : statement_timeout_ms * base::kMillisecond;
+}
+
 std::uint64_t fingerprint(const Request& request) {
   Request same = request;
   same.timeout_ms = 0;

@@ -72,6 +72,8 @@ base::Result<Answer> decode_answer(base::ByteView bytes);
 bool wants_own_batch(base::ByteView request);
 // The beginning of the first SQL text of an encoded request, without decoding its values. Hostile input (R18).
 std::string first_sql(base::ByteView request, std::size_t size_max);
+// How long its statements may run together. They end a little earlier than their caller gives up, so that the caller still gets the reason.
+base::Micros time_limit(const Request& request, std::int64_t statement_timeout_ms);
 // Equal for requests that do the same, whatever time they have.
 std::uint64_t fingerprint(const Request& request);
 inline constexpr std::size_t kOnceSizeMax = 256;

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/check.h"
 #include "base/os/posix_env.h"
 #include "exec/json.h"
 #include "exec/rows.h"
@@ -41,17 +42,18 @@ base::Error vacuum_refused() {
 
 }  // namespace
 
-Statements::Statements(base::Connection db)
+Statements::Statements(base::Connection db, std::function<base::Status()> may_go_on)
     : sandbox_(std::move(db),
                {Confined::kForwarded,
                 [this](const Sandbox::Action& action, std::string& refused) { return authorize(action, refused); },
-                [this]() -> base::Status {
-                  if (!interrupted_.load()) return {};
+                [this, may_go_on = std::move(may_go_on)]() -> base::Status {
+                  if (!interrupted_.load()) return may_go_on ? may_go_on() : base::ok();
                   return base::make_error(base::Code::kInterrupted,
                                           "the statement was interrupted: leadership may have moved");
                 }}),
       leftovers_(sandbox_.db()),
-      transaction_(sandbox_.db()) {}
+      transaction_(sandbox_.db()),
+      read_only_(sqlite3_db_readonly(sandbox_.db(), "main") == 1) {}
 
 // Temporary objects live until the end of their request
 // (Leftovers). In a request of one statement they would be useless.
@@ -72,10 +74,19 @@ int Statements::authorize(const Sandbox::Action& action, std::string& refused) {
     refused.clear();
     return SQLITE_IGNORE;
   }
+  // Some tables are refused only because of the write lock.
+  if (read_only_ && action.code == SQLITE_READ && !refused.empty() &&
+      refusal(Confined::kReading, sandbox_.sees(), action.code, action.one, action.two).empty())
+    refused.clear();
+  if (read_only_ && refused.empty() && writes_unseen(action.code, action.one, action.two)) {
+    needs_writer_ = true;
+    refused = "the connection only reads";
+  }
   switch (action.code) {
     case SQLITE_PRAGMA:
       if (action.two == nullptr) return SQLITE_OK;
       if (sqlite3_stricmp(action.one, "defer_foreign_keys") == 0) leftovers_.note_deferred();
+      if (sqlite3_stricmp(action.one, "analysis_limit") == 0) leftovers_.note_analysis_limit();
       if (for_results_ && sqlite3_stricmp(action.one, "foreign_keys") == 0)
         return authorize_foreign_keys(action.two, refused);
       return SQLITE_OK;
@@ -153,7 +164,7 @@ base::Result<sqlite3_stmt*> Statements::prepare(const std::string& sql) {
     return found->second.statement.get();
   }
   creates_ = triggers_ = false;
-  const bool keep = sql.size() <= kCachedSqlMax;
+  const bool keep = sql.size() <= kCachedSqlMax && !is_optimize(sql);  // it chooses its tables when it is compiled
   auto compiled = sandbox_.prepare(sql, keep ? SQLITE_PREPARE_PERSISTENT : 0);
   several_ = sandbox_.found_several();
   if (!compiled) return compiled.error();
@@ -180,6 +191,7 @@ base::Status Statements::step_all(sqlite3_stmt* statement, const std::function<b
   sqlite3_clear_bindings(statement);
   if (!changed && changed.error().sqlite_code == SQLITE_ERROR && begins_with_vacuum(sqlite3_sql(statement)))
     return vacuum_refused();
+  if (!changed && read_only_ && (changed.error().sqlite_code & 0xff) == SQLITE_READONLY) needs_writer_ = true;
   if (!changed) return changed.error();
   answer.rows_changed += *changed;
   answer.last_rowid = sqlite3_last_insert_rowid(db());
@@ -293,6 +305,33 @@ base::Result<Answer> Statements::run(const Request& request, base::Micros deadli
   if (!dropped) return dropped.error();
   if (leftovers_.temporary_stays()) return base::make_error(base::Code::kRefused, kTemporaryStays);
   if (alone_ && *dropped > 0) return base::make_error(base::Code::kRefused, kTemporaryAlone);
+  return answer;
+}
+
+// Each change of the setting makes SQLite compile all statements again.
+void Statements::set_foreign_keys(const Request& request) {
+  int enforced = -1;
+  sqlite3_db_config(db(), SQLITE_DBCONFIG_ENABLE_FKEY, -1, &enforced);
+  if (enforced != request.foreign_keys)
+    sqlite3_db_config(db(), SQLITE_DBCONFIG_ENABLE_FKEY, int{request.foreign_keys}, &enforced);
+}
+
+std::optional<base::Result<Answer>> Statements::read(const Request& request, base::Micros deadline) {
+  CHECK(read_only_);
+  follow_statistics();
+  set_foreign_keys(request);
+  vfs::clear_last_error();
+  {
+    // The snapshot begins before BEGIN. Behind it the shim would ask for a read lease, which delays the answers to writers.
+    const base::Compiled snapshot = base::compile(db(), "PRAGMA main.schema_version");
+    if (!snapshot || sqlite3_step(snapshot.get()) != SQLITE_ROW || control("BEGIN") != SQLITE_OK) return std::nullopt;
+  }
+  needs_writer_ = false;
+  auto answer = run(request, deadline);
+  if (sqlite3_get_autocommit(db()) == 0) control("ROLLBACK");
+  const base::Error of_shim = vfs::last_error_of(db());
+  if (!of_shim.message.empty() && of_shim.code == base::Code::kInterrupted) return base::Result<Answer>(of_shim);
+  if (needs_writer_ || !of_shim.message.empty()) return std::nullopt;
   return answer;
 }
 
@@ -410,7 +449,7 @@ base::Status Statements::own(const char* sql) { return control(sql) == SQLITE_OK
 
 // Whether an error ends the whole request: the transaction is over, or it is the node's and not the statement's.
 bool Statements::concerns_all(const base::Error& error) const {
-  if (sqlite3_get_autocommit(db()) != 0) return true;
+  if (needs_writer_ || sqlite3_get_autocommit(db()) != 0) return true;
   if (error.code == base::Code::kTimeout || error.code == base::Code::kInterrupted) return true;
   const base::Code ours = vfs::last_error().code;
   if (vfs::has_last_error() && (ours == base::Code::kLeaseLost || ours == base::Code::kTooLarge)) return true;

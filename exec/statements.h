@@ -1,5 +1,5 @@
-// Runs the statements of one request on the executor's connection: what forwarded SQL adds to the sandbox. That is a cache
-// of prepared statements, the request's own transaction control, and its answer. Executor lane only.
+// Runs the statements of one request on the executor's connection, or a read-only one: what forwarded SQL adds to the sandbox. That is a cache
+// of prepared statements, the request's own transaction control, and its answer. One thread.
 #pragma once
 
 #include <atomic>
@@ -17,13 +17,15 @@
 #include "exec/results.h"
 #include "exec/sandbox/leftovers.h"
 #include "exec/sandbox/sandbox.h"
+#include "exec/sandbox/statistics.h"
 #include "exec/transaction.h"
 
 namespace exec {
 
 class Statements {
  public:
-  explicit Statements(base::Connection db);
+  // `may_go_on`: as in Sandbox::Policy.
+  explicit Statements(base::Connection db, std::function<base::Status()> may_go_on = {});
   Statements(const Statements&) = delete;
   Statements& operator=(const Statements&) = delete;
 
@@ -34,6 +36,13 @@ class Statements {
   // After an error, earlier statements of the request may have left changes. So the
   // caller makes a savepoint where that can happen (several statements, or foreign keys).
   base::Result<Answer> run(const Request& request, base::Micros deadline);
+  // The same on a read-only connection, in a transaction of its own. Nothing: the request tries to write, or the shim has an error.
+  // Only the executor can run it then.
+  std::optional<base::Result<Answer>> read(const Request& request, base::Micros deadline);
+  // Before run(), outside the savepoint of the request.
+  void set_foreign_keys(const Request& request);
+  // Before the first request of a transaction.
+  void follow_statistics() { statistics_.follow(db()); }
   // Compiles the first statement at `sql` without running it, and moves
   // `sql` behind it. Returns whether it would write. Errors as for run().
   base::Result<bool> compile_next(const char*& sql);
@@ -83,6 +92,9 @@ class Statements {
   Sandbox sandbox_;
   Leftovers leftovers_;
   Transaction transaction_;
+  Statistics statistics_;
+  const bool read_only_;          // the connection
+  bool needs_writer_ = false;     // the request has tried to write on a read-only connection
   std::optional<Control> asked_;  // the last prepared statement is this transaction control, and compiled to nothing
   Text text_ = Text::kStatement;  // what the last text of the request ran as
   bool guarded_ = false;          // kEach: the savepoint that can undo the present text is open

@@ -12,7 +12,7 @@ namespace exec {
 bool is_vacuum(const Request& request);
 // Whether the first statement of `sql` is any VACUUM.
 bool begins_with_vacuum(std::string_view sql);
-// Send this to the leader before the VACUUM. It changes nothing, and fails as a write does when the leader or the database is missing.
+// Submit this before the VACUUM. It changes nothing, and fails as a write does when the leader or the database is missing.
 Request vacuum_probe();
 
 }  // namespace exec

@@ -140,7 +140,7 @@ void ApiServer::serve_routes(const Service& service, base::Lane& maintenance) {
   http::add_session_routes(routes, *server_);
   readers_ = std::make_unique<http::SqlReaders>(node, watch_);
   hrana_ = std::make_unique<http::hrana::Api>(node, service.scratch, *readers_, watch_);
-  rqlite_ = std::make_unique<http::SqlApi>(node, service.scratch, *readers_);
+  rqlite_ = std::make_unique<http::SqlApi>(node, service.router, *readers_);
   const http::KeptAnswers answers{[&node](const std::string& key) { return find_answer(node, key); },
                                   [&node](sqlite3* db, const std::string& key, base::Bytes answer) {
                                     return keep_answer(node, db, key, std::move(answer));

@@ -32,7 +32,7 @@ class ApiServer {
   // `tls`: null for plain HTTP.
   ApiServer(node::Node& node, std::shared_ptr<net::TlsContext> tls);
   [[nodiscard]] ApiAddress address() const;  // any thread
-  [[nodiscard]] const http::SqlWatch& watch() const { return watch_; }
+  [[nodiscard]] http::SqlWatch& watch() { return watch_; }
   [[nodiscard]] const changes::Feeds& feeds() const { return *feeds_; }
   // Accepts clients, and tells what has changed. What `service` refers to must outlive stop().
   // `maintenance`: a lane that may wait for the disk; it must have stopped before this object goes.

@@ -30,6 +30,7 @@
 #include "server/activity/node_activity.h"
 #include "server/api/admin/vitals.h"
 #include "server/api/admin/warnings.h"
+#include "server/api/sql/sql_router.h"
 #include "server/api_server.h"
 #include "server/mark.h"
 #include "server/new_owner.h"
@@ -128,7 +129,7 @@ class RealNode final : public OwnedNode {
   }
   [[nodiscard]] Service service() const {
     const auto api = [server = api_.get()] { return server->address(); };
-    return {*node_,        *scratch_,     *writers_,     *backups_,  api,
+    return {*node_,        *scratch_,     *router_,      *writers_,  *backups_,         api,
             raft_trouble_, api_->watch(), api_->feeds(), *warnings_, *cluster_activity_};
   }
   [[nodiscard]] http::Readings readings() const;
@@ -168,6 +169,7 @@ class RealNode final : public OwnedNode {
   std::unique_ptr<Backups> backups_;
   std::unique_ptr<http::Warnings> warnings_;
   std::unique_ptr<ApiServer> api_;
+  std::unique_ptr<http::SqlRouter> router_;
   std::unique_ptr<net::LocalServer> server_;
   bool bound_ = false;
   bool stopped_ = false;
@@ -266,6 +268,7 @@ Status RealNode::serve_processes() {
         },
         [this](std::uint64_t client) {
           writers_->ended(client);
+          router_->asker_gone(client);
           activity_->ended(client);
           node_->connection_closed(client);
         });
@@ -351,7 +354,7 @@ Status RealNode::run(node::Config config) {
   backups_ = std::move(backups);
   warnings_ = std::make_unique<http::Warnings>(*node_, [this] { return readings(); });
   api_ = std::make_unique<ApiServer>(*node_, certificates_->api());
-
+  router_ = std::make_unique<http::SqlRouter>(*node_, *loop_, *scratch_, api_->watch());
   write_node_json();
   vfs::bind_node({id_, data_dir(), node_.get(),
                   [this](const std::string& name) { return find_usable(*node_, *images_, name); },
@@ -399,11 +402,13 @@ Status RealNode::stop(base::Micros deadline) {
       base::log_warn("node " + std::to_string(id_.value) +
                      ": the clean shutdown did not finish in time; recovery does the rest");
   }
+  if (router_) router_->finish();
   if (backups_) backups_->store_tail();
   // The node has answered everything. What is left are clients that do not read, and statements that do not end.
   const base::Micros now = base::posix_env().now();
   const base::Micros statements = std::max(deadline, now + kReactMax);
   bool ended = !api_ || api_->stop(std::min(deadline, now + kLastAnswersMax), statements);
+  if (router_) ended = router_->stop(statements) && ended;
   if (bound_) vfs::unbind_node(id_);
   if (transport_) transport_->stop();
   if (executors_) ended = executors_->wait_for_end(statements) && ended;
@@ -429,6 +434,7 @@ Status RealNode::stop(base::Micros deadline) {
   transport_.reset();
   failing_ = nullptr;
   api_.reset();
+  router_.reset();
   warnings_.reset();
   backups_.reset();
   node_.reset();

@@ -52,8 +52,8 @@ Account* own_account() {
     char name[16] = {};
     ::pthread_getname_np(::pthread_self(), name, sizeof name);
     const std::string_view lane = name;
-    const bool limited =
-        lane == "hql-exec" || lane == "hql-scratch" || lane == "hql-http-sql" || lane == "hql-http-stream";
+    const bool limited = lane == "hql-exec" || lane == "hql-read" || lane == "hql-scratch" || lane == "hql-http-sql" ||
+                         lane == "hql-http-stream";
     if (lane != "hql-exec") t_left_to_writes = g_pool / 4;
     if (limited) guard_own_stack();
     return limited ? new Account(0) : nullptr;

@@ -15,7 +15,7 @@ constexpr const char* kPragmas[] = {
     "foreign_key_list",   "foreign_key_check", "integrity_check", "quick_check",   "user_version", "application_id",
     "schema_version",     "database_list",     "collation_list",  "function_list", "pragma_list",  "compile_options",
     "page_count",         "freelist_count",    "page_size",       "encoding",      "optimize",     "incremental_vacuum",
-    "defer_foreign_keys", "data_version"};  // FTS5 asks for it inside the user's statement
+    "defer_foreign_keys", "analysis_limit",    "data_version"};  // FTS5 asks for it inside the user's statement
 // Of these, their argument says what to look at.
 constexpr const char* kPragmasAboutSomething[] = {
     "table_info",  "table_xinfo",      "table_list",        "index_list",      "index_info",
@@ -32,9 +32,6 @@ constexpr const char* kPragmasOfStreams[] = {
 // Pragmas whose setting would apply to a new database or to a later VACUUM.
 constexpr const char* kFixed[] = {"page_size", "encoding"};
 
-// What these do is part of the transaction (exec/joining.h). So it is gone when the batch runs again.
-constexpr const char* kJoining[] = {"hql_cache_put",   "hql_cache_del",   "hql_cache_expire", "hql_cache_clear",
-                                    "hql_counter_add", "hql_counter_set", "hql_counter_del",  "hql_notify"};
 // These look into the memory of the node, and leave nothing.
 constexpr const char* kLooking[] = {"hql_cache_get", "hql_cache_ttl", "hql_counter_get", "hql_version",
                                     "hql_build_commit"};
@@ -112,14 +109,14 @@ std::string refused_function(Confined how, Sees sees, const std::string& where, 
                                  : std::string(name) + "() is not possible in " + where +
                                        ", which only reads tables, caches and counters";
   if (has_own_connection(how)) {
-    if (is_in(kLooking, name) || is_in(kJoining, name) || sqlite3_stricmp(name, "hql_fence") == 0) return "";
+    if (is_in(kLooking, name) || is_joining(name) || sqlite3_stricmp(name, "hql_fence") == 0) return "";
     return std::string(name) + "() is not possible in " + where + "; call it on a node, on a connection of your own";
   }
   // Others share the transaction, and would fail with this request.
   if (sqlite3_stricmp(name, "hql_fence") == 0)
     return "hql_fence() is not possible in forwarded SQL: use hql_execute_opts('{\"fence\":[key, token]}', ...)";
   // A batch that finds no quorum is run again by the next leader. What such a function does would then happen twice.
-  if (is_in(kJoining, name)) return "";
+  if (is_joining(name)) return "";
   return std::string(name) +
          "() is not possible in forwarded SQL, which can run twice; call it on a connection of your own";
 }
@@ -156,6 +153,11 @@ std::string refusal(Confined how, Sees sees, int action, const char* one, const 
     default:
       return "";
   }
+}
+
+bool writes_unseen(int action, const char* one, const char* two) {
+  if (action == SQLITE_PRAGMA) return sqlite3_stricmp(one, "optimize") == 0;
+  return action == SQLITE_FUNCTION && is_joining(two);
 }
 
 Confinement::Confinement(Confined how, Sees sees)

@@ -29,6 +29,9 @@ enum class Sees : std::uint8_t {
 // Why SQLite's authorizer must deny this action (SQLITE_READ and so on, with its first two arguments); "": it may be.
 std::string refusal(Confined how, Sees sees, int action, const char* one, const char* two);
 
+// Whether this action may write, although sqlite3_stmt_readonly() says that its statement does not.
+bool writes_unseen(int action, const char* one, const char* two);
+
 // SQLite does not ask the authorizer about the functions in a DEFAULT, nor in a CHECK that ALTER TABLE adds. So functions are checked again when they
 // are called. Within its life, this thread runs confined SQL.
 class Confinement {

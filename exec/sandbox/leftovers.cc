@@ -57,6 +57,7 @@ void Leftovers::begin() {
   sqlite3_set_last_insert_rowid(db_, 0);
   total_before_ = total_changes_of(db_);
   created_ = false;
+  if (std::exchange(limited_, false)) sqlite3_exec(db_, "PRAGMA analysis_limit = 0", nullptr, nullptr, nullptr);
   end_deferral();  // not earlier: the executor needs the count of violations of the last request
 }
 

@@ -1,6 +1,6 @@
 // Leftovers: what a request would leave on the executor's connection. That
 // connection runs everybody's requests and lives as long as this node leads.
-// Leftovers are temporary objects, PRAGMA defer_foreign_keys, and the values of
+// Leftovers are temporary objects, PRAGMA defer_foreign_keys and analysis_limit, and the values of
 // changes(), total_changes() and last_insert_rowid(). This class removes them, so that
 // the next request finds nothing (ARCHITECTURE 5.3). Statements owns it. Executor lane.
 #pragma once
@@ -24,9 +24,10 @@ class Leftovers {
   // and total_changes() to 0, and foreign keys to "not deferred".
   void begin();
   // Call these when the request has prepared a statement that creates
-  // an object (temporary or not), or one that sets defer_foreign_keys.
+  // an object (temporary or not), or one that sets defer_foreign_keys or analysis_limit.
   void note_creation() { created_ = true; }
   void note_deferred() { deferred_ = true; }
+  void note_analysis_limit() { limited_ = true; }
   // Switches defer_foreign_keys off, as the end of a transaction does. That also deletes the count of violations.
   void end_deferral();
   // Call it when the request has ended, still inside its transaction.
@@ -46,6 +47,7 @@ class Leftovers {
   std::int64_t total_before_ = 0;
   bool created_ = false;
   bool deferred_ = false;
+  bool limited_ = false;
   bool stays_ = false;
 };
 

@@ -1,6 +1,7 @@
 // See sandbox.h.
 #include "exec/sandbox/sandbox.h"
 
+#include <cstring>
 #include <string_view>
 #include <utility>
 
@@ -9,6 +10,7 @@
 #include "exec/rows.h"
 #include "exec/sandbox/leftovers.h"
 #include "exec/sandbox/sql_outline.h"
+#include "exec/sandbox/statistics.h"
 #include "exec/sandbox/text_functions.h"
 #include "vfs/activity/served_statement.h"
 #include "vfs/boundary.h"
@@ -21,6 +23,7 @@ constexpr int kProgressInstructions = 4000;  // some ten microseconds; reading t
 // The longest value, row or statement. SQLite's own limit is a gigabyte each: with
 // it, one statement of a client could use up the memory of one leader after another.
 constexpr int kValueSizeMax = 256 << 20;
+constexpr std::size_t kPragmaSizeMax = 4096;  // with the comments before it; the rest of a script may be long
 
 }  // namespace
 
@@ -145,6 +148,8 @@ base::Result<bool> Sandbox::refresh_schema() {
 base::Result<base::Compiled> Sandbox::next(const char*& sql, unsigned flags) {
   if (sqlite3_set_authorizer == nullptr) return no_authorizer();
   if (!disarmed_) return base::Error{base::Code::kSql, "out of memory", SQLITE_NOMEM};
+  if (is_optimize({sql, ::strnlen(sql, kPragmaSizeMax)}) && sqlite3_db_readonly(db(), "main") == 0)
+    mark_tables_as_queried(db());
   forget_errors();
   const Inside inside(*this);  // some pragmas act while they are compiled
   compiling_ = true;

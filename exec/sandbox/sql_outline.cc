@@ -59,6 +59,10 @@ bool is_word(std::string_view token, std::string_view capitals) {
                     [](char letter, char capital) { return (letter >= 'a' ? letter & ~0x20 : letter) == capital; });
 }
 
+bool is_any_word(std::string_view token, std::initializer_list<std::string_view> capitals) {
+  return std::any_of(capitals.begin(), capitals.end(), [token](std::string_view word) { return is_word(token, word); });
+}
+
 // The first token of the first statement.
 std::string_view take_first_token(std::string_view& sql) {
   std::string_view token = take_token(sql);
@@ -220,6 +224,47 @@ Verb verb_of(std::string_view sql) {
 bool surely_writes(std::string_view sql) {
   const Verb verb = verb_of(sql);
   return verb == Verb::kChangeRows || verb == Verb::kCreate || verb == Verb::kAlter || verb == Verb::kDrop;
+}
+
+bool is_joining(std::string_view function) {
+  return is_any_word(function, {"HQL_CACHE_PUT", "HQL_CACHE_DEL", "HQL_CACHE_EXPIRE", "HQL_CACHE_CLEAR",
+                                "HQL_COUNTER_ADD", "HQL_COUNTER_SET", "HQL_COUNTER_DEL", "HQL_NOTIFY"});
+}
+
+bool may_only_read(std::string_view sql) {
+  bool explains = false;
+  for (std::string_view before = ";", token; !(token = take_token(sql)).empty(); before = token) {
+    if (before == ";") {
+      explains = is_word(token, "EXPLAIN");
+      if (is_any_word(token, {"INSERT", "ALTER", "DROP", "ANALYZE", "REINDEX", "VACUUM"})) return false;
+      if (is_word(token, "CREATE") && !begins_with(sql, {"TEMP"}) && !begins_with(sql, {"TEMPORARY"})) return false;
+    }
+    if (explains) continue;
+    if (is_any_word(token, {"INTO", "UPDATE", "DELETE"})) return false;
+    if (token == "(" && is_joining(before)) return false;
+  }
+  return true;
+}
+
+bool is_optimize(std::string_view sql) {
+  if (!is_word(take_first_token(sql), "PRAGMA")) return false;
+  return begins_with(sql, {"OPTIMIZE"}) || begins_with(sql, {"MAIN", ".", "OPTIMIZE"});
+}
+
+// CREATE INDEX name ON table ( first term [ASC | DESC] , ... ) [WHERE condition]
+std::string lookup_in_index(std::string_view definition) {
+  std::string_view token;
+  while (!(token = take_token(definition)).empty() && token != "(") continue;
+  std::string_view term = definition.substr(0, 0);
+  bool in_first = true;
+  for (int depth = 1; depth > 0 && !(token = take_token(definition)).empty();) {
+    depth += token == "(" ? 1 : token == ")" ? -1 : 0;
+    if (depth == 0 || (depth == 1 && !term.empty() && is_any_word(token, {",", "ASC", "DESC"}))) in_first = false;
+    if (in_first) term = {term.data(), definition.data()};
+  }
+  std::string condition = "(" + std::string(term) + ") = ?";
+  if (begins_with(definition, {"WHERE"}, &definition)) condition += " AND (" + std::string(definition) + "\n)";
+  return condition;
 }
 
 std::string_view without_dump_pragma(std::string_view sql) {

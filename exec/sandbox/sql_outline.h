@@ -48,6 +48,14 @@ enum class Verb : std::uint8_t {
 Verb verb_of(std::string_view sql);
 // Whether the first statement changes rows or the schema, by its verb.
 bool surely_writes(std::string_view sql);
+// Whether what this SQL function does is part of the transaction (exec/joining.h). So it is gone when a batch runs again.
+bool is_joining(std::string_view function);
+// False if the words of a statement say that it writes to the database or to the shared state. Only SQLite knows more.
+bool may_only_read(std::string_view sql);
+// Whether the first statement is PRAGMA optimize.
+bool is_optimize(std::string_view sql);
+// A condition with one parameter, for which SQLite can use the index that this CREATE INDEX defines.
+std::string lookup_in_index(std::string_view definition);
 // If the first statement is the PRAGMA foreign_keys that a dump has for the shell that reads it, the text behind it; else `sql`.
 std::string_view without_dump_pragma(std::string_view sql);
 // A COMMIT is a write if earlier statements of its transaction may have written.

@@ -48,14 +48,16 @@ base::Result<QueryConnection> take_query_connection(const void* caller, const st
                                                     const std::string& level) {
   QueryConnection connection = take_kept(caller);
   std::unique_ptr<exec::Sandbox>& sandbox = connection.sandbox;
+  const bool same = sandbox && connection.uri == uri && vfs::set_read_level(sandbox->db(), "local");
+  if (same) connection.statistics.follow(sandbox->db());
   // The refresh fails after a fork, a stop of the node, and a drop of the database.
-  const bool reused =
-      sandbox && connection.uri == uri && vfs::set_read_level(sandbox->db(), "local") && sandbox->refresh_schema();
+  const bool reused = same && sandbox->refresh_schema();
   if (!reused) {
     sandbox.reset();
     HQL_ASSIGN(db, exec::open_connection(uri, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI));
     sandbox = std::make_unique<exec::Sandbox>(std::move(db), exec::Sandbox::Policy{exec::Confined::kQuery});
     connection.uri = uri;
+    connection.statistics = {};
   }
   if (level.empty() || level == "local") return connection;
   HQL_TRY(vfs::set_read_level(sandbox->db(), level));

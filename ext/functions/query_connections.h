@@ -8,6 +8,7 @@
 
 #include "base/result.h"
 #include "exec/sandbox/sandbox.h"
+#include "exec/sandbox/statistics.h"
 
 namespace ext {
 
@@ -15,6 +16,7 @@ struct QueryConnection {
   std::unique_ptr<exec::Sandbox> sandbox;
   std::string uri;
   std::uint64_t stops = 0;  // calls of close_query_connections() before it was opened
+  exec::Statistics statistics = {};
 };
 
 // Once per process, before the other calls: registers the fork handlers.
@@ -27,7 +29,7 @@ base::Result<QueryConnection> take_query_connection(const void* caller, const st
 void keep_query_connection(const void* caller, QueryConnection connection);
 // The caller ends.
 void close_query_connection(const void* caller) noexcept;
-// Before a node stops: no file of it stays open because of a finished hql_query().
+// Before a node stops, and after a drop: no file stays open because of a finished hql_query().
 void close_query_connections();
 
 }  // namespace ext

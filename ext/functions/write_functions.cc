@@ -10,6 +10,7 @@
 #include "exec/sandbox/sql_outline.h"
 #include "ext/functions/caller.h"
 #include "ext/functions/failed_commands.h"
+#include "ext/functions/query_connections.h"
 #include "ext/functions/sql_function.h"
 #include "ext/runtime.h"
 #include "server/service/answers.h"
@@ -287,6 +288,7 @@ void fn_drop_database(sqlite3_context* context, int count, sqlite3_value** value
     const auto timeout = defaults_of(sqlite3_context_db_handle(context)).timeout_ms;
     HQL_TRY(
         call(sqlite3_context_db_handle(context), {.op = rpc::Op::kDrop, .text = name, .timeout_ms = timeout}, timeout));
+    close_query_connections();
     sqlite3_result_int(context, 1);
     return {};
   });

@@ -33,11 +33,20 @@ struct Request {
   }
 };
 
+// The client that waits for some work. Any thread.
+class Waiter {
+ public:
+  virtual ~Waiter() = default;
+  // For another thread than the one that answers, which does not come back. The client gets this error, or sees the answer break off if it has begun.
+  // From then on it counts as gone. Does nothing after upgrade(): that connection has other requests too.
+  virtual void give_up(int /*status*/, const std::string& /*why*/) const {}
+  [[nodiscard]] virtual bool gone() const = 0;
+};
+
 // The answer to one request. From any thread; one thread at a time. After the client has gone, all calls do nothing.
 // An answer that is destroyed before end() closes the connection, so that the client sees that it is not whole.
-class Answer {
+class Answer : public Waiter {
  public:
-  virtual ~Answer() = default;
   // Once, before the body.
   virtual void begin(int status, const std::map<std::string, std::string>& headers) = 0;
   // A part of the body. Waits while too much is unsent, so never call it on a loop. False: the client has gone, stop the work.
@@ -55,13 +64,9 @@ class Answer {
   virtual void upgrade(const std::string& protocol, std::shared_ptr<Upgraded> line) = 0;
   // The work for this request keeps `more` bytes in memory, until the answer ends. False: the server, or the share of this user, has no room.
   [[nodiscard]] virtual bool hold(std::size_t /*more*/) const { return true; }
-  // For another thread than the one that answers, which does not come back. The client gets this error, or sees the answer break off if it has begun.
-  // From then on it counts as gone. Does nothing after upgrade(): that connection has other requests too.
-  virtual void give_up(int /*status*/, const std::string& /*why*/) const {}
   // This request changes nothing, so its work may end when the client has closed the connection. The server then probes a client that has sent
   // its FIN (Outbox::probe()). Not for event streams: the last bytes of each part are sent only with the next part.
   virtual void mark_read_only() {}
-  [[nodiscard]] virtual bool gone() const = 0;
 };
 
 // Called on the loop of the server: it must return at once and answer later, also from another thread.

@@ -10,6 +10,7 @@
 #include "exec/json.h"
 #include "exec/rows.h"
 #include "net/local/request_stream.h"
+#include "server/api/sql/sql_router.h"
 #include "server/http/auth/caller.h"
 #include "server/http/reply.h"
 #include "server/http/upgrade.h"
@@ -140,6 +141,7 @@ class RemoteCaller final : public http::Upgraded, public std::enable_shared_from
     service_.client = [name = user_] { return vfs::this_process(name); };
   }
   ~RemoteCaller() override {
+    if (pending_ > 0) service_.router.asker_gone(asker_);
     if (keeps_) service_.node.connection_closed(asker_);
   }
 

@@ -9,11 +9,11 @@
 #include "base/fault.h"
 #include "base/text/json.h"
 #include "exec/request.h"
-#include "exec/submit.h"
 #include "node/cluster/member_order.h"
 #include "node/key_values.h"
 #include "server/activity/cluster_activity.h"
 #include "server/activity/node_activity.h"
+#include "server/api/sql/sql_router.h"
 #include "server/changes/feeds.h"
 #include "server/rpc/wait_readable.h"
 #include "server/service/attached_writers.h"
@@ -56,7 +56,7 @@ std::string config_json(const node::Config& config) {
   return base::dump_json(rows);
 }
 
-void execute(const Service& service, rpc::Call call, base::Micros deadline, Answered done) {
+void execute(const Service& service, std::uint64_t asker, rpc::Call call, base::Micros deadline, Answered done) {
   // The key of this node counts, whichever process or host the call comes from.
   if (service.node.config().foreign_keys) {
     auto request = exec::decode_request(call.request);
@@ -64,12 +64,12 @@ void execute(const Service& service, rpc::Call call, base::Micros deadline, Answ
     request->foreign_keys = 1;
     call.request = exec::encode(*request);
   }
-  exec::submit(service.node, service.scratch, service.client ? service.client() : vfs::this_process(),
-               std::move(call.text), std::move(call.request), deadline,
-               [done = std::move(done)](Result<node::ExecuteReply> reply) {
-                 if (!reply) return done(reply.error());
-                 done(rpc::encode(rpc::Executed{reply->committed.index, reply->rows_lost, std::move(reply->body)}));
-               });
+  service.router.submit(
+      {service.client ? service.client() : vfs::this_process(), asker}, std::move(call.text), std::move(call.request),
+      deadline, [done = std::move(done)](Result<node::ExecuteReply> reply) {
+        if (!reply) return done(reply.error());
+        done(rpc::encode(rpc::Executed{reply->committed.index, reply->rows_lost, std::move(reply->body)}));
+      });
 }
 
 void compact(const Service& service, std::uint64_t keep, Answered done) {
@@ -222,7 +222,7 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
     case rpc::Op::kDatabases:
       return done(text_bytes(databases_json(node, base::DatabaseId(call->number))));
     case rpc::Op::kExecute:
-      return execute(service, std::move(*call), deadline, std::move(done));
+      return execute(service, asker, std::move(*call), deadline, std::move(done));
     case rpc::Op::kWaitHealthy:
       return node.wait_healthy(deadline, plain(std::move(done)));
     case rpc::Op::kTransfer:

@@ -20,6 +20,7 @@ namespace changes {
 class Feeds;
 }
 namespace http {
+class SqlRouter;
 class SqlWatch;
 class Warnings;
 }  // namespace http
@@ -43,6 +44,7 @@ using Answered = std::function<void(base::Result<base::Bytes>)>;
 struct Service {
   node::Node& node;
   exec::Scratch& scratch;
+  http::SqlRouter& router;
   AttachedWriters& writers;
   Backups& backups;
   std::function<ApiAddress()> api;  // as it is now

@@ -17,6 +17,9 @@ void fuzz::run(base::ByteView input) {
     FUZZ_REQUIRE(exec::verb_of(commented) == verb);
     FUZZ_REQUIRE(exec::is_blank(commented) == exec::is_blank(sql));
     FUZZ_REQUIRE(exec::has_transaction_control(commented) == control);
+    FUZZ_REQUIRE(exec::may_only_read(commented) == exec::may_only_read(sql));
+    FUZZ_REQUIRE(exec::is_optimize(commented) == exec::is_optimize(sql));
+    FUZZ_REQUIRE(exec::lookup_in_index(commented) == exec::lookup_in_index(sql));
     FUZZ_REQUIRE(exec::count_statements(commented) == exec::count_statements(sql));
   }
   FUZZ_REQUIRE(exec::has_transaction_control("SELECT ';';" + sql) == control);

@@ -283,6 +283,7 @@ base::Status Stream::take_turn(std::string_view sql, const Answer& client, const
   const bool was_aborted = aborted_ && !told_;
   HQL_TRY(follow_creation(client));
   HQL_TRY(leave_aborted(sql));
+  connection_->follow_statistics();
   choose_level(sql);
   const bool was_open = in_transaction();
   if (!was_open) transaction_since_ = site_.node.now();

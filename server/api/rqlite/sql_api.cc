@@ -1,6 +1,6 @@
 // See sql_api.h. A request goes through these steps:
 //   take     on the server's loop: parameters; a large body is parsed by a reader thread
-//   execute  encodes the statements and sends them to the leader's executor; the answer comes on the node's loop
+//   execute  encodes the statements and gives them to the router (server/api/sql/sql_router.h); the answer comes on the node's loop
 //   vacuum   instead, for a VACUUM alone: a reader thread runs it on a connection that may write (exec/vacuum.h)
 //   query    waits until this node is as fresh as wanted, without a thread; then a reader thread runs the statements
 //   either   /db/request: a reader thread looks whether all statements only read
@@ -177,17 +177,18 @@ void SqlApi::execute(const Shared& call) {
       options.timeout > 0 ? options.timeout : wait_for_write(call->request, request, node_.commit_timeout());
   const base::Micros deadline = node_.now() + std::min(timeout, kTimeoutMax);
   if (exec::is_vacuum(request)) return vacuum(call, deadline);
-  exec::submit(node_, scratch_, vfs::this_process(options.user), options.database, exec::encode(request), deadline,
-               [this, call](base::Result<node::ExecuteReply> reply) {
-                 if (is_short(*call, reply)) return answer_write(call, reply, SqlOutput::Flow::kNever);
-                 if (reply && !call->answer->hold(kCopiesOfReply * reply->body.size()))
-                   reply = exec::no_room_for_results(*reply);
-                 const auto kept = std::make_shared<base::Result<node::ExecuteReply>>(std::move(reply));
-                 // When the node is stopping, the client hears that the outcome is not known (~Answer).
-                 readers_.run(
-                     [this, call, kept](SqlConnections&) { answer_write(call, *kept, SqlOutput::Flow::kWaits); },
-                     call->request.caller->sharer());
-               });
+  SqlRouter::Sender sender{vfs::this_process(options.user), 0, call->answer, call->request.caller->sharer()};
+  router_.submit(std::move(sender), options.database, exec::encode(request), deadline,
+                 [this, call](base::Result<node::ExecuteReply> reply) {
+                   if (is_short(*call, reply)) return answer_write(call, reply, SqlOutput::Flow::kNever);
+                   if (reply && !call->answer->hold(kCopiesOfReply * reply->body.size()))
+                     reply = exec::no_room_for_results(*reply);
+                   const auto kept = std::make_shared<base::Result<node::ExecuteReply>>(std::move(reply));
+                   // When the node is stopping, the client hears that the outcome is not known (~Answer).
+                   readers_.run(
+                       [this, call, kept](SqlConnections&) { answer_write(call, *kept, SqlOutput::Flow::kWaits); },
+                       call->request.caller->sharer());
+                 });
 }
 
 void SqlApi::vacuum(const Shared& call, base::Micros deadline) {
@@ -200,11 +201,10 @@ void SqlApi::vacuum(const Shared& call, base::Micros deadline) {
     reply.body = exec::encode(exec::Answer{.json = results.take()});
     answer_write(call, reply, SqlOutput::Flow::kWaits);
   };
-  exec::submit(node_, scratch_, vfs::this_process(call->options.user), call->database,
-               exec::encode(exec::vacuum_probe()), deadline,
-               [this, call, run](const base::Result<node::ExecuteReply>& reply) {
-                 reply ? on_reader(call, run) : answer_write(call, reply, SqlOutput::Flow::kNever);
-               });
+  router_.submit({vfs::this_process(call->options.user)}, call->database, exec::encode(exec::vacuum_probe()), deadline,
+                 [this, call, run](const base::Result<node::ExecuteReply>& reply) {
+                   reply ? on_reader(call, run) : answer_write(call, reply, SqlOutput::Flow::kNever);
+                 });
 }
 
 // Whether its JSON may be made on the loop of the node. An error is repeated for each statement, and with `associative` the names for each row.

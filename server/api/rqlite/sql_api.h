@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "exec/request.h"
-#include "exec/scratch.h"
 #include "node/node.h"
 #include "server/api/sql/sql_options.h"
 #include "server/api/sql/sql_readers.h"
+#include "server/api/sql/sql_router.h"
 #include "server/http/routes.h"
 
 namespace http {
@@ -18,8 +18,7 @@ namespace http {
 class SqlApi {
  public:
   // All must outlive this object, and this object every answer of the node.
-  SqlApi(node::Node& node, exec::Scratch& scratch, SqlReaders& readers)
-      : node_(node), scratch_(scratch), readers_(readers) {}
+  SqlApi(node::Node& node, SqlRouter& router, SqlReaders& readers) : node_(node), router_(router), readers_(readers) {}
 
   // Once, before the server starts. There must be a route "/db/*" already.
   void add_routes(Routes& routes);
@@ -50,7 +49,7 @@ class SqlApi {
   void on_reader(const Shared& call, SqlReaders::Work work);
 
   node::Node& node_;
-  exec::Scratch& scratch_;
+  SqlRouter& router_;
   SqlReaders& readers_;
 };
 

@@ -10,6 +10,7 @@
 #include "exec/sandbox/interrupter.h"
 #include "exec/sandbox/sql_outline.h"
 #include "pages/tx.h"
+#include "vfs/shim.h"
 
 namespace http {
 namespace {
@@ -118,6 +119,11 @@ base::Status SqlConnection::refresh_schema() {
   return {};
 }
 
+void SqlConnection::follow_statistics() {
+  if (sqlite3_get_autocommit(db()) == 0 || !statistics_.is_due()) return;
+  if (vfs::set_read_level(db(), "local")) statistics_.follow(db());
+}
+
 base::Result<base::Compiled> SqlConnection::next(const char*& sql) {
   return watched(sql, [&] { return with_short_names(sandbox_.next(sql)); });
 }
@@ -166,7 +172,8 @@ base::Status SqlConnection::for_each_read(const std::string& sql,
     asks_journal_mode_ = false;
     HQL_ASSIGN(statement, next(at));
     if (!statement) continue;
-    if (sqlite3_stmt_readonly(statement.get()) == 0 && !asks_journal_mode_)
+    if ((sqlite3_stmt_readonly(statement.get()) == 0 && !asks_journal_mode_) ||
+        exec::is_optimize(sqlite3_sql(statement.get())))
       return base::make_error(base::Code::kRefused,
                               "attempt to change database via query operation; use /db/execute or /db/request");
     HQL_TRY(run(statement.get(), {at, end}));
@@ -236,8 +243,10 @@ base::Result<SqlConnection*> SqlConnections::open(std::string database) {
   if (!id && database != site_.node.config().filename_db)
     return base::make_error(base::Code::kNotFound, "no database \"" + database + "\"; the first write creates one");
   Open& place = open_[database];
-  if (place.connection && place.id == id && !place.connection->broken() && place.connection->refresh_schema())
-    return place.connection.get();
+  if (place.connection && place.id == id && !place.connection->broken()) {
+    place.connection->follow_statistics();
+    if (place.connection->refresh_schema()) return place.connection.get();
+  }
   open_.erase(database);
   const std::string uri =
       id ? exec::uri_of(database, site_.node.config().node_id) + "&mode=ro" : "file::memory:?vfs=unix";
@@ -253,6 +262,10 @@ base::Status SqlConnections::vacuum(const std::string& database, const SqlOption
     uri += "&timeout_ms=" + std::to_string(options.timeout / base::kMillisecond);
   HQL_ASSIGN(db, exec::open_connection(uri, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX));
   return SqlConnection(std::move(db), database, site_, exec::Confined::kStream).vacuum(options, client, sink);
+}
+
+void SqlConnections::close_dropped() {
+  std::erase_if(open_, [this](const auto& each) { return each.second.id != site_.node.database_id(each.first); });
 }
 
 void SqlConnections::tidy() {

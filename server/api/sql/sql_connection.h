@@ -15,6 +15,7 @@
 #include "exec/request.h"
 #include "exec/results.h"
 #include "exec/sandbox/sandbox.h"
+#include "exec/sandbox/statistics.h"
 #include "node/node.h"
 #include "server/api/sql/sql_options.h"
 #include "server/api/sql/sql_output.h"
@@ -55,6 +56,8 @@ class SqlConnection {
   void end_turn();
   // Makes the connection see the schema that a read would see now. It leaves a transaction as it is.
   base::Status refresh_schema();
+  // Makes it notice ANALYZE by others, unless it is in a transaction. It may set the read level to `local`.
+  void follow_statistics();
   // Compiles the next statement at `sql` and moves `sql` behind it. Null: there were only spaces and comments.
   base::Result<base::Compiled> next(const char*& sql);
   // The same for a text that may have only one.
@@ -83,6 +86,7 @@ class SqlConnection {
   const std::string database_;
   const SqlSite site_;
   exec::Sandbox sandbox_;
+  exec::Statistics statistics_;
   std::string user_;
   const Answer* client_ = nullptr;        // of the statement that runs
   SqlWatch::Watched* watched_ = nullptr;  // the statement that runs
@@ -101,6 +105,8 @@ class SqlSession {
   virtual void begin_client() {}
   // Closes its connections.
   virtual void rest() = 0;
+  // Closes the connections to dropped databases that a busy session would keep. Their files take space until then.
+  virtual void close_dropped() {}
   // Whether it waits for the next request of its client, and with an open transaction.
   [[nodiscard]] virtual bool is_open() const { return false; }
   [[nodiscard]] virtual bool in_transaction() const { return false; }
@@ -123,6 +129,7 @@ class SqlConnections final : public SqlSession {
   // Closes those that should not be used again.
   void tidy();
   void rest() override { open_.clear(); }
+  void close_dropped() override;
 
  private:
   struct Open {

@@ -138,7 +138,7 @@ void SqlThreads::ended(Place& place) {
   place.idle_since = node_.now();
   if (place.requests > 0) return;
   if (!in_transaction) serve_waiting(place);
-  if (kind_.has_batons && !std::exchange(place.watched, true))
+  if (!std::exchange(place.watched, true))
     place.lane->post_at(place.idle_since + kIdleMax, [this, &place] { look(place); });
 }
 
@@ -154,6 +154,7 @@ void SqlThreads::serve_waiting(Place& place) {
 }
 
 void SqlThreads::look(Place& place) {
+  place.session->close_dropped();
   {
     const base::MutexLock lock(mutex_);
     place.watched = false;

@@ -89,7 +89,7 @@ class SqlThreads {
   void serve_waiting(Place& place) REQUIRES(mutex_);
   void serve(Place& place, const Work& work, const std::string& baton, Begins begins);
   void ended(Place& place);
-  // Whether it has stood idle for too long.
+  // Closes the connections of a session that has stood idle for kIdleMax.
   void look(Place& place);
   [[nodiscard]] bool any_busy() const REQUIRES(mutex_);
 

@@ -27,7 +27,7 @@ class SqlWatch {
     const char* sql = "";
     std::string_view database;
     std::string_view user;
-    const Answer* client = nullptr;
+    const Waiter* client = nullptr;
     base::Micros deadline = 0;
     bool writes = false;  // it does, or its transaction has
   };

@@ -10,6 +10,8 @@ from harness import STEADY, Cluster, main, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.harmful_sql import ENDLESS, MEMORY_BOMB  # noqa: E402
 
+WRITE = "CREATE TABLE result AS "  # a read would not reach the leader
+
 
 def limited(workspace, count):
     """Nodes whose processes cannot take the memory of this machine."""
@@ -59,7 +61,8 @@ def all_memory(workspace):
         cluster.start().wait_healthy()
         follower = cluster.followers()[0]
         follower.execute("CREATE TABLE t(x)")
-        error = Request(follower, MEMORY_BOMB, 60000).error()
+        assert "memory" in Request(follower, MEMORY_BOMB, 60000).error() and follower.alive()
+        error = Request(follower, WRITE + MEMORY_BOMB, 60000).error()
         assert "not applied" in error, error  # for want of memory, or of time on a slow machine
         assert sum(server.alive() for server in cluster.servers) >= 2
         assert follower.execute("INSERT INTO t VALUES (1)").stdout == "1\n"
@@ -76,7 +79,7 @@ def leader_dies_of_it(workspace):
         leader, (one, two) = cluster.leader(), cluster.followers()
         one.execute("CREATE TABLE t(x)")
         one.execute("CREATE TABLE other(x)", db="other.db")
-        bomb = Request(one, MEMORY_BOMB, 60000)
+        bomb = Request(one, WRITE + MEMORY_BOMB, 60000)
         wait_until(lambda: runs_on(leader), "the statement to run")
         harmless = Request(two, "INSERT INTO t VALUES ('harmless')", 60000)
         leader.kill()
@@ -101,7 +104,7 @@ def no_end(workspace):
         cluster.start().wait_healthy()
         leader, follower = cluster.leader(), cluster.followers()[0]
         follower.execute("CREATE TABLE t(x)")
-        error = Request(follower, ENDLESS, 10000).error()  # the leader has the last tenth of it for its answer
+        error = Request(follower, WRITE + ENDLESS, 10000).error()  # the leader has the last tenth of it for its answer
         assert "cannot be interrupted" in error and "not applied" in error, error
         assert follower.execute("INSERT INTO t VALUES (1)").stdout == "1\n"
         wait_until(lambda: leader.tail(1000).count("hiqlite: ready") == 2, "the node to begin anew")
@@ -112,17 +115,28 @@ def no_end(workspace):
         cluster.kill()
 
 
+def read_without_end(workspace):
+    """The caller hears it, and nobody else waits for it."""
+    server = limited(workspace, 1).servers[0].start()
+    server.execute("CREATE TABLE t(x)")
+    request = Request(server, ENDLESS, 3000)
+    assert "HQL_TIMEOUT" in request.error(), request.done
+    wait_until(lambda: "LIKE" in server.tail(), "the log to name the statement")
+    assert server.execute("INSERT INTO t VALUES (1)").stdout == server.execute("SELECT x FROM t").stdout == "1\n"
+    server.kill()
+
+
 def stop_meanwhile(workspace):
     """`hiqlite serve` ends, and hql_stop() returns."""
     server = limited(workspace, 1).servers[0].start()
     program = Python(workspace.path)
     try:
-        request = Request(server, ENDLESS, 60000)
+        request = Request(server, WRITE + ENDLESS, 60000)
         wait_until(lambda: runs_on(server), "the statement to run")
         server.stop()
         request.join()
         assert program.ask("SELECT hql_start(?)", server.config) == [[1]]
-        request = Request(server, ENDLESS, 60000)
+        request = Request(server, WRITE + ENDLESS, 60000)
         wait_until(lambda: runs_on(server), "the statement to run")
         try:
             program.ask("SELECT hql_stop(1000)")
@@ -136,4 +150,4 @@ def stop_meanwhile(workspace):
 
 
 if __name__ == "__main__":
-    main(all_memory, leader_dies_of_it, no_end, stop_meanwhile)
+    main(all_memory, leader_dies_of_it, no_end, read_without_end, stop_meanwhile)
