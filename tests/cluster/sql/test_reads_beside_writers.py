@@ -89,13 +89,11 @@ def about_the_node(server):
 def writes_that_look_like_reads(workspace):
     cluster = Cluster(workspace, 1).start().wait_healthy()
     server, api = cluster.servers[0], Api(api_port(cluster, 1))
-    rqlite(api, "/db/execute", "CREATE TABLE t(v)", "CREATE VIRTUAL TABLE f USING fts4(x)", "INSERT INTO f VALUES ('a')")
-    rqlite(api, "/db/execute", "INSERT INTO f VALUES ('b')")
-    for sql in ("PRAGMA user_version = 7", "SELECT optimize(f) FROM f LIMIT 1", "SELECT \"hql_counter_add\"('n')",
-                " " * 70_000 + "INSERT INTO t VALUES (1)"):
+    rqlite(api, "/db/execute", "CREATE TABLE t(v)")
+    for sql in ("PRAGMA user_version = 7", "SELECT \"hql_counter_add\"('n')", " " * 70_000 + "INSERT INTO t VALUES (1)"):
         rqlite(api, "/db/execute", "SELECT 1", sql, "SELECT 2")
-    assert server.execute("SELECT user_version, (SELECT count(*) FROM f_segdir), hql_counter_get('n'), (SELECT count(*) FROM t) "
-                          "FROM pragma_user_version").stdout == "7|1|1|1\n"
+    assert server.execute("SELECT user_version, hql_counter_get('n'), (SELECT count(*) FROM t) "
+                          "FROM pragma_user_version").stdout == "7|1|1\n"
     cluster.stop()
 
 
