@@ -2,6 +2,7 @@
 add_executable(hiqlite
     backup_commands.cc backup_store.cc client_commands.cc commands.cc config_commands.cc exec.cc exec_here.cc file_commands.cc host.cc main.cc
     migrate.cc node_files.cc progress_line.cc restore_command.cc shell.cc
+    completion/completion.cc
     proxy/proxy.cc proxy/proxy_client.cc proxy/proxy_nodes.cc proxy/proxy_stream.cc
     run/adoption.cc run/check.cc run/child.cc run/cluster_lock.cc run/leave_command.cc run/mapped_path.cc run/node_keeper.cc run/path_guard.cc run/preloading.cc
     run/program_file.cc run/program_notes.cc run/run_command.cc run/supervisor.cc run/watchdog.cc
@@ -14,3 +15,16 @@ hql_common_headers(hiqlite hql_base)
 hql_split_cold(hiqlite)
 hql_together(hiqlite)
 add_dependencies(hiqlite hiqlite_stub hiqlite_core hiqlite_preload)
+
+# `hiqlite completion` prints the files that packages/CMakeLists.txt installs.
+foreach(shell bash zsh fish)
+  file(READ completion/hiqlite.${shell} ${shell}_script)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS completion/hiqlite.${shell})
+endforeach()
+file(CONFIGURE OUTPUT completion_scripts.cc @ONLY CONTENT [[
+#include "cli/completion/scripts.h"
+const char* const cli::kBashCompletion = R"script(@bash_script@)script";
+const char* const cli::kZshCompletion = R"script(@zsh_script@)script";
+const char* const cli::kFishCompletion = R"script(@fish_script@)script";
+]])
+target_sources(hiqlite PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/completion_scripts.cc)

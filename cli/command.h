@@ -2,9 +2,11 @@
 // --help` lists them), options, and requests to a running node.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/result.h"
@@ -27,19 +29,32 @@ enum Exit : int {
 };
 int exit_code(base::Code code);
 
+// What shell completion offers for a value.
+struct Values {
+  enum class Kind : std::uint8_t { kWords, kFiles, kDatabases };
+  const char* words = "";  // with spaces between them
+  Kind kind = Kind::kWords;
+};
 // `--name value`, `--name` (a flag) and positional words.
 struct Option {
   const char* name;       // "--config"
   const char* shorthand;  // "-c" or nullptr
   const char* value;      // what to call the value in --help, nullptr: a flag
   const char* help;
+  Values values = {};
+  // Otherwise it is only a line of --help.
+  [[nodiscard]] bool is_real() const { return std::string_view(name).starts_with("--") && name[2] != '\0'; }
+};
+struct Positional {
+  int max = 0;
+  Values first = {};
 };
 struct Command {
   const char* name;
   const char* arguments;  // for the usage line
   const char* summary;
   std::vector<Option> options;
-  int positional_max;
+  Positional positional;
   int (*run)(const struct Parsed&);
   const char* example;
   const char* details = nullptr;  // lines below the summary
@@ -57,6 +72,9 @@ struct Parsed {
 };
 
 const std::vector<Command>& commands();
+// Null: there is none. `word`: the long or the short name.
+const Command* find_command(const std::string& name);
+const Option* find_option(const Command& command, const std::string& word);
 // Prints "hiqlite: HQL_X: text", or SQLite's "text (extended
 // code)", to standard error. Returns the exit code for the error.
 int report(const base::Error& error);
@@ -98,6 +116,8 @@ int run_generate_config(const Parsed& parsed);  // config_commands.cc
 int run_check_config(const Parsed& parsed);
 int run_hash_password(const Parsed& parsed);
 int run_fault_points(const Parsed& parsed);
+int complete_word(const std::vector<std::string>& words);  // completion/completion.cc: up to the cursor, at least one
+int run_completion(const Parsed& parsed);
 int run_version(const Parsed& parsed);  // commands.cc
 
 }  // namespace cli

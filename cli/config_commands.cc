@@ -70,7 +70,7 @@ int run_generate_config(const Parsed& parsed) {
   std::error_code none;  // for the empty name: as if the option was not given
   const std::string given = std::filesystem::absolute(parsed.get("data-dir"), none).string();
   const std::string secret = random_secret();
-  if (!parsed.has("out")) {
+  if (parsed.get("out", "-") == "-") {
     std::fputs(
         node::generate_config(id, nodes, !given.empty() ? given : "./hiqlite-data-" + std::to_string(id), port, secret)
             .c_str(),

@@ -59,12 +59,13 @@ int run_verify(const Parsed& parsed) {
 }
 
 int run_rebuild(const Parsed& parsed) {
-  if (parsed.words.size() != 1) return usage_error(*parsed.command, "the name of a database is required");
+  if (parsed.words.size() + parsed.every.count("db") != 1)
+    return usage_error(*parsed.command, "the name of a database is required, once");
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   base::Env& env = base::posix_env();
   const std::string dir = config->data_dir + "/db";
-  const std::string& name = parsed.words[0];
+  const std::string name = parsed.has("db") ? parsed.get("db") : parsed.words[0];
   if (const auto valid = pages::valid_database_name(name); !valid) return report(valid.error());
   const auto there = env.exists(config->data_dir);
   if (!there) return report(there.error());

@@ -1,12 +1,15 @@
 // hiqlite: reads the command line, and prints --help from the table in commands.cc.
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <utility>
 
 #include "cli/command.h"
 #include "exec/extensions.h"
+#include "node/config/config_value.h"
 #include "server/start/find_config.h"
 
 namespace cli {
@@ -35,21 +38,42 @@ void print_help() {
       "            7 no quorum or timeout, 8 permission\n");
 }
 
+// `; did you mean "status"?`, with the names that begin with `word`, or else the nearest ones. "": none is near.
+std::string suggestion(const std::string& word, const std::vector<std::string>& names) {
+  const auto bare = [](const std::string& text) {
+    return text.substr(std::min(text.find_first_not_of('-'), text.size()));
+  };
+  const std::string typed = bare(word);
+  std::size_t best = std::min<std::size_t>(typed.size() / 2, 2);
+  std::string nearest;
+  for (const std::string& name : names) {
+    const std::string known = bare(name);
+    const bool swapped = std::is_permutation(typed.begin(), typed.end(), known.begin(), known.end());
+    const std::size_t distance = known.starts_with(typed) ? 0
+                                 : swapped                ? 1
+                                                          : node::config_value::edit_distance(typed, known);
+    if (typed.empty() || distance > best) continue;
+    if (std::exchange(best, distance) > distance) nearest.clear();
+    nearest += (nearest.empty() ? "\"" : " or \"") + name + "\"";
+  }
+  return nearest.empty() ? "" : "; did you mean " + nearest + "?";
+}
+
 int unknown_command(const std::string& name) {
-  std::fprintf(stderr, "hiqlite: unknown command \"%s\"; `hiqlite --help` lists them\n", name.c_str());
+  std::vector<std::string> names = {"help"};
+  for (const Command& command : commands()) names.emplace_back(command.name);
+  const std::string hint = name.starts_with('-') && name.size() == 2 ? "" : suggestion(name, names);
+  std::fprintf(stderr, "hiqlite: unknown command \"%s\"%s `hiqlite --help` lists them\n", name.c_str(),
+               hint.empty() ? ";" : hint.c_str());
   return kUsage;
 }
 
-const Command* find_command(const std::string& name) {
-  for (const Command& command : commands())
-    if (name == command.name) return &command;
-  return nullptr;
-}
-
-const Option* find_option(const Command& command, const std::string& word) {
+int unknown_option(const Command& command, const std::string& word) {
+  std::vector<std::string> names = {"--help"};
   for (const Option& option : command.options)
-    if (word == option.name || (option.shorthand != nullptr && word == option.shorthand)) return &option;
-  return nullptr;
+    if (option.is_real()) names.emplace_back(option.name);
+  return usage_error(command,
+                     "unknown option \"" + word + "\"" + suggestion(word == "--database" ? "--db" : word, names));
 }
 
 int dispatch(int count, char** words) {
@@ -61,6 +85,7 @@ int dispatch(int count, char** words) {
   if (name == "--version") return run_version({});
   if (name == "run-requests" && count == 3) return run_requests(words[2]);
   if (name == "watchdog" && count > 4) return run_watchdog({words + 2, words + count});
+  if (name == "complete-word" && count > 2) return complete_word({words + 2, words + count});
   const Command* command = find_command(name);
   if (command == nullptr) return unknown_command(name);
   Parsed parsed;
@@ -86,7 +111,7 @@ int dispatch(int count, char** words) {
       word = word.substr(0, equals);
     }
     const Option* option = find_option(*command, word);
-    if (option == nullptr) return usage_error(*command, "unknown option \"" + word + "\"");
+    if (option == nullptr) return unknown_option(*command, word);
     if (option->value == nullptr) {
       if (value) return usage_error(*command, word + " takes no value");
       value = "1";
@@ -98,13 +123,26 @@ int dispatch(int count, char** words) {
     parsed.options[option->name + 2] = *value;
     parsed.every.emplace(option->name + 2, *value);
   }
-  if (static_cast<int>(parsed.words.size()) > command->positional_max)
+  if (static_cast<int>(parsed.words.size()) > command->positional.max)
     return usage_error(*command,
-                       "unexpected \"" + parsed.words[static_cast<std::size_t>(command->positional_max)] + "\"");
+                       "unexpected \"" + parsed.words[static_cast<std::size_t>(command->positional.max)] + "\"");
   return command->run(parsed);
 }
 
 }  // namespace
+
+const Command* find_command(const std::string& name) {
+  for (const Command& command : commands())
+    if (name == command.name) return &command;
+  return nullptr;
+}
+
+const Option* find_option(const Command& command, const std::string& word) {
+  for (const Option& option : command.options)
+    if (option.is_real() && (word == option.name || (option.shorthand != nullptr && word == option.shorthand)))
+      return &option;
+  return nullptr;
+}
 
 int exit_code(base::Code code) {
   switch (code) {

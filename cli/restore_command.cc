@@ -3,8 +3,11 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cerrno>
 #include <csignal>
 #include <cstdio>
+#include <cstdlib>
+#include <cstring>
 #include <filesystem>
 #include <system_error>
 
@@ -109,6 +112,31 @@ base::Status refuse_journals(const std::string& out) {
   return {};
 }
 
+bool is_piped(const Parsed& parsed) { return parsed.get("output") == "-"; }
+
+// Says what the output is.
+void announce_output(const Parsed& parsed, const std::string& what) {
+  const std::string name = is_piped(parsed) ? "standard output" : parsed.get("output");
+  std::fprintf(is_piped(parsed) ? stderr : stdout, "%s: %s\n", name.c_str(), what.c_str());
+}
+
+// The work folder is removed first. So a signal may end the process, as it ends any other writer to a pipe.
+Status send_to_standard_output(const std::string& path) {
+  HQL_ASSIGN(file, base::posix_env().open(path, base::OpenMode::kReadOnly));
+  backup::remove_work_folder(base::posix_env(), std::filesystem::path(path).parent_path());
+  for (const int number : {SIGINT, SIGTERM}) std::signal(number, SIG_DFL);
+  if (interrupted) return base::make_error(Code::kStopped, "interrupted");
+  base::Bytes part(std::size_t{1} << 20);
+  for (std::uint64_t at = 0;;) {
+    HQL_ASSIGN(size, file->read(at, part));
+    if (size == 0) return {};
+    if (std::fwrite(part.data(), 1, size, stdout) != size || std::fflush(stdout) != 0)
+      return base::make_error(errno == ENOSPC ? Code::kFull : Code::kIo,
+                              std::string("standard output: ") + std::strerror(errno));
+    at += size;
+  }
+}
+
 // Makes the work file `path` the output.
 Status put_in_place(const Parsed& parsed, const std::string& path, const std::string& database) {
   const std::string out = parsed.get("output");
@@ -116,6 +144,7 @@ Status put_in_place(const Parsed& parsed, const std::string& path, const std::st
     use_sqlite();
     HQL_TRY(exec::check_file(path, database));
   }
+  if (is_piped(parsed)) return send_to_standard_output(path);
   HQL_TRY(base::posix_env().rename(path, out));
   const std::string parent = std::filesystem::path(out).parent_path();
   return base::posix_env().sync_dir(parent.empty() ? "." : parent);
@@ -123,14 +152,12 @@ Status put_in_place(const Parsed& parsed, const std::string& path, const std::st
 
 Status write_file(const Parsed& parsed, backup::Catalog& catalog, const std::string& folder,
                   const backup::RestoreWish& wish) {
-  const std::string out = parsed.get("output");
   HQL_ASSIGN(restored, restore_into(folder, catalog, wish));
   HQL_TRY(put_in_place(parsed, restored.files.front().second, wish.database));
   warn(restored.damage, "; this restore did without it, and is complete");
   warn(restored.notes);
-  std::printf("%s: %s as it was at %s, index %llu\n", out.c_str(), wish.database.c_str(),
-              base::time_text(restored.time).c_str(),
-              static_cast<unsigned long long>(restored.catalogue.at.index.value));
+  announce_output(parsed, wish.database + " as it was at " + base::time_text(restored.time) + ", index " +
+                              std::to_string(restored.catalogue.at.index.value));
   return {};
 }
 
@@ -161,7 +188,7 @@ Status restore_of_hiqlite(const Parsed& parsed, const node::Config& config, cons
   }
   HQL_ASSIGN(path, source.fetch(base::posix_env(), keys, folder));
   HQL_TRY(put_in_place(parsed, path, name));
-  std::printf("%s: the database of %s, a backup of Hiqlite\n", parsed.get("output").c_str(), name.c_str());
+  announce_output(parsed, "the database of " + name + ", a backup of Hiqlite");
   return {};
 }
 
@@ -178,13 +205,17 @@ Status restore_of_ours(const Parsed& parsed, const node::Config& config, const b
 
 Status restore(const Parsed& parsed, const node::Config& config, const std::string& out) {
   base::Env& env = base::posix_env();
-  if (!parsed.has("dry-run")) HQL_TRY(refuse_journals(out));
+  if (!parsed.has("dry-run") && !is_piped(parsed)) HQL_TRY(refuse_journals(out));
   HQL_ASSIGN(wish, wish_of(parsed, config));
   HQL_ASSIGN(keys, backup::Keys::parse(config.enc_keys, config.enc_key_active));
   end_on_signals();
-  const backup::WorkFolder work(out + ".restoring-" + base::hex16(env.random()));
+  const char* const given = std::getenv("TMPDIR");
+  const std::string temporary = given != nullptr && *given != '\0' ? given : "/var/tmp";  // /tmp may be in memory
+  const backup::WorkFolder work((is_piped(parsed) ? temporary + "/hiqlite" : out) + ".restoring-" +
+                                base::hex16(env.random()));
   if (const Status made = env.make_dir(work.path()); !made)
-    return base::make_error(made.error().code, "-o \"" + out + "\": its folder is missing, full or not writable (" +
+    return base::make_error(made.error().code, (is_piped(parsed) ? "TMPDIR \"" + temporary : "-o \"" + out) +
+                                                   "\": its folder is missing, full or not writable (" +
                                                    made.error().message + ")");
   const bool is_of_hiqlite = backup::is_hiqlite_backup_name(wish.id) || is_file(parsed.get("from"));
   Status done = (is_of_hiqlite ? restore_of_hiqlite : restore_of_ours)(parsed, config, keys, work.path(), wish);
@@ -199,7 +230,9 @@ int run_restore(const Parsed& parsed) {
   if (!config) return report(config.error());
   const std::string out = parsed.get("output");
   if (out.empty()) return usage_error(*parsed.command, "-o FILE is required: the file to write");
-  if (!parsed.has("dry-run") && ::access(out.c_str(), F_OK) == 0) {
+  if (!parsed.has("dry-run") && is_piped(parsed) && ::isatty(STDOUT_FILENO) == 1)
+    return usage_error(*parsed.command, "a SQLite file is not for the terminal; use a pipe, or -o FILE");
+  if (!parsed.has("dry-run") && !is_piped(parsed) && ::access(out.c_str(), F_OK) == 0) {
     if (parsed.has("if-not-exists")) return kOk;
     return report(base::make_error(Code::kExists, "\"" + out + "\" exists; remove it, or give another name with -o"));
   }

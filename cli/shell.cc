@@ -41,9 +41,16 @@ bool can_write(const node::Config& config, const std::string& name) {
 std::string read_only_uri(const std::string& path) { return "file:" + base::encode_percent(path, "/") + "?mode=ro"; }
 
 int run_shell(const Parsed& parsed) {
+  if (parsed.has("db") && parsed.words.size() > 1)
+    return usage_error(*parsed.command, "with --db the only argument is the SQL, in quotes");
+  // No database name has a space, or begins with the dot of a dot command.
+  const bool begins_with_name =
+      !parsed.has("db") && !parsed.words.empty() &&
+      (parsed.words.size() > 1 ||
+       (parsed.words[0].find_first_of(" \t\n;") == std::string::npos && !parsed.words[0].starts_with('.')));
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
-  const std::string name = !parsed.words.empty() ? parsed.words[0] : config->filename_db;
+  const std::string name = begins_with_name ? parsed.words[0] : parsed.get("db", config->filename_db);
   char* real = ::realpath(config->data_dir.c_str(), nullptr);
   if (real == nullptr)
     return report(
@@ -75,7 +82,7 @@ int run_shell(const Parsed& parsed) {
   type(".bail off");
   type(".output");
   words.push_back(writes ? ":memory:" : read_only_uri(file));
-  if (parsed.words.size() > 1) words.push_back(parsed.words[1]);
+  if (parsed.words.size() > (begins_with_name ? 1U : 0U)) words.push_back(parsed.words.back());
   std::vector<char*> argv;
   argv.reserve(words.size() + 1);
   for (auto& word : words) argv.push_back(word.data());

@@ -5,6 +5,13 @@ install(TARGETS hiqlite_stub hiqlite_core LIBRARY DESTINATION ${HQL_LIBDIR} COMP
 install(FILES c/hiqlite.h DESTINATION include COMPONENT extension)
 install(TARGETS hiqlite_preload LIBRARY DESTINATION ${HQL_LIBDIR} COMPONENT program)
 install(TARGETS hiqlite RUNTIME DESTINATION bin COMPONENT program)
+set(completion ${CMAKE_SOURCE_DIR}/cli/completion/hiqlite)
+install(FILES ${completion}.bash DESTINATION share/bash-completion/completions RENAME hiqlite COMPONENT program)
+install(FILES ${completion}.fish DESTINATION share/fish/vendor_completions.d COMPONENT program)
+# Below /usr, Debian's zsh reads only the second folder.
+foreach(folder site-functions vendor-completions)
+  install(FILES ${completion}.zsh DESTINATION share/zsh/${folder} RENAME _hiqlite COMPONENT program)
+endforeach()
 install(FILES debian/hiqlite.sysusers DESTINATION lib/sysusers.d RENAME hiqlite.conf COMPONENT program)
 install(FILES prometheus/alerts.yml DESTINATION share/hiqlite/prometheus COMPONENT program)
 configure_file(install_service.cmake install_service.cmake @ONLY)

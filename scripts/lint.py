@@ -25,7 +25,8 @@ PIP_PACKAGES = [pinned("pip", name) for name in ("ruff", "mypy", "django-stubs",
 NPM_PACKAGES = [pinned("npm", name) for name in ("eslint", "@eslint/js", "globals")]
 ACTIONLINT = pinned("go", "github.com/rhysd/actionlint/cmd/actionlint")
 SKIPPED_FOLDERS = {".git", "build", "node_modules", "target", "hiqlite-data", "__pycache__"}
-SUFFIXES = {".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript", ".cjs": "javascript", ".go": "go", ".rs": "rust",
+SUFFIXES = {".py": "python", ".sh": "shell", ".bash": "shell",
+            ".js": "javascript", ".mjs": "javascript", ".cjs": "javascript", ".go": "go", ".rs": "rust",
             ".rb": "ruby"}
 
 

@@ -181,6 +181,7 @@ int run_proxy(const Parsed& parsed) {
   sigaddset(&signals, SIGINT);
   ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   ::signal(SIGPIPE, SIG_IGN);
+  ::signal(SIGHUP, SIG_IGN);
   return run(parsed, **settings);
 }
 

@@ -187,6 +187,7 @@ void allow_descriptors() {
 }  // namespace
 
 int run_serve(const Parsed& parsed) {
+  std::signal(SIGHUP, SIG_IGN);  // a closed terminal, or logrotate; certificates and users are reloaded without it
   ::unsetenv(vfs::kLauncherFenceVariable);  // a server outlives the lock of the program that has started it
   const long ready_fd = parsed.number("ready-fd", -1, 0, 1 << 20);
   const auto config = load_config(parsed);

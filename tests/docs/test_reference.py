@@ -50,6 +50,7 @@ def help_examples_run(workspace):
             return terminal.sh(page.take(name)[0].text.strip() + after)
 
         terminal.sh("PATH=$PWD/build/release/bin:$PATH; mkdir migrations; echo 'CREATE TABLE person(name);' > migrations/1_init.sql")
+        assert "_hiqlite" in example("completion", "; complete -p hiqlite")
         example("generate-config")
         assert "election_timeout_ms" in example("check-config")
         example("serve", " & first=$!")

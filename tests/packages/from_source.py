@@ -104,7 +104,9 @@ def cmake(folder):
     assert run(["cat", "etc/hiqlite/hiqlite.toml"], prefix) == "# mine\n", "the second installation keeps the configuration"
     unit = run(["cat", "lib/systemd/system/hiqlite.service"], prefix)
     assert f'ExecStart="{prefix}/bin/hiqlite" serve -c "{prefix}/etc/hiqlite/hiqlite.toml"' in unit, unit
-    assert os.path.exists(prefix + "/share/man/man1/hiqlite.1")
+    for file in ("man/man1/hiqlite.1", "bash-completion/completions/hiqlite", "zsh/site-functions/_hiqlite",
+                 "fish/vendor_completions.d/hiqlite.fish"):
+        assert os.path.exists(f"{prefix}/share/{file}"), file
     check_command(prefix + "/bin/hiqlite")
     [extension] = glob.glob(prefix + "/lib/**/libhiqlite.so", recursive=True)
     steps = [f".load '{extension}'", "SELECT hql_start()", ".open file:app.db?vfs=hiqlite", "CREATE TABLE t AS SELECT 7", "SELECT * FROM t"]

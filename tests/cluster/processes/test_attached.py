@@ -289,7 +289,7 @@ def idle_process_starts_a_clean_server(workspace):
     """Nothing of the application reaches the replacement server. Old connections work with it, and with the service that takes its place."""
     server = server_alone(workspace).start()
     state = ("import signal, socket\nport = socket.create_server(('127.0.0.1', 0))\nport.set_inheritable(True)\n"
-             "signal.signal(signal.SIGHUP, signal.SIG_IGN)\nsignal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])\n"
+             "signal.signal(signal.SIGUSR2, signal.SIG_IGN)\nsignal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])\n"
              "print(port.getsockname()[1], flush=True)\n")
     guest = Python(workspace.path, before=state)
     try:
@@ -302,7 +302,7 @@ def idle_process_starts_a_clean_server(workspace):
         with open(f"/proc/{pid}/status", encoding="ascii") as file:
             fields = dict(line.split(":", 1) for line in file)
         ignored, blocked = ({n for n in range(1, 32) if int(fields[name], 16) >> (n - 1) & 1} for name in ("SigIgn", "SigBlk"))
-        assert ignored == {signal.SIGPIPE} and blocked <= {signal.SIGINT, signal.SIGTERM}, (ignored, blocked)  # the server's own
+        assert ignored == {signal.SIGHUP, signal.SIGPIPE} and blocked <= {signal.SIGINT, signal.SIGTERM}, (ignored, blocked)  # the server's own
         assert os.getsid(pid) != os.getsid(guest.process.pid) and os.readlink(f"/proc/{pid}/cwd") == "/"
         calls = ("SELECT hql_execute('INSERT INTO t VALUES (1)'), hql_cache_get('c', 'k'), hql_listen('news'), "
                  "hql_collect(hql_submit('DELETE FROM t'))")
