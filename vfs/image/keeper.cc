@@ -100,6 +100,18 @@ void close_or_park(int& fd, off_t start, off_t size) {
   fd = -1;
 }
 
+// Nobody writes to the files of a dropped database, so locks on them protect nothing. A descriptor would only keep their space.
+void close_parked_without_name() {
+  ParkedTable& table = parked();
+  const base::MutexLock lock(table.mutex);
+  std::erase_if(table.files, [](const Parked& file) {
+    struct stat info {};
+    if (::fstat(file.fd, &info) != 0 || info.st_ino != file.inode || info.st_nlink != 0) return false;
+    close_lock_file(file.fd);
+    return true;
+  });
+}
+
 // With this mode, whatever the umask says, if it is missing.
 bool make_file(const std::string& path, unsigned mode) {
   const int fd = ::open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
@@ -227,6 +239,7 @@ void Keeper::release() {
 void Keeper::close_descriptors() {
   close_or_park(shm_fd_, kShmBase, 9);
   close_or_park(database_fd_, kSharedFirst - 2, kSharedSize + 2);
+  close_parked_without_name();
 }
 
 }  // namespace vfs
