@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, STEADY, Cluster, host_environment, main, read_proc, wait_until  # noqa: E402
+from harness import BIN, PATIENCE, STEADY, Cluster, host_environment, main, read_proc, wait_until  # noqa: E402
 from harness.entry_points import rqlite  # noqa: E402
 from harness.hosts import Refused  # noqa: E402
 from harness.remote import process  # noqa: E402
@@ -81,6 +81,7 @@ def beside_an_open_transaction(workspace):
 
 
 def about_the_node(server):
+    script(server, "SELECT * FROM hql_activity; SELECT * FROM hql_slow_log")
     assert server.execute("SELECT hql_status() ->> 'node_id'").stdout == f"{server.node_id}\n"
     assert server.execute("WITH e AS (SELECT * FROM hql_events, json_each('[1]')) SELECT count(*) > 0 FROM e").stdout == "1\n"
     assert script(server, "SELECT value FROM hql_config WHERE key = 'node_id'; SELECT count(*) FROM hql_raft") == f"{server.node_id}\n1\n"
@@ -123,6 +124,10 @@ def a_slow_read_ends(workspace):
         late = server.execute(sql, timeout_ms=300, check=False)
         assert late.returncode == 7 and "HQL_TIMEOUT" in late.stderr, late
     wait_until(lambda: all(state == "S" for state, _ in reader_threads(server)), "the reads to end")
+    report = begin_report()
+    found = server.execute("SELECT id FROM hql_activity LEFT JOIN t WHERE sql LIKE 'WITH%'").stdout.strip()
+    server.execute(f"SELECT hql_cancel('{found}')")
+    assert report.wait(PATIENCE) == 1
     report = begin_report()
     cluster.stop()
     assert report.wait() != 0
