@@ -161,6 +161,8 @@ void SqlApi::execute(const Shared& call) {
   if (const auto refusal = admit(call->request, Permission::kExecute, call->database, count_of(call->statements)))
     return send_refusal(*call->answer, *refusal);
   if (call->statements.empty()) return answer_write(call, node::ExecuteReply{}, SqlOutput::Flow::kNever);
+  const auto reads = [](const exec::Statement& each) { return exec::surely_reads(each.sql, exec::CommitIs::kRead); };
+  if (std::all_of(call->statements.begin(), call->statements.end(), reads)) call->answer->mark_read_only();
   exec::Request request;
   request.kind = options.transaction ? exec::RequestKind::kAll : exec::RequestKind::kEach;
   request.foreign_keys = options.foreign_keys ? 1 : 0;

@@ -120,6 +120,9 @@ def a_slow_read_ends(workspace):
     assert server.execute("SELECT count(*) FROM t").stdout == "0\n" and report.poll() is None
     report.send_signal(signal.SIGINT)
     assert report.wait() == -signal.SIGINT
+    client = Api(api_port(cluster, 1)).connection
+    client.request("POST", "/db/execute?timeout=1h", json.dumps([COUNTING]))
+    client.close()
     for sql in (COUNTING, COUNTING + ", hql_raft"):
         late = server.execute(sql, timeout_ms=300, check=False)
         assert late.returncode == 7 and "HQL_TIMEOUT" in late.stderr, late
