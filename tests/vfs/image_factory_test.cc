@@ -52,7 +52,7 @@ TEST(Images, DroppedDatabase_IsFreedAfterItsLastHolder) {
   const auto create_and_drop = [&] {
     auto image = images->create(create, id_at(++index));
     auto found = images->find("app.db");
-    EXPECT_OK(wait_for([&](auto done) { (*image)->drop(done); }));
+    EXPECT_TRUE(wait_for([&](auto done) { (*image)->drop(done); }).has_value());
     return found;
   };
   auto held = create_and_drop();
