@@ -29,7 +29,7 @@ constexpr Micros kClockMax = Micros{1} << 60;       // sums of times from other 
 
 std::shared_ptr<vfs::ActivityBoard> board_for(const std::shared_ptr<SlowLog>& log) {
   const auto note = [log](vfs::SlowTransaction slow) {
-    if (!slow.client.node) slow.client = vfs::this_process(slow.client.user);
+    if (!slow.client.node && slow.client.pid == 0) slow.client = vfs::this_process(slow.client.user);
     log->add(slow_json(slow));
   };
   return std::make_shared<vfs::ActivityBoard>(vfs::ActivityBoard::Hooks{note, log_statement, {}});
@@ -212,7 +212,7 @@ void NodeActivity::add_unnamed(Survey& found) {
 std::vector<NodeActivity::Entry> NodeActivity::survey() {
   Survey found{.now = node_.now(), .locks = lock_holders()};
   for (vfs::SlotView& view : board_->views()) {
-    vfs::Client client = vfs::this_process(view.user);
+    vfs::Client client = view.client.pid != 0 ? view.client : vfs::this_process(view.client.user);
     add_slot(found, std::move(view), std::move(client), nullptr);
   }
   add_shared_slots(found);

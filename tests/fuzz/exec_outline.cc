@@ -25,6 +25,7 @@ void fuzz::run(base::ByteView input) {
   FUZZ_REQUIRE(exec::has_transaction_control("SELECT ';';" + sql) == control);
   FUZZ_REQUIRE(control || verb != exec::Verb::kRollback);
   FUZZ_REQUIRE(!exec::surely_reads(sql, exec::CommitIs::kRead) || !exec::surely_writes(sql));
+  FUZZ_REQUIRE(exec::outline_of(sql, 40).size() <= 40);
   FUZZ_CANARY(exec::count_statements(sql) > 3);
 }
 

@@ -73,7 +73,7 @@ void Activity::log_slow(base::Micros end) {
     account(end);
     end_sql(end);
     board_->note_slow({.database = database_,
-                       .client = {.user = user_},
+                       .client = client_,
                        .sql = longest_time_ > 0 ? longest_sql_ : std::string(slot_->own_sql()),
                        .lock = lock_time_,
                        .run = std::max<base::Micros>(0, end - began_ - lock_time_ - replication_time_),

@@ -107,7 +107,7 @@ class Activity {
   const std::string database_;
   std::unique_ptr<ActivitySlot> own_slot_;  // if the board has no table, or that is full
   // These two change under the mutex of the board.
-  std::string user_;
+  Client client_;
   bool interrupted_ = false;
 };
 

@@ -67,7 +67,7 @@ std::vector<SlotView> ActivityBoard::views() {
   for (const Activity* const activity : all_) {
     auto view = activity->slot_->read();
     if (!view) continue;
-    view->user = activity->user_;
+    view->client = activity->client_;
     views.push_back(std::move(*view));
   }
   return views;

@@ -27,7 +27,7 @@ inline constexpr char kHeldBy[] = "; the write lock is held by ";
 // A transaction, or a statement outside of one, that took slow_log_ms or longer.
 struct SlowTransaction {
   std::string database;
-  Client client;    // without a node: this process
+  Client client;    // without a node: of this node; without a pid too: this process
   std::string sql;  // its longest statement, with values
   base::Micros lock = 0;
   base::Micros run = 0;

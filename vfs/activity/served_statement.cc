@@ -20,9 +20,10 @@ ServedStatement::ServedStatement(const About& about) : outer_(innermost) {
   if (activity.was_refused()) activity.finish();
   activity.of_node_ = true;
   activity.host_handle_.store(nullptr, std::memory_order_relaxed);
-  if (activity.user_ != about.user) {
+  const std::uint32_t pid = about.process != nullptr ? about.process->pid : 0;
+  if (activity.client_.user != about.user || activity.client_.pid != pid) {
     const base::MutexLock lock(activity.board_->mutex_);
-    activity.user_ = about.user;
+    activity.client_ = {.pid = pid, .program = pid != 0 ? about.process->program : "", .user = std::string(about.user)};
   }
   if (activity.phase_ == Phase::kIdle) activity.begin();
   activity.show_sql(about.sql);

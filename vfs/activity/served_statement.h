@@ -14,6 +14,7 @@
 namespace vfs {
 
 class Activity;
+struct Client;
 
 class ServedStatement {
  public:
@@ -23,7 +24,8 @@ class ServedStatement {
     std::string_view database;
     std::string_view user = {};
     const char* sql = "";
-    std::uint64_t request = 0;  // for the executor: activity_id() of the forwarded request
+    std::uint64_t request = 0;        // for the executor: activity_id() of the forwarded request
+    const Client* process = nullptr;  // that has sent it, if that is another one
   };
 
   explicit ServedStatement(const About& about);

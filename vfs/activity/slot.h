@@ -12,6 +12,7 @@
 
 #include "base/ids.h"
 #include "base/result.h"
+#include "vfs/activity/client.h"
 
 namespace vfs {
 
@@ -37,7 +38,7 @@ struct SlotView {
   std::uint64_t request = 0;
   std::string database;
   std::string sql;  // with its values
-  std::string user;
+  Client client;    // of a served statement; without a pid: the process of the slot
 };
 
 // Zero bytes are an idle slot.

@@ -89,8 +89,9 @@ class SqlRouter::Session final : public SqlSession {
     const base::Micros until = std::min(
         read.limit, site_.node.now() + exec::time_limit(read.request, site_.node.config().statement_timeout_ms));
     std::optional<SqlWatch::Watched> watched;
-    watched.emplace(site_.watch, SqlWatch::Statement{statements_->db(), read.request.statements.front().sql.c_str(),
-                                                     read.database, read.sender.who.user, &read, until});
+    watched.emplace(site_.watch,
+                    SqlWatch::Statement{statements_->db(), read.request.statements.front().sql.c_str(), read.database,
+                                        read.sender.who.user, &read, until, false, &read.sender.who});
     auto answer = statements_->read(read.request, until);
     const bool was_ended = !watched->end() || watched->was_interrupted() ||
                            (answer && !*answer && answer->error().code == base::Code::kInterrupted);

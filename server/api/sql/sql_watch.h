@@ -29,7 +29,8 @@ class SqlWatch {
     std::string_view user;
     const Waiter* client = nullptr;
     base::Micros deadline = 0;
-    bool writes = false;  // it does, or its transaction has
+    bool writes = false;                   // it does, or its transaction has
+    const vfs::Client* process = nullptr;  // as in vfs::ServedStatement
   };
   struct Runaway {
     std::string database;

@@ -226,6 +226,9 @@ def readers_and_restarts(workspace):
         computing = interrupted(program, ENDLESS + ", t")
         assert web.cancel(web.row(state="reading", pid=program.process.pid)) is True
         computing.result()
+        sent = background.submit(fails, program, f"SELECT hql_execute('{ENDLESS}')", "hql_cancel()")
+        assert web.cancel(web.row(state="running", pid=program.process.pid, program="python3")) is True
+        sent.result()
         forget(program)
     wait_until(lambda: not web.rows(), "the end of the killed process")
 
