@@ -2,6 +2,7 @@
 #include "exec/request.h"
 
 #include "base/checksum.h"
+#include "base/text/json.h"
 #include "node/forward/executor.h"
 
 namespace exec {
@@ -117,9 +118,14 @@ base::Result<Request> decode_request(base::ByteView bytes) {
   if (statements > kStatementCountMax)
     return base::make_error(base::Code::kTooLarge,
                             "a request may hold at most " + std::to_string(kStatementCountMax) + " statements");
+  std::size_t values = 0;
   for (std::uint64_t i = 0; i < statements && in.ok(); ++i) {
     Statement statement;
     if (!get_statement(in, (flags & kNamed) != 0, statement)) return malformed("request");
+    values += statement.params.size();
+    if (values > base::kJsonValueCountMax)  // a NULL has one byte here, and 40 in memory
+      return base::make_error(base::Code::kTooLarge,
+                              "a request may hold at most " + std::to_string(base::kJsonValueCountMax) + " values");
     request.statements.push_back(std::move(statement));
   }
   if (!in.at_end() || request.statements.empty()) return malformed("request");

@@ -71,6 +71,21 @@ TEST(Request, Decode_HugeStatementCount_IsRefusedBeforeAllocation) {
   EXPECT_EQ(result.error().code, base::Code::kTooLarge);
 }
 
+TEST(Request, TooManyValuesInAll_AreRefused) {
+  Request one;
+  one.statements.push_back({"", std::vector<Value>(kParameterCountMax)});
+  const base::Bytes encoded = encode(one);
+  constexpr std::size_t kHeadSize = 7;
+  constexpr int kStatements = 400;
+  base::Writer out;
+  out.raw(base::ByteView(encoded).first(kHeadSize));
+  out.varint(kStatements);
+  for (int i = 0; i < kStatements; ++i) out.raw(base::ByteView(encoded).subspan(kHeadSize + 1));
+  const auto result = decode_request(out.view());
+  ASSERT_FALSE(result);
+  EXPECT_EQ(result.error().code, base::Code::kTooLarge);
+}
+
 TEST(Answer, RoundTrip_IsEqual) {
   const auto back = decode_answer(encode(Answer{-3, 1LL << 60, "[{\"a\":1}]"}));
   ASSERT_TRUE(back);
