@@ -283,6 +283,9 @@ void hide_others(Json& json, const Caller& caller) {
   json["blocked"] = nullptr;
   json["runaways"] = Json::array();
   if (!caller.confined()) return;
+  // These may name any database.
+  if (json["copying"].is_object()) json["copying"]["database"] = "";
+  if (Json& backup = json["backup"]; backup.is_object() && !backup["running"].is_null()) backup["running"] = "working";
   Json& databases = json["databases"];
   for (auto each = databases.begin(); each != databases.end();)
     each = caller.user().reaches(each->value("name", "")) ? std::next(each) : databases.erase(each);
