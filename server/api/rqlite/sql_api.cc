@@ -247,6 +247,11 @@ void SqlApi::answer_write(const Shared& call, const base::Result<node::ExecuteRe
 }
 
 void SqlApi::query(const Shared& call) {
+  // Drivers send every PRAGMA here, but this one needs a connection that can write.
+  const std::string_view alone = call->statements.size() == 1 ? std::string_view(call->statements.front().sql) : "";
+  if (exec::is_optimize(alone) && exec::count_statements(alone) == 1 &&
+      call->request.caller->may(Permission::kExecute, call->database))
+    return execute(call);
   if (const auto refusal = admit(call->request, Permission::kQuery, call->database, count_of(call->statements)))
     return send_refusal(*call->answer, *refusal);
   call->answer->mark_read_only();

@@ -172,8 +172,7 @@ base::Status SqlConnection::for_each_read(const std::string& sql,
     asks_journal_mode_ = false;
     HQL_ASSIGN(statement, next(at));
     if (!statement) continue;
-    if ((sqlite3_stmt_readonly(statement.get()) == 0 && !asks_journal_mode_) ||
-        exec::is_optimize(sqlite3_sql(statement.get())))
+    if (sqlite3_stmt_readonly(statement.get()) == 0 && !asks_journal_mode_)
       return base::make_error(base::Code::kRefused,
                               "attempt to change database via query operation; use /db/execute or /db/request");
     HQL_TRY(run(statement.get(), {at, end}));
@@ -218,7 +217,12 @@ bool SqlConnection::only_reads(const std::vector<exec::Statement>& statements, c
   serve(options.user, sees_of(options));
   begin_turn(client, options.time_max);
   const bool reads = std::all_of(statements.begin(), statements.end(), [this](const exec::Statement& source) {
-    return for_each_read(source.sql, [](sqlite3_stmt*, std::string_view) { return base::ok(); }).has_value();
+    bool optimizes = false;
+    const auto look = [&optimizes](sqlite3_stmt* statement, std::string_view) {
+      optimizes = optimizes || exec::is_optimize(sqlite3_sql(statement));
+      return base::ok();
+    };
+    return for_each_read(source.sql, look) && !optimizes;
   });
   end_turn();
   return reads;

@@ -53,6 +53,7 @@ def pragma_optimize(workspace):
     tables = [*indexes, "with constraint"]
     with clients(workspace) as (server, api, python, writers, _):
         writers |= {"request": lambda sql: rqlite(api, "/db/request", sql), "exec": server.execute,
+                    "query": lambda sql: rqlite(api, "/db/query", sql),
                     "limit": lambda sql: rqlite(api, "/db/execute", "PRAGMA analysis_limit = 1000", sql)}
         for name, write in writers.items():
             rqlite(api, "/db/execute", *(f"DROP TABLE IF EXISTS [{table}]" for table in tables), "CREATE TABLE [with constraint](a, b, UNIQUE(a, b))",
@@ -61,7 +62,6 @@ def pragma_optimize(workspace):
             write("PRAGMA optimize")
             assert python.ask("SELECT DISTINCT tbl FROM sqlite_stat1 ORDER BY 1", on="app") == [[table] for table in sorted(tables)], name
         assert rqlite(api, "/db/request", "DELETE FROM plain", "PRAGMA analysis_limit")["values"] == [[0]]
-        assert "/db/execute" in api.results("/db/query", "PRAGMA optimize")[0]["error"]
 
 
 def open_files(pid, name):
