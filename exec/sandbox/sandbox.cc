@@ -121,7 +121,7 @@ void Sandbox::forget_errors() {
 base::Error Sandbox::error() {
   // For a denied function SQLite returns SQLITE_ERROR, otherwise SQLITE_AUTH. So check our own reason first.
   if (!denied_.empty()) return base::make_error(base::Code::kRefused, std::exchange(denied_, {}));
-  if ((sqlite3_errcode(db()) & 0xff) == SQLITE_INTERRUPT)
+  if (const int code = sqlite3_errcode(db()) & 0xff; code == SQLITE_INTERRUPT || code == SQLITE_ABORT)
     if (const base::Status why = may_go_on(); !why) return why.error();
   if (policy_.how == Confined::kForwarded || vfs::last_error().message.empty()) return error_of(db());
   broken_ = true;

@@ -103,6 +103,33 @@ base::Status NodeActivity::share(std::uint64_t line, const std::string& about) {
 
 void NodeActivity::note_slow(const std::string& row) { slow_log_->add(checked_slow(base::read_json_or_discard(row))); }
 
+// Those that are not idle, with times of this process.
+void NodeActivity::visit_slots(const Process& process,
+                               const std::function<void(vfs::ActivitySlot&, vfs::SlotView)>& visit) {
+  const std::uint32_t used = process.table ? std::min(process.table->used.load(), vfs::SlotTable::kSlotsMax) : 0;
+  for (std::uint32_t at = 0; at < used; ++at) {
+    auto view = process.table->slots[at].read();
+    if (!view) continue;
+    for (Micros* const time : {&view->since, &view->refused_at})
+      if (*time != 0) *time = std::clamp(*time, -kClockMax, kClockMax) + process.clock_offset;
+    visit(process.table->slots[at], std::move(*view));
+  }
+}
+
+// A process that is killed, or exits with open connections, has not logged their last transactions. Only their last phase is known.
+void NodeActivity::ended(std::uint64_t line) {
+  const auto process = processes_.extract(line);
+  if (!process) return;
+  visit_slots(process.mapped(), [&](vfs::ActivitySlot&, const vfs::SlotView& view) {
+    const Micros end = view.refused_at != 0 ? view.refused_at : node_.now();
+    vfs::SlowTransaction slow{
+        .database = view.database, .client = process.mapped().client, .sql = view.sql, .age = node_.now() - end};
+    const bool replicates = view.phase == Phase::kCommits || view.phase == Phase::kFreshens;
+    (view.phase == Phase::kWaits ? slow.lock : replicates ? slow.replication : slow.run) = end - view.since;
+    if (board_->is_slow(slow.total())) board_->note_slow(slow);
+  });
+}
+
 const vfs::Client& NodeActivity::client_of(std::uint64_t line) {
   vfs::Client& client = processes_[line].client;
   if (!client.node) {
@@ -147,17 +174,10 @@ void NodeActivity::add_slot(Survey& found, vfs::SlotView view, vfs::Client clien
 }
 
 void NodeActivity::add_shared_slots(Survey& found) const {
-  for (const auto& [line, process] : processes_) {
-    const std::uint32_t used = process.table ? std::min(process.table->used.load(), vfs::SlotTable::kSlotsMax) : 0;
-    for (std::uint32_t at = 0; at < used; ++at) {
-      vfs::ActivitySlot& slot = process.table->slots[at];
-      auto view = slot.read();
-      if (!view) continue;
-      for (Micros* const time : {&view->since, &view->refused_at})
-        if (*time != 0) *time = std::clamp(*time, -kClockMax, kClockMax) + process.clock_offset;
-      add_slot(found, std::move(*view), process.client, &slot);
-    }
-  }
+  for (const auto& each : processes_)
+    visit_slots(each.second, [&](vfs::ActivitySlot& slot, vfs::SlotView view) {
+      add_slot(found, std::move(view), each.second.client, &slot);
+    });
 }
 
 // The request that an executor runs stands for that executor.

@@ -41,7 +41,7 @@ class NodeActivity {
   // --- attached processes (server/activity/attached_board.h) ---
   base::Status share(std::uint64_t line, const std::string& about);
   void note_slow(const std::string& row);
-  void ended(std::uint64_t line) { processes_.erase(line); }
+  void ended(std::uint64_t line);
   const vfs::Client& client_of(std::uint64_t line);
 
   base::Json activity_rows();
@@ -63,6 +63,7 @@ class NodeActivity {
   std::vector<Entry> survey();
   void add_slot(Survey& found, vfs::SlotView view, vfs::Client client, vfs::ActivitySlot* shared) const;
   void add_shared_slots(Survey& found) const;
+  static void visit_slots(const Process& process, const std::function<void(vfs::ActivitySlot&, vfs::SlotView)>& visit);
   void add_requests(Survey& found);
   void add_unnamed(Survey& found);
   std::map<std::string, vfs::LockHolder> lock_holders();

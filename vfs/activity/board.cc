@@ -8,20 +8,6 @@
 #include "vfs/activity/activity.h"
 
 namespace vfs {
-namespace {
-
-// R*Tree keeps a blob handle during a write transaction. An interrupt would then last, and fail even ROLLBACK
-// (docs/internals/sqlite.md, "Null routines and interrupts").
-bool is_idle_with_blob_handle(sqlite3* db) {
-  sqlite3_mutex* const mutex = sqlite3_db_mutex(db);
-  if (mutex == nullptr || sqlite3_mutex_try == nullptr || sqlite3_mutex_try(mutex) != SQLITE_OK) return false;
-  sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr);
-  while (at != nullptr && sqlite3_sql(at) != nullptr) at = sqlite3_next_stmt(db, at);
-  sqlite3_mutex_leave(mutex);
-  return at != nullptr;
-}
-
-}  // namespace
 
 ActivityBoard::ActivityBoard(Hooks hooks, SlotTable::Mapped table)
     : hooks_(std::move(hooks)),
@@ -89,7 +75,7 @@ void ActivityBoard::interrupt_cancelled() {
     // A waiter looks at the flag itself. It may also have given up, and its handle may run something else by now.
     const auto view = activity->slot_->read();
     const bool may_compute = view && (view->phase == Phase::kReads || view->phase == Phase::kWrites);
-    if (may_compute && !is_idle_with_blob_handle(db)) sqlite3_interrupt(db);
+    if (may_compute && sqlite3_get_autocommit(db) != 0) sqlite3_interrupt(db);  // see report_cancel()
   }
 }
 

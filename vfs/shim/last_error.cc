@@ -69,9 +69,13 @@ int report(ShimConnection* connection, const base::Error& error, int code) {
 
 int report(ShimConnection* connection, const base::Error& error) { return report(connection, error, code_of(error)); }
 
+// After SQLITE_INTERRUPT in a write, SQLite rolls back and is in autocommit mode. A script that goes on after errors would then commit
+// the rest of its transaction. So an explicit transaction stays open until its COMMIT or ROLLBACK.
 int report_cancel(ShimConnection& connection) {
   connection.activity.enter(Phase::kReads);  // no retry follows
-  return report(&connection, cancelled_error(connection.name));
+  const base::Error why = cancelled_error(connection.name);
+  const bool is_explicit = connection.db != nullptr && sqlite3_get_autocommit(connection.db) == 0;
+  return report(&connection, why, is_explicit ? SQLITE_ABORT : code_of(why));
 }
 
 int code_of(const base::Error& error) {

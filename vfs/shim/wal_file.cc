@@ -37,8 +37,8 @@ bool in_explicit_transaction(const ShimConnection& connection) {
 
 // SQLITE_OK: the transaction goes on. The executor reads the reason itself, and IOERR ends its batch at once.
 int doomed_code(ShimConnection& connection, Access access) {
-  // SQLite rolls the whole transaction back when a write is interrupted.
-  if (connection.activity.is_cancelled()) return access == Access::kRead ? SQLITE_OK : report_cancel(connection);
+  if (connection.activity.is_cancelled())
+    return access == Access::kRead || in_explicit_transaction(connection) ? SQLITE_OK : report_cancel(connection);
   if (!connection.doomed() || connection.lock.is_passed_on()) return SQLITE_OK;
   const base::Error reason = connection.doom_reason();
   if (!is_busy(reason) || connection.is_executor())

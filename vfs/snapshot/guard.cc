@@ -85,7 +85,12 @@ int read_guarded(ShimConnection& connection, pages::PageNo page, base::MutableBy
 int before_page(ShimConnection& connection) {
   connection.lock.drop_early();  // SQLite would have asked for its lock by now
   connection.activity.note_page_read();
-  return connection.activity.is_cancelled() ? wal_code(connection, report_cancel(connection)) : SQLITE_OK;
+  if (!connection.activity.is_cancelled()) return SQLITE_OK;
+  // An error would end that transaction early, or leave half of a statement in it. Its commit fails instead.
+  sqlite3* const db = connection.db;
+  if (db != nullptr && sqlite3_get_autocommit(db) == 0 && sqlite3_txn_state(db, nullptr) == SQLITE_TXN_WRITE)
+    return SQLITE_OK;
+  return wal_code(connection, report_cancel(connection));
 }
 
 }  // namespace

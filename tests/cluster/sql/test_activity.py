@@ -181,12 +181,17 @@ def connections_of_the_owner(workspace):
     program.ask("CREATE TABLE t(a)", on="app")
     program.ask("CREATE VIRTUAL TABLE r USING rtree(id, low, high)", on="app")
     program.open("other", "file:app.db?vfs=hiqlite")
+    program.ask("CREATE TABLE uncached(a)", on="other")
+    program.ask("PRAGMA cache_size = 20", on="app")
     cancel = "SELECT hql_cancel(id) FROM hql_activity WHERE state = 'writing'"
     for begin, end in (("BEGIN", "COMMIT"), ("BEGIN", "ROLLBACK"), ("SAVEPOINT s", "RELEASE s")):
         for sql in (begin, "INSERT INTO t VALUES (zeroblob(50000))", "INSERT INTO r VALUES (1, 2, 3)"):
             program.ask(sql, on="app")
         assert program.ask(cancel) == [[1]]
         program.ask("INSERT INTO t VALUES (?)", end, on="other")
+        # An error here would let the next statement of a script commit by itself. The first one also spills.
+        program.ask("INSERT INTO uncached VALUES (zeroblob(500000))", on="app")
+        program.ask("INSERT INTO t VALUES ('rest')", on="app")
         program.ask(end, on="app") if end == "ROLLBACK" else fails(program, end, "interrupted", on="app")
         assert program.ask("SELECT count(*) FROM r", on="app") == [[0]]
     assert program.ask("SELECT a FROM t", on="app") == [["COMMIT"], ["ROLLBACK"], ["RELEASE s"]]
@@ -204,7 +209,9 @@ def readers_and_restarts(workspace):
         program.ask("BEGIN", on="db")
         program.ask("SELECT * FROM t WHERE a = 7", on="db")
         assert web.cancel(web.row(state="reading", pid=program.process.pid, sql="SELECT * FROM t WHERE a = ?")) is True
-        fails(program, "SELECT * FROM uncached", "interrupted", on="db")
+        fails(program, "SELECT * FROM uncached", "aborted", on="db")
+        for _ in range(2):
+            assert "hql_cancel()" in fails(program, "INSERT INTO t VALUES (2)", "aborted", on="db").last
         program.ask("ROLLBACK", on="db")
         row = web.row(state="reading", pid=os.getpid(), sql=None)
         assert "end the process" in str(web.call("/activity/" + row["id"], method="DELETE"))
@@ -280,6 +287,10 @@ def slow_log(workspace):
         assert web.rows("slow_log", sql=ENDLESS.replace("1", "?"), user="admin", lock_ms=0, replication_ms=0)
         assert Web(web.address, "tenant").rows("slow_log") == []
         assert holder.ask("SELECT sql FROM hql_slow_log LIMIT 1") == [[ENDLESS.replace("1", "?")]]
+        forget(holder)
+        waiter.ask("PRAGMA busy_timeout = 200", on="db")
+        fails(waiter, "DELETE FROM t", "locked", on="db")
+    assert web.row("slow_log", sql="DELETE FROM t")["run_ms"] == 0  # its process was killed
     with open(errors, encoding="utf-8") as file:
         own, log = file.read(), server.tail(1000)
     assert "statement: hiqlite.db: INSERT INTO t VALUES (?)" in own, own
