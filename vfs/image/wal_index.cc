@@ -184,10 +184,14 @@ base::Result<WalIndexHeader> WalIndex::header() const {
   return header;
 }
 
+// Every read asks three times, so this makes no copy of the live header.
 bool WalIndex::shows(const WalIndexHeader& header) const {
-  WalIndexHeader live;
-  load_header(first_, live);
-  return live == header;
+  std::uint32_t words[12];
+  std::memcpy(words, &header, sizeof words);
+#pragma GCC unroll 12
+  for (std::size_t i = 0; i < 12; ++i)
+    if (load32(first_ + i * 4) != words[i]) return false;
+  return true;
 }
 
 FrameNo WalIndex::backfilled() const { return load32(first_ + kCkptInfo); }
