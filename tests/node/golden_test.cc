@@ -180,7 +180,7 @@ TEST(Golden, AnnouncementWithALevel_HasTheSameFormat) {
 }
 
 TEST(Golden, Forward_IsVersion1) {
-  const Forward forward{base::Term{2}, kOrigin, 299, 10'000, "app.db", base::copy_of(base::view_of("request")), 1};
+  Forward forward{base::Term{2}, kOrigin, 299, 10'000, "app.db", base::copy_of(base::view_of("request")), 1};
   const base::Bytes bytes = check_golden("forward_v1", encode(forward));
   expect_damage(bytes, Damage::kNoticed, reencoded(decode_forward));
   EXPECT_FALSE(decode_forward(longer(bytes)));

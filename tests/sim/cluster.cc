@@ -60,6 +60,7 @@ Tolerance tolerance_of(base::ByteView bytes) {
     case node::FrameKind::kLogEnd:
       return {.lost = true, .doubled = true, .overtaken = true, .belated = false};
     case node::FrameKind::kAnnouncement:
+    case node::FrameKind::kActivity:
       return {};
     case node::FrameKind::kControl:
     case node::FrameKind::kControlReply:
