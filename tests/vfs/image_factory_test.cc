@@ -102,14 +102,15 @@ TEST(Images, DropAndCreateOfOneName_UnderAnOpenConnection) {
 
 struct Descriptors {
   std::size_t open = 0;
-  std::size_t deleted = 0;  // of files without a name
+  std::size_t deleted = 0;  // of files in the folder that have lost their name; earlier tests may have left others
 };
-Descriptors descriptors() {
+Descriptors descriptors(const std::string& folder) {
   Descriptors all;
   std::error_code gone;
   for (const auto& each : std::filesystem::directory_iterator("/proc/self/fd")) {
     ++all.open;
-    if (std::filesystem::read_symlink(each.path(), gone).string().ends_with("(deleted)")) ++all.deleted;
+    const std::string file = std::filesystem::read_symlink(each.path(), gone);
+    if (file.starts_with(std::filesystem::canonical(folder).string()) && file.ends_with("(deleted)")) ++all.deleted;
   }
   return all;
 }
@@ -121,7 +122,7 @@ TEST(Images, DroppedDatabases_KeepNoDescriptor) {
   const pages::CreateDatabase create = source.create();
   const auto job = source.transact("CREATE TABLE t(x); INSERT INTO t VALUES(1)");
   auto images = vfs::Images::make(lanes.params());
-  const std::size_t deleted_before = descriptors().deleted;
+  const std::size_t deleted_before = descriptors(dir.path()).deleted;
   std::size_t open_after_the_first = 0;
   for (std::uint64_t round = 0; round < 50; ++round) {
     auto image = images->create(create, id_at(1 + round * 2));
@@ -135,13 +136,13 @@ TEST(Images, DroppedDatabases_KeepNoDescriptor) {
     if (round % 3 == 0) ASSERT_OK(lock_at_once(*database, connection));
     ASSERT_OK(wait_for([&](auto done) { (*image)->drop(done); }));
     if (round % 2 == 0) image->reset();
-    EXPECT_GT(descriptors().deleted, deleted_before) << "the connection that has it open still needs them";
+    EXPECT_GT(descriptors(dir.path()).deleted, deleted_before) << "the connection that has it open still needs them";
     database->detach(connection);
     image->reset();
-    EXPECT_EQ(descriptors().deleted, deleted_before);
-    if (round == 0) open_after_the_first = descriptors().open;
+    EXPECT_EQ(descriptors(dir.path()).deleted, deleted_before);
+    if (round == 0) open_after_the_first = descriptors(dir.path()).open;
   }
-  EXPECT_EQ(descriptors().open, open_after_the_first);
+  EXPECT_EQ(descriptors(dir.path()).open, open_after_the_first);
   images->close_all();
 }
 
