@@ -24,7 +24,7 @@ base::Result<base::Connection> open_connection(const std::string& name, int flag
 }
 
 base::Error last_error(sqlite3* db, const std::string& what) {
-  const base::Error ours = vfs::last_error();
+  base::Error ours = vfs::last_error();
   if (!ours.message.empty()) return ours;
   base::Error error = base::sqlite_error(db, what);
   if (error.sqlite_code == SQLITE_BUSY) error.message += vfs::last_lock_holder();

@@ -26,7 +26,7 @@ struct Typed {
 };
 
 // By their files, so that a node which does not answer cannot stall the shell.
-void offer_databases(Parsed parsed, const Typed& typed) {
+void offer_databases(const Parsed& parsed, const Typed& typed) {
   constexpr std::string_view kSuffix = ".sums";
   const char* const home = std::getenv("HOME");
   for (auto& [name, value] : parsed.options)
