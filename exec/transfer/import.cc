@@ -19,6 +19,7 @@
 #include "exec/transfer/sql/dump.h"
 #include "exec/transfer/sql/script_import.h"
 #include "exec/transfer/text_file.h"
+#include "vfs/activity/served_statement.h"
 
 namespace exec::transfer {
 namespace {
@@ -119,6 +120,8 @@ class Importer {
       TextFile dump(request_.spare_path, request_.data_dir);
       if (!tables.empty())
         HQL_TRY(write_dump(*file, tables, [&dump](std::string_view part) { return dump.add(part); }));
+      // hql_cancel() has said that nothing is applied, also if the check ended before it was interrupted.
+      if (const auto* const served = vfs::ServedStatement::current()) HQL_TRY(served->may_go_on());
     }
     if (tables.empty()) return copy_pages();
     HQL_TRY(open(request_.spare_path));

@@ -7,6 +7,7 @@
 #include "exec/connection.h"
 #include "exec/damage.h"
 #include "exec/hiqlite_files/directory.h"
+#include "vfs/activity/served_statement.h"
 #include "vfs/boundary.h"
 
 namespace exec::transfer {
@@ -35,6 +36,8 @@ base::Result<std::unique_ptr<SqliteFile>> SqliteFile::of(base::Connection db, co
 }
 
 base::Error SqliteFile::error() const {
+  if (const auto* const served = vfs::ServedStatement::current(); served != nullptr && !served->may_go_on())
+    return served->may_go_on().error();
   if (const base::Status why = clock_.may_go_on(); !why && sqlite3_errcode(db()) == SQLITE_INTERRUPT)
     return why.error();
   if (sqlite3_errcode(db()) == SQLITE_FULL)
