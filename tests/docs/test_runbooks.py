@@ -97,7 +97,9 @@ def no_leader_and_quorum_loss(workspace):
         assert one.local(NAMES) == ["Ada"]
         two.sh("systemctl kill")
         three.sh("systemctl kill")
-        wait_until(lambda: one.status()["state"] == "no_quorum", "the loss of the leader")
+        # It can win an election between the two kills, and then has that role for a moment.
+        wait_until(lambda: (status := one.status())["state"] == "no_quorum" and status["role"] != "leader" and status["quorum"]["reachable"] == 1,
+                   "the loss of the leader")
         assert json.loads(one.run(look).splitlines()[0]) == {"voters": 3, "reachable": 1, "needed": 2}
         assert "no failure tolerance" in (shown := one.sh("hiqlite status")) and "match_index" not in shown
         assert one.sh("hiqlite status --field quorum.needed; hiqlite status --field kv.whole") == "2\nnull\n"
