@@ -26,11 +26,11 @@ struct Typed {
 };
 
 // By their files, so that a node which does not answer cannot stall the shell.
-void offer_databases(const Parsed& parsed, const Typed& typed) {
+void offer_databases(Parsed parsed, const Typed& typed) {
   constexpr std::string_view kSuffix = ".sums";
   const char* const home = std::getenv("HOME");
-  for (auto& [name, value] : parsed.options)
-    if (home != nullptr && value.starts_with("~/")) value.replace(0, 1, home);
+  for (auto& option : parsed.options)
+    if (home != nullptr && option.second.starts_with("~/")) option.second.replace(0, 1, home);
   const auto config = load_config(parsed);
   if (!config) return;
   const auto files = base::posix_env().list(config->data_dir + "/db");
