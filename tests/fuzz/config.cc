@@ -83,6 +83,8 @@ std::string write(const node::Config& config, const char* equals, const char* se
       {"statement_timeout_ms", std::to_string(config.statement_timeout_ms)},
       {"transaction_timeout_ms", std::to_string(config.transaction_timeout_ms)},
       {"pipeline", node::toml_string(config.pipeline)},
+      {"slow_log_ms", std::to_string(config.slow_log_ms)},
+      {"log_statements", config.log_statements ? "true" : "false"},
       {"cache_size_max", std::to_string(config.cache_size_max)},
       {"cache_size_each_max", std::to_string(config.cache_size_each_max)},
       {"cache_full", node::toml_string(config.cache_full)},

@@ -166,7 +166,7 @@ std::string serve(ByteView stream, ByteView lengths) {
     FUZZ_REQUIRE(client->stream_.open(client, net::Stream::Kind::kUnix) == 0);
     FUZZ_REQUIRE(uv_pipe_open(&client->stream_.handle_.pipe, pair.ours) == 0);
     client->update_reading();
-    server->clients_.insert(client);
+    server->clients_[1] = client;
     // A client that is not read from any more keeps the bytes for later; the socket would.
     split(stream, lengths, [&](ByteView piece) {
       if (!piece.empty() && !client->stream_.closed()) client->on_bytes(piece);
