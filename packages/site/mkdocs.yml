@@ -46,6 +46,7 @@ nav:
       - docs/guides/from-libsql.md
   - Operations:
       - docs/operations/troubleshooting.md
+      - docs/operations/activity.md
       - docs/operations/disaster-recovery.md
       - docs/operations/deploy.md
       - docs/operations/kubernetes.md
@@ -98,3 +99,4 @@ nav:
       - Backups and CDC: docs/internals/backups-cdc.md
       - Threads: docs/internals/threads.md
       - Security and configuration: docs/internals/security-configuration.md
+      - Activity: docs/internals/activity.md
