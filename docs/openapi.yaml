@@ -311,6 +311,7 @@ paths:
       parameters:
         - {$ref: '#/components/parameters/db'}
         - {$ref: '#/components/parameters/format'}
+        - {$ref: '#/components/parameters/timeout'}
         - {$ref: '#/components/parameters/db_timeout'}
         - {name: table, in: query, schema: {type: string}, example: product, description: gets the rows; is created if it is missing}
         - {name: encoding, in: query, schema: {type: string}, example: utf-8, description: by the content without it}

@@ -17,7 +17,6 @@ using base::Code;
 using base::Result;
 using base::Status;
 
-constexpr int kImportWaitMs = 10'000;  // for other writers
 constexpr int kPagesPerStep = 1024;
 
 Result<base::Connection> open(const std::string& name, int flags, const char* vfs_name) {
@@ -44,6 +43,7 @@ Status copy(sqlite3* to, sqlite3* from, const std::string& what, int step_pages,
   if (!ours.message.empty()) return ours;
   base::Error error = base::make_error(Code::kSql, what + ": " + sqlite3_errstr(step == SQLITE_DONE ? finish : step));
   error.sqlite_code = step == SQLITE_DONE ? finish : step;
+  if (error.sqlite_code == SQLITE_BUSY) error.message += vfs::last_lock_holder();
   return error;
 }
 
@@ -89,7 +89,7 @@ Status has_no_tables(const std::string& uri, const std::string& name) {
 }  // namespace
 
 Result<std::int64_t> import_file(const std::string& path, const std::string& name,
-                                 const std::optional<base::NodeId>& node, OldTables old) {
+                                 const std::optional<base::NodeId>& node, OldTables old, int lock_wait_ms) {
   HQL_TRY(pages::valid_database_name(name));
   if (::access(path.c_str(), R_OK) != 0)
     return base::make_error(Code::kNotFound,
@@ -99,7 +99,7 @@ Result<std::int64_t> import_file(const std::string& path, const std::string& nam
   HQL_ASSIGN(page_count, pragma(from.get(), "PRAGMA page_count", path));
   const std::string uri = uri_of(name, node) + "&hql_import=1&page_size=" + std::to_string(page_size);
   HQL_ASSIGN(to, open(uri, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI, "hiqlite"));
-  sqlite3_busy_timeout(to.get(), kImportWaitMs);
+  sqlite3_busy_timeout(to.get(), lock_wait_ms);
   const auto allowed = [&] { return old == OldTables::kReplace ? base::ok() : has_no_tables(uri, name); };
   HQL_TRY(allowed());  // before any writer has to wait
   if (page_count > 0) HQL_TRY(has_same_form(to.get(), from.get(), name));

@@ -10,6 +10,7 @@
 #include "pages/tx.h"
 #include "server/http/copy_file.h"
 #include "server/rpc/wait_readable.h"
+#include "vfs/shim.h"
 
 namespace cli {
 namespace {
@@ -18,6 +19,10 @@ constexpr base::Micros kQuiet = base::kSecond / 2;  // shorter work shows no pro
 
 // SQLite keeps only the code of an error of the VFS.
 base::Error with_own_text(sqlite3* host, const base::Error& error) {
+  if (error.code == base::Code::kSql && error.sqlite_code == SQLITE_BUSY) {
+    const auto text = ask_sql(host, "SELECT hql_last_error()");
+    return {error.code, error.message + (text ? vfs::lock_holder_in(*text) : ""), error.sqlite_code};
+  }
   for (int i = 0; error.code == base::Code::kSql && i < base::code_count(); ++i) {
     const base::Code code = base::code_at(i);
     if (base::extended_code(code) != error.sqlite_code || code == base::Code::kSql) continue;
@@ -47,7 +52,7 @@ base::Result<std::string> work_with(sqlite3* host, const node::Config& config, c
   ProgressLine line;
   session.clear_progress = [&line] { line.clear(); };
   session.supervisor.began = base::now();
-  session.supervisor.lock_time = base::Micros{config.commit_timeout_ms} * base::kMillisecond;
+  session.supervisor.lock = {base::Micros{config.commit_timeout_ms} * base::kMillisecond, "commit_timeout_ms"};
   session.supervisor.explain = [host](const base::Error& error) { return with_own_text(host, error); };
   session.supervisor.progress = [&](const char* step, std::uint64_t done, std::uint64_t total) {
     if (session.is_large || base::now() > session.supervisor.began + kQuiet) line.show(step, done, total);

@@ -139,10 +139,9 @@ class Importer {
     HQL_TRY(clock_.may_go_on());  // the client may have heard that nothing is applied
     tell("importing");
     const auto pages = import_file(request_.path, request_.place.database, request_.place.node,
-                                   replaces ? OldTables::kReplace : OldTables::kRefuse);
+                                   replaces ? OldTables::kReplace : OldTables::kRefuse, lock_wait_ms(supervisor_));
     if (pages) return Report{Format::kSqlite};
-    if (pages.error().code != base::Code::kExists)
-      return supervisor_.explain ? supervisor_.explain(pages.error()) : pages.error();
+    if (pages.error().code != base::Code::kExists) return explained(pages.error(), supervisor_);
     return base::make_error(base::Code::kExists, "the database \"" + request_.place.database +
                                                      "\" already has tables; nothing was changed; add " +
                                                      request_.replace_advice);

@@ -13,18 +13,6 @@ namespace {
 
 constexpr std::uint64_t kBytesForEachLimit = std::uint64_t{64} << 20;
 
-// What is the node's trouble, and not the statement's, gets a code of its own.
-base::Error explained(const base::Error& error, const Supervisor& supervisor) {
-  base::Error known = supervisor.explain ? supervisor.explain(error) : error;
-  const int code = known.code == base::Code::kSql ? known.sqlite_code & 0xff : SQLITE_ERROR;
-  if (code == SQLITE_BUSY)
-    return base::make_error(
-        base::Code::kBusy,
-        "another transaction has kept the write lock for longer than commit_timeout_ms" + vfs::last_lock_holder());
-  if (code == SQLITE_FULL) return base::make_error(base::Code::kFull, "the disk of this node is full; make room");
-  return known;
-}
-
 std::string in_quotes(std::string_view text, char quote) {
   std::string out(1, quote);
   for (std::size_t at = 0; (at = text.find(quote)) != std::string_view::npos; text.remove_prefix(at + 1))
@@ -33,6 +21,21 @@ std::string in_quotes(std::string_view text, char quote) {
 }
 
 }  // namespace
+
+base::Error explained(const base::Error& error, const Supervisor& supervisor) {
+  base::Error known = supervisor.explain ? supervisor.explain(error) : error;
+  const int code = known.code == base::Code::kSql ? known.sqlite_code & 0xff : SQLITE_ERROR;
+  if (code == SQLITE_BUSY)
+    return base::make_error(base::Code::kBusy, "another transaction has kept the write lock for longer than " +
+                                                   std::to_string(lock_wait_ms(supervisor)) + " ms, the limit of " +
+                                                   supervisor.lock.setting + vfs::lock_holder_in(known.message));
+  if (code == SQLITE_FULL) return base::make_error(base::Code::kFull, "the disk of this node is full; make room");
+  return known;
+}
+
+int lock_wait_ms(const Supervisor& supervisor) {
+  return static_cast<int>(std::min<base::Micros>(supervisor.lock.time / base::kMillisecond, INT32_MAX));
+}
 
 Clock::Clock(const Supervisor& supervisor, std::uint64_t bytes)
     : supervisor_(supervisor),
@@ -103,8 +106,7 @@ base::Result<base::Connection> open_place(const Place& place, int flags, const S
   auto db = open_connection(uri_of(place.database, place.node) + "&hql_import=1",
                             flags | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX);
   if (!db) return explained(db.error(), supervisor);
-  sqlite3_busy_timeout(db->get(),
-                       static_cast<int>(std::min<base::Micros>(supervisor.lock_time / base::kMillisecond, INT32_MAX)));
+  sqlite3_busy_timeout(db->get(), lock_wait_ms(supervisor));
   return db;
 }
 

@@ -63,6 +63,11 @@ class Supervised {
   Sandbox sandbox_;
 };
 
+// What is the node's trouble, and not the statement's, gets a code of its own.
+base::Error explained(const base::Error& error, const Supervisor& supervisor);
+// As a busy timeout.
+int lock_wait_ms(const Supervisor& supervisor);
+
 // A connection to that database. `flags`: SQLITE_OPEN_READONLY and so on. kNotFound: there is none, and it may not be created.
 base::Result<base::Connection> open_place(const Place& place, int flags, const Supervisor& supervisor);
 // An empty, temporary database that is not replicated.

@@ -36,9 +36,10 @@ void clear_last_error() {
   kept = {};
 }
 const std::string& last_busy_reason() { return kept.busy_reason; }
-std::string last_lock_holder() {
-  const std::size_t at = kept.busy_reason.find(kHeldBy);
-  return at != std::string::npos ? kept.busy_reason.substr(at) : "";
+std::string last_lock_holder() { return lock_holder_in(kept.busy_reason); }
+std::string lock_holder_in(const std::string& message) {
+  const std::size_t at = message.find(kHeldBy);
+  return at != std::string::npos ? message.substr(at) : "";
 }
 void set_busy_reason(std::string reason) { kept.busy_reason = std::move(reason); }
 void forget_committed_error() {

@@ -35,7 +35,9 @@ exec::transfer::Supervisor FileCall::supervisor() {
                  : exec::transfer::TimeLimit{standard, "statement_timeout_ms; raise it, or add ?db_timeout=10m"};
   out.all = {base::Micros{caller.limits().time_ms} * base::kMillisecond, "`time_ms` of the user"};
   out.began = node.now();
-  out.lock_time = node.commit_timeout();
+  out.lock = options.timeout > 0
+                 ? exec::transfer::TimeLimit{std::min(options.timeout, kTimeoutMax), "the parameter timeout"}
+                 : exec::transfer::TimeLimit{node.commit_timeout(), "commit_timeout_ms; ?timeout=10m waits longer"};
   out.may_go_on = [this] {
     return answer->gone() ? base::make_error(base::Code::kInterrupted, "the client has gone") : base::ok();
   };

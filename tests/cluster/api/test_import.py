@@ -315,9 +315,9 @@ def large_files_under_load(workspace):
     memory = Memory([first.server.process.pid])
     assert first.put("id,v\n" + text, table="by_csv")["rows"] == count
     dump = second.http("export", table="by_csv", format="sql").replace(b'"by_csv"', b"by_dump")
-    # The same request at two nodes at once is applied once.
+    # The same request at two nodes at once is applied once. The second waits for the whole first import.
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        answers = list(pool.map(lambda files: files.ask("load", dump, {"Idempotency-Key": "one"}), (first, second)))
+        answers = list(pool.map(lambda files: files.ask("load", dump, {"Idempotency-Key": "one"}, timeout="2m"), (first, second)))
     assert answers[0] == answers[1] and json.loads(answers[0][1])["results"][0]["rows_affected"] == count, answers
     assert b"another request" in second.ask("load", "SELECT 1", {"Idempotency-Key": "one"})[1]
     assert SANITIZED or memory.more()[0] < 64, memory.more()
