@@ -2,6 +2,7 @@
 #include "vfs/activity/activity.h"
 
 #include <algorithm>
+#include <climits>
 #include <cstring>
 #include <utility>
 
@@ -15,6 +16,19 @@ constexpr std::uint32_t kReadsPerSearch = 256;
 constexpr int kSearchedMax = 1024;  // statements; a driver may keep many more
 constexpr std::uint32_t kSearchesPerPeriod = 8;
 constexpr base::Micros kSearchPeriod = 10 * base::kMillisecond;
+
+// A writer counts before a cursor that stands on its row. Among readers the oldest counts: a virtual table runs newer ones.
+sqlite3_stmt* running_statement_of(sqlite3* db, int searched_max) {
+  if (db == nullptr) return nullptr;
+  sqlite3_stmt* found = nullptr;
+  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr && searched_max-- > 0;
+       at = sqlite3_next_stmt(db, at)) {
+    if (sqlite3_stmt_busy(at) == 0) continue;
+    found = at;
+    if (sqlite3_stmt_readonly(at) == 0) break;
+  }
+  return found;
+}
 
 }  // namespace
 
@@ -56,6 +70,8 @@ void Activity::begin() {
 void Activity::finish() noexcept {
   if (phase_ == Phase::kIdle) return;
   if ((slot_->state.exchange(0) & ActivitySlot::kCancelled) != 0) {
+    if (reported_id_ != id_ && !was_refused())
+      unreported_.remember(running_statement_of(host_handle_.load(kRelaxed), INT_MAX));
     const base::MutexLock lock(board_->mutex_);
     interrupted_ = false;
   }
@@ -91,6 +107,7 @@ void Activity::begin_snapshot(sqlite3* db) {
   has_snapshot_ = true;
   if (!of_node_) host_handle_.store(db, kRelaxed);
   if (phase_ == Phase::kIdle) begin();
+  if (unreported_.is_restarted(db)) slot_->state.fetch_or(ActivitySlot::kCancelled);
 }
 
 void Activity::end_snapshot() {
@@ -136,6 +153,11 @@ bool Activity::begin_commit() {
   return true;
 }
 
+void Activity::note_cancel_reported() {
+  enter(Phase::kReads);
+  reported_id_ = id_;
+}
+
 void Activity::end_sql(base::Micros now) {
   const base::Micros took = now - std::exchange(sql_since_, now);
   if (took <= longest_time_) return;
@@ -164,19 +186,9 @@ void Activity::note_statement(sqlite3_stmt* statement) {
   if (sql != nullptr && show_sql(sql) && logs_statements()) log_statement();
 }
 
-// A writer counts before a cursor that stands on its row. Among readers the oldest counts: a virtual table runs newer ones.
 void Activity::find_statement() {
   reads_until_search_ = kReadsPerSearch;
-  sqlite3* const db = host_handle_.load(kRelaxed);
-  if (db == nullptr) return;
-  sqlite3_stmt* found = nullptr;
-  int left = kSearchedMax;
-  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr && left-- > 0; at = sqlite3_next_stmt(db, at)) {
-    if (sqlite3_stmt_busy(at) == 0) continue;
-    found = at;
-    if (sqlite3_stmt_readonly(at) == 0) break;
-  }
-  note_statement(found);
+  note_statement(running_statement_of(host_handle_.load(kRelaxed), kSearchedMax));
 }
 
 void Activity::find_statement_if_seldom() {

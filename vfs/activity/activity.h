@@ -15,6 +15,7 @@
 #include "base/result.h"
 #include "base/sqlite.h"
 #include "vfs/activity/board.h"
+#include "vfs/activity/cancelled_statement.h"
 
 namespace vfs {
 
@@ -51,6 +52,8 @@ class Activity {
   void begin_write(std::uint64_t ticket);
   // False: it was cancelled. True: it no longer can be.
   [[nodiscard]] bool begin_commit();
+  // SQLite gets the error of the cancel, so no retry follows.
+  void note_cancel_reported();
 
   // The host runs this statement. May be null.
   void note_statement(sqlite3_stmt* statement);
@@ -103,6 +106,9 @@ class Activity {
   base::Micros sql_since_ = 0;
   base::Micros longest_time_ = 0;  // 0: longest_sql_ is of an earlier activity
   std::string longest_sql_;
+
+  std::uint64_t reported_id_ = 0;  // of the last activity whose cancel SQLite has heard
+  CancelledStatement unreported_;
 
   const std::string database_;
   std::unique_ptr<ActivitySlot> own_slot_;  // if the board has no table, or that is full

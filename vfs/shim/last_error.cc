@@ -73,7 +73,7 @@ int report(ShimConnection* connection, const base::Error& error) { return report
 // After SQLITE_INTERRUPT in a write, SQLite rolls back and is in autocommit mode. A script that goes on after errors would then commit
 // the rest of its transaction. So an explicit transaction stays open until its COMMIT or ROLLBACK.
 int report_cancel(ShimConnection& connection) {
-  connection.activity.enter(Phase::kReads);  // no retry follows
+  connection.activity.note_cancel_reported();
   const base::Error why = cancelled_error(connection.name);
   const bool is_explicit = connection.db != nullptr && sqlite3_get_autocommit(connection.db) == 0;
   return report(&connection, why, is_explicit ? SQLITE_ABORT : code_of(why));
