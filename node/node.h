@@ -276,8 +276,10 @@ class Node : public vfs::OwnerGate, public base::TransportHandler {
 
   // --- for server/activity/; loop lane, and without a quorum too ---
   virtual void visit_requests(const RequestVisitor& visit) = 0;
-  // True: the request is refused with `why`. False: it is answered, or proposed.
-  virtual bool cancel_request(const base::Origin& request, const base::Error& why) = 0;
+  // On the leader. Returns the term in which the request is refused with `why`. 0: the request is answered, or proposed.
+  virtual base::Term cancel_request(const base::Origin& request, const base::Error& why) = 0;
+  // On the request's own node, which may have missed that refusal. False: a later leader may have the request.
+  virtual bool confirm_cancel(const base::Origin& request, base::Term term, const base::Error& why) = 0;
   // False: that node is not connected, or of a release without such messages.
   virtual bool send_activity(base::NodeId to, base::ByteView message) = 0;
   virtual void on_activity(std::function<void(base::NodeId from, base::ByteView message)> hear) = 0;

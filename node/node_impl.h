@@ -83,8 +83,11 @@ class NodeImpl final : public Node, public Hub {
   base::Index readable() override;
   std::vector<Event> events(std::uint64_t since) override { return site_.events.since(since); }
   void visit_requests(const RequestVisitor& visit) override { rooms_->statements.visit_requests(visit); }
-  bool cancel_request(const base::Origin& request, const base::Error& why) override {
-    return !site_.life.over() && rooms_->statements.cancel(request, why);
+  base::Term cancel_request(const base::Origin& request, const base::Error& why) override {
+    return site_.life.over() ? base::Term() : rooms_->statements.cancel(request, why);
+  }
+  bool confirm_cancel(const base::Origin& request, base::Term term, const base::Error& why) override {
+    return !site_.life.over() && rooms_->statements.confirm_cancel(request, term, why);
   }
   bool send_activity(base::NodeId to, base::ByteView message) override;
   void on_activity(std::function<void(base::NodeId, base::ByteView)> hear) override {

@@ -80,7 +80,7 @@ class Execution {
   [[nodiscard]] bool begin_proposal(base::DatabaseId db);
   // As Node::visit_requests() and cancel_request(); in execution_activity.cc.
   void visit_requests(const RequestVisitor& visit) const;
-  bool cancel(const base::Origin& request, const base::Error& why);
+  base::Term cancel(const base::Origin& request, const base::Error& why);
   [[nodiscard]] std::optional<Blocked> blocked() const;
 
  private:

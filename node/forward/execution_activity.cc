@@ -24,7 +24,7 @@ void Execution::visit_requests(const RequestVisitor& visit) const {
   }
 }
 
-bool Execution::cancel(const base::Origin& request, const base::Error& why) {
+base::Term Execution::cancel(const base::Origin& request, const base::Error& why) {
   const auto is_it = [&](const Queued& queued) { return queued.request.origin == request && !is_answered(queued); };
   for (auto& [db, line] : lines_) {
     const auto waiting = std::find_if(line.queue.begin(), line.queue.end(), is_it);
@@ -39,9 +39,9 @@ bool Execution::cancel(const base::Origin& request, const base::Error& why) {
       line.last->interrupt();
     }
     refuse(request, why);
-    return true;
+    return term_;
   }
-  return false;
+  return {};
 }
 
 }  // namespace node

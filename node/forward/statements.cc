@@ -166,6 +166,17 @@ void Statements::on_forward_reply(const Peer& from, const Frame& frame) {
   }
 }
 
+// A request goes to another leader only in a later term (R7).
+bool Statements::confirm_cancel(const base::Origin& request, base::Term term, const base::Error& why) {
+  ForwardReply refusal;
+  refusal.origin = request;
+  refusal.term = term;
+  refusal.verdict = ForwardVerdict::kRefused;
+  refusal.error = why;
+  forwards_.on_reply(refusal);
+  return driver_.has_core() && driver_.core().term() == term;
+}
+
 void Statements::take(Forward forward, Execution::Reply reply) {
   const raft::Core& core = driver_.core();
   const bool early = core.is_leader() && core.term() == forward.term && !databases_.active_term() &&

@@ -39,7 +39,8 @@ class Statements {
   // Whether the batch that runs on `db` may still propose (R7).
   [[nodiscard]] bool begin_proposal(base::DatabaseId db) { return execution_.begin_proposal(db); }
   void visit_requests(const RequestVisitor& visit) const { execution_.visit_requests(visit); }
-  bool cancel(const base::Origin& request, const base::Error& why) { return execution_.cancel(request, why); }
+  base::Term cancel(const base::Origin& request, const base::Error& why) { return execution_.cancel(request, why); }
+  bool confirm_cancel(const base::Origin& request, base::Term term, const base::Error& why);
 
   // A statement that only the end of this process will end.
   [[nodiscard]] std::optional<Execution::Blocked> blocked() const { return execution_.blocked(); }

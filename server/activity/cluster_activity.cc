@@ -7,6 +7,7 @@
 
 #include "base/os/posix_env.h"
 #include "server/activity/node_activity.h"
+#include "vfs/activity/activity.h"
 
 namespace server {
 namespace {
@@ -35,6 +36,24 @@ void name_blockers(Json& rows) {
       if (row["state"] == state) blockers.try_emplace(text_member(row, "database"), row["id"]);
   for (Json& row : rows)
     if (row["state"] == "waiting") row["blocked_by"] = blockers[text_member(row, "database")];
+}
+
+// JSON has signed numbers.
+Json json_of(const NodeActivity::Refusal& refusal) {
+  return {{"node", refusal.node.value},
+          {"incarnation", static_cast<std::int64_t>(refusal.request.incarnation.value)},
+          {"boot", static_cast<std::int64_t>(refusal.request.boot)},
+          {"sequence", static_cast<std::int64_t>(refusal.request.sequence)},
+          {"term", static_cast<std::int64_t>(refusal.term.value)},
+          {"database", refusal.database}};
+}
+
+NodeActivity::Refusal refusal_of(const Json& json) {
+  const auto number = [&json](const char* key) { return static_cast<std::uint64_t>(number_member(json, key)); };
+  return {NodeId{number("node")},
+          {base::Incarnation{number("incarnation")}, number("boot"), number("sequence")},
+          base::Term{number("term")},
+          text_member(json, "database")};
 }
 
 }  // namespace
@@ -100,9 +119,15 @@ Json ClusterActivity::answer(const Json& question) {
   Json reply = {{"token", number_member(question, "token")}};
   if (what == kActivity) reply["rows"] = local_.activity_rows();
   if (what == kSlowLog) reply["rows"] = local_.slow_rows();
+  if (what == "confirm") {
+    const NodeActivity::Refusal refusal = refusal_of(question);
+    reply["cancelled"] =
+        node_.confirm_cancel(refusal.request, refusal.term, vfs::cancelled_error(refusal.database)) ? 1 : 0;
+  }
   if (what != "cancel") return reply;
   const auto cancelled = local_.cancel(static_cast<std::uint64_t>(number_member(question, "id")));
-  if (cancelled) reply["cancelled"] = *cancelled ? 1 : 0;
+  if (cancelled) reply["cancelled"] = cancelled->cancelled ? 1 : 0;
+  if (cancelled && cancelled->unconfirmed) reply["confirm"] = json_of(*cancelled->unconfirmed);
   if (!cancelled) reply["refused"] = cancelled.error().message;
   look();  // the warning ends with the answer
   return reply;
@@ -162,7 +187,7 @@ void ClusterActivity::cancel(const std::string& id, Cancelled done) {
           Code::kArgument,
           base::json_string(shown) + " is no id of this cluster; take the column `id` of hql_activity"));
     const std::string node = "node " + std::to_string(parsed->node.value);
-    ask({parsed->node}, {{"ask", "cancel"}, {"id", parsed->number}}, [node, done](const Question& question) {
+    ask({parsed->node}, {{"ask", "cancel"}, {"id", parsed->number}}, [this, node, done](const Question& question) {
       if (!question.silent.empty())
         return done(base::make_error(Code::kUnknownOutcome,
                                      node + " has not answered, and may still cancel it; look at hql_activity again"));
@@ -171,8 +196,22 @@ void ClusterActivity::cancel(const std::string& id, Cancelled done) {
             base::make_error(Code::kTimeout, node + " is not connected; nothing was cancelled, ask that node itself"));
       const Json& reply = question.answers.begin()->second;
       if (!reply.contains("cancelled")) return done(base::make_error(Code::kRefused, text_member(reply, "refused")));
+      if (reply.contains("confirm") && reply["confirm"].is_object()) return confirm(reply["confirm"], done);
       done(number_member(reply, "cancelled") == 1);
     });
+  });
+}
+
+void ClusterActivity::confirm(Json refusal, Cancelled done) {
+  const NodeId origin = refusal_of(refusal).node;
+  refusal["ask"] = "confirm";
+  ask({origin}, std::move(refusal), [origin, done = std::move(done)](const Question& question) {
+    if (!question.answers.empty() && number_member(question.answers.begin()->second, "cancelled") == 1)
+      return done(true);
+    done(base::make_error(
+        Code::kUnknownOutcome,
+        "the leader has ended the statement, but its client's node " + std::to_string(origin.value) +
+            " has not confirmed that, and may send the statement to a new leader; look at hql_activity again"));
   });
 }
 
@@ -194,8 +233,12 @@ void ClusterActivity::look() {
 
 void ClusterActivity::publish_holders() {
   std::map<std::string, std::string> all;
-  for (const auto& [id, heard] : heard_)
-    if (node_.now() - heard.at <= kAnswerWithin) all.insert(heard.holders.begin(), heard.holders.end());
+  for (const auto& [id, heard] : heard_) {
+    if (node_.now() - heard.at > kAnswerWithin) continue;
+    // A node that lags may still wait for its commit while another node has the lock.
+    for (const auto& [database, text] : heard.holders)
+      if (std::string& known = all[database]; known.empty() || known.ends_with(kIsCommitting)) known = text;
+  }
   local_.board()->set_holders(std::move(all));
 }
 

@@ -36,7 +36,7 @@ class ClusterActivity {
   void list_activity(Listed done);
   void list_slow(Listed done);
   // False: it has ended, or its commit has begun. kArgument: no id. kTimeout: its node is not connected. kUnknownOutcome: that node
-  // has not answered. kRefused: as NodeActivity::cancel().
+  // has not answered, or the node of the client has not confirmed. kRefused: as NodeActivity::cancel().
   void cancel(const std::string& id, Cancelled done);
 
  private:
@@ -48,6 +48,7 @@ class ClusterActivity {
 
   void list(const char* what, base::Json (*check)(const base::Json&), Listed done);
   void ask(const std::set<base::NodeId>& nodes, base::Json message, std::function<void(const Question&)> done);
+  void confirm(base::Json refusal, Cancelled done);
   void end(std::int64_t token);
   base::Json answer(const base::Json& question);
   void hear(base::NodeId from, const base::Json& message);

@@ -49,6 +49,7 @@ std::string_view state_of(const vfs::SlotView& view) {
 }
 
 std::string held_for(const ActivityRow& row) {
+  if (row.state == "committing") return process_text(row.client) + kIsCommitting;
   const std::string age = row.age < 2 * base::kSecond ? std::to_string(row.age / base::kMillisecond) + " ms"
                                                       : std::to_string(row.age / base::kSecond) + " s";
   return process_text(row.client) + ", for " + age + "; hql_cancel('" + to_string(row.id) + "') ends its transaction";
@@ -257,11 +258,17 @@ base::Json NodeActivity::slow_rows() { return slow_log_->rows(); }
 
 // --- hql_cancel() ------------------------------------------------------------------------------------------------------------
 
+NodeActivity::Cancel NodeActivity::cancel_request(const Entry& entry) {
+  const base::Term term = node_.cancel_request(entry.request, vfs::cancelled_error(entry.row.database));
+  if (!term) return {};
+  if (entry.row.client.node == self_) return {.cancelled = true};
+  return {.cancelled = true, .unconfirmed = Refusal{entry.row.client.node, entry.request, term, entry.row.database}};
+}
+
 // The flag tells the connection, whenever it runs again. The doom lets the others write at once.
-bool NodeActivity::cancel(const Entry& entry) {
+bool NodeActivity::cancel_connection(const Entry& entry) {
   const std::uint64_t id = entry.row.id.number;
   const base::Error why = vfs::cancelled_error(entry.row.database);
-  if (entry.source == Entry::Source::kRequest) return node_.cancel_request(entry.request, why);
   const bool flagged =
       entry.source == Entry::Source::kSlot && (entry.shared != nullptr ? entry.shared->cancel(id) : board_->cancel(id));
   std::optional<vfs::LockHolder> lock = entry.lock;
@@ -274,20 +281,21 @@ bool NodeActivity::cancel(const Entry& entry) {
   return (database != nullptr && database->doom_holder(*lock, why)) || flagged;
 }
 
-base::Result<bool> NodeActivity::cancel(std::uint64_t id) {
+base::Result<NodeActivity::Cancel> NodeActivity::cancel(std::uint64_t id) {
   for (const Entry& entry : survey()) {
     if (entry.row.id.number != id) continue;
     if (entry.source == Entry::Source::kReadLock)
       return base::make_error(base::Code::kRefused,
                               process_text(entry.row.client) +
                                   " reads the file by itself, so the node cannot cancel that; end the process");
-    if (entry.row.state == "cancelled") return true;
-    if (!cancel(entry)) return false;
-    node_.note("cancel", "database " + entry.row.database + ": cancelled " + to_string(entry.row.id) + " of " +
-                             process_text(entry.row.client));
-    return true;
+    if (entry.row.state == "cancelled") return Cancel{.cancelled = true};
+    Cancel outcome = entry.source == Entry::Source::kRequest ? cancel_request(entry) : Cancel{cancel_connection(entry)};
+    if (outcome.cancelled)
+      node_.note("cancel", "database " + entry.row.database + ": cancelled " + to_string(entry.row.id) + " of " +
+                               process_text(entry.row.client));
+    return outcome;
   }
-  return false;
+  return Cancel{};
 }
 
 // --- blocked writers ---------------------------------------------------------------------------------------------------------
@@ -319,19 +327,33 @@ void NodeActivity::warn_of(const std::vector<const Entry*>& blockers) {
   blocked_writers_.swap(texts);
 }
 
+// Much cheaper than survey() while many requests wait.
+bool NodeActivity::has_old_writer(Micros now) {
+  Micros oldest = now;
+  const auto note = [&oldest](const vfs::SlotView& view) {
+    if (view.phase == Phase::kCommits) oldest = std::min(oldest, view.since);
+  };
+  for (const auto& [database, lock] : lock_holders()) oldest = std::min(oldest, lock.since);
+  for (const vfs::SlotView& view : board_->views()) note(view);
+  for (const auto& [line, process] : processes_)
+    visit_slots(process, [&note](vfs::ActivitySlot&, const vfs::SlotView& view) { note(view); });
+  return now - oldest >= kNamedAfter;
+}
+
 std::map<std::string, std::string> NodeActivity::look() {
   const Micros now = node_.now();
   if (now - readers_looked_at_ >= kOldAfter) look_for_old_readers();
-  const auto locks = lock_holders();
-  const auto is_old = [now](const auto& each) { return now - each.second.since >= kNamedAfter; };
-  const std::vector<Entry> entries = std::any_of(locks.begin(), locks.end(), is_old) ? survey() : std::vector<Entry>();
+  const std::vector<Entry> entries = has_old_writer(now) ? survey() : std::vector<Entry>();
   std::set<std::string_view> wanted;  // forwarded requests wait for the executor, and not in the queue of the lock
   for (const Entry& entry : entries)
     if (entry.row.state == "waiting") wanted.insert(entry.row.database);
   std::map<std::string, std::string> holders;
   std::vector<const Entry*> blockers;
   for (const Entry& entry : entries) {
-    if (!entry.lock || entry.row.age < kNamedAfter) continue;
+    if (entry.row.age < kNamedAfter) continue;
+    // A commit frees the lock of its node, but keeps the write lease from the other nodes.
+    if (entry.row.state == "committing") holders.try_emplace(entry.row.database, vfs::kHeldBy + held_for(entry.row));
+    if (!entry.lock) continue;
     holders[entry.row.database] = vfs::kHeldBy + held_for(entry.row);
     const bool blocks =
         entry.lock->wanted || wanted.contains(entry.row.database) || warned_.contains(entry.row.id.number);

@@ -22,8 +22,22 @@ namespace server {
 
 class SlowLog;
 
+// Ends the text of a holder that has begun its commit.
+inline constexpr char kIsCommitting[] = ", whose commit is still being replicated";
+
 class NodeActivity {
  public:
+  // A request of another node, which this leader has refused. That node may send the request to the next leader, unless it hears this.
+  struct Refusal {
+    base::NodeId node;
+    base::Origin request;
+    base::Term term;
+    std::string database;
+  };
+  struct Cancel {
+    bool cancelled = false;  // false: it has ended, or its commit has begun
+    std::optional<Refusal> unconfirmed = {};
+  };
   // About a client of the local socket.
   struct Lines {
     std::function<std::uint32_t(std::uint64_t line)> pid;
@@ -46,8 +60,8 @@ class NodeActivity {
 
   base::Json activity_rows();
   base::Json slow_rows();
-  // False: it has ended, or its commit has begun. kRefused: only the end of its process ends it.
-  base::Result<bool> cancel(std::uint64_t id);
+  // kRefused: only the end of its process ends it.
+  base::Result<Cancel> cancel(std::uint64_t id);
   // Call it a few times a second. Returns the write locks that have been held for a while, as for ActivityBoard::set_holders().
   std::map<std::string, std::string> look();
 
@@ -69,7 +83,9 @@ class NodeActivity {
   std::map<std::string, vfs::LockHolder> lock_holders();
   void look_for_old_readers();
   void warn_of(const std::vector<const Entry*>& blockers);
-  bool cancel(const Entry& entry);
+  [[nodiscard]] bool has_old_writer(base::Micros now);
+  Cancel cancel_request(const Entry& entry);
+  bool cancel_connection(const Entry& entry);
 
   node::Node& node_;
   vfs::Images& images_;

@@ -9,9 +9,11 @@ import sqlite3
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE_MS, STEADY, Cluster, main, new_seed, read_plain, scaled, wait_until, without_sanitizer
+from harness import BIN, PATIENCE_MS, STEADY, Cluster, main, new_seed, read_plain, remote, scaled, wait_until, without_sanitizer
+from harness.files import Files
 from harness.hosts import Driver, Python, Refused
 from harness.http_client import api, ask, single
+from harness.links import Links
 from harness.programs import ended, fails, started
 from harness.users import basic, write_users
 
@@ -176,6 +178,19 @@ def statements_of_the_server(workspace):
     server.stop()
 
 
+def remote_clients(workspace):
+    server, web = alone(workspace, f'secret_api = "{remote.SECRET}"\n')
+    client, operator = (remote.process(workspace, "http://" + web.address) for _ in range(2))
+    for state, sql in (("running", ENDLESS), ("writing", "INSERT INTO t " + ENDLESS)):
+        sent = background.submit(fails, client, f"SELECT hql_execute('{sql}')", "hql_cancel()")
+        row = wait_until(lambda state=state: [row for row in web.rows(state=state) if row["age_ms"] > 300], "the statement")[0]
+        assert operator.ask("SELECT hql_cancel(id) FROM hql_activity WHERE id = ?", row["id"]) == [[1]]
+        sent.result()
+    assert read_plain(server.file(), "SELECT a FROM t") == []
+    ended(client)
+    ended(operator)
+
+
 def connections_of_the_owner(workspace):
     program = started(workspace)
     program.ask("CREATE TABLE t(a)", on="app")
@@ -268,6 +283,97 @@ def cancel_races_with_commits(workspace):
     print(f"{len(acknowledged)} committed, {len(failed)} cancelled")
 
 
+def cancel_outlasts_the_leader(workspace):
+    """The client's node does not hear the leader's refusal. It would send the request to the next leader."""
+    cluster = Cluster(workspace, 3, STEADY + with_users(workspace))
+    with contextlib.closing(Links(cluster)) as links:
+        cluster.start().wait_healthy().servers[0].execute("CREATE TABLE t(a)")
+        leader, origin, other = cluster.leader(), *cluster.followers()
+        web, writes = Web(api(other)), []
+        with attached(workspace, leader) as holder:
+            forget(holder)
+            for value in ("unknown", "cancelled"):
+                writes.append(Web(api(origin)).later("/db/execute", [f"INSERT INTO t VALUES ('{value}')"]))
+                wait_until(lambda: len(web.rows(state="waiting")) == len(writes), "the next waiter")
+            first, second = web.rows(state="waiting")
+            links.cut([leader.node_id], [origin.node_id])
+            said = str(Web(api(leader)).call("/activity/" + first["id"], method="DELETE"))
+            assert web.cancel(second) is True
+            leader.kill()
+        assert "hql_cancel()" in writes[1].result(), writes[1].result()
+        assert "HQL_UNKNOWN_OUTCOME" in said and f"node {origin.node_id}" in said, said
+        assert "rows_affected" in writes[0].result(), writes[0].result()
+        assert read_plain(origin.file(), "SELECT a FROM t") == ["unknown"]
+
+
+def cancel_outlasts_a_schema_change(workspace):
+    """SQLite runs a statement again if it finds a new schema. The lock of a plain file holds the statement just before that."""
+    server, web = alone(workspace)
+    path = workspace.path + "/plain.db"
+    with attached(workspace, server) as program, contextlib.closing(sqlite3.connect(path, isolation_level=None)) as plain:
+        plain.execute("CREATE TABLE source AS SELECT 1 AS a")
+        program.ask(f"ATTACH 'file:{path}?vfs=unix' AS plain", on="db")
+        for state, sql in (("writing", "INSERT INTO t SELECT a FROM source"), ("reading", "SELECT * FROM t, source")):
+            plain.execute("BEGIN EXCLUSIVE").execute(f"CREATE TABLE {state}(a)")
+            running = interrupted(program, sql)
+            assert web.cancel(web.row(state=state, pid=program.process.pid)) is True
+            plain.commit()
+            running.result()
+            program.ask(sql, on="db")
+        assert program.ask("SELECT a FROM t", on="db") == [[1]]
+
+        # The program's own second try is not cancelled, although SQLite compiles this statement again too.
+        sql = f"CREATE TABLE counted AS {COUNT.format(' LIMIT (SELECT a FROM t)')}"
+        server.execute("UPDATE t SET a = -1")
+        running = interrupted(program, sql)
+        row = wait_until(lambda: [row for row in web.rows(state="writing") if row["age_ms"] > 300], "the statement")[0]
+        assert web.cancel(row) is True
+        running.result()
+        server.execute("UPDATE t SET a = 3")
+        program.ask(sql, on="db")
+        assert program.ask("SELECT * FROM counted", on="db") == [[3]]
+
+
+def blocked_imports(workspace):
+    """Each kind of import names the holder. `timeout` outlasts commit_timeout_ms."""
+    cluster = Cluster(workspace, 1, "transaction_timeout_ms = 0\n").start().wait_healthy()
+    files = Files(workspace, cluster)
+    files.load("CREATE TABLE t(a)")
+    web, copy = Web(api(files.server)), files.http("backup")
+    kinds = [("import", "a\n1\n", {"table": "t"}), ("load", "INSERT INTO t VALUES (1)", {}), ("load", copy, {"replace": ""})]
+    with attached(workspace, files.server) as holder:
+        forget(holder)
+        named = f"hql_cancel('{web.row(state='writing')['id']}')"
+        patient = background.submit(files.put, "a\n1\n", table="t", timeout="5m")
+        web.row(state="waiting")
+        commands = [background.submit(files.command, "import", *words, code=1)
+                    for words in (["--table", "t", files.path("a\n1\n")], ["--replace", files.path(copy)])]
+        for command in commands:
+            assert named in (said := command.result().stderr.decode()) and "commit_timeout_ms" in said, said
+        for action, body, options in kinds:
+            said = files.refusal(action, body, 503, timeout="1s", **options)
+            assert named in said and "1000 ms, the limit of the parameter timeout" in said, said
+        holder.ask("ROLLBACK", on="db")
+        assert patient.result()["rows"] == 1
+
+
+def long_commit_is_named(workspace):
+    """The holder's node hears nothing, so its commit does not end."""
+    cluster = Cluster(workspace, 3, "election_timeout_ms = 10000\nheartbeat_ms = 60\n" + with_users(workspace))
+    with contextlib.closing(Links(cluster)) as links:
+        cluster.start().wait_healthy().servers[0].execute("CREATE TABLE t(a)")
+        leader, far = cluster.leader(), cluster.followers()[0]
+        with attached(workspace, far) as holder, attached(workspace, leader) as waiter:
+            forget(holder)
+            links.stall_to(far.node_id)
+            commit = background.submit(holder.ask, "COMMIT", on="db")
+            waiter.ask("PRAGMA busy_timeout = 100", on="db")
+            named = f"process {holder.process.pid} (python3) on node {far.node_id}, whose commit"
+            wait_until(lambda: named in fails(waiter, "INSERT INTO t VALUES (1)", "locked", on="db").last, "the name in the error")
+            links.heal()
+            commit.result()
+
+
 def slow_log(workspace):
     """The test makes each part of the time itself, so the bounds hold on a machine of any speed."""
     server, web = alone(workspace, "slow_log_ms = 50\nlog_statements = true\n", HQL_FAULT="wal.sync:delay_ms=60")
@@ -330,5 +436,6 @@ def unmodified_program(workspace):
 
 
 if __name__ == "__main__":
-    main(forgotten_transaction, statements_of_the_server, connections_of_the_owner, readers_and_restarts, cancel_races_with_commits, slow_log,
+    main(forgotten_transaction, statements_of_the_server, connections_of_the_owner, readers_and_restarts, cancel_races_with_commits,
+         cancel_outlasts_the_leader, cancel_outlasts_a_schema_change, blocked_imports, long_commit_is_named, remote_clients, slow_log,
          *without_sanitizer(unmodified_program))
