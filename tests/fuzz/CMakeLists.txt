@@ -47,6 +47,7 @@ fuzz_code(exec/transfer APART SOURCES csv/csv_layout.cc csv/csv_records.cc csv/c
 fuzz_code(server SOURCES api/hrana/body.cc api/rqlite/sql_body.cc http/auth/users.cc DEPS exec base_text)
 fuzz_code(server/backup SOURCES cron.cc s3/s3_credential_source.cc s3/s3_range.cc s3/s3_xml.cc file_copy.cc keys.cc restore/hiqlite_backup.cc
           DEPS base LIBS PkgConfig::SODIUM)
+fuzz_code(server/activity SOURCES rows.cc DEPS exec)
 fuzz_code(cli SOURCES serve/cgroup.cc)
 fuzz_code(tests/wal SOURCES disk_env.cc DEPS base)
 add_library(fuzz_disk ALIAS fuzz_tests_wal)
@@ -112,6 +113,7 @@ fuzz_target(http_hrana SOURCES http_hrana.cc DEPS server RUNS 10000 CANARY_RUNS 
 fuzz_target(http_users SOURCES http_users.cc DEPS server RUNS 10000 CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(config SOURCES config.cc DEPS node RUNS 3000 CANARY_RUNS 50000 LENGTH 2048)
 fuzz_target(s3_answers SOURCES s3_answers.cc DEPS server_backup RUNS 10000 CANARY_RUNS 50000 LENGTH 512)
+fuzz_target(activity_rows SOURCES activity_rows.cc DEPS server_activity RUNS 5000 CANARY_RUNS 50000 LENGTH 128)
 fuzz_target(cgroup SOURCES cgroup.cc DEPS cli RUNS 5000 CANARY_RUNS 50000 LENGTH 128)
 fuzz_target(cron SOURCES cron.cc DEPS server_backup RUNS 2000 CANARY_RUNS 50000 LENGTH 64)
 fuzz_target(hiqlite_files SOURCES hiqlite_files.cc DEPS exec_hiqlite_files server_backup RUNS 5000 CANARY_RUNS 50000 LENGTH 2560)
