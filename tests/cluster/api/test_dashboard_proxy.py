@@ -57,7 +57,7 @@ class Site:
         self.page = stack.enter_context(Browser("--host-resolver-rules=MAP *.test 127.0.0.1", "--no-proxy-server"))
         self.server, node = single(workspace, settings)
         self.server.start().execute("CREATE TABLE t(a)")
-        self.folder = pathlib.Path(workspace.path)
+        self.node, self.folder = node, pathlib.Path(workspace.path)
         port = free_ports(2)
         self.local, self.plain, self.secure = f"http://localhost:{port}", f"http://db.shop.test:{port}", f"https://tls.shop.test:{port + 1}"
         self.others = f"http://blog.shop.test:{port}", f"http://127.0.0.1:{port}"  # the first is of the same site, so cookies are sent
@@ -128,7 +128,9 @@ def with_login(workspace):
 
         # Now no cookie is needed, and the node answers preflights.
         (site.folder / "users.json").write_text('[{"username": "*", "perms": ["all"]}]')
-        wait_until(lambda: site.writes_from(site.local, site.local), "the new users")
+        # Not by the browser: after a 401 it waits in its login window.
+        wait_until(lambda: ask(site.node, "/status")[0] == 200, "the new users")
+        assert site.writes_from(site.local, site.local) > 0
         for other in site.others:
             assert site.writes_from(other, site.plain) == 0
         assert site.writes_from(site.others[0], site.others[0]) == 0, "a foreign name for the proxy's address"
