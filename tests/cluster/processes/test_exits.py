@@ -322,7 +322,7 @@ def sqlite_taken_down_before_the_exit(workspace):
     expected = {row for how in rounds for row in (how, how + " too")}
     for how in rounds:
         host = subprocess.Popen(["/usr/bin/python3", "-c", TAKEN_DOWN, EXTENSION, workspace.path, how], stdin=subprocess.PIPE,
-                                stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=host_environment())
+                                stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=host_environment(HQL_LOG_LEVEL="error"))
         try:
             assert host.stdout.readline() == "down\n", (how, host.wait(), host.stderr.read()[-3000:])
             call = f"SELECT hql_remote('unix:{workspace.path}/data');\nSELECT hql_execute('INSERT INTO t VALUES (''{how} late'')');\n"
