@@ -152,7 +152,7 @@ std::optional<Refusal> Connection::feed_body() {
   if (!request.upload) return refusal_of_body(request.body.size());
   const std::size_t arrived = request.body.size();
   if (const auto taken = request.upload->take(request.body); !taken)
-    return Refusal{status_of(taken.error().code), base::to_string(taken.error()) + "; nothing was applied", {}};
+    return Refusal{status_of(taken.error()), base::to_string(taken.error()) + "; nothing was applied", {}};
   // Bytes earn time, as for every body. But none is saved up: a gigabyte would pay for days of silence.
   const auto earned =
       static_cast<base::Micros>((arrived - request.body.size()) * base::kSecond / hall_.limits.body_rate);

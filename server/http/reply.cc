@@ -17,7 +17,7 @@ std::string refusal_body(const std::string& why) {
 void send_error(Answer& answer, int status, const std::string& why) { answer.send(status, kJson, error_body(why)); }
 
 void send_error(Answer& answer, const base::Error& error) {
-  send_error(answer, status_of(error.code), base::to_string(error));
+  send_error(answer, status_of(error), base::to_string(error));
 }
 
 void send_refusal(Answer& answer, const Refusal& refusal) {
@@ -31,9 +31,11 @@ base::Error no_room_for_request() {
                           "too many large requests are under way; nothing was applied, try again later");
 }
 
-int status_of(base::Code code) {
+int status_of(const base::Error& error) {
   using base::Code;
-  switch (code) {
+  // After a 503 the client would send its cancelled request again. A node that stops also interrupts.
+  if (error.code == Code::kInterrupted && error.message.find("hql_cancel()") != std::string::npos) return 409;
+  switch (error.code) {
     case Code::kArgument:
     case Code::kMisuse:
     case Code::kProtocol:

@@ -24,7 +24,7 @@ void send_error(Answer& answer, int status, const std::string& why);
 void send_error(Answer& answer, const base::Error& error);
 // After Answer::hold() has said no, before anything ran.
 base::Error no_room_for_request();
-int status_of(base::Code code);
+int status_of(const base::Error& error);
 void send_refusal(Answer& answer, const Refusal& refusal);
 
 }  // namespace http

@@ -38,7 +38,7 @@ bool is_in(const std::string_view (&names)[Count], std::string_view name) {
 }
 
 void send_trouble(Answer& answer, const base::Error& error) {
-  answer.send(status_of(error.code), kPlainJson, error_json(error));
+  answer.send(status_of(error), kPlainJson, error_json(error));
 }
 
 // A client that sees this code begins a new stream.
