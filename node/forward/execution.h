@@ -137,6 +137,7 @@ class Execution {
   void watch(base::DatabaseId db, Line& line);
   void withdraw_late(base::DatabaseId db, Line& line);
   base::Error not_run_in_time(base::DatabaseId db, const Queued& queued);
+  std::string note_not_run(base::DatabaseId db, const Queued& queued);  // as ExecutorFactory::note_timeout()
   [[nodiscard]] bool is_answered(const Queued& queued) const;
   void ask_create(const std::string& name);
   void create_again();

@@ -6,11 +6,14 @@
 
 namespace node {
 
-base::Error Execution::not_run_in_time(base::DatabaseId db, const Queued& queued) {
+std::string Execution::note_not_run(base::DatabaseId db, const Queued& queued) {
   const Ledger::Database* const database = hooks_.ledger().find(db);
-  const std::string holder = database != nullptr ? factory_.note_timeout(database->name, queued.request) : "";
+  return database != nullptr ? factory_.note_timeout(database->name, queued.request) : "";
+}
+
+base::Error Execution::not_run_in_time(base::DatabaseId db, const Queued& queued) {
   return base::make_error(base::Code::kTimeout,
-                          "the deadline passed before the statement was run; not applied" + holder);
+                          "the deadline passed before the statement was run; not applied" + note_not_run(db, queued));
 }
 
 void Execution::visit_requests(const RequestVisitor& visit) const {
@@ -30,11 +33,14 @@ base::Term Execution::cancel(const base::Origin& request, const base::Error& why
     const auto waiting = std::find_if(line.queue.begin(), line.queue.end(), is_it);
     const auto running = std::find_if(line.batch.begin(), line.batch.end(), is_it);
     if (waiting != line.queue.end()) {
+      note_not_run(db, *waiting);
       line.queued_bytes -= waiting->request.body.size();
       line.queue.erase(waiting);
     } else if (running == line.batch.end() || line.running_term != term_ || line.proposed) {
       continue;
-    } else if (!line.last->withdraw(static_cast<std::size_t>(running - line.batch.begin()))) {
+    } else if (line.last->withdraw(static_cast<std::size_t>(running - line.batch.begin()))) {
+      note_not_run(db, *running);
+    } else {
       line.given_up = true;  // the others of the batch run again
       line.last->interrupt();
     }

@@ -83,7 +83,7 @@ class ExecutorFactory {
   virtual ~ExecutorFactory() = default;
   // Called once per database on the loop lane; must not block (opening happens with the first batch).
   virtual std::unique_ptr<Executor> make(const std::string& database, base::DatabaseId id) = 0;
-  // The request has not begun by its deadline. Returns what to add to its error: who was in its way. Loop lane.
+  // The request has not begun by its deadline, or by its cancel. Returns what to add to its error: who was in its way. Loop lane.
   virtual std::string note_timeout(const std::string& /*database*/, const ExecuteRequest& /*request*/) { return ""; }
   // So many may exist before the idle ones are ended.
   [[nodiscard]] virtual std::size_t keep_max() const { return 64; }
