@@ -103,7 +103,7 @@ Result<std::int64_t> import_file(const std::string& path, const std::string& nam
   const auto allowed = [&] { return old == OldTables::kReplace ? base::ok() : has_no_tables(uri, name); };
   HQL_TRY(allowed());  // before any writer has to wait
   if (page_count > 0) HQL_TRY(has_same_form(to.get(), from.get(), name));
-  HQL_TRY(copy(to.get(), from.get(), "hql_import(): " + path, -1, allowed));
+  HQL_TRY(copy(to.get(), from.get(), "hql_import(): " + path + " into " + name, -1, allowed));
   from.reset();  // it may checkpoint the file
   vfs::note_import(to.get(), path);
   return page_count;

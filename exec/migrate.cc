@@ -8,10 +8,12 @@
 
 #include "base/text/json.h"
 #include "exec/connection.h"
+#include "exec/sandbox/interrupter.h"
 #include "exec/sandbox/sandbox.h"
 #include "exec/sandbox/sql_outline.h"
 #include "exec/transaction.h"
 #include "exec/violations.h"
+#include "vfs/activity/activity_control.h"
 #include "vfs/boundary.h"
 #include "vfs/shim.h"
 
@@ -24,6 +26,7 @@ using base::Result;
 using base::Status;
 
 constexpr int kBusyMs = 60'000;  // another node may be at work on a long one
+constexpr int kProgressInstructions = 4000;
 constexpr char kTable[] =
     "CREATE TABLE IF NOT EXISTS _migrations (id INTEGER NOT NULL PRIMARY KEY, name TEXT NOT NULL, ts INTEGER NOT NULL, "
     "hash TEXT NOT NULL)";
@@ -52,11 +55,20 @@ std::size_t line_of(std::string_view sql, std::size_t offset) {
   return static_cast<std::size_t>(std::partition_point(ends.begin(), ends.end(), is_before) - ends.begin()) + 1;
 }
 
+int stop_if_cancelled(void* slot) noexcept {
+  return slot != nullptr && static_cast<const vfs::ActivitySlot*>(slot)->is_cancelled() ? 1 : 0;
+}
+
 // One migration, in its transaction.
 class Migrating {
  public:
   Migrating(sqlite3* db, const MigrateParams& params, const Migration& migration)
-      : db_(db), params_(params), migration_(migration), title_(title_of(migration)) {}
+      : db_(db),
+        params_(params),
+        migration_(migration),
+        title_(title_of(migration)),
+        slot_(vfs::activity_slot_of(db)),
+        interrupter_(set_progress_handler(db, kProgressInstructions, stop_if_cancelled, slot_)) {}
 
   // Whether it was applied by this call.
   Result<bool> apply() {
@@ -137,8 +149,12 @@ class Migrating {
     sqlite3_stmt* raw = nullptr;
     if (sqlite3_prepare_v2(db_, at, -1, &raw, &at) != SQLITE_OK) return last_error(db_);
     const base::Compiled statement(raw);
+    HQL_TRY(vfs::refuse_if_cancelled(slot_));
+    vfs::announce_statement(db_, raw);
+    const Interrupter::Scope scope(interrupter_.get());
     int rc = raw != nullptr ? SQLITE_ROW : SQLITE_DONE;
     while (rc == SQLITE_ROW) rc = sqlite3_step(raw);
+    if (rc == SQLITE_INTERRUPT) return vfs::cancelled_error(params_.database);
     if (rc != SQLITE_DONE) return last_error(db_);
     // SQLite ignores the PRAGMA in a transaction, and a rebuild of a table would then delete the rows that refer to it. They stay off to the
     // end of the script: Drizzle turns them on again after the first of several rebuilds.
@@ -216,6 +232,8 @@ class Migrating {
   const MigrateParams& params_;
   const Migration& migration_;
   const std::string title_;
+  vfs::ActivitySlot* const slot_;
+  const std::unique_ptr<Interrupter> interrupter_;
   TableNames unchanged_;                 // by the script so far
   bool turned_off_ = false;              // the script has run PRAGMA foreign_keys = OFF
   std::vector<std::string> savepoints_;  // that the script has open

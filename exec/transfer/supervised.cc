@@ -6,6 +6,7 @@
 
 #include "base/os/posix_env.h"
 #include "exec/connection.h"
+#include "vfs/activity/activity_control.h"
 #include "vfs/shim.h"
 
 namespace exec::transfer {
@@ -61,12 +62,16 @@ base::Status Clock::may_go_on() const {
 Supervised::Supervised(base::Connection db, Confined how, const Supervisor& supervisor, std::uint64_t bytes)
     : supervisor_(supervisor),
       writes_(how == Confined::kImport),
+      slot_(supervisor.watch ? nullptr : vfs::activity_slot_of(db.get())),
       clock_(supervisor, bytes),
       sandbox_(std::move(db), {how,
                                [this](const Sandbox::Action& action, std::string& refused) {
                                  return authorize_ ? authorize_(action, refused) : SQLITE_OK;
                                },
-                               [this] { return clock_.may_go_on(); }}) {
+                               [this]() -> base::Status {
+                                 HQL_TRY(vfs::refuse_if_cancelled(slot_));
+                                 return clock_.may_go_on();
+                               }}) {
   sandbox_.set_sees(supervisor.sees);
 }
 
@@ -77,6 +82,9 @@ auto Supervised::watched(const char* sql, const Work& work) -> decltype(work()) 
   auto result = work();
   if (watch && !watch->end()) return out_of_time(Confined::kImport);
   clock_.end_statement();
+  // SQLite has rolled an interrupted write back, and that has cleared the flag.
+  if (!result && slot_ != nullptr && result.error().sqlite_code == SQLITE_INTERRUPT)
+    return vfs::cancelled_error(slot_->database);
   if (!result) return explained(result.error(), supervisor_);
   return result;
 }
@@ -90,6 +98,8 @@ base::Result<base::Compiled> Supervised::prepare(const std::string& sql) {
 }
 
 base::Result<std::int64_t> Supervised::run(sqlite3_stmt* statement, const std::function<base::Status()>& on_row) {
+  HQL_TRY(vfs::refuse_if_cancelled(slot_));
+  if (slot_ != nullptr) vfs::announce_statement(db(), statement);
   return watched(sqlite3_sql(statement), [&] { return sandbox_.run(statement, on_row); });
 }
 

@@ -11,6 +11,10 @@
 #include "exec/sandbox/sandbox.h"
 #include "exec/transfer/supervisor.h"
 
+namespace vfs {
+struct ActivitySlot;
+}
+
 namespace exec::transfer {
 
 // The time limits of a supervisor, for one statement after the other.
@@ -58,6 +62,7 @@ class Supervised {
 
   const Supervisor& supervisor_;
   const bool writes_;
+  const vfs::ActivitySlot* const slot_;  // null: the supervisor watches, or the database is not replicated
   Clock clock_;
   Authorize authorize_;
   Sandbox sandbox_;

@@ -35,8 +35,9 @@ class Activity {
   Activity& operator=(const Activity&) = delete;
 
   [[nodiscard]] ActivityBoard& board() const { return *board_; }
+  [[nodiscard]] ActivitySlot* slot() const { return slot_; }
   // These two: any thread.
-  [[nodiscard]] bool is_cancelled() const { return (slot_->state.load() & ActivitySlot::kCancelled) != 0; }
+  [[nodiscard]] bool is_cancelled() const { return slot_->is_cancelled(); }
   [[nodiscard]] std::uint64_t ticket() const { return slot_->ticket.load(); }
 
   // The last snapshot has ended with SQLITE_BUSY. Call finish() before the next one, unless that is a retry.

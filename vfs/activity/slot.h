@@ -66,6 +66,7 @@ struct alignas(64) ActivitySlot {
   // Only for the writer.
   [[nodiscard]] std::string_view own_sql() const { return {sql, sql_size.load(std::memory_order_relaxed)}; }
 
+  [[nodiscard]] bool is_cancelled() const { return (state.load() & kCancelled) != 0; }
   // Nothing: it is idle. Takes any bytes (R18).
   [[nodiscard]] std::optional<SlotView> read() const;
   // True: the transaction `id` will never commit. False: it has ended, or its commit has begun.

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/os/posix_env.h"
+#include "vfs/activity/activity_control.h"
 #include "vfs/boundary.h"
 #include "vfs/process/child_file.h"
 #include "vfs/process/inherited_file.h"
@@ -136,6 +137,12 @@ int x_file_control(sqlite3_file* file, int operation, void* argument) noexcept {
         char** const name = static_cast<char**>(argument);
         if (rc == SQLITE_OK) *name = sqlite3_mprintf("%s/%z", kVfsName, *name);
         return rc;
+      }
+      case ActivityControl::kOperation: {
+        auto& control = *static_cast<ActivityControl*>(argument);
+        if (of(file).view.open) of(file).activity.note_statement(control.statement);
+        control.slot = of(file).activity.slot();
+        return SQLITE_OK;
       }
       default:
         return lower->pMethods->xFileControl(lower, operation, argument);

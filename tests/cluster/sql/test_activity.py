@@ -357,6 +357,27 @@ def blocked_imports(workspace):
         assert patient.result()["rows"] == 1
 
 
+def running_imports_and_migrations(workspace):
+    """The endless statement reads no page, and is not the first of its transaction."""
+    cluster = Cluster(workspace, 1, PATIENT).start().wait_healthy()
+    files = Files(workspace, cluster)
+    files.load("CREATE TABLE t(a)")
+    web, script = Web(api(files.server)), f"INSERT INTO t VALUES (1);\nINSERT INTO t {ENDLESS};"
+    os.mkdir(folder := files.path())
+    path = files.path(script, folder + "/1_endless.sql")
+
+    def command(*words):
+        return files.command(*words, code=1).stderr.decode()
+
+    for work in ((command, "import", path), (command, "migrate", folder), (command, "export", "--query", ENDLESS),
+                 (files.refusal, "import", script, 409), (files.refusal, "load", script, 409), (files.refusal, "export", json.dumps([ENDLESS]), 409)):
+        running = background.submit(*work)
+        row = wait_until(lambda: [row for row in web.rows() if "RECURSIVE" in str(row["sql"]) and row["age_ms"] > 300], f"{work[1:]}")[0]
+        assert web.cancel(row) is True
+        assert "hql_cancel()" in running.result(), running.result()
+    assert read_plain(files.server.file(), "SELECT a FROM t") == []
+
+
 def long_commit_is_named(workspace):
     """The holder's node hears nothing, so its commit does not end."""
     cluster = Cluster(workspace, 3, "election_timeout_ms = 10000\nheartbeat_ms = 60\n" + with_users(workspace))
@@ -394,6 +415,12 @@ def slow_log(workspace):
         assert Web(web.address, "tenant").rows("slow_log") == []
         assert holder.ask("SELECT sql FROM hql_slow_log LIMIT 1") == [[ENDLESS.replace("1", "?")]]
         forget(holder)
+        texts = ["UPDATE t SET a = a", "UPDATE t SET a = -a"]  # in a batch, and in the queue behind it
+        for sql in texts:
+            web.later("/db/execute", [sql])
+            wait_until(lambda sql=sql: any(row["age_ms"] > 100 for row in web.rows(sql=sql)), "an old waiter")
+        for sql in reversed(texts):
+            assert web.cancel(web.row(sql=sql)) is True and len(web.rows("slow_log", sql=sql, run_ms=0)) == 1
         waiter.ask("PRAGMA busy_timeout = 200", on="db")
         fails(waiter, "DELETE FROM t", "locked", on="db")
     assert web.row("slow_log", sql="DELETE FROM t")["run_ms"] == 0  # its process was killed
@@ -437,5 +464,5 @@ def unmodified_program(workspace):
 
 if __name__ == "__main__":
     main(forgotten_transaction, statements_of_the_server, connections_of_the_owner, readers_and_restarts, cancel_races_with_commits,
-         cancel_outlasts_the_leader, cancel_outlasts_a_schema_change, blocked_imports, long_commit_is_named, remote_clients, slow_log,
-         *without_sanitizer(unmodified_program))
+         cancel_outlasts_the_leader, cancel_outlasts_a_schema_change, blocked_imports, long_commit_is_named, remote_clients,
+         running_imports_and_migrations, slow_log, *without_sanitizer(unmodified_program))
