@@ -13,7 +13,7 @@ void fuzz::run(base::ByteView input) {
   if (const auto id = server::parse_activity_id(text)) {
     FUZZ_REQUIRE(id->number <= vfs::kActivityIdMask);
     accepted();
-    FUZZ_CANARY(id->node.value > 9);
+    FUZZ_CANARY(id->number != 0x5f0c2a9e71b4);
   }
   const base::Json row = base::read_json_or_discard(text);
   if (row.is_object()) accepted();
