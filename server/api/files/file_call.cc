@@ -38,6 +38,7 @@ exec::transfer::Supervisor FileCall::supervisor() {
   out.lock = options.timeout > 0
                  ? exec::transfer::TimeLimit{std::min(options.timeout, kTimeoutMax), "the parameter timeout"}
                  : exec::transfer::TimeLimit{node.commit_timeout(), "commit_timeout_ms; ?timeout=10m waits longer"};
+  if (out.all.time > 0 && out.all.time < out.lock.time) out.lock = out.all;
   out.may_go_on = [this] {
     return answer->gone() ? base::make_error(base::Code::kInterrupted, "the client has gone") : base::ok();
   };

@@ -357,6 +357,18 @@ def blocked_imports(workspace):
         assert patient.result()["rows"] == 1
 
 
+def blocked_import_of_a_limited_user(workspace):
+    """`timeout` does not lift the user's own limit."""
+    settings = with_users(workspace)
+    write_users(workspace.path + "/users.json", [{"username": "ada", "password": "pw", "perms": ["all"], "limits": {"time_ms": 2000}}])
+    server, address = single(workspace, settings)
+    server.start().execute("CREATE TABLE t(a)")
+    with attached(workspace, server) as holder:
+        forget(holder)
+        said = ask(address, "/db/import?table=t&timeout=20s", "POST", "a\n1\n", basic("ada", "pw"))[1]
+    assert "2000 ms, the limit of `time_ms` of the user" in said, said
+
+
 def running_imports_and_migrations(workspace):
     """The endless statement reads no page, and is not the first of its transaction."""
     cluster = Cluster(workspace, 1, PATIENT).start().wait_healthy()
@@ -465,4 +477,4 @@ def unmodified_program(workspace):
 if __name__ == "__main__":
     main(forgotten_transaction, statements_of_the_server, connections_of_the_owner, readers_and_restarts, cancel_races_with_commits,
          cancel_outlasts_the_leader, cancel_outlasts_a_schema_change, blocked_imports, long_commit_is_named, remote_clients,
-         running_imports_and_migrations, slow_log, *without_sanitizer(unmodified_program))
+         blocked_import_of_a_limited_user, running_imports_and_migrations, slow_log, *without_sanitizer(unmodified_program))
