@@ -101,6 +101,9 @@ struct Config {
   std::string s3_key;
   std::string s3_secret;
   std::string s3_session_token;
+  std::string s3_storage_class;  // empty: the bucket's default
+  std::string s3_sse;            // server-side encryption; empty: the bucket's default
+  std::string s3_sse_kms_key_id;
   // Tells a server which rows have changed (server/changes/webhook.h).
   std::string webhook_url;                  // empty: nobody is told
   std::string webhook_db;                   // empty: filename_db
