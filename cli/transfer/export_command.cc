@@ -89,6 +89,7 @@ base::Result<std::uint64_t> export_to_file(Session& session, const transfer::Exp
 int run_export(const Parsed& parsed) {
   const std::string path = parsed.get("output", "-");
   transfer::Named named = parsed.options;
+  if (transfer::is_tsv_path(path)) named.emplace("format", "tsv");
   if (const auto format = transfer::format_of_path(path)) named.emplace("format", transfer::name_of(*format));
   if (named.count("format") == 0 && path.find('.', path.rfind('/') + 1) != std::string::npos)
     return usage_error(*parsed.command,

@@ -8,6 +8,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/text/ascii.h"
 #include "cli/transfer/session.h"
 #include "exec/transfer/import.h"
 #include "exec/transfer/text_file.h"
@@ -20,6 +21,10 @@ namespace {
 namespace transfer = exec::transfer;
 
 constexpr off_t kLarge = off_t{32} << 20;
+
+std::string without_gz(const std::string& path) {
+  return base::lower_case(path).ends_with(".gz") ? path.substr(0, path.rfind('.')) : path;
+}
 
 // "data/Products.CSV" -> "Products". "": the name says that it has no rows.
 std::string table_of(const std::string& path) {
@@ -50,9 +55,8 @@ std::string counted(std::uint64_t count, const std::string& noun) {
 std::string understood(const transfer::Report& done) {
   std::string text = std::string("format ") + transfer::name_of(done.format);
   if (!done.encoding.empty()) text += ", encoding " + done.encoding;
-  if (done.separator != 0)
-    text +=
-        done.separator == '\t' ? std::string(", separator tab") : std::string(", separator \"") + done.separator + "\"";
+  if (done.separator != 0) text += ", separator " + transfer::name_of_separator(done.separator);
+  if (!done.quoting) text += ", no quoting";
   if (done.decimal == ',') text += ", decimal comma";
   if (done.header_line > 1) text += ", header in line " + std::to_string(done.header_line);
   return text;
@@ -91,7 +95,9 @@ std::string summary_of(const transfer::Report& done, const transfer::Import& imp
                                             : "the table " + import.options.table) +
             " into ";
   text += import.place.database + " (" + understood(done) + ")";
-  return previews || done.created ? text + sample_of(done) : text;
+  if (previews || done.created) text += sample_of(done);
+  for (const std::string& conversion : done.conversions.texts()) text.append("\nconverted: ").append(conversion);
+  return text;
 }
 
 }  // namespace
@@ -113,13 +119,15 @@ int run_import(const Parsed& parsed) {
   return run_session(parsed, [&](Session& session) -> base::Result<std::string> {
     // A file is read more than once, so a pipe goes to the disk first.
     const http::CopyFile piped(session.config.data_dir);
+    const http::CopyFile unpacked(session.config.data_dir);
     const bool is_file = S_ISREG(info.st_mode);
     session.is_large = info.st_size > kLarge;
     if (!is_file) HQL_TRY(copy_pipe(path, piped.path(), session));
-    transfer::Import import{session.place, is_file ? path : piped.path(), session.spare_path, session.config.data_dir,
-                            *options};
+    transfer::Import import{session.place,   is_file ? path : piped.path(), session.spare_path,
+                            unpacked.path(), session.config.data_dir,       *options};
     import.options.foreign_keys = session.config.foreign_keys || parsed.has("foreign-keys");
-    import.default_table = is_file ? table_of(path) : "";
+    import.default_table = is_file ? table_of(without_gz(path)) : "";
+    import.options.is_named_tsv = transfer::is_tsv_path(without_gz(path));
     import.replace_advice = "--replace to put the file in their place, or name another database with --db";
     auto done = transfer::run_import(import, session.supervisor);
     if (!done)

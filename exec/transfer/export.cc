@@ -40,6 +40,22 @@ base::Result<std::uint64_t> export_rows(base::Connection db, const ExportOptions
   return rows.count;
 }
 
+// Numbers, blobs and NULL are written without quotes, so the separator must be none of their characters.
+base::Status set_dialect(ExportOptions& options, const Named& named) {
+  const auto refuse = [](const std::string& why) { return base::make_error(base::Code::kArgument, why); };
+  HQL_ASSIGN(separator, separator_of(named));
+  HQL_ASSIGN(decimal, decimal_of(named));
+  if ((separator != 0 || decimal != 0) && options.format != Format::kCsv)
+    return refuse("the options `separator` and `decimal` are for CSV");
+  if (separator != 0) options.separator = separator;
+  if (decimal != 0) options.decimal = decimal;
+  if (std::string_view(",;\t|:~^ ").find(options.separator) == std::string_view::npos)
+    return refuse("the option `separator` is " + name_of_separator(separator) +
+                  ": an export takes tab, a space, or one of , ; | : ~ ^");
+  if (options.separator == options.decimal) return refuse("a decimal comma needs another `separator`, such as ;");
+  return {};
+}
+
 }  // namespace
 
 base::Result<ExportOptions> export_options(const Named& named, Statement query) {
@@ -52,6 +68,7 @@ base::Result<ExportOptions> export_options(const Named& named, Statement query) 
   if (named.count("tables") != 0)
     for (std::string& name : names_in(named.at("tables"))) options.tables.push_back(std::move(name));
   if ((raw || bom) && format != Format::kCsv) return wrong("the options `raw` and `bom` are for CSV");
+  HQL_TRY(set_dialect(options, named));
   if (!options.tables.empty() && !options.query.sql.empty()) return wrong("name a `table` or give a query, not both");
   if (has_rows(format) && options.tables.size() + (options.query.sql.empty() ? 0 : 1) != 1)
     return wrong("CSV and JSON hold one `table` or one query; for several tables take the format sql or sqlite");

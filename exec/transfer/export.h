@@ -20,9 +20,11 @@ struct ExportOptions {
   Statement query;
   bool raw = false;            // CSV: no apostrophes before text
   bool bom = false;            // CSV: a byte order mark, without which Excel does not read UTF-8
+  char separator = ',';        // CSV
+  char decimal = '.';          // CSV
   std::uint64_t rows_max = 0;  // `rows` of the user; 0: no limit
 };
-// Reads `format`, `table`, `raw` and `bom`. `query`: may be empty. kArgument names the option.
+// Reads `format`, `table`, `separator`, `decimal`, `raw` and `bom`. `query`: may be empty. kArgument names the option.
 base::Result<ExportOptions> export_options(const Named& named, Statement query);
 
 // Returns the number of rows. kArgument: a value that the format cannot hold, with its row and column. kNotFound, kSql, kTimeout,

@@ -19,7 +19,7 @@ std::string_view without_space(std::string_view text) {
 
 base::Result<bool> is_sqlite_file(std::string_view head) {
   constexpr std::pair<std::string_view, const char*> kOthers[] = {
-      {"\x1f\x8b", "is compressed; import what `gunzip` makes of it"},
+      {"\x1f\x8b", "is compressed twice; import what `gunzip` makes of it"},
       {"\x28\xb5\x2f\xfd", "is compressed; import what `unzstd` makes of it"},
       {"\xfd"
        "7zXZ",

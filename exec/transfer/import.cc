@@ -15,6 +15,7 @@
 #include "exec/request.h"
 #include "exec/sandbox/sql_outline.h"
 #include "exec/transfer/file_format.h"
+#include "exec/transfer/gunzip.h"
 #include "exec/transfer/row_import.h"
 #include "exec/transfer/sql/dump.h"
 #include "exec/transfer/sql/script_import.h"
@@ -41,7 +42,9 @@ class Importer {
       : request_(request), supervisor_(supervisor), options_(request.options), clock_(supervisor, 0) {}
 
   base::Result<Report> run() {
-    HQL_TRY(open(request_.path));
+    HQL_ASSIGN(path, gunzip(request_.path, {request_.unpacked_path, request_.data_dir}, options_.preview, supervisor_));
+    path_ = std::move(path);
+    HQL_TRY(open(path_));
     HQL_ASSIGN(is_file, is_sqlite_file(head_));
     if (options_.format && (*options_.format == Format::kSqlite) != is_file)
       return base::make_error(base::Code::kArgument, std::string("the option `format` is ") +
@@ -93,7 +96,8 @@ class Importer {
     if (request_.is_sql_or_file) return Format::kSql;
     std::string head;
     HQL_TRY(text.read(head));
-    if (const auto format = format_of_text(head)) return *format;
+    if (const auto format = format_of_text(head))
+      return *format == Format::kJsonLines && !options_.key.empty() ? Format::kJson : *format;
     const bool may_be_sql = verb_of(head) != Verb::kOther || begins_with(head, {"PRAGMA"}) ||
                             begins_with(head, {"WITH"}) || without_blank_beginning(head).empty();
     return may_be_sql && options_.table.empty() && request_.default_table.empty() ? Format::kSql : Format::kCsv;
@@ -114,7 +118,7 @@ class Importer {
     HQL_TRY(check(Format::kSqlite));
     tell("checking");
     {
-      HQL_ASSIGN(file, SqliteFile::open(request_.path, supervisor_));
+      HQL_ASSIGN(file, SqliteFile::open(path_, supervisor_));
       HQL_TRY(file->check());
       if (options_.preview == Preview::kWhole) return Report{Format::kSqlite};
       TextFile dump(request_.spare_path, request_.data_dir);
@@ -138,7 +142,7 @@ class Importer {
                               "Idempotency-Key cannot make `replace` safe to repeat; send it without, and only once");
     HQL_TRY(clock_.may_go_on());  // the client may have heard that nothing is applied
     tell("importing");
-    const auto pages = import_file(request_.path, request_.place.database, request_.place.node,
+    const auto pages = import_file(path_, request_.place.database, request_.place.node,
                                    replaces ? OldTables::kReplace : OldTables::kRefuse, lock_wait_ms(supervisor_));
     if (pages) return Report{Format::kSqlite};
     if (pages.error().code != base::Code::kExists) return explained(pages.error(), supervisor_);
@@ -205,6 +209,7 @@ class Importer {
   base::Result<std::uint64_t> fingerprint() {
     if (!request_.answers.find) return std::uint64_t{0};
     std::uint64_t hash = base::xxh3(base::view_of(options_.table), options_.replace ? 1 : 0);
+    if (!options_.key.empty()) hash = base::xxh3(base::view_of(options_.key), hash);
     base::Bytes part(kSmallFile);
     for (std::uint64_t at = 0; at < size_; at += part.size()) {
       HQL_ASSIGN(count, read(at, part));
@@ -237,6 +242,7 @@ class Importer {
   const Supervisor& supervisor_;
   ImportOptions options_;
   const Clock clock_;
+  std::string path_;                  // of the file, or of what it was unpacked to
   std::unique_ptr<base::File> file_;  // null: it is empty
   std::uint64_t size_ = 0;
   std::string head_;

@@ -14,9 +14,10 @@ namespace exec::transfer {
 
 struct Import {
   Place place;
-  std::string path;        // of the file; "": it is empty
-  std::string spare_path;  // of a file that may be written, which the caller removes
-  std::string data_dir;    // of the node, which must have room
+  std::string path;           // of the file; "": it is empty
+  std::string spare_path;     // of a file that may be written, which the caller removes
+  std::string unpacked_path;  // likewise, for the content of a gzip file
+  std::string data_dir;       // of the node, which must have room
   ImportOptions options;
   bool is_sql_or_file = false;  // no rows are expected
   bool replaces_file = false;   // `replace` is the default for a whole SQLite file

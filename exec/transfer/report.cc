@@ -53,12 +53,8 @@ void Warnings::add(std::string_view text, std::uint64_t line) {
 
 std::vector<std::string> Warnings::texts() const {
   std::vector<std::string> texts;
-  for (const Warning& each : all_) {
-    std::string& text = texts.emplace_back();
-    if (each.first_line != 0) text.append("line ").append(std::to_string(each.first_line));
-    if (each.first_line != 0 && each.more != 0) text.append(", and ").append(std::to_string(each.more)).append(" more");
-    text.append(text.empty() ? "" : ": ").append(each.text);
-  }
+  texts.reserve(all_.size());
+  for (const Warning& each : all_) texts.push_back(with_lines(each.text, each.first_line, each.more));
   return texts;
 }
 
@@ -68,12 +64,15 @@ std::string json_of(const Report& report) {
   out.begin_object().key("format").text(name_of(report.format));
   if (!report.encoding.empty()) out.key("encoding").text(report.encoding);
   if (report.separator != 0) out.key("separator").text({&report.separator, 1});
+  if (report.separator != 0) out.key("quote").text(report.quoting ? "double" : "none");
   if (report.decimal != 0) out.key("decimal").text({&report.decimal, 1});
   if (report.header_line != 0) out.key("header_line").number(report.header_line);
   if (has_rows(report.format)) {
     out.key("table").text(report.table).key("created").boolean(report.created).key("columns").begin_array();
     for (const Column& column : report.columns)
       out.begin_object().key("name").text(column.name).key("type").text(column.type).end_object();
+    out.end_array().key("conversions").begin_array();
+    for (const std::string& conversion : report.conversions.texts()) out.text(conversion);
     out.end_array();
   }
   if (report.rows) out.key("rows").number(*report.rows);
@@ -92,6 +91,11 @@ base::Error wrong_line(std::uint64_t line, const std::string& what) {
 base::Error at_line(std::uint64_t line, base::Error error) {
   error.message.insert(0, "line " + std::to_string(line) + ": ");
   return error;
+}
+
+std::string with_lines(const std::string& text, std::uint64_t first_line, std::uint64_t more) {
+  if (first_line == 0) return text;
+  return "line " + std::to_string(first_line) + (more != 0 ? ", and " + std::to_string(more) + " more: " : ": ") + text;
 }
 
 std::string cited(std::string_view text) {

@@ -9,6 +9,7 @@
 
 #include "base/result.h"
 #include "exec/results.h"
+#include "exec/transfer/conversions.h"
 #include "exec/transfer/options.h"
 
 namespace exec::transfer {
@@ -40,6 +41,7 @@ struct Report {
   std::string encoding;
   char separator = 0;
   char decimal = 0;
+  bool quoting = true;
   std::uint64_t header_line = 0;
   std::string table;
   bool created = false;               // the table
@@ -48,6 +50,7 @@ struct Report {
   std::optional<std::uint64_t> statements;
   std::int64_t last_rowid = 0;
   std::optional<std::vector<std::vector<Shown>>> sample;  // a value for each of `columns`
+  Conversions conversions;
   Warnings warnings;
   std::string repeated;  // not empty: the idempotency key was known, and this is the JSON of the first time
 };
@@ -59,6 +62,8 @@ inline constexpr char kLineEndsAdvice[] = "; if curl -d has removed its line end
 base::Error wrong_line(std::uint64_t line, const std::string& what);
 // The error with "line 7: " before its message.
 base::Error at_line(std::uint64_t line, base::Error error);
+// "line 7, and 2 more: text". Line 0: only the text.
+std::string with_lines(const std::string& text, std::uint64_t first_line, std::uint64_t more);
 // For a message: its beginning, in quotes, on one line.
 std::string cited(std::string_view text);
 

@@ -1,7 +1,6 @@
 // See row_import.h.
 #include "exec/transfer/row_import.h"
 
-#include <array>
 #include <map>
 #include <optional>
 #include <string>
@@ -12,6 +11,7 @@
 #include "exec/connection.h"
 #include "exec/rows.h"
 #include "exec/transaction.h"
+#include "exec/transfer/affinity.h"
 #include "exec/transfer/row_readers.h"
 
 namespace exec::transfer {
@@ -35,65 +35,16 @@ base::Result<Table> read_table(sqlite3* db, const std::string& name) {
   return Table(name, std::move(columns), views != 0);
 }
 
-// What the values of a new table are.
-class Types {
- public:
-  base::Status add(const Row& row) {
-    constexpr std::int64_t kExactMax = std::int64_t{1} << 53;
-    for (std::size_t i = 0; i < row.cells.size(); ++i) {
-      const Cell& cell = row.cells[i];
-      if (row.columns[i] >= seen_.size()) seen_.resize(row.columns[i] + 1);
-      Seen& seen = seen_[row.columns[i]];
-      if (cell.type == SQLITE_TEXT && seen.counts[SQLITE_TEXT] == 0) seen.first_text = {row.line, cited(cell.text)};
-      ++seen.counts.at(static_cast<std::size_t>(cell.type));
-      seen.has_long_integer = seen.has_long_integer || cell.integer > kExactMax || cell.integer < -kExactMax;
-    }
-    return {};
-  }
-
-  void give_to(Table& table, Report& report) {
-    seen_.resize(table.columns().size());
-    for (std::size_t i = 0; i < seen_.size(); ++i) {
-      const Seen& seen = seen_[i];
-      table.set_type(i, type_of(seen, report.format));
-      const std::uint64_t numbers = seen.counts[SQLITE_INTEGER] + seen.counts[SQLITE_FLOAT];
-      if (table.columns()[i].type == "TEXT" && numbers > 0)
-        report.warnings.add(seen.first_text.second + " is not a plain number, so the column " +
-                                cited(table.columns()[i].name) + " is TEXT",
-                            seen.first_text.first);
-    }
-  }
-
- private:
-  struct Seen {
-    std::array<std::uint64_t, SQLITE_NULL + 1> counts{};  // by type
-    bool has_long_integer = false;                        // a REAL cannot hold it
-    std::pair<std::uint64_t, std::string> first_text;     // with its line
-  };
-
-  // Mixed values of CSV stay as they were written. Those of JSON have their own types.
-  static const char* type_of(const Seen& seen, Format format) {
-    const auto has = [&seen](std::size_t type) { return seen.counts.at(type) > 0; };
-    const bool has_number = has(SQLITE_INTEGER) || has(SQLITE_FLOAT);
-    if (has(SQLITE_TEXT)) return format == Format::kCsv || (!has_number && !has(SQLITE_BLOB)) ? "TEXT" : "";
-    if (has(SQLITE_BLOB)) return has_number ? "" : "BLOB";
-    if (has(SQLITE_FLOAT)) return seen.has_long_integer ? "" : "REAL";
-    return has_number ? "INTEGER" : format == Format::kCsv ? "TEXT" : "";
-  }
-
-  std::vector<Seen> seen_;  // by column
-};
-
 class Sample {
  public:
-  explicit Sample(const Table& table) : table_(table) {}
+  Sample(const Table& table, const Affinities& affinities) : table_(table), affinities_(affinities) {}
 
   base::Status add(const Row& row) {
     constexpr std::uint64_t kRowsShown = 10;
     if (++count_ > kRowsShown) return {};
     std::map<std::size_t, Shown>& values = rows_.emplace_back();
     for (std::size_t i = 0; i < row.cells.size(); ++i)
-      values[row.columns[i]] = shown(as_stored(row.cells[i], table_.columns()[row.columns[i]]));
+      values[row.columns[i]] = shown(affinities_.stored(row.cells[i], row.columns[i]));
     return {};
   }
 
@@ -107,15 +58,8 @@ class Sample {
   }
 
  private:
-  // What the affinity of its column makes of an integer.
-  static Cell as_stored(const Cell& cell, const TableColumn& column) {
-    const auto has = [&column](const char* part) { return sqlite3_strlike(part, column.type.c_str(), 0) == 0; };
-    const bool is_real =
-        column.kind == Kind::kNumber && !has("%int%") && (has("%real%") || has("%floa%") || has("%doub%"));
-    return is_real && cell.type == SQLITE_INTEGER ? Cell{SQLITE_FLOAT, 0, static_cast<double>(cell.integer)} : cell;
-  }
-
   const Table& table_;
+  const Affinities& affinities_;
   std::uint64_t count_ = 0;
   std::vector<std::map<std::size_t, Shown>> rows_;  // by column
 };
@@ -272,29 +216,27 @@ class Inserter {
 base::Status import_rows(Supervised& connection, base::TextReader& text, const ImportOptions& options, Report& report,
                          const std::function<void(const char*)>& begin_step) {
   HQL_ASSIGN(table, read_table(connection.db(), options.table));
-  const auto read = report.format == Format::kCsv ? read_csv : read_json;
   report.table = table.name();
   report.created = table.is_new();
-  if (table.is_new()) {
-    begin_step("finding the types");
-    Report unused;
-    Types types;
-    HQL_TRY(read({text, options, connection.supervisor(), table, unused},
-                 [&types](const Row& row) { return types.add(row); }));
-    if (table.columns().empty())
-      return base::make_error(base::Code::kArgument, "the file names no column, so no table can be created");
-    types.give_to(table, report);
-  }
-  begin_step(options.preview == Preview::kNo ? "importing" : "checking");
+  begin_step("finding the types");
   const RowSource source{text, options, connection.supervisor(), table, report};
+  HQL_ASSIGN(read, report.format == Format::kCsv ? examine_csv(source) : examine_json(source));
+  begin_step(options.preview == Preview::kNo ? "importing" : "checking");
+  const Affinities affinities(table);
   if (options.preview != Preview::kNo) {
-    Sample sample(table);
-    HQL_TRY(read(source, [&sample](const Row& row) { return sample.add(row); }));
+    Sample sample(table, affinities);
+    HQL_TRY(read([&](const Row& row) {
+      affinities.check(row, report);
+      return sample.add(row);
+    }));
     sample.describe(report);
   } else {
     Inserter inserter(connection, table, report);
     HQL_TRY(inserter.begin(options));
-    HQL_TRY(read(source, [&inserter](const Row& row) { return inserter.insert(row); }));
+    HQL_TRY(read([&](const Row& row) {
+      affinities.check(row, report);
+      return inserter.insert(row);
+    }));
     HQL_TRY(inserter.end());
   }
   for (Column& column : report.columns) {

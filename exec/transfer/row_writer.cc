@@ -14,8 +14,6 @@
 namespace exec::transfer {
 namespace {
 
-constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
-
 // It has a separator of some dialect, or ends with a space.
 bool always_needs_quotes(std::string_view text) {
   const auto is_special = [](unsigned char letter) {
@@ -62,7 +60,7 @@ base::Status RowWriter::begin(std::vector<Column> columns) {
     if (!names.insert(column.name).second && !is_csv)
       return base::make_error(base::Code::kArgument, "two columns are named " + cited(column.name) +
                                                          ", and JSON would keep one; rename with AS");
-    if (is_csv && !kinds_.empty()) out_.append(",");
+    if (is_csv && !kinds_.empty()) out_.append({&options_.separator, 1});
     if (is_csv) add_csv_text(column.name, Kind::kText, kinds_.empty() && may_be_sql(column.name));
     kinds_.push_back(kind_of(column.type));
   }
@@ -91,21 +89,30 @@ void RowWriter::end() {
 void RowWriter::add_csv(const std::vector<Cell>& cells) {
   if (std::all_of(cells.begin(), cells.end(), [](const Cell& cell) { return cell.type == SQLITE_NULL; }))
     out_.append(kCsvNull);
-  base::RealDigits digits{};
   for (std::size_t i = 0; i < cells.size(); ++i) {
     const Cell& cell = cells[i];
-    if (i > 0) out_.append(",");
+    if (i > 0) out_.append({&options_.separator, 1});
     if (cell.type == SQLITE_INTEGER) out_.append(std::to_string(cell.integer));
-    if (cell.type == SQLITE_FLOAT) out_.append(base::json_real(cell.real, digits));
+    if (cell.type == SQLITE_FLOAT) add_csv_real(cell.real);
     if (cell.type == SQLITE_BLOB) out_.append("x'").append_hex(cell.text).append("'");
     if (cell.type == SQLITE_TEXT) add_csv_text(cell.text, kinds_[i], i == 0 && cell.text == columns_[0].name);
   }
   out_.append("\r\n");
 }
 
+void RowWriter::add_csv_real(double real) {
+  base::RealDigits digits{};
+  const std::string_view text = base::json_real(real, digits);
+  const std::size_t point = options_.decimal == '.' ? std::string_view::npos : text.find('.');
+  out_.append(text.substr(0, point));
+  if (point != std::string_view::npos) out_.append({&options_.decimal, 1}).append(text.substr(point + 1));
+}
+
 void RowWriter::add_csv_text(std::string_view text, Kind kind, bool in_quotes) {
-  const bool is_marked = !options_.raw && (kind == Kind::kNumber || needs_apostrophe(text));
-  in_quotes = in_quotes || always_needs_quotes(text) || (!is_marked && is_ambiguous(text));
+  const bool is_marked = !options_.raw && (kind == Kind::kNumber || needs_apostrophe(text) ||
+                                           (kind == Kind::kEnum && text.starts_with('\'')));
+  in_quotes = in_quotes || always_needs_quotes(text) || text.find(options_.separator) != std::string_view::npos ||
+              (!is_marked && is_ambiguous(text)) || (kind == Kind::kBoolean && boolean_in(text));
   if (in_quotes) out_.append("\"");
   if (is_marked) out_.append("'");
   in_quotes ? out_.append_escaped(text, '"').append("\"") : out_.append(text);

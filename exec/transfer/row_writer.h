@@ -24,6 +24,7 @@ class RowWriter {
 
  private:
   void add_csv(const std::vector<Cell>& cells);
+  void add_csv_real(double real);
   void add_csv_text(std::string_view text, Kind kind, bool in_quotes);
   void add_json(const std::vector<Cell>& cells);
 

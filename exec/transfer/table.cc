@@ -53,6 +53,8 @@ Kind kind_of(std::string_view declared_type) {
   };
   if (has({"int"})) return has({"point", "interval"}) ? Kind::kAny : Kind::kNumber;
   if (has({"char", "clob", "text"})) return Kind::kText;
+  if (has({"bool"})) return Kind::kBoolean;
+  if (has({"enum"})) return Kind::kEnum;
   return !has({"blob"}) && has({"real", "floa", "doub", "dec", "num", "money"}) ? Kind::kNumber : Kind::kAny;
 }
 
@@ -77,7 +79,6 @@ std::optional<std::size_t> Table::find(std::string_view name) const {
 base::Result<std::size_t> Table::column_named(std::string_view name) {
   constexpr std::size_t kColumnsMax = 2000;  // SQLITE_MAX_COLUMN
   constexpr std::size_t kNameMax = 1000;
-  constexpr std::size_t kListedMax = 300;  // bytes
   if (const auto found = find(name)) return *found;
   if (is_new_ &&
       (columns_.size() >= kColumnsMax || name.size() > kNameMax || name.find('\0') != std::string_view::npos))
@@ -88,6 +89,11 @@ base::Result<std::size_t> Table::column_named(std::string_view name) {
     add({.name = std::string(name)});
     return columns_.size() - 1;
   }
+  return missing(name);
+}
+
+base::Error Table::missing(std::string_view name) const {
+  constexpr std::size_t kListedMax = 300;  // bytes
   std::string list;
   for (const TableColumn& column : columns_) {
     list += list.empty() ? "" : ", ";
@@ -102,6 +108,28 @@ base::Result<std::size_t> Table::column_named(std::string_view name) {
 void Table::set_type(std::size_t column, const std::string& type) {
   columns_[column].type = type;
   columns_[column].kind = kind_of(type);
+}
+
+base::Status Table::choose_types(const std::vector<ChosenType>& types) {
+  std::map<std::size_t, std::string> chosen;  // by column
+  for (const ChosenType& each : types) {
+    if (each.column == "*") {
+      for (std::size_t i = 0; i < columns_.size(); ++i) chosen.emplace(i, each.type);
+    } else if (const auto column = find(each.column)) {
+      chosen[*column] = each.type;
+    } else {
+      return base::make_error(base::Code::kArgument, "the option `types`: " + missing(each.column).message);
+    }
+  }
+  for (const auto& [column, type] : chosen) {
+    if (is_new_) set_type(column, type);
+    if (in_small_letters(columns_[column].type) != in_small_letters(type))
+      return base::make_error(base::Code::kArgument,
+                              "the option `types` asks for " + type + ", but the table exists, and its column " +
+                                  cited(columns_[column].name) + " has the type " + cited(columns_[column].type) +
+                                  "; leave the option out, or name a new table");
+  }
+  return {};
 }
 
 }  // namespace exec::transfer

@@ -12,6 +12,7 @@
 
 #include "base/result.h"
 #include "exec/results.h"
+#include "exec/transfer/options.h"
 
 namespace exec::transfer {
 
@@ -19,10 +20,17 @@ namespace exec::transfer {
 enum class Kind : std::uint8_t {
   kText,     // TEXT affinity
   kNumber,   // INTEGER or REAL affinity, DECIMAL, NUMERIC: other text is a mistake
-  kAny,      // no type, BLOB, DATE, BOOLEAN, ...
+  kAny,      // no type, BLOB, DATE, ...
+  kBoolean,  // as kAny, but true and false are 1 and 0
+  kEnum,     // as kAny, but a leading apostrophe is removed: exports of earlier releases have one before each text
   kUnknown,  // of a new table, while its values are looked at
 };
 Kind kind_of(std::string_view declared_type);
+// Whether a REAL holds every integer of this size.
+inline bool fits_real(std::int64_t integer) {
+  constexpr std::int64_t kExactMax = std::int64_t{1} << 53;
+  return integer >= -kExactMax && integer <= kExactMax;
+}
 
 struct TableColumn {
   std::string name;
@@ -47,9 +55,12 @@ class Table {
   // The same, but a new table gets the column. kArgument: lists the columns that there are.
   base::Result<std::size_t> column_named(std::string_view name);
   void set_type(std::size_t column, const std::string& type);
+  // Obeys the option `types`. kArgument: a column is missing, or the table exists with another type.
+  base::Status choose_types(const std::vector<ChosenType>& types);
 
  private:
   void add(TableColumn column);
+  [[nodiscard]] base::Error missing(std::string_view name) const;
 
   std::string name_;
   bool is_new_ = false;

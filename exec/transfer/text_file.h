@@ -25,6 +25,7 @@ class TextFile {
     }
     return file_->write(std::exchange(size_, size_ + text.size()), base::view_of(text));
   }
+  [[nodiscard]] const std::string& path() const { return path_; }
   [[nodiscard]] std::uint64_t size() const { return size_; }
 
  private:

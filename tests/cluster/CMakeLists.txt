@@ -39,6 +39,7 @@ hql_python_test(cluster_http_files SCRIPT api/test_http_files.py LABELS cluster 
   ARGS large_file uploads_that_fail unusual_files only_who_may three_nodes forms_of_copies)
 hql_python_test(cluster_import SCRIPT api/test_import.py LABELS cluster memory
   ARGS --without=large_files_under_load --without=commit_longer_than_its_timeout --without=leader_dies_meanwhile)
+hql_python_test(cluster_import_guesses SCRIPT api/test_import_guesses.py LABELS cluster memory)
 hql_python_test(cluster_import_large SCRIPT api/test_import.py LABELS cluster
   ARGS large_files_under_load commit_longer_than_its_timeout leader_dies_meanwhile)
 hql_python_test(cluster_http_small_disk SCRIPT api/test_http_files.py LABELS cluster ARGS small_disk)
@@ -84,6 +85,7 @@ if(NOT HQL_SANITIZE)
 endif()
 # Each scene of these has an outside judge.
 hql_python_test(cluster_frameworks SCRIPT processes/test_frameworks.py LABELS cluster outside)
+hql_python_test(cluster_import_dialects SCRIPT api/test_import_dialects.py LABELS cluster outside)
 hql_python_test(cluster_dashboard_data SCRIPT api/test_dashboard_data.py LABELS cluster outside)
 hql_python_test(cluster_dashboard_proxy SCRIPT api/test_dashboard_proxy.py LABELS cluster outside)
 hql_python_test(cluster_dashboard_operate SCRIPT api/test_dashboard_operate.py LABELS cluster)

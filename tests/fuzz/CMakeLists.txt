@@ -42,7 +42,8 @@ fuzz_code(cache SOURCES caches.cc command.cc counters.cc locks.cc removals.cc sa
 fuzz_code(kv SOURCES clock.cc comparison.cc core.cc message.cc placement.cc requests.cc store.cc DEPS base)
 fuzz_code(exec/hiqlite_files SOURCES formats.cc DEPS base)
 fuzz_code(exec APART SOURCES json.cc request.cc results.cc sandbox/sql_outline.cc DEPS base)
-fuzz_code(exec/transfer APART SOURCES csv/csv_layout.cc csv/csv_records.cc csv/csv_text.cc json_objects.cc options.cc report.cc table.cc
+fuzz_code(exec/transfer APART SOURCES csv/csv_dialect.cc csv/csv_file.cc csv/csv_header.cc csv/csv_layout.cc csv/csv_records.cc csv/csv_text.cc
+          csv/csv_types.cc csv/csv_values.cc json/json_key.cc json/json_objects.cc conversions.cc options.cc report.cc table.cc
           DEPS exec LIBS ${CSV})
 fuzz_code(server SOURCES api/hrana/body.cc api/rqlite/sql_body.cc http/auth/users.cc DEPS exec base_text)
 fuzz_code(server/backup SOURCES cron.cc s3/s3_credential_source.cc s3/s3_range.cc s3/s3_xml.cc file_copy.cc keys.cc restore/hiqlite_backup.cc

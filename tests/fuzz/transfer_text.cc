@@ -16,7 +16,9 @@
 #include "exec/transfer/csv/csv_layout.h"
 #include "exec/transfer/csv/csv_records.h"
 #include "exec/transfer/csv/csv_text.h"
-#include "exec/transfer/json_objects.h"
+#include "exec/transfer/csv/csv_values.h"
+#include "exec/transfer/json/json_key.h"
+#include "exec/transfer/json/json_objects.h"
 #include "tests/fuzz/fuzz.h"
 
 #undef sqlite3_complete  // the library's own, not an entry of the table of routines
@@ -56,11 +58,43 @@ std::string objects_of(std::string_view text, std::size_t split) {
   return seen;
 }
 
+std::string text_below_key(std::string_view text, std::size_t split) {
+  transfer::JsonKey key("0.a");
+  std::string seen;
+  for (const std::string_view part : {text.substr(0, split), text.substr(split)}) {
+    const auto below = key.add(part);
+    if (!below) return below.error().message;
+    seen += *below;
+  }
+  FUZZ_REQUIRE(base::lines_in(seen) == base::lines_in(text));
+  return key.end() ? seen : "cut off";
+}
+
+// A guessed type takes every value of its column, unless the decimal mark is ambiguous.
+void check_types(const transfer::CsvFile& file, const transfer::CsvLayout& layout, transfer::Table& table) {
+  const transfer::ImportOptions options;
+  transfer::Report report;
+  const auto notation = transfer::guess_types(file, layout, table, options, report.warnings);
+  if (!notation) return;
+  transfer::CsvValues values(table, options, layout, *notation, report);
+  const auto read = file.read(layout.dialect, [&](const transfer::CsvRecord& record) -> base::Status {
+    if (record.line == layout.header_line || is_empty(record) || layout.repeats_header(record)) return {};
+    for (std::size_t i = 0; i < layout.width; ++i)
+      if (layout.columns[i]) HQL_TRY(values.value_of(record.fields[i], *layout.columns[i], record.line));
+    return {};
+  });
+  FUZZ_REQUIRE(read || read.error().message.find("decimals or thousands") != std::string::npos);
+}
+
 // The rows are read with the dialect that was found, so the first of its records must be the header.
 void check_layout(std::string_view text, std::vector<transfer::TableColumn> columns) {
   transfer::Table table("t", std::move(columns), false);
   transfer::Warnings warnings;
-  const auto layout = transfer::find_layout(text, true, table, {}, warnings);
+  auto reader = base::TextReader::open(base::source_of(text), {.encoding = "utf-8"});
+  if (!reader) return;
+  const auto file = transfer::CsvFile::open(*reader, transfer::Preview::kNo, {});
+  FUZZ_REQUIRE(file.has_value());
+  const auto layout = transfer::find_layout(*file, table, {}, warnings);
   if (!layout) return;
   FUZZ_REQUIRE(layout->columns.size() == layout->names.size());
   std::set<std::size_t> used;
@@ -73,8 +107,9 @@ void check_layout(std::string_view text, std::vector<transfer::TableColumn> colu
     return base::ok();
   });
   std::string error;
-  feed(records, text, 0, error);
+  feed(records, file->head, 0, error);
   FUZZ_REQUIRE(first == layout->names || (first.empty() && !error.empty()));
+  if (table.is_new()) check_types(*file, *layout, table);
 }
 
 void check_number(const std::string& text) {
@@ -107,9 +142,12 @@ void fuzz::run(base::ByteView bytes) {
   const std::string& text = script->text;
   FUZZ_REQUIRE(base::is_utf8(text) && text.find('\0') == std::string::npos);
   const std::size_t split = choice % (text.size() + 1);
-  const transfer::CsvDialect dialect{choice % 2 == 0 ? ',' : ';', choice % 3 == 0, choice % 5 == 0 ? 1U : 0U};
+  const transfer::CsvDialect dialect{choice % 2 == 0 ? ',' : ';', choice % 3 == 0, choice % 5 == 0 ? 1U : 0U,
+                                     choice % 7 != 0};
   FUZZ_REQUIRE(records_of(text, split, dialect) == records_of(text, 0, dialect));
   FUZZ_REQUIRE(objects_of(text, split) == objects_of(text, 0));
+  FUZZ_REQUIRE(text_below_key(text, split) == text_below_key(text, 0));
+  static_cast<void>(transfer::import_options({{"types", text}}));
   check_number(text.substr(0, split));
   check_statement(text);
   check_layout(text, {});

@@ -1,4 +1,4 @@
-// Finds the separator and the header of a CSV file in its beginning. One thread.
+// The dialect and the header of a CSV file, and the column of each field. One thread.
 #pragma once
 
 #include <cstddef>
@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "exec/transfer/csv/csv_records.h"
+#include "exec/transfer/csv/csv_file.h"
 #include "exec/transfer/options.h"
 #include "exec/transfer/report.h"
 #include "exec/transfer/table.h"
@@ -20,13 +20,18 @@ struct CsvLayout {
   std::uint64_t header_line = 0;   // 0: there is none
   std::vector<std::string> names;  // as the header has them
   std::vector<std::optional<std::size_t>>
-      columns;  // of the table, for each of these; nothing: it has no name, or is ignored
+      columns;                       // of the table, for each of these; nothing: it has no name, or is ignored
+  std::vector<std::size_t> unnamed;  // fields that must be empty
+  std::size_t width = 0;             // up to the last field that has a name or a column
+  bool quotes_texts = false;         // the header shows that every text has quotes
+
+  [[nodiscard]] bool repeats_header(const CsvRecord& record) const;
+  // kArgument: the record has too few or too many fields.
+  [[nodiscard]] base::Status check_width(const CsvRecord& record) const;
 };
 
-// Whether it has no text, and no quotes.
-bool is_empty(const CsvField& field);
-// `head`: the first part of the file, or all of it. A new table gets its columns. kArgument names the line, and the option that helps.
-base::Result<CsvLayout> find_layout(std::string_view head, bool is_whole, Table& table, const ImportOptions& options,
+// A new table gets its columns. kArgument names the line, and the option that helps.
+base::Result<CsvLayout> find_layout(const CsvFile& file, Table& table, const ImportOptions& options,
                                     Warnings& warnings);
 
 }  // namespace exec::transfer

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "exec/transfer/csv/csv_text.h"
 #include "exec/transfer/report.h"
 #include "vfs/boundary.h"
 
@@ -20,10 +21,32 @@ bool is_quote_or_line_end(char letter) { return letter == '"' || letter == '\r' 
 
 }  // namespace
 
+bool is_empty(const CsvField& field) { return !field.is_quoted && trimmed(field.text).empty(); }
+
+bool is_empty(const CsvRecord& record) { return has_width(record, 0, 0); }
+
+bool has_needless_quotes(const CsvField& field, char separator) {
+  return field.is_quoted && field.text.find(separator) == std::string_view::npos &&
+         field.text.find(',') == std::string_view::npos;
+}
+
+bool has_width(const CsvRecord& record, std::size_t count_min, std::size_t count_max) {
+  for (std::size_t i = count_max; i < record.fields.size(); ++i)
+    if (!is_empty(record.fields[i])) return false;
+  return record.fields.size() >= count_min;
+}
+
+std::size_t named_width(const std::vector<std::string>& names) {
+  std::size_t width = names.size();
+  while (width > 0 && names[width - 1].empty()) --width;
+  return width;
+}
+
 CsvRecords::CsvRecords(const CsvDialect& dialect, Take take) : take_(std::move(take)), skip_(dialect.skip) {
   csv_init(&parser_, kStrict);
   csv_set_delim(&parser_, static_cast<unsigned char>(dialect.separator));
   if (!dialect.trims) csv_set_space_func(&parser_, [](unsigned char) { return 0; });
+  if (!dialect.quoting) csv_set_quote(&parser_, 0);  // no text has a zero byte
   record_.line = 1;
 }
 
@@ -79,7 +102,8 @@ void CsvRecords::parse(std::string_view text, unsigned char options) {
     return;
   has_no_memory_ = has_no_memory_ || csv_error(&parser_) != CSV_EPARSE;
   status_ = wrong_line(record_.line,
-                       "a field in quotes is not closed, or text follows it; inside quotes, write a quote twice");
+                       "a field in quotes is not closed, or text follows it; inside quotes, write a quote twice, or "
+                       "set the option `quote` to none");
 }
 
 base::Status CsvRecords::add(std::string_view text) {

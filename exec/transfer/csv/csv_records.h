@@ -24,10 +24,21 @@ struct CsvRecord {
   std::uint64_t line = 0;        // where it begins
 };
 
+// Whether it has no text, and no quotes.
+bool is_empty(const CsvField& field);
+bool is_empty(const CsvRecord& record);
+// Whether its quotes say that a number is text. Excel quotes a comma between tabs too.
+bool has_needless_quotes(const CsvField& field, char separator);
+// Whether it has at least `count_min` fields, and only empty fields beyond `count_max`.
+bool has_width(const CsvRecord& record, std::size_t count_min, std::size_t count_max);
+// The number of fields of a header, up to the last that has a name.
+std::size_t named_width(const std::vector<std::string>& names);
+
 struct CsvDialect {
   char separator = ',';
   bool trims = false;      // spaces around a field do not belong to it
   std::uint64_t skip = 0;  // lines at the beginning that need not be CSV
+  bool quoting = true;     // false: a quote is a character like any other
 };
 
 class CsvRecords {

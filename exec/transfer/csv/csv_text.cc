@@ -7,6 +7,8 @@
 #include <cstdint>
 #include <initializer_list>
 
+#include "base/text/ascii.h"
+
 namespace exec::transfer {
 namespace {
 
@@ -22,6 +24,11 @@ bool take_one_of(std::string_view& text, std::initializer_list<std::string_view>
     return true;
   }
   return false;
+}
+
+bool is_one_of(std::string_view text, std::initializer_list<std::string_view> words) {
+  return std::any_of(words.begin(), words.end(),
+                     [text](std::string_view word) { return base::equals_ignoring_case(text, word); });
 }
 
 // Digits, perhaps with a point between them, as nearly all numbers are.
@@ -95,6 +102,42 @@ std::optional<Cell> plain_number_in(std::string_view text, char decimal) {
   }
   const auto number = number_in(text, decimal);
   return number && (is_real || number->type == SQLITE_INTEGER) ? number : std::nullopt;
+}
+
+bool has_too_many_digits(std::string_view digits) {
+  constexpr std::ptrdiff_t kDigitsMax = 17;
+  if (digits.size() <= kDigitsMax || digits.find_first_of(".,") == std::string_view::npos) return false;
+  digits = digits.substr(0, digits.find_first_of("eE"));
+  digits = digits.substr(0, digits.find_last_not_of("0.,") + 1);
+  digits.remove_prefix(std::min(digits.find_first_not_of("-0.,"), digits.size()));
+  return std::count_if(digits.begin(), digits.end(), [](char letter) { return letter >= '0' && letter <= '9'; }) >
+         kDigitsMax;
+}
+
+bool is_out_of_range(std::string_view text, double real) {
+  if (std::isinf(real)) return text != "1e999" && text != "-1e999";
+  return real == 0 && text.find_first_of("123456789") < text.find_first_of("eE");
+}
+
+std::optional<Cell> infinity_in(std::string_view text) {
+  const bool is_negative = take_one_of(text, {"-"});
+  if (!is_one_of(text, {"inf", "infinity"})) return std::nullopt;
+  return Cell{SQLITE_FLOAT, 0, is_negative ? -HUGE_VAL : HUGE_VAL};
+}
+
+std::optional<Cell> true_or_false_in(std::string_view text) {
+  return is_one_of(text, {"true", "false"}) ? boolean_in(text) : std::nullopt;
+}
+
+std::optional<Cell> boolean_in(std::string_view text) {
+  if (is_one_of(text, {"true", "t", "yes"})) return Cell{SQLITE_INTEGER, 1};
+  if (is_one_of(text, {"false", "f", "no"})) return Cell{SQLITE_INTEGER, 0};
+  return std::nullopt;
+}
+
+bool begins_with_letter(std::string_view text) {
+  const auto first = static_cast<unsigned char>(text.empty() ? 0 : text[0]);
+  return (first >= 'a' && first <= 'z') || (first >= 'A' && first <= 'Z') || first >= 0x80;
 }
 
 bool blob_in(std::string_view text, std::string& bytes) {

@@ -1,11 +1,12 @@
-// See csv_values.h. 19,25 and 1,234.5 show their decimal mark; 1,234 does not. A column keeps the first mark that it shows. One that has shown none
-// reads 1,234 as a decimal if other columns have that mark, and 1.234 also in any file that is not separated by semicolons. Else it is an error.
+// See csv_values.h. 19,25 and 1,234.5 show their decimal mark; 1,234 does not. A numeric column that has shown no mark
+// reads 1,234 as a decimal if other columns have that mark, and 1.234 also in any file that is not separated by
+// semicolons. Else the value is an error.
 #include "exec/transfer/csv/csv_values.h"
 
 #include <algorithm>
-#include <cmath>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "exec/transfer/csv/csv_text.h"
 
 namespace exec::transfer {
@@ -14,111 +15,91 @@ namespace {
 constexpr char kApostropheRemoved[] =
     "an apostrophe that protects text in a spreadsheet was removed; the option `raw` keeps it";
 
-// For a REAL. An integer of 64 bits may have more.
-bool has_too_many_digits(std::string_view digits) {
-  constexpr std::ptrdiff_t kDigitsMax = 17;
-  if (digits.size() <= kDigitsMax || digits.find_first_of(".,") == std::string_view::npos) return false;
-  digits = digits.substr(0, digits.find_first_of("eE"));
-  digits = digits.substr(0, digits.find_last_not_of("0.,") + 1);
-  digits.remove_prefix(std::min(digits.find_first_not_of("0.,"), digits.size()));
-  return std::count_if(digits.begin(), digits.end(), [](char letter) { return letter >= '0' && letter <= '9'; }) >
-         kDigitsMax;
-}
-
-// What else programs write in a numeric column.
-std::optional<Cell> word_in(std::string_view text) {
-  const std::pair<std::string_view, Cell> words[] = {{"", {}},
-                                                     {"null", {}},
-                                                     {"true", {SQLITE_INTEGER, 1}},
-                                                     {"false", {SQLITE_INTEGER, 0}},
-                                                     {"inf", {SQLITE_FLOAT, 0, HUGE_VAL}},
-                                                     {"infinity", {SQLITE_FLOAT, 0, HUGE_VAL}},
-                                                     {"-inf", {SQLITE_FLOAT, 0, -HUGE_VAL}},
-                                                     {"-infinity", {SQLITE_FLOAT, 0, -HUGE_VAL}}};
-  for (const auto& [word, cell] : words)
-    if (text.size() == word.size() &&
-        (text.empty() || sqlite3_strnicmp(text.data(), word.data(), static_cast<int>(word.size())) == 0))
-      return cell;
-  return std::nullopt;
+// What a number loses of its text, the greatest change first. Nothing: a program prints the number like that.
+std::optional<Conversion> change_of(std::string_view text, const Cell& number, char decimal) {
+  if (number.type == SQLITE_FLOAT && (has_too_many_digits(text) || is_out_of_range(text, number.real)))
+    return Conversion::kRounded;
+  const std::string_view digits = text.substr(text.starts_with('-') ? 1 : 0);
+  const auto is_digit = [](char letter) { return letter >= '0' && letter <= '9'; };
+  const auto* const end = std::find_if_not(digits.begin(), digits.end(), is_digit);
+  const std::string_view rest(end, digits.end());
+  if (rest.size() == digits.size() || (digits[0] == '0' && digits.size() > rest.size() + 1))
+    return Conversion::kPadding;
+  if (rest.empty()) return std::nullopt;
+  if (!is_digit(rest.back())) return Conversion::kPadding;
+  if (rest[0] == 'e' || rest[0] == 'E') return Conversion::kExponent;
+  if (rest[0] != decimal) return Conversion::kThousands;
+  if (decimal == ',') return Conversion::kDecimalComma;
+  const bool ends_with_zero =
+      rest.size() > 2 && rest.back() == '0' && std::all_of(rest.begin() + 1, rest.end(), is_digit);
+  return ends_with_zero ? std::optional(Conversion::kPadding) : std::nullopt;
 }
 
 }  // namespace
 
-CsvValues::CsvValues(const Table& table, const ImportOptions& options, char separator, Warnings& warnings)
+CsvValues::CsvValues(const Table& table, const ImportOptions& options, const CsvLayout& layout, CsvNotation notation,
+                     Report& report)
     : table_(table),
       options_(options),
-      separator_(separator),
-      warnings_(warnings),
-      states_(table.columns().size(), {options.decimal}) {}
-
-void CsvValues::look_at(const CsvField& field, std::size_t column) {
-  const std::string_view text = trimmed(field.text);
-  if (text.empty() || is_null(field)) return;
-  quotes_all_ = quotes_all_ && field.is_quoted;
-  const bool with_point = number_in(text, '.').has_value();
-  const bool with_comma = number_in(text, ',').has_value();
-  has_quoted_text_ = has_quoted_text_ || (field.is_quoted && !with_point && !with_comma);
-  State& state = states_[column];
-  state.has_text = state.has_text || (!with_point && !with_comma);
-  if (state.decimal == 0 && with_point != with_comma) state.decimal = with_point ? '.' : ',';
-}
-
-void CsvValues::end_looking() {
-  quotes_all_ = quotes_all_ && has_quoted_text_;
-  for (std::size_t i = 0; i < states_.size(); ++i) {
-    const Kind kind = table_.columns()[i].kind;
-    if (kind == Kind::kText || (kind != Kind::kNumber && states_[i].has_text)) states_[i].decimal = options_.decimal;
-    // In a column without a type, "1,5" is text unless the separator says that commas are decimal.
-    if (kind == Kind::kAny && separator_ == ',') states_[i].decimal = options_.decimal;
-  }
-}
+      layout_(layout),
+      notation_(std::move(notation)),
+      report_(report),
+      blobs_(table.columns().size()) {}
 
 char CsvValues::decimal() const {
   char found = 0;
-  for (const State& state : states_) {
-    if (state.decimal != 0 && found != 0 && state.decimal != found) return 0;
-    if (state.decimal != 0) found = state.decimal;
+  for (const char mark : notation_.decimals) {
+    if (mark != 0 && found != 0 && mark != found) return 0;
+    if (mark != 0) found = mark;
   }
   return found;
 }
 
-bool CsvValues::is_null(const CsvField& field) const {
-  if (options_.null && field.text == *options_.null && (!field.is_quoted || quotes_all_)) return true;
-  return !field.is_quoted && (field.text.empty() || field.text == kCsvNull);
+void CsvValues::end() {
+  report_.decimal = decimal();
+  for (std::size_t i = 0; i < notation_.decimals.size() && report_.decimal == 0; ++i)
+    if (notation_.decimals[i] == ',')
+      report_.warnings.add(
+          "the numeric column " + cited(table_.columns()[i].name) +
+          " was read with decimal commas, and another with points; the option `decimal` allows only one mark");
 }
 
-bool CsvValues::is_text_by_quotes(const CsvField& field) const {
-  return field.is_quoted && !quotes_all_ && field.text.find(separator_) == std::string_view::npos &&
-         field.text.find(',') == std::string_view::npos;  // Excel quotes a comma between tabs too
+Cell CsvValues::converted(Conversion conversion, const CsvField& field, const Cell& cell) {
+  report_.conversions.add(conversion, {table_, column_, line_}, field.text, cell);
+  return cell;
 }
 
-Cell CsvValues::text_of(std::string_view text, std::uint64_t line) {
-  if (!options_.raw && has_apostrophe(text)) {
-    warnings_.add(kApostropheRemoved, line);
+Cell CsvValues::converted_number(const CsvField& field, const Cell& number) {
+  const auto change = change_of(field.text, number, notation_.decimals[column_] == ',' ? ',' : '.');
+  return change ? converted(*change, field, number) : number;
+}
+
+Cell CsvValues::text_of(std::string_view text) {
+  const bool is_enum = table_.columns()[column_].kind == Kind::kEnum;
+  if (!options_.raw && (is_enum ? text.starts_with('\'') : has_apostrophe(text))) {
+    report_.warnings.add(kApostropheRemoved, line_);
     text.remove_prefix(1);
   }
   return {.type = SQLITE_TEXT, .text = text};
 }
 
 base::Result<Cell> CsvValues::value_of(const CsvField& field, std::size_t column, std::uint64_t line) {
-  if (is_null(field)) return Cell{};
-  if (std::string& bytes = states_[column].bytes; !field.is_quoted && blob_in(field.text, bytes))
-    return Cell{.type = SQLITE_BLOB, .text = bytes};
-  switch (table_.columns()[column].kind) {
-    case Kind::kNumber:
-      return of_numeric_column(field, column, line);
-    case Kind::kAny:
-      return of_other_column(field, column, line);
-    case Kind::kUnknown:
-      return of_new_column(field, column, line);
-    case Kind::kText:
-      break;
-  }
-  return text_of(field.text, line);
+  column_ = column;
+  line_ = line;
+  if (!field.is_quoted && field.text.empty()) return Cell{};
+  if ((options_.null && field.text == *options_.null && (!field.is_quoted || notation_.quotes_all)) ||
+      (!field.is_quoted && field.text == kCsvNull))
+    return converted(Conversion::kNull, field, {});
+  if (!field.is_quoted && blob_in(field.text, blobs_[column]))
+    return converted(Conversion::kBlob, field, {.type = SQLITE_BLOB, .text = blobs_[column]});
+  const Kind kind = table_.columns()[column].kind;
+  if (kind == Kind::kText) return text_of(field.text);
+  if (kind == Kind::kNumber) return of_numeric_column(field);
+  return kind == Kind::kBoolean ? of_boolean_column(field) : of_other_column(field);
 }
 
-base::Result<std::optional<Cell>> CsvValues::number_of(std::string_view text, std::size_t column) {
-  char& own = states_[column].decimal;
+base::Result<std::optional<Cell>> CsvValues::number_of(std::string_view text) {
+  char& own = notation_.decimals[column_];
   if (own != 0) return number_in(text, own);
   const std::size_t mark = text.find_first_of(".,");
   const auto with_point = number_in(text, '.');
@@ -127,29 +108,34 @@ base::Result<std::optional<Cell>> CsvValues::number_of(std::string_view text, st
   if (!with_point && !with_comma) return with_point;
   if (with_point && with_comma) {
     const char others = decimal();
-    if (others != text[mark] && (others != 0 || text[mark] != '.' || separator_ == ';'))
+    if (notation_.is_contested ||
+        (others != text[mark] && (others != 0 || text[mark] != '.' || layout_.dialect.separator == ';')))
       return base::make_error(base::Code::kArgument,
-                              cited(text) + " in the column " + cited(table_.columns()[column].name) +
-                                  " may have decimals or thousands; set the option `decimal` to a point or a comma");
+                              cited(text) + " in the column " + cited(table_.columns()[column_].name) +
+                                  " may have decimals or thousands; set the option `decimal` to a point or a comma" +
+                                  (table_.is_new() ? ", or keep the text with the option `types`" : ""));
   }
   own = !with_comma ? '.' : !with_point ? ',' : text[mark];
   return own == '.' ? with_point : with_comma;
 }
 
-base::Result<Cell> CsvValues::of_numeric_column(const CsvField& field, std::size_t column, std::uint64_t line) {
-  if (!options_.raw && field.text.starts_with('\'')) return Cell{.type = SQLITE_TEXT, .text = field.text.substr(1)};
+base::Result<Cell> CsvValues::of_numeric_column(const CsvField& field) {
+  if (!options_.raw && field.text.starts_with('\''))
+    return converted(Conversion::kApostrophe, field, {.type = SQLITE_TEXT, .text = field.text.substr(1)});
   const std::string_view text = trimmed(field.text);
-  const auto number = number_of(text, column);
+  const auto number = number_of(text);
   if (number && *number) {
     if ((*number)->type == SQLITE_FLOAT && text.find_first_of(".,eE") == std::string_view::npos)
-      warnings_.add("an integer beyond 64 bits became a REAL, and lost digits", line);
-    return **number;
+      report_.warnings.add("an integer beyond 64 bits became a REAL, and lost digits", line_);
+    return converted_number(field, **number);
   }
   if (options_.raw && (number || field.is_quoted)) return Cell{.type = SQLITE_TEXT, .text = field.text};
   if (!number) return number.error();
-  if (const auto word = word_in(text)) return *word;
-  const std::string what = cited(text) + " in the column " + cited(table_.columns()[column].name);
-  if (const char own = states_[column].decimal; number_in(text, own == '.' ? ',' : '.'))
+  if (text.empty() || base::equals_ignoring_case(text, "null")) return converted(Conversion::kNull, field, {});
+  if (const auto infinity = infinity_in(text)) return converted(Conversion::kInfinity, field, *infinity);
+  if (const auto truth = true_or_false_in(text)) return converted(Conversion::kBoolean, field, *truth);
+  const std::string what = cited(text) + " in the column " + cited(table_.columns()[column_].name);
+  if (const char own = notation_.decimals[column_]; number_in(text, own == '.' ? ',' : '.'))
     return base::make_error(base::Code::kArgument,
                             what + " does not have the decimal mark \"" + own + "\", which " +
                                 (options_.decimal != 0 ? "the option `decimal` names" : "earlier rows have"));
@@ -158,33 +144,23 @@ base::Result<Cell> CsvValues::of_numeric_column(const CsvField& field, std::size
       what + " is not a number; correct it, or set the option `null` if it means none, or `raw` to store text");
 }
 
-Cell CsvValues::of_other_column(const CsvField& field, std::size_t column, std::uint64_t line) {
-  const char mark = states_[column].decimal == ',' ? ',' : '.';
-  const auto number =
-      field.is_quoted && (!quotes_all_ || field.text.empty()) && (mark != separator_ || is_text_by_quotes(field))
-          ? std::nullopt
-          : plain_number_in(field.text, mark);
-  return number ? *number : text_of(field.text, line);
+// The export puts the text "true" in quotes. Other writers quote every text, and then the header too.
+Cell CsvValues::of_boolean_column(const CsvField& field) {
+  if (!field.is_quoted || layout_.quotes_texts || (layout_.header_line == 0 && notation_.quotes_all)) {
+    const std::string_view text = trimmed(field.text);
+    if (const auto truth = options_.raw ? true_or_false_in(text) : boolean_in(text))
+      return converted(Conversion::kBoolean, field, *truth);
+    if (text.empty() && !options_.raw) return converted(Conversion::kNull, field, {});
+  }
+  return of_other_column(field);
 }
 
-// What would lose a character as a number stays text: 007, +49, 20 digits, 192.168.100.200.
-base::Result<Cell> CsvValues::of_new_column(const CsvField& field, std::size_t column, std::uint64_t line) {
-  const std::string_view text = trimmed(field.text);
-  if (text.empty() && (quotes_all_ || !field.is_quoted)) return Cell{};
-  const std::string_view digits = text.substr(text.starts_with('-') ? 1 : 0);
-  const bool is_code =
-      text.starts_with('+') || (digits.size() > 1 && digits[0] == '0' && digits[1] != '.' && digits[1] != ',');
-  if (is_code || is_text_by_quotes(field) || has_too_many_digits(digits)) return text_of(field.text, line);
-  const auto number = number_of(text, column);
-  if (!number) return Cell{.type = SQLITE_FLOAT};  // if the column stays numeric, its second reading reports it
-  const bool has_decimals =
-      *number && (*number)->type == SQLITE_FLOAT && text.find(states_[column].decimal) != std::string_view::npos;
-  const bool has_one_group =
-      *number && digits.size() <= sizeof "123,456" - 1 && text.find_first_of(".,") != std::string_view::npos;
-  const bool is_plain = *number && plain_number_in(text) &&
-                        (text.find_first_of("eE") == std::string_view::npos ||
-                         text.find_first_of("+-", 1) != std::string_view::npos || text == "1e999" || text == "-1e999");
-  return has_decimals || has_one_group || is_plain ? **number : text_of(field.text, line);
+Cell CsvValues::of_other_column(const CsvField& field) {
+  const char mark = notation_.decimals[column_] == ',' ? ',' : '.';
+  const bool is_text = field.is_quoted && !notation_.quotes_all &&
+                       (mark != layout_.dialect.separator || has_needless_quotes(field, mark));
+  const auto number = is_text ? std::nullopt : plain_number_in(field.text, mark);
+  return number ? converted_number(field, *number) : text_of(field.text);
 }
 
 }  // namespace exec::transfer

@@ -24,10 +24,10 @@ namespace transfer = exec::transfer;
 
 constexpr std::size_t kPart = std::size_t{64} << 10;
 
-const char* type_of(transfer::Format format) {
-  switch (format) {
+const char* type_of(const transfer::ExportOptions& options) {
+  switch (options.format) {
     case transfer::Format::kCsv:
-      return "text/csv; charset=utf-8";
+      return options.separator == '\t' ? "text/tab-separated-values; charset=utf-8" : "text/csv; charset=utf-8";
     case transfer::Format::kJson:
       return kJson;
     case transfer::Format::kJsonLines:
@@ -124,7 +124,7 @@ void answer_with(FileCall& call, transfer::ExportOptions options) {
   const CopyFile file(call.node.config().data_dir);
   base::Status status = options.format == transfer::Format::kSqlite ? write_database(call, file.path())
                                                                     : write_text(call, options, file.path());
-  if (status) status = send_file(call, file.path(), type_of(options.format));
+  if (status) status = send_file(call, file.path(), type_of(options));
   if (!status) send_error(*call.answer, status.error());
 }
 

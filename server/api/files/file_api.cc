@@ -37,8 +37,9 @@ std::string unknown_parameter(const Request& request) {
   const std::string known =
       std::string("db, format, table, tables, raw, ") +
       (action == Action::kImport
-           ? "encoding, separator, decimal, skip, columns, ignore, null, replace, foreign_keys, preview, progress, "
-           : "q, nohex, bom, compress, vacuum, level, freshness, noleader, ") +
+           ? "types, key, quote, encoding, separator, decimal, skip, columns, ignore, null, replace, foreign_keys, "
+             "preview, progress, "
+           : "separator, decimal, q, nohex, bom, compress, vacuum, level, freshness, noleader, ") +
       "timeout, db_timeout, pretty";
   const std::vector<std::string> names = exec::transfer::names_in(known);
   const auto unknown = std::find_if(request.query.begin(), request.query.end(), [&names](const auto& parameter) {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/text/json.h"
+#include "exec/transfer/gunzip.h"
 #include "exec/transfer/import.h"
 #include "exec/transfer/sqlite_file.h"
 #include "server/api/sql/sql_output.h"
@@ -102,9 +103,11 @@ base::Result<transfer::Report> import_of(FileCall& call, const KeptAnswers& answ
   HQL_ASSIGN(once, once_of(call.request));
   HQL_ASSIGN(path, path_of_body(call));
   const CopyFile spare(config.data_dir);
+  const CopyFile unpacked(config.data_dir);
   job.place = call.place;
   job.path = path;
   job.spare_path = spare.path();
+  job.unpacked_path = unpacked.path();
   job.data_dir = config.data_dir;
   job.options = std::move(options);
   job.options.foreign_keys = call.options.foreign_keys;
@@ -123,8 +126,11 @@ base::Result<transfer::Report> import_of(FileCall& call, const KeptAnswers& answ
 }
 
 base::Result<std::string> tables_of_body(FileCall& call) {
-  HQL_ASSIGN(path, path_of_body(call));
+  HQL_ASSIGN(body, path_of_body(call));
   const transfer::Supervisor supervisor = call.supervisor();
+  const std::string& data_dir = call.node.config().data_dir;
+  const CopyFile unpacked(data_dir);
+  HQL_ASSIGN(path, transfer::gunzip(body, {unpacked.path(), data_dir}, transfer::Preview::kNo, supervisor));
   HQL_ASSIGN(file, transfer::SqliteFile::open(path, supervisor));
   HQL_TRY(file->check());
   return file->tables();

@@ -78,7 +78,7 @@ def uploads_that_fail(workspace):
     for body, words in [(whole[:8192], b"malformed"), (whole[:-3], b"cut off"), (HEAD, b"the SQLite file"),
                         (whole[:8192] + bytes(len(whole) - 8192), b"damaged"),
                         (collated[:4096] + 4096 * b"\xff" + collated[8192:], b"the SQLite file"),
-                        (gzip.compress(b"SELECT 1"), b"gunzip"), (b"CREATE TABLE t(v)", b"needs a whole SQLite file"),
+                        (gzip.compress(b"SELECT 1")[:-1], b"cut off"), (b"CREATE TABLE t(v)", b"needs a whole SQLite file"),
                         (file_of(workspace, "PRAGMA encoding = 'UTF-16le'; CREATE TABLE t(v)"), b"PRAGMA encoding"),
                         (file_of(workspace, "PRAGMA page_size = 1024; CREATE TABLE t(v)"), b"PRAGMA page_size = 4096")]:
         status, said = ask(port, "/db/load?replace", body)

@@ -118,7 +118,7 @@ def ambiguous_and_broken_rows(workspace):
             ("", "empty"), ('[{"id":7},\n{"id":8}', "line 2", "cut off"), ('{"id":7}\n{"id":8,}', "line 2", '"{"id":8,}"'),
             ('// rows\n[{"id":7}]', "line 1", "JSON"), ('{"id":7,"ID":8}', "twice"),
             ("[[7]]", "line 1", "not expected"), ('{"id":7,"code":{"$blob":"?"}}', "no blob"), ('{"id":7,"code":[1 2]}', "JSON"),
-            (gzip.compress(b"id\n7\n"), "gunzip"), (b"PK\x03\x04", "save the sheet as CSV"), (b"\0\x05\x16\x07\0\2", "side file"),
+            (gzip.compress(b"id\n7\n")[:-1], "cut off"), (b"PK\x03\x04", "save the sheet as CSV"), (b"\0\x05\x16\x07\0\2", "side file"),
             (SCRIPT, "`table`")]:
         said = node.refusal("import", content, table="item", replace="false")
         assert all(word in said for word in words) and said.endswith("nothing was changed"), (content[:80], said)
@@ -145,7 +145,7 @@ def previews_and_warnings(workspace):
     assert {key: said[key] for key in ("format", "encoding", "separator", "decimal", "header_line", "rows", "created")} == {
         "format": "csv", "encoding": "Windows-1252", "separator": ";", "decimal": ",", "header_line": 3, "rows": 3, "created": True}
     assert [(each["type"], each["text"]) for each in said["sample"][0]] == [("integer", "1"), ("text", "Café"), ("real", "19.25"), ("text", "007")]
-    assert [each[:6] for each in said["warnings"]] == ["line 4", "line 1", "line 3"] and node.put(SCRIPT, preview="")["statements"] == 3
+    assert [each[:6] for each in said["warnings"]] == ["line 1", "line 4", "line 3"] and node.put(SCRIPT, preview="")["statements"] == 3
     assert len(node.put(CLEAN[:CLEAN.index("c\nd")], table="item", preview="partial")["sample"]) == 1
     assert node.databases() == [] and connect(node.copy()).execute("PRAGMA page_count").fetchall() == [(1,)]
     node.load("CREATE TABLE t(n INTEGER UNIQUE ON CONFLICT IGNORE, s TEXT DEFAULT 'none', twice AS (2 * n))")

@@ -117,6 +117,10 @@ def tables_of(files, dice, seed):
             else:
                 assert text == files.command("export", "--db", name, f"--table={table}", "--format", form, *["--bom"] * len(more)).stdout
                 files.command("import", "--db", f"{name}-{form}", f"--table={table}", files.path(text))
+            if form == "csv" and dice.random() < 0.5:
+                dialect = dice.choice([{"separator": ";", "decimal": ","}, *({"separator": each, "decimal": "."} for each in ";\t|: ")])
+                text = files.http("export", db=name, table=table, **dialect)
+                files.put(text, db=f"{name}-{form}", table=table, replace="", quote="double", **dialect)
         copy = connect(files.copy(f"{name}-{form}"))
         assert_same({table: rows_of(copy, f"SELECT * FROM {quoted(table)}") for table in tables}, wanted, f"seed {seed}, {form}")
 

@@ -1,4 +1,4 @@
-// JsonObjects: JSON text of any size in, its objects with their line numbers out. The text is a list of objects, or objects one after the other.
+// JsonObjects: JSON text of any size in, its objects with their line numbers out. The text has objects, or lists of objects, one after the other.
 // It only follows brackets and strings; whoever takes an object parses it. One thread.
 #pragma once
 

@@ -1,5 +1,5 @@
 // See json_objects.h.
-#include "exec/transfer/json_objects.h"
+#include "exec/transfer/json/json_objects.h"
 
 #include "exec/transfer/report.h"
 
@@ -38,7 +38,7 @@ base::Status JsonObjects::between_objects(char letter) {
     object_.nested.clear();
     object_.line = lines_.line();
     depth_ = 1;
-  } else if (letter == '[' && place_ == Place::kBeginning) {
+  } else if (letter == '[' && (place_ == Place::kBeginning || place_ == Place::kAfterList)) {
     place_ = Place::kListBegun;
   } else if (letter == ',' && place_ == Place::kAfterObject) {
     place_ = Place::kAfterComma;

@@ -1,5 +1,6 @@
 // The rows of a JSON file; see row_readers.h.
 #include <algorithm>
+#include <array>
 #include <cstdlib>
 #include <deque>
 #include <string>
@@ -9,7 +10,8 @@
 #include "base/text/base64.h"
 #include "base/text/json_scan.h"
 #include "exec/transfer/csv/csv_text.h"
-#include "exec/transfer/json_objects.h"
+#include "exec/transfer/json/json_key.h"
+#include "exec/transfer/json/json_objects.h"
 #include "exec/transfer/row_readers.h"
 
 namespace exec::transfer {
@@ -85,7 +87,11 @@ class JsonRow final : public base::JsonHandler {
   }
 
   bool null() override { return add({}); }
-  bool boolean(bool value) override { return add({SQLITE_INTEGER, value ? 1 : 0}); }
+  bool boolean(bool value) override {
+    const Cell cell{SQLITE_INTEGER, value ? 1 : 0};
+    note(Conversion::kBoolean, value ? "true" : "false", cell);
+    return add(cell);
+  }
   bool number_integer(std::int64_t value) override { return add_number({SQLITE_INTEGER, value}); }
   bool number_unsigned(std::uint64_t value) override {
     return value <= INT64_MAX ? number_integer(static_cast<std::int64_t>(value))
@@ -115,6 +121,8 @@ class JsonRow final : public base::JsonHandler {
     if (kind() == Kind::kText) return add({.type = SQLITE_TEXT, .text = written});
     if (cell.type == SQLITE_FLOAT && written.find_first_of(".eE") == std::string_view::npos && written != "-0")
       warn("an integer beyond 64 bits became a REAL, and lost digits");
+    else if (cell.type == SQLITE_FLOAT && (has_too_many_digits(written) || is_out_of_range(written, cell.real)))
+      note(Conversion::kRounded, written, cell);
     return add(cell);
   }
 
@@ -136,7 +144,11 @@ class JsonRow final : public base::JsonHandler {
     const std::size_t place = row_.columns.size();
     if (place >= last_names_.size() || last_names_[place].first != name) {
       const auto column = source_.table.column_named(name);
-      if (!column) return base::make_error(base::Code::kArgument, column.error().message + kIgnoreAdvice);
+      if (!column)
+        return base::make_error(
+            base::Code::kArgument,
+            column.error().message + kIgnoreAdvice +
+                (number_ == 1 && !object_->nested.empty() ? ", and `key` takes the rows below a key" : ""));
       last_names_.resize(std::max(last_names_.size(), place + 1));
       last_names_[place] = {name, *column};
     }
@@ -154,10 +166,12 @@ class JsonRow final : public base::JsonHandler {
     Nested nested;
     HQL_TRY(scan(text, nested));
     if (!nested.is_only("$blob") && !nested.is_only("$text") && !nested.is_only("$hex")) {
-      if (text.starts_with("[{") && source_.table.is_new() && number_ == 1)
-        warn("a list of objects is stored as one JSON text; if these are the rows, import only the list");
+      if (!ignores_ && text.starts_with("[{") && source_.table.is_new() && number_ == 1)
+        warn("a list of objects is stored as one JSON text; if these are the rows, set the option `key` to " +
+             cited(path_of_member()));
       if (text.starts_with(R"({"0":)") && number_ == 1)
         warn("this looks like columns from pandas, and is stored as one row; write orient=\"records\"");
+      note(Conversion::kNested, text, {});
       add(SQLITE_TEXT, text);
       return {};
     }
@@ -171,7 +185,15 @@ class JsonRow final : public base::JsonHandler {
   }
 
   [[nodiscard]] Kind kind() const { return ignores_ ? Kind::kAny : source_.table.columns()[row_.columns.back()].kind; }
-  void warn(const char* text) const {
+  [[nodiscard]] std::string path_of_member() const {
+    const std::string& key = source_.options.key;
+    return key + (key.empty() ? "" : ".") + last_names_[row_.columns.size() - 1].first;
+  }
+  void note(Conversion conversion, std::string_view written, const Cell& cell) const {
+    if (!ignores_)
+      source_.report.conversions.add(conversion, {source_.table, row_.columns.back(), row_.line}, written, cell);
+  }
+  void warn(std::string_view text) const {
     if (!ignores_) source_.report.warnings.add(text, row_.line);
   }
   bool add(const Cell& cell) {
@@ -193,22 +215,69 @@ class JsonRow final : public base::JsonHandler {
   base::Status status_;
 };
 
-}  // namespace
-
-base::Status read_json(const RowSource& source, const TakeRow& take) {
+base::Status read_objects(const RowSource& source, const TakeRow& take) {
   source.text.rewind();
   JsonRow row(source);
   JsonObjects objects([&](const JsonObject& object) -> base::Status {
     const auto made = row.read(object);
     return made ? take(**made) : at_line(object.line, made.error());
   });
+  JsonKey key(source.options.key);
+  const bool has_key = !source.options.key.empty();
   for (std::string part;; part.clear()) {
     HQL_ASSIGN(more, source.text.read(part));
     if (!more) break;
+    if (has_key) {
+      HQL_ASSIGN(below, key.add(part));
+      part = std::move(below);
+    }
     HQL_TRY(objects.add(part));
     if (source.supervisor.hold) HQL_TRY(source.supervisor.hold(objects.size()));
   }
-  return source.options.preview == Preview::kPartial ? base::ok() : objects.end();
+  if (source.options.preview == Preview::kPartial) return {};
+  HQL_TRY(objects.end());
+  return has_key ? key.end() : base::ok();
+}
+
+// The values of a column of a new table.
+struct JsonColumn {
+  std::array<bool, SQLITE_NULL + 1> has{};  // by type
+  bool has_long_integer = false;
+
+  // Mixed values keep their own types.
+  [[nodiscard]] const char* type() const {
+    const bool has_number = has[SQLITE_INTEGER] || has[SQLITE_FLOAT];
+    if (has[SQLITE_TEXT]) return has_number || has[SQLITE_BLOB] ? "" : "TEXT";
+    if (has[SQLITE_BLOB]) return has_number ? "" : "BLOB";
+    if (has[SQLITE_FLOAT]) return has_long_integer ? "" : "REAL";
+    return has_number ? "INTEGER" : "";
+  }
+};
+
+base::Status find_columns(const RowSource& source) {
+  Report unused;
+  std::vector<JsonColumn> columns;
+  HQL_TRY(read_objects({source.text, source.options, source.supervisor, source.table, unused}, [&](const Row& row) {
+    columns.resize(source.table.columns().size());
+    for (std::size_t i = 0; i < row.cells.size(); ++i) {
+      JsonColumn& column = columns[row.columns[i]];
+      column.has.at(static_cast<std::size_t>(row.cells[i].type)) = true;
+      column.has_long_integer = column.has_long_integer || !fits_real(row.cells[i].integer);
+    }
+    return base::ok();
+  }));
+  if (columns.empty())
+    return base::make_error(base::Code::kArgument, "the file names no column, so no table can be created");
+  for (std::size_t i = 0; i < columns.size(); ++i) source.table.set_type(i, columns[i].type());
+  return {};
+}
+
+}  // namespace
+
+base::Result<ReadRows> examine_json(const RowSource& source) {
+  if (source.table.is_new()) HQL_TRY(find_columns(source));
+  HQL_TRY(source.table.choose_types(source.options.types));
+  return ReadRows([source](const TakeRow& take) { return read_objects(source, take); });
 }
 
 }  // namespace exec::transfer
