@@ -1,6 +1,7 @@
 """Values through the dashboard in a real Chromium: shown, edited, imported and exported. Python's sqlite3, csv and json modules judge."""
 import contextlib
 import csv
+import gzip
 import io
 import json
 import math
@@ -132,7 +133,7 @@ class Session:
         self.page.click(button)
         self.page.press("#file", path)
 
-    def export(self, name, choice=None, for_spreadsheets=True):
+    def export(self, name, choice=None, for_spreadsheets=True, separator=None):
         """The path of the saved file."""
         path = os.path.join(self.downloads, name)
         with contextlib.suppress(FileNotFoundError):
@@ -140,6 +141,8 @@ class Session:
         self.page.click("button.export")
         if choice:
             self.page.fill("#format", choice)
+        if separator:
+            self.page.fill("#separator", separator)
         if not for_spreadsheets:
             self.page.click("#spreadsheet")
         same(self.submit(), "")
@@ -299,6 +302,16 @@ def import_rows(it):
     same(it.submit(), "")
     same(it.rows("shop.db", "SELECT code FROM sizes"), [("3.10",), ("again",)])
 
+    it.choose("flags.json.gz", gzip.compress(b'{"data": [{"v": 3.10, "ok": true}]}'), "aside > button")
+    page.wait("dialog .warning", "`key`")
+    page.click(".options summary")
+    page.fill("#option-key", "data")
+    page.fill("#option-types", "v:TEXT")
+    page.wait(".preview:not([aria-busy]) .sample", "3.10")
+    same(it.submit(), "")
+    page.wait(".report .conversion", '"true" became 1')
+    same(it.rows("shop.db", "SELECT * FROM flags"), [("3.10", 1)])
+
 
 def import_databases(it):
     page = it.page
@@ -318,7 +331,10 @@ def import_databases(it):
 
     with contextlib.closing(sqlite3.connect(path)) as db:
         dump = "\n".join(db.iterdump()).encode()
-    for name, content, database in ("old shop.sqlite", None, "old_shop.db"), ("dump.sql", dump, "dump.db"):
+    with open(path, "rb") as file:
+        packed = gzip.compress(file.read())
+    for name, content, database in [("old shop.sqlite", None, "old_shop.db"), ("packed.db.gz", packed, "packed.db"),
+                                    ("text.sql.gz", gzip.compress(dump), "text.db"), ("dump.sql", dump, "dump.db")]:
         it.choose(name, content, "aside > button")
         same(it.submit(), "")
         page.wait(".tools .target", database)
@@ -403,6 +419,8 @@ def export(it):
     page.fill("[aria-label=Database]", "e.db")
     it.query("SELECT 5.0 AS \"a,b\", 'é' AS c")
     same(csv_in(it.export("result.csv")), [["a,b", "c"], ["5.0", "é"]])
+    with open(it.export("result.csv", separator="semicolon, with decimal commas"), encoding="utf-8-sig") as file:
+        same(file.read(), '"a,b";c\n5,0;é\n')
     it.query("SELECT '=1+1' AS a")
     with open(it.export("result.csv", for_spreadsheets=False), encoding="utf-8", newline="") as file:
         same(list(csv.reader(file)), [["a"], ["=1+1"]])

@@ -5,6 +5,13 @@ import {h, target} from './dom.js';
 import {may} from './state.js';
 import {Progress, download} from './transfer.js';
 
+const SEPARATORS = {
+  comma: {},
+  semicolon: {separator: ';'},
+  'semicolon, with decimal commas': {separator: ';', decimal: ','},
+  tab: {separator: 'tab'},
+};
+
 // A choice is {value, title, filename, parameters, body}.
 const of_rows = (stem, select) =>
   Object.entries({csv: 'CSV', json: 'JSON', jsonl: 'JSON Lines'}).map(([format, title]) => ({
@@ -28,7 +35,17 @@ function export_dialog(title, note, database, choices, consistency) {
     choices.map((choice) => h('option', {value: choice.value}, choice.title)),
   );
   const spreadsheet = h('input', {id: 'spreadsheet', type: 'checkbox', checked: true});
-  const csv = h('label', {class: 'flag'}, spreadsheet, ' For spreadsheets ', h('small', {}, "a byte order mark, and ' before text like =1+1"));
+  const separator = h(
+    'select',
+    {id: 'separator'},
+    Object.keys(SEPARATORS).map((value) => h('option', {value}, value)),
+  );
+  const csv = h(
+    'div',
+    {class: 'stack'},
+    field('Separator', separator),
+    h('label', {class: 'flag'}, spreadsheet, ' For spreadsheets ', h('small', {}, "a byte order mark, and ' before text like =1+1")),
+  );
   const progress = new Progress();
   return form({
     title,
@@ -38,7 +55,7 @@ function export_dialog(title, note, database, choices, consistency) {
     body: [field('Format', format), h('p', {class: 'soft'}, note), csv],
     answer(signal) {
       const {filename, parameters, body} = choices[format.selectedIndex];
-      const dialect = format.value === 'csv' && (spreadsheet.checked ? {bom: ''} : {raw: ''});
+      const dialect = format.value === 'csv' && {...SEPARATORS[separator.value], ...(spreadsheet.checked ? {bom: ''} : {raw: ''})};
       const query = new URLSearchParams({db: database, ...parameters, ...dialect, ...(body && consistency)});
       return download(`db/export?${query}`, body, filename, {signal, progress}).finally(() => progress.hide());
     },

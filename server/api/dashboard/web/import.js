@@ -5,6 +5,7 @@ import {upload} from './transfer.js';
 const CHECKED_WHOLE = 64 << 20; // bytes; of a larger file, the preview sees only the beginning
 const BEGINNING = 4 << 20;
 const SQLITE = 'SQLite format 3\0';
+const GZIP = '\x1f';
 
 const path = (route, parameters) => `db/${route}?${new URLSearchParams(parameters)}`;
 
@@ -17,7 +18,22 @@ async function head_of(file) {
   }
 }
 
-export const is_sqlite = async (file) => (await head_of(file)) === SQLITE;
+// "" for a damaged file: the node's preview tells what is wrong.
+async function unpacked_head_of(file) {
+  try {
+    const reader = file.stream().pipeThrough(new DecompressionStream('gzip')).getReader();
+    const {value} = await reader.read();
+    await reader.cancel();
+    return new TextDecoder().decode(value.slice(0, SQLITE.length));
+  } catch {
+    return '';
+  }
+}
+
+export async function is_sqlite(file) {
+  const head = await head_of(file);
+  return (head.startsWith(GZIP) ? await unpacked_head_of(file) : head) === SQLITE;
+}
 
 export async function preview_text(file, parameters, how) {
   const partial = file.size > CHECKED_WHOLE;

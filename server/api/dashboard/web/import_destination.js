@@ -36,7 +36,7 @@ export class Destination {
   }
 
   name_after(file) {
-    const stem = file.name.replace(/(?<=.)\.\w+$/, '');
+    const stem = file.name.replace(/(?<=.)\.gz$/i, '').replace(/(?<=.)\.\w+$/, '');
     this.new_database.value = stem.replace(/[^\w.-]+/g, '_') + '.db';
     this.new_table.value = stem.replace(/[^\p{L}\p{N}_]+/gu, '_');
     this.update();

@@ -8,7 +8,7 @@ import {preview_of, report_of, summary_of} from './import_preview.js';
 import {look} from './state.js';
 import {Progress} from './transfer.js';
 
-const INVITATION = 'CSV, JSON, JSON Lines, SQL or a SQLite file, of any size. You see a preview before anything is written.';
+const INVITATION = 'CSV, JSON, JSON Lines, SQL or a SQLite file, of any size, also with gzip. You see a preview before anything is written.';
 
 class Import {
   constructor(database, tables, table) {

@@ -5,13 +5,16 @@ import {h} from './dom.js';
 export const FORMATS = {csv: 'CSV', json: 'JSON', jsonl: 'JSON Lines', sql: 'SQL', sqlite: 'SQLite file'};
 
 const ENCODINGS = ['utf-8', 'utf-16le', 'utf-16be', 'windows-1250', 'windows-1251', 'windows-1252'];
-const FOR_CSV = ['separator', 'decimal', 'skip', 'null', 'columns', 'raw'];
-const FOR_ROWS = ['ignore', 'foreign_keys'];
+const FOR_CSV = ['separator', 'quote', 'decimal', 'skip', 'null', 'columns', 'raw'];
+const FOR_ROWS = ['ignore', 'types', 'foreign_keys'];
 
 export const has_rows = (format) => format !== 'sql' && format !== 'sqlite';
 
 // `format` is "" for rows whose format is not known.
-const applies = ({name}, format) => (FOR_CSV.includes(name) ? ['', 'csv'].includes(format) : !FOR_ROWS.includes(name) || has_rows(format));
+function applies({name}, format) {
+  if (name === 'key') return has_rows(format) && format !== 'csv';
+  return FOR_CSV.includes(name) ? ['', 'csv'].includes(format) : !FOR_ROWS.includes(name) || has_rows(format);
+}
 
 const choice = (name, titles) =>
   h(
@@ -38,11 +41,14 @@ export class ImportOptions {
         described(this.format, ''),
         described(entry('encoding', 'detect', {list: 'encodings'}), ''),
         described(entry('separator', 'detect'), 'a character, or tab'),
+        described(choice('quote', {double: 'double: around fields', none: 'none: quotes are text'}), ''),
         described(choice('decimal', {'.': 'point: 1.5', ',': 'comma: 1,5'}), 'mark in numbers'),
         described(entry('skip', 'detect', {inputmode: 'numeric'}), 'lines above the header'),
         described(entry('null', 'an empty field'), 'text that means NULL'),
         described(entry('columns', 'id,name,price'), 'if there is no header'),
         described(entry('ignore', 'none'), 'columns to leave out'),
+        described(entry('types', 'zip:TEXT,price:REAL'), 'of a new table'),
+        described(entry('key', 'none'), 'of JSON that has the rows'),
       ),
       flag('raw', 'keep leading apostrophes; allow text in numeric columns'),
       flag('foreign_keys', 'check them', true),
@@ -57,7 +63,7 @@ export class ImportOptions {
 
   // What `file` is taken for before the node has read it. SQL must be known by then: with a table, the node reads text as rows.
   format_of(file) {
-    return this.format.value || (/\.(sql|dump)$/i.test(file.name) ? 'sql' : '');
+    return this.format.value || (/\.(sql|dump)(\.gz)?$/i.test(file.name) ? 'sql' : '');
   }
 
   show(format) {

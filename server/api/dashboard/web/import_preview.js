@@ -16,11 +16,12 @@ function amount({format, rows, statements, tables, partial}) {
 export const summary_of = (found, file) =>
   amount(found) ? `${amount(found)} in ${file.name}, ${bytes(file.size)}.` : `${file.name}, ${bytes(file.size)}. Only its beginning was checked.`;
 
-function facts({format, encoding, separator, decimal, header_line}) {
+function facts({format, encoding, separator, quote, decimal, header_line}) {
   const all = {
     Format: FORMATS[format],
     Encoding: encoding,
     Separator: SEPARATORS[separator] ?? separator,
+    Quoting: quote === 'none' && quote,
     'Decimal mark': {'.': 'point', ',': 'comma'}[decimal],
     Header: header_line && `line ${header_line}`,
   };
@@ -47,9 +48,14 @@ function sample_of({columns, sample}) {
   );
 }
 
-export const preview_of = (found) => [facts(found), ...(found.sample ? [sample_of(found)] : []), ...(found.warnings ?? []).map(warning)];
+const notes_of = ({conversions = [], warnings = []}) => [
+  ...warnings.map(warning),
+  ...conversions.map((text) => h('p', {class: 'soft conversion'}, `Converted: ${text}`)),
+];
+
+export const preview_of = (found) => [facts(found), ...(found.sample ? [sample_of(found)] : []), ...notes_of(found)];
 
 export const report_of = (result, file, place) => [
   h('p', {class: 'done'}, `Imported ${amount(result) ? `${amount(result)} of ` : ''}${file.name} into ${place}.`),
-  ...(result.warnings ?? []).map(warning),
+  ...notes_of(result),
 ];
