@@ -1,7 +1,8 @@
 """What a kubelet and a container runtime do with a pod's specification, as the documentation of Kubernetes says: user, volumes, environment,
-probes and termination. The image is the build, with the settings of the Dockerfile. Each pod has its own namespaces, host name and address."""
+hooks, probes and termination. The image is the build, with the settings of the Dockerfile. Each pod has its own namespaces, host name and address."""
 import base64
 import contextlib
+import copy
 import http.client
 import itertools
 import json
@@ -19,7 +20,7 @@ from pathlib import Path
 from sandbox import CHECKOUT, PATH, first_process, make_root, run
 
 # isort: split
-from harness import Server
+from harness import Server, wait_until
 
 # Runs its arguments as on a kernel without IPv6: a seccomp filter fails socket(AF_INET6, ...) with EAFNOSUPPORT.
 WITHOUT_IPV6 = """
@@ -53,14 +54,18 @@ def give_to_group(folder, group, policy, bits=0o660):
             path.chmod(stat.S_IMODE(path.stat().st_mode) | (for_folders if path.is_dir() else bits))
 
 
-def write_secret(folder, data, mode):
-    """Files of root, behind two links."""
+def write_secret(folder, data, mode, group):
+    """Files of root, behind two links. A later call replaces all of them at once."""
     version = folder / f"..{next(numbers)}"
     version.mkdir()
-    (folder / "..data").symlink_to(version.name)
     for name, text in data.items():
         (version / name).write_text(text)
         (version / name).chmod(mode)
+    if group is not None:
+        give_to_group(version, group, "Always", 0o440)
+    (folder / "..data_tmp").symlink_to(version.name)
+    (folder / "..data_tmp").replace(folder / "..data")
+    for name in data.keys() - os.listdir(folder):
         (folder / name).symlink_to(f"..data/{name}")
 
 
@@ -116,19 +121,38 @@ class Machine:
 class Pod:
     """A pod with one container. `claims`: the names of its persistent volumes, by the name in `volumeMounts`."""
 
-    def __init__(self, machine, name, spec, claims):
-        self.machine, self.name, self.spec = machine, name, spec
+    def __init__(self, machine, name, template, claims):
+        spec = template["spec"]
+        self.machine, self.name, self.template, self.spec = machine, name, copy.deepcopy(template), spec
         (self.container,) = spec["containers"]
-        assert not {"initContainers", "hostNetwork"} & set(spec) and not {"command", "args", "lifecycle"} & set(self.container), "not known here"
+        assert not {"initContainers", "hostNetwork"} & set(spec) and not {"command", "args"} & set(self.container), "not known here"
+        assert set(self.container.get("lifecycle", {})) <= {"postStart"}, "not known here"
         self.security = spec.get("securityContext", {}) | self.container.get("securityContext", {})
         self.link = f"pod{next(numbers)}"
         self.log = machine.folder / f"{name}.log"
-        self.ready, self.started, self.kill_at = False, False, None
+        self.kill_at, self.expects_restart = None, False
         self.ip = self._connect()
         self.volumes = self._volumes(claims)
+        self._run_container()
+
+    def _run_container(self):
+        self.ready, self.started = False, False
+        self.deliver_secrets()
         self.environment = self._environment()
         self.process = self._start()
+        if hook := self.container.get("lifecycle", {}).get("postStart"):
+            wait_until(lambda: self.process.poll() is not None or run("pgrep", "-P", self.process.pid, "-x", "hiqlite", check=False).stdout,
+                       "the entry point")
+            done = self.exec(*hook["exec"]["command"], check=False)
+            assert done.returncode == 0, f"postStart fails: {done.stderr}: {self.tail()}"
         self.alive_at = time.monotonic()
+
+    def deliver_secrets(self):
+        """The kubelet does this some time after a Secret has changed. The environment stays."""
+        for volume in self.spec.get("volumes", []):
+            if secret := volume.get("secret"):
+                write_secret(self.volumes[volume["name"]], self.machine.secrets[secret["secretName"]], secret.get("defaultMode", 0o644),
+                             self.security.get("fsGroup"))
 
     def _connect(self):
         address = self.machine.address(int(self.link.removeprefix("pod")))
@@ -147,12 +171,9 @@ class Pod:
             folder = folders[volume["name"]] = self.machine.mounts / f"{self.link}-{volume['name']}"
             folder.mkdir()
             folder.chmod(0o777)
-            if secret := volume.get("secret"):
-                write_secret(folder, self.machine.secrets[secret["secretName"]], secret.get("defaultMode", 0o644))
-            else:
-                assert "emptyDir" in volume, f"{volume} is not known here"
+            assert "secret" in volume or "emptyDir" in volume, f"{volume} is not known here"
             if group is not None:
-                give_to_group(folder, group, "Always", 0o440 if secret else 0o660)
+                give_to_group(folder, group, "Always", 0o440 if "secret" in volume else 0o660)
         return folders
 
     def _environment(self):
@@ -183,6 +204,7 @@ class Pod:
         steps.append("exec " + shlex.join(self._as_user(json.loads(image()["ENTRYPOINT"]) + json.loads(image()["CMD"]))))
         kernel = [sys.executable, "-c", WITHOUT_IPV6, SOCKET_CALL[platform.machine()]] if self.machine.network == "ipv4-kernel" else []
         with self.log.open("a") as log:
+            os.fchown(log.fileno(), self.security.get("runAsUser", -1), -1)  # a runtime gives the standard streams to the user
             print(f"--- {self.name} starts at {self.ip}", file=log, flush=True)
             process = subprocess.Popen([*kernel, "nsenter", f"--net=/run/netns/{self.link}", "unshare", "--uts", "--mount", "--pid", "--kill-child",
                                         "sh", "-ec", "\n".join(steps)], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
@@ -215,15 +237,20 @@ class Pod:
         return 200 <= self.request(get.get("scheme", "HTTP"), port, get["path"], probe.get("timeoutSeconds", 1))[0] < 400
 
     def look(self):
-        """Runs the probes, without waiting for their periods. What would make the kubelet restart the container fails the test.
-        False: the pod has gone."""
+        """Runs the probes, without waiting for their periods. What would make the kubelet restart the container fails the test,
+        except one clean exit after `expects_restart` was set. False: the pod has gone."""
         if self.kill_at is not None:
             if self.process.poll() is None:
                 assert time.monotonic() < self.kill_at, f"it outlasts its grace period: {self.tail()}"
                 return True
             run("ip", "-batch", "-", text=f"link delete {self.link}\nnetns delete {self.link}\n")
             return False
-        assert self.process.poll() is None, f"exit status {self.process.returncode}: {self.tail()}"
+        status = self.process.poll()
+        if status == 0 and self.expects_restart:
+            self.expects_restart = False
+            self._run_container()
+            return True
+        assert status is None, f"exit status {self.process.returncode}: {self.tail()}"
         name = "livenessProbe" if self.started else "startupProbe"
         if self.passes(name):
             self.started, self.alive_at = True, time.monotonic()

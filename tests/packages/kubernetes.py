@@ -18,7 +18,8 @@ from harness.hosts import skip  # noqa: E402
 CHART = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "packages", "helm", "hiqlite")
 SECRETS = ["--set", "secretRaft=0123456789abcdef", "--set", "secretApi=0123456789abcdef"]
 MORE = ["--set", "replicas=5", "--set", "existingSecret=mine", "--set", "storage.className=fast", "--set", "config.HQL_BACKUP_CRON=0 30 2 * * *",
-        "--set", "secretMounts.tls=mine-tls", "--set", "config.HQL_TLS_AUTO_CERTIFICATES=true"]
+        "--set", "secretMounts.tls=mine-tls", "--set", "config.HQL_TLS_AUTO_CERTIFICATES=true",
+        "--set", "serviceAccount.create=true,serviceAccount.annotations.seconds=86400,service.sessionAffinity=ClientIP"]
 
 
 def run(*words, text=None, check=True):
@@ -49,6 +50,16 @@ def api_server(workspace):
     return kubectl
 
 
+def kubeconfig(workspace, kubectl):
+    config = os.path.join(workspace.path, "kubeconfig")
+    with open(config, "w", encoding="ascii") as file:
+        json.dump({"apiVersion": "v1", "kind": "Config", "current-context": "c",
+                   "clusters": [{"name": "c", "cluster": {"server": kubectl[2], "insecure-skip-tls-verify": True}}],
+                   "users": [{"name": "c", "user": {"token": kubectl[4]}}],
+                   "contexts": [{"name": "c", "context": {"cluster": "c", "user": "c"}}]}, file)
+    return config
+
+
 def chart(workspace):
     kubectl = api_server(workspace)
     run(*kubectl, "create", "namespace", "careful")
@@ -67,15 +78,29 @@ def chart(workspace):
     assert done.returncode != 0 and "secretRaft" in done.stderr, done.stderr
 
 
+def upgrades(workspace):
+    """`helm upgrade` takes a new Raft secret only where the running pods see it. A value that is removed has no effect any more."""
+    kubectl = api_server(workspace)
+    helm = ["helm", "--kubeconfig", kubeconfig(workspace, kubectl)]
+    run(*helm, "install", "db", os.path.join(os.path.dirname(os.path.abspath(__file__)), "first_chart"), *SECRETS)
+    for name in "second", "third":
+        run(*kubectl, "create", "secret", "generic", name, "--from-literal", f"HQL_SECRET_RAFT={name}-0123456789abcdef")
+    for values, refused in (("secretRaft=second-0123456789abcdef", "secretRaft"), ("replicas=3", None), ("secretRaft=second-0123456789abcdef", None),
+                            ("existingSecret=third", 'existingSecret "third"'), ("existingSecret=second", None),
+                            ("config.HQL_SECRET_RAFT=third-0123456789abcdef", "config.HQL_SECRET_RAFT"),
+                            ("existingSecret=third,restartOnSecretChange=false", None)):
+        done = run(*helm, "upgrade", "db", CHART, "--reuse-values", "--set", values, check=refused is None)
+        assert refused is None or f"{refused}: the running pods would not see" in done.stderr, (values, done.stderr)
+    for values, expected in ("serviceAccount.create=true,service.sessionAffinity=ClientIP", "dbClientIP"), ("replicas=3", "None"):
+        run(*helm, "upgrade", "db", CHART, "--set", f"existingSecret=third,{values}")
+        found = run(*kubectl, "get", "statefulset/db", "service/db-api", "-o", "jsonpath={..serviceAccountName}{..sessionAffinity}").stdout
+        assert found == expected, found
+
+
 def order_of_rollout(workspace):
     """This test plays the kubelet: it says when a pod is ready, and when it has ended."""
     kubectl = api_server(workspace)
-    config = os.path.join(workspace.path, "kubeconfig")
-    with open(config, "w", encoding="ascii") as file:
-        json.dump({"apiVersion": "v1", "kind": "Config", "current-context": "c",
-                   "clusters": [{"name": "c", "cluster": {"server": kubectl[2], "insecure-skip-tls-verify": True}}],
-                   "users": [{"name": "c", "user": {"token": kubectl[4]}}],
-                   "contexts": [{"name": "c", "context": {"cluster": "c", "user": "c"}}]}, file)
+    config = kubeconfig(workspace, kubectl)
     with open(os.path.join(workspace.path, "log"), "ab") as log:
         words = ["kube-controller-manager", "--kubeconfig", config, "--controllers", "statefulset", "--leader-elect=false", "--secure-port", "0"]
         Server.started.append(subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log))
@@ -131,4 +156,4 @@ def order_of_rollout(workspace):
 missing = [name for name in ("helm", "kubectl", "kube-apiserver", "kube-controller-manager", "etcd") if shutil.which(name) is None]
 if missing:
     skip(f"{', '.join(missing)} not installed", "kubernetes")
-main(chart, order_of_rollout)
+main(chart, upgrades, order_of_rollout)

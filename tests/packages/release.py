@@ -80,7 +80,7 @@ class Release:
                 del self.pods[ordinal]
             if pod.ready and not was_ready:
                 self.history.append(("ready", ordinal))
-        wanted, template = range(self.spec["replicas"]), self.spec["template"]["spec"]
+        wanted, template = range(self.spec["replicas"]), self.spec["template"]
         for ordinal in sorted(set(wanted) - set(self.pods) - self.down):
             claims = {each["metadata"]["name"]: f"{each['metadata']['name']}-db-{ordinal}" for each in self.spec["volumeClaimTemplates"]}
             self.pods[ordinal] = Pod(self.machine, f"db-{ordinal}", template, claims)
@@ -88,7 +88,7 @@ class Release:
         for ordinal in sorted(set(self.pods) - set(wanted), reverse=True):
             self._delete(ordinal)
         for ordinal in reversed(wanted):
-            if ordinal in self.pods and self.pods[ordinal].spec != template:
+            if ordinal in self.pods and self.pods[ordinal].template != template:
                 self._delete(ordinal)
             if ordinal not in self.pods or not self.pods[ordinal].ready:
                 break
@@ -103,7 +103,7 @@ class Release:
 
     def is_updated(self):
         return (set(self.pods) == set(range(self.spec["replicas"])) - self.down
-                and all(pod.spec == self.spec["template"]["spec"] and pod.started and pod.kill_at is None for pod in self.pods.values()))
+                and all(pod.template == self.spec["template"] and pod.started and pod.kill_at is None for pod in self.pods.values()))
 
     def roll_out(self):
         """`kubectl rollout status`."""
@@ -115,6 +115,15 @@ class Release:
         for ordinal in ordinals:
             self._delete(ordinal)
         return self.roll_out()
+
+    def rotate(self, *ordinals):
+        """Their kubelets deliver the changed Secrets, and the containers restart."""
+        pods = [self.pods[ordinal] for ordinal in ordinals]
+        for pod in pods:
+            pod.expects_restart = True
+            pod.deliver_secrets()
+        self.wait(lambda: not any(pod.expects_restart for pod in pods), "the restart of the containers")
+        return self
 
     def lose(self, *ordinals):
         """Their machines fail, until the ordinals are taken out of `down`."""

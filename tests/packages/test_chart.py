@@ -2,6 +2,8 @@
 import json
 import os
 import re
+import socket
+import ssl
 from pathlib import Path
 
 from kubelet import image
@@ -11,9 +13,17 @@ from sandbox import CHECKOUT, USER, isolated, run
 # isort: split
 import yaml
 from harness import BIN, main
-from harness.authority import openssl
 
 FIRST_CHART = Path(__file__).resolve().parent / "first_chart"  # as it was before it could start on a volume of root
+PAGE = (CHECKOUT / "docs/operations/kubernetes.md").read_text()
+
+
+def example(first_key):
+    return re.search(rf"```yaml\n({first_key}:.*?)```", PAGE, re.S)[1]
+
+
+def template(values):
+    return of_kind(render(SECRETS + values), "StatefulSet")[0]["spec"]["template"]
 
 
 def container(values, *words):
@@ -42,9 +52,34 @@ def values_as_written(_):
     assert of_kind(render(SECRETS + yaml.safe_dump(placed)), "StatefulSet")[0]["spec"]["template"]["spec"].items() >= placed.items()
     for values, said in (("image: {tag: 1.10}", "image.tag: .* put it in quotes"), ("config: {HQL_S3_KEY: 12345678901234567890}", "put it in quotes"),
                          ("replicas: three", "replicas"), ("probeScheme: tls", "probeScheme"), ("replicaCount: 5", "replicaCount: the chart has no"),
+                         ("serviceAccount: {annotations: {a: b}}", "serviceAccount.create=true"), ("service: {type: a}", "service.type"),
+                         ("serviceAccount: {create: maybe}", "neither true nor false"), ("service: {sessionAffinity: true}", "ClientIP"),
                          ("storage: {class: a}", "storage.class"), ("storage: {size: 20}", "20Gi"), ("config: {log_level: info}", "HQL_LOG_LEVEL")):
         done = run(helm(), "template", "db", CHART, "-f", "-", text=SECRETS + values, check=False)
         assert done.returncode != 0 and re.search(said, done.stderr), (values, done.stderr)
+
+
+def account_and_affinity(_):
+    for values, name, created in (("null", None, []), ("{name: mine, create: 'false'}", "mine", []), ("{create: true}", "db", ["db"]),
+                                  ("{create: true, name: 20261227}", "20261227", ["20261227"])):
+        objects = render(f"{SECRETS}serviceAccount: {values}")
+        assert of_kind(objects, "StatefulSet")[0]["spec"]["template"]["spec"].get("serviceAccountName") == name, values
+        assert [each["metadata"]["name"] for each in of_kind(objects, "ServiceAccount")] == created, values
+    irsa = example("serviceAccount")
+    (account,) = of_kind(render(SECRETS + irsa, "--set", "serviceAccount.annotations.seconds=86400"), "ServiceAccount")
+    assert account["metadata"]["annotations"] == yaml.safe_load(irsa)["serviceAccount"]["annotations"] | {"seconds": "86400"}
+    assert variables(irsa).items() >= yaml.safe_load(irsa)["config"].items()
+    for values, affinity in ("service: null", None), ("service: {sessionAffinity: ClientIP}", "ClientIP"):
+        services = of_kind(render(SECRETS + values), "Service")
+        assert {each["metadata"]["name"]: each["spec"].get("sessionAffinity") for each in services} == {"db": None, "db-api": affinity}
+
+
+def causes_of_a_rollout(_):
+    irsa, by_hand, api = example("serviceAccount"), "restartOnSecretChange: false\n", "secretApi: new-0123456789abcdef"
+    assert render(SECRETS + irsa) == render(SECRETS + irsa)
+    assert template(irsa) != template(irsa.replace("role/db-backups", "role/other"))
+    assert template("restartOnSecretChange: null") == template("") != template(api)
+    assert template(by_hand) == template(by_hand + api) and "lifecycle" not in container(by_hand)
 
 
 def schemes_of_probes(_):
@@ -114,12 +149,9 @@ def tls_over_ipv6(workspace):
 def files_from_secrets(workspace):
     """Mutual TLS, users and secrets, in the files that the kubelet makes of a Secret."""
     folder = Path(workspace.path)
-    key = ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2"]
-    openssl(*key, "-subj", "/CN=ca", "-keyout", folder / "ca.key", "-out", folder / "ca.crt")
-    openssl(*key, "-subj", "/CN=db", "-keyout", folder / "tls.key", "-out", folder / "tls.crt", "-CA", folder / "ca.crt", "-CAkey", folder / "ca.key",
-            "-addext", "subjectAltName=DNS:db-0.db,DNS:db-1.db,DNS:db-2.db", "-addext", "basicConstraints=CA:FALSE")
-    page = (CHECKOUT / "docs/operations/kubernetes.md").read_text()
-    values = yaml.safe_load(re.search(r"```yaml\n(secretMounts:.*?)```", page, re.S)[1])
+    for command in re.findall(r"^openssl .*", PAGE.replace("\\\n", ""), re.M):
+        run("env", "-C", folder, "sh", "-c", command)
+    values = yaml.safe_load(example("secretMounts")) | {"existingSecret": "mine"}
     values["secretMounts"]["more"] = "db-more"
     values["config"] |= {f"HQL_{name}": f"/etc/hiqlite/{file}" for name, file in (
         ("TLS_RAFT_CERT", "tls/tls.crt"), ("TLS_RAFT_KEY", "tls/tls.key"), ("TLS_CA", "tls/ca.crt"), ("API_USERS_FILE", "more/users.json"),
@@ -127,12 +159,51 @@ def files_from_secrets(workspace):
     with Release(workspace) as release:
         release.machine.secrets["db-tls"] = {name: (folder / name).read_text() for name in ("ca.crt", "tls.crt", "tls.key")}
         release.machine.secrets["db-more"] = {"users.json": '[{"username": "app", "password": "word", "perms": ["status"]}]',
-                                              "secrets.toml": 'webhook_secret = "from a file"'}
+                                              "secrets.toml": 'webhook_secret = "from a file"\nsecret_raft = "old-0123456789abcdef"'}
+        release.machine.secrets["mine"] = {"HQL_SECRET_API": "api-0123456789abcdef"}
         with Writes(release.apply(yaml.safe_dump(values)).roll_out()):
             pod = release.pods[0]
             pod.exec("curl", "-sf", "--cacert", "/etc/hiqlite/tls/ca.crt", "-u", "app:word", "https://db-1.db:8200/status")
             checked = pod.exec("hiqlite", "check-config")
             assert re.search(r"^webhook_secret +/etc/hiqlite/more/secrets.toml", checked.stdout, re.M) and not checked.stderr, checked
+            strict = ssl.create_default_context(cafile=folder / "ca.crt")
+            strict.verify_flags |= ssl.VERIFY_X509_STRICT
+            strict.wrap_socket(socket.create_connection((pod.ip, 8200)), server_hostname="db-api.default.svc").close()
+            release.machine.secrets["db-more"]["secrets.toml"] = 'secret_raft = "new-0123456789abcdef"'
+            release.rotate(0, 1, 2).roll_out()
+
+
+def wait_for_refusal(release, ordinal):
+    release.wait(lambda: ordinal in release.pods and "`secret_raft` of the nodes" in release.pods[ordinal].tail(), "the refusal of the new pod")
+
+
+def changed_secret_value(workspace):
+    """The first new pod is refused until the kubelets of the others deliver the Secret."""
+    with Release(workspace) as release, Writes(release.apply("").roll_out()) as writes:
+        wait_for_refusal(release.apply("secretRaft: new-0123456789abcdef"), 2)
+        writes.go_on()
+        release.rotate(0, 1).roll_out()
+        assert [pod.environment["HQL_SECRET_RAFT"] for pod in release.pods.values()] == ["new-0123456789abcdef"] * 3
+
+
+def edited_existing_secret(workspace):
+    """Helm takes no part. A Secret that no node could start with stops none. A final line feed is a change."""
+    old = "old-0123456789abcdef"
+    with Release(workspace) as release:
+        secret = release.machine.secrets["mine"] = {"HQL_SECRET_RAFT": old, "HQL_SECRET_API": old, "HQL_NODES": "overridden", "HQL_a.b": ""}
+        with Writes(release.apply("existingSecret: mine").roll_out()) as writes:
+            for ordinal, mistake, key in ((0, {"HQL_SECRET_RAFT": "short"}, "secret_raft"),
+                                          (1, {"HQL_SECRET_RAFT": old + "\n", "HQL_SECRET_API": "short"}, "secret_api")):
+                secret |= mistake
+                pod = release.pods[ordinal]
+                pod.deliver_secrets()
+                release.wait(lambda pod=pod, key=key: re.search(f"keeps the old one.*{key}.*too weak", pod.tail(), re.I | re.S), "the warning")
+            secret |= {"HQL_SECRET_RAFT": "new '$(0123)' \"456789abcdef", "HQL_SECRET_API": old}
+            release.pods[2].delete()
+            wait_for_refusal(release, 2)
+            release.rotate(0)
+            writes.go_on()
+            release.rotate(1).roll_out()
 
 
 def image_and_compose(_):
@@ -146,5 +217,6 @@ def image_and_compose(_):
 
 if __name__ == "__main__":
     helm()
-    main(values_as_written, schemes_of_probes, image_and_compose,
-         *isolated(fresh_volumes, host_path_without_ipv6, volume_of_the_first_chart, tls_over_ipv6, files_from_secrets))
+    main(values_as_written, account_and_affinity, causes_of_a_rollout, schemes_of_probes, image_and_compose,
+         *isolated(fresh_volumes, host_path_without_ipv6, volume_of_the_first_chart, tls_over_ipv6, files_from_secrets,
+                   changed_secret_value, edited_existing_secret))

@@ -9,9 +9,20 @@ image:
 existingSecret: ""
 secretRaft: ""
 secretApi: ""
+# Nodes with different Raft secrets refuse each other, so all of them restart when it changes. This needs a shell in the image.
+restartOnSecretChange: true
+serviceAccount:
+  create: false
+  name: ""  # default: the name of the release with `create`, else the default account of the namespace
+  annotations: {}  # only with `create`
+#    eks.amazonaws.com/role-arn: arn:aws:iam::111122223333:role/db-backups
+service:
+  # ClientIP sends all requests of a client to one pod, as the transactions of libSQL clients need. Default: None.
+  sessionAffinity: ""
 # More keys of the configuration, as HQL_<KEY>.
 config: {}
 #  HQL_BACKUP_CRON: "0 30 2 * * *"
+#  HQL_S3_STORAGE_CLASS: STANDARD_IA
 #  HQL_TLS_AUTO_CERTIFICATES: true
 # Secrets as files: each is mounted at /etc/hiqlite/<folder>. For certificates, a CA and the users file; name the files in `config`.
 secretMounts: {}

@@ -18,3 +18,12 @@ Helm reads every number of a values file as a float, which prints as 1.073741824
 {{- $value }}
 {{- end }}
 {{- end }}
+
+{{- /* "true", "false", or nothing for an absent value. Takes (list NAME VALUE). A template's `if` would take the string "false" for true. */}}
+{{- define "hiqlite.boolean" }}
+{{- $text := include "hiqlite.text" . }}
+{{- if not (has $text (list "true" "false" "")) }}
+{{- fail (printf "%s: %q is neither true nor false" (first .) $text) }}
+{{- end }}
+{{- $text }}
+{{- end }}

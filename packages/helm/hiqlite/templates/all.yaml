@@ -1,8 +1,23 @@
 {{- $name := .Release.Name }}
-{{- $known := list "replicas" "image" "imagePullSecrets" "existingSecret" "secretRaft" "secretApi" "config" "secretMounts" "probeScheme" "storage" "resources" "nodeSelector" "tolerations" }}
+{{- $known := list "replicas" "image" "imagePullSecrets" "existingSecret" "secretRaft" "secretApi" "restartOnSecretChange" "serviceAccount" "service" "config" "secretMounts" "probeScheme" "storage" "resources" "nodeSelector" "tolerations" }}
 {{- include "hiqlite.known" (list "" (omit .Values "global" "enabled") $known) }}
 {{- include "hiqlite.known" (list "image." .Values.image (list "repository" "tag" "pullPolicy")) }}
 {{- include "hiqlite.known" (list "storage." .Values.storage (list "size" "className")) }}
+{{- /* `helm upgrade --reuse-values` from an older chart has no defaults for these three. */}}
+{{- $account := .Values.serviceAccount | default dict }}
+{{- $service := .Values.service | default dict }}
+{{- $restarts := ne (include "hiqlite.boolean" (list "restartOnSecretChange" .Values.restartOnSecretChange)) "false" }}
+{{- include "hiqlite.known" (list "serviceAccount." $account (list "create" "name" "annotations")) }}
+{{- include "hiqlite.known" (list "service." $service (list "sessionAffinity")) }}
+{{- $createsAccount := eq (include "hiqlite.boolean" (list "serviceAccount.create" $account.create)) "true" }}
+{{- $accountName := include "hiqlite.text" (list "serviceAccount.name" $account.name) | default (ternary $name "" $createsAccount) }}
+{{- if and $account.annotations (not $createsAccount) }}
+{{- fail "serviceAccount.annotations: the chart annotates only an account that it creates; set serviceAccount.create=true, or annotate yours with kubectl" }}
+{{- end }}
+{{- $affinity := $service.sessionAffinity | default "None" | toString }}
+{{- if not (has $affinity (list "None" "ClientIP")) }}
+{{- fail (printf "service.sessionAffinity: %q is neither None nor ClientIP" $affinity) }}
+{{- end }}
 {{- $size := include "hiqlite.text" (list "storage.size" .Values.storage.size) }}
 {{- if regexMatch "^[0-9]{1,6}$" $size }}
 {{- fail (printf "storage.size: %s is a number of bytes; add a unit, as in %sGi" $size $size) }}
@@ -29,7 +44,30 @@
 {{- if not (has $scheme (list "HTTP" "HTTPS")) }}
 {{- fail (printf "probeScheme: %q is neither HTTP nor HTTPS" $scheme) }}
 {{- end }}
+{{- if and $restarts (gt (atoi $replicas) 1) }}
+{{- include "hiqlite.checkRotation" (list . $secret $env) }}
+{{- end }}
+{{- $watches := and $restarts (not (hasKey $env "HQL_SECRET_RAFT")) }}
+{{- /* What a pod takes from other objects when it is created. A change starts a rolling update. */}}
+{{- $readOnce := list ($account.annotations | default dict) }}
+{{- if $createsAccount }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $accountName | quote }}
+  labels: {app: {{ $name }}}
+  {{- with $account.annotations }}
+  annotations:
+    {{- range $key, $value := . }}
+    {{ $key | quote }}: {{ include "hiqlite.text" (list (printf "serviceAccount.annotations.%s" $key) $value) | quote }}
+    {{- end }}
+  {{- end }}
+---
+{{- end }}
 {{- if not .Values.existingSecret }}
+{{- if $restarts }}
+{{- $readOnce = concat $readOnce (list .Values.secretRaft .Values.secretApi) }}
+{{- end }}
 apiVersion: v1
 kind: Secret
 metadata:
@@ -61,6 +99,9 @@ metadata:
   name: {{ $name }}-api
   labels: {app: {{ $name }}}
 spec:
+  {{- if $service.sessionAffinity }}
+  sessionAffinity: {{ $affinity }}
+  {{- end }}
   selector: {app: {{ $name }}}
   ports:
     - {name: api, port: 8200}
@@ -90,7 +131,12 @@ spec:
   template:
     metadata:
       labels: {app: {{ $name }}}
+      annotations: {checksum/credentials: {{ toJson $readOnce | sha256sum | quote }}}
     spec:
+      {{- with $accountName }}
+      serviceAccountName: {{ quote . }}
+      serviceAccount: {{ quote . }}  # the API server fills in this alias, and would restore a removed name from it
+      {{- end }}
       terminationGracePeriodSeconds: 60
       enableServiceLinks: false  # a service named hql would add HQL_PORT and others, and the node would warn of them
       securityContext:
@@ -126,6 +172,18 @@ spec:
           ports:
             - {name: raft, containerPort: 8100}
             - {name: api, containerPort: 8200}
+          {{- if $watches }}
+          lifecycle:
+            postStart:
+              exec:
+                command:
+                  - sh
+                  - -c
+                  - | {{- .Files.Get "watch-secret.sh" | trim | nindent 20 }}
+                  - watch-secret
+                  - /etc/hiqlite-environment
+                  - {{ keys $env | sortAlpha | join " " | quote }}
+          {{- end }}
           startupProbe:
             httpGet: {path: /ping, port: api, scheme: {{ $scheme }}}
             timeoutSeconds: 5
@@ -145,12 +203,19 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tmp, mountPath: /tmp}
+            {{- if $watches }}
+            - {name: environment, mountPath: /etc/hiqlite-environment, readOnly: true}
+            {{- end }}
             {{- range $folder, $_ := .Values.secretMounts }}
             - {name: secret-{{ $folder }}, mountPath: /etc/hiqlite/{{ $folder }}, readOnly: true}
             {{- end }}
       volumes:
         - name: tmp
           emptyDir: {}
+        {{- if $watches }}
+        - name: environment
+          secret: {secretName: {{ $secret | quote }}, defaultMode: 288}
+        {{- end }}
         {{- range $folder, $source := .Values.secretMounts }}
         - name: secret-{{ $folder }}
           secret:
