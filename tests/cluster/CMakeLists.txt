@@ -34,6 +34,7 @@ foreach(name directory backups)
   hql_python_test(cluster_hiqlite_${name} SCRIPT backup/test_hiqlite_${name}.py LABELS cluster)
 endforeach()
 hql_python_test(cluster_s3_requests SCRIPT backup/test_s3_requests.py LABELS cluster)
+hql_python_test(cluster_s3_buckets SCRIPT backup/test_s3_buckets.py LABELS cluster)
 hql_python_test(cluster_s3_credentials SCRIPT backup/test_s3_credentials.py LABELS cluster)
 hql_python_test(cluster_http_files SCRIPT api/test_http_files.py LABELS cluster memory
   ARGS large_file uploads_that_fail unusual_files only_who_may three_nodes forms_of_copies)

@@ -46,8 +46,8 @@ fuzz_code(exec/transfer APART SOURCES csv/csv_dialect.cc csv/csv_file.cc csv/csv
           csv/csv_types.cc csv/csv_values.cc json/json_key.cc json/json_objects.cc conversions.cc options.cc report.cc table.cc
           DEPS exec LIBS ${CSV})
 fuzz_code(server SOURCES api/hrana/body.cc api/rqlite/sql_body.cc http/auth/users.cc DEPS exec base_text)
-fuzz_code(server/backup SOURCES cron.cc s3/s3_credential_source.cc s3/s3_range.cc s3/s3_xml.cc file_copy.cc keys.cc restore/hiqlite_backup.cc
-          DEPS base LIBS PkgConfig::SODIUM)
+fuzz_code(server/backup SOURCES cron.cc s3/s3_credential_source.cc s3/s3_range.cc s3/s3_settings.cc s3/s3_xml.cc file_copy.cc keys.cc
+          restore/hiqlite_backup.cc DEPS base LIBS PkgConfig::SODIUM)
 fuzz_code(server/activity SOURCES rows.cc DEPS exec)
 fuzz_code(cli SOURCES serve/cgroup.cc)
 fuzz_code(tests/wal SOURCES disk_env.cc DEPS base)

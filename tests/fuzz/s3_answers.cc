@@ -1,9 +1,12 @@
 // Fuzz target: what the S3 store parses (server/backup/s3/s3_xml.h, s3_credential_source.h, s3_range.h). XML that is written out and read again is
 // the same, and is refused when cut. Credentials can stand in a header. A range never gives more than was asked for.
+// An endpoint (s3_settings.h) survives a round trip.
 //
 // input: the text, for every parser
+#include "base/text/percent.h"
 #include "server/backup/s3/s3_credential_source.h"
 #include "server/backup/s3/s3_range.h"
+#include "server/backup/s3/s3_settings.h"
 #include "server/backup/s3/s3_xml.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -44,6 +47,16 @@ bool check_range(std::string_view text) {
   return true;
 }
 
+bool check_endpoint(std::string_view text) {
+  const auto endpoint = backup::parse_endpoint(std::string(text));
+  if (!endpoint) return false;
+  FUZZ_REQUIRE(backup::fits_header(endpoint->host) && !endpoint->path.ends_with('/'));
+  const auto again =
+      backup::parse_endpoint(endpoint->scheme + "://" + endpoint->host + base::encode_percent(endpoint->path, "/"));
+  FUZZ_REQUIRE(again && *again == *endpoint);
+  return true;
+}
+
 }  // namespace
 
 void fuzz::run(base::ByteView input) {
@@ -51,7 +64,7 @@ void fuzz::run(base::ByteView input) {
   check_credentials(backup::parse_web_identity_credentials(text));
   const bool is_file = check_credentials(backup::parse_credentials_file(text, "default"));
   const bool is_json = check_credentials(backup::parse_container_credentials(text));
-  if (check_xml(text) || check_range(text) || is_file || is_json) accepted();
+  if (check_xml(text) || check_range(text) || check_endpoint(text) || is_file || is_json) accepted();
 }
 
 std::vector<fuzz::Seed> fuzz::seeds() {
@@ -71,5 +84,6 @@ std::vector<fuzz::Seed> fuzz::seeds() {
       {"valid-file",
        bytes("[default] ; c\naws_access_key_id = k\r\naws_secret_access_key=s # c\naws_session_token = t=\n[b]\n")},
       {"valid-range", bytes("bytes 2-5/10")},
+      {"valid-endpoint", bytes("https://s3.example:9000/a%20b/v1/")},
       {"cut", bytes("<ListBucketResult><Contents><Key>a")}};
 }

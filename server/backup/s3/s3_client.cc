@@ -11,8 +11,8 @@
 
 #include "base/log.h"
 #include "base/os/posix_env.h"
+#include "base/text/ascii.h"
 #include "base/text/percent.h"
-#include "server/backup/s3/s3_signature.h"
 
 namespace backup {
 namespace {
@@ -50,7 +50,45 @@ bool may_pass(const Result<S3Answer>& answer) {
     return !has_code(*answer, {"NoSuchUpload", "InvalidPart", "InvalidPartOrder", "EntityTooSmall", "AccessDenied"});
   return (status >= 500 && status != 501) || status == 408 || status == 429 ||
          has_code(*answer, {"RequestTimeout", "SlowDown", "OperationAborted", "IncompleteBody", "BadDigest",
-                            "XAmzContentSHA256Mismatch"});
+                            "XAmzContentSHA256Mismatch", "ThrottlingException", "KMS.ThrottlingException"});
+}
+
+// The headers to sign, besides those of the signature itself.
+std::map<std::string, std::string> headers_of(const S3Call& call, const BodyDigests& digests, std::string_view bucket) {
+  std::map<std::string, std::string> headers = call.headers;
+  // Else libcurl adds a type to a POST, and Ceph refuses an unsigned one.
+  if (call.method == "PUT" || call.method == "POST") headers.emplace("content-type", "application/octet-stream");
+  // Object Lock demands this or x-amz-checksum-*, which many servers refuse. AWS's directory buckets have no lock, and refuse MD5.
+  if (!digests.content_md5.empty() && !bucket.ends_with("--x-s3")) headers["content-md5"] = digests.content_md5;
+  return headers;
+}
+
+// The fix for a refusal that comes from encryption, a lock or a storage class. Empty: it has another cause.
+// Servers share no codes for these refusals, so the message counts too.
+std::string storage_advice(const S3Call& call, const S3Answer& answer, const std::string& source) {
+  const std::string said = base::lower_case(answer.code() + " " + answer.xml["Message"].text);
+  const auto mentions = [&](std::initializer_list<std::string_view> words) {
+    return std::any_of(words.begin(), words.end(),
+                       [&](std::string_view word) { return said.find(word) != std::string::npos; });
+  };
+  if (mentions({"throttlingexception"})) return "try again later; an S3 Bucket Key saves requests to KMS";
+  if (answer.code() == "InvalidObjectState")
+    return "the object is archived; restore it on the server, and exclude backups from lifecycle rules that archive";
+  if (answer.code() == "InvalidStorageClass") return "set s3_storage_class to a class of this server, or remove it";
+  if (answer.code() == "InvalidRequest" && mentions({"content-md5"}))
+    return "Object Lock needs Content-MD5; load OpenSSL's default provider, which has MD5, and let any proxy pass the "
+           "header";
+  if (mentions({"object lock", "objectlocked", "worm protected", "retentionpolicynotmet"}))
+    return "the bucket forbids deleting or replacing an object; use Object Lock with versioning "
+           "(docs/operations/s3.md)";
+  if (answer.denied() && mentions({"kms:"}))
+    return "allow kms:GenerateDataKey and kms:Decrypt on the KMS key for " + source;
+  if (said.starts_with("kms") ||
+      mentions({" kms", "encryption method", "server side encryption", "server-side-encryption"}))
+    return call.method == "GET" ? "enable the KMS key that encrypted the object"
+                                : "check s3_sse and s3_sse_kms_key_id; the server must offer that encryption, and the "
+                                  "key must be enabled in the bucket's region";
+  return "";
 }
 
 // Whether a body that is not well-formed began as an answer of S3. A proxy may break off without an error.
@@ -78,47 +116,35 @@ bool S3Answer::denied() const {
 }
 
 Result<std::unique_ptr<S3Client>> S3Client::open(base::Env& env, S3Place place) {
-  const auto wrong = [](const std::string& text) { return base::make_error(Code::kConfig, text); };
-  if (place.url.find('@') != std::string::npos)
-    return wrong("s3_url: give only the server; the credentials belong into s3_key and s3_secret");
-  const std::size_t slashes = place.url.find("://");
-  std::string scheme = place.url.substr(0, slashes);
-  if (slashes == std::string::npos || (scheme != "https" && scheme != "http") || !fits_header(place.url))
-    return wrong("s3_url: \"" + place.url + "\": expected \"https://host\" or \"http://host:port\"");
-  std::string host = place.url.substr(slashes + 3);
-  while (host.ends_with('/')) host.pop_back();
-  if (host.empty() || host.find_first_of("/?#") != std::string::npos)
-    return wrong("s3_url: \"" + place.url + "\": give only the server, without a path");
-  if (place.bucket.empty()) return wrong("s3_bucket is needed besides s3_url");
-  if (!fits_header(place.bucket + place.region)) return wrong("s3_bucket or s3_region holds a control character");
+  HQL_ASSIGN(endpoint, parse_endpoint(place.url));
+  HQL_TRY(check_place(place, endpoint));
   HQL_ASSIGN(credentials, CredentialCache::open(place));
-  return std::unique_ptr<S3Client>(
-      new S3Client(env, std::move(place), std::move(scheme), std::move(host), std::move(credentials)));
+  return std::unique_ptr<S3Client>(new S3Client(env, std::move(place), std::move(endpoint), std::move(credentials)));
 }
 
-S3Client::S3Client(base::Env& env, S3Place place, std::string scheme, std::string host, SharedCredentials credentials)
+S3Client::S3Client(base::Env& env, S3Place place, S3Endpoint endpoint, SharedCredentials credentials)
     : env_(env),
       place_(std::move(place)),
-      scheme_(std::move(scheme)),
-      host_(std::move(host)),
+      endpoint_(std::move(endpoint)),
       ca_file_(aws_variable("AWS_CA_BUNDLE")),
       credentials_(std::move(credentials)) {}
 
 std::string S3Client::name() const {
-  return "bucket " + place_.bucket + (place_.prefix.empty() ? "" : "/" + place_.prefix) + " at " + host_;
+  return "bucket " + place_.bucket + (place_.prefix.empty() ? "" : "/" + place_.prefix) + " at " + endpoint_.host +
+         endpoint_.path;
 }
 
 Result<S3Answer> S3Client::exchange(const S3Call& call) {
   const net::HttpRequest request = request_of(call);
-  const auto body_hash = call.file.file != nullptr ? payload_hash_of_file(request) : payload_hash(call.body);
-  if (!body_hash) return error_of(call, body_hash.error().code, body_hash.error().message);
+  const auto digests = call.file.file != nullptr ? digests_of_file(request) : BodyDigests{payload_hash(call.body)};
+  if (!digests) return error_of(call, digests.error().code, digests.error().message);
   std::span<const int> pauses_ms = kLongPausesMs;
   if (place_.patience == Patience::kShort) pauses_ms = kShortPausesMs;
-  auto answer = try_once(call, request, *body_hash);
+  auto answer = try_once(call, request, *digests);
   for (const int pause_ms : pauses_ms) {
     if (!may_pass(answer)) break;
     HQL_TRY(pause_before_retry(request, pause_ms, env_.random()));
-    answer = try_once(call, request, *body_hash);
+    answer = try_once(call, request, *digests);
   }
   return answer;
 }
@@ -133,7 +159,7 @@ void S3Client::ask_briefly(const S3Call& call) {
   net::HttpRequest request = request_of(call);
   request.stopping = nullptr;
   request.seconds_max = 1;
-  static_cast<void>(send(call, std::move(request), payload_hash({}), credentials_->last()));
+  static_cast<void>(send(call, std::move(request), {payload_hash({})}, credentials_->last()));
 }
 
 // All but the address and the signature.
@@ -154,14 +180,14 @@ net::HttpRequest S3Client::request_of(const S3Call& call) const {
 }
 
 // Corrects a wrong clock, and replaces expired credentials, once each. Neither counts as a retry.
-Result<S3Answer> S3Client::try_once(const S3Call& call, const net::HttpRequest& request, const std::string& body_hash) {
+Result<S3Answer> S3Client::try_once(const S3Call& call, const net::HttpRequest& request, const BodyDigests& digests) {
   bool corrected = false;
   bool renewed = false;
   while (true) {
     const auto credentials = credentials_->get(request);
     if (!credentials) return error_of(call, credentials.error().code, credentials.error().message);
     const std::int64_t signed_ahead = server_ahead_;
-    auto answer = send(call, request, body_hash, *credentials);
+    auto answer = send(call, request, digests, *credentials);
     if (!answer) return answer;
     if (!corrected && follow_clock(*answer, signed_ahead)) {
       corrected = true;
@@ -173,19 +199,20 @@ Result<S3Answer> S3Client::try_once(const S3Call& call, const net::HttpRequest& 
   }
 }
 
-Result<S3Answer> S3Client::send(const S3Call& call, net::HttpRequest request, const std::string& body_hash,
+Result<S3Answer> S3Client::send(const S3Call& call, net::HttpRequest request, const BodyDigests& digests,
                                 const Credentials& credentials) {
-  const std::string host = place_.path_style ? host_ : place_.bucket + "." + host_;
-  std::string path = place_.path_style ? "/" + place_.bucket : "";
+  const std::string host = place_.path_style ? endpoint_.host : place_.bucket + "." + endpoint_.host;
+  std::string path = endpoint_.path + (place_.path_style ? "/" + place_.bucket : "");
   if (!call.key.empty()) path += "/" + place_.prefix + call.key;
   if (path.empty()) path = "/";
-  request.url = scheme_ + "://" + host + base::encode_percent(path, "/") +
+  request.url = endpoint_.scheme + "://" + host + base::encode_percent(path, "/") +
                 (call.query.empty() ? "" : "?" + url_query(call.query));
-  request.headers = sign({call.method, host, path, call.query, body_hash, call.headers},
-                         {place_.region, credentials.key, credentials.secret, credentials.session_token},
-                         env_.wall_clock() / base::kSecond + server_ahead_);
-  request.headers.emplace_back("Expect:");  // no question before the body
-  request.headers.emplace_back("Content-Type: application/octet-stream");
+  request.headers =
+      sign({call.method, host, path, call.query, digests.sha256, headers_of(call, digests, place_.bucket)},
+           {place_.region, credentials.key, credentials.secret, credentials.session_token},
+           env_.wall_clock() / base::kSecond + server_ahead_);
+  // Removes libcurl's own headers. Only Content-Length stays unsigned, since a proxy may frame the body anew.
+  request.headers.insert(request.headers.end(), {"Accept:", "Expect:"});
 
   base::MutexLock lock(mutex_);
   if (idle_.empty()) idle_.push_back(std::make_unique<net::HttpClient>());
@@ -225,7 +252,7 @@ bool S3Client::follow_clock(const S3Answer& answer, std::int64_t signed_ahead) {
   return true;
 }
 
-std::string S3Client::advice(const S3Answer& answer) const {
+std::string S3Client::advice(const S3Call& call, const S3Answer& answer) const {
   if (is_elsewhere(answer)) {
     std::string region = answer.http.header("x-amz-bucket-region");
     if (region.empty()) region = answer.xml["Region"].text;
@@ -234,11 +261,23 @@ std::string S3Client::advice(const S3Answer& answer) const {
   }
   const std::string& source = credentials_->source().name;
   if (answer.code() == "RequestTimeTooSkewed") return "set the clock of this machine";
-  if (answer.code() == "NoSuchBucket") return "create the bucket, or check s3_bucket";
+  const std::string path_advice = endpoint_.path.empty()
+                                      ? ""
+                                      : "; the server itself must serve S3 at " + endpoint_.path +
+                                            ", the signed path of s3_url; a folder belongs into s3_prefix";
+  if (answer.code() == "NoSuchBucket") return "create the bucket, or check s3_bucket" + path_advice;
   if (has_expired(answer)) return "renew " + source;
-  if (has_bad_credentials(answer)) return "check " + source + ", and s3_region";
-  if (answer.denied()) return "check the permissions of " + source + " (docs/operations/s3.md)";
-  if (answer.http.status == 404 && answer.code() != "NoSuchUpload") return "check s3_url, s3_bucket and s3_path_style";
+  if (has_bad_credentials(answer))
+    return "check " + source + ", and s3_region" + (answer.code() == "SignatureDoesNotMatch" ? path_advice : "");
+  if (std::string fix = storage_advice(call, answer, source); !fix.empty()) return fix;
+  if (answer.denied()) {
+    const bool uploads = call.method == "PUT" || call.method == "POST";
+    return "check the permissions of " + source +
+           (uploads ? ", and whether the bucket's policy demands s3_sse or a KMS key" : "") +
+           " (docs/operations/s3.md)";
+  }
+  if (answer.http.status == 404 && answer.code() != "NoSuchUpload")
+    return "check s3_url, s3_bucket and s3_path_style" + path_advice;
   return may_pass(answer) ? "try again later" : "see the log of the server";
 }
 
@@ -250,7 +289,7 @@ base::Error S3Client::refusal(const S3Call& call, const S3Answer& answer) const 
   Code code = Code::kIo;
   if (answer.http.status == 401 || answer.http.status == 403 || has_bad_credentials(answer)) code = Code::kPermission;
   if (answer.code() == "NoSuchBucket" || is_elsewhere(answer)) code = Code::kConfig;
-  return error_of(call, code, text + "; " + advice(answer));
+  return error_of(call, code, text + "; " + advice(call, answer));
 }
 
 base::Error S3Client::unexpected(const S3Call& call, const std::string& expected) const {

@@ -12,6 +12,8 @@
 #include "base/mutex.h"
 #include "net/http_client.h"
 #include "server/backup/s3/s3_credentials.h"
+#include "server/backup/s3/s3_settings.h"
+#include "server/backup/s3/s3_signature.h"
 #include "server/backup/s3/s3_xml.h"
 #include "server/backup/store/store.h"
 
@@ -49,6 +51,7 @@ class S3Client {
   // "bucket backups/prod/ at s3.example.com".
   [[nodiscard]] std::string name() const;
   [[nodiscard]] const std::string& prefix() const { return place_.prefix; }
+  [[nodiscard]] const S3Place& place() const { return place_; }
 
   // The answer to the last try, also if it is a refusal. kIo: none came. kStopped. Errors of the credentials and of `call.file`.
   base::Result<S3Answer> exchange(const S3Call& call);
@@ -65,20 +68,19 @@ class S3Client {
  private:
   // Shared with the other stores of the process.
   using SharedCredentials = std::shared_ptr<CredentialCache>;
-  S3Client(base::Env& env, S3Place place, std::string scheme, std::string host, SharedCredentials credentials);
+  S3Client(base::Env& env, S3Place place, S3Endpoint endpoint, SharedCredentials credentials);
 
   [[nodiscard]] net::HttpRequest request_of(const S3Call& call) const;
-  base::Result<S3Answer> try_once(const S3Call& call, const net::HttpRequest& request, const std::string& body_hash);
-  base::Result<S3Answer> send(const S3Call& call, net::HttpRequest request, const std::string& body_hash,
+  base::Result<S3Answer> try_once(const S3Call& call, const net::HttpRequest& request, const BodyDigests& digests);
+  base::Result<S3Answer> send(const S3Call& call, net::HttpRequest request, const BodyDigests& digests,
                               const Credentials& credentials);
   bool follow_clock(const S3Answer& answer, std::int64_t signed_ahead);
-  [[nodiscard]] std::string advice(const S3Answer& answer) const;
+  [[nodiscard]] std::string advice(const S3Call& call, const S3Answer& answer) const;
   [[nodiscard]] base::Error error_of(const S3Call& call, base::Code code, const std::string& text) const;
 
   base::Env& env_;
   const S3Place place_;
-  const std::string scheme_;
-  const std::string host_;
+  const S3Endpoint endpoint_;
   const std::string ca_file_;
   const SharedCredentials credentials_;
   std::atomic<std::int64_t> server_ahead_ = 0;  // seconds that are added to the own clock in signatures

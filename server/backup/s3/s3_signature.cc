@@ -1,6 +1,7 @@
 // See s3_signature.h.
 #include "server/backup/s3/s3_signature.h"
 
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
@@ -10,6 +11,7 @@
 #include <span>
 
 #include "base/check.h"
+#include "base/text/base64.h"
 #include "base/text/hex.h"
 #include "base/text/percent.h"
 #include "base/text/utc_time.h"
@@ -20,6 +22,7 @@ namespace {
 constexpr std::size_t kHashPieceSize = std::size_t{256} << 10;  // stays in the processor's cache
 
 using Hash = std::array<unsigned char, 32>;
+using DigestContext = std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)>;
 
 std::string hex(const Hash& hash) { return base::hex(std::as_bytes(std::span(hash))); }
 
@@ -38,6 +41,21 @@ Hash hmac(std::string_view key, std::string_view text) {
 
 std::string_view view(const Hash& hash) { return {reinterpret_cast<const char*>(hash.data()), hash.size()}; }
 
+// False: OpenSSL offers no MD5. The sum protects no secret, so it need not come from the FIPS provider.
+bool start_md5(EVP_MD_CTX* context) {
+  ERR_set_mark();
+  const std::unique_ptr<EVP_MD, decltype(&EVP_MD_free)> md5(EVP_MD_fetch(nullptr, "MD5", "-fips"), EVP_MD_free);
+  const bool started = md5 && EVP_DigestInit_ex(context, md5.get(), nullptr) == 1;
+  ERR_pop_to_mark();  // TLS on this thread reads the same queue of errors
+  return started;
+}
+
+std::string finish_md5(EVP_MD_CTX* context) {
+  std::array<unsigned char, 16> sum{};
+  CHECK(EVP_DigestFinal_ex(context, sum.data(), nullptr) == 1);
+  return base::base64(std::as_bytes(std::span(sum)));
+}
+
 }  // namespace
 
 std::string url_query(const std::map<std::string, std::string>& query) {
@@ -51,11 +69,13 @@ std::string url_query(const std::map<std::string, std::string>& query) {
 
 std::string payload_hash(base::ByteView body) { return hex(sha256(base::text_of(body))); }
 
-base::Result<std::string> payload_hash_of_file(const net::HttpRequest& request) {
+base::Result<BodyDigests> digests_of_file(const net::HttpRequest& request) {
   const net::FileSlice& slice = request.file;
-  const std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> digest(EVP_MD_CTX_new(), EVP_MD_CTX_free);
-  if (!digest || EVP_DigestInit_ex(digest.get(), EVP_sha256(), nullptr) != 1)
+  const DigestContext digest(EVP_MD_CTX_new(), EVP_MD_CTX_free);
+  const DigestContext md5(EVP_MD_CTX_new(), EVP_MD_CTX_free);
+  if (!digest || !md5 || EVP_DigestInit_ex(digest.get(), EVP_sha256(), nullptr) != 1)
     return base::make_error(base::Code::kInternal, "OpenSSL: no memory");
+  const bool has_md5 = start_md5(md5.get());
   base::Bytes piece(std::min<std::uint64_t>(slice.size, kHashPieceSize));
   for (std::uint64_t done = 0; done < slice.size; done += piece.size()) {
     if (request.interrupted()) return net::interruption();
@@ -63,10 +83,11 @@ base::Result<std::string> payload_hash_of_file(const net::HttpRequest& request) 
     HQL_ASSIGN(size, slice.file->read(slice.offset + done, piece));
     if (size < piece.size()) return base::make_error(base::Code::kIo, "the file became shorter while it was sent");
     CHECK(EVP_DigestUpdate(digest.get(), piece.data(), piece.size()) == 1);
+    if (has_md5) CHECK(EVP_DigestUpdate(md5.get(), piece.data(), piece.size()) == 1);
   }
   Hash out{};
   CHECK(EVP_DigestFinal_ex(digest.get(), out.data(), nullptr) == 1);
-  return hex(out);
+  return BodyDigests{hex(out), has_md5 ? finish_md5(md5.get()) : ""};
 }
 
 std::vector<std::string> sign(const S3Request& request, const S3Identity& identity, std::int64_t seconds) {

@@ -25,12 +25,17 @@ struct S3Identity {
   std::string secret;
   std::string session_token = {};  // empty: the key is permanent
 };
+struct BodyDigests {
+  std::string sha256;            // payload_hash()
+  std::string content_md5 = {};  // in base64; empty: none is sent
+};
 
 std::string url_query(const std::map<std::string, std::string>& query);  // without the '?'
 // SHA-256 in hex.
 std::string payload_hash(base::ByteView body);
-// The same of `request.file`, read in small pieces. kStopped: the request was interrupted. kIo: the file cannot be read, or is too short.
-base::Result<std::string> payload_hash_of_file(const net::HttpRequest& request);
+// Of `request.file`, read once in small pieces. Without an MD5 if OpenSSL offers none, as with only its FIPS provider.
+// kStopped: the request was interrupted. kIo: the file cannot be read, or is too short.
+base::Result<BodyDigests> digests_of_file(const net::HttpRequest& request);
 // The signed headers, and last the one that makes the request valid around `seconds`, since 1970.
 std::vector<std::string> sign(const S3Request& request, const S3Identity& identity, std::int64_t seconds);
 

@@ -89,7 +89,10 @@ S3Place s3_place(const node::Config& config) {
           .path_style = config.s3_path_style,
           .key = config.s3_key,
           .secret = config.s3_secret,
-          .session_token = config.s3_session_token};
+          .session_token = config.s3_session_token,
+          .storage_class = config.s3_storage_class,
+          .sse = config.s3_sse,
+          .sse_kms_key_id = config.s3_sse_kms_key_id};
 }
 
 Result<std::unique_ptr<Store>> open_s3(base::Env& env, S3Place place) {

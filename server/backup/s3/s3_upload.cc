@@ -9,6 +9,7 @@
 
 #include "base/lane.h"
 #include "server/backup/s3/s3_range.h"
+#include "server/backup/s3/s3_settings.h"
 
 namespace backup {
 namespace {
@@ -36,7 +37,11 @@ class MultipartUpload {
         etags_(divide_up(size, part_size_)) {}
 
   Status run() {
-    const S3Call create{.method = "POST", .key = key_, .query = {{"uploads", ""}}, .headers = {{kUploadMark, mark_}}};
+    S3Call create{.method = "POST",
+                  .key = key_,
+                  .query = {{"uploads", ""}},
+                  .headers = new_object_headers(client_.place(), key_)};
+    create.headers[kUploadMark] = mark_;
     HQL_ASSIGN(created, client_.ask(create));
     id_ = created.xml["UploadId"].text;
     if (id_.empty()) return client_.unexpected(create, "UploadId");
@@ -93,7 +98,11 @@ class MultipartUpload {
       parts += "<Part><PartNumber>" + std::to_string(index + 1) + "</PartNumber><ETag>" + xml_escape(etags_[index]) +
                "</ETag></Part>";
     parts += "</CompleteMultipartUpload>";
-    const S3Call call{.method = "POST", .key = key_, .query = {{"uploadId", id_}}, .body = base::view_of(parts)};
+    const S3Call call{.method = "POST",
+                      .key = key_,
+                      .query = {{"uploadId", id_}},
+                      .headers = {{"content-type", "application/xml"}},
+                      .body = base::view_of(parts)};
     HQL_ASSIGN(answer, client_.exchange(call));
     // If the answer to an earlier try was lost, the object is there and the server no longer knows the upload.
     if (!answer.succeeded()) return is_stored() ? base::ok() : Status(refused(call, answer));
@@ -139,7 +148,8 @@ Status upload_file(S3Client& client, base::Env& env, const std::string& key, con
   HQL_ASSIGN(file, env.open(path, base::OpenMode::kReadOnly));
   HQL_ASSIGN(size, file->size());
   if (size <= kPartSizeMin) {
-    const S3Call call{.method = "PUT", .key = key, .file = {file.get(), 0, size}};
+    const S3Call call{
+        .method = "PUT", .key = key, .headers = new_object_headers(client.place(), key), .file = {file.get(), 0, size}};
     HQL_ASSIGN(answer, client.ask(call));
     const bool is_page = answer.http.header("etag").empty() && !answer.http.body.empty();
     return is_page ? Status(client.unexpected(call, "ETag")) : base::ok();

@@ -1,5 +1,5 @@
 // Sends a file to a bucket: a small one in one request, a large one as a multipart upload with several parts in flight.
-// Each body is read twice, once for its SHA-256 and once to send it, so memory does not grow with the size of a part. Any thread, blocking.
+// Each body is read twice, once for its checksums and once to send it, so memory does not grow with the size of a part. Any thread, blocking.
 #pragma once
 
 #include <cstdint>

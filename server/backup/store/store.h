@@ -52,7 +52,7 @@ enum class Patience : std::uint8_t {
 };
 
 struct S3Place {
-  std::string url;  // of the server, "https://s3.eu-central-1.amazonaws.com"
+  std::string url;  // of the server, "https://s3.eu-central-1.amazonaws.com"; it may have a path
   std::string bucket;
   std::string prefix;  // the store's keys are relative to it; empty, or ends in '/'
   std::string region = "us-east-1";
@@ -60,6 +60,9 @@ struct S3Place {
   std::string key;  // access key; empty: the credentials are found as AWS's own tools find them (docs/operations/s3.md)
   std::string secret;
   std::string session_token;
+  std::string storage_class = {};  // empty: the bucket's default
+  std::string sse = {};            // server-side encryption; empty: the bucket's default
+  std::string sse_kms_key_id = {};
   const std::atomic<bool>* stopping = nullptr;  // becomes true: a call that runs ends with kStopped
   Patience patience = Patience::kLong;
 };

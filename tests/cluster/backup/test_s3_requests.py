@@ -5,33 +5,17 @@ import subprocess
 import sys
 import threading
 import time
-import urllib.parse
 from xml.etree import ElementTree
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BIN, PATIENCE, host_environment, main, wait_until
 from harness.s3 import BUCKET, S3, Way
-from harness.s3_relay import error_answer
+from harness.s3_relay import error_answer, kind, query
 from s3_node import LARGE, backup, fill, node, refused_restore, restored_rows
 
 
 def answer(status, body=b"", headers=""):
     return f"HTTP/1.1 {status}\r\n{headers}Content-Length: {len(body)}\r\nConnection: close\r\n\r\n".encode() + body
-
-
-def query(request):
-    return dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(request.path).query, keep_blank_values=True))
-
-
-def kind(request):
-    asked = query(request)
-    if "list-type" in asked:
-        return "list"
-    if "uploads" in asked:
-        return {"POST": "create", "GET": "list uploads"}[request.method]
-    if "uploadId" in asked:
-        return {"PUT": "part", "POST": "complete", "DELETE": "abort", "GET": "list parts"}[request.method]
-    return request.method.lower()
 
 
 def count(way, wanted):
@@ -69,6 +53,7 @@ def prefixes_keep_clusters_apart(workspace):
 def passing_errors_are_retried(workspace):
     s3 = S3(workspace)
     troubles = {"create": [error_answer("429 Too Many Requests", "TooManyRequests", "Wait.")],
+                "put": [error_answer("400 Bad Request", "KMS.ThrottlingException", "Rate exceeded.")],
                 "part": [error_answer("400 Bad Request", "RequestTimeout", "Too slow."), error_answer("503 Slow Down", "SlowDown", "Wait.")],
                 "complete": [error_answer("200 OK", "InternalError", "Try again."), "cut answer"]}
     way = Way(s3, once_each(troubles))

@@ -1,5 +1,6 @@
 """The S3 server of tests and benchmarks: versitygw on a folder, which scripts/install-s3-server builds. It checks signatures and the clock.
 HQL_S3 may name another build of versitygw. s3_relay.py has a way to it on which things go wrong."""
+import base64
 import contextlib
 import datetime
 import functools
@@ -39,11 +40,11 @@ def skip_without_s3():
 
 
 class S3:
-    """A running server with an empty bucket. Each object is a file under `folder`."""
+    """A running server with an empty bucket. Each object is a file under `folder`. With `lock_days`, the bucket is versioned and has Object Lock."""
 
     key, secret = "a-key-for-tests", "a-secret-for-tests-0123456789"
 
-    def __init__(self, workspace):
+    def __init__(self, workspace, lock_days=0):
         skip_without_s3()
         self.port = free_ports(1)
         root, users = os.path.join(workspace.path, "s3"), os.path.join(workspace.path, "s3-users")
@@ -51,21 +52,33 @@ class S3:
         os.makedirs(users)
         self.folder = os.path.join(root, BUCKET)
         # Only with a folder for users does it answer an unknown key as S3 does.
-        words = [program(), "--port", f"127.0.0.1:{self.port}", "--keep-alive", "--iam-dir", users, "posix", root]
+        words = [program(), "--port", f"127.0.0.1:{self.port}", "--keep-alive", "--iam-dir", users, "posix"]
+        if lock_days:
+            os.makedirs(root + "-versions")
+            words += ["--versioning-dir", root + "-versions"]
         with open(os.path.join(workspace.path, "s3.log"), "wb") as log:
-            self.process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+            self.process = subprocess.Popen([*words, root], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                             env={"ROOT_ACCESS_KEY": self.key, "ROOT_SECRET_KEY": self.secret})
         Server.started.append(self.process)
 
         def made():
             assert self.process.poll() is None, f"versitygw has ended: see {log.name}"
             try:
-                status, body = self.ask("PUT", "")
+                status, body = self.ask("PUT", "", headers={"x-amz-bucket-object-lock-enabled": "true"} if lock_days else None)
             except ConnectionRefusedError:
                 return False
             assert status == 200, f"no bucket in {root}, whose file system must have extended attributes: {body}"
             return True
         wait_until(made, "versitygw")
+        if lock_days:
+            self._lock(lock_days)
+
+    def _lock(self, days):
+        rule = ("<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>"
+                f"<Mode>COMPLIANCE</Mode><Days>{days}</Days></DefaultRetention></Rule></ObjectLockConfiguration>").encode()
+        md5 = base64.b64encode(hashlib.md5(rule).digest()).decode()
+        status, body = self.ask("PUT", "", rule, query={"object-lock": ""}, headers={"content-md5": md5})
+        assert status == 200, body
 
     @property
     def url(self):
@@ -79,13 +92,13 @@ class S3:
         self.process.kill()
         self.process.wait()
 
-    def ask(self, method, key, body=b"", line=None, query=None):
+    def ask(self, method, key, body=b"", line=None, query=None, headers=None):
         """The status and the body of the answer. `line`: an http.client.HTTPConnection that is used again. `query`: such as {"uploads": ""}."""
         path = "/" + BUCKET + ("/" + urllib.parse.quote(key) if key else "")
         asked = urllib.parse.urlencode(sorted((query or {}).items()), quote_via=urllib.parse.quote)
         with contextlib.ExitStack() as own:
             line = line or own.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE)))
-            line.request(method, f"{path}?{asked}" if asked else path, body=body, headers=self._signed(method, path, asked, body))
+            line.request(method, f"{path}?{asked}" if asked else path, body=body, headers=self._signed(method, path, asked, body, headers or {}))
             answer = line.getresponse()
             return answer.status, answer.read()
 
@@ -101,10 +114,16 @@ class S3:
                 return found
             query["continuation-token"] = page.findtext("{*}NextContinuationToken")
 
-    def _signed(self, method, path, query, body):
+    def _signed(self, method, path, query, body, further):
         now = datetime.datetime.now(datetime.UTC).strftime("%Y%m%dT%H%M%SZ")
         digest = hashlib.sha256(body).hexdigest()
-        headers = {"host": f"127.0.0.1:{self.port}", "x-amz-content-sha256": digest, "x-amz-date": now}
+        headers = {"host": f"127.0.0.1:{self.port}", "x-amz-content-sha256": digest, "x-amz-date": now, **further}
+        return {**headers, "authorization": self.authorization(method, path, query, headers)}
+
+    def authorization(self, method, path, query, headers):
+        """The header that signs a request with all of `headers`, whose names are in lower case."""
+        headers = dict(sorted(headers.items()))
+        now, digest = headers["x-amz-date"], headers["x-amz-content-sha256"]
         names = ";".join(headers)
         request = "\n".join([method, path, query, *(f"{name}:{value}" for name, value in headers.items()), "", names, digest])
         scope = f"{now[:8]}/us-east-1/s3/aws4_request"
@@ -113,4 +132,4 @@ class S3:
         for part in scope.split("/"):
             key_bytes = hmac.new(key_bytes, part.encode(), "sha256").digest()
         signature = hmac.new(key_bytes, text.encode(), "sha256").hexdigest()
-        return {**headers, "authorization": f"AWS4-HMAC-SHA256 Credential={self.key}/{scope},SignedHeaders={names},Signature={signature}"}
+        return f"AWS4-HMAC-SHA256 Credential={self.key}/{scope},SignedHeaders={names},Signature={signature}"

@@ -77,7 +77,8 @@ class Request:
     """What a client wants. `length`: of its body, which may come later. `first`: nobody has asked for the same thing before. `time`: when it came.
     `status` and `answered`: what the server said and when, None until then. Times are those of time.monotonic().
 
-    A rule may put headers into `answer_headers`: they replace those of the server, and the value None removes one."""
+    A rule may put headers into `answer_headers`: they replace those of the server, and the value None removes one.
+    It may replace `head`, which the server gets."""
 
     def __init__(self, head, seen):
         self.head, self.time = head, time.monotonic()
@@ -97,6 +98,21 @@ class Request:
     def has_stored(self):
         """Whether the server has made an object of it: by a plain PUT, or by the end of an upload in parts."""
         return self.status == 200 and self.method == ("POST" if "uploadId=" in self.path else "PUT")
+
+
+def query(request):
+    return dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(request.path).query, keep_blank_values=True))
+
+
+def kind(request):
+    asked = query(request)
+    if "list-type" in asked:
+        return "list"
+    if "uploads" in asked:
+        return {"POST": "create", "GET": "list uploads"}[request.method]
+    if "uploadId" in asked:
+        return {"PUT": "part", "POST": "complete", "DELETE": "abort", "GET": "list parts"}[request.method]
+    return request.method.lower()
 
 
 class Way:
@@ -172,7 +188,7 @@ class Way:
             self._travel()
             client.send(what)
             return False
-        server.send(head + b"\r\n\r\n")
+        server.send(request.head + b"\r\n\r\n")
         for piece in client.pieces(request.length // 2) if what == "cut request" else client.body(head):
             with contextlib.suppress(ConnectionError):  # a server that refuses early stops reading, and its answer is still to be carried
                 server.send(piece)
