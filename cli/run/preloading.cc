@@ -22,11 +22,6 @@ namespace fs = std::filesystem;
 
 constexpr char kLibrary[] = "libhiqlite-preload.so";
 
-void set_variable(std::vector<std::string>& environment, const std::string& name, const std::string& value) {
-  std::erase_if(environment, [&name](const std::string& each) { return each.starts_with(name + "="); });
-  environment.push_back(name + "=" + value);
-}
-
 std::string sql_text(const std::string& text) {
   std::string literal = "'";
   for (const char c : text) literal.append(c == '\'' ? 2 : 1, c);
@@ -34,6 +29,11 @@ std::string sql_text(const std::string& text) {
 }
 
 }  // namespace
+
+void set_variable(std::vector<std::string>& environment, const std::string& name, const std::string& value) {
+  std::erase_if(environment, [&name](const std::string& each) { return each.starts_with(name + "="); });
+  environment.push_back(name + "=" + value);
+}
 
 Preloading::~Preloading() {
   std::error_code ignored;

@@ -29,4 +29,6 @@ class Preloading {
   std::string link_folder_;  // LD_PRELOAD cannot hold a path with a space or a colon; then it names a link in here
 };
 
+void set_variable(std::vector<std::string>& environment, const std::string& name, const std::string& value);
+
 }  // namespace cli
