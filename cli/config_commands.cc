@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/fault.h"
+#include "base/os/named_file.h"
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
 #include "cli/command.h"
@@ -44,6 +45,14 @@ std::string random_secret() {
   std::string secret;
   for (int i = 0; i < 4; ++i) secret += base::hex16(env.random());
   return secret;  // 64 hex digits: 256 bits
+}
+
+base::Status write_config(const std::string& path, const std::string& text) {
+  return base::replace_file(path, [&text](const std::string& temporary) -> base::Status {
+    HQL_ASSIGN(file, base::posix_env().open(temporary, base::OpenMode::kCreate));
+    HQL_TRY(file->write(0, base::view_of(text)));
+    return file->sync();
+  });
 }
 
 base::Json keys_as_json(const node::Config& config) {
@@ -93,8 +102,7 @@ int run_generate_config(const Parsed& parsed) {
   for (int node = 1; node <= nodes; ++node) {
     const std::string own = !given.empty() ? given + "/node" + std::to_string(node) : "./data" + std::to_string(node);
     const std::string text = node::generate_config(node, nodes, own, port, secret);
-    if (const auto written = base::write_file_atomic(env, dir, name_of(node), base::view_of(text)); !written)
-      return report(written.error());
+    if (const auto written = write_config(dir + "/" + name_of(node), text); !written) return report(written.error());
     std::printf("%s/%s\n", dir.c_str(), name_of(node).c_str());
   }
   return kOk;

@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include "base/os/named_file.h"
 #include "base/os/posix_env.h"
 #include "base/text/utc_time.h"
 #include "cli/backup_store.h"
@@ -145,9 +146,8 @@ Status put_in_place(const Parsed& parsed, const std::string& path, const std::st
     HQL_TRY(exec::check_file(path, database));
   }
   if (is_piped(parsed)) return send_to_standard_output(path);
-  HQL_TRY(base::posix_env().rename(path, out));
-  const std::string parent = std::filesystem::path(out).parent_path();
-  return base::posix_env().sync_dir(parent.empty() ? "." : parent);
+  return base::replace_file(out,
+                            [&](const std::string& temporary) { return base::posix_env().rename(path, temporary); });
 }
 
 Status write_file(const Parsed& parsed, backup::Catalog& catalog, const std::string& folder,
@@ -236,7 +236,7 @@ int run_restore(const Parsed& parsed) {
     if (parsed.has("if-not-exists")) return kOk;
     return report(base::make_error(Code::kExists, "\"" + out + "\" exists; remove it, or give another name with -o"));
   }
-  const auto restored = restore(parsed, *config, out);
+  const auto restored = restore(parsed, *config, base::follow_links(out));
   return restored ? int{kOk} : report(restored.error());
 }
 

@@ -5,6 +5,7 @@
 
 #include <functional>
 
+#include "base/os/named_file.h"
 #include "exec/connection.h"
 #include "exec/hiqlite_files/directory.h"
 #include "pages/tx.h"
@@ -105,7 +106,7 @@ Result<std::int64_t> import_file(const std::string& path, const std::string& nam
   if (page_count > 0) HQL_TRY(has_same_form(to.get(), from.get(), name));
   HQL_TRY(copy(to.get(), from.get(), "hql_import(): " + path + " into " + name, -1, allowed));
   from.reset();  // it may checkpoint the file
-  vfs::note_import(to.get(), path);
+  vfs::note_import(to.get(), base::follow_links(path));
   return page_count;
 }
 

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/os/named_file.h"
 #include "base/os/posix_env.h"
 #include "base/text/base64.h"
 #include "base/text/json.h"
@@ -95,9 +96,7 @@ Status read_options(const std::string& text, RemoteSettings& settings) {
       *word = found;
     } else if (key == "ca" && value.is_string()) {
       const std::string path = value.get<std::string>();
-      char* const real = ::realpath(path.c_str(), nullptr);  // Env opens no links
-      const auto bytes = base::read_file(base::posix_env(), real != nullptr ? real : path, kCaSizeMax);
-      ::free(real);
+      const auto bytes = base::read_named_file(path, kCaSizeMax);
       if (!bytes) return base::make_error(Code::kConfig, "option \"ca\": " + bytes.error().message);
       settings.ca = net::Pem{"ca \"" + path + "\"", std::string(base::text_of(*bytes))};
     } else if (key == "danger_tls_no_verify" && value.is_boolean()) {

@@ -10,6 +10,7 @@
 
 #include "base/build_commit.h"
 #include "base/log.h"
+#include "base/os/named_file.h"
 #include "base/os/posix_env.h"
 #include "base/os/spawn.h"
 #include "base/text/json.h"
@@ -108,7 +109,7 @@ void Proxy::stop() {
 }
 
 base::Result<std::string> read_text(const std::string& path) {
-  HQL_ASSIGN(bytes, base::read_file(base::posix_env(), path, std::size_t{1} << 20));
+  HQL_ASSIGN(bytes, base::read_named_file(path, std::size_t{1} << 20));
   return std::string(base::text_of(bytes));
 }
 

@@ -1,14 +1,12 @@
 // hiqlite leave: puts a plain SQLite file with the data in the place of a placeholder.
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
-#include <tuple>
 
-#include "base/os/posix_env.h"
+#include "base/os/named_file.h"
 #include "cli/run/adoption.h"
 #include "cli/run/child.h"
 #include "cli/run/mapped_path.h"
@@ -45,21 +43,11 @@ base::Status may_leave(const MappedPath& mapped, const std::string& data_dir) {
 
 // Only a whole file gets the name. It has the mode and owner of the placeholder, which has that of an imported file.
 base::Status write_back(const MappedPath& mapped, const Session& session) {
-  const std::string place = mapped.place();
-  const std::string partial = place + ".partial-" + base::hex16(base::posix_env().random());
   if (!mapped.is_member) session.supervisor.progress("exporting", 0, 0);
-  const auto pages = exec::export_file(mapped.name, partial, {});
-  if (struct stat former{}; ::stat(place.c_str(), &former) == 0) {
-    ::chmod(partial.c_str(), former.st_mode & 0777);
-    if (::geteuid() == 0) std::ignore = ::lchown(partial.c_str(), former.st_uid, former.st_gid);
-  }
-  const base::Status renamed =
-      pages ? base::posix_env().rename(partial, place) : session.supervisor.explain(pages.error());
-  if (!renamed) {
-    std::remove(partial.c_str());
-    return renamed.error();
-  }
-  return base::posix_env().sync_dir(std::filesystem::path(place).parent_path().string());
+  return base::replace_file(mapped.place(), [&](const std::string& temporary) {
+    const auto pages = exec::export_file(mapped.name, temporary, {});
+    return pages ? base::ok() : session.supervisor.explain(pages.error());
+  });
 }
 
 // For a file of a pattern. After an interruption some are plain already. The others that have no database become what SQLite would have left.

@@ -11,6 +11,7 @@
 #include <system_error>
 
 #include "base/os/file_owner.h"
+#include "base/os/named_file.h"
 #include "base/text/json.h"
 #include "cli/run/child.h"
 #include "pages/tx.h"
@@ -119,12 +120,8 @@ base::Result<MappedPath> parse_db(const std::string& value) {
 
 // As SQLite, it also follows a link to a file that does not exist yet.
 std::string MappedPath::place() const {
-  constexpr int kLinksMax = 40;
   std::error_code error;
-  fs::path place = path;
-  for (int links = 0; links < kLinksMax && fs::is_symlink(place, error); ++links)
-    place = place.parent_path() / fs::read_symlink(place, error);
-  place = fs::weakly_canonical(place, error);
+  const fs::path place = fs::weakly_canonical(base::follow_links(path), error);
   return error ? path : place.string();
 }
 

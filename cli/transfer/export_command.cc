@@ -2,12 +2,19 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
 #include <memory>
+#include <string>
+#include <system_error>
 #include <utility>
 
+#include "base/file_names.h"
+#include "base/os/named_file.h"
 #include "base/os/posix_env.h"
 #include "cli/transfer/session.h"
 #include "exec/copy.h"
@@ -62,25 +69,49 @@ base::Result<std::uint64_t> export_to(Session& session, const transfer::ExportOp
   return rows;
 }
 
+bool is_there(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
+
+// A database of any node, or the state of this one. A user's files may share the data directory.
+bool belongs_to_node(const std::string& file, const std::string& data_dir) {
+  constexpr std::array kState = {"log",    "kv",    "changes", "id",    "meta",    "lock",
+                                 "listed", "paths", "server",  "users", "writers", "node.json"};
+  std::error_code unknown;
+  const std::filesystem::path real =
+      std::filesystem::weakly_canonical(std::filesystem::absolute(file, unknown), unknown);
+  const std::string database(base::without_suffix(file, {"-wal", "-shm", "-journal", ".sums"}));
+  if (real.parent_path().filename() == "db" && is_there(database + ".sums")) return true;
+  return is_there(file) && std::any_of(kState.begin(), kState.end(), [&](const char* name) {
+           const std::string own = data_dir + "/" + name;
+           return std::filesystem::equivalent(real, own, unknown) ||
+                  std::filesystem::equivalent(real.parent_path(), own, unknown);
+         });
+}
+
+base::Status refuse_live_file(const std::string& path, transfer::Format format, const std::string& data_dir) {
+  const std::string file = base::follow_links(path);
+  const std::string name = file == path ? path : path + " (a link to " + file + ")";
+  if (belongs_to_node(file, data_dir))
+    return base::make_error(base::Code::kExists, name + " is a file of a node; take another name");
+  if ((format == transfer::Format::kSqlite || is_there(file)) &&
+      (is_there(file + "-wal") || is_there(file + "-journal")))
+    return base::make_error(base::Code::kExists,
+                            name + " has a -wal or -journal file, which would damage the export; take another name");
+  return {};
+}
+
 // Only a whole file gets the name.
 base::Result<std::uint64_t> export_to_file(Session& session, const transfer::ExportOptions& options,
                                            const std::string& path) {
-  const std::string partial = path + ".partial-" + base::hex16(base::posix_env().random());
-  if (const std::string folder = path.substr(0, path.rfind('/') + 1);
-      !folder.empty() && ::access(folder.c_str(), W_OK) != 0)
-    return failure_of(folder);
+  HQL_TRY(refuse_live_file(path, options.format, session.config.data_dir));
   base::Result<std::uint64_t> rows = std::uint64_t{0};
-  if (options.format != transfer::Format::kSqlite) {
-    rows = export_to(session, options, partial);
-  } else if (::access((path + "-wal").c_str(), F_OK) == 0 || ::access((path + "-journal").c_str(), F_OK) == 0) {
-    rows = base::make_error(base::Code::kExists,
-                            path + " has a -wal or -journal file, which would damage the export; take another name");
-  } else {
-    session.supervisor.progress("exporting", 0, 0);
-    if (const auto copied = copy_pages(session, partial); !copied) rows = copied.error();
-  }
-  if (rows && std::rename(partial.c_str(), path.c_str()) != 0) rows = failure_of(path);
-  if (!rows) std::remove(partial.c_str());
+  HQL_TRY(base::replace_file(path, [&](const std::string& temporary) -> base::Status {
+    if (options.format == transfer::Format::kSqlite) {
+      session.supervisor.progress("exporting", 0, 0);
+      return copy_pages(session, temporary);
+    }
+    rows = export_to(session, options, temporary);
+    return rows ? base::ok() : rows.error();
+  }));
   return rows;
 }
 
@@ -93,7 +124,7 @@ int run_export(const Parsed& parsed) {
   if (const auto format = transfer::format_of_path(path)) named.emplace("format", transfer::name_of(*format));
   if (named.count("format") == 0 && path.find('.', path.rfind('/') + 1) != std::string::npos)
     return usage_error(*parsed.command,
-                       path + " does not end in .csv, .json, .jsonl, .sql, .sqlite or .db; add --format");
+                       path + " does not end in .csv, .tsv, .json, .jsonl, .sql, .sqlite or .db; add --format");
   if (!parsed.has("table") && !parsed.has("query")) named.emplace("format", "sql");
   const auto options = transfer::export_options(named, {parsed.get("query"), {}});
   if (!options) return usage_error(*parsed.command, options.error().message);
@@ -104,7 +135,8 @@ int run_export(const Parsed& parsed) {
   if (exists && S_ISREG(info.st_mode) && !parsed.has("force"))
     return report(base::make_error(base::Code::kExists, path + " exists; add --force to overwrite it"));
   return run_session(parsed, [&](Session& session) -> base::Result<std::string> {
-    const bool is_file = path != "-" && (!exists || S_ISREG(info.st_mode));
+    // /dev/stdout may be a deleted file, which has no name to replace.
+    const bool is_file = path != "-" && (!exists || (S_ISREG(info.st_mode) && info.st_nlink > 0));
     HQL_ASSIGN(rows, is_file ? export_to_file(session, *options, path) : export_to(session, *options, path));
     const std::string what =
         transfer::has_rows(options->format) ? std::to_string(rows) + (rows == 1 ? " row of " : " rows of ") : "";

@@ -8,6 +8,7 @@
 #include <memory>
 #include <vector>
 
+#include "base/os/named_file.h"
 #include "base/text/ascii.h"
 #include "cli/transfer/session.h"
 #include "exec/transfer/import.h"
@@ -112,7 +113,7 @@ int run_import(const Parsed& parsed) {
     return report(base::make_error(base::Code::kNotFound, path + ": " + std::strerror(errno)));
   if (S_ISDIR(info.st_mode))
     return usage_error(*parsed.command, path + " is a folder; name a file, or use `hiqlite migrate`");
-  if (vfs::look_at(path) == vfs::AtPath::kPlaceholder && vfs::read_placeholder(path))
+  if (vfs::look_at(path) == vfs::AtPath::kPlaceholder && vfs::read_placeholder(base::follow_links(path)))
     return report(base::make_error(base::Code::kArgument,
                                    path + " is a placeholder of `hiqlite run`, or a copy of one, and has no data; "
                                           "import a file of `hiqlite export`, or restore a backup"));
@@ -120,11 +121,12 @@ int run_import(const Parsed& parsed) {
     // A file is read more than once, so a pipe goes to the disk first.
     const http::CopyFile piped(session.config.data_dir);
     const http::CopyFile unpacked(session.config.data_dir);
-    const bool is_file = S_ISREG(info.st_mode);
+    const bool is_file = S_ISREG(info.st_mode) && info.st_nlink > 0;  // /dev/stdin may be a deleted file
     session.is_large = info.st_size > kLarge;
     if (!is_file) HQL_TRY(copy_pipe(path, piped.path(), session));
-    transfer::Import import{session.place,   is_file ? path : piped.path(), session.spare_path,
-                            unpacked.path(), session.config.data_dir,       *options};
+    transfer::Import import{session.place,           is_file ? base::follow_links(path) : piped.path(),
+                            session.spare_path,      unpacked.path(),
+                            session.config.data_dir, *options};
     import.options.foreign_keys = session.config.foreign_keys || parsed.has("foreign-keys");
     import.default_table = is_file ? table_of(without_gz(path)) : "";
     import.options.is_named_tsv = transfer::is_tsv_path(without_gz(path));

@@ -44,6 +44,7 @@ hql_python_test(cluster_import_guesses SCRIPT api/test_import_guesses.py LABELS 
 hql_python_test(cluster_import_large SCRIPT api/test_import.py LABELS cluster
   ARGS large_files_under_load commit_longer_than_its_timeout leader_dies_meanwhile)
 hql_python_test(cluster_http_small_disk SCRIPT api/test_http_files.py LABELS cluster ARGS small_disk)
+hql_python_test(cluster_named_files SCRIPT storage/test_named_files.py LABELS cluster)
 hql_python_test(cluster_changes_resume SCRIPT api/test_changes_resume.py LABELS cluster)
 hql_python_test(cluster_entry_points SCRIPT sql/test_entry_points.py LABELS cluster memory)
 hql_python_test(cluster_activity SCRIPT sql/test_activity.py LABELS cluster memory)

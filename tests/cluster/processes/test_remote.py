@@ -426,7 +426,8 @@ def proxy_tls(workspace):
     for each in sleepers:
         each.close()
     plain.end()
-    front = Proxy(where, "--danger-tls-no-verify", "--cert", authority.folder + "/front.pem", "--key", authority.folder + "/front.key")
+    os.symlink("front.pem", authority.folder + "/link.pem")
+    front = Proxy(where, "--danger-tls-no-verify", "--cert", authority.folder + "/link.pem", "--key", authority.folder + "/front.key")
     secured = process(workspace)
     wait_until(lambda: secured.ask("SELECT hql_remote(?, ?)", front.url, json.dumps({"secret": SECRET, "ca": authority.ca})) == [[1]], "the proxy")
     one(secured, "SELECT hql_barrier()")  # it may be at another node than the one that has counted
