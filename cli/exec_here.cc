@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <set>
 
@@ -15,6 +16,7 @@
 #include "exec/rows.h"
 #include "exec/sandbox/sandbox.h"
 #include "exec/sandbox/sql_outline.h"
+#include "ext/functions/lock_wait.h"
 
 namespace cli {
 namespace {
@@ -108,6 +110,7 @@ base::Result<std::optional<std::string>> exec_here(const node::Config& config, c
   const std::optional<std::string> not_here;
   const exec::Statement& source = request.statements.front();
   if (::strcasestr(source.sql.c_str(), "hql_") == nullptr || exec::has_transaction_control(source.sql)) return not_here;
+  if (timeout_ms) ::setenv(ext::kLockWaitVariable, std::to_string(*timeout_ms).c_str(), 1);
   HQL_ASSIGN(db, attach(config, name));
   Uses uses;
   const auto note = [&uses](const exec::Sandbox::Action& action, const std::string&) {

@@ -8,6 +8,7 @@
 #include "cli/command.h"
 #include "cli/host.h"
 #include "exec/connection.h"
+#include "ext/functions/lock_wait.h"
 
 namespace cli {
 namespace {
@@ -31,6 +32,8 @@ int run_migrate(const Parsed& parsed) {
   if (!config) return report(config.error());
   // hql_migrate() writes its warnings to the log.
   if (base::parse_level(config->log_level) > base::Level::kWarn) ::setenv("HQL_LOG_LEVEL", "warn", 1);
+  if (parsed.has("timeout"))
+    ::setenv(ext::kLockWaitVariable, std::to_string(parsed.number("timeout", 0, 1, kTimeoutMsMax)).c_str(), 1);
   const auto host = open_host();
   if (!host) return failed(host.error());
   const auto started =

@@ -1,9 +1,9 @@
 hql_library(exec
   SOURCES
-    connection.cc copy.cc damage.cc executor.cc joined_list.cc joining.cc json.cc kv_file.cc migrate.cc request.cc results.cc rows.cc scratch.cc
+    connection.cc copy.cc damage.cc executor.cc joined_list.cc joining.cc json.cc kv_file.cc request.cc results.cc rows.cc scratch.cc
     statements.cc submit.cc transaction.cc
     extensions.cc
-    migration_files.cc
+    migrations/migrate.cc migrations/migration_files.cc migrations/up_part.cc
     violations.cc
     vacuum.cc
     hiqlite_files/directory.cc hiqlite_files/formats.cc

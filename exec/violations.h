@@ -1,4 +1,4 @@
-// Finds the rows whose foreign key has no parent, in the tables that a script has changed. For exec/migrate.cc, on the thread of the connection.
+// Finds the rows whose foreign key has no parent, in the tables that a script has changed. For migrate.cc, on the thread of the connection.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,13 @@
-// hql_import and hql_export copy whole SQLite files in and out (exec/copy.h); hql_migrate applies SQL files (exec/migrate.h).
+// hql_import and hql_export copy whole SQLite files in and out (exec/copy.h); hql_migrate applies SQL files (exec/migrations/migrate.h).
+#include <algorithm>
+#include <climits>
+#include <cstdint>
+#include <cstdlib>
+
+#include "base/sqlite_handle.h"
 #include "exec/copy.h"
-#include "exec/migrate.h"
+#include "exec/migrations/migrate.h"
+#include "ext/functions/lock_wait.h"
 #include "ext/functions/sql_function.h"
 #include "ext/runtime.h"
 #include "vfs/shim.h"
@@ -10,6 +17,19 @@ namespace {
 
 using base::Status;
 
+// How long the caller `db` wants to wait for the write lock. --timeout and the URI's timeout_ms replace `default_ms`. A busy timeout
+// only extends the wait, because most drivers set a few seconds without being asked.
+int lock_wait_ms_of(sqlite3* db, int default_ms) {
+  const char* chosen = std::getenv(kLockWaitVariable);
+  if (chosen == nullptr && vfs::connection_info(db).managed)
+    chosen = sqlite3_uri_parameter(sqlite3_db_filename(db, "main"), "timeout_ms");
+  const std::int64_t wait_ms = chosen != nullptr ? std::strtoll(chosen, nullptr, 10)
+                                                 : std::max<std::int64_t>(default_ms, defaults_of(db).timeout_ms);
+  const base::Compiled busy = base::compile(db, "PRAGMA busy_timeout");
+  const int busy_ms = busy && sqlite3_step(busy.get()) == SQLITE_ROW ? sqlite3_column_int(busy.get(), 0) : 0;
+  return static_cast<int>(std::clamp<std::int64_t>(wait_ms, busy_ms, INT_MAX));
+}
+
 // hql_import(path, name) -> pages: makes a copy of a SQLite file the
 // replicated database `name`, which must not exist or must be empty.
 void fn_import(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
@@ -18,7 +38,8 @@ void fn_import(sqlite3_context* context, int count, sqlite3_value** values) noex
     HQL_ASSIGN(path, arguments.text(0, "path"));
     HQL_ASSIGN(name, arguments.text(1, "name"));
     HQL_ASSIGN(node, node_of(sqlite3_context_db_handle(context)));
-    HQL_ASSIGN(pages, exec::import_file(path, name, node));
+    const int wait_ms = lock_wait_ms_of(sqlite3_context_db_handle(context), exec::kImportWaitMs);
+    HQL_ASSIGN(pages, exec::import_file(path, name, node, exec::OldTables::kRefuse, wait_ms));
     sqlite3_result_int64(context, pages);
     return {};
   });
@@ -56,7 +77,9 @@ void fn_migrate(sqlite3_context* context, int count, sqlite3_value** values) noe
                               "hql_migrate(): which database? Open it first: file:app.db?vfs=hiqlite");
     int foreign_keys = 0;
     sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &foreign_keys);
-    HQL_ASSIGN(applied, exec::migrate({database, node, foreign_keys != 0 || defaults.foreign_keys, warn}, migrations));
+    const exec::MigrateParams params{database, node, foreign_keys != 0 || defaults.foreign_keys, warn,
+                                     lock_wait_ms_of(db, exec::kMigrateWaitMs)};
+    HQL_ASSIGN(applied, exec::migrate(params, migrations));
     sqlite3_result_int(context, applied);
     return {};
   });

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/text/json.h"
-#include "exec/migrate.h"
+#include "exec/migrations/migrate.h"
 #include "ext/functions/caller.h"
 #include "ext/functions/sql_function.h"
 #include "ext/functions/table_function.h"

@@ -40,6 +40,7 @@ fuzz_code(node SOURCES config/config.cc config/config_file.cc config/config_keys
           DEPS cache raft wal pages base)
 fuzz_code(cache SOURCES caches.cc command.cc counters.cc locks.cc removals.cc saved.cc state.cc table.cc topics.cc DEPS base LIBS PkgConfig::ZSTD)
 fuzz_code(kv SOURCES clock.cc comparison.cc core.cc message.cc placement.cc requests.cc store.cc DEPS base)
+fuzz_code(exec/migrations SOURCES up_part.cc DEPS base)
 fuzz_code(exec/hiqlite_files SOURCES formats.cc DEPS base)
 fuzz_code(exec APART SOURCES json.cc request.cc results.cc sandbox/sql_outline.cc DEPS base)
 fuzz_code(exec/transfer APART SOURCES csv/csv_dialect.cc csv/csv_file.cc csv/csv_header.cc csv/csv_layout.cc csv/csv_records.cc csv/csv_text.cc
@@ -106,7 +107,7 @@ fuzz_target(format1 SOURCES format1.cc DEPS node RUNS 10000 CANARY_RUNS 50000 LE
 fuzz_target(cache_command SOURCES cache_command.cc DEPS cache RUNS 20000 CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(kv_frame SOURCES kv_frame.cc DEPS kv RUNS 5000 CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(exec_request SOURCES exec_request.cc DEPS exec RUNS 30000 CANARY_RUNS 50000 LENGTH 1024)
-fuzz_target(exec_outline SOURCES exec_outline.cc DEPS exec RUNS 10000 CANARY_RUNS 50000 LENGTH 256)
+fuzz_target(exec_outline SOURCES exec_outline.cc DEPS exec exec_migrations RUNS 10000 CANARY_RUNS 50000 LENGTH 256)
 fuzz_target(exec_json SOURCES exec_json.cc DEPS exec vfs RUNS 10000 CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(transfer_text SOURCES transfer_text.cc DEPS exec_transfer LIBS PkgConfig::SQLITE RUNS 5000 CANARY_RUNS 50000 LENGTH 256)
 fuzz_target(http_sql SOURCES http_sql.cc DEPS server RUNS 10000 CANARY_RUNS 50000 LENGTH 512)

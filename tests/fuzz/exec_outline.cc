@@ -1,11 +1,28 @@
 // Fuzz target: the SQL tokenizer (exec/sandbox/sql_outline.h). A leading comment changes no answer, and transaction control is
-// found in the first statement and behind another one.
+// found in the first statement and behind another one. The up part of a migration keeps its lines, and has nothing of a down part.
 //
 // input: SQL text
+#include <algorithm>
 #include <string>
 
+#include "exec/migrations/up_part.h"
 #include "exec/sandbox/sql_outline.h"
 #include "tests/fuzz/fuzz.h"
+
+namespace {
+
+void check_up_part(const std::string& sql) {
+  for (const std::string& script : {sql, "-- +goose Up\n-- +goose ENVSUB ON\n" + sql, "-- migrate:up " + sql})
+    if (const auto up = exec::up_part_of(script))
+      FUZZ_REQUIRE(std::count(up->sql.begin(), up->sql.end(), '\n') == std::count(script.begin(), script.end(), '\n'));
+  const auto plain = exec::up_part_of(sql);
+  const auto down = exec::up_part_of("-- +migrate Down\n" + sql);
+  if (sql.find("--") != std::string::npos) return;
+  FUZZ_REQUIRE(plain && plain->sql == sql);
+  FUZZ_REQUIRE(down && exec::is_blank(down->sql));
+}
+
+}  // namespace
 
 void fuzz::run(base::ByteView input) {
   const std::string sql(base::text_of(input));
@@ -26,6 +43,7 @@ void fuzz::run(base::ByteView input) {
   FUZZ_REQUIRE(control || verb != exec::Verb::kRollback);
   FUZZ_REQUIRE(!exec::surely_reads(sql, exec::CommitIs::kRead) || !exec::surely_writes(sql));
   FUZZ_REQUIRE(exec::outline_of(sql, 40).size() <= 40);
+  check_up_part(sql);
   FUZZ_CANARY(exec::count_statements(sql) > 3);
 }
 

@@ -21,6 +21,14 @@ thread_local Kept kept;
 thread_local std::uint64_t kept_count = 0;
 std::atomic<bool> host_log_gone{false};
 
+// An import or a migration returns the whole error to its caller, who prints it.
+bool returns_errors(sqlite3* db) {
+  const char* const file = db != nullptr ? sqlite3_db_filename(db, "main") : nullptr;
+  return file != nullptr && *file != '\0' &&
+         (sqlite3_uri_parameter(file, "hql_import") != nullptr ||
+          sqlite3_uri_parameter(file, "hql_migrate") != nullptr);
+}
+
 }  // namespace
 
 base::Error last_error() { return kept.error; }
@@ -76,7 +84,8 @@ int report_cancel(ShimConnection& connection) {
   connection.activity.note_cancel_reported();
   const base::Error why = cancelled_error(connection.name);
   const bool is_explicit = connection.db != nullptr && sqlite3_get_autocommit(connection.db) == 0;
-  return report(&connection, why, is_explicit ? SQLITE_ABORT : code_of(why));
+  const int code = is_explicit ? SQLITE_ABORT : code_of(why);
+  return returns_errors(connection.db) ? note(&connection, why, code) : report(&connection, why, code);
 }
 
 int code_of(const base::Error& error) {

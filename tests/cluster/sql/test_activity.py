@@ -369,6 +369,31 @@ def blocked_import_of_a_limited_user(workspace):
     assert "2000 ms, the limit of `time_ms` of the user" in said, said
 
 
+def blocked_migrations(workspace):
+    """The caller says how long to wait. A command that is cancelled meanwhile says so once."""
+    files = Files(workspace, Cluster(workspace, 1, "commit_timeout_ms = 600000\ntransaction_timeout_ms = 0\n").start().wait_healthy())
+    files.load("CREATE TABLE t(a)")
+    web = Web(api(files.server))
+    os.mkdir(folder := files.path())
+    path = files.path("INSERT INTO t VALUES (1)", folder + "/1_row.sql")
+    with attached(workspace, files.server) as holder, attached(workspace, files.server) as waiter:
+        forget(holder)
+        for words in (["migrate", folder], ["exec", f"SELECT hql_migrate('{folder}')"]):
+            assert b"waited 150 ms" in (said := files.command(*words, "--timeout", "150", code=1).stderr), said
+        holder.open("empty", "file:empty.db?vfs=hiqlite")
+        holder.ask("BEGIN IMMEDIATE", on="empty")
+        assert b"locked" in files.command("exec", "--timeout", "150", f"SELECT hql_import('{files.copy()}', 'empty.db')", code=1).stderr
+        waiter.open("hasty", "file:hiqlite.db?vfs=hiqlite&timeout_ms=200")
+        for busy_ms, waited in ((100, "waited 200 ms"), (300, "waited 300 ms")):
+            waiter.ask(f"PRAGMA busy_timeout = {busy_ms}", on="hasty")
+            fails(waiter, "SELECT hql_migrate(?)", waited, parameters=[folder], on="hasty")
+        for words in (["migrate", folder], ["import", path]):
+            wait_until(lambda: not web.rows(state="waiting"), "the end of the last wait")
+            running = background.submit(files.command, *words, code=1)
+            assert web.cancel(web.row(state="waiting")) is True
+            assert (said := running.result().stderr).count(b"hql_cancel()") == 1, said
+
+
 def running_imports_and_migrations(workspace):
     """The endless statement reads no page, and is not the first of its transaction."""
     cluster = Cluster(workspace, 1, PATIENT).start().wait_healthy()
@@ -477,4 +502,4 @@ def unmodified_program(workspace):
 if __name__ == "__main__":
     main(forgotten_transaction, statements_of_the_server, connections_of_the_owner, readers_and_restarts, cancel_races_with_commits,
          cancel_outlasts_the_leader, cancel_outlasts_a_schema_change, blocked_imports, long_commit_is_named, remote_clients,
-         blocked_import_of_a_limited_user, running_imports_and_migrations, slow_log, *without_sanitizer(unmodified_program))
+         blocked_import_of_a_limited_user, blocked_migrations, running_imports_and_migrations, slow_log, *without_sanitizer(unmodified_program))

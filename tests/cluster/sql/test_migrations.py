@@ -161,6 +161,53 @@ def mistakes_are_named(workspace):
     folders.server.stop()
 
 
+MARKERS = [("-- +goose Up\n-- +goose StatementBegin", "-- +goose StatementEnd\n-- +goose Down"), ("--+GOOSE UP", "  --\t+goose  down "),
+           ("-- +migrate Up", "-- +migrate Down notransaction"), ("-- migrate:up", "--migrate:down transaction:false"),
+           ("", "---- create above / drop below ----"), ("", "-- //@UNDO"), ("------\n-- Up\n------", "-- Down"), ("", "-- +goose Down")]
+
+
+def down_parts_never_run(workspace):
+    folders = Folders(workspace)
+    scripts = [f"{up}\nINSERT INTO t VALUES ({number})\n{down}\nDROP TABLE t;\n" for number, (up, down) in enumerate(MARKERS)]
+    scripts += ["-- +migrate Down\nit's no SQL\n-- +migrate Up\nINSERT INTO t VALUES (8)\n"
+                "-- +migrate Down\n-- up\nDROP TABLE t;\n-- +migrate Up\nINSERT INTO t VALUES (9)",
+                "SELECT '\n-- +goose Down\n'; /*\n-- migrate:down\n*/\n-- down with it\n-- migrate: one more\nINSERT INTO t VALUES (10)",
+                "-- +goose Up\n-- +goose ENVSUB ON\nSELECT '$.a';\n-- +goose ENVSUB OFF\nINSERT INTO t VALUES (7 + length('${A}'))"]
+    files = {"01_t.up.sql": "CREATE TABLE t(a)", "01_t.down.sql": "DROP TABLE t",
+             **{f"{number:02}_row.sql": script for number, script in enumerate(scripts, 2)}}
+    folders.expect("lf", {**files, "down.sql": "DROP TABLE t"}, applied=12)
+    folders.expect("utf16", {name: text.replace("\n", "\r\n").encode("utf-16") for name, text in files.items()}, applied=12)
+    embedded = [{"id": int(name[:2]), "name": name[3:-4], "sql": "\ufeff" + text.replace("\n", "\r\n")} for name, text in files.items()]
+    assert folders.ask("hiqlite.db", "SELECT hql_migrate('" + json.dumps(embedded).replace("'", "''") + "')") == "12"
+    for db in ("lf", "utf16", "hiqlite.db"):
+        assert folders.ask(db, "SELECT a FROM t").split() == [str(number) for number in range(12)], db
+    # Earlier releases have the hash of the whole file. The manual says how to repeat one.
+    assert folders.ask("lf", "SELECT hash FROM _migrations WHERE id = 2") == hashlib.sha256(scripts[0].encode()).hexdigest()
+    folders.ask("lf", "DELETE FROM _migrations WHERE id = 2")
+    folders.expect("lf", files, applied=1)
+    directives_are_reported(folders)
+    folders.server.stop()
+
+
+def directives_are_reported(folders):
+    warned = ["\n-- +goose NO TRANSACTION", "\n-- +migrate Up notransaction", "\n-- migrate:up transaction:false", "\n---- tern: disable-tx ----",
+              "SELECT 1;\n-- +migrate Up", "SELECT 1;\n-- Down", "SELECT '{{.a}}';\n---- create above / drop below ----"]
+    files = {f"{number}_a.sql": script for number, script in enumerate(warned, 1)}
+    folders.expect("warned", files, warns=[name + "): line 2:" for name in files], applied=len(files))
+    folders.expect("warned", files, applied=0)
+    folders.expect("refused", {"1_a.sql": "-- +migrate Down\nSELECT 1;\n-- +migrate Up\nSELEC 1;"}, fails_with=["1_a.sql", "line 4:"])
+    folders.expect("old", {"1_a.sql": "CREATE TABLE a(x)", "2_b.sql": ""}, applied=2)
+    for name, script, cause in (("2_b.sql", "-- +goose Up\n-- +goose Dwon\nDROP TABLE a", 'line 2: "-- +goose Dwon"'),
+                                ("2_b.sql", "-- migrate:down is not needed\nDROP TABLE a", "line 1:"),
+                                ("2_b.sql", "-- +goose Up\n-- +goose ENVSUB ON\nSELECT '${A}'", 'line 3: "+goose ENVSUB ON"'),
+                                ("2_b.DOWN.sql", "DROP TABLE a", "down file")):
+        files = {"1_a.sql": "CREATE TABLE a(x)", name: script}
+        folders.expect("refused", files, fails_with=[name, cause])
+        folders.ask("old", f"UPDATE _migrations SET hash = '{hashlib.sha256(script.encode()).hexdigest()}' WHERE id = 2")
+        folders.expect("old", files, warns=["applied earlier", cause], applied=0)
+    assert folders.tables("refused") == []
+
+
 FAMILY = """CREATE TABLE p(i INTEGER PRIMARY KEY); CREATE TABLE q(i INTEGER PRIMARY KEY);
             CREATE TABLE Child(p REFERENCES P ON DELETE CASCADE, q REFERENCES q ON DELETE CASCADE);
             CREATE TABLE late(p REFERENCES p DEFERRABLE INITIALLY DEFERRED);
@@ -212,4 +259,5 @@ def violations_are_refused(workspace):
     folders.server.stop()
 
 
-main(several_nodes_at_once, inside_a_program, foreign_keys, as_people_save_them, mistakes_are_named, violations_are_reported, violations_are_refused)
+main(several_nodes_at_once, inside_a_program, foreign_keys, as_people_save_them, mistakes_are_named, violations_are_reported, violations_are_refused,
+     down_parts_never_run)

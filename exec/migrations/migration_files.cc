@@ -1,18 +1,19 @@
 // See migration_files.h. Hiqlite and all our releases hash the bytes of a file, so has_hash() tries each way in which a text can be saved.
-#include "exec/migration_files.h"
+#include "exec/migrations/migration_files.h"
 
 #include <openssl/evp.h>
 
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <filesystem>
 #include <nlohmann/json.hpp>
 #include <optional>
+#include <set>
 #include <span>
 #include <string_view>
 #include <system_error>
 
+#include "base/os/named_file.h"
 #include "base/os/posix_env.h"
 #include "base/text/ascii.h"
 #include "base/text/hex.h"
@@ -68,6 +69,27 @@ Result<std::vector<Migration>> in_order(std::vector<Migration> all) {
   return all;
 }
 
+// "3_add_users.down.sql". The Rust crate passes such names in JSON.
+bool is_down_file(const Migration& migration) { return base::lower_case(migration.name).ends_with(".down"); }
+
+Result<UpPart> part_to_run(const Migration& migration) {
+  HQL_TRY(migration.readable);
+  if (!is_down_file(migration)) return up_part_of(migration.sql);
+  return base::make_error(Code::kArgument,
+                          "it is a down file without an up file of its number; add that, or remove it");
+}
+
+// A down file that is alone keeps its number, because an earlier release may have applied it.
+std::vector<Migration> without_down_parts(std::vector<Migration> all) {
+  std::set<std::int64_t> up_ids;
+  for (Migration& migration : all) {
+    if (!is_down_file(migration)) up_ids.insert(migration.id);
+    migration.up = part_to_run(migration);
+  }
+  std::erase_if(all, [&](const Migration& each) { return is_down_file(each) && up_ids.contains(each.id); });
+  return all;
+}
+
 // What editors and macOS put beside a file: "._1_a.sql", ".#1_a.sql", "~$1_a.sql", "1_a.sql~".
 bool is_side_file(const std::string& name) {
   return name.starts_with('.') || name.starts_with('~') || name.ends_with('~');
@@ -92,10 +114,7 @@ Result<Migration> read_migration(const std::string& folder, const std::string& n
   migration.id = *id;
   const std::size_t begin = name.find('_') + 1;
   migration.name = name.substr(begin, name.size() - begin - kSuffix.size());
-  // Env opens no links. Hiqlite follows them, and the files of a mounted ConfigMap are links.
-  std::error_code missing;
-  const std::string real = std::filesystem::canonical(migration.file, missing).string();
-  HQL_ASSIGN(bytes, base::read_file(base::posix_env(), missing ? migration.file : real, kScriptMax));
+  HQL_ASSIGN(bytes, base::read_named_file(migration.file, kScriptMax));
   migration.saved = base::text_of(bytes);
   if (auto script = base::script_of(migration.saved)) {
     migration.sql = std::move(script->text);
@@ -113,7 +132,7 @@ Result<std::vector<Migration>> migrations_in(const std::string& folder, const Wa
   std::erase_if(names, is_side_file);
   std::vector<Migration> all;
   for (const std::string& name : names) {
-    if (!is_sql(name)) continue;
+    if (!is_sql(name) || base::equals_ignoring_case(name, "down.sql")) continue;
     HQL_ASSIGN(migration, read_migration(folder, name));
     all.push_back(std::move(migration));
   }
@@ -125,7 +144,7 @@ Result<std::vector<Migration>> migrations_in(const std::string& folder, const Wa
            " is not applied: the name of a migration ends with \".sql\"");
   }
   if (all.empty()) return base::make_error(Code::kNotFound, "\"" + folder + "\" has no file such as \"1_init.sql\"");
-  return in_order(std::move(all));
+  return in_order(without_down_parts(std::move(all)));
 }
 
 Result<std::vector<Migration>> migrations_of_json(const std::string& text) {
@@ -145,7 +164,7 @@ Result<std::vector<Migration>> migrations_of_json(const std::string& text) {
     migration.saved = migration.sql = one["sql"];
     migration.readable = refuse_zero_byte(migration.sql);
   }
-  return in_order(std::move(all));
+  return in_order(without_down_parts(std::move(all)));
 }
 
 std::string title_of(const Migration& migration) {

@@ -1,5 +1,5 @@
 // See migrate.h. The table is the one that hiqlite has, so its users can go on with theirs.
-#include "exec/migrate.h"
+#include "exec/migrations/migrate.h"
 
 #include <algorithm>
 #include <array>
@@ -25,7 +25,6 @@ using base::Json;
 using base::Result;
 using base::Status;
 
-constexpr int kBusyMs = 60'000;  // another node may be at work on a long one
 constexpr int kProgressInstructions = 4000;
 constexpr char kTable[] =
     "CREATE TABLE IF NOT EXISTS _migrations (id INTEGER NOT NULL PRIMARY KEY, name TEXT NOT NULL, ts INTEGER NOT NULL, "
@@ -34,9 +33,9 @@ constexpr char kNothingApplied[] = "; nothing of it was applied";
 
 Result<base::Connection> open_database(const std::string& database, const std::optional<base::NodeId>& node,
                                        int flags) {
-  HQL_ASSIGN(db, open_connection(uri_of(database, node), flags | SQLITE_OPEN_URI, "hiqlite"));
+  HQL_ASSIGN(db, open_connection(uri_of(database, node) + "&hql_migrate=1", flags | SQLITE_OPEN_URI, "hiqlite"));
   sqlite3_extended_result_codes(db.get(), 1);
-  sqlite3_busy_timeout(db.get(), kBusyMs);
+  sqlite3_busy_timeout(db.get(), kMigrateWaitMs);
   return std::move(db);
 }
 
@@ -73,7 +72,7 @@ class Migrating {
   // Whether it was applied by this call.
   Result<bool> apply() {
     sqlite3_db_config(db_, SQLITE_DBCONFIG_ENABLE_FKEY, params_.foreign_keys ? 1 : 0, nullptr);
-    HQL_TRY(run("BEGIN IMMEDIATE"));
+    HQL_TRY(begin());
     auto applied = apply_inside();
     if (sqlite3_get_autocommit(db_) == 0) sqlite3_exec(db_, "ROLLBACK", nullptr, nullptr, nullptr);
     return applied;
@@ -85,11 +84,21 @@ class Migrating {
     return sqlite3_exec(db_, sql, nullptr, nullptr, nullptr) == SQLITE_OK ? base::ok() : titled(last_error(db_));
   }
 
+  Status begin() {
+    sqlite3_busy_timeout(db_, params_.lock_wait_ms);
+    Status begun = run("BEGIN IMMEDIATE");
+    if (begun || begun.error().sqlite_code != SQLITE_BUSY) return begun;
+    base::Error error = begun.error();
+    error.message += "; it waited " + std::to_string(params_.lock_wait_ms) + " ms; raise --timeout or the busy timeout";
+    return error;
+  }
+
   Result<bool> apply_inside() {
     HQL_TRY(run(kTable));
     HQL_ASSIGN(applied, was_applied());
     if (applied) return false;
-    if (!migration_.readable) return titled(migration_.readable.error(), "; no migration was applied");
+    if (!migration_.up) return titled(migration_.up.error(), "; no migration was applied");
+    for (const std::string& warning : migration_.up->warnings) params_.warn(title_ + ": " + warning);
     if (sqlite3_set_authorizer == nullptr) return titled(no_authorizer());
     HQL_ASSIGN(tables, tables_of(db_));
     unchanged_ = std::move(tables);
@@ -119,17 +128,16 @@ class Migrating {
                               title_ + " was applied with another text (as \"" + base::column_text(find.get(), 0) +
                                   "\"); give it back its text, and put the change into a new migration");
     // Releases that did not decode files took the bytes as they were, up to the first zero.
-    if (!migration_.readable) {
-      const std::string& why =
-          migration_.readable.error().message;  // its advice, to convert the file, would change the hash
-      params_.warn(title_ + " was applied earlier, perhaps in part: " + why.substr(0, why.find("; ")) +
-                   "; leave the file as it is");
+    if (!migration_.up) {
+      const std::string& why = migration_.up.error().message;  // its advice would change the hash
+      params_.warn(title_ + " was applied earlier, " + (migration_.readable ? "as plain SQL: " : "perhaps in part: ") +
+                   why.substr(0, why.find("; ")) + "; leave the file as it is");
     }
     return true;
   }
 
   Status run_script() {
-    const std::string& sql = migration_.sql;
+    const std::string& sql = migration_.up->sql;
     for (const char* at = sql.c_str(); *at != '\0';) {
       const auto offset = static_cast<std::size_t>(at - sql.c_str());
       Status ran = run_next(at);
@@ -246,10 +254,10 @@ Result<int> migrate(const MigrateParams& params, const std::vector<Migration>& m
   HQL_ASSIGN(db, open_database(params.database, params.node, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE));
   // These come first. They change nothing: each was applied already, or fails.
   for (const Migration& migration : migrations)
-    if (!migration.readable) HQL_TRY(Migrating(db.get(), params, migration).apply());
+    if (!migration.up) HQL_TRY(Migrating(db.get(), params, migration).apply());
   int applied = 0;
   for (const Migration& migration : migrations) {
-    if (!migration.readable) continue;
+    if (!migration.up) continue;
     HQL_ASSIGN(now, Migrating(db.get(), params, migration).apply());
     applied += now ? 1 : 0;
   }

@@ -8,9 +8,11 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/sqlite.h"
-#include "exec/migration_files.h"
+#include "exec/migrations/migration_files.h"
 
 namespace exec {
+
+inline constexpr int kMigrateWaitMs = 60'000;  // another node may be at work on a long migration
 
 struct MigrateParams {
   std::string database;
@@ -18,6 +20,7 @@ struct MigrateParams {
   // Enforce them, until a migration turns them off for its rest. A migration that adds violations then fails; otherwise it only warns.
   bool foreign_keys = false;
   Warn warn;
+  int lock_wait_ms = kMigrateWaitMs;  // for the write lock, before each migration
 };
 
 // Applies those that the database does not have yet, each in one transaction that also notes it in the table `_migrations`. Several nodes may do

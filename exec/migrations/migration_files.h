@@ -1,4 +1,4 @@
-// Reads migrations from a folder or from JSON, and tells whether one has the text that was applied. For exec/migrate.h. Any thread.
+// Reads migrations from a folder or from JSON, and tells whether one has the text that was applied. For exec/migrations/migrate.h. Any thread.
 #pragma once
 
 #include <cstdint>
@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "exec/migrations/up_part.h"
 
 namespace exec {
 
@@ -17,7 +18,9 @@ struct Migration {
   std::string saved;      // the bytes of the file
   std::string sql;        // UTF-8
   std::string encoding;   // of `saved`
-  base::Status readable;  // why there is no `sql`. That is an error only as long as the migration is not applied
+  base::Status readable;  // why there is no `sql`
+  // What runs of `sql`. An error, also that of `readable`, counts only as long as the migration is not applied.
+  base::Result<UpPart> up = UpPart();
 };
 
 // Takes a text for the user about something that is no error.
