@@ -63,7 +63,10 @@ constexpr std::pair<std::string_view, Directive> kToolMarkers[] = {
 // In small letters, with one space for each run of spaces and dashes between the words.
 std::string words_of_comment(std::string_view comment) {
   std::string words;
-  for (const char letter : comment) {
+  while (!comment.empty()) {
+    const bool is_no_break_space = comment.starts_with("\xc2\xa0");  // goose trims it too
+    const char letter = is_no_break_space ? ' ' : comment.front();
+    comment.remove_prefix(is_no_break_space ? 2 : 1);
     if (letter != '-' && static_cast<unsigned char>(letter) > ' ')
       words += base::to_lower(letter);
     else if (!words.empty() && words.back() != ' ' && words != "+")

@@ -163,7 +163,7 @@ def mistakes_are_named(workspace):
 
 MARKERS = [("-- +goose Up\n-- +goose StatementBegin", "-- +goose StatementEnd\n-- +goose Down"), ("--+GOOSE UP", "  --\t+goose  down "),
            ("-- +migrate Up", "-- +migrate Down notransaction"), ("-- migrate:up", "--migrate:down transaction:false"),
-           ("", "---- create above / drop below ----"), ("", "-- //@UNDO"), ("------\n-- Up\n------", "-- Down"), ("", "-- +goose Down")]
+           ("", "---- create above / drop below ----"), ("", "-- //@UNDO"), ("------\n-- Up\n------", "-- Down"), ("", "--\xa0+goose Down")]
 
 
 def down_parts_never_run(workspace):
