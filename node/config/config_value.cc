@@ -150,20 +150,6 @@ Result<std::vector<NodeAddress>> node_list(const Context& at, const Raw& raw) {
   return nodes;
 }
 
-std::size_t edit_distance(const std::string& a, const std::string& b) {
-  std::vector<std::size_t> row(b.size() + 1);
-  for (std::size_t j = 0; j <= b.size(); ++j) row[j] = j;
-  for (std::size_t i = 1; i <= a.size(); ++i) {
-    std::size_t diagonal = row[0]++;
-    for (std::size_t j = 1; j <= b.size(); ++j) {
-      const std::size_t above = row[j];
-      row[j] = std::min({row[j] + 1, row[j - 1] + 1, diagonal + (a[i - 1] == b[j - 1] ? 0 : 1)});
-      diagonal = above;
-    }
-  }
-  return row[b.size()];
-}
-
 Status set_int(const Context& at, const Raw& raw, std::int64_t low, std::int64_t high, int& out) {
   HQL_ASSIGN(value, number(at, raw, low, high));
   out = static_cast<int>(value);

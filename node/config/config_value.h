@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "base/text/spelling.h"
 #include "node/config/config.h"
 #include "node/config/config_text.h"
 
@@ -32,8 +33,7 @@ base::Status host_and_port(const ConfigPlace& at, const std::string& address);
 // "0.0.0.0" or "[::]", as Hiqlite writes a listen address.
 bool is_host_alone(const std::string& address);
 
-// Levenshtein distance, for "did you mean".
-std::size_t edit_distance(const std::string& a, const std::string& b);
+using base::edit_distance;
 
 // The same, into a field.
 base::Status set_int(const ConfigPlace& at, const ConfigValue& raw, std::int64_t low, std::int64_t high, int& out);
