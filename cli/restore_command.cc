@@ -13,6 +13,7 @@
 
 #include "base/os/named_file.h"
 #include "base/os/posix_env.h"
+#include "base/text/recovery_time.h"
 #include "base/text/utc_time.h"
 #include "cli/backup_store.h"
 #include "cli/command.h"
@@ -207,6 +208,8 @@ Status restore(const Parsed& parsed, const node::Config& config, const std::stri
   base::Env& env = base::posix_env();
   if (!parsed.has("dry-run") && !is_piped(parsed)) HQL_TRY(refuse_journals(out));
   HQL_ASSIGN(wish, wish_of(parsed, config));
+  if (const std::string doubt = base::recovery_time_warning(parsed.get("time"), env.wall_clock()); !doubt.empty())
+    warn({doubt});
   HQL_ASSIGN(keys, backup::Keys::parse(config.enc_keys, config.enc_key_active));
   end_on_signals();
   const char* const given = std::getenv("TMPDIR");

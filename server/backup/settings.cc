@@ -2,13 +2,14 @@
 #include "server/backup/settings.h"
 
 #include "base/os/posix_env.h"
+#include "base/text/recovery_time.h"
 #include "base/text/utc_time.h"
 #include "server/backup/store/manifest.h"
 
 namespace backup {
 namespace {
 
-base::Result<RestoreSetting> restore_setting(const node::Config& config) {
+base::Result<RestoreSetting> restore_setting(const node::Config& config, std::vector<std::string>& doubts) {
   const std::string& text = config.backup_restore;
   const auto wrong = [&](const std::string& why) {
     return base::make_error(base::Code::kConfig, "backup_restore: \"" + text + "\": " + why);
@@ -25,6 +26,8 @@ base::Result<RestoreSetting> restore_setting(const node::Config& config) {
     const auto time = base::parse_time(value);
     if (!time) return wrong(time.error().message);
     setting.moment.time = *time;
+    const std::string doubt = base::recovery_time_warning(value, base::posix_env().wall_clock());
+    if (!doubt.empty()) doubts.push_back("backup_restore: " + doubt);
   } else if (kind == "cluster") {
     const auto cluster = parse_cluster(value);
     if (!cluster) return wrong("expected the 16 digits of a cluster, as hiqlite backup --list shows them");
@@ -72,7 +75,7 @@ base::Result<Settings> read_settings(const node::Config& config) {
   HQL_TRY(read_cron(config, "backup_cron", config.backup_cron, settings.backups, settings.doubts));
   HQL_TRY(read_cron(config, "backup_verify_cron", config.backup_verify_cron, settings.verifications, settings.doubts));
   if (!config.backup_restore.empty()) {
-    HQL_ASSIGN(restore, restore_setting(config));
+    HQL_ASSIGN(restore, restore_setting(config, settings.doubts));
     settings.restore = restore;
   }
   if (config.s3_bucket.find('/') != std::string::npos)

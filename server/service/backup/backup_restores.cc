@@ -6,13 +6,16 @@
 #include <algorithm>
 #include <filesystem>
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <string_view>
 #include <system_error>
 
 #include "base/checksum.h"
 #include "base/file_names.h"
+#include "base/log.h"
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
+#include "base/text/recovery_time.h"
 #include "base/text/utc_time.h"
 #include "exec/copy.h"
 #include "server/backup/cluster_data.h"
@@ -40,8 +43,9 @@ bool is_past_file(std::string_view name) {
 // What hql_restore(id, options) wants.
 struct Wish {
   backup::RestoreWish restore;
-  std::string from;  // "local" or "s3"; "": the server when there is one
-  std::string as;    // name of the new database
+  std::string from;     // "local" or "s3"; "": the server when there is one
+  std::string as;       // name of the new database
+  std::string warning;  // about the time; "": none
 };
 
 base::Error unknown_option(const std::string& key, const std::string& given) {
@@ -72,6 +76,7 @@ Result<Wish> parse_wish(const std::string& text, const std::string& filename_db)
     } else if (key == "time") {
       HQL_ASSIGN(time, base::parse_time(given));
       wish.restore.moment.time = time;
+      wish.warning = base::recovery_time_warning(given, std::nullopt);
     } else if (key == "index" && value.is_number_unsigned()) {
       wish.restore.moment.index = base::Index(value.get<std::uint64_t>());
     } else {
@@ -121,7 +126,9 @@ Result<std::string> restore_of_hiqlite(BackupSite& site, backup::Target& target,
 Status wait_until_stored(BackupSite& site, backup::Target& target, backup::RestoreWish& wish) {
   base::Env& env = base::posix_env();
   if (wish.moment.time && *wish.moment.time > backup::rounded_up(env.wall_clock()))
-    return base::make_error(Code::kArgument, base::time_text(*wish.moment.time) + " is still to come (UTC)");
+    return base::make_error(Code::kArgument,
+                            base::time_text(*wish.moment.time) +
+                                " is still to come (UTC); write a local time with its offset, such as +02:00");
   backup::Source source(site.node, site.stopping);
   wish.own = source.cluster();
   const bool is_own = wish.own != 0 && (wish.cluster == 0 || wish.cluster == wish.own);
@@ -152,10 +159,15 @@ Result<std::string> restore_as_database(BackupSite& site, const std::string& opt
   HQL_ASSIGN(pages, import_as(site, restored.files.front().second, wish.as));
   site.node.note("backup",
                  "restored " + wish.restore.database + " of " + base::time_text(restored.time) + " as " + wish.as);
-  return base::dump_json({{"db", wish.as},
-                          {"time", base::time_text(restored.time)},
-                          {"index", restored.catalogue.at.index.value},
-                          {"pages", pages}});
+  base::Json result({{"db", wish.as},
+                     {"time", base::time_text(restored.time)},
+                     {"index", restored.catalogue.at.index.value},
+                     {"pages", pages}});
+  if (!wish.warning.empty()) {
+    result["warning"] = wish.warning;
+    base::log_warn("backup: hql_restore(): " + wish.warning);
+  }
+  return base::dump_json(result);
 }
 
 Result<std::string> restore_past(BackupSite& site, const std::string& name, const std::string& at) {

@@ -10,7 +10,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, Server, main, read_plain, wait_until  # noqa: E402
+from harness import STEADY, Cluster, Server, host_environment, main, read_plain, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.http_client import ask as ask_http, single  # noqa: E402
 
@@ -145,6 +145,32 @@ def any_second(workspace):
     assert "without a gap" in text and "--index" in text, text
     assert read_plain(restore(server, "second.db", "--index", str(moments[0])), "SELECT count(*) FROM t") == ["1"]
     server.stop()
+
+
+def doubtful_times(workspace):
+    """A time without a zone, or in the future, may give the state after the accident. Every entry point says so."""
+    server = one_node(workspace, "n").start()
+    server.execute("CREATE TABLE t(a)")
+    server.run("backup")
+    now = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%f")
+    server.stop()  # `at` works only in the process that runs the node
+    errors = os.path.join(workspace.path, "errors")
+    program = Python(workspace.path, errors, host_environment(HQL_LOG_LEVEL="warn"))
+    program.ask("SELECT hql_start(?)", server.config)
+    times = {now + "Z": [], now + "-00:00": [], now: ["no zone"], "2999-01-01T00:00+02:00": ["future"], "2999-01-01": ["no zone", "future"]}
+    for number, (moment, expected) in enumerate(times.items()):
+        checked = one_node(workspace, "new", backup_restore="time:" + moment, backup_dir=os.path.join(server.data_dir, "backup")).run("check-config")
+        said = [checked.stdout + checked.stderr]
+        for more in (["--dry-run"], []):
+            said.append(server.run("restore", "--time", moment, "-o", os.path.join(workspace.path, f"{number}.db"), *more).stderr)
+        if "future" not in expected:
+            said.append(program.ask("SELECT hql_restore(NULL, ?)", json.dumps({"time": moment, "as": f"then{number}.db"}))[0][0])
+            program.open("then", f"file:hiqlite.db?vfs=hiqlite&at={moment}")
+            with open(errors, encoding="utf-8") as file:
+                said.append("".join(line for line in file if "URI parameter at" in line))
+        for text in said:
+            assert [word for word in ("no zone", "future") if word in text] == expected, (moment, text)
+    assert program.end() == 0
 
 
 def log_alone(workspace):
@@ -327,4 +353,4 @@ def month_of_nights(workspace):
         assert read_plain(restore(server, name + ".db", "--id", name), "SELECT count(*) FROM t") == [str(made[name])]
 
 
-main(backup_under_load, any_second, log_alone, whole_cluster, lost_disk, wrong_wishes, changed_keys, month_of_nights, by_the_clock)
+main(backup_under_load, any_second, doubtful_times, log_alone, whole_cluster, lost_disk, wrong_wishes, changed_keys, month_of_nights, by_the_clock)
