@@ -5,15 +5,35 @@
 #include <cstdlib>
 #include <cstring>
 #include <functional>
+#include <iterator>
+#include <string_view>
 
+#include "base/log.h"
 #include "base/sqlite.h"
 #include "base/text/ascii.h"
+#include "base/text/recovery_time.h"
+#include "base/text/spelling.h"
 #include "pages/sums.h"
 
 namespace vfs {
 namespace {
 
 using Lookup = std::function<std::optional<std::string>(const char* key)>;
+
+// Those of parse_parameters(), then those of SQLite.
+constexpr std::string_view kUriParameters[] = {"node",  "page_size",   "hql_import", "auto_vacuum",   "timeout_ms",
+                                               "at",    "consistency", "pipeline",   "failed_commit", "lost_write",
+                                               "fence", "vfs",         "mode",       "modeof",        "cache",
+                                               "psow",  "nolock",      "immutable",  "readonly_shm"};
+
+// Drivers leave their own parameters in the URI, so it is no error. Go's drivers begin theirs with "_".
+void tell_if_unknown(std::string_view key) {
+  if (key.empty() || key.starts_with('_') || std::count(std::begin(kUriParameters), std::end(kUriParameters), key) != 0)
+    return;
+  const std::string_view bare = key.starts_with("hql_") ? key.substr(4) : key;
+  base::tell_once("hiqlite: the URI parameter \"" + std::string(key) +
+                  "\" is not known to libhiqlite, which ignores it" + base::suggest_name(bare, kUriParameters));
+}
 
 base::Error bad_value(const char* key, const std::string& value, const std::string& expected) {
   return base::make_error(base::Code::kArgument,
@@ -59,6 +79,9 @@ base::Result<OpenRequest> parse_parameters(OpenRequest request, const Lookup& lo
   if (const auto at = lookup("at")) {
     if (at->empty()) return bad_value("at", *at, "a time such as 2026-12-01T10:00:00Z");
     request.at = *at;
+    // The node refuses a time in the future.
+    const std::string doubt = base::recovery_time_warning(*at, std::nullopt);
+    if (!doubt.empty()) base::tell_once("hiqlite: URI parameter at: " + doubt);
   }
   if (const auto level = lookup("consistency")) {
     const auto parsed = parse_read_level(*level);
@@ -100,6 +123,8 @@ base::Result<OpenRequest> parse_literal(const std::string& text) {
   const auto named = lookup("vfs");
   if (!named || *named != kVfsName) return request;
   request.name = text.substr(5, question - 5);
+  for (std::size_t at = 1; at < query.size(); at = query.find('&', at) + 1)
+    tell_if_unknown(std::string_view(query).substr(at, query.find_first_of("=&", at) - at));
   return parse_parameters(std::move(request), lookup);
 }
 
@@ -123,6 +148,7 @@ base::Result<OpenRequest> parse_open_request(const char* filename) {
   }
   OpenRequest request;
   request.name = filename;
+  for (int i = 0; const char* const key = sqlite3_uri_key(filename, i); ++i) tell_if_unknown(key);
   return parse_parameters(std::move(request), parameters_of(filename));
 }
 
