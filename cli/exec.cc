@@ -9,14 +9,17 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <utility>
 
 #include "base/text/base64.h"
 #include "base/text/blob_literal.h"
 #include "base/text/json_scan.h"
+#include "base/text/repeated_keys.h"
 #include "cli/command.h"
 #include "cli/host.h"
 #include "exec/connection.h"
 #include "exec/request.h"
+#include "exec/sandbox/script_line.h"
 #include "exec/sandbox/sql_outline.h"
 #include "exec/vacuum.h"
 #include "node/forward/execution.h"
@@ -150,9 +153,9 @@ class RowPrinter final : public base::JsonHandler {
 };
 
 // Prints the rows, or how many rows were changed when there are none to show.
-int print(const Parsed& parsed, const std::string& json, std::int64_t changed = 0) {
+int print(const Parsed& parsed, std::string json, std::int64_t changed = 0) {
   if (parsed.has("json")) {
-    std::printf("%s\n", json.c_str());
+    std::printf("%s\n", base::number_repeated_keys(std::move(json), base::PlainKey::kLast).c_str());
     return kOk;
   }
   RowPrinter printer(parsed.has("csv"), parsed.has("header"));
@@ -237,14 +240,19 @@ int run_exec(const Parsed& parsed) {
   for (std::size_t i = 1; i < parsed.words.size(); ++i)
     request.statements[0].params.push_back(parameter_of(parsed.words[i]));
   const std::string database = parsed.get("db", config->filename_db);
-  const auto here =
-      exec_here(*config, database, request, parsed.has("timeout") ? std::optional(timeout) : std::nullopt);
-  if (!here) return report(here.error());
-  if (*here) return print(parsed, **here);
-  const auto answer =
+  // Of several statements, the code that runs them names the line.
+  const std::string& text = request.statements[0].sql;
+  const auto fail = [&](const base::Error& error) {
+    const bool lacks_line = is_script && error.code == base::Code::kSql && !has_several_statements(text);
+    return report(lacks_line ? exec::with_script_line(error, text, text) : error);
+  };
+  auto here = exec_here(*config, database, request, parsed.has("timeout") ? std::optional(timeout) : std::nullopt);
+  if (!here) return fail(here.error());
+  if (*here) return print(parsed, std::move(**here));
+  auto answer =
       exec::is_vacuum(request) ? vacuum(*config, database, timeout) : forward(*config, database, request, timeout);
-  if (!answer) return report(answer.error());
-  return print(parsed, answer->json, answer->rows_changed);
+  if (!answer) return fail(answer.error());
+  return print(parsed, std::move(answer->json), answer->rows_changed);
 }
 
 }  // namespace cli

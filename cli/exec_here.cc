@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <set>
+#include <string_view>
 
 #include "base/os/posix_env.h"
 #include "cli/command.h"
@@ -15,6 +16,7 @@
 #include "exec/json.h"
 #include "exec/rows.h"
 #include "exec/sandbox/sandbox.h"
+#include "exec/sandbox/script_line.h"
 #include "exec/sandbox/sql_outline.h"
 #include "ext/functions/lock_wait.h"
 
@@ -59,17 +61,23 @@ base::Result<base::Connection> attach(const node::Config& config, const std::str
   return std::move(db);
 }
 
+struct CompiledRead {
+  base::Compiled statement;
+  std::string_view rest;  // of the script, from this statement on
+};
+
 // The statements with their values bound. None: one of them writes or is wrong; the node tells what is wrong.
-std::vector<base::Compiled> compile_reads(exec::Sandbox& sandbox, const exec::Statement& source) {
-  std::vector<base::Compiled> statements;
+std::vector<CompiledRead> compile_reads(exec::Sandbox& sandbox, const exec::Statement& source) {
+  std::vector<CompiledRead> statements;
   exec::TextValues values(source);
   const char* at = source.sql.c_str();
   for (const char* const end = at + source.sql.size(); !exec::is_blank({at, end});) {
+    const std::string_view rest(at, end);
     auto statement = sandbox.next(at);
     if (!statement || !*statement || sqlite3_stmt_readonly(statement->get()) == 0 ||
         !values.bind(statement->get(), {at, end}))
       return {};
-    statements.push_back(std::move(*statement));
+    statements.push_back({std::move(*statement), rest});
   }
   return statements;
 }
@@ -83,18 +91,21 @@ void catch_up(const node::Config& config, const Uses& uses) {
 }
 
 // As the executor answers a request of that kind.
-base::Result<std::string> run_reads(exec::Sandbox& sandbox, const std::vector<base::Compiled>& statements,
+base::Result<std::string> run_reads(exec::Sandbox& sandbox, const std::vector<CompiledRead>& statements,
                                     exec::RequestKind kind) {
   const bool listed = kind != exec::RequestKind::kReturning;
   base::JsonText json;
   if (listed) json.begin_array();
-  for (const base::Compiled& statement : statements) {
+  for (const CompiledRead& each : statements) {
+    const base::Compiled& statement = each.statement;
     if (listed) json.begin_object().key("rows_changed").raw("0").key("last_rowid").raw("0").key("rows");
     json.begin_array();
     const auto ran = sandbox.run(statement.get(), [&] {
       exec::write_row(json, statement.get());
       return base::ok();
     });
+    if (!ran && statements.size() > 1)
+      return exec::with_script_line(restore_code(ran.error()), statements.front().rest, each.rest);
     if (!ran) return restore_code(ran.error());
     json.end_array();
     if (listed) json.end_object();
@@ -126,7 +137,7 @@ base::Result<std::optional<std::string>> exec_here(const node::Config& config, c
   // The first use of a table-valued function looks like a read of sqlite_master.
   compile_reads(sandbox, source);
   uses.tables.clear();
-  const std::vector<base::Compiled> statements = compile_reads(sandbox, source);
+  const std::vector<CompiledRead> statements = compile_reads(sandbox, source);
   if (statements.empty() || !(uses.calls || uses.reads_only_the_node(sandbox.db()))) return not_here;
   if (!uses.calls) catch_up(config, uses);
   // A function such as hql_backup() takes the time that it needs.

@@ -8,6 +8,7 @@
 #include "base/os/posix_env.h"
 #include "exec/json.h"
 #include "exec/rows.h"
+#include "exec/sandbox/script_line.h"
 #include "exec/sandbox/sql_outline.h"
 #include "exec/vacuum.h"
 #include "node/forward/executor.h"
@@ -258,10 +259,15 @@ base::Status Statements::for_each_statement(const Statement& source, RequestKind
       continue;
     }
     asked_.reset();
-    HQL_ASSIGN(statement, sandbox_.next(at));
-    if (!statement) continue;
-    HQL_TRY(values.bind(statement.get(), {at, end}));
-    HQL_TRY(run(statement.get(), {at, end}));
+    const std::string_view rest(at, end);
+    const base::Status ran = [&]() -> base::Status {
+      HQL_ASSIGN(statement, sandbox_.next(at));
+      if (!statement) return {};
+      HQL_TRY(values.bind(statement.get(), {at, end}));
+      return run(statement.get(), {at, end});
+    }();
+    // rqlite's clients get SQLite's message as it is.
+    if (!ran) return for_results_ ? ran.error() : with_script_line(ran.error(), source.sql, rest);
   }
   return {};
 }

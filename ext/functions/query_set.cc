@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "base/text/repeated_keys.h"
 #include "exec/connection.h"
 #include "exec/json.h"
 #include "exec/rows.h"
@@ -63,13 +64,20 @@ class QueryRows final : public TableRows {
   void give(sqlite3_context* context, int column) const override {
     if (column == 0) return sqlite3_result_int64(context, number_);
     if (column > 1) return give_text(context, call_.text(column - 2));
-    if (!statement_) return give_text(context, fetched_.substr(begin_, end_ - begin_));
+    if (!statement_) return give_row(context, fetched_.substr(begin_, end_ - begin_));
     base::JsonText row;
     exec::write_row(row, statement_.get());
-    give_text(context, row.take());
+    give_row(context, row.take());
   }
 
  private:
+  void give_row(sqlite3_context* context, std::string row) const {
+    const std::size_t size = row.size();
+    if (may_repeat_names_) row = base::number_repeated_keys(std::move(row), base::PlainKey::kAll);
+    may_repeat_names_ = row.size() != size;
+    give_text(context, row);
+  }
+
   [[nodiscard]] std::string level() const {
     std::string given = call_.text(kLevel);
     return given.empty() ? vfs::to_string(call_.caller->read_level()) : given;
@@ -120,7 +128,8 @@ class QueryRows final : public TableRows {
   std::string fetched_;       // all of those, one on each line
   std::size_t begin_ = 0;     // of the present row in it, and its end
   std::size_t end_ = 0;
-  sqlite3_int64 number_ = 0;  // of the row
+  sqlite3_int64 number_ = 0;              // of the row
+  mutable bool may_repeat_names_ = true;  // the first row tells it for all
 };
 
 base::Result<std::unique_ptr<TableRows>> open_query(const TableFunction&, const TableCall& call) {

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "base/text/json.h"
+#include "base/text/repeated_keys.h"
 #include "exec/joining.h"
 #include "exec/json.h"
 #include "exec/request.h"
@@ -163,6 +164,7 @@ Result<Answer> send(sqlite3_context* context, Request request, const Options& gi
   remember_commit(*reply);
   auto answer = rpc::answer_in(*reply, request);
   if (answer && answer->rows_changed > 0) caller.misses().clear();
+  if (answer) answer->json = base::number_repeated_keys(std::move(answer->json), base::PlainKey::kAll);
   return answer;
 }
 

@@ -43,6 +43,11 @@ def script_on_standard_input(workspace):
     assert script("\ufeff-- a comment\r\nCREATE TABLE t(a UNIQUE); CREATE TRIGGER r AFTER DELETE ON t BEGIN SELECT 1; END;\n"
                   "INSERT INTO t VALUES ('a;b'); INSERT INTO t VALUES (2)") == "2\n"
     assert "UNIQUE" in script("INSERT INTO t VALUES (3); INSERT INTO t VALUES (2);", code=1)
+    for text, line in (("INSERT INTO t VALUES ('x\ny');\r\n/* a\nb */\nINSERT INTO t\nVALUES (2);\nSELECT 1;", 5), ("SELECT 1;\n\nSELEC 2;", 3),
+                       ("-- alone\nSELECT missing;", 2), ("SELECT hql_version();\nSELECT json('{');", 2), ("SELECT 1;\nATTACH '' AS b;", 2),
+                       ("PRAGMA foreign_keys=OFF;\nBEGIN;\nCREATE TABLE t(a);\nCOMMIT;", 3)):
+        said = script(text, code=1)
+        assert f"at line {line}" in said and said.count("at line") == 1, said
     assert "inside a transaction" in script("BEGIN; DELETE FROM t;", code=1)
     assert "zero byte" in script("DELETE FROM t\0 WHERE 0", code=1) and "zero byte" in script("SELECT hql_version();\0 x", code=1)
     assert "standard input" in script("", "DELETE FROM t; SELECT 1", code=1)

@@ -24,7 +24,7 @@ endfunction()
 
 fuzz_code(base SOURCES text/base64.cc bytes.cc check.cc checksum.cc code.cc env.cc error_bytes.cc fault.cc text/json.cc text/json_writer.cc
           log.cc os/descriptors.cc os/posix_env.cc result.cc text/percent.cc thread_lane.cc text/utc_time.cc value.cc
-          text/c_locale.cc text/text_reader.cc text/utf8.cc LIBS PkgConfig::SSL)
+          text/c_locale.cc text/repeated_keys.cc text/text_reader.cc text/utf8.cc LIBS PkgConfig::SSL)
 fuzz_code(base/text SOURCES msgpack_scan.cc msgpack_writer.cc DEPS base LIBS PkgConfig::MSGPACK)
 fuzz_code(raft SOURCES configuration.cc hard_state.cc message.cc DEPS base)
 fuzz_code(pages SOURCES body.cc name.cc patch.cc sums.cc sums_file.cc tx.cc DEPS base LIBS PkgConfig::LZ4)

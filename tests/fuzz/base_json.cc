@@ -1,5 +1,6 @@
 // Fuzz target: the JSON reader (base/text/json.h). Within the limits it accepts what the library's own tree builder accepts,
 // and builds the same tree. Beyond the limit of depth it refuses. It also takes 1e999, which the library refuses.
+// Also base/text/repeated_keys.h: it takes any text, and keeps every value of a row.
 //
 // input: levels u8 | text; the text is put inside that many arrays, and read with and without them
 #include <algorithm>
@@ -7,6 +8,8 @@
 #include <string>
 
 #include "base/text/json.h"
+#include "base/text/json_writer.h"
+#include "base/text/repeated_keys.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace {
@@ -55,6 +58,23 @@ void check(const std::string& text) {
   FUZZ_CANARY(depth == 7);
 }
 
+// Makes a row with a column for each part of `text` between commas.
+void check_repeated_keys(const std::string& text, base::PlainKey plain) {
+  FUZZ_REQUIRE(base::number_repeated_keys(text, plain).size() >= text.size());
+  base::JsonText row;
+  row.begin_object();
+  std::uint64_t count = 0;
+  for (std::size_t begin = 0, end = 0; begin < text.size() && count < 8; begin = end + 1) {
+    end = std::min(text.find(',', begin), text.size());
+    row.key(text.substr(begin, end - begin)).number(count++);
+  }
+  row.end_object();
+  const Json parsed = Json::parse(base::number_repeated_keys(row.take(), plain), nullptr, false);
+  FUZZ_REQUIRE(parsed.is_object());
+  for (std::uint64_t i = 0; i < count; ++i)
+    FUZZ_REQUIRE(std::find(parsed.begin(), parsed.end(), Json(i)) != parsed.end());
+}
+
 }  // namespace
 
 void fuzz::run(base::ByteView input) {
@@ -62,6 +82,7 @@ void fuzz::run(base::ByteView input) {
   const std::size_t levels = in.u8();
   const std::string text(base::text_of(in.rest()));
   check(text);
+  check_repeated_keys(text, levels % 2 == 0 ? base::PlainKey::kLast : base::PlainKey::kAll);
   check(std::string(levels, '[') + text + std::string(levels, ']'));
 }
 
