@@ -125,6 +125,7 @@ void Api::begin(Request request, std::shared_ptr<Answer> answer, const std::stri
   call->wishes.database = options->database.empty() ? node_.config().filename_db : options->database;
   call->wishes.level = level_of(*options);
   call->wishes.time_max = options->db_timeout;
+  if (options->timeout > 0) call->wishes.timeout = options->timeout;
   call->json = std::move(request.body);
   call->request = std::move(request);
   if (call->json.size() <= kParsedOnLoop) return parse(call);
@@ -179,7 +180,7 @@ void Api::parse(const Shared& call) {
 void Api::look_for_database(const Shared& call) {
   if (const auto valid = pages::valid_database_name(call->wishes.database); !valid)
     return send_trouble(*call->answer, valid.error());
-  const base::Micros deadline = node_.now() + node_.commit_timeout();
+  const base::Micros deadline = node_.now() + call->wishes.timeout.value_or(node_.commit_timeout());
   node_.when_recovered(call->wishes.database, deadline, [this, call, deadline](const base::Status& passed) {
     if (!passed) return send_trouble(*call->answer, passed.error());
     node_.barrier(deadline, [this, call](const base::Result<base::Index>& index) {
@@ -205,9 +206,10 @@ void Api::execute(const Shared& call, Statement& write) {
     if (!result) return send_trouble(*call->answer, result.error());
     call->answer->send(200, kPlainJson, "{\"result\":" + *result + "}");
   };
+  const base::Micros timeout = call->wishes.timeout.value_or(
+      wait_for_write(call->request, request, std::max(node_.commit_timeout(), kWriterPatience)));
   exec::submit(node_, scratch_, vfs::this_process(call->request.caller->user().name), call->wishes.database,
-               exec::encode(request),
-               node_.now() + wait_for_write(call->request, request, std::max(node_.commit_timeout(), kWriterPatience)),
+               exec::encode(request), node_.now() + timeout,
                [this, call, reply_to](base::Result<node::ExecuteReply> reply) {
                  if (!reply || reply->body.size() <= kWrittenOnLoop) return reply_to(reply);
                  if (!call->answer->hold(reply->body.size())) return reply_to(exec::no_room_for_results(*reply));

@@ -80,8 +80,8 @@ base::Result<std::unique_ptr<SqlConnection>> Stream::connect(const std::string& 
 }
 
 base::Result<std::unique_ptr<SqlConnection>> Stream::connect_to_database() const {
-  const std::string uri = exec::uri_of(wishes_.database, site_.node.config().node_id) +
-                          "&timeout_ms=" + std::to_string(kWriterPatience / base::kMillisecond);
+  const std::string uri = exec::uri_of(wishes_.database, site_.node.config().node_id) + "&timeout_ms=" +
+                          std::to_string(wishes_.timeout.value_or(kWriterPatience) / base::kMillisecond);
   // A SELECT can write too: optimize() of a full-text table.
   return connect(uri, wishes_.may_write ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY);
 }
@@ -90,8 +90,8 @@ base::Status Stream::open(const Wishes& wishes) {
   if (base::sqlite_is_gone())
     return base::make_error(base::Code::kStopped, "the process of this node has shut SQLite down; restart it");
   const auto id = site_.node.database_id(wishes.database);
-  const bool same =
-      wishes_.database == wishes.database && wishes_.user == wishes.user && wishes_.may_write == wishes.may_write;
+  const bool same = wishes_.database == wishes.database && wishes_.user == wishes.user &&
+                    wishes_.may_write == wishes.may_write && wishes_.timeout == wishes.timeout;
   if (!same || connected_id_ != id) connection_.reset();
   wishes_ = wishes;
   if (!connection_) {

@@ -31,9 +31,10 @@ struct Wishes {
   std::string database;  // not empty
   std::string user;
   bool may_write = false;
-  bool creates = false;         // the database, when there is none, also without a write
-  std::string level = "local";  // how fresh reads are, as for hql_consistency()
-  base::Micros time_max = 0;    // for each statement; 0: statement_timeout_ms
+  bool creates = false;                 // the database, when there is none, also without a write
+  std::string level = "local";          // how fresh reads are, as for hql_consistency()
+  base::Micros time_max = 0;            // for each statement; 0: statement_timeout_ms
+  std::optional<base::Micros> timeout;  // the parameter; it replaces kWriterPatience
 };
 
 class Stream final : public SqlSession {
