@@ -319,6 +319,9 @@ paths:
         - {name: decimal, in: query, schema: {type: string, enum: ['.', ',']}, description: decimal mark of CSV}
         - {name: skip, in: query, schema: {type: integer, minimum: 0}, description: lines above the header}
         - {name: columns, in: query, schema: {type: string}, description: 'names with commas, for CSV without a header'}
+        - {name: types, in: query, schema: {type: string}, description: 'types of columns, such as zip:TEXT,n:INTEGER'}
+        - {name: key, in: query, schema: {type: string}, description: 'the JSON key, or dotted path, that holds the rows'}
+        - {name: quote, in: query, schema: {type: string, enum: ['"', none]}, description: 'of CSV; none: quotes are ordinary characters'}
         - {name: ignore, in: query, schema: {type: string}, description: 'columns of the file that are left out, with commas'}
         - {name: 'null', in: query, schema: {type: string}, description: a field that means NULL}
         - {name: raw, in: query, allowEmptyValue: true, schema: {type: string}, description: keeps apostrophes; allows text in numeric columns}
@@ -330,6 +333,7 @@ paths:
         required: true
         content:
           text/plain: {schema: {type: string}, example: "name;price\nlamp;19,25\n"}
+          application/gzip: {schema: {type: string, format: binary}}
           application/octet-stream: {schema: {type: string, format: binary}}
       responses:
         '200':
@@ -349,6 +353,7 @@ paths:
         - {name: table, in: query, schema: {type: string}, description: a table or view}
         - {name: q, in: query, schema: {type: string}, example: SELECT 1, description: a query}
         - {name: raw, in: query, allowEmptyValue: true, schema: {type: string}, description: CSV without apostrophes for spreadsheets}
+        - {name: separator, in: query, schema: {type: string}, description: of CSV; one character or tab}
         - {name: bom, in: query, allowEmptyValue: true, schema: {type: string}, description: CSV with a byte order mark}
       responses:
         '200':
@@ -378,6 +383,7 @@ paths:
       tags: [libsql]
       summary: Runs requests on a stream
       parameters: &stream
+        - {$ref: '#/components/parameters/timeout'}
         - {$ref: '#/components/parameters/db'}
         - {$ref: '#/components/parameters/level'}
         - {$ref: '#/components/parameters/db_timeout'}
@@ -407,7 +413,7 @@ components:
     basic: {type: http, scheme: basic, description: any user name; secret_api as the password}
   parameters:
     db: {name: db, in: query, schema: {type: string}, example: hiqlite.db, description: the database; filename_db without it}
-    format: {name: format, in: query, schema: {type: string, enum: [csv, json, jsonl, sql, sqlite]}, description: of the file}
+    format: {name: format, in: query, schema: {type: string, enum: [csv, tsv, json, jsonl, sql, sqlite]}, description: of the file}
     level:
       name: level
       in: query
@@ -433,7 +439,10 @@ components:
       description: '"sql", or ["sql", value, ...]'
       items: {oneOf: [{type: string}, {type: array, prefixItems: [{type: string}], minItems: 1, items: {type: [string, number, 'null', boolean]}}]}
       examples: [[['INSERT INTO t(name) VALUES (?)', fiona]]]
-    Results: {type: object, required: [results], properties: {results: {type: array, items: {type: object}}, time: {type: number}}}
+    Results:
+      type: object
+      required: [results]
+      properties: {results: {type: array, items: {type: object}}, warnings: {type: array, items: {type: string}}, time: {type: number}}
     Import:
       type: object
       required: [format, warnings]

@@ -12,6 +12,7 @@
 #include "server/api/admin/node_routes.h"
 #include "server/api/dashboard/dashboard.h"
 #include "server/api/events/changes_route.h"
+#include "server/api/parameters.h"
 #include "server/http/auth/session_routes.h"
 #include "server/http/reply.h"
 #include "server/service/answers.h"
@@ -130,6 +131,7 @@ void ApiServer::start(const Service& service, base::Lane& maintenance, base::Tas
 void ApiServer::serve_routes(const Service& service, base::Lane& maintenance) {
   node::Node& node = service.node;
   http::Routes routes;
+  routes.check_parameters = http::ParameterCheck();
   vitals_ = std::make_unique<http::Vitals>(node, *server_, service.warnings, maintenance);
   http::add_node_routes(routes, {node, *server_, [service] { return status_json(service); }, *vitals_, service.warnings,
                                  [&backups = service.backups] { return backups.health(); }});

@@ -15,6 +15,7 @@ hql_library(api
     files/exports.cc files/file_api.cc files/file_call.cc files/gzip.cc files/imports.cc
     hrana/stand_in.cc
     hrana/api.cc hrana/body.cc hrana/requests.cc hrana/results.cc hrana/single_write.cc hrana/stream.cc
+    parameters.cc
     rqlite/sql_api.cc rqlite/sql_body.cc rqlite/sql_results.cc rqlite/sql_time.cc
     sql/media_type.cc sql/sql_router.cc
     sql/sql_connection.cc sql/sql_meter.cc sql/sql_options.cc sql/sql_output.cc sql/sql_threads.cc sql/sql_watch.cc

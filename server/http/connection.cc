@@ -192,7 +192,13 @@ void Connection::on_whole() {
     const auto answer = begin_answer();
     Request request = parser_.take();
     request.user = proof_.user;
-    (*handler_)(std::move(request), answer);
+    const auto& check = hall_.routes.check_parameters;
+    if (auto warning = check && !request.query.empty() ? check(request) : std::string()) {
+      answer->set_warning(std::move(*warning));
+      (*handler_)(std::move(request), answer);
+    } else {
+      send_error(*answer, 400, warning.error().message);
+    }
     if (auto line = answer->take_upgraded()) begin_line(std::move(line));
   }
   head_seen_ = false;

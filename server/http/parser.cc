@@ -113,7 +113,11 @@ bool Parser::read_target() {
     std::string value;
     if (!base::decode_percent(pair.substr(0, equals), true, name)) return false;
     if (!base::decode_percent(pair.substr(std::min(equals + 1, pair.size())), true, value)) return false;
-    request_.query.emplace(std::move(name), std::move(value));  // of several, the first counts
+    const auto first = request_.query.find(name);
+    if (first == request_.query.end())
+      request_.query.emplace(std::move(name), std::move(value));
+    else if (first->second != value)
+      request_.contradicted.insert(first->first);
   }
   return true;
 }

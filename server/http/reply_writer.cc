@@ -101,6 +101,7 @@ std::string ReplyWriter::make_head(int status, const std::map<std::string, std::
   } else if (!has_length) {
     form_.keep_alive = false;
   }
+  if (!warning_.empty()) out += "X-Hiqlite-Warning: " + one_line(warning_) + "\r\n";
   if (form_.any_origin) out += kAnyOrigin;
   if (!form_.keep_alive) out += "Connection: close\r\n";
   if (form_.keep_alive && !form_.http_1_1) out += "Connection: keep-alive\r\n";

@@ -41,6 +41,8 @@ class ReplyWriter final : public Answer {
   std::shared_ptr<Upgraded> take_upgraded() { return std::exchange(upgraded_, nullptr); }
   // Before begin(): the connection ends with this answer.
   void end_connection() { form_.keep_alive = false; }
+  // Before begin(): the header X-Hiqlite-Warning; "": none.
+  void set_warning(std::string warning) { warning_ = std::move(warning); }
   [[nodiscard]] bool hold(std::size_t more) const override { return outbox_->hold(more); }
   void give_up(int status, const std::string& why) const override;
   void mark_read_only() override { outbox_->mark_read_only(); }
@@ -52,6 +54,7 @@ class ReplyWriter final : public Answer {
 
   const std::shared_ptr<Outbox> outbox_;  // shared with the connection
   ReplyForm form_;
+  std::string warning_;
   bool begun_ = false;
   bool ended_ = false;
   bool chunked_ = false;

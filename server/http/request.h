@@ -5,8 +5,10 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace http {
 
@@ -23,7 +25,9 @@ struct Request {
   std::string user;                            // who has logged in; "": nobody had to
   std::shared_ptr<const Caller>
       caller;  // what that user may do (server/http/auth/caller.h); null: nobody was asked to log in
-  std::shared_ptr<Upload> upload;  // has the body instead, if that is a file (server/http/upload.h); usually null
+  std::shared_ptr<Upload> upload;      // has the body instead, if that is a file (server/http/upload.h); usually null
+  std::set<std::string> contradicted;  // parameters that came again with another value; `query` has the first
+  std::vector<std::string> warnings;   // about parameters, for an answer whose body has a place for them
 
   [[nodiscard]] bool has(const std::string& parameter) const { return query.count(parameter) != 0; }
   // "" when it is absent.

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "base/lane.h"
+#include "base/result.h"
 #include "server/http/request.h"
 
 namespace http {
@@ -42,6 +43,9 @@ class Routes {
   // Is asked when the head of a request with a body has arrived, and `head.caller` has logged in. Null: the body is a usual one. The other
   // arguments: Upload::Options. May be empty.
   std::function<std::shared_ptr<Upload>(const Request& head, std::uint64_t announced, base::Task on_room)> upload_for;
+  // Is asked before the handler of a request that has parameters. It returns a warning for the header of the answer, or "".
+  // An error refuses the request. May be empty.
+  std::function<base::Result<std::string>(Request&)> check_parameters;
 
  private:
   struct Route {

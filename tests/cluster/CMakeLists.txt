@@ -91,6 +91,7 @@ hql_python_test(cluster_import_dialects SCRIPT api/test_import_dialects.py LABEL
 hql_python_test(cluster_dashboard_data SCRIPT api/test_dashboard_data.py LABELS cluster outside)
 hql_python_test(cluster_dashboard_proxy SCRIPT api/test_dashboard_proxy.py LABELS cluster outside)
 hql_python_test(cluster_dashboard_operate SCRIPT api/test_dashboard_operate.py LABELS cluster)
+hql_python_test(cluster_parameters SCRIPT api/test_parameters.py LABELS cluster)
 hql_python_test(cluster_openapi SCRIPT api/test_openapi.py LABELS cluster outside)
 hql_python_test(cluster_backup_s3 SCRIPT backup/test_backup_s3.py LABELS cluster outside)
 add_executable(flooder harness/flooder.c)

@@ -4,11 +4,9 @@
 #include <algorithm>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "base/log.h"
 #include "exec/transfer/options.h"
-#include "exec/transfer/report.h"
 #include "server/api/files/exports.h"
 #include "server/http/auth/caller.h"
 #include "server/http/copy_file.h"
@@ -29,26 +27,6 @@ std::optional<Action> action_of(const Request& request) {
 }
 
 bool imports(std::optional<Action> action) { return action == Action::kLoad || action == Action::kImport; }
-
-// A misspelled one would import into another place, or really import. rqlite's routes forgive it, as rqlite does. "": there is none.
-std::string unknown_parameter(const Request& request) {
-  const auto action = action_of(request);
-  if (action != Action::kImport && action != Action::kExport) return "";
-  const std::string known =
-      std::string("db, format, table, tables, raw, ") +
-      (action == Action::kImport
-           ? "types, key, quote, encoding, separator, decimal, skip, columns, ignore, null, replace, foreign_keys, "
-             "preview, progress, "
-           : "separator, decimal, q, nohex, bom, compress, vacuum, level, freshness, noleader, ") +
-      "timeout, db_timeout, pretty";
-  const std::vector<std::string> names = exec::transfer::names_in(known);
-  const auto unknown = std::find_if(request.query.begin(), request.query.end(), [&names](const auto& parameter) {
-    return std::find(names.begin(), names.end(), parameter.first) == names.end();
-  });
-  if (unknown == request.query.end()) return "";
-  return "the parameter " + exec::transfer::cited(unknown->first) + " is not known; there are " + known +
-         "; nothing was changed";
-}
 
 // Rows need what their statements would need. answer_import() asks again when it knows the format.
 Permission permission_for(const Request& request, const std::string& database) {
@@ -107,7 +85,6 @@ std::shared_ptr<Upload> FileApi::upload_for(const Request& head, std::uint64_t a
 void FileApi::begin(Request request, std::shared_ptr<Answer> answer) {
   auto options = sql_options(request, node_.config());
   if (!options) return send_error(*answer, 400, options.error().message);
-  if (const std::string why = unknown_parameter(request); !why.empty()) return send_error(*answer, 400, why);
   const std::string database = database_of(*options);
   if (const auto refusal = admit(request, permission_for(request, database), database, 1))
     return send_refusal(*answer, *refusal);

@@ -192,7 +192,9 @@ void answer_load(FileCall& call, const KeptAnswers& answers) {
     output.end_object();
   }
   output.end_array();
-  if (const auto warnings = report ? report->warnings.texts() : std::vector<std::string>(); !warnings.empty()) {
+  std::vector<std::string> warnings = report ? report->warnings.texts() : std::vector<std::string>();
+  warnings.insert(warnings.begin(), call.options.warnings.begin(), call.options.warnings.end());
+  if (!warnings.empty()) {
     output.key("warnings").begin_array();
     for (const std::string& warning : warnings) output.text(warning);
     output.end_array();

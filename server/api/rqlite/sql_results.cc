@@ -7,6 +7,7 @@
 #include "server/api/rqlite/sql_results.h"
 
 #include "base/sqlite.h"
+#include "base/text/repeated_keys.h"
 #include "base/text/utf8.h"
 #include "server/api/rqlite/sql_time.h"
 
@@ -49,6 +50,14 @@ void add_exact_value(base::TreeWriter& out, const exec::Cell& cell) {
   if (cell.type == SQLITE_NULL) out.null();
 }
 
+void number_repeated_names(std::vector<exec::Column>& columns) {
+  std::vector<std::string_view> names;
+  names.reserve(columns.size());
+  for (const exec::Column& column : columns) names.emplace_back(column.name);
+  const std::vector<std::string> suffixes = base::key_suffixes(names, base::PlainKey::kLast);
+  for (std::size_t i = 0; i < suffixes.size(); ++i) columns[i].name += suffixes[i];
+}
+
 }  // namespace
 
 SqlResults::SqlResults(SqlOutput& output, const SqlOptions& options)
@@ -58,6 +67,7 @@ SqlResults::SqlResults(SqlOutput& output, const SqlOptions& options)
 
 void SqlResults::columns(const std::vector<exec::Column>& columns) {
   columns_ = columns;
+  if (options_.associative) number_repeated_names(columns_);
   for (exec::Column& column : columns_)
     for (char& letter : column.type)
       if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
@@ -179,6 +189,11 @@ void SqlResults::failed(const std::string& message) {
 
 void SqlResults::end(base::Index index, base::Micros time, std::uint64_t sequence_number) {
   tree_.end_array();
+  if (!options_.warnings.empty()) {
+    tree_.key("warnings").begin_array();
+    for (const std::string& warning : options_.warnings) tree_.text(warning);
+    tree_.end_array();
+  }
   add_time(time);
   if (options_.raft_index) tree_.key("raft_index").number(index.value);
   if (sequence_number != 0) tree_.key("sequence_number").number(sequence_number);

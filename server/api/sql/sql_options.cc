@@ -73,6 +73,7 @@ base::Result<SqlOptions> sql_options(const Request& request, bool learner) {
   options.timeout = for_leader > 0 ? for_leader : timeout;
   HQL_ASSIGN(db_timeout, duration(request, "db_timeout"));
   options.db_timeout = db_timeout;
+  options.warnings = request.warnings;
   return options;
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/result.h"
@@ -29,8 +30,9 @@ struct SqlOptions {
   Format answer_format = Format::kJsonText;  // as the header Accept says
   exec::ColumnNames column_names = exec::ColumnNames::kPlain;
   vfs::ReadLevel level = vfs::kLinearizable;
-  base::Micros timeout = 0;     // for the answer; 0: commit_timeout_ms
-  base::Micros db_timeout = 0;  // for each statement; 0: statement_timeout_ms
+  base::Micros timeout = 0;           // for the answer; 0: commit_timeout_ms
+  base::Micros db_timeout = 0;        // for each statement; 0: statement_timeout_ms
+  std::vector<std::string> warnings;  // Request::warnings
   // As the login says, not the client.
   base::Micros time_max = 0;  // for all statements together; 0: no limit
   std::string user;           // who asks
