@@ -152,7 +152,7 @@ def doubtful_times(workspace):
     server = one_node(workspace, "n").start()
     server.execute("CREATE TABLE t(a)")
     server.run("backup")
-    now = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%f")
+    now = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%f")
     server.stop()  # `at` works only in the process that runs the node
     errors = os.path.join(workspace.path, "errors")
     program = Python(workspace.path, errors, host_environment(HQL_LOG_LEVEL="warn"))
