@@ -62,7 +62,8 @@ bool check_endpoint(std::string_view text) {
 void fuzz::run(base::ByteView input) {
   const std::string_view text = base::text_of(input);
   check_credentials(backup::parse_web_identity_credentials(text));
-  const bool is_file = check_credentials(backup::parse_credentials_file(text, "default"));
+  const auto profile = backup::parse_credentials_file(text, "default");
+  const bool is_file = profile && check_credentials(*profile);
   const bool is_json = check_credentials(backup::parse_container_credentials(text));
   if (check_xml(text) || check_range(text) || check_endpoint(text) || is_file || is_json) accepted();
 }

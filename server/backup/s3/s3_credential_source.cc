@@ -68,23 +68,22 @@ Result<CredentialSource> web_identity_source(const S3Place& place, const Surroun
   return source;
 }
 
-// Nothing: the search goes on. The profile that AWS_PROFILE names must be there, so that no other identity is used by mistake.
-Result<std::optional<CredentialSource>> file_source(const Surroundings& surroundings) {
+// kNotFound: there is no such file or profile. kConfig: the profile is unusable.
+Result<CredentialSource> file_source(const Surroundings& surroundings) {
   CredentialSource source;
   source.kind = Kind::kFile;
   source.path = surroundings.variable("AWS_SHARED_CREDENTIALS_FILE");
   source.profile = surroundings.variable("AWS_PROFILE");
-  const bool named = !source.profile.empty();
-  if (!named) source.profile = "default";
+  if (source.profile.empty()) source.profile = "default";
   const std::string home = surroundings.variable("HOME");
   if (source.path.empty()) source.path = "~/.aws/credentials";
   if (source.path.starts_with("~/") && !home.empty()) source.path.replace(0, 1, home);
   source.name = "the profile \"" + source.profile + "\" in " + source.path;
   const auto text = surroundings.read_file(source.path);
-  if (text && parse_credentials_file(*text, source.profile)) return std::optional(source);
-  if (!named) return std::optional<CredentialSource>();
-  return misconfigured("AWS_PROFILE: " + source.name + ": " +
-                       (text ? "expected aws_access_key_id and aws_secret_access_key" : text.error().message));
+  if (!text) return base::make_error(base::Code::kNotFound, source.name + ": " + text.error().message);
+  const auto found = parse_credentials_file(*text, source.profile);
+  if (!found) return base::make_error(found.error().code, source.name + ": " + found.error().message);
+  return source;
 }
 
 // Plain HTTP may carry credentials only from this machine, or from the agents of ECS and EKS.
@@ -147,11 +146,14 @@ Result<CredentialSource> find_credential_source(const S3Place& place, const Surr
   if (!given.key.empty() || !given.secret.empty())
     return fixed_source(given, "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
   if (!variable("AWS_WEB_IDENTITY_TOKEN_FILE").empty()) return web_identity_source(place, surroundings);
-  HQL_ASSIGN(file, file_source(surroundings));
-  if (file) return *file;
+  auto file = file_source(surroundings);
+  if (file) return file;
+  // The profile that AWS_PROFILE names must be there, so that no other identity is used by mistake.
+  if (!variable("AWS_PROFILE").empty()) return misconfigured("AWS_PROFILE: " + file.error().message);
   if (!first_variable(surroundings, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI")
            .empty())
     return container_source(surroundings);
+  if (file.error().code == base::Code::kConfig) return file;
   return misconfigured(
       "s3_url: there are no credentials; set s3_key and s3_secret, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or "
       "AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN, or write the profile \"default\" in ~/.aws/credentials "
@@ -159,20 +161,25 @@ Result<CredentialSource> find_credential_source(const S3Place& place, const Surr
       "of EC2 is not asked");
 }
 
-std::optional<Credentials> parse_credentials_file(std::string_view text, std::string_view profile) {
+Result<Credentials> parse_credentials_file(std::string_view text, std::string_view profile) {
   Credentials found;
   bool inside = false;
+  int profile_line = 0;
+  int wrong_line = 0;  // the first that cannot be read, and may belong to the profile
   if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);  // byte order mark
-  while (!text.empty()) {
+  for (int number = 1; !text.empty(); ++number) {
     const std::size_t end = std::min(text.find('\n'), text.size());
     const std::string_view line = trimmed(without_comment(text.substr(0, end)));
     text.remove_prefix(std::min(end + 1, text.size()));
     if (line.starts_with('[')) {
       const std::size_t close = line.find(']');
       inside = close != std::string_view::npos && trimmed(line.substr(1, close - 1)) == profile;
+      if (inside) profile_line = number;
+      if (close == std::string_view::npos && wrong_line == 0) wrong_line = number;
       continue;
     }
     const std::size_t equals = line.find('=');
+    if (inside && !line.empty() && equals == std::string_view::npos && wrong_line == 0) wrong_line = number;
     if (!inside || equals == std::string_view::npos) continue;
     const std::string name = base::lower_case(std::string(trimmed(line.substr(0, equals))));
     const std::string_view value = trimmed(line.substr(equals + 1));
@@ -180,7 +187,12 @@ std::optional<Credentials> parse_credentials_file(std::string_view text, std::st
     if (name == "aws_secret_access_key") found.secret = value;
     if (name == "aws_session_token") found.session_token = value;
   }
-  return usable(found, "");
+  if (usable(found, "")) return found;
+  if (wrong_line != 0)
+    return misconfigured("line " + std::to_string(wrong_line) + ": expected [profile] or name = value");
+  if (profile_line == 0) return base::make_error(base::Code::kNotFound, "the file has no such profile");
+  return misconfigured("line " + std::to_string(profile_line) +
+                       ": expected aws_access_key_id and aws_secret_access_key");
 }
 
 std::optional<Credentials> parse_container_credentials(std::string_view text) {

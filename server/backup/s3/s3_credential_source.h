@@ -46,9 +46,9 @@ struct Surroundings {
 // The first source that is configured, in the order of AWS's SDKs. kConfig: there is none, or it is incomplete or not allowed.
 base::Result<CredentialSource> find_credential_source(const S3Place& place, const Surroundings& surroundings);
 
+// One profile of a shared credentials file (INI). kNotFound: it has no such profile. kConfig, with the line: the profile is unusable.
+base::Result<Credentials> parse_credentials_file(std::string_view text, std::string_view profile);
 // These return nothing unless the text has a key and a secret, and both key and token can stand in a header.
-// One profile of a shared credentials file (INI).
-std::optional<Credentials> parse_credentials_file(std::string_view text, std::string_view profile);
 // The answer of a container's credentials endpoint (JSON).
 std::optional<Credentials> parse_container_credentials(std::string_view text);
 // The answer of STS to AssumeRoleWithWebIdentity (XML).

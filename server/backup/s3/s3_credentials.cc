@@ -159,7 +159,7 @@ Result<CredentialCache::Lease> CredentialCache::fetch(const net::HttpRequest& re
   if (source_.kind == Kind::kFile) {
     HQL_ASSIGN(text, read_linked_file(source_.path));
     const auto found = parse_credentials_file(text, source_.profile);
-    if (!found) return base::make_error(Code::kConfig, "expected aws_access_key_id and aws_secret_access_key");
+    if (!found) return base::make_error(Code::kConfig, found.error().message);
     return Lease{*found, 0, INT64_MAX};  // read for each request: that costs little, and sees every change
   }
   const Micros asked_at = base::now();

@@ -159,7 +159,7 @@ TEST(S3Credentials, File_GivesTheProfile) {
   const std::string text =
       "# keys\r\n[a]\r\naws_access_key_id = other\r\n[ b ] ; ours\r\nAWS_ACCESS_KEY_ID=k # comment\r\n"
       "aws_secret_access_key = s#;\r\naws_session_token = t==";
-  EXPECT_EQ(parse_credentials_file(text, "b"), (Credentials{"k", "s#;", "t=="}));
+  EXPECT_EQ(*parse_credentials_file(text, "b"), (Credentials{"k", "s#;", "t=="}));
   EXPECT_FALSE(parse_credentials_file(text, "a"));
   EXPECT_FALSE(parse_credentials_file(text, "default"));
 }
