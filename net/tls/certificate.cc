@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "base/text/ascii.h"
+#include "base/text/line_counter.h"
 #include "net/address.h"
 #include "net/crypto.h"
 #include "net/tls/tls_errors.h"
@@ -135,8 +136,12 @@ Result<std::vector<std::shared_ptr<X509>>> read_certificates(const Pem& pem) {
   std::vector<std::shared_ptr<X509>> all;
   while (X509* const next = PEM_read_bio_X509(source.get(), nullptr, nullptr, nullptr))
     all.emplace_back(next, X509_free);
-  if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE)
-    return wrong(pem, "certificate " + std::to_string(all.size() + 1) + " of this file is damaged");
+  if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
+    const std::size_t begin = pem.text.rfind("-----BEGIN", pem.text.size() - BIO_ctrl_pending(source.get()) - 1);
+    const auto line = base::LineCounter().line_behind(pem.text.substr(0, begin));
+    return wrong(pem, "certificate " + std::to_string(all.size() + 1) + " of this file is damaged, near line " +
+                          std::to_string(line));
+  }
   if (all.empty()) return wrong(pem, "holds no certificate in PEM form");
   return all;
 }
