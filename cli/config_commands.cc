@@ -15,6 +15,7 @@
 #include "cli/host.h"
 #include "node/config/config_variables.h"
 #include "server/http/auth/passwords.h"
+#include "server/start/home_path.h"
 #include "server/start/rehearsal.h"
 
 namespace cli {
@@ -55,6 +56,14 @@ base::Status write_config(const std::string& path, const std::string& text) {
   });
 }
 
+// A shell leaves the "~" of --out=~/cluster alone.
+std::string path_of(const Parsed& parsed, const std::string& option) {
+  std::vector<std::string> warnings;
+  std::string path = server::place_at_home("--" + option, parsed.get(option), parsed.get(option), warnings);
+  for (const std::string& warning : warnings) std::fprintf(stderr, "warning: %s\n", warning.c_str());
+  return path;
+}
+
 base::Json keys_as_json(const node::Config& config) {
   base::Json keys = base::Json::array();
   for (const node::ConfigRow& row : node::describe(config)) {
@@ -77,7 +86,7 @@ int run_generate_config(const Parsed& parsed) {
   const int port = static_cast<int>(parsed.number("port", 8100, 1, 65335));
   // --data-dir is relative to the current directory. `data_dir` in a file is relative to the folder of the file.
   std::error_code none;  // for the empty name: as if the option was not given
-  const std::string given = std::filesystem::absolute(parsed.get("data-dir"), none).string();
+  const std::string given = std::filesystem::absolute(path_of(parsed, "data-dir"), none).string();
   const std::string secret = random_secret();
   if (parsed.get("out", "-") == "-") {
     std::fputs(
@@ -87,7 +96,7 @@ int run_generate_config(const Parsed& parsed) {
     return kOk;
   }
   base::Env& env = base::posix_env();
-  const std::string dir = parsed.get("out");
+  const std::string dir = path_of(parsed, "out");
   if (const auto made = env.make_dir(dir); !made) return report(made.error());
   const auto name_of = [](int node) { return "node" + std::to_string(node) + ".toml"; };
   for (int node = 1; node <= nodes; ++node) {

@@ -95,16 +95,18 @@ base::Result<Listener> open_listener(const std::string& listen, const std::strin
   return address_error(address, key, error);
 }
 
-base::Status check_listener(const std::string& listen, const std::string& key, Reach reach) {
+base::Status check_listener(const std::string& listen, const std::string& key, Reach reach, Port port) {
   HQL_ASSIGN(address, parse_address(listen, key));
-  if (!numeric_address(address)) return {};
-  const auto bound = bind_socket({address.host, 0}, key, reach);
+  if (const auto found = look_up(address, key); !found)
+    return base::make_error(base::Code::kAddress, found.error().message);
+  if (port == Port::kAny) address.port = 0;
+  const auto bound = bind_socket(address, key, reach);
   if (bound) {
     base::close_tracked(bound->fd);
     return {};
   }
   base::Error error = bound.error();
-  const std::string tried = to_string({address.host, 0});
+  const std::string tried = to_string(address);
   if (const auto at = error.message.find(tried); at != std::string::npos)
     error.message.replace(at, tried.size(), listen);
   return error;

@@ -22,8 +22,10 @@ struct Listener {
 // `key` is the configuration key that errors name. Errors: kConfig (not "host:port", unknown host, not loopback),
 // kAddress (in use, not an address of this machine, no permission).
 base::Result<Listener> open_listener(const std::string& listen, const std::string& key, Reach reach);
-// The errors of open_listener() that depend on a numeric host. Tries no port, because the node may be running, and looks up no name.
-base::Status check_listener(const std::string& listen, const std::string& key, Reach reach);
+// The errors of open_listener(), but kAddress for an unknown host.
+// It does not listen, so it keeps no node from its port. kAny: the port is not tried.
+enum class Port : std::uint8_t { kGiven, kAny };
+base::Status check_listener(const std::string& listen, const std::string& key, Reach reach, Port port);
 // The loopback address that open_listener() would take for the host of `address`, without a port. Empty: another address, or an unknown host.
 std::string loopback_address_of(const Address& address);
 

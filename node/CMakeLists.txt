@@ -7,7 +7,7 @@ hql_library(node
     cluster/bootstrap.cc cluster/formation.cc cluster/formats.cc cluster/hello.cc cluster/leader_requests.cc cluster/leadership.cc cluster/lives.cc
     cluster/member_order.cc cluster/members.cc cluster/membership.cc cluster/peers.cc cluster/scaling.cc cluster/takeover.cc
     config/config.cc config/config_file.cc config/config_keys.cc config/config_text.cc config/config_value.cc config/config_variables.cc
-    config/hiqlite_keys.cc
+    config/config_doubts.cc config/hiqlite_keys.cc
     forward/command_batch.cc forward/earlier_commands.cc forward/execution.cc forward/execution_activity.cc
     forward/first_page.cc forward/forward.cc forward/statements.cc
     read/acknowledgements.cc read/freshness.cc read/lease_holders.cc read/lease_message.cc read/read_lease.cc

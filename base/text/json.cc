@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/text/c_locale.h"
+#include "base/text/json_place.h"
 #include "base/text/json_scan.h"
 #include "base/text/json_writer.h"
 
@@ -70,6 +71,7 @@ class BoundedParser {
       if (closers_.back() == Token::end_object && !key()) return false;
     }
   }
+  [[nodiscard]] std::size_t bytes_read() const { return lexer_.get_position().chars_read_total; }
   [[nodiscard]] bool over_limit() const { return !refusal_.empty(); }
   [[nodiscard]] Error error(std::string_view what) const {
     if (over_limit()) return make_error(Code::kArgument, std::string(what) + ": the JSON " + refusal_);
@@ -123,7 +125,7 @@ class BoundedParser {
   }
   bool expect(Token wanted) { return token_ == wanted || syntax_error(); }
   bool syntax_error() {
-    position_ = lexer_.get_position().chars_read_total;
+    position_ = bytes_read();
     return false;
   }
   bool count() {
@@ -251,6 +253,12 @@ Status scan_json(std::string_view text, std::string_view what, JsonHandler& hand
   BoundedParser parser(text, {kJsonScanSizeMax, kJsonScanDepthMax, std::numeric_limits<std::size_t>::max()}, handler);
   if (!parser.parse()) return parser.error(what);
   return {};
+}
+
+std::size_t json_bytes_scanned(std::string_view text, JsonHandler& handler) {
+  BoundedParser parser(text, {kJsonScanSizeMax, kJsonScanDepthMax, std::numeric_limits<std::size_t>::max()}, handler);
+  parser.parse();
+  return parser.bytes_read();
 }
 
 Result<Json> read_json(std::string_view text, std::string_view what) {

@@ -9,6 +9,7 @@
 #include <variant>
 
 #include "base/text/ascii.h"
+#include "base/text/placeholder.h"
 #include "node/config/config_keys.h"
 #include "node/config/config_text.h"
 #include "node/config/config_value.h"
@@ -36,7 +37,9 @@ base::Error unknown_key(const std::string& source, const std::string& name) {
   const ConfigKey* best = nullptr;
   std::size_t best_distance = 4;  // more typing errors than three are another word
   for (const ConfigKey& key : config_keys()) {
-    const std::size_t d = config_value::edit_distance(name, key.name);
+    const std::string known = key.name;
+    const bool is_swap = std::is_permutation(name.begin(), name.end(), known.begin(), known.end());
+    const std::size_t d = is_swap ? 1 : config_value::edit_distance(name, known);
     if (d < best_distance) {
       best = &key;
       best_distance = d;
@@ -48,10 +51,15 @@ base::Error unknown_key(const std::string& source, const std::string& name) {
   return base::make_error(Code::kConfig, message);
 }
 
-Status check_tls(const Config& config) {
-  const auto fail = [&](const std::string& message) {
-    return base::make_error(Code::kConfig, config.source + ": " + message);
-  };
+// `message` begins with a key and a colon.
+base::Error key_error(const Config& config, const Table& table, const std::string& message) {
+  const std::string key = message.substr(0, message.find(':'));
+  const std::string place = config.overridden.contains(key) ? config.source : place_of(key, table, config.source);
+  return base::make_error(Code::kConfig, place + ": " + message);
+}
+
+Status check_tls(const Config& config, const Table& table) {
+  const auto fail = [&](const std::string& message) { return key_error(config, table, message); };
   const auto alone = [&](const std::string& one, const std::string& one_key, const std::string& other,
                          const std::string& other_key) {
     return one.empty() || !other.empty() ? Status() : Status(fail(one_key + ": " + other_key + " is missing"));
@@ -71,11 +79,9 @@ Status check_tls(const Config& config) {
   return {};
 }
 
-Status check_whole(const Config& config) {
-  const auto fail = [&](const std::string& message) {
-    return base::make_error(Code::kConfig, config.source + ": " + message);
-  };
-  HQL_TRY(check_tls(config));
+Status check_whole(const Config& config, const Table& table) {
+  const auto fail = [&](const std::string& message) { return key_error(config, table, message); };
+  HQL_TRY(check_tls(config, table));
   if (!config.nodes.empty() && config.self() == nullptr)
     return fail("node_id: " + std::to_string(config.node_id.value) + " is not in nodes (" + join_nodes(config) + ")");
   if (config.heartbeat_ms * 3 > config.election_timeout_ms)
@@ -102,7 +108,7 @@ Status check_whole(const Config& config) {
 }
 
 // "hiqlite-0" is node 1.
-Status take_id_from_host(Config& config, const Environment& environment) {
+Status take_id_from_host(Config& config, const Table& table, const Environment& environment) {
   const std::string host = environment("HOSTNAME").value_or("");
   const auto dash = host.rfind('-');
   std::uint64_t number = 0;
@@ -115,9 +121,10 @@ Status take_id_from_host(Config& config, const Environment& environment) {
       return {};
     }
   }
-  return base::make_error(Code::kConfig, config.source + ": node_id_from: HOSTNAME is \"" + host +
-                                             "\", expected a name with a number at its end, such as \"hiqlite-0\"; "
-                                             "or set node_id instead");
+  return key_error(config, table,
+                   "node_id_from: HOSTNAME is \"" + host +
+                       "\", expected a name with a number at its end, such as \"hiqlite-0\"; "
+                       "or set node_id instead");
 }
 
 // A listen address without a port has that of the node's entry in `nodes`, else the usual one.
@@ -149,15 +156,25 @@ void take_aws_variables(const Environment& environment, Config& config) {
   take("s3_url", config.s3_url, {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"});
 }
 
-bool is_secret(const std::string& key) { return key == "secret_raft" || key == "secret_api"; }
+// For these, a variable that is not set is a missing secret. Other keys then keep their text, which may be a password.
+bool needs_its_variable(const std::string& key) { return key == "secret_raft" || key == "secret_api"; }
 
-// The variable of the environment that "$SECRET_API" or "${SECRET_API}" means; "": it is the secret itself.
-std::string variable_of(const Raw& raw) {
-  const auto* const given = std::get_if<std::string>(&raw);
-  if (given == nullptr || given->size() < 2 || given->front() != '$') return "";
-  std::string name = given->substr(1);
-  if (name.front() == '{' && name.back() == '}') name = name.substr(1, name.size() - 2);
-  return name.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") == std::string::npos ? name : "";
+// Nothing: the entry means its own text.
+std::optional<std::string> read_variable(const ConfigEntry& entry, const Environment& environment) {
+  const std::string variable = variable_of(entry);
+  if (variable.empty()) return std::nullopt;
+  if (needs_its_variable(entry.name)) return environment(variable).value_or(variable == "SECRETS" ? "$SECRETS" : "");
+  const std::string value = variable == "SECRETS" ? "" : environment(variable).value_or("");
+  return value.empty() ? std::nullopt : std::optional(value);
+}
+
+Status set_key(const ConfigKey& key, const Context& at, const Raw& raw, Config& config) {
+  Status done = key.set(at, raw, config);
+  const auto* const text = std::get_if<std::string>(&raw);
+  if (done || text == nullptr || !base::has_placeholder(*text)) return done;
+  return base::make_error(
+      Code::kConfig,
+      done.error().message + ". This variable is not replaced; put its value into HQL_" + base::upper_case(key.name));
 }
 
 // Hiqlite's way to say that the value is in secrets_file.
@@ -184,12 +201,12 @@ Status find_secrets(const Table& table, const std::set<std::string>& wanted, con
       continue;
     }
     if (wanted.contains(name))
-      return Context{config.source, name}.error(
-          "it is \"$SECRETS\", and no secrets_file or credential has it; add it there");
+      return key_error(config, table,
+                       name + ": it is \"$SECRETS\", and no secrets_file or credential has it; add it there");
     // The name of the variable is not quoted: it could be a secret after all.
-    for (const auto& [given, raw] : table)
-      if (given == name && is_secret(name) && !variable_of(raw).empty())
-        return Context{config.source, name}.error("it names a variable of the environment, and that is not set");
+    for (const ConfigEntry& entry : table)
+      if (entry.name == name && needs_its_variable(name) && !variable_of(entry).empty())
+        return key_error(config, table, name + ": it names a variable of the environment, and that is not set");
   }
   return {};
 }
@@ -227,26 +244,26 @@ bool Config::lists(base::NodeId id) const {
 
 Result<Config> parse_config(const std::string& content, const std::string& source, const Environment& environment,
                             const SecretSource& secrets) {
-  const auto known = [&](const std::string& key) {
-    return find_key(key) != nullptr || why_unused(key) != nullptr ? base::ok() : Status(unknown_key(source, key));
+  const auto known = [](const Context& at) {
+    const bool is_known = find_key(at.key) != nullptr || why_unused(at.key) != nullptr;
+    return is_known ? base::ok() : Status(unknown_key(at.source, at.key));
   };
   HQL_ASSIGN(table, read_config_text(content, source, known));
   Config config;
   config.source = source;
   std::set<std::string> kept_apart;
   const auto set = [&](const ConfigKey& key, const Context& at, const Raw& raw) {
-    if (!is_kept_apart(key, raw)) return key.set(at, raw, config);
+    if (!is_kept_apart(key, raw)) return set_key(key, at, raw, config);
     kept_apart.insert(key.name);
     return key.set(at, Raw(std::string()), config);
   };
-  for (const auto& [name, raw] : table) {
+  for (const ConfigEntry& entry : table) {
+    const std::string& name = entry.name;
     if (find_key(name) == nullptr) continue;  // config_warnings() reports it
     config.written.insert(name);
-    const std::string variable = is_secret(name) ? variable_of(raw) : "";
-    const Raw value =
-        variable.empty() ? raw : Raw(environment(variable).value_or(variable == "SECRETS" ? "$SECRETS" : ""));
-    HQL_TRY(set(*find_key(name), {source, name}, value));
-    if (!variable.empty()) config.secret_origins[name] = "environment";
+    const auto variable = read_variable(entry, environment);
+    HQL_TRY(set(*find_key(name), {place_of(entry.line, source), name}, variable ? Raw(*variable) : entry.value));
+    if (variable) config.secret_origins[name] = "environment";
   }
   for (const ConfigKey& key : config_keys()) {
     const std::string variable = "HQL_" + base::upper_case(key.name);
@@ -257,11 +274,11 @@ Result<Config> parse_config(const std::string& content, const std::string& sourc
   }
   HQL_TRY(find_secrets(table, kept_apart, secrets, config));
   take_aws_variables(environment, config);
-  if (config.in_stateful_set()) HQL_TRY(take_id_from_host(config, environment));
+  if (config.in_stateful_set()) HQL_TRY(take_id_from_host(config, table, environment));
   if (config.like_hiqlite()) take_hiqlite_defaults(config);
   complete_listen_addresses(config);
   complete_timeouts(config);
-  HQL_TRY(check_whole(config));
+  HQL_TRY(check_whole(config, table));
   return config;
 }
 

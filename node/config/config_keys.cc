@@ -3,6 +3,8 @@
 
 #include <algorithm>
 #include <charconv>
+#include <iterator>
+#include <variant>
 
 #include "pages/tx.h"
 #include "vfs/pipeline_mode.h"
@@ -488,6 +490,18 @@ const ConfigKey kKeys[] = {
 }  // namespace
 
 std::span<const ConfigKey> config_keys() { return kKeys; }
+
+// In other keys the literal text may be in use: as a folder, as a prefix in a bucket, or by the receiver of a webhook.
+std::string variable_of(const ConfigEntry& entry) {
+  constexpr std::string_view kReaders[] = {"secret_raft", "secret_api", "tls_key_password", "enc_keys",
+                                           "s3_key",      "s3_secret",  "s3_session_token"};
+  if (std::find(std::begin(kReaders), std::end(kReaders), entry.name) == std::end(kReaders)) return "";
+  const auto* const given = std::get_if<std::string>(&entry.value);
+  if (given == nullptr || given->size() < 2 || given->front() != '$') return "";
+  std::string name = given->substr(1);
+  if (name.front() == '{' && name.back() == '}') name = name.substr(1, name.size() - 2);
+  return name.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") == std::string::npos ? name : "";
+}
 
 std::string join_nodes(const Config& config) {
   std::string all;

@@ -24,6 +24,8 @@ struct ConfigKey {
 
 // In the order in which they are shown.
 std::span<const ConfigKey> config_keys();
+// The variable that the entry reads, by the value "$NAME" or "${NAME}". Empty: it reads none.
+std::string variable_of(const ConfigEntry& entry);
 // `nodes` as text.
 std::string join_nodes(const Config& config);
 

@@ -16,6 +16,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text/json.h"
+#include "base/text/json_place.h"
 
 namespace node {
 namespace {
@@ -24,7 +25,7 @@ using base::Code;
 using base::Result;
 using base::Status;
 using Table = ConfigText;
-using Known = std::function<Status(const std::string& key)>;
+using Known = std::function<Status(const ConfigPlace&)>;
 
 Result<ConfigValue> raw_of(const ConfigPlace& at, const toml::node& value) {
   if (const auto s = value.value_exact<std::string>()) return ConfigValue(*s);
@@ -90,13 +91,15 @@ Result<Table> read_toml(const std::string& content, const std::string& source, c
   const auto add = [&](const toml::table& from) -> Status {
     for (const auto& [key, value] : from) {
       const std::string name(key.str());
+      const std::size_t line = key.source().begin.line;
       if (&from == &parsed.table() && section != nullptr && (value.is_table() || value.is_array_of_tables())) {
-        if (name != "hiqlite") table.emplace_back("[" + name + "]", ConfigValue());
+        if (name != "hiqlite") table.push_back({"[" + name + "]", ConfigValue(), line});
         continue;
       }
-      HQL_TRY(known(name));
-      HQL_ASSIGN(raw, raw_of({source, name}, value));
-      table.emplace_back(name, raw);
+      const ConfigPlace at{place_of(line, source), name};
+      HQL_TRY(known(at));
+      HQL_ASSIGN(raw, raw_of(at, value));
+      table.push_back({name, raw, line});
     }
     return {};
   };
@@ -109,20 +112,22 @@ Result<Table> read_json(const std::string& content, const std::string& source, c
   const auto read = base::read_json(content, source);
   if (!read) return base::make_error(Code::kConfig, read.error().message);
   const base::Json& parsed = *read;
-  if (!parsed.is_object()) return base::make_error(Code::kConfig, source + ": not a JSON object");
+  if (parsed.is_discarded()) return base::make_error(Code::kConfig, source + ":" + base::json_syntax_error(content));
+  const bool has_lines = content.find('\n') != std::string::npos;
   Table table;
   for (const auto& [name, value] : parsed.items()) {
-    const ConfigPlace at{source, name};
-    HQL_TRY(known(name));
+    const std::size_t line = has_lines ? base::json_line_of(content, {name}) : 0;
+    const ConfigPlace at{place_of(line, source), name};
+    HQL_TRY(known(at));
     if (value.is_string()) {
-      table.emplace_back(name, value.get<std::string>());
+      table.push_back({name, value.get<std::string>(), line});
     } else if (value.is_boolean()) {
-      table.emplace_back(name, value.get<bool>());
+      table.push_back({name, value.get<bool>(), line});
     } else if (value.is_number_integer()) {
-      table.emplace_back(name, value.get<std::int64_t>());
+      table.push_back({name, value.get<std::int64_t>(), line});
     } else if (value.is_array() &&
                std::all_of(value.begin(), value.end(), [](const auto& item) { return item.is_string(); })) {
-      table.emplace_back(name, ConfigList{value.get<std::vector<std::string>>()});
+      table.push_back({name, ConfigList{value.get<std::vector<std::string>>()}, line});
     } else {
       return at.error("expected a string, a whole number or a list of strings");
     }
@@ -133,9 +138,27 @@ Result<Table> read_json(const std::string& content, const std::string& source, c
 }  // namespace
 
 Result<ConfigText> read_config_text(const std::string& text, const std::string& source, const Known& known) {
-  const std::size_t first = text.find_first_not_of(" \t\r\n");
+  if (text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF"))
+    return base::make_error(Code::kConfig, source + ":1: the file is UTF-16; save it as UTF-8");
+  const std::size_t first = text.find_first_not_of(" \t\r\n", text.starts_with("\xEF\xBB\xBF") ? 3 : 0);
   return first != std::string::npos && text[first] == '{' ? read_json(text, source, known)
                                                           : read_toml(text, source, known);
+}
+
+ConfigText read_config_text_or_nothing(const std::string& text) {
+  const auto read = read_config_text(text, "", [](const ConfigPlace&) { return base::ok(); });
+  return read ? *read : ConfigText();
+}
+
+std::string place_of(std::size_t line, const std::string& source) {
+  return line == 0 ? source : source + ":" + std::to_string(line);
+}
+
+std::string place_of(const std::string& key, const ConfigText& table, const std::string& source) {
+  std::size_t line = 0;
+  for (const ConfigEntry& entry : table)
+    if (entry.name == key) line = entry.line;
+  return place_of(line, source);
 }
 
 }  // namespace node

@@ -7,9 +7,10 @@
 #include <set>
 #include <string_view>
 #include <utility>
-#include <variant>
 
 #include "base/text/ascii.h"
+#include "node/config/config_doubts.h"
+#include "node/config/config_keys.h"
 #include "node/config/config_text.h"
 #include "node/config/config_value.h"
 #include "node/config/hiqlite_keys.h"
@@ -106,7 +107,7 @@ std::string unused_warning(const std::string& variable, const std::vector<Config
 
 // A key or variable that only a configuration for Hiqlite has. Empty: there is none.
 std::string sign_of_hiqlite(const ConfigText& table, const Variables& variables) {
-  for (const auto& [name, value] : table)
+  for (const auto& [name, value, line] : table)
     if (why_unused(name) != nullptr) return name;
   for (const auto& [name, value] : variables)
     if (name.starts_with(kVariablePrefix) && why_unused(key_name(name)) != nullptr) return name;
@@ -117,20 +118,26 @@ std::string sign_of_hiqlite(const ConfigText& table, const Variables& variables)
 void warn_of_values(const Config& config, const ConfigText& table, const Variables& variables,
                     std::vector<std::string>& warnings) {
   const auto warn = [&](const std::string& key, const std::string& text) {
-    warnings.push_back(
-        (config.overridden.contains(key) ? "environment: " + variable_name(key) : config.source + ": " + key) + text);
+    const auto apart = config.secret_origins.find(key);
+    const std::string place =
+        apart != config.secret_origins.end() ? apart->second : place_of(key, table, config.source);
+    const bool is_variable = config.overridden.contains(key);
+    const std::string name = variables.contains(variable_name(key)) && is_variable ? variable_name(key) : key;
+    warnings.push_back((is_variable ? "environment" : place) + ": " + name + text);
   };
+  for (const ConfigDoubt& doubt : find_doubts(config)) warn(doubt.key, " " + doubt.text);
+  if (!config.s3_bucket.empty() && config.s3_url.empty())
+    warn("s3_bucket", " is not used, and backups stay on this machine; set s3_url, such as \"https://s3." +
+                          config.s3_region + ".amazonaws.com\"");
   if (config.tls_api_danger_tls_no_verify)
     warn("tls_api_danger_tls_no_verify", " is not used: nodes do not connect to each other's API");
   if (!config.listens() && !config.listen_addr_raft.empty()) warn("listen_addr_raft", " is not used: `nodes` is empty");
-  if (config.data_dir.starts_with("~/"))
-    warn("data_dir", " names a folder called \"~\"; write the path of the home directory");
   const NodeAddress* const own = config.self();
   if (own != nullptr && own->raft_addr == own->api_addr && !own->raft_addr.ends_with(":0") &&
       config.listen_addr_api.empty())
     warn("nodes", " gives this node one address for Raft and HTTP, so it serves no HTTP; give each its own port");
   std::optional<ConfigValue> wal_size;
-  for (const auto& [name, value] : table)
+  for (const auto& [name, value, line] : table)
     if (name == "wal_size") wal_size = value;
   if (config.overridden.contains("wal_size")) wal_size = variables.at("HQL_WAL_SIZE");
   if (wal_size && config_value::byte_count({}, *wal_size, 0, static_cast<std::int64_t>(config.wal_size) - 1))
@@ -139,11 +146,8 @@ void warn_of_values(const Config& config, const ConfigText& table, const Variabl
 
 // Whether the configuration takes a secret from this variable: secret_api = "$NAME".
 bool is_referenced(const std::string& variable, const ConfigText& table) {
-  return std::any_of(table.begin(), table.end(), [&variable](const auto& row) {
-    const auto* const text = std::get_if<std::string>(&row.second);
-    return (row.first == "secret_raft" || row.first == "secret_api") && text != nullptr &&
-           (*text == "$" + variable || *text == "${" + variable + "}");
-  });
+  return std::any_of(table.begin(), table.end(),
+                     [&variable](const ConfigEntry& entry) { return variable_of(entry) == variable; });
 }
 
 // Empty: there is nothing to say.
@@ -152,7 +156,7 @@ std::string alias_warning(const Alias& alias, const Variables& variables, const 
   if (variables.count(alias.name) == 0) return "";
   const std::string start = std::string("environment: ") + alias.name;
   if (value_of(variables, alias.name).empty()) return start + " is empty, and is not used";
-  const auto same_key = [&alias](const auto& row) { return row.first == alias.key; };
+  const auto same_key = [&alias](const auto& row) { return row.name == alias.key; };
   return std::any_of(table.begin(), table.end(), same_key) ? start + " overrides " + alias.key + " of " + source : "";
 }
 
@@ -174,6 +178,7 @@ base::Result<Variables> parse_key_file(std::string_view text, const ConfigPlace&
     const auto line = std::count(before.begin(), before.end(), '\n') + 1;
     return at.error("line " + std::to_string(line) + ": expected NAME=VALUE or NAME=\"VALUE\"");
   };
+  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);  // byte order mark
   Variables found;
   for (std::string_view rest = text; rest.find_first_not_of(kSpaces) != std::string_view::npos;) {
     rest.remove_prefix(rest.find_first_not_of(kSpaces));
@@ -205,14 +210,16 @@ base::Result<Config> parse_config_with(const std::string& text, const std::strin
 }
 
 std::vector<std::string> config_warnings(const Config& config, const std::string& text, const Variables& variables) {
-  const auto read = read_config_text(text, config.source, [](const std::string&) { return base::ok(); });
-  const ConfigText table = read ? *read : ConfigText();
+  const ConfigText table = read_config_text_or_nothing(text);
   std::vector<std::string> warnings;
-  for (const auto& [name, value] : table) {
-    if (const char* const why = why_unused(name))
-      warnings.push_back(config.source + ": " + name + " is not used: " + why);
+  for (const auto& [name, value, line] : table) {
+    const std::string place = place_of(line, config.source);
+    if (const std::string last = config.written.contains(name) ? place_of(name, table, config.source) : place;
+        last != place)
+      warnings.push_back(place + ": " + name + " is not used: " + last + " sets it again");
+    if (const char* const why = why_unused(name)) warnings.push_back(place + ": " + name + " is not used: " + why);
     if (name.starts_with('[') && config.defaults.empty())
-      warnings.push_back(config.source + ": " + name + " is not used: only the top level and [hiqlite] are read");
+      warnings.push_back(place + ": " + name + " is not used: only the top level and [hiqlite] are read");
   }
   warn_of_values(config, table, variables, warnings);
   const std::string sign = config.defaults.empty() ? sign_of_hiqlite(table, variables) : "";
@@ -236,8 +243,7 @@ std::string dotenv_warning(const std::string& text, const std::string& path, con
 
 std::vector<std::string> variable_warnings(const std::string& text, const std::string& source,
                                            const Variables& variables) {
-  const auto read = read_config_text(text, source, [](const std::string&) { return base::ok(); });
-  const ConfigText table = read ? *read : ConfigText();  // parse_config_with() reports the error
+  const ConfigText table = read_config_text_or_nothing(text);
   const std::vector<ConfigRow> rows = describe(Config());
   std::set<std::string> used;
   for (const ConfigRow& row : rows) used.insert(variable_name(row.key));

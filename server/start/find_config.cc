@@ -11,26 +11,26 @@
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "base/os/spawn.h"
+#include "node/config/config_text.h"
 #include "node/config/config_variables.h"
 #include "server/start/data_dir_place.h"
+#include "server/start/home_path.h"
 #include "server/start/secrets.h"
 
 namespace server {
 namespace {
-
-constexpr std::size_t kConfigSizeMax = 1 << 20;
 
 // Env opens no links, but a configuration may be one. So find the real file first.
 base::Result<std::string> read_text(const std::string& path) {
   char* const real = ::realpath(path.c_str(), nullptr);
   const std::string file = real != nullptr ? real : path;
   ::free(real);
-  HQL_ASSIGN(bytes, base::read_file(base::posix_env(), file, kConfigSizeMax));
+  HQL_ASSIGN(bytes, base::read_file(base::posix_env(), file, node::kConfigSizeMax));
   return std::string(base::text_of(bytes));
 }
 
 // The environment, and the keys in the file that HQL_ENC_KEYS_FROM names.
-base::Result<node::Variables> read_variables(Secrets wanted) {
+base::Result<node::Variables> read_variables(Secrets wanted, std::vector<std::string>& warnings) {
   node::Variables variables;
   for (char* const* entry = base::process_environment(); *entry != nullptr; ++entry) {
     const std::string text = *entry;
@@ -39,6 +39,7 @@ base::Result<node::Variables> read_variables(Secrets wanted) {
   }
   HQL_ASSIGN(path, node::key_file_path(variables));
   if (path.empty()) return variables;
+  path = place_at_home("HQL_ENC_KEYS_FROM", path, path, warnings);
   const auto text = read_text(path);
   // `hiqlite status` needs no key. `hiqlite restore` names the key that it lacks.
   if (!text && wanted == Secrets::kSpared) return variables;
@@ -61,7 +62,7 @@ void make_absolute(std::vector<std::string>& paths) {
 base::Result<node::Config> parse_text(const std::string& text, const std::string& source,
                                       const node::Variables& variables, const node::SecretSource& secrets,
                                       std::vector<std::string>& warnings) {
-  warnings = node::variable_warnings(text, source, variables);
+  for (std::string& warning : node::variable_warnings(text, source, variables)) warnings.push_back(std::move(warning));
   for (const char* const name : {".env", "hiqlite.env"}) {
     struct stat info {};
     if (::stat(name, &info) != 0 || !S_ISREG(info.st_mode)) continue;  // a password manager may make it a pipe
@@ -72,29 +73,41 @@ base::Result<node::Config> parse_text(const std::string& text, const std::string
   auto config = node::parse_config_with(text, source, variables, secrets);
   if (!config) return config;
   for (std::string& warning : node::config_warnings(*config, text, variables)) warnings.push_back(std::move(warning));
-  if (!config->s3_bucket.empty() && config->s3_url.empty())
-    warnings.push_back(source + ": s3_bucket is not used, and backups stay on this machine; set s3_url, such as " +
-                       "\"https://s3." + config->s3_region + ".amazonaws.com\"");
   return config;
 }
 
-// A relative path of a TLS file is relative to the folder of the configuration file `path`.
-void place_certificates_beside(const std::string& path, node::Config& config) {
-  const std::pair<const char*, std::string*> files[] = {{"tls_raft_key", &config.tls_raft_key},
+// The place of the path that `key` has. `file`: the configuration file, or empty. A relative path in it is beside it.
+std::string place_path(const std::string& key, const std::string& written, const std::string& file,
+                       const node::Config& config, std::vector<std::string>& warnings) {
+  if (written.empty() || written.front() == '/') return written;
+  const bool as_hiqlite = config.like_hiqlite() && (key.starts_with("tls_") || key == "secrets_file");
+  const std::string folder = as_hiqlite || config.overridden.contains(key) ? "" : file.substr(0, file.rfind('/') + 1);
+  return place_at_home(key, written, folder + written, warnings);
+}
+
+// `file` and its `text` are empty for a configuration that has no file.
+base::Status place_paths(const std::string& file, const std::string& text, node::Config& config,
+                         std::vector<std::string>& warnings) {
+  const std::pair<const char*, std::string*> paths[] = {{"api_users_file", &config.api_users_file},
+                                                        {"backup_dir", &config.backup_dir},
+                                                        {"tls_raft_key", &config.tls_raft_key},
                                                         {"tls_raft_cert", &config.tls_raft_cert},
                                                         {"tls_api_key", &config.tls_api_key},
                                                         {"tls_api_cert", &config.tls_api_cert},
                                                         {"tls_ca", &config.tls_ca}};
-  const std::string folder = path.substr(0, path.rfind('/') + 1);  // empty without a '/'
-  for (const auto& [key, file] : files)
-    if (!file->empty() && file->front() != '/' && config.overridden.count(key) == 0) *file = folder + *file;
-}
-
-// Files that the configuration names are beside it too.
-std::string beside(const std::string& path, const std::string& written) {
-  const auto slash = path.rfind('/');
-  return written.empty() || written.front() == '/' || slash == std::string::npos ? written
-                                                                                 : path.substr(0, slash + 1) + written;
+  for (const auto& [key, path] : paths) *path = place_path(key, *path, file, config, warnings);
+  for (std::string& path : config.extensions) path = place_path("extensions", path, file, config, warnings);
+  if (const std::string kind = "file:"; config.backup_restore.starts_with(kind))
+    config.backup_restore =
+        kind + place_path("backup_restore", config.backup_restore.substr(kind.size()), "", config, warnings);
+  DataDirPlace literal{config.data_dir, ""};
+  if (!file.empty() && !config.overridden.contains("data_dir")) {
+    HQL_ASSIGN(place, place_data_dir(file, text, config));
+    literal = std::move(place);
+  }
+  config.data_dir = place_at_home("data_dir", config.data_dir, literal.path, warnings);
+  if (config.data_dir == literal.path && !literal.warning.empty()) warnings.push_back(literal.warning);
+  return {};
 }
 
 // What was meant to be a path may be the text of a configuration, with its secrets: then it is not quoted.
@@ -115,8 +128,7 @@ node::SecretSource secret_source(const std::string& path, Secrets wanted, std::v
     if (wanted == Secrets::kSpared && essential)
       return std::optional(node::FoundSecret{"not needed by this program", "(not needed)"});
     node::Config placed = known;
-    if (!known.overridden.contains("secrets_file") && !known.like_hiqlite())
-      placed.secrets_file = beside(path, known.secrets_file);
+    placed.secrets_file = place_path("secrets_file", known.secrets_file, path, known, warnings);
     Found found = find_secret(placed, key);
     if (found || essential) return found;
     if (warnings.empty() || warnings.back() != found.error().message) warnings.push_back(found.error().message);
@@ -127,41 +139,37 @@ node::SecretSource secret_source(const std::string& path, Secrets wanted, std::v
   };
 }
 
-base::Result<node::Config> parse_file(const std::string& path, const node::Variables& variables, Secrets wanted,
+base::Result<node::Config> parse_file(const std::string& given, const node::Variables& variables, Secrets wanted,
                                       std::vector<std::string>& warnings) {
-  if (path.empty())
+  if (given.empty())
     return base::make_error(base::Code::kConfig,
                             "the configuration \"\" is no file; give the path of a TOML file or JSON text");
+  std::vector<std::string> unsaid;  // `given` may be text with secrets
+  const std::string path = place_at_home("", given, given, unsaid);
   const auto text = read_text(path);
   if (!text) return not_a_file(path, text.error().message);
   HQL_ASSIGN(config, parse_text(*text, path, variables, secret_source(path, wanted, warnings), warnings));
-  if (config.overridden.count("api_users_file") == 0) config.api_users_file = beside(path, config.api_users_file);
-  if (config.overridden.count("backup_dir") == 0) config.backup_dir = beside(path, config.backup_dir);
-  if (config.overridden.count("data_dir") == 0) {
-    HQL_ASSIGN(place, place_data_dir(path, *text, config));
-    config.data_dir = place.path;
-    if (!place.warning.empty()) warnings.push_back(place.warning);
-  }
-  if (!config.like_hiqlite()) place_certificates_beside(path, config);
-  if (config.overridden.count("extensions") == 0)
-    for (std::string& extension : config.extensions) extension = beside(path, extension);
+  HQL_TRY(place_paths(path, *text, config, warnings));
   return config;
 }
 
 base::Result<node::Config> read_config(const std::optional<std::string>& given, Secrets secrets,
                                        std::vector<std::string>& found) {
-  HQL_ASSIGN(variables, read_variables(secrets));
-  const node::SecretSource source = secret_source("", secrets, found);
+  HQL_ASSIGN(variables, read_variables(secrets, found));
+  const auto without_file = [&](const std::string& text, const std::string& source) -> base::Result<node::Config> {
+    HQL_ASSIGN(parsed, parse_text(text, source, variables, secret_source("", secrets, found), found));
+    HQL_TRY(place_paths("", "", parsed, found));
+    return parsed;
+  };
   if (given) {
     const auto first = given->find_first_not_of(" \t\r\n");
-    if (first != std::string::npos && (*given)[first] == '{')
-      return parse_text(*given, "hql_start() JSON", variables, source, found);
+    if (first != std::string::npos && (*given)[first] == '{') return without_file(*given, "hql_start() JSON");
     return parse_file(*given, variables, secrets, found);
   }
   if (const auto path = variables.find("HQL_CONFIG"); path != variables.end())
     return parse_file(path->second, variables, secrets, found);
   if (::access("hiqlite.toml", F_OK) == 0) return parse_file("hiqlite.toml", variables, secrets, found);
-  auto config = parse_text("", "(defaults)", variables, source, found);
+  auto config = without_file("", "(defaults)");
   const std::string of_hiqlite = (variables.contains("HOME") ? variables.at("HOME") : "") + "/.hiqlite/hiqlite.toml";
   if (::access(of_hiqlite.c_str(), F_OK) == 0)
     found.push_back(of_hiqlite + " is Hiqlite's default file, and is not read here; name it with -c or HQL_CONFIG");

@@ -9,10 +9,13 @@
 #include <system_error>
 #include <utility>
 
+#include "base/os/posix_env.h"
 #include "base/text/c_locale.h"
 #include "exec/extensions.h"
 #include "net/http_client.h"
 #include "pages/tx.h"
+#include "server/backup/store/store.h"
+#include "server/start/config_line.h"
 #include "server/start/data_dir_access.h"
 
 namespace server {
@@ -29,14 +32,13 @@ base::Status check_webhook_db(const node::Config& config) {
   return valid ? valid : base::make_error(base::Code::kConfig, "webhook_db: " + valid.error().message);
 }
 
-}  // namespace
-
-base::Result<Inputs> read_inputs(const node::Config& config) {
+base::Result<Inputs> read_each_input(const node::Config& config) {
   HQL_ASSIGN(certificates, Certificates::load(config));
   exec::use_extensions(config.node_id, config.extensions);
   HQL_TRY(exec::check_extensions());
   HQL_ASSIGN(readers, readers_of(config.data_group));
   HQL_ASSIGN(backups, backup::read_settings(config));
+  if (!config.s3_url.empty()) HQL_TRY(backup::open_s3(base::posix_env(), backup::s3_place(config)));
   std::vector<std::string> faults = certificates->faults();
   const base::Status folder = config.backup_dir.empty() ? base::ok() : check_writable("backup_dir", config.backup_dir);
   for (const base::Status& each : {folder, check_url("s3_url", config.s3_url),
@@ -45,11 +47,24 @@ base::Result<Inputs> read_inputs(const node::Config& config) {
   return Inputs{std::move(certificates), readers, std::move(backups), std::move(faults)};
 }
 
+}  // namespace
+
+base::Result<Inputs> read_inputs(const node::Config& config) {
+  auto inputs = read_each_input(config);
+  if (!inputs) return with_config_line(config, inputs.error());
+  return inputs;
+}
+
 base::Status check_writable(const std::string& key, const std::string& folder) {
   std::error_code error;
   std::filesystem::path there = std::filesystem::absolute(folder, error);
-  while (!std::filesystem::exists(there, error) && there.has_relative_path()) there = there.parent_path();
   const std::string start = key + " \"" + folder + "\": ";
+  // A link without a target is in the way too.
+  while (!std::filesystem::exists(std::filesystem::symlink_status(there, error)) && there.has_relative_path()) {
+    if (error == std::errc::filename_too_long)
+      return base::make_error(base::Code::kConfig, start + "the name is too long; name another path");
+    there = there.parent_path();
+  }
   if (!std::filesystem::is_directory(there, error))
     return base::make_error(base::Code::kConfig, start + there.string() + " is not a directory; name another path");
   if (::faccessat(AT_FDCWD, there.c_str(), W_OK | X_OK, AT_EACCESS) == 0) return {};

@@ -1,10 +1,10 @@
 // See rehearsal.h.
 #include "server/start/rehearsal.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <atomic>
-#include <memory>
 #include <utility>
 
 #include "base/os/file_owner.h"
@@ -13,7 +13,9 @@
 #include "node/storage/data_dir.h"
 #include "server/backup/store/store.h"
 #include "server/http/auth/users_file.h"
+#include "server/mark.h"
 #include "server/service/backup/cluster_restore.h"
+#include "server/start/config_line.h"
 #include "server/start/data_dir_access.h"
 #include "server/start/hiqlite_data.h"
 #include "server/start/inputs.h"
@@ -49,23 +51,40 @@ void check_users(const node::Config& config, Findings& found) {
   found.warnings.insert(found.warnings.end(), told.begin(), told.end());
 }
 
-// An address of another machine is only a warning: the files of a cluster are often checked in one place.
-void check_listener(const std::string& address, const std::string& key, net::Reach reach, Findings& found) {
-  const Status usable = address.empty() ? base::ok() : net::check_listener(address, key, reach);
-  if (usable) return;
-  if (usable.error().code == Code::kAddress) return found.warnings.push_back(usable.error().message);
-  found.errors.push_back(usable.error());
+// The files of a cluster are often checked in one place. So an address that this machine cannot use is an error only for a node
+// that has its data here. A node starts without its HTTP address, and tries it again.
+void check_listeners(const node::Config& config, Findings& found) {
+  const bool lives_here = ::access((config.data_dir + "/id").c_str(), R_OK) == 0;
+  const bool may_run =
+      lives_here ? !is_vacant(config.data_dir) : exists(config.data_dir) && !base::is_own(config.data_dir);
+  const auto check = [&](const std::string& address, const std::string& key, net::Reach reach) {
+    if (address.empty()) return;
+    const Status usable = net::check_listener(address, key, reach, may_run ? net::Port::kAny : net::Port::kGiven);
+    if (usable) return;
+    if (usable.error().code != Code::kAddress || (lives_here && key == "listen_addr_raft"))
+      return found.errors.push_back(usable.error());
+    found.warnings.push_back(usable.error().message);
+  };
+  check(raft_listen_address(config), "listen_addr_raft",
+        config.secret_raft.empty() ? net::Reach::kLoopbackOnly : net::Reach::kAnywhere);
+  check(api_listen_address(config), "listen_addr_api", net::Reach::kAnywhere);
 }
 
-// Null without S3. A failure is only a warning: the node may get more from its environment.
-std::unique_ptr<backup::Store> open_server(const node::Config& config, Findings& found) {
-  if (config.s3_url.empty()) return nullptr;
+// The start finds this out when it changes the group of its files (set_access()).
+Status check_membership(const node::Config& config, gid_t group) {
+  if (::geteuid() == 0 || ::getegid() == group || ::group_member(group) != 0) return {};
+  struct stat info {};
+  if (::stat(config.data_dir.c_str(), &info) == 0 && (info.st_gid == group || info.st_uid != ::geteuid())) return {};
+  return base::make_error(Code::kPermission, "data_group: cannot give the databases to \"" + config.data_group +
+                                                 "\"; this process's user must be a member");
+}
+
+Status find_on_server(const node::Config& config, const backup::Settings& settings) {
   backup::S3Place place = backup::s3_place(config);
   place.patience = backup::Patience::kShort;
-  auto server = backup::open_s3(base::posix_env(), std::move(place));
-  if (server) return std::move(*server);
-  found.warnings.push_back(server.error().message + "; a node does not start like this");
-  return nullptr;
+  HQL_ASSIGN(server, backup::open_s3(base::posix_env(), std::move(place)));
+  HQL_TRY(find_restore_source(*settings.restore, *server, settings.keys));
+  return {};
 }
 
 Status find_in_folder(const node::Config& config, const backup::Settings& settings) {
@@ -77,19 +96,15 @@ Status find_in_folder(const node::Config& config, const backup::Settings& settin
   return {};
 }
 
-void check_restore(const node::Config& config, const backup::Settings& settings, backup::Store* server,
-                   Findings& found) {
+void check_restore(const node::Config& config, const backup::Settings& settings, Findings& found) {
   if (!settings.restore || takes_over_hiqlite(config)) return;
   const bool on_server = !config.s3_url.empty() && !settings.restore->local && settings.restore->file.empty();
-  if (on_server && server == nullptr) return;
   Status there;
   const std::atomic<bool> never{false};
   if (const auto old = find_hiqlite_backup(config, *settings.restore, settings.keys, never); !old || *old) {
     if (!old) there = old.error();
-  } else if (!on_server) {
-    there = find_in_folder(config, settings);
-  } else if (const auto source = find_restore_source(*settings.restore, *server, settings.keys); !source) {
-    there = source.error();
+  } else {
+    there = on_server ? find_on_server(config, settings) : find_in_folder(config, settings);
   }
   if (there) return;
   const std::string text = "backup_restore = \"" + config.backup_restore + "\": " + there.error().message;
@@ -97,6 +112,16 @@ void check_restore(const node::Config& config, const backup::Settings& settings,
   const bool needed = (on_server || config.embedded()) && !exists(config.data_dir + "/id");
   if (needed) return found.errors.push_back(base::make_error(Code::kConfig, text));
   found.warnings.push_back(text);
+}
+
+void check_inputs(const node::Config& config, Findings& found) {
+  const auto inputs = read_inputs(config);
+  if (!inputs) return found.errors.push_back(inputs.error());
+  for (const std::string& fault : inputs->faults) found.errors.push_back(base::make_error(Code::kConfig, fault));
+  const Status member = inputs->readers ? check_membership(config, *inputs->readers) : base::ok();
+  if (!member) found.errors.push_back(member.error());
+  found.warnings.insert(found.warnings.end(), inputs->backups.doubts.begin(), inputs->backups.doubts.end());
+  check_restore(config, inputs->backups, found);
 }
 
 }  // namespace
@@ -109,19 +134,11 @@ Findings rehearse_start(const node::Config& config) {
   else
     found.errors.push_back(beside.error());
   check_users(config, found);
-  const net::Reach peers = config.secret_raft.empty() ? net::Reach::kLoopbackOnly : net::Reach::kAnywhere;
-  check_listener(raft_listen_address(config), "listen_addr_raft", peers, found);
-  check_listener(api_listen_address(config), "listen_addr_api", net::Reach::kAnywhere, found);
+  check_listeners(config, found);
   for (const std::string& trouble : {raft_name_trouble(config), api_name_trouble(config)})
     if (!trouble.empty()) found.warnings.push_back(trouble);
-  const auto inputs = read_inputs(config);
-  if (!inputs) {
-    found.errors.push_back(inputs.error());
-    return found;
-  }
-  for (const std::string& fault : inputs->faults) found.errors.push_back(base::make_error(Code::kConfig, fault));
-  found.warnings.insert(found.warnings.end(), inputs->backups.doubts.begin(), inputs->backups.doubts.end());
-  check_restore(config, inputs->backups, open_server(config, found).get(), found);
+  check_inputs(config, found);
+  for (base::Error& error : found.errors) error = with_config_line(config, error);
   return found;
 }
 

@@ -41,28 +41,27 @@ base::Result<std::string> text_of(const std::string& path) {
   return std::string(base::text_of(*bytes));
 }
 
-base::Status only_secrets(const std::string& path, const std::string& name) {
+base::Status only_secrets(const node::ConfigPlace& at) {
   std::string all;
   for (const node::ConfigKey& key : node::config_keys()) {
     if (!key.holds_secret()) continue;
-    if (name == key.name || name == "password_dashboard") return {};  // Hiqlite's; the configuration warns of it
+    if (at.key == key.name || at.key == "password_dashboard") return {};  // Hiqlite's; the configuration warns of it
     all += (all.empty() ? "" : ", ") + std::string(key.name);
   }
-  return wrong(path, name + ": secrets_file has only " + all + "; other keys belong into the configuration");
+  return at.error("secrets_file has only " + all + "; other keys belong into the configuration");
 }
 
 // As a variable of the environment would have it. Empty: the file does not have the key.
 base::Result<std::string> in_secrets_file(const std::string& path, const std::string& key) {
   HQL_ASSIGN(text, text_of(path));
-  HQL_ASSIGN(table,
-             node::read_config_text(text, path, [&path](const std::string& name) { return only_secrets(path, name); }));
-  for (const auto& [name, raw] : table) {
+  HQL_ASSIGN(table, node::read_config_text(text, path, only_secrets));
+  for (const auto& [name, raw, line] : table) {
     if (name != key) continue;
     std::string value;
     if (const auto* const list = std::get_if<node::ConfigList>(&raw)) {
       for (const std::string& item : list->items) value += (value.empty() ? "" : "\n") + item;
     } else {
-      HQL_TRY(node::config_value::set_text({path, name}, raw, value));
+      HQL_TRY(node::config_value::set_text({node::place_of(line, path), name}, raw, value));
     }
     return value;
   }

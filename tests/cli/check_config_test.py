@@ -71,20 +71,35 @@ def what_stops_a_start(workspace):
     write(Path(workspace.path, "file"), "")
     node(workspace, "first").start().stop()
     port = free_ports(1)
+    s3 = {"s3_url": f"http://127.0.0.1:{port}", "s3_bucket": "b", "s3_key": "k", "s3_secret": SECRET}
     for keys, said in (({"data_group": "no-such-group"}, "data_group"), ({"extensions": ["none.so"]}, "none.so"), ({"enc_keys": ["k/1"]}, "enc_keys"),
                        ({"backup_cron": "often"}, "backup_cron"), ({"backup_restore": "newest"}, "backup_restore"),
                        ({"secrets_file": "none.toml"}, "none.toml"), ({"data_dir": "file"}, "file is not a directory"),
+                       (s3 | {"s3_url": f"127.0.0.1:{port}"}, "node.toml:3: s3_url"), (s3 | {"s3_bucket": ""}, "s3_bucket"),
+                       (s3 | {"s3_secret": ""}, "needed together"), (s3 | {"s3_key": "k\n"}, "line break"),
                        ({"data_dir": "first", "node_id": 2}, "belongs to node 1"),
                        ({"nodes": [f"1 192.0.2.1:{port} 192.0.2.1:{port + 100}"]}, rf'"192.0.2.1:{port}": without `secret_raft`')):
         server = node(workspace, **keys)
         refused(server, said)
         started = run(server, "serve")
         assert started.returncode == 3 and re.search(said, started.stderr), (keys, started)
+    Path(workspace.path, "link").symlink_to("unmounted/data")
+    with socket.create_server(("127.0.0.1", port)):
+        taken = {"nodes": [f"1 127.0.0.1:{port} 127.0.0.1:0"]}
+        passes(node(workspace, "new", **taken), "the port is in use")  # the file may be for another machine
+        for keys, said in (({"data_dir": "link"}, "link"), ({"data_dir": "x" * 300}, "too long"), (taken | {"data_dir": "first"}, "in use"),
+                           ({"data_dir": "first", "nodes": [f"1 {'x' * 64}:{port} 127.0.0.1:0"]}, "unknown host")):  # too long for DNS
+            server = node(workspace, **keys)
+            for done in check(server), run(server, "serve"):
+                assert done.returncode != 0 and said in done.stderr, (keys, done)
+    server = node(workspace, "new", **taken).start()
+    passes(server)  # the port is its own
+    server.stop()
     shared = Path(workspace.path, "shared")
     write(shared / "other", "")
     shared.chmod(0o777)
     refused(node(workspace, data_dir="shared"), "every user may write", code=8)
-    passes(node(workspace, "new", listen_addr_api="192.0.2.1:8200"), '"192.0.2.1:8200": not an address of this machine')
+    passes(node(workspace, "far", listen_addr_api="192.0.2.1:8200"), '"192.0.2.1:8200": not an address of this machine')
 
 
 def what_would_not_work(workspace):

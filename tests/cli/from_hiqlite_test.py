@@ -67,8 +67,8 @@ def every_key(workspace):
     done = run("check-config", "-c", write(config, toml({"wal_size": 8192, "listen_addr_api": "127.0.0.1", "listen_addr_raft": "127.0.0.1"})))
     assert (value(done, "wal_size"), value(done, "listen_addr_api")) == ("65536", "127.0.0.1:8200")
     assert "wal_size is raised" in done.stderr and unused(done) == ["listen_addr_raft"], done.stderr
-    done = run("check-config", "-c", write(config, toml({"data_dir": "~/data", "nodes": ["1 127.0.0.1:8100 127.0.0.1:8100"]})))
-    assert 'a folder called "~"' in done.stderr and "one address for Raft and HTTP" in done.stderr, done.stderr
+    done = run("check-config", "-c", write(config, toml({"nodes": ["1 127.0.0.1:8100 127.0.0.1:8100"]})))
+    assert "one address for Raft and HTTP" in done.stderr, done.stderr
     write(workspace.path + "/.env", 'OTHER=1\nHQL_NODES="\n1 localhost:8100 localhost:8200\n"\n')
     assert ".env is not read, so its HQL_NODES" in run("check-config", "-c", "{}", cwd=workspace.path).stderr
     assert not run("check-config", "-c", "{}", cwd=workspace.path, HQL_NODES="").stderr

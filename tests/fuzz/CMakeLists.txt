@@ -24,7 +24,7 @@ endfunction()
 
 fuzz_code(base SOURCES text/base64.cc bytes.cc check.cc checksum.cc code.cc env.cc error_bytes.cc fault.cc text/json.cc text/json_writer.cc
           log.cc os/descriptors.cc os/posix_env.cc result.cc text/percent.cc thread_lane.cc text/utc_time.cc value.cc
-          text/c_locale.cc text/repeated_keys.cc text/text_reader.cc text/utf8.cc LIBS PkgConfig::SSL)
+          text/c_locale.cc text/json_place.cc text/repeated_keys.cc text/text_reader.cc text/utf8.cc LIBS PkgConfig::SSL)
 fuzz_code(base/text SOURCES msgpack_scan.cc msgpack_writer.cc DEPS base LIBS PkgConfig::MSGPACK)
 fuzz_code(raft SOURCES configuration.cc hard_state.cc message.cc DEPS base)
 fuzz_code(pages SOURCES body.cc name.cc patch.cc sums.cc sums_file.cc tx.cc DEPS base LIBS PkgConfig::LZ4)
@@ -36,7 +36,7 @@ fuzz_code(net SOURCES address.cc peer/connection.cc peer/connection_read.cc peer
 fuzz_code(node SOURCES config/config.cc config/config_file.cc config/config_keys.cc config/config_text.cc config/config_value.cc
           config/config_variables.cc storage/data_dir.cc storage/format1.cc cluster/hello.cc storage/identity.cc storage/meta.cc
           config/hiqlite_keys.cc storage/listed.cc storage/migration.cc storage/shared_file.cc write/lease_frames.cc
-          read/lease_message.cc
+          read/lease_message.cc config/config_doubts.cc
           DEPS cache raft wal pages base)
 fuzz_code(cache SOURCES caches.cc command.cc counters.cc locks.cc removals.cc saved.cc state.cc table.cc topics.cc DEPS base LIBS PkgConfig::ZSTD)
 fuzz_code(kv SOURCES clock.cc comparison.cc core.cc message.cc placement.cc requests.cc store.cc DEPS base)

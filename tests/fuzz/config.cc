@@ -15,8 +15,7 @@ constexpr char kSource[] = "fuzz.toml";
 
 bool names_the_place(const std::string& message) {
   if (message.rfind("fuzz.toml", 0) != 0 && message.rfind("environment: HQL_", 0) != 0) return false;
-  if (message.find("unknown key \"") != std::string::npos || message.find("not a JSON object") != std::string::npos)
-    return true;
+  if (message.find("unknown key \"") != std::string::npos) return true;
   if (message.find("the JSON is nested deeper") != std::string::npos) return true;
   const std::string place = "fuzz.toml:";
   if (message.size() > place.size() && message[place.size()] >= '0' && message[place.size()] <= '9')
@@ -199,6 +198,9 @@ void fuzz::run(base::ByteView input) {
   accepted();
   FUZZ_CANARY(config->heartbeat_ms < 100 && config->nodes.empty());
   check_ranges(*config);
+  for (const std::string& warning : node::config_warnings(*config, text.substr(0, zero), variables))
+    FUZZ_REQUIRE(warning.starts_with(kSource) || warning.starts_with("environment: ") ||
+                 warning.find("is a setting of Hiqlite") != std::string::npos);
   for (const node::ConfigRow& row : node::describe(*config))
     FUZZ_REQUIRE(row.key.rfind("secret_", 0) != 0 || row.value.empty() || row.value == "***");
   // The environment gives bytes, a file gives UTF-8.

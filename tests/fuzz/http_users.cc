@@ -9,7 +9,8 @@ void fuzz::run(base::ByteView input) {
   const auto users = http::parse_users(std::string(base::text_of(input)), "users.json");
   if (!users) {
     FUZZ_REQUIRE(users.error().code == base::Code::kConfig);
-    FUZZ_REQUIRE(users.error().message.rfind("users.json: ", 0) == 0);
+    FUZZ_REQUIRE(users.error().message.starts_with("users.json:"));
+    FUZZ_REQUIRE(!users.error().message.starts_with("users.json:0"));  // the line was found
     return;
   }
   fuzz::accepted();

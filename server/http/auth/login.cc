@@ -24,6 +24,12 @@ constexpr char kEnded[] = "the session has ended, or the password was changed; "
 constexpr char kNobody[] =
     "$argon2id$v=19$m=65536,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 
+// A secret from a file often ends with a line break. Bearer cannot carry that; Basic can.
+std::string without_spaces_around(std::string secret) {
+  secret.erase(secret.find_last_not_of(" \t\r\n") + 1);
+  return secret.erase(0, secret.find_first_not_of(" \t\r\n"));
+}
+
 User owner(const std::string& name) {
   User user;
   user.name = name;
@@ -176,7 +182,8 @@ Login::Verdict Login::check(const Request& request, const std::string& address, 
                    {{"Retry-After", seconds}}});
   }
   const auto given = read_authorization(authorization);
-  if (given && !secret_.empty() && same_secret(given->secret, secret_)) {
+  if (given && !secret_.empty() &&
+      (same_secret(given->secret, secret_) || same_secret(given->secret, without_spaces_around(secret_)))) {
     proof = {authorization, given->bearer ? "bearer" : given->user, given->bearer, owner_, users, {}};
     return {};
   }

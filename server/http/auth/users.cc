@@ -5,10 +5,13 @@
 #include <array>
 #include <cstdio>
 #include <nlohmann/json.hpp>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/text/c_locale.h"
 #include "base/text/json.h"
+#include "base/text/json_place.h"
 
 namespace http {
 namespace {
@@ -28,21 +31,31 @@ constexpr std::array kHarmless = {Permission::kQuery, Permission::kBackup, Permi
 // Where it is in the file, for errors.
 struct Place {
   std::string source;
+  std::string_view text;  // of the whole file
   std::string user;
+  std::vector<std::string> path;
+  [[nodiscard]] Place below(const std::string& step) const {
+    Place inner = *this;
+    inner.path.push_back(step);
+    return inner;
+  }
+  // Parses the file again.
   [[nodiscard]] base::Error error(const std::string& what) const {
-    return base::make_error(base::Code::kConfig, source + ": " + user + ": " + what);
+    const std::string line = std::to_string(base::json_line_of(text, path));
+    return base::make_error(base::Code::kConfig, source + ":" + line + ": " + user + ": " + what);
   }
 };
 
 base::Status read_permissions(const Place& at, const Json& list, User& user) {
   if (!list.is_array()) return at.error("\"perms\" must be a list, such as [\"query\", \"execute\"]");
-  for (const Json& each : list) {
+  for (std::size_t i = 0; i < list.size(); ++i) {
+    const Json& each = list[i];
     std::size_t found = 0;
     while (found < kNames.size() && !(each.is_string() && each.get_ref<const std::string&>() == kNames[found])) ++found;
     if (found == kNames.size()) {
       std::string all;
       for (const char* const name : kNames) all += std::string(all.empty() ? "" : ", ") + name;
-      return at.error("\"perms\" has a permission that is none of: " + all);
+      return at.below(std::to_string(i)).error("\"perms\" has a permission that is none of: " + all);
     }
     user.allow(static_cast<Permission>(found));
   }
@@ -63,25 +76,26 @@ base::Status read_databases(const Place& at, const Json& list, User& user) {
 template <class Number>
 base::Status read_number(const Place& at, const std::string& key, const Json& value, std::uint64_t most, Number& out) {
   if (!value.is_number_unsigned() || value.get<std::uint64_t>() > most)
-    return at.error("\"limits\": \"" + key + "\" must be a whole number, at most " + std::to_string(most) +
-                    "; 0: no limit");
+    return at.error("\"limits\": \"" + key + "\" must be a whole number without quotes or a point, at most " +
+                    std::to_string(most) + "; 0: no limit");
   out = static_cast<Number>(value.get<std::uint64_t>());
   return {};
 }
 
+base::Status read_limit(const Place& at, const std::string& key, const Json& value, UserLimits& limits) {
+  if (key == "requests_per_s") return read_number(at, key, value, kRateMax, limits.requests_per_s);
+  if (key == "statements_per_s") return read_number(at, key, value, kRateMax, limits.statements_per_s);
+  if (key == "parallel") return read_number(at, key, value, kRateMax, limits.parallel);
+  if (key == "time_ms") return read_number(at, key, value, 86'400'000, limits.time_ms);
+  if (key == "rows") return read_number(at, key, value, kMost, limits.rows);
+  if (key == "bytes") return read_number(at, key, value, kMost, limits.bytes);
+  return at.error("\"limits\" has the unknown key \"" + key +
+                  "\"; known are requests_per_s, statements_per_s, parallel, rows, bytes, time_ms");
+}
+
 base::Status read_limits(const Place& at, const Json& table, UserLimits& limits) {
   if (!table.is_object()) return at.error("\"limits\" must be an object, such as {\"requests_per_s\": 100}");
-  for (const auto& [key, value] : table.items()) {
-    base::Status read = at.error("\"limits\" has the unknown key \"" + key +
-                                 "\"; known are requests_per_s, statements_per_s, parallel, rows, bytes, time_ms");
-    if (key == "requests_per_s") read = read_number(at, key, value, kRateMax, limits.requests_per_s);
-    if (key == "statements_per_s") read = read_number(at, key, value, kRateMax, limits.statements_per_s);
-    if (key == "parallel") read = read_number(at, key, value, kRateMax, limits.parallel);
-    if (key == "time_ms") read = read_number(at, key, value, 86'400'000, limits.time_ms);
-    if (key == "rows") read = read_number(at, key, value, kMost, limits.rows);
-    if (key == "bytes") read = read_number(at, key, value, kMost, limits.bytes);
-    if (!read) return read.error();
-  }
+  for (const auto& [key, value] : table.items()) HQL_TRY(read_limit(at.below(key), key, value, limits));
   return {};
 }
 
@@ -122,8 +136,7 @@ base::Status read_key(const Place& at, const std::string& key, const Json& value
   return at.error("unknown key \"" + key + "\"; known are username, password, perms, databases, read_only, limits");
 }
 
-base::Result<User> read_user(const std::string& source, std::size_t number, const Json& entry) {
-  Place at{source, "entry " + std::to_string(number)};
+base::Result<User> read_user(Place at, const Json& entry) {
   const auto name = entry.is_object() ? entry.find("username") : entry.end();
   if (!entry.is_object() || name == entry.end() || !name->is_string() || name->get_ref<const std::string&>().empty())
     return at.error("expected is {\"username\": \"bob\", \"password\": \"...\", \"perms\": [\"query\"]}");
@@ -132,7 +145,7 @@ base::Result<User> read_user(const std::string& source, std::size_t number, cons
   at.user = "user \"" + user.name + "\"";
   if (user.name.find(':') != std::string::npos)
     return at.error("a colon in a name cannot be sent (Basic authentication)");
-  for (const auto& [key, value] : entry.items()) HQL_TRY(read_key(at, key, value, user));
+  for (const auto& [key, value] : entry.items()) HQL_TRY(read_key(at.below(key), key, value, user));
   if (user.password.empty() && user.name != kEverybody) return at.error("\"password\" is missing");
   return user;
 }
@@ -160,15 +173,16 @@ base::Result<Users> parse_users(const std::string& text, const std::string& sour
   const auto read = base::read_json(text, source);
   if (!read) return base::make_error(base::Code::kConfig, read.error().message);
   const Json& list = *read;
-  const Place at{source, "the file"};
-  if (list.is_discarded()) return at.error("it is not valid JSON");
+  const Place at{source, text, "the file", {}};
+  if (list.is_discarded()) return base::make_error(base::Code::kConfig, source + ":" + base::json_syntax_error(text));
   if (!list.is_array()) return at.error("expected is a JSON array of users, as rqlite's -auth has it");
   if (list.size() > kUsersMax) return at.error("it has more than " + std::to_string(kUsersMax) + " users");
   Users users;
   for (std::size_t i = 0; i < list.size(); ++i) {
-    HQL_ASSIGN(user, read_user(source, i + 1, list[i]));
+    const Place entry{source, text, "entry " + std::to_string(i + 1), {std::to_string(i)}};
+    HQL_ASSIGN(user, read_user(entry, list[i]));
     const std::string name = user.name;
-    if (!users.emplace(name, std::move(user)).second) return at.error("user \"" + name + "\" is there twice");
+    if (!users.emplace(name, std::move(user)).second) return entry.error("user \"" + name + "\" is there twice");
   }
   return users;
 }

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/os/posix_env.h"
+#include "base/text/placeholder.h"
 #include "server/http/auth/passwords.h"
 
 namespace http {
@@ -60,6 +61,11 @@ void UsersFile::look() {
   bool hashed = false;
   bool plain = false;
   for (const auto& [name, user] : *users) (is_hash(user.password) ? hashed : plain) |= !user.password.empty();
+  for (const auto& [name, user] : *users)
+    if (tell_ && base::has_placeholder(user.password))
+      tell_(path_ + ": user \"" + name +
+            "\": the password looks like a variable, but is taken literally; write the output of `hiqlite "
+            "hash-password`");
   users_ = std::make_shared<const Users>(std::move(*users));
   trouble_.clear();
   if (hashed && !can_hash()) {

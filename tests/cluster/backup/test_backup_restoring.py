@@ -259,7 +259,7 @@ def verification_on_a_schedule(workspace):
     server.stop()
     done = node(workspace, {"backup_verify_cron": "often"}).run("check-config", check=False)
     assert done.returncode != 0 and "backup_verify_cron" in done.stderr, done.stderr
-    for key, value in (("backup_cron", "0 0 31 2 *"), ("s3_bucket", "s3://b"), ("s3_url", "host")):
+    for key, value in (("backup_cron", "0 0 31 2 *"), ("s3_bucket", "s3://b")):
         done = node(workspace, {key: value}).run("check-config")
         assert f"warning: {key}: " in done.stderr, done.stderr
 

@@ -93,6 +93,8 @@ def group_reads(workspace):
     """A plain reader with a `-shm` that it may only read, through commits, restarts of the WAL and of the node."""
     server = single(workspace, 'data_group = "nogroup"\n')
     program = program_for_all(workspace)
+    foreign = as_other(program, "check-config", "-c", json.dumps({"data_dir": server.data_dir + "-new", "data_group": "root"}))
+    assert foreign.returncode == PERMISSION and "must be a member" in foreign.stderr, foreign
     umask = os.umask(0o077)
     try:
         server.start()

@@ -1,0 +1,76 @@
+// See config_doubts.h.
+#include "node/config/config_doubts.h"
+
+#include <string_view>
+#include <utility>
+
+#include "base/text/ascii.h"
+#include "base/text/placeholder.h"
+#include "node/config/config_keys.h"
+
+namespace node {
+namespace {
+
+// ConfigKey::get() hides these.
+constexpr std::pair<std::string_view, std::string Config::*> kHidden[] = {
+    {"secret_raft", &Config::secret_raft},           {"secret_api", &Config::secret_api},
+    {"tls_key_password", &Config::tls_key_password}, {"s3_secret", &Config::s3_secret},
+    {"s3_session_token", &Config::s3_session_token}, {"webhook_url", &Config::webhook_url},
+    {"webhook_secret", &Config::webhook_secret}};
+
+std::string value_of(const ConfigKey& key, const Config& config) {
+  for (const auto& [name, member] : kHidden)
+    if (name == key.name) return config.*member;
+  return key.get(config);
+}
+
+bool is_space(char byte) { return byte == ' ' || byte == '\t' || byte == '\r' || byte == '\n'; }
+
+// Empty: there is no doubt.
+std::string doubt_of_text(const ConfigKey& key, const Config& config) {
+  const std::string name = key.name;
+  const std::string value = value_of(key, config);
+  const std::string rotation =
+      name == "secret_raft" ? ". That changes the secret: see \"Rotate a secret\" in docs/operations/security.md" : "";
+  if (std::string_view(key.type) == "secret" ? base::has_placeholder(value) : base::mentions_variable(value)) {
+    const std::string fix = config.overridden.contains(name) ? "" : ", or put it into HQL_" + base::upper_case(name);
+    return "looks like a variable, but is taken literally; write the value itself" + fix + rotation;
+  }
+  if (value.empty() || !(is_space(value.front()) || is_space(value.back()))) return "";
+  return std::string("begins or ends with a blank or a line break, ") +
+         (name == "secret_api" ? "which a login may leave out" : "which is part of the value") +
+         "; remove it (`echo` adds a line break, `printf %s` does not)" + rotation;
+}
+
+// Why the key has no effect. Null: it has.
+const char* what_is_missing(std::string_view key, const Config& config) {
+  if (key.starts_with("s3_") && config.s3_url.empty() && config.s3_bucket.empty()) return "s3_url and s3_bucket";
+  if (key == "backup_keep_days" && config.s3_url.empty()) return "s3_url; backup_keep_days_local is for the folder";
+  if (key.starts_with("webhook_") && config.webhook_url.empty()) return "webhook_url";
+  if (key == "rate_limit_db_burst" && config.rate_limit_db_rps == 0) return "rate_limit_db_rps";
+  if (key == "rate_limit_cache_burst" && config.rate_limit_cache_rps == 0) return "rate_limit_cache_rps";
+  if (key == "tls_key_password" && config.tls_raft_key.empty() && config.tls_api_key.empty())
+    return "tls_raft_key or tls_api_key";
+  if (key == "tls_raft_danger_tls_no_verify" && !config.raft_tls()) return "tls_raft_cert";
+  if (key == "tls_raft_cert" && !config.listens()) return "`nodes`; tls_api_cert is for clients";
+  const bool serves_http = config.listen_addr_api.empty() ? config.listens() : config.listen_addr_api != "none";
+  const bool is_of_http =
+      key.starts_with("api_") || key == "tls_api_cert" || key == "http_body_max" || key == "health_check_delay_secs";
+  return is_of_http && !serves_http ? "an HTTP server; set listen_addr_api" : nullptr;
+}
+
+}  // namespace
+
+std::vector<ConfigDoubt> find_doubts(const Config& config) {
+  const Config defaults;
+  std::vector<ConfigDoubt> doubts;
+  for (const ConfigKey& key : config_keys()) {
+    if (key.get(config) == key.get(defaults)) continue;
+    if (std::string text = doubt_of_text(key, config); !text.empty()) doubts.push_back({key.name, std::move(text)});
+    if (const char* const missing = what_is_missing(key.name, config); missing != nullptr && config.given(key.name))
+      doubts.push_back({key.name, std::string("has no effect without ") + missing});
+  }
+  return doubts;
+}
+
+}  // namespace node

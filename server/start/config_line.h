@@ -1,0 +1,12 @@
+// For errors about a key that are found after the configuration was parsed. Any thread, blocking.
+#pragma once
+
+#include "base/result.h"
+#include "node/config/config.h"
+
+namespace server {
+
+// Puts "node.toml:4: " before a message that begins with a key of the configuration file. Reads that file again.
+base::Error with_config_line(const node::Config& config, base::Error error);
+
+}  // namespace server
