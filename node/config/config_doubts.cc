@@ -53,10 +53,9 @@ const char* what_is_missing(std::string_view key, const Config& config) {
     return "tls_raft_key or tls_api_key";
   if (key == "tls_raft_danger_tls_no_verify" && !config.raft_tls()) return "tls_raft_cert";
   if (key == "tls_raft_cert" && !config.listens()) return "`nodes`; tls_api_cert is for clients";
-  const bool serves_http = config.listen_addr_api.empty() ? config.listens() : config.listen_addr_api != "none";
   const bool is_of_http =
       key.starts_with("api_") || key == "tls_api_cert" || key == "http_body_max" || key == "health_check_delay_secs";
-  return is_of_http && !serves_http ? "an HTTP server; set listen_addr_api" : nullptr;
+  return is_of_http && config.listen_addr_api == "none" ? "an HTTP server; set listen_addr_api" : nullptr;
 }
 
 }  // namespace

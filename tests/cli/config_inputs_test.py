@@ -107,8 +107,8 @@ def keys_without_effect(workspace):
             "backup_keep_days": 7, "webhook_tables": ["t"], "rate_limit_db_burst": 5, "api_load_replaces": True}
     done = check(node(workspace, **keys))
     assert done.returncode == 0 and set(re.findall(r"toml:\d+: (\w+) has no effect without", done.stderr)) == set(keys), done.stderr
-    server = node(workspace, **keys, **bucket(), webhook_url=bucket()["s3_url"], rate_limit_db_rps=1, listen_addr_api="127.0.0.1:0")
-    passes(server)
+    server = node(workspace, **keys, **bucket(), webhook_url=bucket()["s3_url"], rate_limit_db_rps=1, listen_addr_api="")
+    passes(server)  # `serve` has a default address
     write(Path(server.config), "kv_weight = 1\n[hiqlite]\nkv_weight = 2\n")
     passes(server, "node.toml:1: kv_weight is not used: .*node.toml:3 sets it again")
 
