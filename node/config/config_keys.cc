@@ -438,7 +438,7 @@ const ConfigKey kKeys[] = {
     {"s3_session_token", "secret", "Session token of a temporary s3_key.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_session_token); },
      [](const Config& c) { return hidden(c.s3_session_token); }},
-    {"s3_storage_class", "string", "Storage class of backups, such as \"STANDARD_IA\". Empty: the default.",
+    {"s3_storage_class", "string", "Storage class of full backups, such as \"STANDARD_IA\". Empty: the default.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_storage_class); },
      [](const Config& c) { return c.s3_storage_class; }},
     {"s3_sse", "string", "Server-side encryption: \"AES256\", \"aws:kms\" or \"aws:kms:dsse\". Empty: the default.",
@@ -491,10 +491,10 @@ const ConfigKey kKeys[] = {
 
 std::span<const ConfigKey> config_keys() { return kKeys; }
 
-// In other keys the literal text may be in use: as a folder, as a prefix in a bucket, or by the receiver of a webhook.
+// In other keys the literal text may be in use: as a folder, or as a prefix in a bucket.
 std::string variable_of(const ConfigEntry& entry) {
   constexpr std::string_view kReaders[] = {"secret_raft", "secret_api", "tls_key_password", "enc_keys",
-                                           "s3_key",      "s3_secret",  "s3_session_token"};
+                                           "s3_key",      "s3_secret",  "s3_session_token", "webhook_secret"};
   if (std::find(std::begin(kReaders), std::end(kReaders), entry.name) == std::end(kReaders)) return "";
   const auto* const given = std::get_if<std::string>(&entry.value);
   if (given == nullptr || given->size() < 2 || given->front() != '$') return "";

@@ -38,9 +38,12 @@ def variables(workspace):
     done = check(server, KEYS=KEY_1)
     assert values(done)["s3_key"] == "$ID" and "node.toml:6: s3_secret looks like a variable" in done.stderr, done
     for form in "${NAME}", "$NAME", "$name", "${NAME:-x}", "$(NAME)", "%NAME%", "{{ .NAME }}":
-        done = check(node(workspace, webhook_secret=form, s3_region=form), NAME="set", HQL_BACKUP_DIR=f"{workspace.path}/$NAME/b")
+        done = check(node(workspace, webhook_secret=form.replace("NAME", "UNSET"), s3_region=form), NAME="set",
+                     HQL_BACKUP_DIR=f"{workspace.path}/$NAME/b")
         assert re.findall(r"(\w+) looks like a variable", done.stderr) == ["HQL_BACKUP_DIR", "s3_region", "webhook_secret"], done.stderr
-        assert values(done)["s3_region"] == form and form not in done.stderr, done
+        assert values(done)["s3_region"] == form and "UNSET" not in done.stderr, done
+    hook = node(workspace, webhook_url="http://127.0.0.1:1/", webhook_secret="${HOOK}")
+    assert "webhook_secret" not in check(hook, HOOK=SECRET).stderr and "webhook_secret begins or ends" in check(hook, HOOK=SECRET + " ").stderr
     refused(node(workspace, node_id="${ID}"), "node.toml:3: node_id: .*put its value into HQL_NODE_ID")
     passes(node(workspace, secret_api="$rand0m%pass$WORD{"))
     write(Path(workspace.path, "users.json"), '[{"username": "a", "password": "${WORD}"}]')
