@@ -26,6 +26,7 @@ constexpr char kNobody[] =
 
 // A secret from a file often ends with a line break. Bearer cannot carry that; Basic can.
 std::string without_spaces_around(std::string secret) {
+  if (secret.find_first_not_of(" \t\r\n") == std::string::npos) return secret;  // an empty password never logs in
   secret.erase(secret.find_last_not_of(" \t\r\n") + 1);
   return secret.erase(0, secret.find_first_not_of(" \t\r\n"));
 }
