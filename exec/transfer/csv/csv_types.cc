@@ -4,8 +4,8 @@
 #include "exec/transfer/csv/csv_types.h"
 
 #include <algorithm>
-#include <array>
 #include <cmath>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -80,7 +80,7 @@ struct NumberReading {
 class Fractions {
  public:
   void add(std::string_view text, std::uint64_t line) {
-    constexpr std::uint64_t kComparedMax = 1000;  // bounds the memory of a column
+    constexpr std::size_t kKeptMax = 128;  // 20 MB for 2000 columns
     const std::size_t mark = text.find_last_of(".,");
     const std::string_view fraction = mark == std::string_view::npos ? "" : text.substr(mark + 1);
     is_fixed_ = is_fixed_ && (count_ == 0 || fraction.size() == digits_);
@@ -91,9 +91,11 @@ class Fractions {
     if (text[mark] == ',' && !is_no_list_)
       is_no_list_ = (fraction.size() > 1 && (text[0] == '0' || fraction[0] == '0')) ||
                     text.find_first_not_of("0123456789,") != std::string_view::npos;
-    if (count_ > kComparedMax || text.size() > sizeof "1234,1234" - 1 || twin) return;
+    if (text.size() > sizeof "1234,1234" - 1 || twin) return;
     const std::string_view shortest = text.substr(0, text.find_last_not_of('0') + 1);
-    if (sizes_.emplace(shortest, text.size()).first->second != text.size()) twin.note(text, line);
+    const auto known = sizes_.find(shortest);
+    if (known != sizes_.end() && known->second != text.size()) twin.note(text, line);
+    if (known == sizes_.end() && sizes_.size() < kKeptMax) sizes_.emplace(shortest, text.size());
   }
 
   // -0,5 and 3,05 are no lists. Nor is a column with a fixed number of decimals.
@@ -111,7 +113,8 @@ class Fractions {
   std::size_t digits_ = 0;
   bool is_fixed_ = true;
   bool is_no_list_ = false;
-  std::map<std::string, std::size_t> sizes_;  // of the first values, by their text without trailing zeros
+  std::map<std::string, std::size_t, std::less<>>
+      sizes_;  // of the first distinct values, by their text without trailing zeros
 };
 
 struct ColumnSurvey {
