@@ -20,11 +20,11 @@ namespace {
 
 using Lookup = std::function<std::optional<std::string>(const char* key)>;
 
-// Those of parse_parameters(), then those of SQLite.
-constexpr std::string_view kUriParameters[] = {"node",  "page_size",   "hql_import", "auto_vacuum",   "timeout_ms",
-                                               "at",    "consistency", "pipeline",   "failed_commit", "lost_write",
-                                               "fence", "vfs",         "mode",       "modeof",        "cache",
-                                               "psow",  "nolock",      "immutable",  "readonly_shm"};
+// Our own, then those of SQLite.
+constexpr std::string_view kUriParameters[] = {"node",       "page_size", "hql_import",  "hql_migrate", "auto_vacuum",
+                                               "timeout_ms", "at",        "consistency", "pipeline",    "failed_commit",
+                                               "lost_write", "fence",     "vfs",         "mode",        "modeof",
+                                               "cache",      "psow",      "nolock",      "immutable",   "readonly_shm"};
 
 // Drivers leave their own parameters in the URI, so it is no error. Go's drivers begin theirs with "_".
 void tell_if_unknown(std::string_view key) {
