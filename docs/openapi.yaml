@@ -321,7 +321,7 @@ paths:
         - {name: columns, in: query, schema: {type: string}, description: 'names with commas, for CSV without a header'}
         - {name: types, in: query, schema: {type: string}, description: 'types of columns, such as zip:TEXT,n:INTEGER'}
         - {name: key, in: query, schema: {type: string}, description: 'the JSON key, or dotted path, that holds the rows'}
-        - {name: quote, in: query, schema: {type: string, enum: ['"', none]}, description: 'of CSV; none: quotes are ordinary characters'}
+        - {name: quote, in: query, schema: {type: string, enum: [double, '"', none]}, description: 'of CSV; none: quotes are ordinary characters'}
         - {name: ignore, in: query, schema: {type: string}, description: 'columns of the file that are left out, with commas'}
         - {name: 'null', in: query, schema: {type: string}, description: a field that means NULL}
         - {name: raw, in: query, allowEmptyValue: true, schema: {type: string}, description: keeps apostrophes; allows text in numeric columns}
@@ -354,11 +354,13 @@ paths:
         - {name: q, in: query, schema: {type: string}, example: SELECT 1, description: a query}
         - {name: raw, in: query, allowEmptyValue: true, schema: {type: string}, description: CSV without apostrophes for spreadsheets}
         - {name: separator, in: query, schema: {type: string}, description: of CSV; one character or tab}
+        - {name: decimal, in: query, schema: {type: string, enum: ['.', ',']}, description: decimal mark of CSV}
         - {name: bom, in: query, allowEmptyValue: true, schema: {type: string}, description: CSV with a byte order mark}
       responses:
         '200':
           description: The file
           content:
+            text/tab-separated-values: {schema: {type: string}}
             text/csv: {schema: {type: string}}
             application/json: {schema: {type: array, items: {type: object}}}
             application/jsonl: {schema: {type: string}}
@@ -449,7 +451,8 @@ components:
       properties:
         {format: {type: string}, encoding: {type: string}, separator: {type: string}, decimal: {type: string}, header_line: {type: integer},
          table: {type: string}, created: {type: boolean}, columns: {type: array}, rows: {type: integer}, statements: {type: integer},
-         sample: {type: array}, warnings: {type: array, items: {type: string}}}
+         quote: {type: string}, sample: {type: array}, conversions: {type: array, items: {type: string}},
+         warnings: {type: array, items: {type: string}}}
     Value:
       type: object
       required: [type]

@@ -49,9 +49,9 @@ constexpr std::string_view kOfImport[] = {"db",        "format",  "table",      
                                           "separator", "quote",   "decimal",    "skip",    "columns",      "types",
                                           "key",       "ignore",  "null",       "replace", "foreign_keys", "preview",
                                           "progress",  "timeout", "db_timeout", "pretty"};
-constexpr std::string_view kOfExport[] = {"db",        "format",    "table",   "tables",     "raw",    "q",
-                                          "nohex",     "separator", "bom",     "compress",   "vacuum", "level",
-                                          "freshness", "noleader",  "timeout", "db_timeout", "pretty"};
+constexpr std::string_view kOfExport[] = {"db",    "format",    "table",    "tables",  "raw",        "q",
+                                          "nohex", "separator", "decimal",  "bom",     "compress",   "vacuum",
+                                          "level", "freshness", "noleader", "timeout", "db_timeout", "pretty"};
 constexpr std::string_view kOfLoad[] = {"db",           "format",  "table",      "tables",  "encoding",  "replace",
                                         "foreign_keys", "timings", "raft_index", "timeout", "db_timeout"};
 constexpr std::string_view kOfBackup[] = {"db",        "fmt",      "format",  "table",
