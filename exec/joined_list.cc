@@ -39,6 +39,18 @@ base::Status JoinedList::add(cache::Command command) {
   return {};
 }
 
+base::Status JoinedList::add_all(std::vector<cache::Command> commands) {
+  const Mark before = now();
+  for (cache::Command& command : commands) {
+    base::Status added = add(std::move(command));
+    if (added) continue;
+    joined_.commands.resize(before.commands);
+    bytes_ = before.bytes;
+    return added;
+  }
+  return {};
+}
+
 void JoinedList::savepoint(int level) {
   const auto open = static_cast<std::size_t>(level);
   if (marks_.size() > open) marks_.resize(open);

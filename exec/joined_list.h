@@ -14,6 +14,7 @@ class JoinedList {
   // kArgument: the log would refuse it. kTooLarge: the transaction would carry more than cache::kJoinedBytesMax. Nothing is added then.
   base::Status add(cache::Fence fence);
   base::Status add(cache::Command command);
+  base::Status add_all(std::vector<cache::Command> commands);
 
   // SQLite numbers open savepoints from 0. It also opens one for a statement that it may have to undo.
   // A list that is first used inside savepoints hears only of the innermost one.

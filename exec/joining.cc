@@ -9,6 +9,7 @@
 #include "exec/joining.h"
 
 #include <cstring>
+#include <functional>
 #include <new>
 #include <utility>
 #include <variant>
@@ -31,7 +32,7 @@ constexpr char kPointer[] = "hql_joined";
 
 // What join() passes to x_update(), and the answer.
 struct Addition {
-  std::variant<cache::Fence, cache::Command> what;
+  std::function<base::Status(JoinedList&)> add_to;
   base::Status added = base::make_error(base::Code::kInternal, "the transaction did not take the change");
 };
 
@@ -82,8 +83,7 @@ int x_update(sqlite3_vtab* table, int count, sqlite3_value** values, sqlite3_int
     if (addition == nullptr)
       return fail(table, std::string(kTable) + " cannot be written: it belongs to hql_notify() and the like",
                   SQLITE_ERROR);
-    JoinedList& list = of(table).list;
-    addition->added = std::visit([&list](auto& what) { return list.add(std::move(what)); }, addition->what);
+    addition->added = addition->add_to(of(table).list);
     *rowid = sqlite3_last_insert_rowid(of(table).db);  // so that the application's value stays
     return SQLITE_OK;
   });
@@ -215,10 +215,29 @@ bool joins(sqlite3* db) {
   return in_transaction_of_main(db) || (sqlite3_txn_state(db, nullptr) == SQLITE_TXN_WRITE && vfs::writes_to_any(db));
 }
 
-base::Status join(sqlite3* db, cache::Command command) { return add(db, {std::move(command)}); }
+base::Status join(sqlite3* db, cache::Command command) {
+  return add(db, {[&](JoinedList& list) { return list.add(std::move(command)); }});
+}
+
+base::Status join_all(sqlite3* db, std::vector<cache::Command> commands) {
+  return add(db, {[&](JoinedList& list) { return list.add_all(std::move(commands)); }});
+}
+
+base::Result<std::vector<std::string>> joined_counters(sqlite3* db) {
+  std::vector<std::string> names;
+  const auto collect = [&names](const JoinedList& list) {
+    for (const cache::Command& command : list.joined().commands) {
+      if (const auto* const sum = std::get_if<cache::CounterAdd>(&command)) names.push_back(sum->name);
+      if (const auto* const set = std::get_if<cache::CounterSet>(&command)) names.push_back(set->name);
+    }
+    return base::ok();
+  };
+  HQL_TRY(add(db, {collect}));
+  return names;
+}
 
 base::Status fence(sqlite3* db, const std::string& key, std::uint64_t token) {
-  return add(db, {cache::Fence{key, token}});
+  return add(db, {[&](JoinedList& list) { return list.add(cache::Fence{key, token}); }});
 }
 
 base::Status register_joining(sqlite3* db) {

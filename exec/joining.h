@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "base/result.h"
 #include "base/sqlite.h"
@@ -21,6 +22,10 @@ bool joins(sqlite3* db);
 // kSql with SQLite's code, as for an INSERT: busy, not the leader, doomed, ...
 // kArgument, kTooLarge. kMisuse: not in such a transaction, or called by a statement that writes.
 base::Status join(sqlite3* db, cache::Command command);
+// The same for several commands: all or none.
+base::Status join_all(sqlite3* db, std::vector<cache::Command> commands);
+// The counters that the transaction sets or adds to so far. It takes the write lock, and fails as join() does.
+base::Result<std::vector<std::string>> joined_counters(sqlite3* db);
 // The commit is refused (kFenced) unless lock `key` is held with this token at its place in the log. Errors as for join().
 base::Status fence(sqlite3* db, const std::string& key, std::uint64_t token);
 

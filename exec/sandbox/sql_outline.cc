@@ -198,8 +198,9 @@ bool surely_writes(std::string_view sql) {
 }
 
 bool is_joining(std::string_view function) {
-  return is_any_word(function, {"HQL_CACHE_PUT", "HQL_CACHE_DEL", "HQL_CACHE_EXPIRE", "HQL_CACHE_CLEAR",
-                                "HQL_COUNTER_ADD", "HQL_COUNTER_SET", "HQL_COUNTER_DEL", "HQL_NOTIFY"});
+  return is_any_word(function,
+                     {"HQL_CACHE_PUT", "HQL_CACHE_DEL", "HQL_CACHE_EXPIRE", "HQL_CACHE_CLEAR", "HQL_COUNTER_ADD",
+                      "HQL_COUNTER_SET", "HQL_COUNTER_DEL", "HQL_COUNTER_CLEAR", "HQL_NOTIFY"});
 }
 
 bool may_only_read(std::string_view sql) {

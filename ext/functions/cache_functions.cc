@@ -6,6 +6,7 @@
 #include "cache/answers.h"
 #include "exec/joining.h"
 #include "ext/functions/caller.h"
+#include "ext/functions/clear_counters.h"
 #include "ext/functions/sql_function.h"
 #include "ext/runtime.h"
 
@@ -85,6 +86,20 @@ Result<Value> put(Caller& caller, cache::Put put) {
   return caller.apply(put);
 }
 
+// Each of the two commands either stores the value and tells what was there, or changes nothing. So the swap is atomic.
+// Both miss only when another caller creates the key between them.
+Result<Value> swap_entry(Caller& caller, const cache::Replace& entry) {
+  const base::Micros deadline = now() + base::Micros{defaults_of(caller.db()).timeout_ms} * base::kMillisecond;
+  do {
+    HQL_ASSIGN(old, caller.apply(entry));
+    if (!base::is_null(old)) return std::move(old);
+    HQL_ASSIGN(created, caller.apply(cache::CompareAndSet{entry.cache, entry.key, {}, entry.value, entry.ttl}));
+    if (created == Value(std::int64_t{1})) return Value();
+  } while (now() < deadline);
+  return base::make_error(base::Code::kTimeout, "hql_cache_swap(): others kept creating and removing the key \"" +
+                                                    entry.key + "\"; not applied; try again");
+}
+
 // Reads the memory of this process. Nothing: the node must be asked, because it is in another process or not fresh enough, or
 // because the key waits for the rows of its transaction (cache/withheld.h).
 std::optional<cache::SharedEntry> read_here(cache::State* state, const cache::Table::Name& name) {
@@ -156,6 +171,19 @@ void fn_cache_replace(sqlite3_context* context, int count, sqlite3_value** value
     HQL_ASSIGN(value, arguments.value(2));
     HQL_ASSIGN(ttl, arguments.time_to_live(3));
     return give(context, caller.apply(cache::Replace{name.cache, name.key, std::move(value), ttl}));
+  });
+}
+
+// hql_cache_swap(cache, key, value[, ttl_ms]) -> the old value; NULL: there was none. It stores in both cases
+void fn_cache_swap(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
+  guarded(context, [&]() -> Status {
+    const Arguments arguments("hql_cache_swap", count, values);
+    HQL_TRY(arguments.expect(3, 4, "hql_cache_swap(cache, key, value[, ttl_ms])"));
+    Caller& caller = Caller::of(context);
+    HQL_ASSIGN(name, changed_name_of(caller, arguments));
+    HQL_ASSIGN(value, arguments.value(2));
+    HQL_ASSIGN(ttl, arguments.time_to_live(3));
+    return give(context, swap_entry(caller, {name.cache, name.key, std::move(value), ttl}));
   });
 }
 
@@ -271,6 +299,20 @@ void fn_counter_del(sqlite3_context* context, int count, sqlite3_value** values)
   });
 }
 
+// hql_counter_clear([glob]) -> number of counters
+void fn_counter_clear(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
+  guarded(context, [&]() -> Status {
+    const Arguments arguments("hql_counter_clear", count, values);
+    HQL_TRY(arguments.expect(0, 1, "hql_counter_clear([glob])"));
+    HQL_ASSIGN(glob, count == 1 ? arguments.text(0, "glob") : std::string("*"));
+    if (glob.empty() || glob.find('\0') != std::string::npos)
+      return base::make_error(base::Code::kArgument,
+                              "hql_counter_clear(): the pattern is empty or has a zero byte; give one such as "
+                              "'visits/*', or no argument to clear all counters");
+    return give(context, clear_counters(Caller::of(context), glob));
+  });
+}
+
 constexpr SqlFunction kFunctions[] = {
     {"hql_cache_put", -1, kActs, fn_cache_put},     {"hql_cache_get", 2, kReads, fn_cache_get},
     {"hql_cache_take", 2, kActs, fn_cache_take},    {"hql_cache_replace", -1, kActs, fn_cache_replace},
@@ -278,7 +320,8 @@ constexpr SqlFunction kFunctions[] = {
     {"hql_cache_ttl", 2, kReads, fn_cache_ttl},     {"hql_cache_expire", 3, kActs, fn_cache_expire},
     {"hql_cache_clear", -1, kActs, fn_cache_clear}, {"hql_counter_add", -1, kActs, fn_counter_add},
     {"hql_counter_get", 1, kReads, fn_counter_get}, {"hql_counter_set", 2, kActs, fn_counter_set},
-    {"hql_counter_del", 1, kActs, fn_counter_del},
+    {"hql_counter_del", 1, kActs, fn_counter_del},  {"hql_counter_clear", -1, kActs, fn_counter_clear},
+    {"hql_cache_swap", -1, kActs, fn_cache_swap},
 };
 
 }  // namespace

@@ -75,7 +75,10 @@ Result<cache::State*> Caller::fresh_state() {
 }
 
 Result<base::Bytes> Caller::read_shared(const rpc::Call& read, std::uint32_t timeout_ms) {
-  const vfs::ReadLevel level = read_level();
+  return read_shared(read, read_level(), timeout_ms);
+}
+
+Result<base::Bytes> Caller::read_shared(const rpc::Call& read, const vfs::ReadLevel& level, std::uint32_t timeout_ms) {
   if (level.is_local()) return call(db_, read, timeout_ms);
   const std::uint32_t wait_ms = defaults_of(db_).timeout_ms;
   rpc::Call fresh_read = rpc::freshen_call(rpc::kNoDatabase, level, wait_ms);

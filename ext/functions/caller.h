@@ -56,8 +56,9 @@ class Caller {
   void set_read_level(const vfs::ReadLevel& level) { read_level_ = level; }
   // As state(), if that is as fresh as read_level() wants. Null: use read_shared().
   base::Result<cache::State*> fresh_state();
-  // Sends a read of caches or counters, which the node answers at read_level().
+  // Sends a read of caches or counters, which the node answers at read_level(), or at `level`.
   base::Result<base::Bytes> read_shared(const rpc::Call& read, std::uint32_t timeout_ms);
+  base::Result<base::Bytes> read_shared(const rpc::Call& read, const vfs::ReadLevel& level, std::uint32_t timeout_ms);
   // A look-up found nothing. `seen`: what the node had applied then; {}: ask the node of this process.
   void missed(const std::string& cache, const std::string& key, base::Index seen);
   // Whether the connection has committed something since it could read up to `seen`.

@@ -26,7 +26,7 @@ class Tickets {
   Tickets(const Tickets&) = delete;
   Tickets& operator=(const Tickets&) = delete;
 
-  // Sends the write to the node that the connection means. `write`: an operation kExecute with its timeout. With `once` it is sent
+  // Sends the write to the node that the connection means. `write`: an operation kExecute or kApply. A kExecute with `once` is sent
   // again when its answer is lost, and without its key when the cluster has no room for that.
   // Errors: kMisuse: there are kMax already; those of target_of() and ask_later(). Nothing was written then.
   base::Result<std::int64_t> submit(rpc::Call write);

@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/sqlite.h"
+#include "base/text/base64.h"
 #include "base/text/json.h"
 #include "base/text/json_writer.h"
 #include "cache/answers.h"
@@ -186,12 +187,22 @@ Bytes caches(cache::State& state) {
   return bytes_of(rows);
 }
 
-// The caller applies the pattern too, to the key that JSON delivers. That key differs from this one if it is not UTF-8.
-bool may_match(const std::string& glob, const std::string& key) {
-  if (sqlite3_strglob(glob.c_str(), key.c_str()) == 0) return true;
+// JSON has U+FFFD for bytes that are not UTF-8.
+bool may_differ_in_json(const std::string& key) {
   if (std::all_of(key.begin(), key.end(), [](char each) { return static_cast<unsigned char>(each) < 0x80; }))
     return false;
   return base::json_string(key).find("\xEF\xBF\xBD") != std::string::npos;
+}
+
+// The caller applies the pattern too, to the key that JSON delivers.
+bool may_match(const std::string& glob, const std::string& key) {
+  return sqlite3_strglob(glob.c_str(), key.c_str()) == 0 || may_differ_in_json(key);
+}
+
+Json counter_row(const cache::Entry& entry) {
+  Json row{{"name", entry.key}, {"value", std::get<std::int64_t>(entry.value)}};
+  if (may_differ_in_json(entry.key)) row["base64"] = base::base64(base::view_of(entry.key));
+  return row;
 }
 
 Bytes entries(node::Node& node, const cache::State& state, const std::string& name,
@@ -204,7 +215,7 @@ Bytes entries(node::Node& node, const cache::State& state, const std::string& na
     for (const cache::SharedEntry& entry : *shard) {
       if (entry->cache != name || (glob && !may_match(*glob, entry->key))) continue;
       if (entry->cache.empty())
-        rows.push_back({{"name", entry->key}, {"value", std::get<std::int64_t>(entry->value)}});
+        rows.push_back(counter_row(*entry));
       else
         rows.push_back({{"key", entry->key},
                         {"expires_in_ms", left_ms(node, entry->expires)},
