@@ -8,6 +8,7 @@ hql_library(exec
     vacuum.cc
     hiqlite_files/directory.cc hiqlite_files/formats.cc
     jail/jail.cc jail/jail_frames.cc jail/jail_process.cc jail/jailed.cc
+    references/returned_values.cc
     sandbox/statistics.cc
     sandbox/confine.cc sandbox/interrupter.cc sandbox/leftovers.cc sandbox/sandbox.cc sandbox/sql_outline.cc sandbox/text_functions.cc
   DEPS base pages cache vfs node LIBS PkgConfig::SSL)

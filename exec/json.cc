@@ -31,6 +31,33 @@ base::Result<Value> value_of(const Json& json, const std::string& where) {
   return argument(where + ": expected null, a number, a string, true, false or {\"$blob\":\"base64\"}");
 }
 
+bool is_reference(const Json& json) { return json.contains("statement") || json.contains("column"); }
+
+base::Result<Reference> reference_of(const Json& json, std::size_t parameter, const std::string& where) {
+  const auto field = [&json](const char* name) -> Value {
+    const auto found = json.find(name);
+    if (found != json.end() && found->is_number_integer()) return found->get<std::int64_t>();
+    if (found != json.end() && found->is_string()) return found->get<std::string>();
+    return {};
+  };
+  auto reference = make_reference(parameter, field("statement"), field("column"));
+  if (reference && json.size() == 2) return std::move(*reference);
+  return argument(
+      where + R"(: expected is a reference, {"statement": index, "column": index or "name"}; indexes count from 0)");
+}
+
+base::Status add_parameter(Statement& statement, const Json& json, const std::string& where) {
+  if (is_reference(json)) {
+    HQL_ASSIGN(reference, reference_of(json, statement.params.size(), where));
+    statement.references.push_back(std::move(reference));
+    statement.params.emplace_back();
+    return {};
+  }
+  HQL_ASSIGN(value, value_of(json, where));
+  statement.params.push_back(std::move(value));
+  return {};
+}
+
 }  // namespace
 
 void write_row(base::JsonWriter& out, sqlite3_stmt* statement) {
@@ -70,10 +97,8 @@ base::Result<std::vector<Statement>> statements_of_json(const std::string& text)
       statement.sql = item.get<std::string>();
     } else if (item.is_array() && !item.empty() && item[0].is_string()) {
       statement.sql = item[0].get<std::string>();
-      for (std::size_t p = 1; p < item.size(); ++p) {
-        HQL_ASSIGN(value, value_of(item[p], where + " parameter " + std::to_string(p)));
-        statement.params.push_back(std::move(value));
-      }
+      for (std::size_t p = 1; p < item.size(); ++p)
+        HQL_TRY(add_parameter(statement, item[p], where + " parameter " + std::to_string(p)));
     } else {
       return argument(where + ": expected \"sql\" or [\"sql\", param, ...]");
     }

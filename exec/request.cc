@@ -1,6 +1,8 @@
 // Codec of requests and answers (docs/internals/formats.md, "Requests").
 #include "exec/request.h"
 
+#include <algorithm>
+
 #include "base/checksum.h"
 #include "base/text/json.h"
 #include "node/forward/executor.h"
@@ -16,8 +18,8 @@ constexpr std::uint8_t kNamed = 4;
 constexpr std::uint8_t kOwnDatabase = 8;
 constexpr std::uint8_t kOnce = 16;
 constexpr std::uint8_t kWithTables = 32;
-constexpr std::uint8_t kMoreFences = 64;  // their number comes before the first
-constexpr std::uint8_t kKnown = kForeignKeys | kFenced | kNamed | kOwnDatabase | kOnce | kWithTables | kMoreFences;
+constexpr std::uint8_t kMoreFences = 64;   // their number comes before the first
+constexpr std::uint8_t kReferences = 128;  // the last free bit
 
 base::Error malformed(const char* what) {
   return base::make_error(base::Code::kCorrupt,
@@ -48,9 +50,56 @@ bool get_statement(base::Reader& in, bool named, Statement& statement) {
   return true;
 }
 
+void put_references(base::Writer& out, const Statement& statement) {
+  out.varint(statement.references.size());
+  for (const Reference& reference : statement.references) {
+    out.varint(reference.parameter);
+    out.varint(reference.statement);
+    if (const auto* const name = std::get_if<std::string>(&reference.column))
+      put_value(out, *name);
+    else
+      put_value(out, static_cast<std::int64_t>(std::get<std::size_t>(reference.column)));
+  }
+}
+
+bool get_references(base::Reader& in, Statement& statement) {
+  for (std::uint64_t left = in.varint(); left > 0 && in.ok(); --left) {
+    const std::uint64_t parameter = in.varint();
+    const auto earlier = static_cast<std::int64_t>(in.varint());
+    auto reference = make_reference(parameter, earlier, get_value(in));
+    if (!reference || parameter >= statement.params.size() || !base::is_null(statement.params[parameter])) return false;
+    if (!statement.references.empty() && parameter <= statement.references.back().parameter) return false;
+    statement.references.push_back(std::move(*reference));
+  }
+  return true;
+}
+
 }  // namespace
 
+std::optional<Reference> make_reference(std::size_t parameter, const Value& statement, const Value& column) {
+  const auto* const earlier = std::get_if<std::int64_t>(&statement);
+  if (earlier == nullptr || *earlier < 0) return std::nullopt;
+  if (const auto* const name = std::get_if<std::string>(&column))
+    return Reference{parameter, static_cast<std::size_t>(*earlier), *name};
+  const auto* const index = std::get_if<std::int64_t>(&column);
+  if (index == nullptr || *index < 0) return std::nullopt;
+  return Reference{parameter, static_cast<std::size_t>(*earlier), static_cast<std::size_t>(*index)};
+}
+
+bool has_references(const std::vector<Statement>& statements) {
+  return std::any_of(statements.begin(), statements.end(),
+                     [](const Statement& each) { return !each.references.empty(); });
+}
+
+base::Error explain_refused_references(base::Error error) {
+  if (error.code != base::Code::kCorrupt || error.message != malformed("request").message) return error;
+  return base::make_error(base::Code::kRefused,
+                          "the leader or the asked node runs a release that knows no references to earlier statements; "
+                          "upgrade it; nothing was changed");
+}
+
 base::Bytes encode(const Request& request) {
+  const bool refers = has_references(request.statements);
   const bool named = has_names(request);
   base::Writer out;
   out.u8(kVersion);
@@ -59,7 +108,8 @@ base::Bytes encode(const Request& request) {
   out.u8(static_cast<std::uint8_t>(
       (request.foreign_keys != 0 ? kForeignKeys : 0) | (request.fences.empty() ? 0 : kFenced) |
       (request.fences.size() > 1 ? kMoreFences : 0) | (named ? kNamed : 0) | (request.own_database ? kOwnDatabase : 0) |
-      (request.once.empty() ? 0 : kOnce) | (request.column_names == ColumnNames::kWithTable ? kWithTables : 0)));
+      (request.once.empty() ? 0 : kOnce) | (request.column_names == ColumnNames::kWithTable ? kWithTables : 0) |
+      (refers ? kReferences : 0)));
   if (request.fences.size() > 1) out.u8(static_cast<std::uint8_t>(request.fences.size() - 1));
   for (const cache::Fence& fence : request.fences) {
     out.text(fence.key);
@@ -74,6 +124,7 @@ base::Bytes encode(const Request& request) {
       if (named) out.text(i < statement.names.size() ? std::string_view(statement.names[i]) : std::string_view());
       put_value(out, statement.params[i]);
     }
+    if (refers) put_references(out, statement);
   }
   return out.take();
 }
@@ -88,7 +139,6 @@ base::Result<std::uint8_t> decode_head(base::Reader& in, Request& request) {
   request.kind = static_cast<RequestKind>(kind);
   request.timeout_ms = in.u32();
   const std::uint8_t flags = in.u8();
-  if ((flags & ~kKnown) != 0) return malformed("request");
   request.foreign_keys = flags & kForeignKeys;
   request.own_database = (flags & kOwnDatabase) != 0;
   if ((flags & kWithTables) != 0) request.column_names = ColumnNames::kWithTable;
@@ -122,7 +172,8 @@ base::Result<Request> decode_request(base::ByteView bytes) {
   for (std::uint64_t i = 0; i < statements && in.ok(); ++i) {
     Statement statement;
     if (!get_statement(in, (flags & kNamed) != 0, statement)) return malformed("request");
-    values += statement.params.size();
+    if ((flags & kReferences) != 0 && !get_references(in, statement)) return malformed("request");
+    values += statement.params.size() + 2 * statement.references.size();
     if (values > base::kJsonValueCountMax)  // a NULL has one byte here, and 40 in memory
       return base::make_error(base::Code::kTooLarge,
                               "a request may hold at most " + std::to_string(base::kJsonValueCountMax) + " values");
@@ -130,6 +181,7 @@ base::Result<Request> decode_request(base::ByteView bytes) {
   }
   if (!in.at_end() || request.statements.empty()) return malformed("request");
   if ((flags & kNamed) != 0 && !has_names(request)) return malformed("request");  // one request has one encoding
+  if ((flags & kReferences) != 0 && !has_references(request.statements)) return malformed("request");
   return request;
 }
 

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "base/bytes.h"
@@ -19,11 +20,21 @@ namespace exec {
 using base::Blob;
 using base::Value;
 
+// A parameter whose value is in the first row that an earlier statement of the request returned. All indexes count from 0.
+struct Reference {
+  using Column = std::variant<std::size_t, std::string>;  // an index or a name
+  std::size_t parameter = 0;                              // in Statement::params, which has a NULL there
+  std::size_t statement = 0;
+  Column column;
+  bool operator==(const Reference&) const = default;
+};
+
 struct Statement {
   std::string sql;            // one statement; kBatch: a whole script without parameters
   std::vector<Value> params;  // bound to ?1, ?2, ...
   // Empty, or one for each of `params`: bound to :name, @name or $name; "" is bound by its place.
   std::vector<std::string> names = {};
+  std::vector<Reference> references = {};  // ordered by parameter
 };
 
 enum class RequestKind : std::uint8_t {
@@ -67,6 +78,12 @@ base::Bytes encode(const Request& request);
 base::Result<Request> decode_request(base::ByteView bytes);  // kCorrupt, kTooLarge; hostile input (R18)
 base::Bytes encode(const Answer& answer);
 base::Result<Answer> decode_answer(base::ByteView bytes);
+
+// Nothing unless `statement` is an index, and `column` an index or a name.
+std::optional<Reference> make_reference(std::size_t parameter, const Value& statement, const Value& column);
+bool has_references(const std::vector<Statement>& statements);
+// A node of an earlier release calls a request with references malformed. Returns the real cause for that error, and any other as it is.
+base::Error explain_refused_references(base::Error error);
 
 // Whether the encoded request has a fence: its transaction is for it alone. Reads only its beginning; hostile input (R18).
 bool wants_own_batch(base::ByteView request);

@@ -69,26 +69,6 @@ int place_of(sqlite3_stmt* statement, const std::string& name) {
   return sqlite3_bind_parameter_index(statement, name.c_str());
 }
 
-// `before`: parameters of the earlier statements of the text.
-base::Status bind_by_name(sqlite3_stmt* statement, const Statement& source, std::size_t before) {
-  const int wanted = sqlite3_bind_parameter_count(statement);
-  std::vector<bool> bound(static_cast<std::size_t>(wanted) + 1);
-  for (std::size_t i = 0; wanted > 0 && i < source.params.size(); ++i) {
-    const int place = source.names[i].empty() ? static_cast<int>(i + 1) - static_cast<int>(before)
-                                              : place_of(statement, source.names[i]);
-    if (place <= 0 || place > wanted) continue;  // one object may be for several statements
-    bound[static_cast<std::size_t>(place)] = true;
-    if (bind_value(statement, place, source.params[i]) != SQLITE_OK) return error_of(sqlite3_db_handle(statement));
-  }
-  for (std::size_t place = 1; place < bound.size(); ++place) {
-    if (bound[place]) continue;
-    const char* const name = sqlite3_bind_parameter_name(statement, static_cast<int>(place));
-    return base::make_error(base::Code::kArgument, "no value was given for the parameter " +
-                                                       (name != nullptr ? name : "?" + std::to_string(place)));
-  }
-  return {};
-}
-
 // `what` has `wanted` parameters.
 base::Error wrong_count(const char* what, std::size_t wanted, std::size_t given) {
   return base::make_error(base::Code::kArgument, std::string(what) + " " + std::to_string(wanted) +
@@ -99,16 +79,47 @@ base::Error wrong_count(const char* what, std::size_t wanted, std::size_t given)
 
 }  // namespace
 
+const Value& TextValues::value_of(std::size_t parameter) const {
+  const std::vector<Reference>& references = source_.references;
+  const auto found = std::partition_point(references.begin(), references.end(),
+                                          [parameter](const Reference& each) { return each.parameter < parameter; });
+  if (found == references.end() || found->parameter != parameter) return source_.params[parameter];
+  return *referenced_[static_cast<std::size_t>(found - references.begin())];
+}
+
+// `before`: parameters of the earlier statements of the text.
+base::Status TextValues::bind_by_name(sqlite3_stmt* statement, std::size_t before) const {
+  const int wanted = sqlite3_bind_parameter_count(statement);
+  std::vector<bool> bound(static_cast<std::size_t>(wanted) + 1);
+  for (std::size_t i = 0; wanted > 0 && i < source_.params.size(); ++i) {
+    const int place = source_.names[i].empty() ? static_cast<int>(i + 1) - static_cast<int>(before)
+                                               : place_of(statement, source_.names[i]);
+    if (place <= 0 || place > wanted) continue;  // one object may be for several statements
+    bound[static_cast<std::size_t>(place)] = true;
+    if (bind_value(statement, place, value_of(i)) != SQLITE_OK) return error_of(sqlite3_db_handle(statement));
+  }
+  for (std::size_t place = 1; place < bound.size(); ++place) {
+    if (bound[place]) continue;
+    const char* const name = sqlite3_bind_parameter_name(statement, static_cast<int>(place));
+    return base::make_error(base::Code::kArgument, "no value was given for the parameter " +
+                                                       (name != nullptr ? name : "?" + std::to_string(place)));
+  }
+  return {};
+}
+
 base::Status TextValues::bind(sqlite3_stmt* statement, std::string_view rest) {
+  if (referenced_.size() != source_.references.size())
+    return base::make_error(base::Code::kArgument,
+                            "a reference to an earlier statement needs hql_txn(), /db/execute or /db/request");
   const std::size_t before = taken_;
   taken_ += static_cast<std::size_t>(sqlite3_bind_parameter_count(statement));
-  if (!source_.names.empty()) return bind_by_name(statement, source_, before);
+  if (!source_.names.empty()) return bind_by_name(statement, before);
   const std::size_t given = source_.params.size();
   const bool is_last = is_blank(rest);
   if (taken_ > given && !is_last) return wrong_count("the text has at least", taken_, given);
   if (taken_ != given && is_last) return wrong_count(before == 0 ? "the statement has" : "the text has", taken_, given);
   for (std::size_t i = before; i < taken_; ++i)
-    if (bind_value(statement, static_cast<int>(i - before) + 1, source_.params[i]) != SQLITE_OK)
+    if (bind_value(statement, static_cast<int>(i - before) + 1, value_of(i)) != SQLITE_OK)
       return error_of(sqlite3_db_handle(statement));
   return {};
 }

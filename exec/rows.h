@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/sqlite.h"
@@ -22,13 +23,18 @@ base::Status bind_all(sqlite3_stmt* statement, const Statement& source);
 // Gives the values of one text to its statements. Each takes the next values by place, and any by name.
 class TextValues {
  public:
-  // `source` must live as long as its values are bound.
-  explicit TextValues(const Statement& source) : source_(source) {}
+  // `source` must live as long as its values are bound. `referenced` has a value for each of its references.
+  explicit TextValues(const Statement& source, std::vector<const Value*> referenced = {})
+      : source_(source), referenced_(std::move(referenced)) {}
   // For each statement in turn. `rest`: the text behind it. kArgument: a value is missing, or the last statement leaves one by place over.
   base::Status bind(sqlite3_stmt* statement, std::string_view rest);
 
  private:
+  [[nodiscard]] const Value& value_of(std::size_t parameter) const;
+  base::Status bind_by_name(sqlite3_stmt* statement, std::size_t before) const;
+
   const Statement& source_;
+  std::vector<const Value*> referenced_;
   std::size_t taken_ = 0;  // parameters of the earlier statements
 };
 

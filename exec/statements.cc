@@ -184,10 +184,20 @@ base::Result<sqlite3_stmt*> Statements::prepare(const std::string& sql) {
   return statement;
 }
 
+base::Status Statements::bind(sqlite3_stmt* statement, const Statement& source) const {
+  HQL_ASSIGN(referenced, returned_.resolve(source));
+  return TextValues(source, std::move(referenced)).bind(statement, "");
+}
+
 base::Status Statements::step_all(sqlite3_stmt* statement, const std::function<bool()>& on_row, Answer& answer) {
   if (on_row) HQL_TRY(check_columns(statement));
   if (asked_) return run_control(*asked_, statement, answer);
-  const auto changed = sandbox_.run(statement, [&] { return !on_row || on_row() ? base::ok() : too_many_rows(); });
+  const auto changed = sandbox_.run(statement, [&] {
+    if (!on_row) return base::ok();
+    if (!on_row()) return base::Status(too_many_rows());
+    returned_.note_row(statement);
+    return base::ok();
+  });
   sqlite3_reset(statement);
   sqlite3_clear_bindings(statement);
   if (!changed && changed.error().sqlite_code == SQLITE_ERROR && begins_with_vacuum(sqlite3_sql(statement)))
@@ -249,7 +259,8 @@ base::Status Statements::for_each_statement(const Statement& source, RequestKind
   HQL_TRY(refuse_zero_byte(source.sql));
   HQL_TRY(refresh_schema());
   text_ = Text::kScript;
-  TextValues values(source);
+  HQL_ASSIGN(referenced, returned_.resolve(source));
+  TextValues values(source, std::move(referenced));
   const char* at = source.sql.c_str();
   for (const char* const end = at + source.sql.size(); !is_blank({at, end});) {
     HQL_TRY(sandbox_.may_go_on());
@@ -298,7 +309,9 @@ base::Result<Answer> Statements::run(const Request& request, base::Micros deadli
   for_results_ = request.kind == RequestKind::kEach || request.kind == RequestKind::kAll;
   leftovers_.begin();
   sandbox_.set_sees(request.own_database ? Sees::kDatabase : Sees::kNode);
+  returned_ = ReturnedValues(request.statements);
   auto answer = run_request(request);
+  returned_ = {};
   if (answer && transaction_.is_open()) answer = left_open();
   // A real rowid must not look like a mark.
   if (answer && request.kind >= RequestKind::kTransaction &&
@@ -344,6 +357,7 @@ std::optional<base::Result<Answer>> Statements::read(const Request& request, bas
 base::Result<Answer> Statements::run_request(const Request& request) {
   Answer answer;
   if (request.kind == RequestKind::kBatch || request.kind == RequestKind::kDump) {
+    returned_.begin_statement();
     HQL_TRY(run_script(request.statements[0], request.kind, answer));
     return answer;
   }
@@ -353,8 +367,9 @@ base::Result<Answer> Statements::run_request(const Request& request) {
   if (many) json.begin_array();
   for (const Statement& source : request.statements) {
     HQL_TRY(sandbox_.may_go_on());
+    returned_.begin_statement();
     HQL_ASSIGN(statement, prepare(source.sql));
-    HQL_TRY(bind_all(statement, source));
+    HQL_TRY(bind(statement, source));
     if (many) {
       HQL_TRY(run_listed(statement, json, answer));
     } else if (request.kind == RequestKind::kReturning) {
@@ -380,6 +395,7 @@ base::Result<Answer> Statements::run_for_results(const Request& request) {
     HQL_TRY(sandbox_.may_go_on());
     if (results.size() > kRowsMax) return too_many_rows();  // of names and errors
     if (each) HQL_TRY(own("SAVEPOINT hql_statement"));
+    returned_.begin_statement();
     guarded_ = each;
     text_ = Text::kStatement;
     Answer one;
@@ -394,6 +410,7 @@ base::Result<Answer> Statements::run_for_results(const Request& request) {
     } else if (!several || concerns_all(status.error()) || (each && !fails_alone(source, status.error()))) {
       return status.error();
     } else {
+      returned_.note_failure();
       results.failed(base::to_string(status.error()));
       mark_ = node::kPartlyRolledBack;
       if (guarded_ || !each) HQL_TRY(own("ROLLBACK TO hql_statement"));
@@ -416,7 +433,7 @@ base::Status Statements::run_one(const Statement& source, ColumnNames names, Res
   if (source.params.empty() && is_blank(source.sql)) return refuse_zero_byte(source.sql);
   const auto statement = prepare(source.sql);
   if (!statement) return several_ ? run_several(source, names, results, answer) : statement.error();
-  HQL_TRY(bind_all(*statement, source));
+  HQL_TRY(bind(*statement, source));
   return run_for_cells(*statement, names, results, answer);
 }
 

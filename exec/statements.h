@@ -13,6 +13,7 @@
 
 #include "base/result.h"
 #include "base/text/json_writer.h"
+#include "exec/references/returned_values.h"
 #include "exec/request.h"
 #include "exec/results.h"
 #include "exec/sandbox/leftovers.h"
@@ -70,6 +71,7 @@ class Statements {
   base::Result<Answer> run_request(const Request& request);
   base::Status refresh_schema();
   base::Result<sqlite3_stmt*> prepare(const std::string& sql);
+  base::Status bind(sqlite3_stmt* statement, const Statement& source) const;
   // These three run a statement whose values are bound.
   base::Status run_for_rows(sqlite3_stmt* statement, base::JsonText& rows, Answer& answer);
   base::Status run_listed(sqlite3_stmt* statement, base::JsonText& list, Answer& answer);
@@ -93,6 +95,7 @@ class Statements {
   Leftovers leftovers_;
   Transaction transaction_;
   Statistics statistics_;
+  ReturnedValues returned_;
   const bool read_only_;          // the connection
   bool needs_writer_ = false;     // the request has tried to write on a read-only connection
   std::optional<Control> asked_;  // the last prepared statement is this transaction control, and compiled to nothing

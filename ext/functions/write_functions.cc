@@ -263,8 +263,10 @@ void fn_txn(sqlite3_context* context, int count, sqlite3_value** values) noexcep
     const Arguments arguments("hql_txn", count, values);
     HQL_ASSIGN(json, arguments.text(0, "statements"));
     HQL_ASSIGN(statements, exec::statements_of_json(json));
-    HQL_ASSIGN(answer, send(context, request_of(RequestKind::kTransaction, std::move(statements)), {}));
-    give_text(context, answer.json);
+    const bool refers = exec::has_references(statements);
+    const auto answer = send(context, request_of(RequestKind::kTransaction, std::move(statements)), {});
+    if (!answer) return refers ? exec::explain_refused_references(answer.error()) : answer.error();
+    give_text(context, answer->json);
     return {};
   });
 }

@@ -48,6 +48,14 @@ TEST(Golden, NamedRequest_IsVersion1) {
   expect_damage(check_golden("request_named_v1", encode(request)), Damage::kNoticed, reencoded(decode_request));
 }
 
+TEST(Golden, RequestWithReferences_IsVersion1) {
+  Request request;
+  request.kind = RequestKind::kTransaction;
+  request.statements.push_back({"SELECT 7 AS id", {}});
+  request.statements.push_back({"SELECT ?, ?", {Value(), Value()}, {}, {{0, 0, "id"}, {1, 0, std::size_t{0}}}});
+  expect_damage(check_golden("request_references_v1", encode(request)), Damage::kNoticed, reencoded(decode_request));
+}
+
 TEST(Golden, Results_AreVersion1) {
   ResultWriter writer(1000);
   writer.done({.rows_changed = 1, .last_rowid = 300, .time = 17});

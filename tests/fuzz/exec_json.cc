@@ -67,6 +67,9 @@ void check_statements(const std::string& text) {
   FUZZ_REQUIRE(!statements->empty());
   std::string written;
   for (const exec::Statement& statement : *statements) {
+    for (const exec::Reference& reference : statement.references)
+      FUZZ_REQUIRE(reference.parameter < statement.params.size() &&
+                   base::is_null(statement.params[reference.parameter]));
     written += written.empty() ? "[[" : ",[";
     written += in_quotes(statement.sql);
     if (!statement.params.empty()) written += "," + write(statement.params);
@@ -113,6 +116,7 @@ std::vector<fuzz::Seed> fuzz::seeds() {
           {"valid-numbers", text(0, "[9223372036854775807, -9223372036854775808, 0.1, 1e308, -0.0]")},
           {"too-large", text(0, "[18446744073709551615]")},
           {"valid-statements", text(1, R"j(["DELETE FROM t", ["INSERT INTO t VALUES (?, ?)", 1, "x"]])j")},
+          {"valid-references", text(1, R"(["a", ["b", {"statement":0,"column":"id"}, {"statement":0,"column":1}]])")},
           {"valid-text", text(2, "line\n\"quoted\" \\ \xC3\xA9")},
           {"valid-text-not-utf8", text(2, "\xff\xC3")}};
 }

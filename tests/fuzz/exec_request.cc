@@ -54,6 +54,9 @@ std::vector<fuzz::Seed> fuzz::seeds() {
   exec::Request named = one;
   named.kind = exec::RequestKind::kEach;
   named.statements[0].names = {"a", "", "b", "c", "d"};
+  exec::Request referring = many;
+  referring.statements.push_back(
+      {"SELECT ?, ?", {exec::Value(), exec::Value()}, {}, {{0, 1, "id"}, {1, 0, std::size_t{2}}}});
   exec::Request once = one;
   once.once = "key";
   once.own_database = true;
@@ -72,6 +75,7 @@ std::vector<fuzz::Seed> fuzz::seeds() {
           {"valid-fenced", chosen(0, exec::encode(fenced))},
           {"valid-transaction", chosen(0, exec::encode(many))},
           {"valid-named", chosen(0, exec::encode(named))},
+          {"valid-references", chosen(0, exec::encode(referring))},
           {"valid-once", chosen(0, exec::encode(once))},
           {"valid-results", chosen(2, base::copy_of(base::view_of(made)))},
           {"valid-answer", chosen(1, exec::encode(answer))}};

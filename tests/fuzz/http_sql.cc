@@ -95,6 +95,9 @@ void fuzz::run(base::ByteView input) {
   for (const exec::Statement& statement : *statements) {
     FUZZ_REQUIRE(statement.params.size() <= exec::kParameterCountMax);
     FUZZ_REQUIRE(statement.names.empty() || statement.names.size() == statement.params.size());
+    for (const exec::Reference& reference : statement.references)
+      FUZZ_REQUIRE(reference.parameter < statement.params.size() &&
+                   base::is_null(statement.params[reference.parameter]));
     FUZZ_CANARY(statement.params.size() == 3);
   }
 }
@@ -105,6 +108,7 @@ std::vector<fuzz::Seed> fuzz::seeds() {
       {"valid-texts", text(R"(["DELETE FROM t", "SELECT 1"])")},
       {"valid-values", text(R"j([["INSERT INTO t VALUES (?, ?)", 1, -2.5e3, "x \u00e9", null, true, [0, 255]]])j")},
       {"valid-names", text(R"([["SELECT :a, ?2", {"a": 1, "b": [7]}, 2]])")},
+      {"valid-references", text(R"(["a", ["b", {"v": {"statement": 0, "column": "id"}}]])")},
       {"valid-msgpack", text(pack({{"SELECT ?, ?, ?, ?", {std::int64_t{-300}, 2.5, "\xff", exec::Blob{{std::byte{1}}}}},
                                    {"SELECT :a", {exec::Value()}, {"a"}}}))},
       {"msgpack-too-long", text("\xdd\xff\xff\xff\xff")},

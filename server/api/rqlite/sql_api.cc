@@ -179,9 +179,11 @@ void SqlApi::execute(const Shared& call) {
       options.timeout > 0 ? options.timeout : wait_for_write(call->request, request, node_.commit_timeout());
   const base::Micros deadline = node_.now() + std::min(timeout, kTimeoutMax);
   if (exec::is_vacuum(request)) return vacuum(call, deadline);
+  const bool refers = exec::has_references(request.statements);
   SqlRouter::Sender sender{vfs::this_process(options.user), 0, call->answer, call->request.caller->sharer()};
   router_.submit(std::move(sender), options.database, exec::encode(request), deadline,
-                 [this, call](base::Result<node::ExecuteReply> reply) {
+                 [this, call, refers](base::Result<node::ExecuteReply> reply) {
+                   if (!reply && refers) reply = exec::explain_refused_references(reply.error());
                    if (is_short(*call, reply)) return answer_write(call, reply, SqlOutput::Flow::kNever);
                    if (reply && !call->answer->hold(kCopiesOfReply * reply->body.size()))
                      reply = exec::no_room_for_results(*reply);
@@ -287,6 +289,7 @@ void SqlApi::read(const Shared& call, SqlConnections& connections) {
 void SqlApi::either(const Shared& call) {
   // A text that surely writes needs no look at the database.
   if (call->statements.empty() || exec::surely_writes(call->statements.front().sql)) return execute(call);
+  if (exec::has_references(call->statements)) return execute(call);
   // Nothing is compiled for who may do neither: query() refuses it.
   const Caller& caller = *call->request.caller;
   if (!caller.may(Permission::kQuery, call->database) && !caller.may(Permission::kExecute, call->database))

@@ -15,8 +15,8 @@ namespace {
 
 using exec::Value;
 
-// Where it is: outside, in the list of statements, in one statement, in its object of names, in a blob.
-enum class Place : std::uint8_t { kOutside, kList, kStatement, kNames, kBlob };
+// Where it is: outside, in the list of statements, in one statement, in its object of names, in a blob, in a reference.
+enum class Place : std::uint8_t { kOutside, kList, kStatement, kNames, kBlob, kReference };
 
 // The functions are those of base::MsgpackHandler; false ends the parsing.
 class BodyReader final : public base::MsgpackHandler {
@@ -35,7 +35,9 @@ class BodyReader final : public base::MsgpackHandler {
   std::string trouble;
 
   bool null() override { return value(Value(std::monostate{})); }
-  bool boolean(bool it) override { return value(Value(std::int64_t{it ? 1 : 0})); }
+  bool boolean(bool it) override {
+    return place_ == Place::kReference ? wrong_reference() : value(Value(std::int64_t{it ? 1 : 0}));
+  }
   bool number_integer(std::int64_t it) override { return value(Value(it)); }
   bool number_unsigned(std::uint64_t it) override {
     // As in rqlite, a number that no 64-bit integer holds becomes a REAL.
@@ -55,16 +57,21 @@ class BodyReader final : public base::MsgpackHandler {
   }
   bool binary(std::string_view it) override { return value(Value(exec::Blob{base::copy_of(base::view_of(it))})); }
   bool start_object() override {
+    if (place_ == Place::kNames) {
+      place_ = Place::kReference;
+      return true;
+    }
     if (place_ != Place::kStatement || !has_sql_) return wrong("an object");
     place_ = Place::kNames;
     values_before_names_ = values_;
     return true;
   }
   bool key(std::string& it) override {
-    name_ = std::move(it);
+    (place_ == Place::kReference ? field_ : name_) = std::move(it);
     return true;
   }
   bool end_object() override {
+    if (place_ == Place::kReference) return end_reference();
     place_ = Place::kStatement;
     name_.clear();
     return values_ > values_before_names_ || count_value();  // an empty object counts as one
@@ -87,6 +94,8 @@ class BodyReader final : public base::MsgpackHandler {
         return true;
       case Place::kBlob:
         return wrong("an array in an array");
+      case Place::kReference:
+        return wrong_reference();
     }
     return false;
   }
@@ -110,12 +119,37 @@ class BodyReader final : public base::MsgpackHandler {
               " where it may not be; expected is [\"sql\", [\"sql\", value, ...], [\"sql\", {\"name\": value}], ...]";
     return false;
   }
+  bool wrong_reference() {
+    trouble = "statement [" + std::to_string(count_) + "] has an object as a value; " +
+              R"(expected is a reference, {"statement": index, "column": index or "name"}; indexes count from 0)";
+    return false;
+  }
+  bool reference_field(Value it) {
+    Value* const field = field_ == "statement" ? &statement_ : field_ == "column" ? &column_ : nullptr;
+    if (field == nullptr || !base::is_null(*field)) return wrong_reference();
+    *field = std::move(it);
+    return count_value();
+  }
+  bool end_reference() {
+    auto reference =
+        exec::make_reference(current_.params.size(), std::exchange(statement_, {}), std::exchange(column_, {}));
+    if (!reference) return wrong_reference();
+    if (count_ != statements.size()) {
+      trouble = "statement [" + std::to_string(count_) +
+                "] has a reference after an empty statement, which has no result to count; remove the empty one";
+      return false;
+    }
+    current_.references.push_back(std::move(*reference));
+    place_ = Place::kNames;
+    return value({});
+  }
   bool count_value() {
     if (++values_ <= kValuesMax) return true;
     trouble = "a request may hold at most " + std::to_string(kValuesMax) + " values; send several";
     return false;
   }
   bool value(Value it) {
+    if (place_ == Place::kReference) return reference_field(std::move(it));
     if (place_ == Place::kBlob) {
       const auto* const byte = std::get_if<std::int64_t>(&it);
       if (byte == nullptr || *byte < 0 || *byte > 255) return wrong("an array of other things than bytes");
@@ -146,6 +180,10 @@ class BodyReader final : public base::MsgpackHandler {
   std::string name_;
   exec::Statement current_;
   exec::Blob blob_;
+  // The reference that is being read.
+  std::string field_;
+  Value statement_;
+  Value column_;
 };
 
 std::string_view trimmed(std::string_view text) {

@@ -1,5 +1,6 @@
 // The statements in the body of a request: an array, in JSON or MessagePack, of "sql" and ["sql", parameter, ...]. A parameter is a value, or
-// an object with values by name; an array of numbers from 0 to 255 is a blob. Any thread.
+// an object with values by name; an array of numbers from 0 to 255 is a blob. A value by name can also be an exec::Reference:
+// {"statement": 0, "column": "id"}. Any thread.
 #pragma once
 
 #include <string>
@@ -16,7 +17,8 @@ namespace http {
 inline constexpr std::size_t kValuesMax = 1'000'000;
 // About what a parsed statement takes beside its texts, in bytes.
 inline std::size_t parsed_size(const exec::Statement& statement) {
-  return sizeof statement + statement.params.capacity() * sizeof(exec::Value);
+  return sizeof statement + statement.params.capacity() * sizeof(exec::Value) +
+         statement.references.capacity() * sizeof(exec::Reference);
 }
 
 // Texts without SQL are left out, so there may be none. kArgument: says which statement is wrong, or where the syntax is.
