@@ -1,6 +1,7 @@
 //! SQLite, replicated: every process is a node. The names are those of the crate `hiqlite`, the connections those of `rusqlite`.
 //!
 //! The extension `libhiqlite.so` is built with this crate; see [`extension`].
+mod cache;
 mod deserialize;
 mod error;
 pub mod extension;
@@ -8,6 +9,7 @@ mod lock;
 mod migrate;
 mod params;
 mod query;
+mod reference;
 mod row;
 mod write;
 
@@ -15,6 +17,7 @@ pub use error::{Code, ErrorExt, Outcome};
 pub use lock::{Lock, LockOptions};
 pub use params::{Param, Params};
 pub use query::FromRow;
+pub use reference::{ResolveParams, StmtColumn, StmtIndex, TxnParam, TxnParams};
 pub use row::Row;
 pub use rusqlite;
 
@@ -114,16 +117,6 @@ impl Client {
     /// Makes something of each row.
     pub fn query_map<T>(&self, sql: &str, params: impl rusqlite::Params, each: impl FnMut(&rusqlite::Row<'_>) -> Result<T>) -> Result<Vec<T>> {
         self.db.prepare(sql).and_then(|mut statement| statement.query_map(params, each)?.collect()).map_err(explained)
-    }
-
-    /// Stores a value in a cache; `ttl_ms` 0: it stays.
-    pub fn put(&self, cache: &str, key: &str, value: impl rusqlite::ToSql, ttl_ms: i64) -> Result<()> {
-        self.boot.query_row("SELECT hql_cache_put(?1, ?2, ?3, nullif(?4, 0))", (cache, key, value, ttl_ms), |_| Ok(()))
-    }
-
-    /// The value, or `None`.
-    pub fn get<T: rusqlite::types::FromSql>(&self, cache: &str, key: &str) -> Result<Option<T>> {
-        self.boot.query_row("SELECT hql_cache_get(?1, ?2)", (cache, key), |row| row.get(0))
     }
 
     /// Waits for a lock of the cluster; returns its fencing token. [`Code::Timeout`] after `commit_timeout_ms`. See [`lock_guard`](Self::lock_guard).

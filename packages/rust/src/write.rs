@@ -4,7 +4,7 @@ use rusqlite::{Params, Result, Transaction, TransactionBehavior};
 use crate::error::explained;
 use crate::query::mapped;
 use crate::row::rows;
-use crate::{Client, FromRow, Row};
+use crate::{Client, FromRow, ResolveParams, Row};
 
 impl Client {
     /// Runs one statement with `RETURNING`.
@@ -40,12 +40,15 @@ impl Client {
     }
 
     /// Runs statements in one transaction; returns how many rows each changed. The first error rolls back all of them.
-    pub fn txn<S: AsRef<str>, Q: IntoIterator<Item = (S, P)>, P: Params>(&self, statements: Q) -> Result<Vec<Result<usize>>> {
+    /// With [`txn_params!`](crate::txn_params!), a parameter can be a value that an earlier statement returned.
+    pub fn txn<S: AsRef<str>, Q: IntoIterator<Item = (S, P)>, P: ResolveParams>(&self, statements: Q) -> Result<Vec<Result<usize>>> {
         self.transaction(|db| {
+            let mut first_rows = Vec::new();
             let run = |(sql, params): (S, P)| {
                 // changes() keeps its value over a statement such as CREATE or SELECT.
                 let before = db.total_changes();
-                rows(db, sql.as_ref(), params)?;
+                let values = params.resolve_params(&first_rows)?;
+                first_rows.push(rows(db, sql.as_ref(), values)?.into_iter().next());
                 Ok(Ok(if db.total_changes() == before { 0 } else { db.changes() as usize }))
             };
             statements.into_iter().map(run).collect()

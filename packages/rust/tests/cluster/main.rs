@@ -4,7 +4,7 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::time::Duration;
 
 use libhiqlite::rusqlite::{self, ffi, Connection, Error, Result};
-use libhiqlite::{params, Client, ClientOptions, Code, ErrorExt, LockOptions, Outcome, Params, Row};
+use libhiqlite::{params, txn_params, Client, ClientOptions, Code, ErrorExt, LockOptions, Outcome, Params, Row, StmtIndex};
 use serde::Deserialize;
 
 #[derive(rust_embed::Embed)]
@@ -102,6 +102,43 @@ fn writes(client: &Client) -> Result<()> {
     assert_eq!(client.execute_returning_map::<_, Item>(touch, params!())?.remove(0)?, item(4, "n4"));
     assert_eq!(client.execute_returning_map_one::<_, Item>("DELETE FROM item WHERE id = 4 RETURNING *", params!())?, item(4, "n4"));
     assert_eq!(ask("sql SELECT count(*) FROM item"), "3");
+    Ok(())
+}
+
+fn references(client: &Client) -> Result<()> {
+    client.txn([("CREATE TABLE pair(a, b)", [])])?;
+    let parent = || ("INSERT INTO pair VALUES (7, 'x') RETURNING a, b, b", txn_params!());
+    let child = "INSERT INTO pair VALUES ($1, $2)";
+    client.txn([parent(), (child, txn_params!(StmtIndex(0).column(1), StmtIndex(0).column("A")))])?;
+    for (wrong, why) in [
+        (txn_params!(0, StmtIndex(0).column(3)), "no such column"),
+        (txn_params!(0, StmtIndex(0).column("b")), "several columns"),
+        (txn_params!(0, StmtIndex(1).column(0)), "no row"),
+        (txn_params!(0, StmtIndex(2).column(0)), "no earlier statement"),
+    ] {
+        let error = client.txn([parent(), ("SELECT 1 WHERE 0", txn_params!()), (child, wrong)]).unwrap_err();
+        assert!(error.to_string().contains(why), "{error}");
+    }
+    assert_eq!(client.query_as::<String, _>("SELECT a || b FROM pair", params!())?, ["7x", "x7"]);
+    Ok(())
+}
+
+fn caches(client: &Client) -> Result<()> {
+    assert_eq!([client.replace("c", "k", 1, 0)?, client.replace("c", "k", 2, 0)?, client.get_remove("c", "k")?], [None, Some(1), Some(2)]);
+    let names = ["a", "b", "c"];
+    for name in names {
+        client.put(name, "k", 1, 0)?;
+        client.counter_set(name, 5)?;
+    }
+    assert_eq!(client.counter_add("c", 2)?, 7);
+    let left = || names.map(|name| (client.get::<i64>(name, "k").unwrap(), client.counter_get(name).unwrap()));
+    client.delete("a", "k")?;
+    client.counter_del("a")?;
+    client.clear_cache("b")?;
+    client.clear_counters("b*")?;
+    assert_eq!(left(), [(None, None), (None, None), (Some(1), Some(7))]);
+    client.clear_cache_all()?;
+    assert_eq!(left(), [(None, None); 3]);
     Ok(())
 }
 
@@ -204,7 +241,9 @@ fn main() -> Result<()> {
     first_release(&mut client)?;
     migrations(&client)?;
     writes(&client)?;
+    references(&client)?;
     reads(&client)?;
+    caches(&client)?;
     locks(&client)?;
     without_a_quorum(&client)?;
     client.shutdown()?;
