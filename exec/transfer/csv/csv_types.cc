@@ -80,7 +80,7 @@ struct NumberReading {
 class Fractions {
  public:
   void add(std::string_view text, std::uint64_t line) {
-    constexpr std::size_t kKeptMax = 128;  // 20 MB for 2000 columns
+    constexpr std::size_t kSpellingsMax = 128;  // 20 MB for 2000 columns
     const std::size_t mark = text.find_last_of(".,");
     const std::string_view fraction = mark == std::string_view::npos ? "" : text.substr(mark + 1);
     is_fixed_ = is_fixed_ && (count_ == 0 || fraction.size() == digits_);
@@ -95,7 +95,7 @@ class Fractions {
     const std::string_view shortest = text.substr(0, text.find_last_not_of('0') + 1);
     const auto known = sizes_.find(shortest);
     if (known != sizes_.end() && known->second != text.size()) twin.note(text, line);
-    if (known == sizes_.end() && sizes_.size() < kKeptMax) sizes_.emplace(shortest, text.size());
+    if (known == sizes_.end() && sizes_.size() < kSpellingsMax) sizes_.emplace(shortest, text.size());
   }
 
   // -0,5 and 3,05 are no lists. Nor is a column with a fixed number of decimals.
