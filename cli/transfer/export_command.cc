@@ -122,6 +122,11 @@ int run_export(const Parsed& parsed) {
   transfer::Named named = parsed.options;
   if (transfer::is_tsv_path(path)) named.emplace("format", "tsv");
   if (const auto format = transfer::format_of_path(path)) named.emplace("format", transfer::name_of(*format));
+  if (path.ends_with(".gz")) {
+    const std::string why = path + ": an export is not compressed; leave out -o, and pipe it through gzip";
+    if (!parsed.has("format")) return usage_error(*parsed.command, why);
+    std::fprintf(stderr, "warning: %s\n", why.c_str());
+  }
   if (named.count("format") == 0 && path.find('.', path.rfind('/') + 1) != std::string::npos)
     return usage_error(*parsed.command,
                        path + " does not end in .csv, .tsv, .json, .jsonl, .sql, .sqlite or .db; add --format");

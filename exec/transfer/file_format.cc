@@ -27,9 +27,14 @@ base::Result<bool> is_sqlite_file(std::string_view head) {
       {"PK\x03\x04", "is a spreadsheet or a ZIP archive; save the sheet as CSV, or unpack the archive"},
       {"\xd0\xcf\x11\xe0", "is a workbook of Excel; save the sheet as CSV"},
       {{"\0\x05\x16\x07", 4}, "is a side file of macOS; take the one whose name does not begin with ._"},
+      {"PAR1\x15", "is a Parquet file; convert it to CSV or JSON"},
       {"b0VIM", "is a swap file of Vim; take the file that was edited"}};
   for (const auto& [mark, what] : kOthers)
     if (head.starts_with(mark)) return base::make_error(base::Code::kArgument, std::string("the file ") + what);
+  constexpr std::size_t kTarMarkAt = 256;
+  if (head.size() > kTarMarkAt && head.substr(kTarMarkAt).starts_with(std::string_view("\0ustar", 6)) &&
+      !head.starts_with("SQLite"))
+    return base::make_error(base::Code::kArgument, "the file is a tar archive; unpack it, and import its files");
   if (encrypted_header_of(head))
     return base::make_error(base::Code::kArgument, std::string("the file ") + kIsEncryptedBackup);
   return head.starts_with(std::string_view("SQLite format 3\0", 16));

@@ -12,6 +12,7 @@
 #include "base/os/posix_env.h"
 #include "base/os/spare_room.h"
 #include "exec/copy.h"
+#include "exec/migrations/up_part.h"
 #include "exec/request.h"
 #include "exec/sandbox/sql_outline.h"
 #include "exec/transfer/file_format.h"
@@ -29,6 +30,15 @@ namespace {
 bool is_dump(std::string_view head) {
   if (head.starts_with("/* WARNING: ")) head.remove_prefix(head.find('\n') + 1);
   return head.starts_with(kDumpBeginning);
+}
+
+base::Status warn_of_down_part(base::TextReader& text, Report& report) {
+  std::string head;
+  text.rewind();
+  HQL_TRY(text.read(head));
+  if (const auto up = up_part_of(head); up && up->sql != head)
+    report.warnings.add("the file is a migration, and an import runs its down part too; use `hiqlite migrate`");
+  return {};
 }
 
 constexpr std::uint64_t kCopiesOnDisk = 3;                    // at one time: in the log, the -wal and the database
@@ -63,7 +73,7 @@ class Importer {
     if (path.empty()) return {};
     HQL_ASSIGN(file, base::posix_env().open(path, base::OpenMode::kReadOnly));
     HQL_ASSIGN(size, file->size());
-    std::array<std::byte, 256> head{};  // enough for is_dump()
+    std::array<std::byte, 512> head{};  // enough for is_dump() and is_sqlite_file()
     HQL_ASSIGN(count, file->read(0, head));
     file_ = std::move(file);
     size_ = size;
@@ -195,6 +205,7 @@ class Importer {
   base::Result<Report> read_into(Supervised& connection, base::TextReader& text, Format format) {
     Report report{format, text.encoding()};
     step_ = options_.preview == Preview::kNo ? "importing" : "checking";
+    if (!has_rows(format) && size_ <= kSmallFile) HQL_TRY(warn_of_down_part(text, report));
     if (has_rows(format))
       HQL_TRY(import_rows(connection, text, options_, report, [this](const char* step) { step_ = step; }));
     else

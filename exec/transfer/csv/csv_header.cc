@@ -91,8 +91,10 @@ Contrast contrast_of(const CsvHead& head) {
   Contrast contrast;
   for (std::size_t i = 0; i < header.fields.size(); ++i) {
     const Shape below = shape_below(head, i);
-    if (header.fields[i].empty() || below == Shape::kText) continue;
-    if (shape_of(header, i) == below)
+    const std::string& name = header.fields[i];
+    const bool is_null = name == kCsvNull && !header.quoted[i];
+    if (!is_null && (below == Shape::kText || (name.empty() && header.fields[0].empty()))) continue;
+    if (is_null || name.empty() || name == "NULL" || shape_of(header, i) == below)
       contrast.values.push_back(i);
     else
       contrast.has_name = true;
@@ -193,7 +195,8 @@ base::Status check_header(const CsvHead& head, const Table& table, const ImportO
           line.number,
           "the header seems to be in line " + std::to_string(header.number) +
               ", but this line may be data or the header; set the option `skip` to the number of lines above "
-              "the header, or the option `separator`");
+              "the header, or the option `separator`" +
+              kNoHeaderAdvice);
     warnings.add("skipped as a title above the header; the option `skip` decides", line.number);
   }
   return table.is_new() && !options.skip ? check_names(head, contrast, warnings) : base::ok();

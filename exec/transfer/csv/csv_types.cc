@@ -165,7 +165,7 @@ class TypeSurvey {
       const bool is_list = shown == ',' && columns_[i].fractions.twin && !columns_[i].fractions.are_surely_decimal();
       const bool agrees = options_.decimal != 0 || shown == 0 || (shown == mark && !is_list);
       if (options_.decimal == 0 && (agrees || kind_at(i) == Kind::kNumber)) notation.decimals[i] = shown;
-      if (!agrees && kind_at(i) != Kind::kNumber && (shown == ',' || kind_at(i) == Kind::kUnknown))
+      if (!agrees && kind_at(i) == Kind::kUnknown)
         warn(warnings, i, columns_[i].fractions.first, "may be a number or not, so the column ",
              " keeps its text; the option `decimal` decides");
       if (kind_at(i) == Kind::kUnknown)

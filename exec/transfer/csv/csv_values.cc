@@ -14,6 +14,13 @@ namespace {
 
 constexpr char kApostropheRemoved[] =
     "an apostrophe that protects text in a spreadsheet was removed; the option `raw` keeps it";
+constexpr char kEscapesKept[] =
+    "backslashes were kept as they are; if they are escapes of PostgreSQL or MySQL, export CSV there";
+
+bool has_backslash_escape(std::string_view text) {
+  const std::size_t backslash = text.find('\\');
+  return backslash != std::string_view::npos && text.find_first_of("\\nrt", backslash + 1) == backslash + 1;
+}
 
 // What a number loses of its text, the greatest change first. Nothing: a program prints the number like that.
 std::optional<Conversion> change_of(std::string_view text, const Cell& number, char decimal) {
@@ -27,7 +34,7 @@ std::optional<Conversion> change_of(std::string_view text, const Cell& number, c
     return Conversion::kPadding;
   if (rest.empty()) return std::nullopt;
   if (!is_digit(rest.back())) return Conversion::kPadding;
-  if (rest[0] == 'e' || rest[0] == 'E') return Conversion::kExponent;
+  if (rest[0] == 'e' || rest[0] == 'E') return is_digit(rest[1]) ? std::optional(Conversion::kExponent) : std::nullopt;
   if (rest[0] != decimal) return Conversion::kThousands;
   if (decimal == ',') return Conversion::kDecimalComma;
   const bool ends_with_zero =
@@ -80,6 +87,7 @@ Cell CsvValues::text_of(std::string_view text) {
     report_.warnings.add(kApostropheRemoved, line_);
     text.remove_prefix(1);
   }
+  if (layout_.dialect.separator == '\t' && has_backslash_escape(text)) report_.warnings.add(kEscapesKept, line_);
   return {.type = SQLITE_TEXT, .text = text};
 }
 
@@ -160,7 +168,10 @@ Cell CsvValues::of_other_column(const CsvField& field) {
   const bool is_text = field.is_quoted && !notation_.quotes_all &&
                        (mark != layout_.dialect.separator || has_needless_quotes(field, mark));
   const auto number = is_text ? std::nullopt : plain_number_in(field.text, mark);
-  return number ? converted_number(field, *number) : text_of(field.text);
+  if (number) return converted_number(field, *number);
+  if (!field.is_quoted && options_.decimal == 0 && mark == '.' && plain_number_in(field.text, ','))
+    report_.warnings.add("a field that may have a decimal comma stayed text; the option `decimal` decides", line_);
+  return text_of(field.text);
 }
 
 }  // namespace exec::transfer

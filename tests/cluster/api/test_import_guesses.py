@@ -5,6 +5,7 @@ import json
 import os
 import random
 import sys
+import tarfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import Cluster, main  # noqa: E402
@@ -78,7 +79,8 @@ def headers(workspace):
         assert node.rows(said["table"]) == [("x", 5)] * 2
     node.gives(",a,a\n0,x,y\n", [("x",)], ignore="column1,a_2")
     node.gives("a,b,\n" + f"1,{LONG},\n" * 1000 + "2,y,z\n", [(2, "y", "z")], "column3")
-    for content in ("Ada,3\nBen,4\n", "Ada,1990\nBen,1985\n", "2024-01-01,a\n2024-01-02,b\n", "a@x.org\nb@x.org\n", '"Ada","3"\n"Ben","4"\n'):
+    for content in ("Ada,3\nBen,4\n", "Ada,1990\nBen,1985\n", "2024-01-01,a\n2024-01-02,b\n", "a@x.org\nb@x.org\n", '"Ada","3"\n"Ben","4"\n',
+                    "Ada\t\\N\nBen\tx\n", "Ada,\nBen,4\n", "Ada,,x\nBen,4,y\n"):
         node.refuses(content, "line 1", "`columns`", "`skip`")
     for content in ("name,\nAda,York\nBen,Lyon\n", "tags\na,b,c\nd,e,f\n", "first name,\nAda,3\nBen,4\n"):
         node.refuses(content, "`skip`")
@@ -99,7 +101,7 @@ def numbers_and_words(workspace):
     for schema in (None, "a, b"):
         node.gives("a\tb\n3,10\tx\n4\ty\n", [("3,10", "x"), (4 if schema else "4", "y")], "`decimal`", schema=schema)
         node.gives("a;b\n3,10;0,25\n3,1;2,5\n", [("3,10", 0.25), ("3,1", 2.5)], "`decimal`", schema=schema)
-        node.gives("a;b\n" + f"3,10;{LONG}\n" * 1000 + "1,2,3;y\n3,10;y\n", [("3,10", "y")], *([] if schema else ["is TEXT"]), schema=schema)
+        node.gives("a;b\n" + f"3,10;{LONG}\n" * 1000 + "1,2,3;y\n3,10;y\n", [("3,10", "y")], "`decimal`" if schema else "is TEXT", schema=schema)
     node.gives("chapter;price\n3.10;0,99\n", [("3.10", 0.99)], "`decimal`", '"0,99" became 0.99 in the column "price" (decimal comma)')
     node.gives('a\n"3,10"\n"3,1"\n', [(3.1,), (3.1,)], "line 2, and 1 more", "the same number", decimal=",")
     node.gives('a\n"1,234,567"\n"12,345"\n', [("1,234,567",), ("12,345",)], "`decimal`")
@@ -116,6 +118,8 @@ def numbers_and_words(workspace):
             ("ENUM", "'open", "open", "apostrophe")]:
         node.gives(f"a\n{field}\n", [(value,)], note, schema=f"a {declared}")
     node.gives('"a","b"\n1,"true"\n', [(1, 1)], "became 1", schema="a, b BOOLEAN")
+    node.gives("a\n1e-07\n", [(1e-7,)])
+    node.gives("a\tb\n1\tx\\ny\n", [(1, "x\\ny")], "backslashes were kept")
     node.gives("a\nopen\n", [("open",)], schema="a ENUM")
     node.gives('{"a":"007","b":true,"c":[1]}', [(7, 1, "[1]")], "by its type", '"true" became 1', "JSON text", schema="a UUID, b, c")
     node.load("CREATE TABLE words(a BOOLEAN, b ENUM); INSERT INTO words VALUES ('true', '''x'), (1, 'y')")
@@ -172,6 +176,11 @@ def gzip_and_exports(workspace):
         assert file.read() == node.http("export", table="item", format="tsv") == b'n\ts\r\n1.5\t"a;b"\r\n-2.25\t"c\td"\r\n'
     node.command("import", path)
     assert node.rows("copy") == rows
+    assert b"gzip" in node.command("export", "--table", "item", "-o", path + ".gz", code=2).stderr
+    with tarfile.open(path + ".tgz", "w:gz") as archive:
+        archive.add(path)
+    assert b"tar archive" in node.command("import", path + ".tgz", code=1).stderr
+    assert "down part" in node.put("-- +goose Up\nCREATE TABLE a(x);\n-- +goose Down\nDROP TABLE a;\n", preview="")["warnings"][0]
     for options in ({"separator": "."}, {"decimal": ","}, {"separator": ";", "format": "json"}, {"separator": ";", "format": "tsv"}):
         assert "`separator`" in node.refusal("export", table="item", **options)
     node.cluster.stop()
