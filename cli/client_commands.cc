@@ -69,13 +69,15 @@ std::string pending_restore(const Json& backup) {
   return "clients wait for backup_restore" + (running.is_null() ? "" : ": " + shown(running));
 }
 
+using GetStatus = Result<Json> (*)(const rpc::AskNode&);
+
 // Waits until the node is healthy and lets clients in; returns its status.
-Result<Json> wait_healthy(const node::Config& config, const Deadline& deadline) {
+Result<Json> wait_healthy(const node::Config& config, const Deadline& deadline, GetStatus get_status) {
   const rpc::AskNode ask_node = patient_asker(config, deadline);
   for (;; ::poll(nullptr, 0, kAskAgainMs)) {
     const long left_ms = deadline.left_ms();
     if (const auto reply = ask_node({.op = rpc::Op::kWaitHealthy}); !reply) return reply.error();
-    HQL_ASSIGN(status, rpc::brief_status(ask_node));
+    HQL_ASSIGN(status, get_status(ask_node));
     const Json backup = status.value("backup", Json());
     std::string why = pending_restore(backup);
     if (why.empty()) return status;
@@ -96,9 +98,10 @@ std::string not_complete(const Json& status) {
 
 // Waits until every node of the cluster is a voter that is up and
 // has caught up. Then the next one may be restarted or replaced. `wanted`: the word of --wait.
-base::Status wait_complete(const node::Config& config, const std::string& wanted, const Deadline& deadline) {
+Result<Json> wait_complete(const node::Config& config, const std::string& wanted, const Deadline& deadline,
+                           GetStatus get_status) {
   for (;;) {
-    HQL_ASSIGN(status, wait_healthy(config, deadline));
+    HQL_ASSIGN(status, wait_healthy(config, deadline, get_status));
     if (status.value("complete", status.value("redundant", false))) {  // an older node has only the second field
       // Waiting longer would not help, and scripts use this word with one and two voters too.
       if (wanted == "redundant" && status.value("survives", 0) == 0)
@@ -107,7 +110,7 @@ base::Status wait_complete(const node::Config& config, const std::string& wanted
             "hiqlite status: warning: every voter is up, but the cluster survives no failure: it has %s of the "
             "3 voters that this needs; add voters, or use --wait complete\n",
             shown(status["quorum"]["voters"]).c_str());
-      return base::ok();
+      return status;
     }
     if (deadline.left_ms() == 0)
       return base::make_error(base::Code::kTimeout, "the cluster is not " + wanted + " yet: " + not_complete(status));
@@ -316,25 +319,27 @@ int run_status(const Parsed& parsed) {
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   const long timeout = parsed.number("timeout", kDefaultTimeoutMs, 0, kTimeoutMsMax);
+  const bool wants_all = parsed.has("field") ? parsed.get("field") == "databases" : parsed.has("json");
+  const GetStatus get_status = wants_all ? rpc::full_status : rpc::brief_status;
+  // --wait prints the status that has ended the wait. In a later status, a node may be one entry behind again.
+  Result<Json> reply = Json();
   if (parsed.has("wait")) {
     const std::string wanted = parsed.get("wait");
     if (wanted != "healthy" && wanted != "complete" && wanted != "redundant")
       return usage_error(*parsed.command,
                          "--wait \"" + wanted + "\": expected \"healthy\", \"complete\" or \"redundant\"");
     const Deadline deadline(timeout);
-    if (wanted == "healthy") {
-      if (const auto healthy = wait_healthy(*config, deadline); !healthy)
-        return report(with_raft_error(*config, healthy.error()));
-    } else if (const auto complete = wait_complete(*config, wanted, deadline); !complete) {
-      return report(with_raft_error(*config, complete.error()));
-    }
+    reply = wanted == "healthy" ? wait_healthy(*config, deadline, get_status)
+                                : wait_complete(*config, wanted, deadline, get_status);
+    if (!reply) return report(with_raft_error(*config, reply.error()));
   }
-  const bool wants_all = parsed.has("field") ? parsed.get("field") == "databases" : parsed.has("json");
   const rpc::AskNode ask_node =
       parsed.has("wait") ? patient_asker(*config, Deadline(timeout)) : asker(*config, timeout);
   // It may wait for a silent node, so --json, which scripts poll, does not ask for it.
-  const auto reply = parsed.get("field") == "activity" ? activity_of(ask_node)
-                                                       : (wants_all ? rpc::full_status : rpc::brief_status)(ask_node);
+  if (parsed.get("field") == "activity")
+    reply = activity_of(ask_node);
+  else if (!parsed.has("wait"))
+    reply = get_status(ask_node);
   if (!reply) return report(reply.error());
   const Json& status = *reply;
   if (parsed.has("field")) {
@@ -369,7 +374,7 @@ int run_bootstrap(const Parsed& parsed) {
     if (!begun) return report(begun.error());
   }
   // The node has begun. It may still not become healthy, when other nodes refuse.
-  const auto healthy = wait_healthy(*config, Deadline(kDefaultTimeoutMs));
+  const auto healthy = wait_healthy(*config, Deadline(kDefaultTimeoutMs), rpc::brief_status);
   if (!healthy) return report(with_raft_error(*config, healthy.error()));
   std::puts(plan->empty() ? "cluster formed" : "done: this node takes writes");
   return kOk;
