@@ -113,7 +113,9 @@ base::Status CsvRecords::add(std::string_view text) {
     const bool ends_line = lines_.add(letter);
     const std::string_view piece(text.begin(), is_quote_or_line_end(letter)
                                                    ? text.begin() + 1
-                                                   : std::find_if(text.begin(), text.end(), is_quote_or_line_end));
+                                                   : std::find_if(text.begin(), text.end(), [](char each) {
+                                                       return is_quote_or_line_end(each);
+                                                     }));
     text.remove_prefix(piece.size());
     if (letter == '"') {
       parse(piece, parser_.quoted != 0 ? kStrict : CSV_REPALL_NL);

@@ -33,7 +33,7 @@ bool is_one_of(std::string_view text, std::initializer_list<std::string_view> wo
 
 // Digits, perhaps with a point between them, as nearly all numbers are.
 bool is_as_in_c(std::string_view text, char decimal) {
-  const auto* const end = std::find_if_not(text.begin(), text.end(), is_digit);
+  const auto* const end = std::find_if_not(text.begin(), text.end(), [](char each) { return is_digit(each); });
   return end == text.end() ||
          (end != text.begin() && *end == '.' && decimal == '.' && std::all_of(end + 1, text.end(), is_digit));
 }
@@ -165,6 +165,8 @@ bool needs_apostrophe(std::string_view text) {
 }
 
 std::string_view trimmed(std::string_view text) {
+  const auto is_visible = [](char letter) { return letter > ' ' && letter <= '~'; };
+  if (text.empty() || (is_visible(text.front()) && is_visible(text.back()))) return text;
   while (take_one_of(text, {" ", "\t", kNoBreakSpace})) {
   }
   while (text.ends_with(' ') || text.ends_with('\t') || text.ends_with(kNoBreakSpace))
