@@ -50,6 +50,10 @@ base::Status inflate_file(base::File& file, TextFile& unpacked, Preview preview,
     if (rc != Z_OK && rc != Z_STREAM_END)
       return bad_gzip(std::string("damaged: ") + (stream.msg != nullptr ? stream.msg : zError(rc)));
     HQL_TRY(unpacked.add({out.data(), out.size() - stream.avail_out}));
+    if (supervisor.unpacked_max != 0 && unpacked.size() > supervisor.unpacked_max)
+      return base::make_error(base::Code::kTooLarge, "the unpacked file has more than " +
+                                                         std::to_string(supervisor.unpacked_max) +
+                                                         " bytes (`bytes` of the user); split it");
   }
   return rc == Z_STREAM_END || preview == Preview::kPartial ? base::ok() : bad_gzip("cut off");
 }

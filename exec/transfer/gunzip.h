@@ -12,7 +12,7 @@
 namespace exec::transfer {
 
 // Returns the path of the content: `path` if that is "" or no gzip file, else the path of `unpacked`. Only for
-// Preview::kPartial may the file end early. kArgument: the file is damaged or cut off. kFull, kIo, and the supervisor's errors.
+// Preview::kPartial may the file end early. kArgument: the file is damaged or cut off. kTooLarge, kFull, kIo, and the supervisor's errors.
 base::Result<std::string> gunzip(const std::string& path, TextFile&& unpacked, Preview preview,
                                  const Supervisor& supervisor);
 

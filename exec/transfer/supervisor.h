@@ -54,9 +54,10 @@ struct Supervisor {
   TimeLimit each;  // statement
   // Nobody has chosen `each` for this work. So it counts once more for every 64 MiB of data, and not for our own statements.
   bool each_is_default = false;
-  TimeLimit all;           // from `began` on
-  base::Micros began = 0;  // Env::now()
-  TimeLimit lock;          // to wait for other writers
+  TimeLimit all;                   // from `began` on
+  base::Micros began = 0;          // Env::now()
+  TimeLimit lock;                  // to wait for other writers
+  std::uint64_t unpacked_max = 0;  // `bytes` of the user, for the content of a gzip file; 0: no limit
   // An error ends the work, and is its error. Another thread may call this one too (exec/sandbox/interrupter.h).
   std::function<base::Status()> may_go_on;
   // `done` of `total` bytes; a `total` of 0 is not known. Called often.

@@ -42,6 +42,7 @@ exec::transfer::Supervisor FileCall::supervisor() {
   out.may_go_on = [this] {
     return answer->gone() ? base::make_error(base::Code::kInterrupted, "the client has gone") : base::ok();
   };
+  out.unpacked_max = caller.limits().bytes;
   out.hold = [this](std::size_t bytes) -> base::Status {
     if (bytes <= held + kNotCounted) return {};
     if (!answer->hold(bytes - held)) return no_room_for_request();

@@ -266,7 +266,8 @@ def only_who_may(workspace):
     users = os.path.join(workspace.path, "users.json")
     with open(os.open(users, os.O_WRONLY | os.O_CREAT, 0o600), "w", encoding="utf-8") as file:
         json.dump([{"username": "reader", "password": "pw", "perms": ["query"], "limits": {"rows": 2}},
-                   {"username": "writer", "password": "pw", "perms": ["execute", "query"], "databases": ["hiqlite.db"]}], file)
+                   {"username": "writer", "password": "pw", "perms": ["execute", "query"], "databases": ["hiqlite.db"],
+                    "limits": {"bytes": 5000}}], file)
     node = Node(workspace, f'api_users_file = "{users}"\n')
     reader, writer = ({"Authorization": "Basic " + base64.b64encode(name + b":pw").decode()} for name in (b"reader", b"writer"))
     assert node.ask("import", CLEAN, writer, table="item")[0] == node.ask("export", None, writer, table="item")[0] == 200
@@ -274,6 +275,8 @@ def only_who_may(workspace):
                                          ("import", CLEAN, writer, {"table": "item", "db": "other"}), ("export", None, writer, {"format": "SQL"}),
                                          ("export", None, reader, {"format": "db"}), ("export", None, writer, {"table": "item", "db": "other"})]:
         assert node.ask(action, body, login, **options)[0] in (401, 403), (action, options)
+    status, said = node.ask("import", gzip.compress(b"code\n" + b"x\n" * 3000), writer, table="item")
+    assert status == 413 and b"unpacked" in said, said
     assert b"2 rows" in node.ask("export", None, reader, table="item")[1]
     assert b"all databases share" in node.ask("export", None, writer, table="hql_databases")[1]
     node.cluster.stop()
