@@ -212,14 +212,17 @@ base::Result<Config> parse_config_with(const std::string& text, const std::strin
 std::vector<std::string> config_warnings(const Config& config, const std::string& text, const Variables& variables) {
   const ConfigText table = read_config_text_or_nothing(text);
   std::vector<std::string> warnings;
+  const auto unused = [&warnings](const std::string& place, const std::string& name, const std::string& why) {
+    warnings.push_back(place + ": " + name + " is not used: " + why);
+  };
   for (const auto& [name, value, line] : table) {
     const std::string place = place_of(line, config.source);
     if (const std::string last = config.written.contains(name) ? place_of(name, table, config.source) : place;
         last != place)
-      warnings.push_back(place + ": " + name + " is not used: " + last + " sets it again");
-    if (const char* const why = why_unused(name)) warnings.push_back(place + ": " + name + " is not used: " + why);
+      unused(place, name, last + " sets it again");
+    if (const char* const why = why_unused(name)) unused(place, name, why);
     if (name.starts_with('[') && config.defaults.empty())
-      warnings.push_back(place + ": " + name + " is not used: only the top level and [hiqlite] are read");
+      unused(place, name, "only the top level and [hiqlite] are read");
   }
   warn_of_values(config, table, variables, warnings);
   const std::string sign = config.defaults.empty() ? sign_of_hiqlite(table, variables) : "";
