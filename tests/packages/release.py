@@ -117,12 +117,12 @@ class Release:
         return self.roll_out()
 
     def rotate(self, *ordinals):
-        """Their kubelets deliver the changed Secrets, and the containers restart."""
+        """Their kubelets deliver the changed Secrets, and the containers restart. A rolling update may replace a pod before that."""
         pods = [self.pods[ordinal] for ordinal in ordinals]
         for pod in pods:
             pod.expects_restart = True
             pod.deliver_secrets()
-        self.wait(lambda: not any(pod.expects_restart for pod in pods), "the restart of the containers")
+        self.wait(lambda: not any(pod.expects_restart and pod.kill_at is None for pod in pods), "the restart of the containers")
         return self
 
     def lose(self, *ordinals):
