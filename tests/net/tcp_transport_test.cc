@@ -414,7 +414,7 @@ void join_through(Node& one, Node& two, const Proxy& proxy) {
 // The link needs twice the dead time for one frame, and nothing comes back on its connection: the peer sees bytes and asks nothing, and
 // what it would answer to waits behind the frame.
 TEST(TcpTransport, FrameThatTakesLongerThanTheDeadTime_Arrives) {
-  constexpr base::Micros kDead = 2 * base::kSecond;
+  constexpr base::Micros kDead = 5 * base::kSecond;  // under a sanitizer, 16 MiB cost more than a second
   constexpr std::size_t kSize = std::size_t{16} << 20;
   base::Mutex mutex;
   base::CondVar over;  // never told: a link has no end to wait for
