@@ -40,6 +40,7 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
         kMappedPath,
         {"--import", nullptr, nullptr,
          "adopt a SQLite file or template at PATH; the original stays as PATH.before-hiqlite"},
+        {"--no-create", nullptr, nullptr, "wait until the database of each single PATH has data, and never create it"},
         {"--check", nullptr, nullptr,
          "only try PROGRAM on its plain files, and list its copies of SQLite and their databases"},
         {"--consistency",

@@ -19,6 +19,7 @@
 #include "exec/sandbox/script_line.h"
 #include "exec/sandbox/sql_outline.h"
 #include "ext/functions/lock_wait.h"
+#include "pages/tx.h"
 
 namespace cli {
 namespace {
@@ -54,10 +55,13 @@ struct Uses {
   }
 };
 
+// Also without the file, the functions mean that database and no other.
 base::Result<base::Connection> attach(const node::Config& config, const std::string& name) {
+  HQL_TRY(pages::valid_database_name(name));  // so it needs no quoting
   const std::string file = config.data_dir + "/db/" + name;
   HQL_ASSIGN(db, open_host(::access(file.c_str(), R_OK) == 0 ? read_only_uri(file) : ":memory:"));
-  HQL_TRY(ask_sql(db.get(), "SELECT hql_remote('unix:' || ?1)", config.data_dir));
+  const std::string remote = "SELECT hql_remote('unix:' || ?1, '{\"db\":\"" + name + "\"}')";
+  HQL_TRY(ask_sql(db.get(), remote.c_str(), config.data_dir));
   return std::move(db);
 }
 
@@ -122,6 +126,8 @@ base::Result<std::optional<std::string>> exec_here(const node::Config& config, c
   const exec::Statement& source = request.statements.front();
   if (::strcasestr(source.sql.c_str(), "hql_") == nullptr || exec::has_transaction_control(source.sql)) return not_here;
   if (timeout_ms) ::setenv(ext::kLockWaitVariable, std::to_string(*timeout_ms).c_str(), 1);
+  if (exec::may_read_schema(source.sql))
+    HQL_TRY(find_database(config, name, vfs::Purpose::kUse, timeout_ms.value_or(config.commit_timeout_ms)).exists());
   HQL_ASSIGN(db, attach(config, name));
   Uses uses;
   const auto note = [&uses](const exec::Sandbox::Action& action, const std::string&) {

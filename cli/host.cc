@@ -3,7 +3,9 @@
 
 #include <unistd.h>
 
+#include "cli/command.h"
 #include "exec/connection.h"
+#include "server/rpc/find_database.h"
 
 // The library's own functions, not the entries of the table that is still empty.
 #undef sqlite3_auto_extension
@@ -64,6 +66,12 @@ base::Error restore_code(const base::Error& error) {
       return base::make_error(base::code_at(i), error.message.substr(start.size()));
   }
   return error;
+}
+
+vfs::Presence find_database(const node::Config& config, const std::string& name, vfs::Purpose purpose,
+                            long timeout_ms) {
+  const auto ask_node = [&](const rpc::Call& call) { return ask(config, call, timeout_ms); };
+  return rpc::find_database(ask_node, name, purpose, static_cast<std::uint32_t>(timeout_ms));
 }
 
 }  // namespace cli

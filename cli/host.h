@@ -5,6 +5,8 @@
 
 #include "base/result.h"
 #include "base/sqlite_handle.h"
+#include "node/config/config.h"
+#include "vfs/presence.h"
 
 namespace cli {
 
@@ -18,5 +20,8 @@ base::Result<base::Connection> open_host(const std::string& uri = ":memory:");
 base::Result<std::string> ask_sql(sqlite3* db, const char* sql, const std::string& parameter = "");
 // An error of the extension comes through SQLite as kSql. Gives it back its own code.
 base::Error restore_code(const base::Error& error);
+
+// Asks the node of `config` whether the database exists.
+vfs::Presence find_database(const node::Config& config, const std::string& name, vfs::Purpose purpose, long timeout_ms);
 
 }  // namespace cli

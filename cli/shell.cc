@@ -28,11 +28,17 @@ std::string dot_quoted(const std::string& text) {
   return out + "\"";
 }
 
-// Only the node's own user writes to its files.
-bool can_write(const node::Config& config, const std::string& name) {
+// Only the node's own user writes to its files. An error: the node does not know yet whether the database exists.
+base::Result<bool> can_write(const node::Config& config, const std::string& name) {
   constexpr long kAnswerMs = 1000;
-  if (!base::is_own(config.data_dir)) return false;
-  return ask(config, {.op = rpc::Op::kDatabase, .text = name}, kAnswerMs).has_value();
+  const auto listed = ask(config, {.op = rpc::Op::kDatabase, .text = name}, kAnswerMs);
+  if (!listed && listed.error().code != base::Code::kNotFound) return false;  // the node does not answer
+  const auto exists = find_database(config, name, vfs::Purpose::kUse, config.commit_timeout_ms).exists();
+  if (exists) return *exists && base::is_own(config.data_dir);
+  if (exists.error().code != base::Code::kDiverged || ::access((config.data_dir + "/db/" + name).c_str(), R_OK) != 0)
+    return exists.error();
+  std::fprintf(stderr, "warning: %s\n", exists.error().message.c_str());  // an operator may want to see what is left
+  return false;
 }
 
 }  // namespace
@@ -58,6 +64,8 @@ int run_shell(const Parsed& parsed) {
   const std::string data_dir = real;
   ::free(real);
   const std::string file = data_dir + "/db/" + name;
+  const auto is_writable = can_write(*config, name);
+  if (!is_writable) return report(is_writable.error());
   if (::access(file.c_str(), R_OK) != 0)
     return report(base::make_error(base::Code::kNotFound,
                                    "database \"" + name + "\": " + file + ": " + std::strerror(errno) +
@@ -65,7 +73,7 @@ int run_shell(const Parsed& parsed) {
   std::vector<std::string> words = {"sqlite3"};
   const auto type = [&words](const std::string& line) { words.insert(words.end(), {"-cmd", line}); };
   const std::string address = quoted("unix:" + data_dir);
-  const bool writes = can_write(*config, name);
+  const bool writes = *is_writable;
   type(".load " + dot_quoted(extension_path()));
   type(".output /dev/null");
   if (writes) {

@@ -20,22 +20,18 @@ struct Kept {
   Executed done;
 };
 
+void execute_kept(node::Node& node, Kept& kept) {
+  node.execute_for(kept.client, kept.database, std::move(kept.request), kept.deadline, kept.done);
+}
+
 // Of a database that is not there: whether it is a write, which creates it.
 void look(node::Node& node, Scratch& scratch, const std::shared_ptr<Kept>& kept) {
-  const auto execute = [&node, kept] {
-    node.execute_for(kept->client, kept->database, std::move(kept->request), kept->deadline, kept->done);
-  };
-  scratch.would_write(kept->request, kept->deadline, [&node, kept, execute](const base::Result<bool>& writes) {
+  scratch.would_write(kept->request, kept->deadline, [&node, kept](const base::Result<bool>& writes) {
     if (!writes) return kept->done(writes.error());
-    if (*writes) return execute();
-    // Another node may have created it a moment ago.
-    node.barrier(kept->deadline, [&node, kept, execute](const base::Result<base::Index>& index) {
-      if (!index) return kept->done(index.error());
-      if (node.database_id(kept->database)) return execute();
-      kept->done(base::make_error(
-          base::Code::kNotFound,
-          "no database \"" + kept->database + "\"; hql_databases lists them, the first write creates one"));
-    });
+    if (*writes) return execute_kept(node, *kept);
+    kept->done(base::make_error(
+        base::Code::kNotFound,
+        "no database \"" + kept->database + "\"; hql_databases lists them, the first write creates one"));
   });
 }
 
@@ -49,13 +45,22 @@ void submit(node::Node& node, Scratch& scratch, vfs::Client client, std::string 
   // Shared by the steps, which run one after another.
   const auto kept = std::make_shared<Kept>(
       Kept{std::move(client), std::move(database), std::move(request), deadline, std::move(done)});
-  // It may be on its way from a backup (node/apply/door.h).
-  node.when_recovered(kept->database, deadline, [&node, &scratch, kept](const base::Status& passed) {
-    if (!passed) return kept->done(passed.error());
-    if (node.database_id(kept->database))
-      return node.execute_for(kept->client, kept->database, std::move(kept->request), kept->deadline, kept->done);
-    look(node, scratch, kept);
-  });
+  node.find_database(
+      kept->database, vfs::Purpose::kUse, deadline, [&node, &scratch, kept](const vfs::Presence& presence) {
+        presence.match([&](const vfs::Present&) { execute_kept(node, *kept); }, [&] { look(node, scratch, kept); },
+                       [&](const base::Error& why) { kept->done(why); });
+      });
+}
+
+void when_known(node::Node& node, const std::string& database, const vfs::ReadLevel& level, base::Micros deadline,
+                std::function<void(base::Status)> done) {
+  auto then = [&node, database, level, deadline, done = std::move(done)](const vfs::Presence& presence) mutable {
+    const auto exists = presence.exists();
+    if (!exists) return done(exists.error());
+    if (level.is_local()) return done(base::ok());
+    node.freshen(database, level, deadline, std::move(done));
+  };
+  node.find_database(database, vfs::Purpose::kUse, deadline, std::move(then));
 }
 
 base::Error no_room_for_results(const node::ExecuteReply& reply) {

@@ -18,6 +18,11 @@ namespace exec {
 void submit(node::Node& node, Scratch& scratch, vfs::Client client, std::string database, base::Bytes request,
             base::Micros deadline, std::function<void(base::Result<node::ExecuteReply>)> done);
 
+// Waits until it is known whether the database exists (R25), and until it can be read at that level. After a success
+// Node::database_id() tells whether it exists. `done` is called on the loop lane, or inside the call.
+void when_known(node::Node& node, const std::string& database, const vfs::ReadLevel& level, base::Micros deadline,
+                std::function<void(base::Status)> done);
+
 // The error for an HTTP client when the server has no memory for the results in `reply`: without_results() of exec/request.h.
 base::Error no_room_for_results(const node::ExecuteReply& reply);
 

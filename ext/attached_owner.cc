@@ -10,6 +10,7 @@
 #include "server/idle_lines.h"
 #include "server/new_owner.h"
 #include "server/rpc/attached_call.h"
+#include "server/rpc/find_database.h"
 #include "server/service/ask.h"
 #include "vfs/process/launcher_fence.h"
 
@@ -48,10 +49,9 @@ class RealOwner final : public vfs::Owner {
   Result<Micros> freshen(const std::string& database, const vfs::ReadLevel& level, Micros deadline) override {
     return reads_.freshen(database, level, deadline);
   }
-  base::Status when_recovered(Micros deadline) override {
-    const std::uint32_t timeout = ms_until(deadline);
-    HQL_TRY(server::ask_owner(place_, {.op = rpc::Op::kWaitIndex, .number = 0, .timeout_ms = timeout}, timeout));
-    return {};
+  vfs::Presence find_database(const std::string& name, vfs::Purpose purpose, Micros deadline) override {
+    const auto ask = [&](const rpc::Call& call) { return server::ask_owner(place_, call, ms_until(deadline)); };
+    return rpc::find_database(ask, name, purpose, ms_until(deadline));
   }
   base::Status checkpoint(const std::string& database, vfs::CheckpointMode mode, Micros deadline) override {
     const auto ask = [&](rpc::Op op) {

@@ -142,6 +142,18 @@ CallDefaults defaults_of(sqlite3* db) {
   return running ? defaults : CallDefaults();
 }
 
+std::string database_of(sqlite3* db) {
+  const auto info = vfs::connection_info(db);
+  const std::string own = info.managed ? info.name : opened_plainly(db);
+  return own.empty() ? defaults_of(db).database : own;
+}
+
+void set_attached_database(const std::string& name) {
+  NodeTable& all = node_table();
+  const base::MutexLock lock(all.mutex);
+  all.attached_defaults.database = name;
+}
+
 std::string opened_plainly(sqlite3* db) {
   const char* const file = sqlite3_db_filename(db, "main");
   if (file == nullptr || *file == '\0') return {};

@@ -106,5 +106,9 @@ CallDefaults defaults_of(sqlite3* db);
 inline std::atomic<bool> g_foreign_keys_everywhere{false};
 // The database of that node whose file is the connection's main database, opened without the VFS. Empty: there is none.
 std::string opened_plainly(sqlite3* db);
+// The database that a call without a name means: the connection's main database if that is one of the node's, else the default.
+std::string database_of(sqlite3* db);
+// Replaces `filename_db` as the default of this attached process.
+void set_attached_database(const std::string& name);
 
 }  // namespace ext

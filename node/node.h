@@ -34,6 +34,8 @@ struct Parts {
   base::Lane* apply = nullptr;
   base::Lane* maintenance = nullptr;
   base::Format format = base::kFormatKnown;  // the newest that the node understands; tests mix releases with it
+  std::function<bool()> expects_import =
+      {};  // whether a launcher of this machine has a file to import; on the loop lane
 };
 
 struct MemberStatus {
@@ -304,7 +306,7 @@ class Node : public vfs::OwnerGate, public base::TransportHandler {
   virtual std::map<base::NodeId, std::string> peer_vitals() const = 0;
   virtual raft::Status raft_status() = 0;
   virtual const Config& config() const = 0;
-  // Name or "" and the id of a database; for messages.
+  // As far as this node has come in the log. Only find_database() can tell that a database does not exist.
   virtual std::optional<base::DatabaseId> database_id(const std::string& name) = 0;
   // Whether connections may use the image of that database. While a snapshot or a repair is installed, an image exists before it has its
   // content, and before the node knows its database. Any thread.

@@ -167,18 +167,18 @@ void NodeImpl::execute_for(vfs::Client client, const std::string& database, base
     return refuse(base::make_error(
         Code::kTooLarge, "the request has " + std::to_string(body.size()) + " bytes of SQL and values, limit " +
                              std::to_string(kRequestBytesMax) + ": use several, or plain SQL on the leader"));
-  const bool waits = door_.keeps_out();
-  site_.post_and_help([this, client = std::move(client), database, body = std::move(body), deadline, waits,
+  site_.post_and_help([this, client = std::move(client), database, body = std::move(body), deadline,
                        done = std::move(done)]() mutable {
     if (site_.life.end()) return done(*site_.life.end());
     auto begin = [this, client = std::move(client), database, body = std::move(body), deadline, done]() mutable {
       rooms_->statements.begin(database, std::move(body), deadline, acknowledging(std::move(done)), std::move(client));
     };
-    if (!waits) return paced(database_rate_, deadline, std::move(begin), done);
-    door_.wait(deadline, [this, deadline, begin = std::move(begin), done](const Status& passed) {
-      if (!passed) return done(passed.error());
-      paced(database_rate_, deadline, begin, done);
-    });
+    if (rooms_->lookups.may_forward(database)) return paced(database_rate_, deadline, std::move(begin), done);
+    rooms_->lookups.before_forward(database, deadline,
+                                   [this, deadline, begin = std::move(begin), done](const Status& passed) {
+                                     if (!passed) return done(passed.error());
+                                     paced(database_rate_, deadline, begin, done);
+                                   });
   });
 }
 
@@ -282,19 +282,6 @@ void NodeImpl::wait_readable(const std::string& database, Index index, Micros de
                              std::function<void(Status)> done) {
   site_.post_and_help([this, database, index, deadline, done = std::move(done)]() mutable {
     rooms_->reads.wait_readable(database, index, deadline, std::move(done));
-  });
-}
-
-void NodeImpl::when_recovered(const std::string& database, Micros deadline, std::function<void(Status)> done) {
-  const bool waits = door_.keeps_out();
-  if (rooms_->databases.recovered() && !waits) return done(base::ok());
-  site_.post_and_help([this, database, deadline, waits, done = std::move(done)]() mutable {
-    const auto recovered = [this, database, deadline, done = std::move(done)](const Status& passed) {
-      if (!passed) return done(passed);
-      rooms_->reads.wait({rooms_->databases.known_at_start(), deadline, done, database});
-    };
-    if (!waits) return recovered(base::ok());
-    door_.wait(deadline, recovered);
   });
 }
 

@@ -189,7 +189,7 @@ void NodeImpl::tick() {
   rooms_->health.tick();
   settle();
   rooms_->reads.expire();
-  door_.expire(now());
+  rooms_->pending.update();
   rooms_->board.expire();
   rooms_->leader_requests.tick();
   rooms_->locks.tick();
@@ -314,6 +314,7 @@ void NodeImpl::settle() {
   rooms_->freshness.update();
   rooms_->leader_requests.settle();
   rooms_->health.settle();
+  rooms_->lookups.settle();
   rooms_->board.settle();
 }
 
@@ -379,6 +380,7 @@ void NodeImpl::serve_no_more(const Error& why) {
   rooms_->inboxes.abandon(why);
   rooms_->key_values.abandon(why);
   rooms_->reads.abandon_waits(why);
+  rooms_->lookups.abandon(why);
   rooms_->freshness.update();
   rooms_->board.abandon(why);
   rooms_->reads.abandon_indexes(why);

@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "node/apply/door.h"
 #include "node/cluster/peer_vitals.h"
 #include "node/rooms.h"
 #include "node/write/rate_limit.h"
@@ -62,10 +61,8 @@ class NodeImpl final : public Node, public Hub {
   void wait_healthy(base::Micros deadline, std::function<void(base::Status)> done) override;
   void snapshot(std::function<void(base::Result<base::Index>)> done) override;
   void compact(std::uint64_t keep, base::Index read, std::function<void(base::Result<base::Index>)> done) override;
-  void close_door() override { door_.close(); }
-  void open_door() override {
-    site_.post([this] { door_.open(); });
-  }
+  void close_door() override { rooms_->pending.door().close(); }
+  void open_door() override { rooms_->pending.door().open(); }
   void begin_backup(std::function<void(base::Result<BackupRecord>)> done) override;
   void end_backup() override;
   void view_database(base::DatabaseId db,
@@ -126,8 +123,10 @@ class NodeImpl final : public Node, public Hub {
                std::function<void(base::Status)> done) override;
   bool is_visible(base::Index index) override { return rooms_->acknowledgements.is_visible(index); }
   void when_visible(base::Index index, base::Task done) override;
-  void when_recovered(const std::string& database, base::Micros deadline,
-                      std::function<void(base::Status)> done) override;
+  void find_database(const std::string& database, vfs::Purpose purpose, base::Micros deadline,
+                     std::function<void(vfs::Presence)> done) override {
+    rooms_->lookups.find(database, purpose, deadline, std::move(done));
+  }
   void hold_log(std::function<void(base::Status)> held) override;
   void release_log() override;
   void met_full_disk() override { rooms_->disk_room.met_full(); }
@@ -184,7 +183,6 @@ class NodeImpl final : public Node, public Hub {
   Site site_;
   base::Transport* transport_ = nullptr;
   std::unique_ptr<Rooms> rooms_;  // from attach() on
-  Door door_;
   PeerVitals vitals_;
   std::function<void(base::NodeId, base::ByteView)> hear_activity_;
   RateLimit database_rate_;

@@ -29,6 +29,7 @@ Status NodeImpl::on_up(const base::PeerInfo& peer) {
   const Member member{peer.id, peer.incarnation};
   rooms_->peers.add(member, *hello);
   vitals_.peer_up(peer.id);
+  rooms_->pending.update();
   rooms_->peers.announce();
   rooms_->takeover.forget(peer.id);
   rooms_->bootstrap.peer_up(member, hello->cluster, hello->promise);
@@ -92,6 +93,7 @@ void NodeImpl::on_frame(base::NodeId from, base::Channel, base::ByteView bytes) 
   const auto frame = parse_frame(bytes);
   if (!frame) return rooms_->peers.reject(from, frame.error().message);
   if (frame->kind == FrameKind::kAnnouncement) {
+    rooms_->pending.heard(from, announced_source(*frame));
     rooms_->formats.on_announcement(peer, *frame);
     return rooms_->lease_exchange.leader_changed();  // the leader may wait for claims
   }

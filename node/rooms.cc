@@ -40,6 +40,8 @@ Rooms::Rooms(Site& site, Hub& hub, DataDir& dir, Meta known, const Outside& outs
       upkeep(site, hub, driver, meta, members, databases, reads, shared_file, copies, log_budget, *dir.opened.log),
       shutdown(site, hub, driver, databases, statements, lease_exchange, locks, upkeep, *dir.opened.log),
       health(site, driver, databases, reads, statements),
+      pending(site, peers, members, databases),
+      lookups(site, hub, members, databases, reads, health, pending),
       board(site, driver, disk_room, bootstrap, peers, members, databases, statements, catchup, health, read_lease,
             *dir.opened.log) {}
 

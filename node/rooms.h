@@ -2,6 +2,7 @@
 #pragma once
 
 #include "node/apply/databases.h"
+#include "node/apply/lookups.h"
 #include "node/apply/reads.h"
 #include "node/cluster/bootstrap.h"
 #include "node/cluster/formation.h"
@@ -80,6 +81,8 @@ struct Rooms {
   Upkeep upkeep;
   Shutdown shutdown;
   Health health;
+  PendingData pending;
+  Lookups lookups;
   StatusBoard board;
 };
 

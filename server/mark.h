@@ -6,6 +6,7 @@
 //                        `writers`, and the new owner leaves the database untouched for it (server/service/attached_writers.h).
 //   <data_dir>/users     held as long as a process is attached. An owner that was started for others ends when nobody has it.
 //   <data_dir>/server    held by a `hiqlite serve` that was started for itself, from before it asks for the node. No owner for others starts then.
+//   <data_dir>/importers held by a launcher that has a file to import, until the log says so (cli/run/pending_imports.h).
 // Only `writers` can have content: the read lease of a node of format 2, which its attached processes map.
 #pragma once
 
@@ -46,6 +47,7 @@ inline constexpr char kWriters[] = "writers";
 // process may have mapped it. kIo, kPermission.
 base::Status end_former_read_lease(const std::string& data_dir);
 inline constexpr char kUsers[] = "users";
+inline constexpr char kImporters[] = "importers";
 inline constexpr char kServer[] = "server";
 inline constexpr char kOwner[] = "lock";  // server/start/data_dir_lock.h; only for is_marked()
 std::string in_doubt(const std::string& database);

@@ -318,7 +318,8 @@ Status RealNode::run(node::Config config) {
   // A node without an address has no peers, so a slow sync cannot delay heartbeats. Its loop writes the log itself. That saves
   // two switches between threads for every commit (docs/benchmarks.md).
   base::Lane* const log = config.listens() ? static_cast<base::Lane*>(log_.get()) : loop_.get();
-  const node::Parts parts{&base::posix_env(), loop_.get(), log, apply_.get(), maintenance_.get()};
+  node::Parts parts{&base::posix_env(), loop_.get(), log, apply_.get(), maintenance_.get()};
+  parts.expects_import = [this] { return is_marked(data_dir_, kImporters); };
   use_start_room(data_dir());
   ::unlink((data_dir() + "/node.json").c_str());  // left by an owner that was killed
   // R16: processes that were attached to the former owner may still write.

@@ -13,6 +13,7 @@
 #include "base/result.h"
 #include "pages/tx.h"
 #include "vfs/pipeline_mode.h"
+#include "vfs/presence.h"
 #include "vfs/read_level.h"
 
 namespace vfs {
@@ -72,10 +73,10 @@ class Gate {
   // The level `local` is for an explicit transaction. It waits as for `current` if that is cheap, and never fails.
   virtual void freshen(const std::string& database, const ReadLevel& level, base::Micros deadline,
                        std::function<void(base::Status)> done) = 0;
-  // Waits until this node has published everything of that database that it knew to be committed when it started; or
-  // until that can never happen, because the database stopped. Needs no leader. Errors: kTimeout, kStopped, kPoisoned.
-  virtual void when_recovered(const std::string& database, base::Micros deadline,
-                              std::function<void(base::Status)> done) = 0;
+  // Whether that database exists (R25). Waits until that is known, or until the deadline. A database that this node has needs no
+  // leader; it has everything that the node knew to be committed when it started. `done` may be called inside the call.
+  virtual void find_database(const std::string& database, Purpose purpose, base::Micros deadline,
+                             std::function<void(Presence)> done) = 0;
   // Everything up to this log index can be read in the databases of this node. It may have applied more. Any thread.
   [[nodiscard]] virtual base::Index applied() = 0;
   // Tells the node that a write to a -wal failed because the disk is full. Any thread.

@@ -15,6 +15,7 @@
 #include "base/text/json.h"
 #include "cli/run/child.h"
 #include "pages/tx.h"
+#include "server/rpc/find_database.h"
 #include "server/service/ask.h"
 #include "vfs/mapped/pattern.h"
 #include "vfs/mapped/placeholder.h"
@@ -231,15 +232,23 @@ base::Status check_links(const MappedPath& mapped, const std::string& data_dir) 
   return {};
 }
 
-base::Result<Names> existing_of(const std::string& data_dir, const std::vector<MappedPath>& paths) {
+bool maps(const MappedPath& mapped, const std::string& database) {
+  return mapped.is_pattern() ? pattern_of(mapped).path_of(database).has_value() : mapped.name == database;
+}
+
+base::Result<Names> existing_of(const std::string& data_dir, const std::vector<MappedPath>& paths,
+                                vfs::Purpose purpose) {
   HQL_ASSIGN(line, server::line_to(data_dir, kAnswerMs));
-  HQL_TRY(server::ask(*line, {.op = rpc::Op::kBarrier, .timeout_ms = kAnswerMs}, kAnswerMs));
+  const rpc::AskNode ask = [own = line.get()](const rpc::Call& call) { return server::ask(*own, call, kAnswerMs); };
+  // The list of databases is complete only when absence can be known.
+  if (paths.back().is_pattern())
+    HQL_TRY(rpc::find_database(ask, paths.back().name + vfs::kPatternSeparator, purpose, kAnswerMs).exists());
+  HQL_TRY(ask({.op = rpc::Op::kBarrier, .timeout_ms = kAnswerMs}));
   Names existing;
   for (const MappedPath& mapped : paths) {
     if (mapped.is_pattern()) continue;
-    const auto found = server::ask(*line, {.op = rpc::Op::kDatabase, .text = mapped.name}, kAnswerMs);
-    if (!found && found.error().code != base::Code::kNotFound) return found.error();
-    if (found) existing.insert(mapped.name);
+    HQL_ASSIGN(exists, rpc::find_database(ask, mapped.name, purpose, kAnswerMs).exists());
+    if (exists) existing.insert(mapped.name);
   }
   if (paths.back().is_pattern()) HQL_TRY(add_listed(*line, paths, existing));
   return existing;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "cli/command.h"
+#include "vfs/presence.h"
 
 namespace cli {
 
@@ -41,8 +42,11 @@ base::Result<std::vector<MappedPath>> files_of(const std::vector<MappedPath>& pa
                                                const Names& known = {});
 // kPermission: root would follow a link of the node's user to a folder that is not that user's.
 base::Status check_links(const MappedPath& mapped, const std::string& data_dir);
-// Which databases of `paths` exist, as a quorum confirms. Any thread. Errors: those of server::ask().
-base::Result<Names> existing_of(const std::string& data_dir, const std::vector<MappedPath>& paths);
+// Whether that database is the one of the file, or one of the pattern. Any thread.
+bool maps(const MappedPath& mapped, const std::string& database);
+// Which databases of `paths` exist; the others are absent (R25). Any thread. An error: that is not known yet.
+base::Result<Names> existing_of(const std::string& data_dir, const std::vector<MappedPath>& paths,
+                                vfs::Purpose purpose = vfs::Purpose::kUse);
 // " -c FILE", or "": for commands in messages.
 std::string config_option(const Parsed& parsed);
 

@@ -8,13 +8,16 @@
 #include <list>
 #include <system_error>
 
+#include "base/os/posix_env.h"
 #include "cli/host.h"
 #include "cli/run/adoption.h"
 #include "cli/run/check.h"
+#include "cli/run/pending_imports.h"
 #include "cli/run/preloading.h"
 #include "cli/run/program_file.h"
 #include "cli/run/supervisor.h"
 #include "ext/preload/settings.h"
+#include "server/start/data_dir_lock.h"
 #include "vfs/mapped/placeholder.h"
 #include "vfs/pipeline_mode.h"
 #include "vfs/process/launcher_fence.h"
@@ -33,12 +36,16 @@ constexpr char kInitWait[] = "waiting for the --init or --import of another laun
 constexpr long kSingletonLeaseMs = 2200;
 constexpr long kInitLeaseMs = 6000;
 constexpr int kElectionsInLease = 6;
+// Beside nodes that run already, nothing tells of a launcher that starts a moment later.
+constexpr base::Micros kOtherImportsWait = 5 * base::kSecond;
 constexpr long kLeaseMsMin = 1000;
 constexpr long kLeaseMsMax = 600'000;
 
 base::Micros lease_of(const node::Config& config, long wanted_ms) {
   return std::clamp(long{kElectionsInLease} * config.election_timeout_ms, wanted_ms, kLeaseMsMax) * base::kMillisecond;
 }
+
+bool is_plain_file(const MappedPath& mapped) { return vfs::look_at(mapped.path) == vfs::AtPath::kOther; }
 
 class Launch {
  public:
@@ -53,8 +60,7 @@ class Launch {
         paths_(paths),
         mappings_(std::move(mappings)),
         preloading_(preloading),
-        supervisor_(parsed, data_dir_, paths,
-                    [this](const MappedPath& mapped) { import_files({mapped}, Found::kAsTemplate); }) {}
+        supervisor_(parsed, data_dir_, paths, [this](const MappedPath& mapped) { import_files({mapped}); }) {}
 
   Ending run() {
     if (!prepare_paths()) return *supervisor_.ending();
@@ -150,26 +156,58 @@ class Launch {
             ", and then move the file away");
   }
 
-  enum class Found : std::uint8_t { kAtStart, kAsTemplate };
   // The command of --init has the lock already.
-  bool import_files(const std::vector<MappedPath>& files, Found found) {
-    const auto is_file = [](const MappedPath& mapped) { return vfs::look_at(mapped.path) == vfs::AtPath::kOther; };
-    if (!parsed_.has("import") || std::none_of(files.begin(), files.end(), is_file)) return true;
+  bool import_files(const std::vector<MappedPath>& files) {
+    if (!parsed_.has("import") || std::none_of(files.begin(), files.end(), is_plain_file)) return true;
     const auto lock = runs_init_ ? nullptr : take_lock(kInitLock, kInitWait);
     const base::Connection host = runs_init_ || lock != nullptr ? attach() : nullptr;
-    const auto count = std::count_if(files.begin(), files.end(), is_file);
+    const auto count = std::count_if(files.begin(), files.end(), is_plain_file);
     std::ptrdiff_t done = 0;
     return host != nullptr && std::all_of(files.begin(), files.end(), [&](const MappedPath& mapped) {
-             if (is_file(mapped) && ++done % kFilesInProgress == 0)
+             if (is_plain_file(mapped) && ++done % kFilesInProgress == 0)
                say("file " + std::to_string(done) + " of " + std::to_string(count));
-             if (found == Found::kAtStart && !succeeds(check_not_dropped(parsed_, host.get(), mapped, data_dir_)))
-               return false;
              return succeeds(adopt(host.get(), mapped, data_dir_, [&] { return run_import(mapped, lock.get()); }));
            });
   }
 
+  // A file that is refused must not keep the other nodes waiting.
+  bool announce(const std::vector<MappedPath>& files, const Names& existing) {
+    const base::Connection host = attach();
+    Names absent;
+    for (const MappedPath& mapped : files) {
+      const bool exists = existing.contains(mapped.name);
+      if (host == nullptr || !succeeds(check_placeholder(parsed_, mapped, data_dir_, exists)) ||
+          !succeeds(check_not_dropped(parsed_, host.get(), mapped, data_dir_)))
+        return false;
+      if (!exists) absent.insert(mapped.name);
+    }
+    const auto announced = supervisor_.await_quorum([data_dir = data_dir_, absent]() -> base::Result<Names> {
+      HQL_TRY(announce_imports(data_dir, absent));
+      return absent;
+    });
+    return announced.has_value();
+  }
+
+  // The mark is there before the node starts (pending_imports.h).
+  bool import_at_start() {
+    auto files = files_of(paths_, {});
+    if (!files) return succeeds(files.error());
+    std::erase_if(*files, [](const MappedPath& mapped) { return !is_plain_file(mapped); });
+    if (files->empty()) return true;
+    server::Mark importer(data_dir_, server::kImporters);
+    if (!succeeds(server::make_data_dir(data_dir_)) || !succeeds(importer.set())) return false;
+    const auto existing = supervisor_.await_quorum(
+        [data_dir = data_dir_, paths = paths_] { return existing_of(data_dir, paths, vfs::Purpose::kImport); });
+    if (!existing || !announce(*files, *existing)) return false;
+    importer.clear();
+    return import_files(*files);
+  }
+
   bool prepare_paths() {
-    auto existing = supervisor_.await_quorum();
+    const StartRules rules{!parsed_.has("no-create"), parsed_.has("import") ? base::now() + kOtherImportsWait : 0};
+    if (parsed_.has("import") && !import_at_start()) return false;
+    const auto existing = supervisor_.await_quorum(
+        [data_dir = data_dir_, paths = paths_, rules] { return ready_to_start(data_dir, paths, rules); });
     if (!existing) return false;
     for (const MappedPath& mapped : paths_)
       if (!succeeds(marks_.emplace_back(data_dir_, mapped.mark()).set())) return false;
@@ -182,8 +220,8 @@ class Launch {
       if (parsed_.has("import") && !mapped.is_member && existing->count(mapped.name) == 0 &&
           vfs::look_at(mapped.path) == vfs::AtPath::kNothing)
         say("there is no file " + mapped.given + " to import; the database " + mapped.name +
-            " begins empty, unless the program copies a template there");
-    if (!import_files(*files, Found::kAtStart)) return false;
+            " begins empty, unless the program copies a template there. To wait for the file of another machine, give "
+            "--no-create");
     supervisor_.guard_paths(*existing);
     return !supervisor_.ending();
   }
@@ -206,9 +244,13 @@ base::Result<std::vector<vfs::Mapping>> mappings_of(const Parsed& parsed, const 
     vfs::Mapping mapping{
         mapped.path, mapped.name, true, {{"consistency", parsed.get("consistency", "current")}}, mapped.pattern};
     mapping.parameters["lost_write"] = parsed.get("lost-write", "exit");
+    if (parsed.has("no-create") && !mapped.is_pattern()) mapping.parameters["hql_no_create"] = "1";
     if (parsed.has("pipeline")) mapping.parameters["pipeline"] = parsed.get("pipeline");
     mappings.push_back(std::move(mapping));
   }
+  if (parsed.has("no-create") && !paths.empty() && paths.front().is_pattern())
+    return base::make_error(base::Code::kArgument, "--no-create is for single files, and " + paths.front().given +
+                                                       " is a pattern; add --db for the file to wait for");
   if (const std::string level = parsed.get("consistency", "current"); !vfs::parse_read_level(level))
     return base::make_error(base::Code::kArgument, "--consistency \"" + level + "\": expected " + vfs::kReadLevelNames);
   if (parsed.has("pipeline") && !vfs::parse_pipeline_mode(parsed.get("pipeline")))

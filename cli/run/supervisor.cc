@@ -50,9 +50,9 @@ void Supervisor::check(const base::Status& status) {
   if (!status && !ending_) fail(status.error());
 }
 
-std::shared_ptr<Supervisor::Answer> Supervisor::ask_node() {
+std::shared_ptr<Supervisor::Answer> Supervisor::ask_node(const Question& question) {
   auto answer = std::make_shared<Answer>();
-  asker_->post([this, answer] { answer->set(existing_of(data_dir_, paths_)); });
+  asker_->post([this, answer, question] { answer->set(question ? question() : existing_of(data_dir_, paths_)); });
   return answer;
 }
 
@@ -110,21 +110,24 @@ void Supervisor::turn(base::Micros patience, int notes_fd) {
   if (!ending_ && guards_) turn_guard();
 }
 
-std::optional<Names> Supervisor::await_quorum() {
-  base::Micros say_at = base::now() + kSayAfter;
-  for (turn(0); !ending_; turn(kQuickTick)) {
-    const std::shared_ptr<Answer> answer = ask_node();
+std::optional<Names> Supervisor::await_quorum(const Question& question) {
+  base::Micros said_at = base::now();
+  std::string said;
+  for (turn(0); !ending_; turn(said.empty() ? kQuickTick : kTick)) {
+    const std::shared_ptr<Answer> answer = ask_node(question);
     auto existing = answer->poll_until(base::now() + kTick);
     for (; !existing && !ending_; existing = answer->poll_until(base::now() + kTick)) turn(0);
     if (ending_) break;
     const base::Code code = *existing ? base::Code::kInternal : existing->error().code;
     // Until its first answer the node may be starting, and nobody has the directory.
-    if (code == base::Code::kPermission) fail(existing->error());
+    if (code == base::Code::kPermission || code == base::Code::kDiverged) fail(existing->error());
     if (code != base::Code::kNotStarted && !ending_) check(node_.answered());
     if (*existing && !ending_) return **existing;
-    if (ending_ || base::now() < say_at) continue;
-    say("waiting for a quorum: " + existing->error().message);
-    say_at = base::now() + kSayEvery;
+    if (ending_ || base::now() < said_at + (existing->error().message == said ? kSayEvery : kSayAfter)) continue;
+    said = existing->error().message;
+    said_at = base::now();
+    const bool has_quorum = code == base::Code::kBusy || code == base::Code::kTimeout;
+    say((has_quorum ? "waiting: " : "waiting for a quorum: ") + said);
   }
   return std::nullopt;
 }

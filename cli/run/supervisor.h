@@ -34,8 +34,10 @@ class Supervisor {
   // Kills the program, prints the error, and sets ending().
   void fail(const base::Error& error);
 
-  // Waits for a quorum, without a limit. Returns which of the mapped databases exist.
-  std::optional<Names> await_quorum();
+  // Runs on another thread, which may outlast the wait.
+  using Question = std::function<base::Result<Names>()>;
+  // Asks until there is an answer, without a limit, and says what it waits for. The default: which of the mapped databases exist.
+  std::optional<Names> await_quorum(const Question& question = {});
   // From now on the paths are guarded. `existing`: from await_quorum().
   void guard_paths(const Names& existing);
   // Waits until a process may run under the lock, or it is lost. Says `waiting` if that takes long.
@@ -57,8 +59,7 @@ class Supervisor {
     std::optional<Ending> ending;
   };
 
-  // Which databases exist, after a barrier.
-  std::shared_ptr<Answer> ask_node();
+  std::shared_ptr<Answer> ask_node(const Question& question = {});
   void turn(base::Micros patience, int notes_fd = -1);
   void turn_guard();
   void take_signals();

@@ -47,8 +47,9 @@ base::Result<std::string> work_with(sqlite3* host, const node::Config& config, c
     return base::make_error(
         fresh.error().code,
         fresh.error().message + (parsed.command->run == run_export ? "; --local exports what this node has" : ""));
-  HQL_ASSIGN(count, ask_sql(host, "SELECT count(*) FROM hql_databases WHERE name = ?1", session.place.database));
-  session.place.exists = count != "0";
+  const vfs::Purpose purpose = parsed.command->run == run_import ? vfs::Purpose::kImport : vfs::Purpose::kUse;
+  HQL_ASSIGN(exists, find_database(config, session.place.database, purpose, timeout_ms).exists());
+  session.place.exists = exists;
   ProgressLine line;
   session.clear_progress = [&line] { line.clear(); };
   session.supervisor.began = base::now();

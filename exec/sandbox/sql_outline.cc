@@ -6,6 +6,7 @@
 #include <initializer_list>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "exec/sandbox/sql_token.h"
 
 namespace exec {
@@ -216,6 +217,13 @@ bool may_only_read(std::string_view sql) {
     if (token == "(" && is_joining(before)) return false;
   }
   return true;
+}
+
+bool may_read_schema(const std::string& sql) {
+  const std::string text = base::lower_case(sql);
+  const auto words = {"pragma", "sqlite_master", "sqlite_schema", "dbstat"};
+  return std::any_of(words.begin(), words.end(),
+                     [&text](const char* word) { return text.find(word) != std::string::npos; });
 }
 
 bool is_optimize(std::string_view sql) {

@@ -52,6 +52,8 @@ bool surely_writes(std::string_view sql);
 bool is_joining(std::string_view function);
 // False if the words of a statement say that it writes to the database or to the shared state. Only SQLite knows more.
 bool may_only_read(std::string_view sql);
+// Whether its words name a pragma or a table of SQLite. Those answer for an empty database too, where other tables are an error.
+bool may_read_schema(const std::string& sql);
 // Whether the first statement is PRAGMA optimize.
 bool is_optimize(std::string_view sql);
 // A condition with one parameter, for which SQLite can use the index that this CREATE INDEX defines.

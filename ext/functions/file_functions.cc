@@ -70,8 +70,7 @@ void fn_migrate(sqlite3_context* context, int count, sqlite3_value** values) noe
     const exec::Warn warn = [](const std::string& text) { tell("migration", "warning: " + text); };
     HQL_ASSIGN(migrations, given.starts_with('[') ? exec::migrations_of_json(given) : exec::migrations_in(given, warn));
     const CallDefaults defaults = defaults_of(db);
-    const auto info = vfs::connection_info(db);
-    const std::string database = info.managed ? info.name : defaults.database;
+    const std::string database = database_of(db);
     if (database.empty())
       return base::make_error(base::Code::kArgument,
                               "hql_migrate(): which database? Open it first: file:app.db?vfs=hiqlite");

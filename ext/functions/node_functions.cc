@@ -333,7 +333,8 @@ void fn_remote(sqlite3_context* context, int count, sqlite3_value** values) noex
       HQL_ASSIGN(text, arguments.text(1, "options"));
       HQL_ASSIGN(given, base::read_json(text, "hql_remote(): options"));
       options = std::move(given);
-      if (options != explains && options != runs && options != later)
+      const bool names_database = options.size() == 1 && options.contains("db") && options["db"].is_string();
+      if (!names_database && options != explains && options != runs && options != later)
         return base::make_error(Code::kArgument,
                                 "hql_remote(): options " + text + ": known is " + base::dump_json(explains));
     }
@@ -348,6 +349,7 @@ void fn_remote(sqlite3_context* context, int count, sqlite3_value** values) noex
       return {};
     }
     HQL_ASSIGN(id, attach_to_owner(address.substr(5)));
+    if (options.contains("db")) set_attached_database(options["db"].get<std::string>());
     if (options == explains) HQL_TRY(explain_writes(db_of(context)));
     if (options == runs) {
       exec::ExecutorParams params;

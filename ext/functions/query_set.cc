@@ -103,8 +103,7 @@ class QueryRows final : public TableRows {
   }
 
   Status prepare() {
-    const vfs::ConnectionInfo info = vfs::connection_info(call_.db);
-    const std::string name = info.managed ? info.name : defaults_of(call_.db).database;
+    const std::string name = database_of(call_.db);
     HQL_ASSIGN(node, node_of(call_.db));
     const std::string wanted = level();
     HQL_TRY(vfs::parse_read_level(wanted));

@@ -109,8 +109,7 @@ std::vector<cache::Fence> fences_of(const Options& options, const vfs::Connectio
 Result<rpc::Call> call_of(sqlite3* db, Request& request, const Options& options) {
   const auto info = vfs::connection_info(db);
   const CallDefaults defaults = defaults_of(db);
-  std::string database = !options.database.empty() ? options.database : info.managed ? info.name : opened_plainly(db);
-  if (database.empty()) database = defaults.database;
+  const std::string database = !options.database.empty() ? options.database : database_of(db);
   if (vfs::writes_to(db, database))
     return base::make_error(
         Code::kMisuse,

@@ -150,10 +150,11 @@ std::optional<std::string_view> decode_vitals(base::ByteView bytes) {
   return base::text_of(bytes.subspan(2));
 }
 
-base::SharedBytes make_announcement(base::Format known, Level level) {
+base::SharedBytes make_announcement(base::Format known, Level level, base::NodeId source) {
   Writer body;
   body.u8(known);
-  if (level != Level::kBase) body.u8(static_cast<std::uint8_t>(level));
+  if (level != Level::kBase || source) body.u8(static_cast<std::uint8_t>(level));
+  if (source) body.u64(source.value);
   return make_frame(FrameKind::kAnnouncement, 0, body.view());
 }
 
@@ -167,6 +168,11 @@ Result<base::Format> decode_announcement(const Frame& frame) {
 
 Level announced_level(const Frame& frame) {
   return frame.body.size() > 1 ? std::min(static_cast<Level>(frame.body[1]), Level::kActivity) : Level::kBase;
+}
+
+base::NodeId announced_source(const Frame& frame) {
+  constexpr std::size_t kAt = 2;
+  return base::NodeId(frame.body.size() >= kAt + sizeof(std::uint64_t) ? base::load_u64(&frame.body[kAt]) : 0);
 }
 
 base::Bytes encode(const Forward& forward) {

@@ -92,11 +92,13 @@ enum class Level : std::uint8_t {
   kActivity = 3,      // FrameKind::kActivity, Forward::client
 };
 // The newest format that the sender understands, and its level. A node that has never heard of announcements ignores this frame.
-base::SharedBytes make_announcement(base::Format known, Level level = Level::kBase);
+base::SharedBytes make_announcement(base::Format known, Level level = Level::kBase, base::NodeId source = {});
 // kProtocol.
 base::Result<base::Format> decode_announcement(const Frame& frame);
 // Of a valid announcement. A later release may say a higher one, which includes ours.
 Level announced_level(const Frame& frame);
+// The node that brings the first data (node/apply/pending_data.h); 0: none.
+base::NodeId announced_source(const Frame& frame);
 
 // An origin asks the leader to execute; R7. The leader may forget what it took of this origin below `lowest_pending`.
 struct Forward {

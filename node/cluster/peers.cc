@@ -2,6 +2,7 @@
 #include "node/cluster/peers.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/log.h"
 
@@ -120,8 +121,14 @@ void Peers::announce() {
   for (auto& [id, peer] : peers_) {
     if (peer.told) continue;
     const base::Format format = std::max(format_of(site_.self), peer.hello.format);
-    peer.told = transport_->send(id, base::Channel::kControl, make_announcement(format, Level::kActivity));
+    peer.told = transport_->send(id, base::Channel::kControl, make_announcement(format, Level::kActivity, source_));
   }
+}
+
+void Peers::announce_source(NodeId source) {
+  if (std::exchange(source_, source) == source) return;
+  for (auto& [id, peer] : peers_) peer.told = false;
+  announce();
 }
 
 void Peers::reject(NodeId id, const std::string& why) {

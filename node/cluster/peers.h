@@ -74,6 +74,8 @@ class Peers {
   }
   // Tells the connected nodes that have not been told yet which formats this node understands.
   void announce();
+  // From now on announcements name this source (node/apply/pending_data.h).
+  void announce_source(base::NodeId source);
   void disconnect(base::NodeId id) { transport_->disconnect(id); }
   // Disconnects a node whose frame this node cannot read, with a warning and an event.
   void reject(base::NodeId id, const std::string& why);
@@ -93,6 +95,7 @@ class Peers {
   base::Transport* const transport_;
   std::map<base::NodeId, Peer> peers_;
   std::vector<base::PeerAddress> wanted_;
+  base::NodeId source_;
   Lives lives_;
   std::string last_rejection_;
 };

@@ -1,13 +1,13 @@
 // Whether a cluster has data: what is worth a backup, and what `backup_restore` must not replace. Any thread.
 #pragma once
 
+#include "node/apply/pending_counters.h"
 #include "node/node.h"
 
 namespace backup {
 
-// Counters that exist while a new cluster is being restored (server/service/backup/cluster_restore.h).
-inline constexpr char kRestoreAttempts[] = "hiqlite:restoring";
-inline constexpr char kRestoreTerm[] = "hiqlite:restore-term";
+using node::kRestoreAttempts;
+using node::kRestoreTerm;
 // The term in which the unfinished restore of this cluster was last worked on; 0: there is none.
 base::Term restore_term(node::Node& node);
 

@@ -79,6 +79,7 @@ constexpr unsigned kArguments[] = {
     kText,                                          // kCancel
     kText,                                          // kShareActivity
     kText,                                          // kNoteSlow
+    kText | kNumber | kTimeout,                     // kFindDatabase
 };
 static_assert(std::size(kArguments) == static_cast<std::size_t>(kLastOp));
 

@@ -98,8 +98,10 @@ enum class Op : std::uint8_t {
   kCancel = 66,         // text: id -> number: 1 when it is cancelled
   kShareActivity = 67,  // for attached processes. text: JSON; with the descriptor of a table -> (nothing)
   kNoteSlow = 68,       // for attached processes. text: a row of the slow log -> (nothing)
+  // server/rpc/find_database.h
+  kFindDatabase = 69,  // text: database, number: purpose, timeout -> its presence
 };
-inline constexpr Op kLastOp = Op::kNoteSlow;
+inline constexpr Op kLastOp = Op::kFindDatabase;
 // No database has this name, so a wait for it concerns only the log.
 inline constexpr char kNoDatabase[] = "/";
 

@@ -9,6 +9,7 @@
 #include "base/os/posix_env.h"
 #include "exec/json.h"
 #include "exec/rows.h"
+#include "exec/submit.h"
 #include "net/local/request_stream.h"
 #include "server/api/sql/sql_router.h"
 #include "server/http/auth/caller.h"
@@ -239,8 +240,8 @@ void RemoteCaller::query(rpc::Call call, const Done& done) {
       [&node = service_.node, database, seen, level = *level, deadline, run, done](const Status& applied) {
         if (!applied) return done(applied.error());
         node.wait_readable(database, seen, deadline, [&node, database, level, deadline, run](const Status& readable) {
-          if (!readable || level.is_local()) return run(readable);
-          node.freshen(database, level, deadline, run);
+          if (!readable) return run(readable);
+          exec::when_known(node, database, level, deadline, run);
         });
       });
 }

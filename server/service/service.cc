@@ -9,12 +9,14 @@
 #include "base/fault.h"
 #include "base/text/json.h"
 #include "exec/request.h"
+#include "exec/submit.h"
 #include "node/cluster/member_order.h"
 #include "node/key_values.h"
 #include "server/activity/cluster_activity.h"
 #include "server/activity/node_activity.h"
 #include "server/api/sql/sql_router.h"
 #include "server/changes/feeds.h"
+#include "server/rpc/find_database.h"
 #include "server/rpc/wait_readable.h"
 #include "server/service/attached_writers.h"
 #include "server/service/backup/backups.h"
@@ -76,6 +78,15 @@ void compact(const Service& service, std::uint64_t keep, Answered done) {
   service.backups.log_read([service, keep, done = std::move(done)](const Result<base::Index>& stored) {
     if (!stored) return done(stored.error());
     service.node.compact(keep, std::min(*stored, service.feeds.log_read()), numbered<base::Index>(done));
+  });
+}
+
+// A database whose files are damaged can be dropped too.
+void drop_database(node::Node& node, const std::string& name, base::Micros deadline,
+                   const std::function<void(base::Status)>& done) {
+  if (node.database_id(name)) return node.drop_database(name, deadline, done);
+  exec::when_known(node, name, {}, deadline, [&node, name, deadline, done](const base::Status& known) {
+    known ? node.drop_database(name, deadline, done) : done(known);
   });
 }
 
@@ -228,7 +239,11 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
     case rpc::Op::kTransfer:
       return node.transfer_leader(base::NodeId(call->number), deadline, numbered<base::NodeId>(std::move(done)));
     case rpc::Op::kDrop:
-      return node.drop_database(call->text, deadline, plain(std::move(done)));
+      return drop_database(node, call->text, deadline, plain(std::move(done)));
+    case rpc::Op::kFindDatabase:
+      return node.find_database(
+          call->text, call->number == 1 ? vfs::Purpose::kImport : vfs::Purpose::kUse, deadline,
+          [done = std::move(done)](const vfs::Presence& presence) { done(rpc::reply_of(presence)); });
     case rpc::Op::kBarrier:
       return node.barrier(deadline, numbered<base::Index>(std::move(done)));
     case rpc::Op::kWaitIndex:

@@ -22,7 +22,9 @@ base::Error io_error(const std::string& what) {
   return base::make_error(code, what + ": " + base::errno_text(errno));
 }
 
-base::Status make_dirs(const std::string& path) {
+}  // namespace
+
+base::Status make_data_dir(const std::string& path) {
   for (std::size_t at = 1; at <= path.size(); ++at) {
     if (at < path.size() && path[at] != '/') continue;
     const std::string part = path.substr(0, at);
@@ -36,10 +38,8 @@ base::Status make_dirs(const std::string& path) {
   return {};
 }
 
-}  // namespace
-
 base::Result<DataDirLock> DataDirLock::take(const std::string& data_dir, base::NodeId node) {
-  HQL_TRY(make_dirs(data_dir));
+  HQL_TRY(make_data_dir(data_dir));
   char* real = ::realpath(data_dir.c_str(), nullptr);
   if (real == nullptr) return io_error("data_dir: " + data_dir);
   const std::string path = real;

@@ -29,4 +29,7 @@ class DataDirLock {
   std::string path_;
 };
 
+// Creates the directory and its parents, unless they exist. kPermission, kIo; kConfig: it is a file.
+base::Status make_data_dir(const std::string& path);
+
 }  // namespace server

@@ -87,8 +87,10 @@ class TestGate final : public vfs::OwnerGate {
   base::Micros fresh_for(const vfs::ReadLevel& level) override { return level.is_local() ? base::kSecond : 0; }
   bool is_visible(base::Index) override { return true; }
   void when_visible(base::Index, std::function<void()> done) override { done(); }
-  void when_recovered(const std::string&, base::Micros, std::function<void(base::Status)> done) override {
-    done(base::ok());
+  void find_database(const std::string& name, vfs::Purpose, base::Micros,
+                     std::function<void(vfs::Presence)> done) override {
+    const auto database = images_->find(name);
+    database != nullptr ? done(vfs::Present{database->params().id}) : done(vfs::Absent{});
   }
   void met_full_disk() override {}
   vfs::PipelineMode pipeline() override { return vfs::PipelineMode::kSafe; }

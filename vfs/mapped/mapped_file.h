@@ -28,6 +28,7 @@ struct Opening {
 };
 
 // In vfs/shim/open_file.cc; call them inside a NodeUse. open_managed() creates the database if the request allows it.
+Presence look_up(BoundNode& node, const std::string& name, const OpenRequest& request);
 base::Status create_if_missing(const Opening& opening);
 base::Status open_managed(const Opening& opening, sqlite3_file* file, int* out_flags);
 
@@ -49,8 +50,6 @@ bool hides_wal(const char* path);
 
 // Between mapped_open.cc and empty_file.cc.
 void open_empty(EmptyFile state, sqlite3_file* file);
-// Whether a quorum has confirmed that the database does not exist. kNoQuorum, kStopped.
-base::Result<bool> is_missing(const Opening& opening);
 // Opens the database, and puts its placeholder at the path.
 base::Status open_with_placeholder(const Opening& opening, sqlite3_file* file, int* out_flags);
 

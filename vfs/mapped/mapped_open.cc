@@ -1,13 +1,10 @@
 // What the open of a mapped path does with that path (vfs/mapped/mapped_file.h).
-#include <unistd.h>
-
 #include <filesystem>
 #include <memory>
 #include <string>
 #include <system_error>
 #include <utility>
 
-#include "base/future.h"
 #include "base/log.h"
 #include "vfs/mapped/mapped_file.h"
 #include "vfs/mapped/path_record.h"
@@ -64,8 +61,10 @@ base::Status open_path(const Opening& opening, sqlite3_file* file, int* out_flag
   const AtPath found = look_at(request.plain);
   if (found == AtPath::kOther && is_folder(request.plain))
     return base::make_error(base::Code::kNotFound, request.plain + " is a folder");
+  HQL_ASSIGN(exists, look_up(*opening.node, opening.name, request).exists());
+  const bool missing = !exists;
   if (found == AtPath::kOther) HQL_TRY(check_other_file(opening));
-  HQL_ASSIGN(missing, is_missing(opening));
+  if (missing && !request.may_create) return open_managed(opening, file, out_flags);  // says why not
   if (!missing) HQL_TRY(check_not_restored(request.plain, opening.name, opening.node->binding().data_dir));
   const auto origin =
       missing && request.of_pattern && found == AtPath::kPlaceholder ? read_placeholder(request.plain) : std::nullopt;
@@ -89,25 +88,6 @@ base::Status open_path(const Opening& opening, sqlite3_file* file, int* out_flag
 }
 
 }  // namespace
-
-// An attached process also finds no database when the owner does not answer. So the file decides too.
-base::Result<bool> is_missing(const Opening& opening) {
-  BoundNode& node = *opening.node;
-  if (node.binding().find(opening.name) != nullptr) return false;
-  Gate& gate = node.gate();
-  const base::Micros deadline = gate.now() + opening.request.timeout.value_or(gate.commit_timeout());
-  auto slot = std::make_shared<base::Future<base::Status>>();
-  gate.freshen(opening.name, kLinearizable, deadline, [slot](base::Status status) { slot->set(std::move(status)); });
-  const auto answer = slot->wait(
-      deadline + base::kWaitSlice, [&gate] { return gate.now(); }, [&node] { return node.stopped(); });
-  if (node.stopped()) return node.stopped_error();
-  if (!answer || !*answer)
-    return base::make_error(answer ? answer->error().code : base::Code::kNoQuorum,
-                            "database " + opening.name +
-                                " is not on this node, and no quorum says whether it exists: " +
-                                (answer ? answer->error().message : "no leader answered in time"));
-  return node.binding().find(opening.name) == nullptr && ::access(opening.filename, F_OK) != 0;
-}
 
 base::Status open_with_placeholder(const Opening& opening, sqlite3_file* file, int* out_flags) {
   HQL_TRY(open_managed(opening, file, out_flags));

@@ -120,7 +120,8 @@ base::Status add_parameter(Mapping& mapping, const std::string& pair) {
   const std::size_t equals = pair.find('=');
   const std::string key = pair.substr(0, equals);
   std::string value;
-  constexpr std::array kKeys = {"name", "pattern", "consistency", "pipeline", "failed_commit", "lost_write", "fence"};
+  constexpr std::array kKeys = {"name",          "pattern",    "consistency", "pipeline",
+                                "failed_commit", "lost_write", "fence",       "hql_no_create"};
   if (equals == std::string::npos || !base::decode_percent(pair.substr(equals + 1), false, value) || value.empty() ||
       std::find(kKeys.begin(), kKeys.end(), key) == kKeys.end())
     return base::make_error(base::Code::kArgument,

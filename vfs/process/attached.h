@@ -55,7 +55,7 @@ class Owner {
   // Gate::freshen() of the owner. Returns what its Gate::fresh_for() said then.
   virtual base::Result<base::Micros> freshen(const std::string& database, const ReadLevel& level,
                                              base::Micros deadline) = 0;
-  virtual base::Status when_recovered(base::Micros deadline) = 0;
+  virtual Presence find_database(const std::string& name, Purpose purpose, base::Micros deadline) = 0;
   virtual base::Status checkpoint(const std::string& database, CheckpointMode mode, base::Micros deadline) = 0;
   virtual base::Micros commit_timeout() = 0;
 };

@@ -80,8 +80,9 @@ class Attached final : public AttachedNode, private Gate {
     }
     done(base::ok());
   }
-  void when_recovered(const std::string&, base::Micros deadline, std::function<void(base::Status)> done) override {
-    done(owner_->when_recovered(deadline));
+  void find_database(const std::string& database, Purpose purpose, base::Micros deadline,
+                     std::function<void(Presence)> done) override {
+    done(owner_->find_database(database, purpose, deadline));
   }
   base::Index applied() override { return base::Index{applied_.load()}; }
   void met_full_disk() override {}  // the owner finds that out with its own next write

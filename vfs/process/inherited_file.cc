@@ -5,6 +5,7 @@
 #include <memory>
 #include <vector>
 
+#include "vfs/mapped/mapped_file.h"
 #include "vfs/process/child_file.h"
 #include "vfs/shim/shim_connection.h"
 
@@ -64,7 +65,11 @@ base::Status take_over_if_inherited(sqlite3_file* file) {
   HQL_ASSIGN(node, own_binding(*parents.node));
   const NodeUse use(*node);
   if (!use) return node->stopped_error();
+  HQL_ASSIGN(exists, look_up(*node, parents.name, {.timeout = parents.timeout}).exists());
   const auto database = node->binding().find(parents.name);
+  if (exists && database == nullptr)
+    return base::make_error(base::Code::kTimeout,
+                            "the node does not answer for database " + parents.name + "; try again");
   if (database == nullptr || database->params().id != parents.database_id)
     return base::make_error(base::Code::kDropped,
                             "database " + parents.name + " was dropped while this connection was open");

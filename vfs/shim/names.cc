@@ -67,6 +67,7 @@ base::Result<OpenRequest> parse_parameters(OpenRequest request, const Lookup& lo
     request.page_size = *bytes;
   }
   request.importing = lookup("hql_import").has_value();
+  request.may_create = !lookup("hql_no_create");
   if (const auto mode = lookup("auto_vacuum")) {
     const auto parsed = parse_auto_vacuum(mode->c_str());
     if (!parsed) return bad_value("auto_vacuum", *mode, "none, full or incremental");

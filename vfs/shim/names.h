@@ -51,6 +51,7 @@ struct OpenRequest {
   std::string at;  // a time: the database as it was then, to be read only; empty: as it is
   // hql_import: a plain file of that name is allowed, because it is the file to copy.
   bool importing = false;
+  bool may_create = true;  // false: hql_no_create, which the mappings of `hiqlite run --no-create` have
   // The first parameter that a replicated database cannot have ("nolock=1"), or empty.
   std::string refused;
 };

@@ -85,24 +85,6 @@ bool plain_file_exists(sqlite3_vfs* lower, const std::string& name, const std::s
   return sqlite;
 }
 
-// When a node starts, its log may be ahead of the files. Nobody may read
-// them before they have everything that the node knows to be committed.
-base::Status wait_until_recovered(BoundNode& node, const std::string& name, const OpenRequest& request) {
-  Gate& gate = node.gate();
-  const base::Micros deadline = gate.now() + request.timeout.value_or(gate.commit_timeout());
-  auto slot = std::make_shared<base::Future<base::Status>>();
-  gate.when_recovered(name, deadline, [slot](base::Status status) { slot->set(std::move(status)); });
-  const auto answer = slot->wait(
-      deadline, [&gate] { return gate.now(); }, [&node] { return node.stopped(); });
-  if (answer && (*answer || answer->error().code != base::Code::kTimeout)) return *answer;
-  if (node.stopped()) return node.stopped_error();
-  return base::make_error(
-      base::Code::kTimeout,
-      "database " + name +
-          ": the node has started and is still applying what its log holds; open the database again; "
-          "hql_status() shows applied_index and last_error");
-}
-
 // Creates the database on all nodes and waits until this node has it open.
 base::Result<std::shared_ptr<ShimDatabase>> create_database(sqlite3_vfs* lower, BoundNode& node,
                                                             const std::string& name, const OpenRequest& request) {
@@ -132,6 +114,14 @@ base::Result<std::shared_ptr<ShimDatabase>> find_or_create(const Opening& openin
   BoundNode& node = *opening.node;
   const std::string& name = opening.name;
   if (auto found = node.binding().find(name)) return found;
+  HQL_ASSIGN(exists, look_up(node, name, opening.request).exists());
+  if (auto found = exists ? node.binding().find(name) : nullptr) return found;
+  if (exists)
+    return base::make_error(base::Code::kTimeout,
+                            "database " + name + " has changed while it was opened; open it again");
+  if (!opening.request.may_create)
+    return base::make_error(base::Code::kNotFound,
+                            "database " + name + " does not exist, and --no-create forbids to create it");
   if (opening.request.ours && (opening.flags & SQLITE_OPEN_CREATE) != 0)
     return create_database(opening.lower, node, name, opening.request);
   return base::make_error(base::Code::kNotFound, "node " + std::to_string(node.binding().id.value) +
@@ -154,6 +144,20 @@ base::Status open_lower(const Opening& opening, sqlite3_file* file, int* out_fla
 }
 
 }  // namespace
+
+Presence look_up(BoundNode& node, const std::string& name, const OpenRequest& request) {
+  Gate& gate = node.gate();
+  const base::Micros deadline = gate.now() + request.timeout.value_or(gate.commit_timeout());
+  auto slot = std::make_shared<base::Future<Presence>>();
+  gate.find_database(name, request.importing ? Purpose::kImport : Purpose::kUse, deadline,
+                     [slot](Presence presence) { slot->set(std::move(presence)); });
+  const auto answer = slot->wait(
+      deadline + base::kSecond, [&gate] { return gate.now(); }, [&node] { return node.stopped(); });
+  if (answer) return *answer;
+  if (node.stopped()) return Unknown{node.stopped_error()};
+  return Unknown{base::make_error(base::Code::kTimeout,
+                                  "the node has not said in time whether database " + name + " exists; open it again")};
+}
 
 base::Status create_if_missing(const Opening& opening) {
   HQL_TRY(find_or_create(opening));
@@ -239,10 +243,11 @@ int open_main_file(sqlite3_vfs* lower, const char* filename, sqlite3_file* file,
                                                 " belongs to a node that only the parent of this process uses; call "
                                                 "hql_start() with its configuration, then open it again"));
   if (!use) return report(nullptr, node->stopped_error());
-  if (auto recovered = wait_until_recovered(*node, name, *request); !recovered)
-    return report(nullptr, recovered.error());
-  const bool registered = node->binding().find(name) != nullptr;
-  if (!registered && !request->ours) {
+  const Opening opening{lower, node, name, *request, filename, flags};
+  if (!request->plain.empty()) return open_mapped(opening, file, out_flags);
+  const auto exists = look_up(*node, name, *request).exists();
+  if (!exists) return report(nullptr, exists.error());
+  if (!*exists && !request->ours) {
     // The node creates its own files in this directory. Nobody would look there for a file of another program.
     if ((flags & SQLITE_OPEN_READWRITE) != 0)
       return report(nullptr,
@@ -252,8 +257,6 @@ int open_main_file(sqlite3_vfs* lower, const char* filename, sqlite3_file* file,
                                                                "?vfs=hiqlite creates one, mode=ro reads the file"));
     return lower->xOpen(lower, filename, file, flags, out_flags);
   }
-  const Opening opening{lower, node, name, *request, filename, flags};
-  if (!request->plain.empty()) return open_mapped(opening, file, out_flags);
   const base::Status opened = open_managed(opening, file, out_flags);
   return opened ? SQLITE_OK : report(nullptr, opened.error());
 }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "exec/submit.h"
 #include "pages/tx.h"
 #include "server/api/events/event_stream.h"
 #include "server/http/auth/caller.h"
@@ -52,8 +53,12 @@ void add_changes_route(Routes& routes, node::Node& node, changes::Feeds& feeds) 
     if (request.method == "HEAD") return answer->send(200, EventStream::content_type(format), "");
     const auto from = position_of(request);
     if (!from) return send_error(*answer, 400, from.error().message);
-    feeds.listen_from(database, std::make_shared<EventStream>(answer, database, names_in(request.parameter("tables")),
-                                                              *from, format));
+    const auto stream =
+        std::make_shared<EventStream>(answer, database, names_in(request.parameter("tables")), *from, format);
+    exec::when_known(node, database, {}, node.now() + node.commit_timeout(),
+                     [&feeds, database, stream](const base::Status& known) {
+                       known ? feeds.listen_from(database, stream) : stream->end(known.error());
+                     });
   };
   routes.add("GET", "/changes", handler, Access::kAsks);
 }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "exec/submit.h"
 #include "exec/transfer/options.h"
 #include "server/api/files/exports.h"
 #include "server/http/auth/caller.h"
@@ -91,8 +92,8 @@ void FileApi::begin(Request request, std::shared_ptr<Answer> answer) {
   // An import asks whether its database and its table exist.
   const bool writes = imports(action_of(request));
   if (!writes) answer->mark_read_only();
-  const bool waits = writes || (!options->level.is_local() && !request.has("noleader"));
-  const vfs::ReadLevel level = writes ? vfs::kLinearizable : options->level;
+  const vfs::ReadLevel wanted = request.has("noleader") ? vfs::ReadLevel() : options->level;
+  const vfs::ReadLevel level = writes ? vfs::kLinearizable : wanted;
   const base::Micros timeout = options->timeout > 0 ? options->timeout : node_.commit_timeout();
   const auto call = std::make_shared<FileCall>(FileCall{
       node_, watch_, std::move(request), std::move(answer), std::move(*options), {database, node_.config().node_id}});
@@ -100,13 +101,12 @@ void FileApi::begin(Request request, std::shared_ptr<Answer> answer) {
     if (!readers_.run([this, call](SqlConnections&) { work(*call); }, call->request.caller->sharer()))
       send_error(*call->answer, 503, kStopping);
   };
-  if (!waits) return run();
-  node_.freshen(database, level, node_.now() + timeout, [call, run, writes](const base::Status& fresh) {
-    if (fresh) return run();
-    send_error(*call->answer, 503,
-               base::to_string(fresh.error()) +
-                   (writes ? "; nothing was changed" : "; with level=none this node gives what it has"));
-  });
+  exec::when_known(
+      node_, database, level, node_.now() + timeout, [call, run, writes, level](const base::Status& fresh) {
+        if (fresh) return run();
+        const char* const advice = level.is_local() ? "" : "; with level=none this node gives what it has";
+        send_error(*call->answer, 503, base::to_string(fresh.error()) + (writes ? "; nothing was changed" : advice));
+      });
 }
 
 void FileApi::work(FileCall& call) const {

@@ -181,12 +181,8 @@ void Api::look_for_database(const Shared& call) {
   if (const auto valid = pages::valid_database_name(call->wishes.database); !valid)
     return send_trouble(*call->answer, valid.error());
   const base::Micros deadline = node_.now() + call->wishes.timeout.value_or(node_.commit_timeout());
-  node_.when_recovered(call->wishes.database, deadline, [this, call, deadline](const base::Status& passed) {
-    if (!passed) return send_trouble(*call->answer, passed.error());
-    node_.barrier(deadline, [this, call](const base::Result<base::Index>& index) {
-      if (!index) return send_trouble(*call->answer, index.error());
-      run(call);
-    });
+  exec::when_known(node_, call->wishes.database, {}, deadline, [this, call](const base::Status& known) {
+    known ? run(call) : send_trouble(*call->answer, known.error());
   });
 }
 

@@ -257,17 +257,25 @@ void SqlApi::query(const Shared& call) {
   if (const auto refusal = admit(call->request, Permission::kQuery, call->database, count_of(call->statements)))
     return send_refusal(*call->answer, *refusal);
   call->answer->mark_read_only();
-  const auto run = [this, call] {
-    on_reader(call, [this, call](SqlConnections& connections) { read(call, connections); });
-  };
-  if (call->options.level.is_local()) return run();
+  if (!call->options.level.is_local() || node_.database_id(call->database)) return read_when_known(call);
+  // SELECT 1 and the tables about the node need no database, and so no quorum.
+  on_reader(call, [this, call](SqlConnections& connections) {
+    const auto reads_schema = [](const exec::Statement& each) { return exec::may_read_schema(each.sql); };
+    const auto empty = connections.open(call->options.database);
+    const bool needs_none = empty && std::none_of(call->statements.begin(), call->statements.end(), reads_schema) &&
+                            (*empty)->only_reads(call->statements, call->options, *call->answer);
+    needs_none ? read(call, connections) : read_when_known(call);
+  });
+}
+
+void SqlApi::read_when_known(const Shared& call) {
   const base::Micros timeout = call->options.timeout > 0 ? call->options.timeout : node_.commit_timeout();
-  node_.freshen(call->database, call->options.level, node_.now() + std::min(timeout, kTimeoutMax),
-                [call, run](const base::Status& fresh) {
-                  if (fresh) return run();
-                  send_error(*call->answer, 503,
-                             base::to_string(fresh.error()) + "; with level=none this node shows what it has");
-                });
+  const auto run = [this, call](const base::Status& fresh) {
+    if (fresh) return on_reader(call, [this, call](SqlConnections& connections) { read(call, connections); });
+    const char* const advice = call->options.level.is_local() ? "" : "; with level=none this node shows what it has";
+    send_error(*call->answer, 503, base::to_string(fresh.error()) + advice);
+  };
+  exec::when_known(node_, call->database, call->options.level, node_.now() + std::min(timeout, kTimeoutMax), run);
 }
 
 void SqlApi::read(const Shared& call, SqlConnections& connections) {

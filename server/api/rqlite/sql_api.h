@@ -42,6 +42,7 @@ class SqlApi {
   void execute(const Shared& call);
   void vacuum(const Shared& call, base::Micros deadline);
   void query(const Shared& call);
+  void read_when_known(const Shared& call);
   void either(const Shared& call);
   void read(const Shared& call, SqlConnections& connections);
   static bool is_short(const Call& call, const base::Result<node::ExecuteReply>& reply);

@@ -147,11 +147,8 @@ void SqlRouter::submit(Sender sender, std::string database, base::Bytes request,
   read->deadline = deadline;
   read->limit = deadline - (deadline - node_.now()) / 10;
   enlist(read);
-  node_.when_recovered(read->database, deadline, [this, read](const base::Status& recovered) {
-    if (!recovered) return read->answer(recovered.error());
-    node_.freshen(read->database, vfs::kLinearizable, read->deadline, [this, read](const base::Status& fresh) {
-      fresh ? after_barrier(read) : read->answer(fresh.error());
-    });
+  exec::when_known(node_, read->database, vfs::kLinearizable, deadline, [this, read](const base::Status& fresh) {
+    fresh ? after_barrier(read) : read->answer(fresh.error());
   });
 }
 

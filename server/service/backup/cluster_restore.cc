@@ -35,7 +35,6 @@ constexpr int kLookMs = 20;
 constexpr base::Micros kAnswerMax = 30 * base::kSecond;
 constexpr std::size_t kAtOnce = 256;  // commands on their way
 
-std::string done_name(std::int64_t attempt) { return "hiqlite:restored:" + std::to_string(attempt); }
 std::string empty_name(base::NodeId node) { return "hiqlite:restore-empty:" + std::to_string(node.value); }
 
 backup::RestoreWish wish_of(const backup::RestoreSetting& setting) {
@@ -97,7 +96,7 @@ std::int64_t ClusterRestore::counter(const std::string& name) const {
 
 std::int64_t ClusterRestore::attempts() const { return counter(kRestoreAttempts); }
 
-bool ClusterRestore::is_done() const { return counter(done_name(attempts())) > 0; }
+bool ClusterRestore::is_done() const { return counter(node::restored_counter(attempts())) > 0; }
 
 backup::Target& ClusterRestore::target() const {
   return setting_.local ? *site_.targets.front() : *site_.targets.back();
@@ -235,7 +234,7 @@ Status ClusterRestore::attempt(const node::NodeStatus& status) {
   return finish();
 }
 
-// A node without the setting lets clients in until it sees the first attempt. What they have written stays.
+// A node of an earlier release without the setting lets clients in until it sees the first attempt. What they have written stays.
 Result<bool> ClusterRestore::has_client_data() {
   if (node_.status().members.size() > 1) ::poll(nullptr, 0, static_cast<int>(2 * kDoorLook / base::kMillisecond));
   backup::Answer<base::Index> barrier;
@@ -251,9 +250,9 @@ Result<bool> ClusterRestore::has_client_data() {
 }
 
 Status ClusterRestore::finish() {
-  if (attempt_ != 0) HQL_TRY(add(done_name(attempt_), 1));
+  if (attempt_ != 0) HQL_TRY(add(node::restored_counter(attempt_), 1));
   // Without a count of attempts a cluster that has databases is never touched, whoever removes counters.
-  HQL_TRY(add(done_name(0), 1));
+  HQL_TRY(add(node::restored_counter(0), 1));
   if (attempt_ != 0) HQL_TRY(apply(cache::CounterRemove{kRestoreAttempts}));
   std::vector<std::string> spent = {kRestoreTerm};
   for (const node::MemberStatus& member : node_.status().members) {
@@ -268,7 +267,7 @@ Status ClusterRestore::finish() {
 // Another leader may have completed its attempt in the moment in which this one began.
 Result<bool> ClusterRestore::was_done() {
   for (std::int64_t earlier = attempt_; earlier >= 0; --earlier) {
-    HQL_ASSIGN(done, add(done_name(earlier), 0));
+    HQL_ASSIGN(done, add(node::restored_counter(earlier), 0));
     if (done > 0) return true;
   }
   return false;
