@@ -43,6 +43,8 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
         {"--no-create", nullptr, nullptr, "wait until the database of each single PATH has data, and never create it"},
         {"--check", nullptr, nullptr,
          "only try PROGRAM on its plain files, and list its copies of SQLite and their databases"},
+        {"--no-functions", nullptr, nullptr,
+         "give PROGRAM and --init no hql_* functions or tables, as the key sql_functions = false does"},
         {"--consistency",
          nullptr,
          "LEVEL",
@@ -63,7 +65,8 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
         {"--lease-ms", nullptr, "MS", "how long --singleton waits for a silent holder, 1000 to 600000; default: 2200"}},
        {INT_MAX, kFiles},
        run_run,
-       "hiqlite run -c cluster/node1.toml --db data/app.db -- sqlite3 data/app.db \"SELECT * FROM person\"",
+       "hiqlite run -c cluster/node1.toml --db data/app.db --no-functions -- sqlite3 data/app.db \"SELECT * FROM "
+       "person\"",
        "It attaches to the node or runs it, waits for a quorum, forwards signals, and returns the program's exit "
        "code.\n"
        "PROGRAM must stay in the foreground. Its other files, such as uploads and keys, and its timers stay local.",

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <vector>
 
@@ -10,6 +11,7 @@
 #include "base/text/percent.h"
 #include "cli/command.h"
 #include "cli/host.h"
+#include "ext/preload/settings.h"
 
 namespace cli {
 namespace {
@@ -82,6 +84,7 @@ int run_shell(const Parsed& parsed) {
     type(".open file:" + name + "?vfs=hiqlite&mode=rw");
     type("SELECT hql_consistency('local');");  // fails if the open did: sqlite3 would go on with a database in memory
   } else {
+    ::unsetenv(HQL_RUN_SQL);  // below `hiqlite run`, a read-only connection could not call hql_remote()
     type("SELECT hql_remote(" + address + ", '{\"explain_writes\":true}');");
     type(".bail on");
   }

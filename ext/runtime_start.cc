@@ -15,6 +15,7 @@
 #include "base/text/json.h"
 #include "exec/extensions.h"
 #include "ext/attached_owner.h"
+#include "ext/functions/access.h"
 #include "ext/lifecycle.h"
 #include "ext/node_table.h"
 #include "server/activity/attached_board.h"
@@ -115,6 +116,7 @@ Result<CallDefaults> follow_config_behind(const std::string& data_dir, base::Nod
     if (key == "filename_db") defaults.database = value;
     if (key == "commit_timeout_ms") std::from_chars(value.data(), value.data() + value.size(), defaults.timeout_ms);
     if (key == "foreign_keys") defaults.foreign_keys = value == "true";
+    if (key == "sql_functions" && value == "false") withhold_functions();
     if (key == "slow_log_ms")
       activity.slow_log_ms = static_cast<std::uint32_t>(std::strtoul(value.c_str(), nullptr, 10));
     if (key == "log_statements") activity.log_statements = value == "true" ? 1 : 0;
@@ -141,6 +143,7 @@ Result<base::NodeId> use_in_child(const std::optional<std::string>& given) {
   const StartTurn turn;
   if (!home) {
     HQL_ASSIGN(config, server::find_config(given));
+    if (!config.sql_functions) withhold_functions();
     home = home_of(given, config);
   }
   const auto nobody = [](const base::Error& error) {
@@ -197,6 +200,7 @@ Result<base::NodeId> start_node(const std::optional<std::string>& given) {
   if (const auto level = base::parse_level(config.log_level)) base::set_level(*level);
   base::set_log_format(config.log_format == "json" ? base::LogFormat::kJson : base::LogFormat::kText);
   server::warn_of_readable_secrets(config);
+  if (!config.sql_functions) withhold_functions();
   hook_process();
   std::optional<Home> home = home_of(given, config);
   if (is_attached_to(config)) {  // it never becomes the owner (ARCHITECTURE 9)

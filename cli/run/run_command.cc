@@ -57,6 +57,7 @@ class Launch {
                              ? parsed.number("lease-ms", 0, kLeaseMsMin, kLeaseMsMax) * base::kMillisecond
                              : lease_of(config, kSingletonLeaseMs)),
         init_lease_(std::max(lease_of(config, kInitLeaseMs), singleton_lease_)),
+        no_functions_(parsed.has("no-functions") || !config.sql_functions),
         paths_(paths),
         mappings_(std::move(mappings)),
         preloading_(preloading),
@@ -93,6 +94,7 @@ class Launch {
     static_assert(std::string_view(HQL_RUN_FENCE) == vfs::kLauncherFenceVariable);
     std::vector<std::string> variables = preloading_.environment(data_dir_, mappings_, supervisor_.notes_address());
     if (lock != nullptr) set_variable(variables, HQL_RUN_FENCE, vfs::launcher_fence_text(data_dir_, lock->fence()));
+    if (no_functions_) set_variable(variables, HQL_RUN_NO_FUNCTIONS, "1");
     return variables;
   }
 
@@ -230,6 +232,7 @@ class Launch {
   const std::string data_dir_;
   const base::Micros singleton_lease_;
   const base::Micros init_lease_;
+  const bool no_functions_;
   const std::vector<MappedPath>& paths_;
   const std::vector<vfs::Mapping> mappings_;
   const Preloading& preloading_;

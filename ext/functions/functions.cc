@@ -9,6 +9,7 @@
 #include "base/build_commit.h"
 #include "exec/joining.h"
 #include "exec/sandbox/confine.h"
+#include "ext/functions/access.h"
 #include "ext/functions/caller.h"
 #include "ext/functions/sql_function.h"
 
@@ -34,6 +35,7 @@ void call_if_allowed(sqlite3_context* context, int count, sqlite3_value** values
     const SqlFunction& function = *static_cast<Caller::Use*>(sqlite3_user_data(context))->function;
     if (const std::string why = exec::Confinement::refusal_of_call(function.name); !why.empty())
       return base::make_error(base::Code::kRefused, why);
+    HQL_TRY(check_access(sqlite3_context_db_handle(context), function.name, {values, static_cast<std::size_t>(count)}));
     // FTS4 calls the functions that a table names in compress= and uncompress=, with one argument.
     if (count == 1 && (function.flags & SQLITE_DIRECTONLY) != 0)
       HQL_TRY(refuse_full_text(sqlite3_context_db_handle(context), function.name,

@@ -8,6 +8,7 @@
 #include "base/text/json.h"
 #include "exec/jail/jailed.h"
 #include "exec/joining.h"
+#include "ext/functions/access.h"
 #include "ext/functions/caller.h"
 #include "ext/functions/explain_writes.h"
 #include "ext/functions/failed_commands.h"
@@ -180,6 +181,7 @@ void fn_default_vfs(sqlite3_context* context, int count, sqlite3_value** values)
       HQL_ASSIGN(name, arguments.text(i, "name"));
       names.push_back(name);
     }
+    if (!names.empty()) note_mappings();
     HQL_TRY(vfs::set_default_vfs(on == 1, names));
     sqlite3_result_int64(context, on);
     return {};

@@ -4,6 +4,7 @@
 #include <new>
 #include <utility>
 
+#include "ext/functions/access.h"
 #include "ext/functions/caller.h"
 #include "vfs/boundary.h"
 
@@ -102,6 +103,8 @@ int x_filter(sqlite3_vtab_cursor* raw, int given, const char*, int, sqlite3_valu
       given >>= 1;
     }
     const TableFunction& function = *table_of(raw->pVtab).function;
+    if (const auto allowed = check_access(cursor.call.db, function.name); !allowed)
+      return set_error(raw->pVtab, allowed.error());
     auto rows = function.open(function, cursor.call);
     if (!rows) return set_error(raw->pVtab, rows.error());
     cursor.rows = std::move(*rows);

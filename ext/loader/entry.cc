@@ -2,6 +2,7 @@
 // accepted. What cannot be undone (the exit handler, the automatic extension) comes last.
 #include "ext/loader/entry.h"
 
+#include <dlfcn.h>
 #include <stdlib.h>
 
 #include <exception>
@@ -11,10 +12,12 @@
 #include "base/mutex.h"
 #include "base/os/forked_mutex.h"
 #include "base/result.h"
+#include "ext/functions/access.h"
 #include "ext/functions/functions.h"
 #include "ext/lifecycle.h"
 #include "ext/loader/host.h"
 #include "ext/loader/single_copy.h"
+#include "ext/preload/launch_state.h"
 #include "ext/runtime.h"
 #include "vfs/shim.h"
 
@@ -49,7 +52,8 @@ int open_connection(sqlite3* db, char** message, const sqlite3_api_routines* api
       fail_load(message, api, opened.error());
       return vfs::connection_info(db).managed ? vfs::code_of(opened.error()) : SQLITE_ERROR;
     }
-    if (auto registered = register_functions(db); !registered) return fail_load(message, api, registered.error());
+    if (gets_functions(db))
+      if (auto registered = register_functions(db); !registered) return fail_load(message, api, registered.error());
     if (const std::string file = vfs::unreplicated_file(db); !file.empty()) tell_unreplicated(file);
     if (g_foreign_keys_everywhere && vfs::connection_info(db).managed)
       sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, 1, nullptr);
@@ -89,6 +93,16 @@ void take_log_level() {
   if (const auto level = base::parse_level(name)) base::set_level(*level);
 }
 
+// Before the automatic extension exists, so that no connection of another thread misses it.
+void take_launch_state() {
+  const auto ask_preload = reinterpret_cast<int (*)()>(::dlsym(RTLD_DEFAULT, HQL_LAUNCH_STATE));
+  if (ask_preload == nullptr) ::dlerror();  // the host must not find our error
+  const int state = ask_preload != nullptr ? ask_preload() : 0;
+  if ((state & kLaunchActive) != 0) note_launched();
+  if ((state & kLaunchNoFunctions) != 0) withhold_functions();
+  if ((state & kLaunchLoading) == 0) note_own_load();
+}
+
 base::Status load_first(sqlite3* db, const sqlite3_api_routines* api) {
   HQL_TRY(check_host(api));
   HQL_TRY(claim_process());
@@ -104,6 +118,7 @@ base::Status load_first(sqlite3* db, const sqlite3_api_routines* api) {
 
 int load(sqlite3* db, char** message, const sqlite3_api_routines* api) noexcept {
   try {
+    take_launch_state();
     const base::MutexLock lock(g_mutex);
     if (g_loaded) {
       if (auto same = check_same_host(api); !same) return fail_load(message, api, same.error());

@@ -28,6 +28,7 @@ static struct sockaddr_un launcher = {.sun_family = AF_UNIX};
 static char secret[64];
 static int launcher_is_root;
 static int is_quiet;
+static int no_functions;
 static atomic_int warnings;
 static atomic_ullong told[TOLD_MAX];
 
@@ -46,6 +47,7 @@ int read_settings(void) {
     launcher_is_root = given_launcher[0] == '0';
   const char* const level = secure_getenv("HQL_LOG_LEVEL");
   is_quiet = level != NULL && (strcmp(level, "error") == 0 || strcmp(level, "off") == 0);
+  no_functions = secure_getenv(HQL_RUN_NO_FUNCTIONS) != NULL;
   sql = strdup(given_sql);
   files = strdup(given_files);
   patterns = strdup(given_patterns != NULL ? given_patterns : "");
@@ -57,6 +59,7 @@ int read_settings(void) {
 int restore_fence(void) { return fence[0] == '\0' || setenv(HQL_RUN_FENCE, fence, 0) == 0; }
 
 const char* setting_sql(void) { return sql; }
+int withholds_functions(void) { return no_functions; }
 const char* extension_path(void) { return extension; }
 int is_check(void) { return files[0] != '/'; }
 int has_mappings(void) { return strcmp(files, "check/") != 0 || patterns[0] != '\0'; }

@@ -7,6 +7,7 @@
   "HIQLITE_RUN_FILES"  // the names of the mapped files, each between slashes; for --check, behind "check"
 #define HQL_RUN_PATTERNS "HIQLITE_RUN_PATTERNS"  // the mapped patterns for fnmatch(), each with a newline behind it
 #define HQL_RUN_FENCE "HIQLITE_RUN_FENCE"        // the extension reads it (vfs/process/launcher_fence.h)
+#define HQL_RUN_NO_FUNCTIONS "HIQLITE_RUN_NO_FUNCTIONS"  // set: connections get no hql_* functions
 #define HQL_RUN_LAUNCHER \
   "HIQLITE_RUN_LAUNCHER"  // the launcher's user id, its abstract socket and a secret, between spaces
 
@@ -26,7 +27,8 @@ enum NoteField {
 // Takes over the settings, early: php-fpm and others clear their environment. False: there are none, or this process is `hiqlite` itself.
 // Once, before the other functions.
 int read_settings(void);
-const char* setting_sql(void);
+const char* setting_sql(void);  // null: there are no settings
+int withholds_functions(void);
 // Before the extension is loaded. Puts HQL_RUN_FENCE back if the program has cleared its environment, as php-fpm does. 0: out of memory.
 int restore_fence(void);
 const char* extension_path(void);

@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "base/sqlite.h"
+#include "ext/preload/launch_state.h"
 #include "ext/preload/settings.h"
 #include "ext/preload/sqlite_finder.h"
 
@@ -185,6 +186,11 @@ static void load_once(struct Copy* copy) {
   is_loading = 0;
   atomic_store(&copy->tried, 1);
   pthread_mutex_unlock(&load_mutex);
+}
+
+int hiqlite_launch_state(void) {
+  if (setting_sql() == NULL) return 0;
+  return kLaunchActive | (withholds_functions() ? kLaunchNoFunctions : 0) | (is_loading ? kLaunchLoading : 0);
 }
 
 // Only one copy of a process can have the extension, so a stripped copy waits for a mapped file. Any other loads it for its first file:

@@ -52,6 +52,7 @@ struct Config {
   int health_check_delay_secs = 0;                        // for so long after the start /health says yes
   bool api_load_replaces = false;                         // /db/load acts as with ?replace
   bool foreign_keys = false;                              // enforced in the SQL that the node runs for others
+  bool sql_functions = true;                              // false: no hql_* under the launcher and on mapped paths
   std::vector<std::string> extensions;                    // of SQLite, for every connection that the node opens
   // TLS (ARCHITECTURE 12). Paths of PEM files; server/start/find_config.cc makes relative ones relative to the configuration file.
   bool tls_auto_certificates = false;  // self-signed ones where no file is named

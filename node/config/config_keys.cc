@@ -272,6 +272,10 @@ const ConfigKey kKeys[] = {
      set_flag<&Config::api_load_replaces>, flag_of<&Config::api_load_replaces>},
     {"foreign_keys", "boolean", "Enforce foreign keys in all SQL that this node receives, and in migrations.",
      set_flag<&Config::foreign_keys>, flag_of<&Config::foreign_keys>},
+    {"sql_functions", "boolean",
+     "Programs under `hiqlite run`, and connections to mapped paths, have the `hql_*` functions and tables. `false` "
+     "acts as `--no-functions`.",
+     set_flag<&Config::sql_functions>, flag_of<&Config::sql_functions>},
     {"extensions", "list", "SQLite extensions for every connection that the node opens: [\"path\", ...].",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(paths, items(at, raw));

@@ -73,7 +73,7 @@ foreach(name compact)
 endforeach()
 # The launcher preloads its library into stock programs, which have no sanitizer. `scripts/soak applications` runs the long scenes.
 if(NOT HQL_SANITIZE)
-  foreach(name launcher reach paths files start_up exclusive supervised commits)
+  foreach(name launcher reach paths files start_up exclusive supervised commits read_only)
     hql_python_test(run_${name} SCRIPT run/test_${name}.py LABELS cluster)
   endforeach()
   foreach(name presence deployment_life)

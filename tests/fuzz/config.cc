@@ -65,6 +65,7 @@ std::string write(const node::Config& config, const char* equals, const char* se
       {"http_body_max", std::to_string(config.http_body_max)},
       {"api_load_replaces", config.api_load_replaces ? "true" : "false"},
       {"foreign_keys", config.foreign_keys ? "true" : "false"},
+      {"sql_functions", config.sql_functions ? "true" : "false"},
       {"extensions", list(config.extensions)},
       {"tls_auto_certificates", config.tls_auto_certificates ? "true" : "false"},
       {"tls_raft_key", node::toml_string(config.tls_raft_key)},

@@ -177,9 +177,9 @@ void open_empty(EmptyFile state, sqlite3_file* file) {
   file->pMethods = &kEmptyMethods;
 }
 
-EmptyFile* empty_main_of(sqlite3* db) {
+EmptyFile* empty_main_of(sqlite3* db, const char* schema) {
   sqlite3_file* file = nullptr;
-  if (db == nullptr || sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &file) != SQLITE_OK) return nullptr;
+  if (db == nullptr || sqlite3_file_control(db, schema, SQLITE_FCNTL_FILE_POINTER, &file) != SQLITE_OK) return nullptr;
   return file != nullptr && file->pMethods == &kEmptyMethods ? &state_of(file) : nullptr;
 }
 

@@ -43,8 +43,8 @@ struct EmptyFile {
   sqlite3* db = nullptr;
   sqlite3_int64 mmap_limit = 0;  // PRAGMA mmap_size
 };
-// Null: the main database of `db` is no such file.
-EmptyFile* empty_main_of(sqlite3* db);
+// Null: that database of `db` is no such file.
+EmptyFile* empty_main_of(sqlite3* db, const char* schema = "main");
 // Whether this thread reads such a file whose -wal would be `path`. SQLite would delete a -wal that it found beside it.
 bool hides_wal(const char* path);
 

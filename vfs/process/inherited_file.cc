@@ -47,6 +47,7 @@ void copy_settings(const ShimConnection& from, ShimConnection& to) {
   to.sharers = from.sharers.load();
   to.timeout = from.timeout;
   to.writable = from.writable;
+  to.opened_by = from.opened_by;
   to.knows_only_sqlite = from.knows_only_sqlite;
   to.level = from.level;
   to.mode = from.mode;

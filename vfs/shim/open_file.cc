@@ -186,6 +186,7 @@ base::Status open_managed(const Opening& opening, sqlite3_file* file, int* out_f
   connection->main_opening = {opening.lower, opening.filename, opening.flags};
   connection->timeout = request.timeout;
   connection->writable = (opening.flags & SQLITE_OPEN_READWRITE) != 0;
+  if (request.ours) connection->opened_by = request.plain.empty() ? OpenedBy::kUri : OpenedBy::kMapping;
   connection->knows_only_sqlite = request.literal || request.failed_commit == FailedCommit::kOpen;
   connection->failure.keeps_open =
       request.failed_commit ? *request.failed_commit == FailedCommit::kOpen : !request.plain.empty();

@@ -33,16 +33,6 @@ struct OldHandle {
   int schema_count;
 };
 
-// Null behind the last one.
-const char* schema_name(sqlite3* db, int at) {
-  if (db == nullptr) return nullptr;
-  if (sqlite3_libversion_number() >= kVersionDbName) return sqlite3_db_name(db, at);
-  OldHandle handle{};
-  std::memcpy(&handle, db, sizeof handle);
-  CHECK(handle.mutex == sqlite3_db_mutex(db));
-  return at < handle.schema_count ? handle.schemas[at].name : nullptr;
-}
-
 // Null: it is not open. SQLITE_FCNTL_JOURNAL_POINTER gives the WAL of a database in WAL mode.
 sqlite3_file* file_of(sqlite3* db, const char* schema, int pointer) {
   sqlite3_file* file = nullptr;
@@ -140,6 +130,15 @@ base::Status check_beside(const ShimConnection& connection, ShimConnection& othe
 }
 
 }  // namespace
+
+const char* schema_name(sqlite3* db, int at) {
+  if (db == nullptr) return nullptr;
+  if (sqlite3_libversion_number() >= kVersionDbName) return sqlite3_db_name(db, at);
+  OldHandle handle{};
+  std::memcpy(&handle, db, sizeof handle);
+  CHECK(handle.mutex == sqlite3_db_mutex(db));
+  return at < handle.schema_count ? handle.schemas[at].name : nullptr;
+}
 
 bool has_one_database(sqlite3* db) {
   sqlite3_file* temporary = nullptr;

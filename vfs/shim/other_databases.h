@@ -36,4 +36,7 @@ bool follows_changed_database(const ShimConnection& connection);
 // Whether the open transaction has changed a database file that is not replicated.
 bool changes_plain_file(sqlite3* db);
 
+// The name of a schema of the handle; 0 is the main one. Null behind the last one.
+const char* schema_name(sqlite3* db, int at);
+
 }  // namespace vfs

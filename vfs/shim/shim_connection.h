@@ -37,6 +37,13 @@ enum class Postponed : std::uint8_t {
   kRefused,   // SQLite rolls back
 };
 
+// What has led a connection to its database.
+enum class OpenedBy : std::uint8_t {
+  kNodePath,  // the path of the node's own file
+  kUri,       // vfs=hiqlite
+  kMapping,
+};
+
 // How a file of the lower VFS was opened (vfs/process/moved_file.h).
 struct LowerOpening {
   sqlite3_vfs* vfs = nullptr;
@@ -92,6 +99,7 @@ class ShimConnection final : public Connection {
   const base::Micros commit_timeout;
   base::Micros busy_deadline = 0;
 
+  OpenedBy opened_by = OpenedBy::kNodePath;
   bool writable = false;           // it was opened for writing
   bool knows_only_sqlite = false;  // by a literal mapping, or failed_commit=open
 

@@ -36,6 +36,7 @@ class Application:
 
     databases = ("notes.db",)  # the first one has the notes
     environment = {}
+    options = ("--no-functions",)  # of every launcher, as in the guides
     process_count = 1
     exit_code = -signal.SIGTERM  # after SIGTERM; the launcher ends by the same signal as its program
     init = ""
@@ -186,7 +187,8 @@ class Copy:
 
     def run_words(self, *options):
         databases = [word for path in self.application.databases for word in ("--db", path)]
-        return [*self.application.as_user, self.application.hiqlite, "run", "-c", self.node.config, *databases, *options, "--"]
+        return [*self.application.as_user, self.application.hiqlite, "run", "-c", self.node.config, *databases,
+                *self.application.options, *options, "--"]
 
     def start(self, *options):
         self.spawn([*self.run_words(*options), *self.application.command(self)])

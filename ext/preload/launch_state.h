@@ -1,0 +1,16 @@
+// What the preload library tells the extension, which finds this function with dlsym() whenever it is loaded (ext/loader/entry.cc).
+// The environment cannot tell it: php-fpm clears its own, and a `hiqlite` command inherits that of a program. Any thread.
+#pragma once
+
+#define HQL_LAUNCH_STATE "hiqlite_launch_state"
+
+enum LaunchState {
+  kLaunchActive = 1,       // the process is a program under `hiqlite run`
+  kLaunchNoFunctions = 2,  // with --no-functions
+  kLaunchLoading = 4,      // on this thread the preload library loads the extension, not the program
+};
+
+#ifndef __cplusplus
+// The sum of those that hold.
+__attribute__((visibility("default"))) int hiqlite_launch_state(void);
+#endif
