@@ -210,9 +210,12 @@ static int x_full_pathname(sqlite3_vfs* self, const char* name, int size, char* 
   if (is_mapped || is_check())
     tell_launcher(copy->library, tried ? copy->version : 0, tried ? copy->problem : "", path);
   if (target != &copy->lower || !is_mapped || is_check()) return target->xFullPathname(target, name, size, out);
+  // An extension that was loaded before takes this stand-in for its lower VFS.
+  const char* const loaded_early =
+      "the program has loaded libhiqlite itself; leave that out, or open a database file first";
   if (!atomic_exchange(&copy->has_complained, 1))
     dprintf(STDERR_FILENO, "hiqlite run: the SQLite in %s (pid %d) cannot open the replicated database %s: %s\n",
-            copy->library, (int)getpid(), path, copy->problem);
+            copy->library, (int)getpid(), path, copy->problem[0] != '\0' ? copy->problem : loaded_early);
   return SQLITE_CANTOPEN;  // never a plain file
 }
 
