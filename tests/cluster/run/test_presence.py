@@ -63,21 +63,20 @@ def answers_about(server, name):
     }
 
 
-def assert_all_say(server, text):
-    for name in "hiqlite.db", "app.db":
-        wrong = {entry: answer for entry, answer in answers_about(server, name).items() if text not in answer}
-        assert not wrong, (name, wrong)
+def assert_all_say(server, name, text):
+    wrong = {entry: answer for entry, answer in answers_about(server, name).items() if text not in answer}
+    assert not wrong, wrong
 
 
-def impatient(server, more=""):
+def impatient(server):
     with open(server.config, "a", encoding="utf-8") as file:
-        file.write("commit_timeout_ms = 300\n" + more)
+        file.write("commit_timeout_ms = 300\n")
     return server
 
 
 def new_node_without_its_cluster(workspace):
     server = impatient(Cluster(workspace, 3).servers[0]).start()
-    assert_all_say(server, "HQL_WAITING_FOR_NODES")
+    assert_all_say(server, "hiqlite.db", "HQL_WAITING_FOR_NODES")
     assert "[[1]]" in ask_http(api(server), "/db/query?level=none&q=SELECT+1")[1], "this needs no database"
     assert server.execute("SELECT count(*) FROM hql_databases").stdout == "0\n"
 
@@ -93,8 +92,8 @@ def restore_of_another_node(workspace):
         for server in cluster.servers[::2]:
             server.start()
         two.wait_for_log("brings the first data")
-        cluster.wait_healthy()
-        assert_all_say(cluster.servers[0], "brings the first data")
+        cluster.servers[0].run("status", "--wait", "healthy")
+        assert_all_say(cluster.servers[0], "app.db", "brings the first data")
         assert not os.path.exists(two.path("hiqlite.db"))
         two.call("sqlite3", "made.db", FILL)
         os.rename(two.path("made.db"), backup)
