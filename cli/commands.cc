@@ -60,6 +60,8 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
          "ACTION",
          "when a commit fails after RETURNING has handed out rows: exit (status 74) or error; default: exit",
          {"exit error"}},
+        {"--attach", nullptr, nullptr, "never start a node: wait for the one of a service or a sidecar"},
+        {"--keep-env", nullptr, "NAME", "pass this variable to PROGRAM although it holds a secret of the node"},
         {"--init", nullptr, "COMMAND", "first run this shell command, such as a migration, on one node at a time"},
         {"--singleton", nullptr, "NAME", "run PROGRAM on one node at a time; the others with this NAME stand by"},
         {"--lease-ms", nullptr, "MS", "how long --singleton waits for a silent holder, 1000 to 600000; default: 2200"}},

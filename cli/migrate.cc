@@ -9,6 +9,7 @@
 #include "cli/host.h"
 #include "exec/connection.h"
 #include "ext/functions/lock_wait.h"
+#include "server/start/protection.h"
 
 namespace cli {
 namespace {
@@ -34,6 +35,7 @@ int run_migrate(const Parsed& parsed) {
   if (base::parse_level(config->log_level) > base::Level::kWarn) ::setenv("HQL_LOG_LEVEL", "warn", 1);
   if (parsed.has("timeout"))
     ::setenv(ext::kLockWaitVariable, std::to_string(parsed.number("timeout", 0, 1, kTimeoutMsMax)).c_str(), 1);
+  server::declare_starter(server::Starter::kAutomatic);
   const auto host = open_host();
   if (!host) return failed(host.error());
   const auto started =

@@ -20,6 +20,7 @@
 #include "net/http_response.h"
 #include "server/http/upgrade.h"
 #include "server/service/ask.h"
+#include "server/start/launcher_variables.h"
 
 namespace ext {
 namespace {
@@ -48,11 +49,12 @@ Result<std::string> secret_in(const std::string& key, const std::string& given) 
   std::string name = given.substr(1);
   if (name.front() == '{' && name.back() == '}') name = name.substr(1, name.size() - 2);
   if (name.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") != std::string::npos) return given;
-  const char* const value = ::getenv(name.c_str());
+  node::Variables variables = server::own_variables();
+  if (!variables.contains(name)) HQL_TRY(server::add_withheld(variables));
+  const std::string& value = variables[name];
   // The name is not quoted: it could be a secret after all.
-  if (value == nullptr || *value == '\0')
-    return wrong("option \"" + key + "\" names a variable of the environment, and that is not set");
-  return std::string(value);
+  if (value.empty()) return wrong("option \"" + key + "\" names a variable of the environment, and that is not set");
+  return value;
 }
 
 Status read_addresses(const std::string& text, RemoteSettings& settings) {

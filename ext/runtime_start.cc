@@ -21,6 +21,7 @@
 #include "server/activity/attached_board.h"
 #include "server/service/ask.h"
 #include "server/start/find_config.h"
+#include "server/start/launcher_variables.h"
 #include "vfs/process/fork.h"
 #include "vfs/shim.h"
 
@@ -127,6 +128,17 @@ Result<CallDefaults> follow_config_behind(const std::string& data_dir, base::Nod
   return defaults;
 }
 
+// Under `hiqlite run --attach` the place has no configuration, so nobody is started for it, and no secret is needed.
+Result<Home> find_home(const std::optional<std::string>& given) {
+  const std::string launcher_dir = server::attach_only_dir();
+  HQL_ASSIGN(config,
+             server::find_config(given, launcher_dir.empty() ? server::Secrets::kNeeded : server::Secrets::kSpared));
+  if (!config.sql_functions) withhold_functions();
+  if (launcher_dir.empty()) return home_of(given, config);
+  const bool names_node = given || !config.written.empty() || config.given("data_dir");
+  return Home{{}, {names_node ? config.data_dir : launcher_dir}};
+}
+
 // A forked child uses the node of its parent, or the one that it names. It never runs one itself: SQLite has taken over the parent's files here
 // (vfs::inherits_files()). If nobody runs that node, a process of its own does.
 Result<base::NodeId> use_in_child(const std::optional<std::string>& given) {
@@ -142,9 +154,8 @@ Result<base::NodeId> use_in_child(const std::optional<std::string>& given) {
   }
   const StartTurn turn;
   if (!home) {
-    HQL_ASSIGN(config, server::find_config(given));
-    if (!config.sql_functions) withhold_functions();
-    home = home_of(given, config);
+    HQL_ASSIGN(found, find_home(given));
+    home = std::move(found);
   }
   const auto nobody = [](const base::Error& error) {
     return error.code == Code::kNotStarted || error.code == Code::kStopped || error.code == Code::kUnknownOutcome;
@@ -194,7 +205,8 @@ void attach_later(const std::string& data_dir) {
 }
 
 Result<base::NodeId> start_node(const std::optional<std::string>& given) {
-  if (vfs::inherits_files() || (!given && was_given_a_node())) return use_in_child(given);
+  if (vfs::inherits_files() || !server::attach_only_dir().empty() || (!given && was_given_a_node()))
+    return use_in_child(given);
   std::vector<std::string> warnings;
   HQL_ASSIGN(config, server::find_config(given, server::Secrets::kNeeded, &warnings));
   if (const auto level = base::parse_level(config.log_level)) base::set_level(*level);
@@ -234,7 +246,7 @@ Result<base::NodeId> start_node(const std::optional<std::string>& given) {
   StartTurn turn;
   for (const std::string& warning : warnings) base::log_warn(warning);
   auto running = start_owned(config);
-  // Another process owns the node, or is just starting or stopping it.
+  // Another process owns the node, or is just starting or stopping it. Or only another has the secrets to run it.
   const base::Micros deadline = base::posix_env().now() + kOwnerMax;
   while (!running && running.error().code == Code::kOwned) {
     if (const auto owner = node_behind(config.data_dir)) {

@@ -11,7 +11,7 @@ hql_library(server
     service/backup/backups.cc service/backup/backups_calls.cc service/backup/backups_clock.cc service/backup/backups_full.cc
     service/backup/backup_routes.cc service/backup/backups_status.cc service/backup/cluster_restore.cc service/backup/hiqlite_takeover.cc
     start/certificates.cc start/data_dir_access.cc start/data_dir_lock.cc start/data_dir_place.cc start/find_config.cc start/inputs.cc
-    start/config_line.cc start/home_path.cc
+    start/config_line.cc start/home_path.cc start/launcher_variables.cc start/protection.cc
     start/hiqlite_data.cc start/own_name.cc start/rehearsal.cc start/secrets.cc start/start_room.cc
   DEPS api rpc changes http backup exec node net vfs wal raft pages cache base build_commit)
 

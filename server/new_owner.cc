@@ -21,6 +21,7 @@
 #include "server/idle_lines.h"
 #include "server/mark.h"
 #include "server/service/ask.h"
+#include "server/start/protection.h"
 
 namespace server {
 namespace {
@@ -56,6 +57,12 @@ std::uint32_t ms_left(base::Micros deadline) {
   return static_cast<std::uint32_t>(std::max<base::Micros>(1, (deadline - base::now()) / base::kMillisecond));
 }
 
+// A replacement server has no standard error, so this process finds out why it refuses. Empty: no reason is known.
+std::string why_no_replacement(const NodePlace& place) {
+  const base::Status may = check_automatic_start(place.config, place.data_dir);
+  return may ? "" : may.error().message;
+}
+
 // What the watch knows. Its lane only.
 struct OwnerWatch {
   base::Lane& lane;
@@ -74,10 +81,11 @@ void look_at_owner(OwnerWatch watch) {
   if (missing && watch.missed && base::now() >= watch.start_at) {
     const base::Status started = start_server(watch.program, watch.place);
     watch.start_at = base::now() + kStartAgain;
-    if (++watch.starts == kStartsBeforeWarning)
-      base::log_warn(
-          "nobody runs the node of " + watch.place.data_dir + ", so reads may be stale: " +
-          (started ? "`hiqlite serve` does not stay up; run it by hand to see why" : started.error().message));
+    if (++watch.starts == kStartsBeforeWarning) {
+      const std::string why = started ? why_no_replacement(watch.place) : started.error().message;
+      base::log_warn("nobody runs the node of " + watch.place.data_dir + ", so reads may be stale: " +
+                     (why.empty() ? "`hiqlite serve` does not stay up; run it by hand to see why" : why));
+    }
   }
   if (!missing && watch.starts > 0 && line_to(watch.place.data_dir, 0)) watch.starts = 0;
   watch.missed = missing;
@@ -114,6 +122,9 @@ base::Status find_new_owner(const NodePlace& place, base::Micros deadline) {
     }
     wait_for_next_owner();
   }
+  if (const std::string why = program.empty() ? "" : why_no_replacement(place); !why.empty())
+    return base::make_error(base::Code::kNotStarted, "the process that owned the node of " + place.data_dir +
+                                                         " has gone, and nothing was written; " + why);
   return base::make_error(base::Code::kNotStarted,
                           "the process that owned the node of " + place.data_dir +
                               " has gone, and no other one answers; start `hiqlite serve" +

@@ -44,6 +44,7 @@
 #include "server/start/hiqlite_data.h"
 #include "server/start/inputs.h"
 #include "server/start/own_name.h"
+#include "server/start/protection.h"
 #include "server/start/start_room.h"
 #include "vfs/image/images.h"
 #include "vfs/mapped/path_record.h"
@@ -334,6 +335,7 @@ Status RealNode::run(node::Config config) {
   }
   failing_ = node_.get();
   HQL_TRY(listen(config));
+  record_protection(config);
 
   vfs::DatabaseParams params;
   params.env = &base::posix_env();
@@ -480,6 +482,7 @@ base::Result<std::unique_ptr<OwnedNode>> OwnedNode::start(node::Config config) {
   if (!was_used) HQL_TRY(may_start_beside_hiqlite(config));
   HQL_ASSIGN(lock, DataDirLock::take(config.data_dir, config.node_id));
   if (was_used) HQL_TRY(may_start_beside_hiqlite(config));
+  HQL_TRY(check_protection(config));
   auto made = std::make_unique<RealNode>(std::move(lock));
   if (const auto running = made->run(std::move(config)); !running) {
     static_cast<void>(made->stop(base::posix_env().now() + base::kSecond));  // no statement has run yet

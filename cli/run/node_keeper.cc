@@ -12,6 +12,8 @@
 #include "base/os/posix_env.h"
 #include "cli/run/child.h"
 #include "server/start/data_dir_access.h"
+#include "server/start/launcher_variables.h"
+#include "server/start/protection.h"
 
 namespace cli {
 namespace {
@@ -22,14 +24,16 @@ constexpr base::Micros kOthersFirst = 500 * base::kMillisecond;
 constexpr base::Micros kPauseMax = 10 * base::kSecond;
 constexpr base::Micros kPauseMin = 250 * base::kMillisecond;
 constexpr base::Micros kStopMax = 20 * base::kSecond;
+constexpr base::Micros kRemindEvery = 30 * base::kSecond;
 
 }  // namespace
 
 NodeKeeper::NodeKeeper(const Parsed& parsed, std::string data_dir)
     : data_dir_(std::move(data_dir)),
+      config_(parsed.has("config") ? std::optional(parsed.get("config")) : std::nullopt),
       words_{own_program(), "serve", "--while-used"},
       user_mark_(data_dir_, server::kUsers) {
-  if (parsed.has("config")) words_.insert(words_.end(), {"-c", parsed.get("config")});
+  if (config_) words_.insert(words_.end(), {"-c", *config_});
   words_.insert(words_.end(), {"--data-dir", data_dir_});
 }
 
@@ -75,6 +79,20 @@ bool NodeKeeper::give_to(base::FileOwner user, const std::string& place) {
   return true;
 }
 
+bool NodeKeeper::waits_for_service(base::Micros now) {
+  const base::Status may =
+      server::attach_only_dir().empty()
+          ? server::check_automatic_start(config_, data_dir_)
+          : base::Status(base::make_error(base::Code::kOwned, "--attach starts none; start its service"));
+  if (may) return false;
+  if (now >= say_at_) {
+    say("waiting for the node of " + data_dir_ + ": " + may.error().message);
+    say_at_ = now + kRemindEvery;
+  }
+  start_at_ = now + kOthersFirst;
+  return true;
+}
+
 base::Status NodeKeeper::tick() {
   if (pid_ != 0) return {};
   const base::Micros now = base::now();
@@ -82,9 +100,10 @@ base::Status NodeKeeper::tick() {
   const bool removed = has_answered_ && ::access((data_dir_ + "/" + server::kOwner).c_str(), F_OK) != 0;
   if (removed || !server::is_vacant(data_dir_)) {
     start_at_ = now + kOthersFirst;
+    say_at_ = 0;
     return {};
   }
-  if (now < start_at_) return {};
+  if (now < start_at_ || waits_for_service(now)) return {};
   if (has_answered_) say("no process runs the node of " + data_dir_ + "; starting it");
   const auto started = start();
   pid_ = started ? *started : 0;

@@ -1,5 +1,6 @@
 // NodeKeeper: sees to it that a process runs the node of `hiqlite run`. If there is none, it starts `hiqlite serve --while-used`, which
 // yields to a service that comes later. Root starts it as the owner of the data directory.
+// It waits for the service instead with --attach, and if its node would have less protection (server/start/protection.h).
 // Main thread. Only the destructor and give_to() block, while the node stops.
 #pragma once
 
@@ -36,10 +37,12 @@ class NodeKeeper {
 
  private:
   void stop();
+  bool waits_for_service(base::Micros now);
   base::Result<pid_t> start();
   [[nodiscard]] std::string why_not_given(base::FileOwner user, uid_t owner, const std::string& place) const;
 
   const std::string data_dir_;
+  const std::optional<std::string> config_;  // of -c
   std::vector<std::string> words_;
   server::Mark user_mark_;
   pid_t pid_ = 0;
@@ -50,6 +53,7 @@ class NodeKeeper {
   base::Micros start_at_ = 0;  // not earlier
   base::Micros started_at_ = 0;
   base::Micros pause_ = 0;
+  base::Micros say_at_ = 0;  // why it waits
 };
 
 }  // namespace cli

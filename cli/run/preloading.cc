@@ -14,6 +14,7 @@
 #include "cli/run/child.h"
 #include "cli/run/mapped_path.h"
 #include "ext/preload/settings.h"
+#include "server/start/launcher_variables.h"
 
 namespace cli {
 namespace {
@@ -59,6 +60,11 @@ base::Status Preloading::find_library() {
   return {};
 }
 
+base::Status Preloading::protect_node(const Parsed& parsed, const node::Config& config, const std::string& data_dir) {
+  if (parsed.has("attach")) ::setenv(server::kAttachVariable, data_dir.c_str(), 1);
+  return secrets_.start(parsed, config);
+}
+
 std::vector<std::string> Preloading::environment(const std::string& data_dir, const std::vector<vfs::Mapping>& mappings,
                                                  const std::string& launcher) const {
   const bool is_check = data_dir.empty();
@@ -75,7 +81,7 @@ std::vector<std::string> Preloading::environment(const std::string& data_dir, co
     else
       files += fs::path(mapping.path).filename().string() + "/" + fs::path(mapped.place()).filename().string() + "/";
   }
-  std::vector<std::string> environment = own_environment();
+  std::vector<std::string> environment = secrets_.environment();
   const char* const others = std::getenv("LD_PRELOAD");
   set_variable(environment, "LD_PRELOAD", others != nullptr && *others != '\0' ? others + (":" + library_) : library_);
   set_variable(environment, HQL_RUN_SQL, sql + ")");

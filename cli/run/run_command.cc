@@ -197,7 +197,9 @@ class Launch {
     std::erase_if(*files, [](const MappedPath& mapped) { return !is_plain_file(mapped); });
     if (files->empty()) return true;
     server::Mark importer(data_dir_, server::kImporters);
-    if (!succeeds(server::make_data_dir(data_dir_)) || !succeeds(importer.set())) return false;
+    const bool awaits_directory =
+        parsed_.has("attach") && ::access(data_dir_.c_str(), F_OK) != 0;  // its owner makes it
+    if (!awaits_directory && !(succeeds(server::make_data_dir(data_dir_)) && succeeds(importer.set()))) return false;
     const auto existing = supervisor_.await_quorum(
         [data_dir = data_dir_, paths = paths_] { return existing_of(data_dir, paths, vfs::Purpose::kImport); });
     if (!existing || !announce(*files, *existing)) return false;
@@ -309,6 +311,7 @@ base::Result<Ending> launch(const Parsed& parsed, const std::vector<MappedPath>&
   warn_of_embedded_node(parsed, config);
   Preloading preloading;
   HQL_TRY(preloading.find_library());
+  HQL_TRY(preloading.protect_node(parsed, config, data_dir));
   return Launch(parsed, config, data_dir, paths, mappings, preloading).run();
 }
 

@@ -28,6 +28,8 @@
 #include "cli/serve/restart.h"
 #include "net/client_socket.h"
 #include "server/mark.h"
+#include "server/start/launcher_variables.h"
+#include "server/start/protection.h"
 #include "vfs/process/launcher_fence.h"
 
 namespace cli {
@@ -171,6 +173,22 @@ void leave_application() {
   ::unsetenv("NOTIFY_SOCKET");
 }
 
+// A replacement server refuses before it takes a lock, so that it never delays the service.
+base::Status prepare_start(const Parsed& parsed, const node::Config& config) {
+  if (!parsed.has("while-used")) {
+    server::declare_starter(server::Starter::kService);
+    ::unsetenv(server::kAttachVariable);
+    serve_this_machine(config);
+    return {};
+  }
+  server::declare_starter(server::Starter::kAutomatic);
+  leave_application();
+  if (!server::attach_only_dir().empty())
+    return base::make_error(base::Code::kOwned,
+                            "no replacement server starts under `hiqlite run --attach`; start the node's service");
+  return server::is_vacant(config.data_dir) ? server::check_protection(config) : base::ok();
+}
+
 int leave_to_other_server(const std::string& data_dir) {
   std::printf("hiqlite: another process runs the node of %s\n", data_dir.c_str());
   return kOk;
@@ -192,7 +210,7 @@ int run_serve(const Parsed& parsed) {
   const long ready_fd = parsed.number("ready-fd", -1, 0, 1 << 20);
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
-  parsed.has("while-used") ? leave_application() : serve_this_machine(*config);
+  if (const auto prepared = prepare_start(parsed, *config); !prepared) return report(prepared.error());
   allow_descriptors();
 
   // Block the signals before any thread starts. Then only sigtimedwait() above receives them.

@@ -10,6 +10,7 @@
 #include "pages/tx.h"
 #include "server/http/copy_file.h"
 #include "server/rpc/wait_readable.h"
+#include "server/start/protection.h"
 #include "vfs/shim.h"
 
 namespace cli {
@@ -67,6 +68,7 @@ int run_session(const Parsed& parsed, const std::function<base::Result<std::stri
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   warn_of_embedded_node(parsed, *config);
+  server::declare_starter(server::Starter::kAutomatic);
   const auto host = open_host();
   if (!host) return report(host.error());
   const auto started =

@@ -10,11 +10,11 @@
 
 #include "base/log.h"
 #include "base/os/posix_env.h"
-#include "base/os/spawn.h"
 #include "node/config/config_text.h"
 #include "node/config/config_variables.h"
 #include "server/start/data_dir_place.h"
 #include "server/start/home_path.h"
+#include "server/start/launcher_variables.h"
 #include "server/start/secrets.h"
 
 namespace server {
@@ -29,13 +29,12 @@ base::Result<std::string> read_text(const std::string& path) {
   return std::string(base::text_of(bytes));
 }
 
-// The environment, and the keys in the file that HQL_ENC_KEYS_FROM names.
+// The environment, what a launcher has withheld from it, and the keys in the file that HQL_ENC_KEYS_FROM names.
 base::Result<node::Variables> read_variables(Secrets wanted, std::vector<std::string>& warnings) {
-  node::Variables variables;
-  for (char* const* entry = base::process_environment(); *entry != nullptr; ++entry) {
-    const std::string text = *entry;
-    if (const auto equals = text.find('='); equals != std::string::npos)
-      variables.emplace(text.substr(0, equals), text.substr(equals + 1));
+  node::Variables variables = own_variables();
+  if (const base::Status added = add_withheld(variables); !added) {
+    if (wanted == Secrets::kNeeded) return added.error();
+    warnings.push_back(added.error().message);
   }
   HQL_ASSIGN(path, node::key_file_path(variables));
   if (path.empty()) return variables;

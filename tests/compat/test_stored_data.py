@@ -83,7 +83,7 @@ def program(*words, **env):
 def files_of(server):
     """What the node stores, without the files that say who runs it."""
     paths = glob.glob(os.path.join(server.data_dir, "**"), recursive=True)
-    passing = ("lock", "node.json", "paths", "paths.mark", "reserve", "server", "users", "writers")
+    passing = ("lock", "node.json", "paths", "paths.mark", "reserve", "server", "server.protection", "users", "writers")
     hashes = {}
     for path in paths:
         if os.path.isfile(path) and os.path.basename(path) not in passing:

@@ -154,7 +154,7 @@ def unit_runs_its_node(workspace):
 def unit_beside_the_service(workspace):
     """The node is that of hiqlite.service, and outlives the program. The program itself tells systemd when it is ready."""
     unit = UNIT.replace("network-online.target", "hiqlite.service").replace("Type=exec", "Type=notify\nNotifyAccess=all")
-    with system_with(workspace, unit) as system:
+    with system_with(workspace, unit.replace("hiqlite run", "hiqlite run --attach")) as system:
         system.sh("systemctl start app")
         assert "program: started" in system.log()
         stop_unit(system)

@@ -168,7 +168,7 @@ def old_cluster_under_load(workspace):
 
 def stored_files(server):
     """Without the files that say who runs the node."""
-    passing = ("lock", "node.json", "paths", "paths.mark", "reserve", "server", "users", "writers")
+    passing = ("lock", "node.json", "paths", "paths.mark", "reserve", "server", "server.protection", "users", "writers")
     return {path: hashlib.sha256(path.read_bytes()).hexdigest() for path in pathlib.Path(server.data_dir).rglob("*")
             if path.is_file() and path.name not in passing}
 
