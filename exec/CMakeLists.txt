@@ -1,6 +1,6 @@
 hql_library(exec
   SOURCES
-    connection.cc copy.cc damage.cc executor.cc joined_list.cc joining.cc json.cc kv_file.cc request.cc results.cc rows.cc scratch.cc
+    connection.cc copy.cc application_code.cc damage.cc executor.cc joined_list.cc joining.cc json.cc kv_file.cc request.cc results.cc rows.cc scratch.cc
     statements.cc submit.cc transaction.cc
     extensions.cc
     migrations/migrate.cc migrations/migration_files.cc migrations/up_part.cc

@@ -11,10 +11,11 @@ namespace exec {
 
 enum class Check : std::uint8_t { kQuick, kWithIndexes };  // PRAGMA quick_check, PRAGMA integrity_check
 
-// The first damage that SQLite finds; "": none. The file may use collations and functions that only its application has. Then the check leaves
-// out the indexes, or all that needs the function. kSql: the check itself has failed, and `db` has the reason. Close `db` afterwards.
+// The first damage that SQLite finds; "": none. What the application's own functions and collations can explain is no
+// damage (exec/application_code.h). kSql: the check itself has failed, and `db` has the reason. Close `db` afterwards.
 base::Result<std::string> find_damage(sqlite3* db, Check check);
 // The same for a file that nobody else uses, with its indexes. kCorrupt names the database and what is wrong.
+// Logs a warning if only the application can judge a finding.
 base::Status check_file(const std::string& path, const std::string& name);
 
 }  // namespace exec

@@ -41,7 +41,7 @@ base::Result<base::NodeId> start_node(const std::optional<std::string>& config);
 // start_node() without a configuration. kRefused in an attached process.
 base::Status start_for_open();
 // Stops the node that a call of `db` means, within about `timeout_ms`. Errors: kNotStarted, kStopped.
-base::Status stop_node(sqlite3* db, std::uint32_t timeout_ms);
+base::Status stop_node(sqlite3* db, std::uint32_t timeout_ms, base::Micros backup_grace);
 void stop_all_nodes();
 // From now on, hql_* calls of this process go to the process behind `<data_dir>/sock`.
 // Waits until the plain files have what that node knew to be committed when it started.

@@ -17,9 +17,12 @@ constexpr base::Micros kExitStopMax = 2 * base::kSecond;  // R2: for all nodes o
 constexpr base::Micros kExitJoinMax = kExitStopMax / 4;
 constexpr base::Micros kStopMin = base::kSecond;  // hql_stop(0) also seals and syncs
 
+// Such a node must never be destroyed (server/owned_node.h).
+bool has_stuck_statement(const Status& stopped) { return !stopped && stopped.error().code == base::Code::kTimeout; }
+
 }  // namespace
 
-Status stop_node(sqlite3* db, std::uint32_t timeout_ms) {
+Status stop_node(sqlite3* db, std::uint32_t timeout_ms, base::Micros backup_grace) {
   NodeTable& all = node_table();
   {
     const base::MutexLock lock(all.mutex);
@@ -61,11 +64,11 @@ Status stop_node(sqlite3* db, std::uint32_t timeout_ms) {
     targets_changed();
     ++all.stopping;
   }
-  Status stopped =
-      owned->stop(base::posix_env().now() + std::max(kStopMin, base::Micros{timeout_ms} * base::kMillisecond));
+  Status stopped = owned->stop(
+      base::posix_env().now() + std::max(kStopMin, base::Micros{timeout_ms} * base::kMillisecond), backup_grace);
   const base::MutexLock lock(all.mutex);
   --all.stopping;
-  stopped ? static_cast<void>(--all.present) : all.left.push_back(std::move(owned));
+  has_stuck_statement(stopped) ? all.left.push_back(std::move(owned)) : static_cast<void>(--all.present);
   all.settled.notify_all();
   return stopped;
 }
@@ -101,7 +104,12 @@ void stop_all_nodes() {
   std::vector<std::unique_ptr<base::ThreadLane>> stoppers;
   for (Owned& owned : nodes) {
     auto stop = [owned = std::move(owned), end, progress]() mutable {
-      if (!owned->stop(end - kExitJoinMax)) static_cast<void>(new Owned(std::move(owned)));  // never destroyed
+      const Status stopped = owned->stop(end - kExitJoinMax);
+      if (has_stuck_statement(stopped)) {
+        static_cast<void>(new Owned(std::move(owned)));  // never destroyed
+      } else if (!stopped) {
+        base::log_error(stopped.error().message);
+      }
       owned.reset();
       --node_table().present;
       progress->end();

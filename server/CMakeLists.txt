@@ -9,6 +9,7 @@ hql_library(server
     service/shared_service.cc service/status_json.cc
     service/backup/backup_restores.cc service/backup/backup_schedule.cc service/backup/backup_site.cc service/backup/backup_verify.cc
     service/backup/backups.cc service/backup/backups_calls.cc service/backup/backups_clock.cc service/backup/backups_full.cc
+    service/backup/backups_stop.cc
     service/backup/backup_routes.cc service/backup/backups_status.cc service/backup/cluster_restore.cc service/backup/hiqlite_takeover.cc
     start/certificates.cc start/data_dir_access.cc start/data_dir_lock.cc start/data_dir_place.cc start/find_config.cc start/inputs.cc
     start/config_line.cc start/home_path.cc start/launcher_variables.cc start/protection.cc

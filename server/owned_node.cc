@@ -89,7 +89,8 @@ class RealNode final : public OwnedNode {
   ~RealNode() override { static_cast<void>(stop(base::posix_env().now())); }
 
   Status run(node::Config config);
-  Status stop(base::Micros deadline) override;
+  using OwnedNode::stop;
+  Status stop(base::Micros deadline, base::Micros backup_grace) override;
   bool use(const std::function<void(node::Node&)>& work) override {
     const Use use(*this);
     if (use.held == nullptr) return false;
@@ -384,11 +385,13 @@ void RealNode::end_use() {
   while (users_ != 0) unused_.wait(use_mutex_);
 }
 
-Status RealNode::stop(base::Micros deadline) {
+Status RealNode::stop(base::Micros deadline, base::Micros backup_grace) {
   if (stopped_) return {};
   stopped_ = true;
   if (api_) api_->finish();
-  if (backups_) backups_->begin_stop();
+  const base::Micros began = base::now();
+  if (backups_) backups_->begin_stop(began + (deadline - began) / 3 * 2 + backup_grace);
+  deadline += std::min(backup_grace, base::now() - began);
   if (writers_ && server_) {  // what an attached process is just committing
     const auto ended = std::make_shared<Signal>();
     const base::Micros until = std::min(deadline, base::posix_env().now() + kOpenMax);
@@ -416,7 +419,8 @@ Status RealNode::stop(base::Micros deadline) {
   if (transport_) transport_->stop();
   if (executors_) ended = executors_->wait_for_end(statements) && ended;
   if (!ended) {
-    if (backups_) backups_->end_stop(deadline);
+    if (const Status stored = backups_ ? backups_->end_stop(deadline) : base::ok(); !stored)
+      base::log_warn(stored.error().message);
     end_use();
     return base::make_error(
         base::Code::kTimeout,
@@ -428,7 +432,7 @@ Status RealNode::stop(base::Micros deadline) {
   if (scratch_) scratch_->stop();
   if (kv_file_) kv_file_->stop();
   if (images_) images_->close_all(deadline);
-  if (backups_) backups_->end_stop(deadline);
+  Status stored = backups_ ? backups_->end_stop(deadline) : base::ok();
   for (auto* lane : {maintenance_.get(), apply_.get(), log_.get()})
     if (lane != nullptr) lane->stop();
   if (loop_) loop_->stop();
@@ -451,7 +455,7 @@ Status RealNode::stop(base::Micros deadline) {
   ::unlink((data_dir() + "/node.json").c_str());
   keep_start_room(data_dir());
   lock_.reset();
-  return {};
+  return stored;
 }
 
 // A host may have closed its standard descriptors. libuv aborts the process when it closes a descriptor

@@ -26,7 +26,10 @@ class OwnedNode {
   // next start can recover. It still waits for the task that a lane is running. Idempotent.
   // kTimeout: a statement is inside a function that cannot be interrupted. The node has stopped, but this object must never be destroyed, and the
   // data directory stays taken until the process ends.
-  virtual base::Status stop(base::Micros deadline) = 0;
+  // kIo: the node has stopped, but continuous backup lacks the full backup that its log needs. Making that backup may
+  // take two thirds of the time, and may move the deadline by up to `backup_grace`.
+  virtual base::Status stop(base::Micros deadline, base::Micros backup_grace) = 0;
+  base::Status stop(base::Micros deadline) { return stop(deadline, 0); }
   // Runs `work` with the node. `work` must not wait. stop() never takes the node
   // away during such a call. False: the node was stopped, and `work` was not run.
   // When the lanes stop first, a callback that was given to the node may be destroyed without a call.

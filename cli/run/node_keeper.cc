@@ -71,7 +71,6 @@ bool NodeKeeper::give_to(base::FileOwner user, const std::string& place) {
   }
   say(change + "; restarting the node as that user, who gets " + data_dir_);
   stop();
-  pid_ = 0;
   heir_ = user;
   former_owner_ = *owner;
   has_answered_ = false;
@@ -134,21 +133,24 @@ std::optional<int> NodeKeeper::ended(int status) {
 }
 
 // SIGCHLD is blocked.
-void NodeKeeper::stop() {
-  if (pid_ == 0) return;
+bool NodeKeeper::stop() {
+  const pid_t pid = std::exchange(pid_, 0);
+  if (pid == 0) return true;
   sigset_t child;
   sigemptyset(&child);
   sigaddset(&child, SIGCHLD);
   const timespec pause{0, 100'000'000};
-  ::kill(pid_, SIGTERM);
-  for (const base::Micros end = base::now() + kStopMax; ::waitpid(pid_, nullptr, WNOHANG) == 0;) {
+  int status = 0;
+  ::kill(pid, SIGTERM);
+  for (const base::Micros end = base::now() + kStopMax; ::waitpid(pid, &status, WNOHANG) == 0;) {
     if (base::now() >= end) {
       say("the node does not stop; killing it");
-      ::kill(pid_, SIGKILL);
-      return;
+      ::kill(pid, SIGKILL);
+      return false;
     }
     ::sigtimedwait(&child, nullptr, &pause);
   }
+  return !WIFEXITED(status) || WEXITSTATUS(status) != kFailed;
 }
 
 }  // namespace cli

@@ -34,9 +34,10 @@ class NodeKeeper {
   // True: the node has stopped, and tick() starts it as that user. That happens once, and only for a user who could write a plain file there.
   bool give_to(base::FileOwner user, const std::string& place);
   [[nodiscard]] pid_t pid() const { return pid_; }  // 0: it has no child
+  // Stops the child, if there is one. False: its stop has failed, and standard error says why.
+  bool stop();
 
  private:
-  void stop();
   bool waits_for_service(base::Micros now);
   base::Result<pid_t> start();
   [[nodiscard]] std::string why_not_given(base::FileOwner user, uid_t owner, const std::string& place) const;

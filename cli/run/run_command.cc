@@ -79,6 +79,13 @@ class Launch {
     return Ending{kFailed};
   }
 
+  // A failed stop of the launcher's own node is no clean end, however the program has ended.
+  Ending run_and_stop() {
+    const Ending ended = run();
+    marks_.clear();
+    return supervisor_.stop_node() || (ended.code != 0 && supervisor_.stop_signal() == 0) ? ended : Ending{kFailed};
+  }
+
  private:
   Ending run_program() {
     const std::string name = parsed_.get("singleton");
@@ -312,7 +319,7 @@ base::Result<Ending> launch(const Parsed& parsed, const std::vector<MappedPath>&
   Preloading preloading;
   HQL_TRY(preloading.find_library());
   HQL_TRY(preloading.protect_node(parsed, config, data_dir));
-  return Launch(parsed, config, data_dir, paths, mappings, preloading).run();
+  return Launch(parsed, config, data_dir, paths, mappings, preloading).run_and_stop();
 }
 
 }  // namespace

@@ -49,6 +49,7 @@ class Supervisor {
   // A signal has asked the launcher to end, and was forwarded.
   [[nodiscard]] int stop_signal() const { return stop_signal_; }
   bool take_empty_backup() { return guard_.take_empty_backup(); }  // see PathGuard
+  bool stop_node() { return node_.stop(); }                        // see NodeKeeper
   [[nodiscard]] std::string notes_address() const { return notes_.address(); }
 
  private:

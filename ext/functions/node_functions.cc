@@ -70,7 +70,8 @@ void fn_stop(sqlite3_context* context, int count, sqlite3_value** values) noexce
     HQL_TRY(arguments.expect(0, 1, "hql_stop([ms])"));
     HQL_ASSIGN(timeout, arguments.milliseconds(0, "ms", kQuickMs));
     close_query_connections();
-    HQL_TRY(stop_node(db_of(context), timeout));
+    constexpr base::Micros kBackupGrace = 12 * base::kSecond;  // a launcher kills its node after 20 s
+    HQL_TRY(stop_node(db_of(context), timeout, count == 0 ? kBackupGrace : 0));
     sqlite3_result_int(context, 1);
     return {};
   });

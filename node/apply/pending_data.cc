@@ -40,9 +40,7 @@ void PendingData::update() {
 }
 
 std::optional<base::Error> PendingData::restore() const {
-  const std::int64_t attempts = counter(kRestoreAttempts);
-  const bool has_begun = attempts > 0 && counter(kRestoreTerm) != 0 && counter(restored_counter(attempts)) == 0;
-  if (!has_begun && !door_.is_closed()) return std::nullopt;
+  if (!restore_term(*databases_.shared()) && !door_.is_closed()) return std::nullopt;
   return base::make_error(base::Code::kBusy,
                           "the databases are being restored from a backup; nothing was done; try again in a "
                           "while, hql_status() shows in `backup` how far it is");

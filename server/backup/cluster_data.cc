@@ -8,11 +8,12 @@
 
 namespace backup {
 
-// A cluster of an earlier release may be in use after its restore was given up. It has only the first counter.
-base::Term restore_term(node::Node& node) {
-  const auto shared = node.shared();
-  if (shared->counters().get(kRestoreAttempts).value_or(0) <= 0) return {};
-  return base::Term(static_cast<std::uint64_t>(shared->counters().get(kRestoreTerm).value_or(0)));
+base::Term restore_term(node::Node& node) { return restore_term(*node.shared()); }
+
+base::Error restore_is_unfinished() {
+  return base::make_error(base::Code::kBusy,
+                          "backup_restore has not finished, so a backup would lack databases and hide the one that has "
+                          "them; try again when the node is ready");
 }
 
 bool has_tables(const node::NodeStatus& status) {

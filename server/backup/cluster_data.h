@@ -10,6 +10,9 @@ using node::kRestoreAttempts;
 using node::kRestoreTerm;
 // The term in which the unfinished restore of this cluster was last worked on; 0: there is none.
 base::Term restore_term(node::Node& node);
+using node::restore_term;
+// Why no backup is made meanwhile.
+base::Error restore_is_unfinished();
 
 // A database that was opened but never written does not count.
 bool has_tables(const node::NodeStatus& status);

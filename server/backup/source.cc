@@ -13,12 +13,34 @@ using base::Result;
 namespace {
 
 constexpr std::size_t kEntriesBytes = std::size_t{4} << 20;
+constexpr base::Micros kCatchUpMax = 10 * base::kSecond;
 
 }  // namespace
 
 base::Status Source::may_go_on() const {
   if (!stopping_.load()) return {};
   return interrupted_by_stop();
+}
+
+base::Status Source::catch_up() {
+  const auto follows = [this] {
+    const node::NodeStatus status = node_.status();
+    return status.leader_id && status.leader_id != status.node_id;
+  };
+  for (const base::Micros until = node_.now() + kCatchUpMax; follows();) {
+    Answer<base::Index> answer;
+    const base::Micros deadline = node_.now() + kCatchUpMax / 4;  // the leader may be lost meanwhile
+    node_.barrier(deadline, answer.slot());
+    const auto reached = answer.wait(stopping_);
+    if (reached) break;
+    HQL_TRY(may_go_on());
+    const bool may_pass = node_.now() >= deadline && node_.now() < until;
+    if (!may_pass && follows())
+      return base::make_error(base::Code::kBusy,
+                              "this node has not caught up with the leader, so a backup could lack databases (" +
+                                  reached.error().message + "); try again, or make it on the leader");
+  }
+  return {};
 }
 
 Result<node::BackupRecord> Source::begin() {

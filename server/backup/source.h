@@ -19,6 +19,9 @@ class Source {
   Source(const Source&) = delete;
   Source& operator=(const Source&) = delete;
 
+  // Waits until a follower has what its leader has committed. Without a leader, this node's state is all that there is.
+  // kBusy: the node is too far behind. kStopped.
+  base::Status catch_up();
   // As in node/node.h. kStopped, kTimeout: the node has not answered in time.
   base::Result<node::BackupRecord> begin();
   void end() {

@@ -100,6 +100,28 @@ Result<bool> Target::ship() {
   return shipped;
 }
 
+bool Target::has_base() {
+  const base::MutexLock lock(mutex_);
+  if (const std::optional<Survey> survey = coverage_.current()) has_base_ = survey->restorable && !has_gap(*survey);
+  return has_base_ || is_ahead_;
+}
+
+// The log comes first, so that it continues a backup that begins afterwards.
+std::future<void> Target::catch_up() {
+  const auto done = std::make_shared<std::promise<void>>();  // shared with the task
+  std::future<void> attempted = done->get_future();
+  const auto attempt = [this, done] {
+    const auto shipped = ship();
+    is_ahead_ = !shipped && shipped.error().code == Code::kStopped && !params_.stopping && !is_leader(node_.status());
+    alarms_.report(Cause::kShipping, shipped ? base::ok() : shipped.error());
+    if (shipped && !has_base()) refresh();
+    done->set_value();
+  };
+  start();
+  if (!ship_lane_.post(attempt)) done->set_value();
+  return attempted;
+}
+
 std::future<void> Target::store_tail(bool leads) {
   const auto done = std::make_shared<std::promise<void>>();
   std::future<void> stored = done->get_future();
@@ -233,6 +255,7 @@ void Target::compact(const Inventory& inventory, const node::NodeStatus& status)
 // Raises and ends the alarms that follow from the coverage.
 void Target::judge() {
   const base::MutexLock judging(judge_mutex_);
+  static_cast<void>(has_base());  // remembers the answer for an outage
   const node::NodeStatus status = node_.status();
   const Micros wall = wall_clock();
   const std::optional<Survey> survey = coverage_.current();
@@ -307,6 +330,7 @@ bool Target::expects_backup() const {
 }
 
 void Target::skip_backup() {
+  missed_backup_ = true;
   const base::MutexLock lock(mutex_);
   owed_since_ = wall_clock();
 }
@@ -323,19 +347,34 @@ void Target::upload(std::shared_ptr<const PackedBackup> backup, const std::funct
           say(what);
           return params_.stopping ? Status(interrupted_by_stop()) : base::ok();
         });
+    const Status outcome = stored ? backup->completeness() : stored;
+    missed_backup_ = !stored;
     backup.reset();
     if (stored && !params_.stopping) {
       tidy();
       refresh();
     }
     say("");
-    end_backup(stored);
+    end_backup(outcome);
     done(stored);
   };
   if (!upload_lane_.post(std::move(store))) done(interrupted_by_stop());
 }
 
-void Target::backup_failed(const base::Error& why) { end_backup(why); }
+void Target::backup_failed(const base::Error& why) {
+  missed_backup_ = true;
+  end_backup(why);
+}
+
+bool Target::decline_repeat(const PackedBackup& backup) {
+  const std::optional<Survey> survey = coverage_.current();
+  if (backup.flaws.empty() || missed_backup_ || !survey || wall_clock() - survey->partial_taken > kDay) return false;
+  for (const std::string& name : survey->partial_lacks)
+    if (!backup.flaws.contains(name)) return false;
+  if (survey->partial_lacks.empty()) return false;  // its defect is of another kind
+  end_backup(backup.completeness());
+  return true;
+}
 
 void Target::end_backup(const Status& outcome) {
   const std::optional<Survey> survey = coverage_.current();

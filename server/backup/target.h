@@ -54,6 +54,11 @@ class Target {
 
   // Begins to survey the store, and to store the log if the configuration says so. Idempotent.
   void start();
+  // Whether the store had a complete full backup and the log after it without a gap, when it last answered.
+  // Also true if catch_up() has found that the store is ahead of this node.
+  [[nodiscard]] bool has_base();
+  // For a stop: stores the log now, and brings has_base() up to date. The future is ready after one attempt.
+  std::future<void> catch_up();
   // Call it after the node has stopped cleanly, while its lanes run. Stores what is left of the log, if this node has to.
   // `leads`: it led when the stop began, or knew no leader. The future is ready when that is done, or `stopped` is true.
   std::future<void> store_tail(bool leads);
@@ -68,13 +73,15 @@ class Target {
 
   // Whether a full backup has to be made now, without anybody asking: the log has none before it, a gap, or only an old one; or one has failed.
   [[nodiscard]] bool wants_backup();
-  // A backup will be made for it; upload() or backup_failed() follows.
+  // A backup will be made for it; upload(), backup_failed() or a successful decline_repeat() follows.
   void expect_backup();
   [[nodiscard]] bool expects_backup() const;
   // A scheduled backup was left out, because the one before is still on its way. It is made up for.
   void skip_backup();
   void upload(std::shared_ptr<const PackedBackup> backup, const std::function<void(const base::Status&)>& done);
   void backup_failed(const base::Error& why);
+  // True: `backup` is partial, and the store has a recent one that lacks the same databases. So retries fill no store.
+  bool decline_repeat(const PackedBackup& backup);
   // A restore could not read this object. It is marked in the store, and the leader makes a new backup if need be.
   void found_damaged(const std::string& key, const std::string& why);
   // Lists the store now, on the caller's thread.
@@ -100,6 +107,8 @@ class Target {
   std::atomic<bool> started_{false};
   std::atomic<bool> survey_wanted_{true};
   std::atomic<bool> tidying_{false};
+  std::atomic<bool> is_ahead_{false};       // the store has entries that this node lacks
+  std::atomic<bool> missed_backup_{false};  // one has failed or was skipped since the last upload
 
   mutable base::Mutex mutex_;
   TargetReport report_ GUARDED_BY(mutex_);           // `shipped`, `shipped_at` and `running`
@@ -108,6 +117,7 @@ class Target {
   base::Micros owed_since_ GUARDED_BY(mutex_) = 0;   // wall clock; a backup newer than this is needed; 0: none is
   base::Micros retry_at_ GUARDED_BY(mutex_) = 0;     // Env::now(); no automatic backup before
   base::Micros retry_pause_ GUARDED_BY(mutex_) = 0;
+  bool has_base_ GUARDED_BY(mutex_) = false;
   base::Mutex judge_mutex_;  // so that an old verdict never replaces a newer one
 
   // ship_lane_

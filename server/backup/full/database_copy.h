@@ -22,7 +22,8 @@ struct DatabaseCopy {
   base::LogId at;  // the last transaction in it
 };
 
-// Nothing: the database was dropped. kStopped, kCorrupt (rotten pages here), kFull, kIo.
+// Nothing: this node cannot show the database. Only the log tells whether it was dropped.
+// kStopped, kCorrupt (rotten pages here), kFull, kIo.
 base::Result<std::optional<DatabaseCopy>> copy_database(Source& source, const CopyOrder& order);
 
 }  // namespace backup

@@ -3,9 +3,13 @@
 //   pages, of moments between the record and now --+
 //   shared state of the record --------------------+--> replay up to one index --> check and pack
 //   entries of the log since the record -----------+
+//
+// One bad database makes the backup partial, and does not stop it. The manifest names every database of the log.
+// One that fails its check is stored as it is. One that this node cannot read has no object. Both get a damage marker.
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -38,9 +42,13 @@ struct PackedBackup {
   Manifest manifest;
   std::vector<PackedFile> files;
   std::unique_ptr<WorkFolder> folder;
+  std::map<std::string, base::Error> flaws;  // by the name of the database
+
+  // An error with the flaws, if there are any.
+  [[nodiscard]] base::Status completeness() const;
 };
 
-// Errors: kFull, kIo, kCorrupt, kDiverged, kStopped. Every file is written by `env`.
+// Errors: kFull, kIo, kCorrupt, kDiverged, kBusy, kStopped. Every file is written by `env`.
 base::Result<PackedBackup> make_backup(base::SpareRoom& env, Source& source, const MakerParams& params);
 
 }  // namespace backup

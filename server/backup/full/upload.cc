@@ -68,6 +68,11 @@ Status store_all(const PackedBackup& backup, Store& store, const Keys& keys, con
         Code::kCorrupt, same.error().message + "; the backup does not count; check the store, and make another one");
   if (!same) return same.error();
   HQL_TRY(check_listed(backup, store));
+  // A marker is not encrypted, and a finding names tables and columns. So the marker does not quote it.
+  for (const auto& [name, flaw] : backup.flaws)
+    HQL_TRY(put_text(store, database_key(backup.manifest.id, name) + kDamagedMark,
+                     "this database was damaged or unreadable when the backup was made; the log of the node says why\n",
+                     folder));
   return put_text(store, manifest_key(backup.manifest.id), to_json(backup.manifest), folder);
 }
 

@@ -27,6 +27,14 @@ base::Result<Survey> survey_of(Catalog& catalog, const Inventory& inventory, std
   }
   if (!inventory.unreadable.empty() && inventory.unreadable.back().id > newest_id)
     survey.defect = inventory.unreadable.back().why;
+  if (!history.backups.empty() && !history.backups.back().defect.empty()) {
+    const StoredBackup& newest = history.backups.back();
+    const std::vector<LogObject> chain = chain_of(history.log, newest.index());
+    if ((chain.empty() ? newest.index() : chain.back().last) == survey.last_known) {
+      survey.partial_lacks = newest.lacking();
+      survey.partial_taken = newest.taken;
+    }
+  }
   const std::vector<Span> spans = spans_of(history, catalog.keys());
   if (spans.empty()) return survey;
   HQL_ASSIGN(range, catalog.range_of(spans.back()));

@@ -4,6 +4,7 @@
 
 #include <deque>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "base/mutex.h"
@@ -24,6 +25,9 @@ struct Survey {
   base::Micros newest_taken = 0;  // of its newest usable backup
   base::Index newest_index;       // of that backup
   std::string defect;             // of a newer backup; "": there is none
+  // Of the newest backup, if it is partial and the stored log has no gap after it.
+  std::set<std::string> partial_lacks;  // databases
+  base::Micros partial_taken = 0;
 };
 // Errors: those of Catalog::end_of().
 base::Result<Survey> survey_of(Catalog& catalog, const Inventory& inventory, std::uint64_t cluster);

@@ -27,6 +27,7 @@ Status Replay::apply(const Entry& entry) {
                                                 " of the log");
   HQL_TRY(node::check_known(entry));
   const node::Decision decision = ledger_.decide(entry);
+  if (skipped_.contains(decision.db)) return {};
   if (const auto* const database = ledger_.find(decision.db); database != nullptr && !wants(database->name)) return {};
   if (decision.part && decision.effect == node::Effect::kNone) return keep_part(decision, entry);
   switch (decision.effect) {

@@ -5,6 +5,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -25,6 +26,8 @@ class Replay {
   // Entries change only the database of this name; the others need no file. "": all. Before the first entry.
   void only(std::string name) { only_ = std::move(name); }
   [[nodiscard]] bool wants(const std::string& name) const { return only_.empty() || only_ == name; }
+  // Entries do not change this database, and it needs no file. Before the first entry.
+  void skip(base::DatabaseId db) { skipped_.insert(db); }
   // The next entry of the log. kCorrupt: it is not the next one, or cannot be applied. kIo, kFull.
   base::Status apply(const base::Entry& entry);
   // A file that is removed frees its room only when it is closed.
@@ -50,6 +53,7 @@ class Replay {
   node::Ledger ledger_;
   PageFile::Watch watch_;
   std::string only_;
+  std::set<base::DatabaseId> skipped_;
   std::map<base::DatabaseId, std::unique_ptr<PageFile>> files_;  // those that were changed last
   std::map<base::DatabaseId, std::uint64_t> chains_;             // bytes of their files
 };

@@ -54,8 +54,9 @@ class Planner {
       if (passed_over == nullptr) best = &each;
     }
     if (best == nullptr && passed_over != nullptr)
-      return base::make_error(Code::kCorrupt,
-                              passed_over->defect + "; no earlier backup is complete; try another place with --from");
+      return base::make_error(Code::kCorrupt, passed_over->defect +
+                                                  "; no earlier backup is complete; try another place with --from, or "
+                                                  "restore the other databases one by one with --db");
     if (best == nullptr) return no_backup(history);
     RestorePlan plan{*best, chain_of(history.log, best->index()), std::move(notes_), {}};
     if (passed_over != nullptr && plan.last() < passed_over->index())
@@ -64,6 +65,7 @@ class Planner {
     for (const Unreadable& each : inventory_.unreadable)
       if (may_be_wanted(each, plan)) return later_one_is_damaged(each.why, *best);
     HQL_TRY(refuse_gap(history, plan));
+    note_lost_successors(plan);
     if (wish_.moment.index)
       std::erase_if(plan.log, [&](const LogObject& piece) {
         return piece.first > *wish_.moment.index || best->index() == *wish_.moment.index;
@@ -75,6 +77,20 @@ class Planner {
   [[nodiscard]] bool is_complete(const StoredBackup& backup) const {
     const std::vector<std::string> keys = keys_needed(backup.manifest, wish_);
     return std::all_of(keys.begin(), keys.end(), [&](const std::string& key) { return backup.sizes.count(key) != 0; });
+  }
+
+  // A cluster that ended before its first full backup has left only a log.
+  void note_lost_successors(RestorePlan& plan) {
+    const std::uint64_t chosen = plan.backup.manifest.cluster;
+    if (wish_.cluster != 0 || wish_.own == chosen || wish_.moment.time || wish_.moment.index) return;
+    for (const auto& [cluster, history] : inventory_.clusters) {
+      if (!history.backups.empty() || history.log.empty()) continue;
+      const auto end = catalog_.end_of(history.log.back());
+      if (!end || end->time <= plan.backup.taken) continue;  // another cluster may have other keys
+      plan.notes.push_back(place_ + " has a log of cluster " + base::hex16(cluster) + " up to " +
+                           base::time_text(end->time) +
+                           ", but no full backup of it; whatever that cluster wrote is not restored");
+    }
   }
 
   // An id tells when the backup was taken, and its index.
@@ -183,6 +199,19 @@ class Planner {
   std::vector<std::string> notes_;
 };
 
+// A database that had failed its check restores with the right digest, and with its damage.
+void note_markers(const Inventory& inventory, const RestoreWish& wish, RestorePlan& plan) {
+  std::set<std::string> markers;
+  for (const Object& object : inventory.backup_objects)
+    if (object.key.ends_with(kDamagedMark)) markers.insert(object.key);
+  const Manifest& manifest = plan.backup.manifest;
+  for (const node::CatalogueRow& row : manifest.catalogue.rows)
+    if ((wish.database.empty() || wish.database == row.name) &&
+        markers.contains(database_key(manifest.id, row.name) + kDamagedMark))
+      plan.notes.push_back("database \"" + row.name + "\" is marked as damaged in backup " + manifest.id +
+                           "; run PRAGMA integrity_check on it, or restore an earlier backup");
+}
+
 }  // namespace
 
 std::vector<std::string> keys_needed(const Manifest& backup, const RestoreWish& wish) {
@@ -200,7 +229,9 @@ Result<RestorePlan> plan_restore(Catalog& catalog, const Inventory& inventory, c
   if (!wish.id.empty() && wish.cluster != 0)
     return base::make_error(Code::kArgument, "give only one of id and cluster: a backup belongs to one cluster");
   Planner planner(catalog, inventory, wish);
-  return wish.id.empty() ? planner.of_moment() : planner.of_id();
+  auto plan = wish.id.empty() ? planner.of_moment() : planner.of_id();
+  if (plan) note_markers(inventory, wish, *plan);
+  return plan;
 }
 
 }  // namespace backup

@@ -1,5 +1,7 @@
 // A folder as a store. Keys are paths below it.
 #include <algorithm>
+#include <filesystem>
+#include <system_error>
 
 #include "server/backup/file_copy.h"
 #include "server/backup/store/own_keys.h"
@@ -13,6 +15,14 @@ using base::Result;
 using base::Status;
 
 constexpr char kUnfinished[] = ".part";
+
+// Whether backups may be behind `path`, whose listing has failed with `why`. A link may lead to an unmounted volume.
+bool may_hide_objects(const std::string& path, const base::Error& why) {
+  std::error_code failed;
+  const auto target = std::filesystem::status(path, failed);
+  if (target.type() == std::filesystem::file_type::not_found) return std::filesystem::is_symlink(path, failed);
+  return failed || (std::filesystem::is_directory(target) && why.code != Code::kNotFound);
+}
 
 class FolderStore final : public Store {
  public:
@@ -74,9 +84,12 @@ class FolderStore final : public Store {
     const Status made = env_.make_dir(path_);
     const auto names = made ? env_.list(path_) : made.error();
     if (names) return {};
-    const Code code = names.error().code;
-    return base::make_error(code == Code::kNotFound ? Code::kIo : code,
-                            name() + " cannot be used: " + names.error().message + "; check backup_dir");
+    return unusable(names.error());
+  }
+
+  [[nodiscard]] base::Error unusable(const base::Error& why) const {
+    return base::make_error(why.code == Code::kNotFound ? Code::kIo : why.code,
+                            name() + " cannot be used: " + why.message + "; check backup_dir");
   }
 
   Status make_folders(const std::string& key) {
@@ -96,9 +109,11 @@ class FolderStore final : public Store {
       const std::size_t common = std::min(key.size(), prefix.size());
       if (key.compare(0, common, prefix, 0, common) != 0) continue;
       if (!leads_to_own_key(key)) continue;
-      if (env_.list(path_ + "/" + key)) {
+      if (const auto inside = env_.list(path_ + "/" + key)) {
         HQL_TRY(add(found, key + "/", prefix));
-      } else if (key.size() >= prefix.size()) {
+      } else if (key.size() < prefix.size()) {
+        if (may_hide_objects(path_ + "/" + key, inside.error())) return unusable(inside.error());
+      } else {
         const auto file = env_.open(path_ + "/" + key, base::OpenMode::kReadOnly);
         if (!file && file.error().code == Code::kNotFound) continue;  // removed meanwhile
         if (!file) return file.error();

@@ -7,6 +7,13 @@ namespace backup {
 
 using base::Index;
 
+std::set<std::string> StoredBackup::lacking() const {
+  std::set<std::string> names;
+  for (const node::CatalogueRow& row : manifest.catalogue.rows)
+    if (!holds(row.name)) names.insert(row.name);
+  return names;
+}
+
 Index History::log_end() const {
   Index end;
   for (const auto* const pieces : {&log, &damaged})

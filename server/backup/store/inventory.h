@@ -3,6 +3,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,12 @@ struct StoredBackup {
   bool pinned = false;                         // a restore reads it
 
   [[nodiscard]] base::Index index() const { return manifest.catalogue.at.index; }
+  // Whether it has the objects that a restore of this one database needs.
+  [[nodiscard]] bool holds(const std::string& database) const {
+    return sizes.contains(shared_key(manifest.id)) && sizes.contains(database_key(manifest.id, database));
+  }
+  // The names of the databases that it should hold, and does not.
+  [[nodiscard]] std::set<std::string> lacking() const;
   [[nodiscard]] bool restores_with(const Keys& keys) const {
     return defect.empty() && (manifest.key.empty() || keys.find(manifest.key).has_value());
   }

@@ -19,16 +19,21 @@ base::Status list_backups(Catalog& catalog, const std::string& target, base::Jso
                    [](const auto* a, const auto* b) { return a->manifest.id < b->manifest.id; });
   for (const StoredBackup* const each : all) {
     const Manifest& manifest = each->manifest;
+    std::string error = each->defect;
+    const std::size_t count = manifest.catalogue.rows.size();
+    if (const std::size_t lacking = each->lacking().size(); lacking > 0 && lacking < count)
+      error +=
+          "; " + std::to_string(count - lacking) + " of " + std::to_string(count) + " databases restore one by one";
     rows.push_back({{"id", manifest.id},
                     {"target", target},
                     {"time", base::time_text(rounded_up(manifest.made))},
                     {"index", each->index().value},
                     {"node", manifest.node.value},
-                    {"databases", manifest.catalogue.rows.size()},
+                    {"databases", count},
                     {"bytes", manifest.bytes},
                     {"key", manifest.key},
                     {"cluster", base::hex16(manifest.cluster)},
-                    {"error", each->defect}});
+                    {"error", error}});
   }
   for (const Unreadable& each : inventory.unreadable) base::log_warn("backup: " + each.why);
   return {};

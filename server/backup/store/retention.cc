@@ -43,6 +43,18 @@ const StoredBackup* old_one_needed(const History& history, base::Micros before) 
   return std::any_of(history.backups.begin(), history.backups.end(), replaces) ? nullptr : old;
 }
 
+// A partial backup may have the newest copy of some databases, and an older one the last good copy of the others.
+std::set<const StoredBackup*> last_copies(const History& history) {
+  if (history.backups.empty() || history.backups.back().defect.empty()) return {};
+  std::set<const StoredBackup*> kept = {&history.backups.back()};
+  for (const std::string& name : history.backups.back().lacking()) {
+    const auto last = std::find_if(history.backups.rbegin(), history.backups.rend(),
+                                   [&](const StoredBackup& each) { return each.holds(name); });
+    if (last != history.backups.rend()) kept.insert(&*last);
+  }
+  return kept;
+}
+
 void expire_log(const History& history, Index up_to, Expired& expired) {
   for (const auto* const pieces : {&history.log, &history.damaged})
     for (const LogObject& piece : *pieces)
@@ -53,9 +65,10 @@ void expire_log(const History& history, Index up_to, Expired& expired) {
 
 void expire(const History& history, base::Micros before, Expired& expired) {
   const StoredBackup* const needed = old_one_needed(history, before);
+  const std::set<const StoredBackup*> last = last_copies(history);
   Index oldest_kept(UINT64_MAX);
   for (const StoredBackup& each : history.backups) {
-    if (each.taken >= before || each.pinned || &each == needed) {
+    if (each.taken >= before || each.pinned || &each == needed || last.contains(&each)) {
       oldest_kept = std::min(oldest_kept, each.index());
     } else {
       expired.ids.insert(each.manifest.id);

@@ -29,12 +29,15 @@ Result<backup::Restored> restore_and_check(BackupSite& site, backup::Target& tar
     return base::make_error(
         Code::kCorrupt,
         restored.damage.front() + "; an older backup and the log still lead to this state; make a new backup");
+  std::string damage;
   for (const auto& [name, path] : restored.files) {
     site.restoring.say("checking " + name);
     const Status checked = site.stopping ? backup::interrupted_by_stop() : exec::check_file(path, name);
     site.restoring.say("");
-    if (!checked) return checked.error();
+    if (!checked && checked.error().code != Code::kCorrupt) return checked.error();
+    if (!checked) damage += (damage.empty() ? "" : "; ") + checked.error().message;
   }
+  if (!damage.empty()) return base::make_error(Code::kCorrupt, damage);
   return std::move(restored);
 }
 
@@ -85,7 +88,8 @@ Result<Json> compare(BackupSite& site, const node::Catalogue& restored, const st
                     {"compared_with", digest ? "cluster" : "recorded digest"}});
   }
   for (const auto& [id, database] : live)
-    if (id.value <= restored.at.index.value && database.image.state == pages::ImageState::kOk)
+    if (id.value <= restored.at.index.value && database.image.state != pages::ImageState::kDropped &&
+        site.node.database_id(database.name) == id)
       return differs(" lacks database \"" + database.name + "\", which the cluster had");
   return rows;
 }

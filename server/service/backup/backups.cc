@@ -1,8 +1,5 @@
-// How backups start and stop with their node (server/service/backup/backups.h).
+// How backups start with their node (server/service/backup/backups.h).
 #include "server/service/backup/backups.h"
-
-#include <chrono>
-#include <utility>
 
 #include "base/os/posix_env.h"
 #include "server/backup/cluster_data.h"
@@ -10,14 +7,8 @@
 #include "server/service/backup/backup_restores.h"
 
 namespace server {
-namespace {
 
-using base::Micros;
 using base::Result;
-
-bool leads_or_might(const node::NodeStatus& status) { return !status.leader_id || status.leader_id == status.node_id; }
-
-}  // namespace
 
 Backups::Backups(node::Node& node, base::Lane& loop, const base::ThreadLane::FailureHandler& on_failure)
     : site_(node),
@@ -28,8 +19,8 @@ Backups::Backups(node::Node& node, base::Lane& loop, const base::ThreadLane::Fai
       list_lane_("hql-list", on_failure) {}
 
 Backups::~Backups() {
-  begin_stop();
-  end_stop(0);
+  begin_stop(0);
+  static_cast<void>(end_stop(0));  // it fails only after store_tail()
 }
 
 Result<std::unique_ptr<Backups>> Backups::make(node::Node& node, base::Lane& loop,
@@ -53,6 +44,7 @@ Result<std::unique_ptr<Backups>> Backups::make(node::Node& node, base::Lane& loo
 }
 
 void Backups::start() {
+  started_ = true;
   const node::Config& config = site_.node.config();
   if (!first_) start_targets();
   if (!first_) loop_.post([this] { watch_door(); });
@@ -66,24 +58,6 @@ void Backups::start_targets() {
   const bool uses_folder = config.backup_continuous || !config.backup_cron.empty() || (there && *there);
   for (const auto& target : site_.targets)
     if (uses_folder || target != site_.targets.front()) target->start();
-}
-
-void Backups::begin_stop() {
-  if (site_.stopping.exchange(true)) return;
-  led_ = leads_or_might(site_.node.status());
-  for (backup::LazyLane* const lane : {&clock_lane_, &maker_lane_, &restore_lane_, &list_lane_}) lane->stop();
-}
-
-void Backups::store_tail() {
-  const bool leads = led_ || site_.node.status().role == "leader";
-  for (const auto& target : site_.targets) tails_.push_back(target->store_tail(leads));
-}
-
-void Backups::end_stop(Micros deadline) {
-  for (const std::future<void>& tail : std::exchange(tails_, {}))
-    tail.wait_for(std::chrono::microseconds(deadline - base::posix_env().now()));
-  site_.stopped = true;
-  for (const auto& target : site_.targets) target->stop();
 }
 
 }  // namespace server

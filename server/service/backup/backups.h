@@ -28,12 +28,14 @@ class Backups {
   Backups& operator=(const Backups&) = delete;
 
   void start();
-  // A stop has three steps, on one thread. Before the node stops: ends all work but the storing of the log. Then nothing is answered.
-  void begin_stop();
+  // A stop has three steps, on one thread. Before the node stops: if the stored log lacks its full backup, makes one
+  // until `deadline` (Env::now()). Then ends all work but the storing of the log, and nothing is answered any more.
+  void begin_stop(base::Micros deadline);
   // When the node has stopped, and commits nothing more: begins to store the end of the log.
   void store_tail();
   // Before the node's lanes stop: waits for that until `deadline` (Env::now()), and joins the threads.
-  void end_stop(base::Micros deadline);
+  // kIo: the stored log still lacks its full backup.
+  base::Status end_stop(base::Micros deadline);
 
   // The operations kBackup to kDeleteBackup and kBackupRanges of server/rpc/call.h. `done` on the loop lane.
   void serve(rpc::Call call, const Answered& done);
@@ -49,11 +51,16 @@ class Backups {
   using Targets = std::vector<backup::Target*>;
   using Text = base::Result<std::string>;
   using Made = std::function<void(const Text& id)>;
+  enum class Occasion : std::uint8_t {
+    kOrdered,  // by a call or the schedule
+    kNeeded,   // by a target; not stored if it is no better than the last one
+  };
 
   Backups(node::Node& node, base::Lane& loop, const base::ThreadLane::FailureHandler& on_failure);
 
   // `done` on any thread, when all of `targets` have the backup or have failed.
-  void make_backup(Targets targets, const Made& done);
+  void make_backup(Targets targets, Occasion occasion, const Made& done);
+  base::Result<backup::PackedBackup> pack_backup();
   void hand_out(const Targets& targets, const std::shared_ptr<const backup::PackedBackup>& backup, const Made& done);
   Text run(const rpc::Call& call);
   Text list(const rpc::Call& call);
@@ -69,6 +76,9 @@ class Backups {
   void verify_if_due(const node::NodeStatus& status);
   // Loop lane.
   void watch_door();
+  // The thread that stops.
+  [[nodiscard]] bool owes_base() const;
+  void store_base(base::Micros deadline);
 
   BackupSite site_;
   base::Lane& loop_;
@@ -86,7 +96,9 @@ class Backups {
   std::optional<BackupSchedule> backups_;
   std::optional<BackupSchedule> verifications_;
   // The thread that stops.
+  bool started_ = false;
   bool led_ = false;
+  bool owed_base_ = false;  // owes_base() after the last commit
   std::vector<std::future<void>> tails_;
 
   backup::LazyLane clock_lane_;

@@ -27,7 +27,7 @@ void Backups::serve(rpc::Call call, const Answered& done) {
   };
   if (call.op == rpc::Op::kBackup) {
     const auto targets = site_.targets_named(call.text);
-    return targets ? make_backup(*targets, answer) : done(targets.error());
+    return targets ? make_backup(*targets, Occasion::kOrdered, answer) : done(targets.error());
   }
   backup::LazyLane& lane =
       call.op == rpc::Op::kRestore || call.op == rpc::Op::kVerifyBackup ? restore_lane_ : list_lane_;

@@ -70,7 +70,8 @@ void Backups::make_due_backups(const node::NodeStatus& status) {
     if (scheduled ? !target->expects_backup() : target->wants_backup()) wanting.push_back(target.get());
   }
   if (!wanting.empty() && backup::is_worth_a_backup(site_.node))
-    make_backup(std::move(wanting), [](const Text&) {});  // errors are alarms
+    make_backup(std::move(wanting), scheduled ? Occasion::kOrdered : Occasion::kNeeded,
+                [](const Text&) {});  // errors are alarms
 }
 
 // Without a server, only the leader's folder is sure to have the log.

@@ -5,6 +5,7 @@
 #include "base/os/posix_env.h"
 #include "exec/damage.h"
 #include "server/backup/answer.h"
+#include "server/backup/cluster_data.h"
 #include "server/service/backup/backups.h"
 
 namespace server {
@@ -22,19 +23,34 @@ struct Tally {
 
 }  // namespace
 
-void Backups::make_backup(Targets targets, const Made& done) {
+base::Result<backup::PackedBackup> Backups::pack_backup() {
+  if (site_.stopping) return backup::interrupted_by_stop();
+  backup::Source source(site_.node, site_.stopping);
+  const backup::MakerParams params{site_.room("backup-work"), site_.keys, exec::check_file,
+                                   [this](const std::string& what) { site_.making.say(what); }};
+  return backup::make_backup(site_.env, source, params);
+}
+
+void Backups::make_backup(Targets targets, Occasion occasion, const Made& done) {
   if (site_.stopping) return done(backup::interrupted_by_stop());
+  if (restoring_ && !backup::is_worth_a_backup(site_.node)) return done(backup::restore_is_unfinished());
   for (backup::Target* const target : targets) target->expect_backup();
-  const auto make = [this, targets = std::move(targets), done] {
-    backup::Source source(site_.node, site_.stopping);
-    const backup::MakerParams params{site_.room("backup-work"), site_.keys, exec::check_file,
-                                     [this](const std::string& what) { site_.making.say(what); }};
-    auto packed = site_.stopping ? backup::interrupted_by_stop() : backup::make_backup(site_.env, source, params);
-    if (packed) hand_out(targets, std::make_shared<const backup::PackedBackup>(std::move(*packed)), done);
+  const auto make = [this, targets = std::move(targets), occasion, done] {
+    auto packed = pack_backup();
+    Targets takers;
+    for (backup::Target* const target : targets) {
+      if (!packed) {
+        target->backup_failed(packed.error());
+      } else if (occasion == Occasion::kOrdered || !target->decline_repeat(*packed)) {
+        takers.push_back(target);
+      }
+    }
+    if (takers.empty()) {
+      site_.making.say("");
+      return done(packed ? packed->completeness().error() : packed.error());
+    }
+    hand_out(takers, std::make_shared<const backup::PackedBackup>(std::move(*packed)), done);
     site_.making.say("");
-    if (packed) return;
-    for (backup::Target* const target : targets) target->backup_failed(packed.error());
-    done(packed.error());
   };
   if (!maker_lane_.post(make)) done(backup::interrupted_by_stop());
 }
@@ -44,9 +60,15 @@ void Backups::hand_out(const Targets& targets, const std::shared_ptr<const backu
                        const Made& done) {
   const auto tally = std::make_shared<Tally>();
   const auto conclude = [this, done, id = backup->manifest.id, bytes = backup->manifest.bytes,
-                         is_all = targets.size() == site_.targets.size()](const std::string& stored_in,
-                                                                          const Status& everywhere) {
+                         complete = backup->completeness(), is_all = targets.size() == site_.targets.size()](
+                            const std::string& stored_in, const Status& everywhere) {
     if (stored_in.empty()) return done(everywhere.error());
+    if (!complete) {
+      base::Error partial = complete.error();
+      partial.message += "; backup " + id + " in " + stored_in + " has all other databases";
+      if (!everywhere) partial.message += "; " + everywhere.error().message;
+      return done(partial);
+    }
     site_.node.note("backup", "made " + id + ", " + std::to_string(bytes) + " bytes");
     {
       const base::MutexLock lock(mutex_);

@@ -6,7 +6,7 @@ import os
 import shutil
 import subprocess
 
-from harness import BUILD, host_environment
+from harness import BUILD, Server, host_environment
 
 FILES = ("bin/hiqlite", "lib/libhiqlite.so", "lib/libhiqlite-core.so")
 PREVIOUS = os.environ.get("HQL_PREVIOUS")
@@ -17,6 +17,17 @@ def version_of(program):
 
 
 VERSION = version_of(os.path.join(BUILD, "bin", "hiqlite"))
+
+
+def newest_format(build, workspace):
+    """The newest format that a release understands. One from before the format numbers shows none."""
+    server = Server(os.path.join(workspace.path, "probe.toml"), os.path.join(workspace.path, "probe"), 1)
+    with open(server.config, "w", encoding="utf-8") as file:
+        file.write(f'data_dir = "{server.data_dir}"\n')
+    server.program = os.path.join(build, "bin", "hiqlite")
+    status = server.start(HQL_LISTEN_ADDR_API="none").status()
+    server.stop()
+    return status.get("format", 2)
 
 
 def install(source, folder, version=None):

@@ -2,7 +2,7 @@
 
 Each node has a writer and a reader with the previous library, which reads at `linearizable`, and a pair with this one, which reads at `current`.
 All four stay attached to the end. Without HQL_PREVIOUS this version stands in for the previous one, with format_max = 2.
-Then nothing is downgraded or refused.
+Then nothing is downgraded or refused. A previous release that knows format 3 is held at format 2 too.
 """
 import collections
 import contextlib
@@ -17,7 +17,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness import BUILD, PATIENCE_MS, STEADY, Cluster, host_environment, main, scaled, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.links import Links  # noqa: E402
-from releases import PREVIOUS, lead  # noqa: E402
+from releases import PREVIOUS, lead, newest_format  # noqa: E402
 
 ROUNDS = scaled(2, 50, 500)  # writes of each writer and reads of each reader, in each mix of versions
 OLD, NEW = "old", "new"
@@ -125,12 +125,13 @@ class Load:
 
 class Upgrade:
     def __init__(self, workspace):
+        self.old_knows_format_3 = not PREVIOUS or newest_format(FOLDERS[OLD], workspace) >= 3
         self.cluster = Cluster(workspace, 3, STEADY)
         self.links, self.load = Links(self.cluster), Load(self.cluster)
 
     def start(self, server, release, **environment):
         server.program = os.path.join(FOLDERS[release], "bin", "hiqlite")
-        server.start(**(HELD if release == OLD and not PREVIOUS else environment))
+        server.start(**(HELD if release == OLD and self.old_knows_format_3 else environment))
 
     def restart(self, server, release, **environment):
         server.run("status", "--wait", "redundant")
@@ -201,7 +202,7 @@ def ends_at_format_3(workspace):
         upgrade.work()  # the old libraries write, and the new ones read under leases
         upgrade.load.finish()
         cluster.wait_equal()
-        if PREVIOUS:
+        if not upgrade.old_knows_format_3:
             check_old_program_refuses(upgrade, third)
 
 

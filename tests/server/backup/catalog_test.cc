@@ -63,6 +63,24 @@ TEST_F(Retention, IncompleteBackup_ReplacesNone) {
   EXPECT_EQ(count(kBackups + whole), 2);
 }
 
+TEST_F(Retention, PartialBackups_LastCopyOfEachDatabaseStays) {
+  const auto partial = [this](int hours, std::uint64_t index, const std::string& held) {
+    const std::string id = backup(1, hours, index);
+    Manifest manifest = inventory().find(id)->manifest;
+    manifest.catalogue.rows = {{base::DatabaseId(2), base::Term(1), "a.db", 4096, {}, 0, 0},
+                               {base::DatabaseId(3), base::Term(1), "b.db", 4096, {}, 0, 0}};
+    put(manifest_key(id), to_json(manifest));
+    put(database_key(id, held));
+    return id;
+  };
+  backup(1, 400, 1);  // complete, but older than both databases
+  partial(300, 10, "a.db");
+  const std::string replaced = partial(200, 20, "b.db");
+  partial(100, 30, "b.db");
+  EXPECT_EQ(*remove_older(72), 1);
+  EXPECT_EQ(count(kBackups + replaced), 0);
+}
+
 TEST_F(Retention, Pin_HoldsForADay) {
   put(kBackups + backup(1, 300, 2) + "/" + kPin + backup_id(ago(25), base::Index(7)), "");
   const std::string read = backup(1, 200, 5);
