@@ -50,7 +50,7 @@ class RealOwner final : public vfs::Owner {
     return reads_.freshen(database, level, deadline);
   }
   vfs::Presence find_database(const std::string& name, vfs::Purpose purpose, Micros deadline) override {
-    const auto ask = [&](const rpc::Call& call) { return server::ask_owner(place_, call, ms_until(deadline)); };
+    const auto ask = [&](const rpc::Call& call) { return ask_for_reader(place_, call, ms_until(deadline)); };
     return rpc::find_database(ask, name, purpose, ms_until(deadline));
   }
   base::Status checkpoint(const std::string& database, vfs::CheckpointMode mode, Micros deadline) override {

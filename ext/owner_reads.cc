@@ -21,6 +21,12 @@ constexpr Micros kOldOwnerTime = base::kSecond;
 
 }  // namespace
 
+Result<Bytes> ask_for_reader(const server::NodePlace& place, const rpc::Call& call, std::uint32_t timeout_ms) {
+  auto reply = server::ask_owner(place, call, timeout_ms);
+  if (reply || reply.error().code != Code::kNotStarted) return reply;
+  return base::make_error(Code::kTimeout, reply.error().message);
+}
+
 bool OwnerReads::owner_is_old() const { return base::now() < old_until_.load(); }
 
 void OwnerReads::note_old_owner() { old_until_.store(base::now() + kOldOwnerTime); }
@@ -28,12 +34,7 @@ void OwnerReads::note_old_owner() { old_until_.store(base::now() + kOldOwnerTime
 Result<Micros> OwnerReads::freshen(const std::string& database, const vfs::ReadLevel& level, Micros deadline) {
   if (level.is_local()) return catch_up(database);
   const std::uint32_t timeout = ms_until(deadline);
-  // A missing owner is no misuse of SQLite. As a timeout it gets the connection's busy handler.
-  const auto ask = [this, timeout](const rpc::Call& call) -> Result<Bytes> {
-    auto reply = server::ask_owner(place_, call, timeout);
-    if (reply || reply.error().code != Code::kNotStarted) return reply;
-    return base::make_error(Code::kTimeout, reply.error().message);
-  };
+  const auto ask = [this, timeout](const rpc::Call& call) { return ask_for_reader(place_, call, timeout); };
   if (level == vfs::kCurrent && !owner_is_old()) {
     const auto reply = ask(rpc::freshen_call(database, level, timeout));
     if (reply || reply.error().code != Code::kProtocol) {

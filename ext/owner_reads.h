@@ -15,6 +15,10 @@
 
 namespace ext {
 
+// server::ask_owner(). A missing owner is no misuse of SQLite: as a timeout it gets the connection's busy handler.
+base::Result<base::Bytes> ask_for_reader(const server::NodePlace& place, const rpc::Call& call,
+                                         std::uint32_t timeout_ms);
+
 class OwnerReads {
  public:
   explicit OwnerReads(server::NodePlace place) : place_(std::move(place)) {}

@@ -28,7 +28,7 @@ void Health::tick() {
   // After a forced bootstrap the log may end before the answer of a former leader.
   if (measuring_ && measuring_->committed && measuring_->term != driver_.core().term()) measuring_.reset();
   watch_commits();
-  watch_writers();
+  watch_databases();
 }
 
 void Health::settle() {
@@ -89,15 +89,20 @@ void Health::watch_commits() {
   commits_stall_ = site_.now() - committed_at_ > limit();
 }
 
-void Health::watch_writers() {
+void Health::watch_databases() {
   stuck_database_.clear();
+  const std::string told = std::exchange(lost_file_, {});
   for (const base::DatabaseId db : databases_.applying().at_work()) {
     const SharedImage image = databases_.applying().image(db);
     const Ledger::Database* const database = databases_.ledger().find(db);
     if (!image || database == nullptr) continue;
-    const Micros since = image->status().doomed_since;
+    const pages::ImageStatus status = image->status();
+    if (status.state == pages::ImageState::kInstalling)
+      lost_file_ = "database " + database->name + ": " + status.apply_blocked_by;
+    const Micros since = status.doomed_since;
     if (since != 0 && site_.now() - since > limit()) stuck_database_ = database->name;
   }
+  if (!lost_file_.empty() && lost_file_ != told) site_.events.error(lost_file_);
 }
 
 std::optional<base::Error> Health::fault() const {
@@ -109,6 +114,7 @@ std::optional<base::Error> Health::fault() const {
     if (databases_.ledger().find(row.id) != nullptr)
       return base::make_error(Code::kDiverged, "database " + row.name + " has stopped on this node (" +
                                                    pages::to_string(row.state) + "); hql_events says why");
+  if (!lost_file_.empty()) return base::make_error(Code::kIo, lost_file_);
   if (const auto blocked = statements_.blocked())
     return base::make_error(Code::kTimeout, "a statement that cannot be interrupted has the write lock of database " +
                                                 blocked->database + "; restart the node");

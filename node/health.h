@@ -41,7 +41,7 @@ class Health {
   void measure();
   void answered(base::Index committed);
   void watch_commits();
-  void watch_writers();
+  void watch_databases();
 
   Site& site_;
   Driver& driver_;
@@ -56,6 +56,7 @@ class Health {
   base::Micros committed_at_ = 0;  // the last tick at which it had grown, or no entry waited
   bool commits_stall_ = false;
   std::string stuck_database_;  // a transaction that cannot commit has its write lock
+  std::string lost_file_;       // what has happened to it
 };
 
 }  // namespace node

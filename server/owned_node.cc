@@ -348,6 +348,7 @@ Status RealNode::run(node::Config config) {
   params.wal_file_max = config.wal_file_max;
   params.group_reads = inputs.readers.has_value();
   images_ = vfs::Images::make(params);
+  images_->watch_files();
   make_activity();
   executors_ = exec::make_executors(executor_params());
   scratch_ = std::make_unique<exec::Scratch>(*loop_, failure_of("hql-scratch"));

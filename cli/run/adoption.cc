@@ -14,12 +14,14 @@
 #include <system_error>
 
 #include "base/checksum.h"
+#include "base/log.h"
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
 #include "cli/host.h"
 #include "cli/node_files.h"
 #include "cli/progress_line.h"
 #include "cli/run/child.h"
+#include "cli/run/file_users.h"
 #include "exec/connection.h"
 #include "server/service/ask.h"
 #include "vfs/mapped/original.h"
@@ -38,12 +40,13 @@ constexpr char kWasDroppedSql[] =
     "SELECT hql_counter_get('hiqlite-run/imported/' || ?1) NOT IN (SELECT 0 UNION SELECT id FROM hql_databases WHERE "
     "name = ?1)";
 
-// The system gives a write lease only on a file that nobody else has open. It gives none at all on some file systems.
 base::Status check_unused(const MappedPath& mapped) {
-  const int fd = ::open(mapped.path.c_str(), O_RDONLY | O_CLOEXEC);
-  const bool in_use = fd >= 0 && ::fcntl(fd, F_SETLEASE, F_WRLCK) != 0 && errno == EAGAIN;
-  if (fd >= 0) ::close(fd);
-  if (!in_use) return {};
+  const FileUsers users = users_of_file(mapped.path);
+  if (users == FileUsers::kUnknown)
+    base::tell_once(
+        "hiqlite: --import gets no file lease here, so it cannot see an idle program of another user or container. "
+        "Make sure that none has the file open: its writes would be lost");
+  if (users != FileUsers::kSome) return {};
   return base::make_error(base::Code::kBusy, mapped.given +
                                                  " is open in another process, whose writes would be lost; stop that "
                                                  "program first");

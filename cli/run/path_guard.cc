@@ -25,6 +25,7 @@ using vfs::AtPath;
 // With IN_CLOSE the system does not merge two opens into one event.
 constexpr std::uint32_t kChanges = IN_MODIFY | IN_DELETE | IN_MOVE;
 constexpr std::uint32_t kEvents = IN_OPEN | IN_CLOSE | IN_ATTRIB | IN_CREATE | kChanges;
+constexpr int kReportsMax = 3;  // `tar` reads all files of a pattern
 constexpr char kCheckAdvice[] = "`hiqlite run --check -- PROGRAM` says why, and what to do";
 
 // Root gives a new folder to the owner of its parent, so that a program with its own user can write there.
@@ -83,6 +84,7 @@ base::Status PathGuard::follow_all(const std::vector<MappedPath>& files) {
 }
 
 base::Status PathGuard::update(const Names& existing) {
+  node_watch_ = ::inotify_add_watch(events_.get(), (data_dir_ + "/db").c_str(), NodeFileUse::kWatched | IN_MASK_ADD);
   Names known;
   Names changed;
   for (const auto& [name, guarded] : guarded_) {
@@ -202,6 +204,13 @@ void PathGuard::note_event(const inotify_event& event, const std::string& place)
   }
 }
 
+void PathGuard::note_node_event(const inotify_event& event) {
+  const std::string_view file = event.name;
+  const std::string name(base::without_suffix(file, {".sums", "-shm"}));
+  if (const auto found = guarded_.find(name); found != guarded_.end())
+    found->second.node_file.note(event.mask, file.substr(name.size()));
+}
+
 bool PathGuard::read_events() {
   alignas(inotify_event) std::array<char, 16384> buffer{};
   constexpr int kReadsMax = 64;  // the queue of the system, by default
@@ -209,7 +218,8 @@ bool PathGuard::read_events() {
   for (int reads = 0; reads < kReadsMax && (size = ::read(events_.get(), buffer.data(), buffer.size())) > 0; ++reads)
     for (ssize_t at = 0; at < size;) {
       const auto& event = *reinterpret_cast<const inotify_event*>(&buffer[static_cast<std::size_t>(at)]);
-      if (event.len > 0) note_event(event, folders_[event.wd] + "/" + event.name);
+      if (event.len > 0 && event.wd == node_watch_) note_node_event(event);
+      if (event.len > 0 && folders_.contains(event.wd)) note_event(event, folders_[event.wd] + "/" + event.name);
       at += static_cast<ssize_t>(sizeof event + event.len);
     }
   std::erase_if(touched_, [this](const std::string& name) {
@@ -275,8 +285,25 @@ void PathGuard::note_copy(const std::string& place) {
       backup_advice(found->second));
 }
 
+void PathGuard::report_node_files(base::Micros pause) {
+  if (node_reported_at_ != 0 && base::now() < node_reported_at_ + pause) return;
+  int count = 0;
+  for (auto& [name, guarded] : guarded_) {
+    if (guarded.node_file.take_removal() && ++count <= kReportsMax)
+      say(data_dir_ + "/db/" + name +
+          ", the node's own file, was deleted or replaced. The node restores it with all its data. To delete that on "
+          "all nodes: hiqlite exec" +
+          options_ + " \"SELECT hql_drop_database('" + name + "')\"");
+    if (guarded.node_file.take_read() && ++count <= kReportsMax)
+      say(data_dir_ + "/db/" + name +
+          ", the node's own file, was read as a plain file, but the newest commits are in its -wal. " +
+          backup_advice(guarded));
+  }
+  if (count > 0) node_reported_at_ = base::now();
+}
+
 void PathGuard::report_reads(base::Micros until, base::Micros pause) {
-  constexpr int kReportsMax = 3;  // `tar` reads all files of a pattern
+  report_node_files(pause);
   if (reported_at_ != 0 && base::now() < reported_at_ + pause) return;
   int count = 0;
   for (auto& [name, guarded] : guarded_)

@@ -12,8 +12,7 @@
 #include "base/result.h"
 #include "cli/run/descriptor.h"
 #include "cli/run/mapped_path.h"
-
-struct inotify_event;
+#include "cli/run/node_file_use.h"
 
 namespace cli {
 
@@ -38,6 +37,7 @@ class PathGuard {
   void end_adoption(const MappedPath& mapped);
 
   // Says which placeholders were read as files before `until`, unless it has said so within the last `pause`.
+  // Likewise for the node's own files, also when they were deleted. That is no sure loss, so it is only a warning.
   void report_reads(base::Micros until, base::Micros pause);
   // Whether a placeholder was surely taken for the data: its copy was seen, or it was read and no SQLite has opened any database.
   // That is forgotten then.
@@ -57,6 +57,7 @@ class PathGuard {
     int reads = 0;  // without a vfs::excuse_read()
     base::Micros read_at = 0;
     bool had_attrib = false;  // the last event was IN_ATTRIB
+    NodeFileUse node_file = {};
   };
   base::Status follow(const MappedPath& mapped, std::vector<Guarded*>& marked);
   base::Status follow_all(const std::vector<MappedPath>& files);
@@ -66,6 +67,8 @@ class PathGuard {
   base::Status check_one(const Guarded& guarded) const;
   Guarded* guarded_at(const std::string& place);
   void note_event(const inotify_event& event, const std::string& place);
+  void note_node_event(const inotify_event& event);
+  void report_node_files(base::Micros pause);
   void note_copy(const std::string& place);
   [[nodiscard]] std::string backup_advice(const Guarded& guarded) const;
 
@@ -79,6 +82,8 @@ class PathGuard {
   std::map<int, std::string> folders_;         // by watch
   Names touched_;                              // by events since the last check
   std::map<std::uint32_t, bool> own_renames_;  // by cookie: whether it puts a placeholder, and no reservation
+  int node_watch_ = -1;                        // of the folder with the node's databases
+  base::Micros node_reported_at_ = 0;
   bool lacks_watch_ = false;
   bool was_used_ = false;  // any file
   bool was_copied_ = false;

@@ -53,8 +53,9 @@ base::Status DatabaseImpl::hold_log(base::Micros deadline) {
 void DatabaseImpl::ask_checkpoint(CheckpointMode mode, std::function<void(base::Status)> done) {
   OwnerGate* const gate = params_.gate;
   const auto run = [this, gate, mode, done] {
+    base::Status status = repair_files();  // a connection that has found wrong files asks for a checkpoint
     const base::Micros writer_deadline = params_.env->now() + (mode == CheckpointMode::kTruncate ? kWriterWaitMax : 0);
-    base::Status status = is_at_rest() ? base::ok() : checkpoint_now(writer_deadline, mode);
+    if (status && !is_at_rest()) status = checkpoint_now(writer_deadline, mode);
     if (gate != nullptr) gate->release_log();
     done(std::move(status));
   };
@@ -170,7 +171,9 @@ bool DatabaseImpl::applier_fills_wal() {
 // Returns true when every frame is in the database.
 base::Result<bool> DatabaseImpl::backfill(int mode) {
   HQL_TRY(require_syncs_ok());
+  own_files_.before_write();
   auto all = backfill_.copy(connection_.get(), mode);
+  own_files_.after_write();
   if (all) return all;
   // We do not know which write or sync has failed, so none is tried again (R13).
   if ((all.error().sqlite_code & 0xff) == SQLITE_IOERR) note_failed_sync();

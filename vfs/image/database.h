@@ -61,6 +61,8 @@ class Database : public pages::DatabaseImage, public ShimDatabase, public OldLib
   virtual void close(base::Micros deadline = INT64_MAX) = 0;
   // It was dropped, its files are closed, and no work is left. So its destructor does not block.
   [[nodiscard]] virtual bool has_ended() = 0;
+  // Has the maintenance lane look for deleted, replaced and overwritten files, and repair them. Does not wait.
+  virtual void check_files() = 0;
 
   // --- rest (vfs/image/open_files.h) ---
   // Since when nobody has used it (Env::now()). Nothing: it is in use, at rest or on its way there.

@@ -153,6 +153,10 @@ pages::ImageStatus DatabaseImpl::status() {
     status.apply_blocked_by = status.writer;
   else if (state_ != pages::ImageState::kOk)
     status.apply_blocked_by = state_reason_;
+  if (state_ == pages::ImageState::kOk && !loss_.empty()) {
+    status.state = pages::ImageState::kInstalling;
+    status.apply_blocked_by = loss_;
+  }
   return status;
 }
 
@@ -251,7 +255,12 @@ void DatabaseImpl::close(base::Micros deadline) {
     base::log_warn("database " + params_.name + ": work is still running, so it is closed as after a crash");
     return;
   }
-  if (resting()) {
+  if (repair_at_close()) clean = false;
+  if (is_at_rest()) {
+    {
+      const base::MutexLock lock(mutex_);
+      closed_ = true;
+    }
     if (clean && begun < deadline) keeper_.end_rest();
     keeper_.release();
     return keeper_.close_descriptors();
@@ -273,6 +282,7 @@ void DatabaseImpl::close(base::Micros deadline) {
   }
   // Release the keeper's locks before the last connection is closed. SQLite then checkpoints the rest and removes the
   // WAL, as usual. Do not do so when the state of the database is in doubt.
+  own_files_.before_write();
   if (clean) keeper_.release();
   end_views();
   connection_.reset();

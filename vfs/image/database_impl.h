@@ -5,9 +5,10 @@
 //   database_view.cc    a state for snapshots and backups        recovery.cc       create, open, position by digest
 //   rest.cc             files that nobody uses are closed        rot.cc            pages with other bytes than were written
 //   database_pipeline.cc  the pipeline of writers                ../old_library/     libraries without private WALs
+//   ../repair/          files that were deleted or replaced
 //
 // These classes own parts of its state: Pipeline (the write lock and the pending transactions), WalLock (WRITER), FileUse (open or
-// at rest), Backfill (how far checkpoints have come) and OldLibraryWriter.
+// at rest), Backfill (how far checkpoints have come), OwnFiles (which files are its own) and OldLibraryWriter.
 //
 // Mutexes: mutex_ guards the state, and is never held during I/O, a SQLite call or a wait. sums_mutex_ orders the
 // writers of `.sums` and is held during their syncs; they are the maintenance lane and whoever restarts the WAL, and
@@ -32,6 +33,7 @@
 #include "vfs/image/wal_room.h"
 #include "vfs/image/wal_writer.h"
 #include "vfs/image/writeback.h"
+#include "vfs/repair/own_files.h"
 
 namespace vfs {
 
@@ -81,6 +83,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
   // --- Database ---
   void close(base::Micros deadline) override;
   bool has_ended() override;
+  void check_files() override;
   const DatabaseParams& params() const override { return params_; }
   std::string file_path() const override { return path_; }
   void make_room() override;
@@ -203,6 +206,24 @@ class DatabaseImpl final : public Database, private InternalHooks {
   // Waits while another thread opens the files.
   bool is_at_rest();
 
+  // ../repair/file_repair.cc
+  struct Comparison {
+    pages::PageNo next;
+    pages::PageNo last;
+    std::vector<pages::PageNo> suspects;
+  };
+  bool owns_names();
+  base::Status with_loss_shown(const std::string& loss, const std::function<base::Status()>& repair);
+  base::Status repair_files();
+  base::Status repair_idle_files();
+  base::Status repair_open_files(const std::string& loss);
+  base::Result<WalIndexHeader> copy_open_files();
+  base::Status change_files(const WalIndexHeader& header);
+  base::Status open_copies(const WalIndexHeader& header);
+  // True: the names do not lead to the files that are open.
+  bool repair_at_close();
+  void compare_pages();
+
   // publish.cc; WRITER held
   void run_publish(const PublicationPtr& publication);
   void next_part(const PublicationPtr& publication);
@@ -266,6 +287,8 @@ class DatabaseImpl final : public Database, private InternalHooks {
 
   const DatabaseParams params_;
   const std::string path_;
+  OwnFiles own_files_{params_};
+  std::optional<Comparison> comparison_;  // of the file with the hashes; maintenance lane and close()
 
   // Set while the files are opened; constant until they rest. The order matters:
   // the connection is closed before the keeper closes its descriptors.
@@ -302,12 +325,35 @@ class DatabaseImpl final : public Database, private InternalHooks {
   bool closed_ GUARDED_BY(mutex_) = false;
   bool sync_failed_ GUARDED_BY(mutex_) = false;  // R13: a failed sync is never tried again
   FileUse files_ GUARDED_BY(mutex_);
+  std::string loss_ GUARDED_BY(mutex_);  // for status: which file has lost its name
+  base::Micros loss_at_ GUARDED_BY(mutex_) = 0;
 
   const std::shared_ptr<Outstanding> outstanding_ = std::make_shared<Outstanding>();
   Pipeline pipeline_ GUARDED_BY(mutex_);
   WalIndexHeader header_ GUARDED_BY(mutex_);            // of the state that applied_ names
   const char* committer_kind_ GUARDED_BY(mutex_) = "";  // for status: who joined the pipeline last
   std::vector<Committer*> committers_ GUARDED_BY(mutex_);
+};
+
+// While it exists, one thread opens or closes the files. If memory runs out in between, nobody uses the database any more: others would wait for
+// ever (R2). The next start recovers it.
+class DatabaseImpl::Move {
+ public:
+  explicit Move(DatabaseImpl& database) : database_(database) {}
+  ~Move() {
+    if (over_) return;
+    const base::MutexLock lock(database_.mutex_);
+    if (database_.files_.state() == Files::kMoving) database_.files_.end_move(Files::kOpen);
+    database_.stopping_ = true;
+    database_.changed_.notify_all();
+  }
+  Move(const Move&) = delete;
+  Move& operator=(const Move&) = delete;
+  void over() { over_ = true; }
+
+ private:
+  DatabaseImpl& database_;
+  bool over_ = false;
 };
 
 }  // namespace vfs

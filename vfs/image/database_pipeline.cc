@@ -105,6 +105,7 @@ base::Status DatabaseImpl::promise_room(const Change& change, bool may_block) {
   {
     const base::MutexLock lock(mutex_);
     HQL_TRY(usable());
+    if (!files_.is_open()) return base::ok();  // a repair has doomed the transaction, and closes the descriptors
     last += header_.max_frame + pipeline_.pending_frames();
   }
   base::Status room =

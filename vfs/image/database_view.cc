@@ -23,6 +23,7 @@ void DatabaseImpl::view(std::function<void(base::Result<std::shared_ptr<pages::P
 
 // Begins a read transaction, and looks whether anything was published meanwhile. Under constant writing it takes WRITER at last, for a moment.
 base::Result<std::shared_ptr<pages::PageView>> DatabaseImpl::view_now() {
+  HQL_TRY(repair_files());  // the connection opens them by name
   HQL_TRY(wake());
   HQL_ASSIGN(connection, open_internal(path_, *this));
   HQL_ASSIGN(index, WalIndex::map(keeper_.shm_fd()));

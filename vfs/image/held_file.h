@@ -2,6 +2,10 @@
 // (ARCHITECTURE 4, "At rest"). Used by the keeper, on one thread at a time.
 #pragma once
 
+#include <cstdint>
+
+#include "base/result.h"
+
 namespace vfs {
 
 class HeldFile {
@@ -15,6 +19,8 @@ class HeldFile {
   bool hold(int fd);
   // If nothing else keeps the file open, its locks end here.
   void release();
+  // Writes the first `size` bytes of the file, which needs no name for that, to `fd`. kFull, kIo.
+  base::Status copy_to(int fd, std::uint64_t size);
   [[nodiscard]] bool held() const { return page_ != nullptr; }
 
  private:

@@ -2,8 +2,12 @@
 // on the apply lane or at start-up; find() may be called from any thread.
 #include "vfs/image/images.h"
 
+#include <sys/stat.h>
+
+#include <algorithm>
 #include <atomic>
 #include <map>
+#include <utility>
 #include <vector>
 
 #include "base/mutex.h"
@@ -38,6 +42,44 @@ struct Table {
     for (RetiredImage& each : retired)
       if (*each.holders == 0 && each.database->has_ended()) ended.push_back(std::move(each));
     std::erase_if(retired, [](const RetiredImage& each) { return each.database == nullptr; });
+  }
+};
+
+// Has the databases check their files, in turn: all of them after a change of the directory, else some. Maintenance lane.
+// Each task has a copy of the object.
+struct FileChecks {
+  static constexpr base::Micros kPause = base::kSecond;
+  static constexpr std::size_t kQuietCount = 256;  // a write in place does not change the directory
+  static constexpr std::size_t kBatchCount = 16;   // then other tasks of the lane run
+
+  std::weak_ptr<Table> table;
+  base::Env* env;
+  base::Lane* lane;
+  std::string dir;
+  std::pair<std::int64_t, std::int64_t> changed_at = {};
+  std::string last = {};  // the name
+  std::size_t left = 0;   // in this round
+
+  bool directory_has_changed() {
+    struct stat info {};
+    (void)::stat(dir.c_str(), &info);
+    const decltype(changed_at) now{info.st_ctim.tv_sec, info.st_ctim.tv_nsec};
+    return std::exchange(changed_at, now) != now;
+  }
+  void schedule() const { lane->post_at(env->now() + (left == 0 ? kPause : 0), *this); }
+  void operator()() {
+    const std::shared_ptr<Table> shared = table.lock();
+    if (!shared) return;
+    if (left == 0) left = directory_has_changed() ? SIZE_MAX : kQuietCount;
+    const base::MutexLock lock(shared->mutex);
+    left = std::min(left, shared->open.size());
+    for (std::size_t count = 0; count < kBatchCount && left > 0; ++count, --left) {
+      auto next = shared->open.upper_bound(last);
+      if (next == shared->open.end()) next = shared->open.begin();
+      last = next->first;
+      next->second.database->check_files();
+    }
+    lane->post([copy = *this] { copy.schedule(); });  // after these checks
   }
 };
 
@@ -105,6 +147,8 @@ class ImagesImpl final : public Images {
   explicit ImagesImpl(DatabaseParams params) : params_(std::move(params)) {
     params_.open_files = std::make_shared<OpenFiles>();
   }
+
+  void watch_files() override { FileChecks{table_, params_.env, params_.maintenance, params_.dir}.schedule(); }
 
   base::Result<std::unique_ptr<pages::DatabaseImage>> create(const pages::CreateDatabase& create,
                                                              base::LogId id) override {

@@ -20,6 +20,8 @@ class Images : public pages::ImageFactory {
   virtual void close_all(base::Micros deadline = INT64_MAX) = 0;
   // Visits the databases whose files are open. `visit` must not call this object, nor wait. Any thread.
   virtual void for_each_open(const std::function<void(Database&)>& visit) = 0;
+  // From now on, deleted and replaced files are noticed and repaired. Call it once; stop the maintenance lane before this object goes.
+  virtual void watch_files() = 0;
 };
 
 }  // namespace vfs

@@ -15,6 +15,7 @@
 #include "base/text/c_locale.h"
 #include "vfs/image/lock_file.h"
 #include "vfs/image/wal_index.h"
+#include "vfs/repair/file_ids.h"
 
 namespace vfs {
 namespace {
@@ -189,8 +190,9 @@ bool Keeper::acquire_at_rest(const std::string& path, unsigned mode, const std::
   const bool there = make_file(path + "-wal", mode) && make_file(path + "-shm", mode) && open_descriptors();
   // Who has this lock alone is the first to use the wal-index (unixLockSharedMemory).
   held_ = there && set_lock(shm_fd_, F_WRLCK, kShmDeadMan, 1) == 0;
-  if (!held_ || !unchanged() || !WalIndex::begin(shm_fd_) || set_lock(shm_fd_, F_RDLCK, kShmBase, 2) != 0 ||
-      set_lock(database_fd_, F_RDLCK, kSharedFirst, kSharedSize) != 0 ||
+  if (!held_ || !unchanged() || !WalIndex::begin(shm_fd_) ||
+      !write_mark(shm_fd_, file_ids_at(path).value_or(FileIds{}).mark()) ||
+      set_lock(shm_fd_, F_RDLCK, kShmBase, 2) != 0 || set_lock(database_fd_, F_RDLCK, kSharedFirst, kSharedSize) != 0 ||
       set_lock(shm_fd_, F_RDLCK, kShmDeadMan, 1) != 0) {
     release();
     close_descriptors();
@@ -212,6 +214,12 @@ void Keeper::end_rest() {
     ::unlink(wal_path.c_str());
     ::unlink((path_ + "-shm").c_str());
   }
+  release();
+  close_descriptors();
+}
+
+void Keeper::abandon() {
+  let_mappings_go();
   release();
   close_descriptors();
 }

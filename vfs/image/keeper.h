@@ -39,6 +39,10 @@ class Keeper {
   [[nodiscard]] bool at_rest() const { return at_rest_; }
   // Ends the rest for good. If nobody uses the files, removes `-wal` and `-shm`, as SQLite's last connection would.
   void end_rest();
+  // Holds the database file while there is no descriptor.
+  HeldFile& idle_database() { return database_file_; }
+  // Releases and closes files whose names lead to other files now.
+  void abandon();
   [[nodiscard]] int database_fd() const { return database_fd_; }
   [[nodiscard]] int shm_fd() const { return shm_fd_; }
 

@@ -245,7 +245,9 @@ base::Status DatabaseImpl::open_wal_state() {
   const std::uint32_t page_size = (code & 0xfe00) + ((code & 1) << 16);
   if (header.max_frame > 0 && page_size != params_.page_size)
     return named(foreign("its WAL has pages of " + std::to_string(page_size) + " bytes"));
-  return base::ok();
+  const FileIds ids{inode_of(keeper_.database_fd()), inode_of(wal_fd_), inode_of(keeper_.shm_fd())};
+  own_files_.remember(ids);
+  return write_mark(keeper_.shm_fd(), ids.mark());
 }
 
 // --- the file as it was closed -------------------------------------------------------------------------------------------------
@@ -278,6 +280,7 @@ bool wait_past(std::uint64_t changed_ns) {
 
 // Everything is in the file, and the WAL was removed or is empty. The next start can rely on the page hashes.
 bool DatabaseImpl::record_closed(std::uint64_t size_min) {
+  if (comparison_ || own_files_.has_foreign_write() || !own_files_.database_has_its_name()) return false;
   struct stat wal {};
   if (::stat((path_ + "-wal").c_str(), &wal) == 0 && wal.st_size > 0) return false;  // somebody still reads
   const pages::FileStamp closed = stamp_of(path_);

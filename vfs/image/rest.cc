@@ -24,30 +24,9 @@ bool passes(base::Code code) {
 
 }  // namespace
 
-// While it exists, one thread opens or closes the files. If memory runs out in between, nobody uses the database any more: others would wait for
-// ever (R2). The next start recovers it.
-class DatabaseImpl::Move {
- public:
-  explicit Move(DatabaseImpl& database) : database_(database) {}
-  ~Move() {
-    if (over_) return;
-    const base::MutexLock lock(database_.mutex_);
-    if (database_.files_.state() == Files::kMoving) database_.files_.end_move(Files::kOpen);
-    database_.stopping_ = true;
-    database_.changed_.notify_all();
-  }
-  Move(const Move&) = delete;
-  Move& operator=(const Move&) = delete;
-  void over() { over_ = true; }
-
- private:
-  DatabaseImpl& database_;
-  bool over_ = false;
-};
-
 bool DatabaseImpl::resting() {
   const base::MutexLock lock(mutex_);
-  return files_.state() == Files::kAtRest;
+  return files_.state() == Files::kAtRest && loss_.empty() && state_ != pages::ImageState::kForeignWrite;
 }
 
 bool DatabaseImpl::is_open() {
@@ -162,7 +141,8 @@ base::Status DatabaseImpl::wake() {
   }
   Move move(*this);
   make_room();
-  base::Status opened = recover({}, {});
+  base::Status opened = repair_idle_files();
+  if (opened) opened = recover({}, {});
   if (!opened) close_files();
   bool dropped = false;
   {
@@ -195,6 +175,7 @@ bool DatabaseImpl::start_at_rest(const std::vector<RedoCandidate>& candidates) {
   struct stat info {};
   if (!is_as_closed(record) || ::stat(path_.c_str(), &info) != 0) return false;
   if (!keeper_.acquire_at_rest(path_, info.st_mode & 0777, [&] { return is_as_closed(record); })) return false;
+  own_files_.remember(file_ids_at(path_).value_or(FileIds{}));
   const base::MutexLock lock(mutex_);
   files_.begin_move();
   files_.keep_content({record.digest, record.page_count});

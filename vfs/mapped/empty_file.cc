@@ -58,9 +58,6 @@ int lock_for_reading(sqlite3_file* file) {
   const NodeUse use(*node);
   if (!use) return fail(node->stopped_error());
   const auto exists = look_up(*node, opening.name, opening.request).exists();
-  // A missing owner is no misuse of SQLite.
-  if (!exists && exists.error().code == base::Code::kNotStarted)
-    return fail(base::make_error(base::Code::kTimeout, exists.error().message));
   if (!exists) return fail(exists.error());
   if (!*exists && !may_write_next(state)) {
     read_empty = opening.filename;

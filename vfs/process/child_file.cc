@@ -36,7 +36,8 @@ class ChildFile {
 
   int open(const char* path) {
     path_ = path;
-    const auto fd = open_lock_file(path_, O_RDONLY);
+    auto fd = open_lock_file(path_, O_RDWR);  // as in open_node_file()
+    if (!fd) fd = open_lock_file(path_, O_RDONLY);
     if (!fd) return SQLITE_CANTOPEN;
     fd_ = *fd;
     return SQLITE_OK;

@@ -1,14 +1,23 @@
-// The owner's connections are told of a drop. An attached one would go on reading a file without a name, so it looks at the name.
-// A file also loses its name when the node quarantines it, and gets the database again from another node. Then the connection goes on
-// with the new files. SQL threads.
+// Keeps a connection on the files that the node uses. SQLite opens them by name, and a name can lead to another file or to none:
+// - The database was dropped. The owner's connections are told; an attached one looks at the name.
+// - The node has quarantined the files, or restored them. The connection goes on with the new ones.
+// - Somebody has deleted or replaced a file. The connection has the node restore it first (vfs/repair/file_repair.cc).
+// SQL threads, inside a NodeUse.
 #pragma once
 
 #include "vfs/shim/shim_connection.h"
 
 namespace vfs {
 
-// Call it before a snapshot begins, inside a NodeUse. Dooms the connection with kDropped if its database was dropped.
-// After an error the connection must not read; it may call this again. kTimeout, kNoQuorum: the node does not have the database yet.
+// Opens the database file with the lower VFS. Returns a SQLite code.
+int open_node_file(const LowerOpening& how, sqlite3_file* file, int* out_flags);
+// Call it before that. Errors: the file is missing, and the node cannot restore it.
+base::Status await_node_file(ShimDatabase& database, Gate& gate);
+
+// Call it before SQLite reads without a snapshot, and before a snapshot begins. Dooms the connection with kDropped if its database was dropped.
+// After an error the connection must not read; it may call this again. kTimeout, kNoQuorum, kBusy: the node does not have the database yet.
 base::Status follow_moved_file(ShimConnection& connection);
+// Whether the node has gone on with other files. It makes no system call.
+bool has_retired_files(const ShimConnection& connection);
 
 }  // namespace vfs

@@ -12,8 +12,8 @@
 #include "base/future.h"
 #include "base/text/c_locale.h"
 #include "vfs/mapped/mapped_file.h"
-#include "vfs/process/child_file.h"
 #include "vfs/process/launcher_fence.h"
+#include "vfs/process/moved_file.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/names.h"
 #include "vfs/shim/shim_connection.h"
@@ -132,11 +132,8 @@ base::Result<std::shared_ptr<ShimDatabase>> find_or_create(const Opening& openin
 base::Status open_lower(const Opening& opening, sqlite3_file* file, int* out_flags) {
   sqlite3_vfs* const lower = opening.lower;
   std::memset(file, 0, static_cast<std::size_t>(lower->szOsFile));
-  const int rc = inherits_files()
-                     ? open_child_file(opening.filename, file)
-                     : lower->xOpen(lower, opening.filename, file, opening.flags & ~SQLITE_OPEN_CREATE, out_flags);
+  const int rc = open_node_file({lower, opening.filename, opening.flags}, file, out_flags);
   const int why = errno;
-  if (inherits_files() && out_flags != nullptr) *out_flags = opening.flags;
   if (rc == SQLITE_OK) return {};
   if (file->pMethods != nullptr) file->pMethods->xClose(file);
   return base::Error{base::Code::kSql, std::string("cannot open ") + opening.filename + ": " + base::errno_text(why),
@@ -181,6 +178,7 @@ base::Status open_managed(const Opening& opening, sqlite3_file* file, int* out_f
   HQL_ASSIGN(database, find_or_create(opening));
   sqlite3_file* const lower_file = lower_of(file);
   database->make_room();
+  HQL_TRY(await_node_file(*database, opening.node->gate()));
   HQL_TRY(open_lower(opening, lower_file, out_flags));
   auto connection = std::make_unique<ShimConnection>(opening.node, database, lower_file, executor_mark);
   connection->main_opening = {opening.lower, opening.filename, opening.flags};

@@ -87,7 +87,9 @@ class ShimConnection final : public Connection {
   sqlite3_file* wal = nullptr;  // the real -wal, while SQLite has its WAL open; it is only read
   LowerOpening main_opening;
   LowerOpening wal_opening;
-  bool file_has_moved = false;  // and the new one is not open yet
+  bool file_has_moved = false;        // and the new one is not open yet
+  volatile void* shm = nullptr;       // the first region of the real -shm, once it is known to be the node's
+  base::Micros files_checked_at = 0;  // 0: not since SQLite has opened the -wal
   ExecutorMark* const mark;
   std::atomic<bool> committing{false};
   // From SQLITE_FCNTL_PDB. Other connections use it to find theirs (connection_table.h).

@@ -55,6 +55,7 @@ int x_close(sqlite3_file* file) noexcept {
       connection->node->remove(*connection);  // waits, if an unbind is just taking the Database away
     }
     count_open_file(-1);
+    connection->lower->pMethods->xShmUnmap(connection->lower, 0);  // SQLite may never have opened the WAL
     const int rc = connection->lower->pMethods->xClose(connection->lower);
     delete connection;
     return rc;
@@ -85,12 +86,22 @@ int x_file_size(sqlite3_file* file, sqlite3_int64* size) noexcept {
   return lower->pMethods->xFileSize(lower, size);
 }
 
+// SQLite reads page 1 next. In a file that is not the node's, it may find no WAL mode and never begin a snapshot.
+int check_files(ShimConnection& connection) {
+  const NodeUse use(*connection.node);
+  base::Status status = connection.usable();
+  if (use && status) status = follow_moved_file(connection);
+  if (status) status = connection.usable();
+  return status ? SQLITE_OK : report(&connection, status.error());
+}
+
 // Allows only SHARED. With EXCLUSIVE, the last connection that closes would checkpoint and delete the WAL (R16).
 int x_lock(sqlite3_file* file, int level) noexcept {
   if (level > SQLITE_LOCK_SHARED) return SQLITE_BUSY;
   if (const int rc = take_over(file); rc != SQLITE_OK) return rc;
   sqlite3_file* const lower = below(file);
-  return lower->pMethods->xLock(lower, level);
+  const int rc = of(file).file_has_moved ? SQLITE_OK : lower->pMethods->xLock(lower, level);
+  return rc != SQLITE_OK ? rc : boundary(SQLITE_IOERR_NOMEM, [file] { return check_files(of(file)); });
 }
 
 int x_unlock(sqlite3_file* file, int level) noexcept {
@@ -195,12 +206,14 @@ int begin_read(ShimConnection& connection) {
   const NodeUse use(*connection.node);
   if (!use) return report(&connection, connection.usable().error());
   if (const int rc = freshen(connection); rc != SQLITE_OK) return rc;
-  if (auto followed = connection.database->is_attached() ? follow_moved_file(connection) : base::ok(); !followed)
+  if (auto followed = follow_moved_file(connection); !followed)
     return refuse_read(connection, followed.error(), base::now());
   // The first look opens the -shm by name. After a drop that may belong to the next database of this name.
   if (auto usable = connection.usable(); !usable) return report(&connection, usable.error());
   if (const int rc = await_header(connection); rc != SQLITE_OK) return rc;
   std::optional<Tip> tip = connection.lock.before_read();
+  if (has_retired_files(connection))  // during the wait for the write lock
+    if (const int rc = check_files(connection); rc != SQLITE_OK) return rc;
   connection.snapshot = std::max(connection.node->gate().applied(), connection.last_commit.index);
   return open_snapshot(connection, std::move(tip));
 }
@@ -270,6 +283,8 @@ int x_shm_unmap(sqlite3_file* file, int) noexcept {
       close_snapshot(connection);
       connection.view = {};
       connection.pin.unmap();
+      connection.shm = nullptr;
+      connection.files_checked_at = 0;
     }
     sqlite3_file* const lower = below(file);
     return lower->pMethods->xShmUnmap(lower, 0);  // never deletes the -shm, because the node has it open

@@ -137,6 +137,15 @@ class Workspace:
             shutil.rmtree(self.path, ignore_errors=True)
 
 
+@contextlib.contextmanager
+def rotting(path):
+    """The file, to be changed as a disk does it: its time stays."""
+    with open(path, "r+b", buffering=0) as file:
+        before = os.fstat(file.fileno())
+        yield file
+        os.utime(file.fileno(), ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
 class Server:
     """One `hiqlite serve` process."""
 
@@ -229,7 +238,7 @@ class Server:
     def rot(self, text):
         """Damages these bytes wherever the default database and its WAL have them."""
         for path in (self.file(), self.file() + "-wal"):
-            with open(path, "r+b") as file:
+            with rotting(path) as file:
                 data, at = file.read(), 0
                 while (at := data.find(text, at) + 1) > 0:
                     os.pwrite(file.fileno(), b"rot", at)

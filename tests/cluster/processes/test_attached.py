@@ -8,8 +8,8 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import (BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, host_environment, main, read_plain, scaled, sqlite_shell,  # noqa: E402
-                     wait_until)
+from harness import (BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, host_environment, main, read_plain, rotting, scaled,  # noqa: E402
+                     sqlite_shell, wait_until)
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.attached import check  # noqa: E402
 
@@ -273,7 +273,7 @@ def damaged_page_is_repaired(workspace):
     try:
         guest.ask("CREATE TABLE t AS SELECT 'good' AS v", on="app")
         wait_until(lambda: guest.ask("PRAGMA wal_checkpoint(TRUNCATE)", on="app")[0][0] == 0, "a checkpoint")
-        with open(follower.file("app.db"), "r+b") as file:
+        with rotting(follower.file("app.db")) as file:
             file.seek(file.read().rindex(b"good"))
             file.write(b"w")
         guest.open("app", URI)

@@ -4,7 +4,7 @@ import shutil
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Cluster, main, scaled, wait_until  # noqa: E402
+from harness import Cluster, main, rotting, scaled, wait_until  # noqa: E402
 from harness.hosts import Python  # noqa: E402
 from harness.programs import fails  # noqa: E402
 from harness.steady_writer import SHORT_LOGS, Writer, ask, check, copies_of, floor_of  # noqa: E402
@@ -137,7 +137,7 @@ def disk_changes_bytes_under_a_running_node(workspace):
         writer.until(2000)  # several checkpoints: the page that rots is no longer in the WAL
         for page, victim in enumerate((cluster.leader(), cluster.followers()[1]), start=50):
             before = len(copies_of(victim))
-            with open(victim.file(), "r+b") as file:
+            with rotting(victim.file()) as file:
                 file.seek(page * 4096 + 100)
                 file.write(b"rot")
             wait_until(lambda: any("is repaired" in text for text in copies_of(victim)[before:]), "the database to be mended")
@@ -159,7 +159,7 @@ def scrub_returns_to_old_pages_of_a_growing_database(workspace):
     try:
         server.execute("CREATE TABLE t AS SELECT randomblob(1 << 21) AS v")
         wait_until(lambda: grow() and os.path.getsize(server.file()) > 8 << 20, "the database to grow")
-        with open(server.file(), "r+b") as file:
+        with rotting(server.file()) as file:
             file.seek(50 * 4096 + 100)
             file.write(b"rot")
         wait_until(lambda: grow() and "the first is 51, are corrupt" in server.tail(), "the scrub to find the page")

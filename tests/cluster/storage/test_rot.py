@@ -7,7 +7,7 @@ import shutil
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, new_seed, read_plain, scaled, wait_until  # noqa: E402
+from harness import STEADY, Cluster, main, new_seed, read_plain, rotting, scaled, wait_until  # noqa: E402
 from harness.steady_writer import ask, copies_of  # noqa: E402
 
 SMALL = STEADY + 'log_keep = "1MiB"\nwal_size = "64KiB"\nwal_file_max = "1MiB"\n'
@@ -105,7 +105,7 @@ def rotten_page_is_written_on_the_leader(workspace):
         cluster.wait_equal()
         text = read_plain(leader.file(), "SELECT v FROM t WHERE id = 100")[0].encode()[:600]
         at = wait_until(lambda: open(leader.file(), "rb").read().find(text) + 1, "a checkpoint") - 1
-        with open(leader.file(), "r+b") as file:
+        with rotting(leader.file()) as file:
             file.seek(at + 10)
             file.write(b"rot")
         follower = cluster.followers()[0]
