@@ -10,6 +10,7 @@
 #include "cli/command.h"
 #include "exec/extensions.h"
 #include "node/config/config_value.h"
+#include "server/mark.h"
 #include "server/start/find_config.h"
 
 namespace cli {
@@ -200,6 +201,7 @@ void warn_of_embedded_node(const Parsed& parsed, const node::Config& config) {
   if (parsed.has("config") || std::getenv("HQL_CONFIG") != nullptr || std::getenv("HQL_DATA_DIR") != nullptr ||
       ::access("hiqlite.toml", F_OK) == 0)
     return;
+  if (config.listens() || server::is_vacant(config.data_dir)) return;  // a node that starts says it itself
   std::fprintf(stderr, "warning: there is no -c, $HQL_CONFIG or ./hiqlite.toml, so this uses the embedded node in %s\n",
                config.data_dir.c_str());
 }

@@ -5,7 +5,7 @@ hql_library(node
     status_board.cc
     apply/apply_queue.cc apply/databases.cc apply/ledger.cc apply/lookups.cc apply/pending_data.cc apply/reads.cc
     cluster/bootstrap.cc cluster/formation.cc cluster/formats.cc cluster/hello.cc cluster/leader_requests.cc cluster/leadership.cc cluster/lives.cc
-    cluster/member_order.cc cluster/members.cc cluster/membership.cc cluster/peers.cc cluster/scaling.cc cluster/takeover.cc
+    cluster/member_order.cc cluster/members.cc cluster/membership.cc cluster/older_cluster.cc cluster/peers.cc cluster/scaling.cc cluster/takeover.cc
     config/config.cc config/config_file.cc config/config_keys.cc config/config_text.cc config/config_value.cc config/config_variables.cc
     config/config_doubts.cc config/hiqlite_keys.cc
     forward/command_batch.cc forward/earlier_commands.cc forward/execution.cc forward/execution_activity.cc
@@ -13,7 +13,7 @@ hql_library(node
     read/acknowledgements.cc read/freshness.cc read/lease_holders.cc read/lease_message.cc read/read_lease.cc
     snapshot/catchup.cc snapshot/copy.cc snapshot/copy_fetch.cc snapshot/copy_server.cc snapshot/page_spool.cc
     storage/ahead.cc storage/data_dir.cc storage/disk_room.cc storage/format1.cc storage/held_data.cc storage/identity.cc storage/log_budget.cc
-    storage/listed.cc
+    storage/listed.cc storage/own_files.cc
     storage/meta.cc storage/meta_store.cc storage/migration.cc storage/recovery.cc storage/scrub.cc storage/shared_file.cc storage/upkeep.cc
     write/chain_turns.cc write/lease.cc write/lease_desk.cc write/lease_exchange.cc write/lease_frames.cc write/origins.cc write/proposal.cc
     write/stuck_writers.cc

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "node/cluster/first_start_wait.h"
 #include "node/invariants.h"
 
 namespace node {
@@ -27,6 +28,8 @@ base::Result<std::unique_ptr<Node>> Node::open(Parts parts, Config config) {
         Code::kCorrupt, "the log is damaged at " + data_dir.opened.damage->where + "; " + start_anew(config.data_dir));
   HQL_ASSIGN(held, find_held_data(*parts.env, config.data_dir, data_dir.opened.recovered));
   data_dir.held = std::move(held);
+  HQL_ASSIGN(superseded, why_superseded(*parts.env, config.data_dir));
+  data_dir.superseded = std::move(superseded);
   return std::unique_ptr<Node>(std::make_unique<NodeImpl>(parts, std::move(config), std::move(data_dir)));
 }
 
@@ -53,7 +56,8 @@ Status NodeImpl::attach(pages::ImageFactory& images, ExecutorFactory& executors,
   const auto holds_entry = [&log = opened.recovered] {
     return !log.entries.empty() || log.floor.index > base::Index{};
   };
-  if (!holds_entry() && site_.config.embedded() && !data_dir_.held && !opened.damage)
+  if (!holds_entry() && site_.config.embedded() && first_start_wait(site_.config) == 0 && !data_dir_.held &&
+      !opened.damage)
     HQL_TRY(form_alone(site_, *data_dir_.meta_file, meta, opened));
   HQL_TRY(begin_copied_log(meta, opened));
   // R12: a log of which damage has left nothing is not an empty one. Its node belongs, and follows, and is no voter before its log is as long again.
@@ -160,6 +164,7 @@ void NodeImpl::begin() {
   if (transport_ != nullptr) transport_->start(*this);
   site_.events.add("node", "started as " + site_.node_name(site_.self.id));
   if (!rooms_->formats.adopt() || rooms_->members.end_if_superseded()) return;
+  if (!data_dir_.superseded.empty()) return rooms_->older_cluster.stop_superseded(data_dir_.superseded);
   rooms_->members.connect();
   rooms_->upkeep.start();
   rooms_->driver.mark_tick();
@@ -233,6 +238,7 @@ void NodeImpl::check_members() {
   members.tell_superseded();
   members.connect();
   rooms_->takeover.compare_logs();
+  rooms_->older_cluster.tick();
   rooms_->scaling.tick();
   if (rooms_->driver.core().is_leader()) return members.let_in();
   for (const MemberOrder& order : members.applicants())

@@ -16,7 +16,9 @@ Status NodeImpl::on_up(const base::PeerInfo& peer) {
     return base::make_error(hello.error().code, "node " + std::to_string(site_.self.id.value) + " refuses node " +
                                                     std::to_string(peer.id.value) + ": " + hello.error().message);
   };
+  if (hello && rooms_->older_cluster.meet(peer.id, *hello)) return base::ok();
   Status admitted = hello ? rooms_->peers.admit(peer, *hello) : Status(unreadable());
+  if (admitted) admitted = rooms_->older_cluster.check_wanted(peer.id, *hello);
   if (!admitted) {
     peer_trouble(admitted.error());
     return admitted;
@@ -46,6 +48,7 @@ Status NodeImpl::on_up(const base::PeerInfo& peer) {
 
 void NodeImpl::on_down(base::NodeId peer) {
   vitals_.peer_down(peer);
+  rooms_->older_cluster.on_down(peer);
   const Member member = rooms_->peers.remove(peer);
   if (!member || site_.life.over()) return;
   site_.events.add("peer", site_.node_name(peer) + " disconnected");
@@ -87,7 +90,8 @@ void NodeImpl::peer_trouble(const base::Error& why) {
 
 void NodeImpl::on_frame(base::NodeId from, base::Channel, base::ByteView bytes) {
   const auto known = rooms_->peers.all().find(from);
-  if (known == rooms_->peers.all().end() || site_.life.over()) return;
+  if (site_.life.over()) return;
+  if (known == rooms_->peers.all().end()) return rooms_->older_cluster.on_frame(from, bytes);
   if (const auto word = decode_vitals(bytes)) return vitals_.hear(from, *word);
   const Peer peer = known->second;  // it may be gone before this call ends
   const auto frame = parse_frame(bytes);

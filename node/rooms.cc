@@ -32,6 +32,7 @@ Rooms::Rooms(Site& site, Hub& hub, DataDir& dir, Meta known, const Outside& outs
       key_values(site, peers, members),
       stuck_writers(site, driver, databases, statements),
       takeover(site, hub, driver, meta, bootstrap, peers, members, formation, databases),
+      older_cluster(site, hub, driver, bootstrap, peers, members, databases, key_values),
       shared_file(site),
       copies(site, driver, meta, peers, members, databases),
       catchup(site, hub, driver, meta, peers, members, formation, databases, statements, locks, inboxes, shared_file),

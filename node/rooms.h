@@ -10,6 +10,7 @@
 #include "node/cluster/leader_requests.h"
 #include "node/cluster/leadership.h"
 #include "node/cluster/members.h"
+#include "node/cluster/older_cluster.h"
 #include "node/cluster/peers.h"
 #include "node/cluster/scaling.h"
 #include "node/cluster/takeover.h"
@@ -73,6 +74,7 @@ struct Rooms {
   KeyValues key_values;
   StuckWriters stuck_writers;
   Takeover takeover;
+  OlderCluster older_cluster;
   SharedFile shared_file;
   CopyServer copies;
   Catchup catchup;

@@ -93,6 +93,10 @@ std::string StatusBoard::not_formed() const {
   if (!bootstrap_.knows_cluster() && !site_.config.join.empty())
     return "this node wants to join a cluster, and has found none at " + site_.config.join.front() +
            " yet; hql_events says why";
+  if (!bootstrap_.knows_cluster() && site_.config.embedded())
+    return members_.alone() ? "this new node waits a moment for a call from a cluster that lists it; try again"
+                            : "this node has begun to join a cluster, and waits for its members: start them. If they "
+                              "are permanently lost, run `hiqlite bootstrap --force`";
   const bool founds =
       bootstrap_.belongs() && driver_.has_core() && driver_.core().status().configuration.is_voter(site_.self);
   if (bootstrap_.knows_cluster() && !founds)
@@ -139,6 +143,7 @@ std::string StatusBoard::state_word() const {
 }
 
 std::optional<Error> StatusBoard::reason_of(const std::string& state) const {
+  if (state == "stopped") return site_.life.end();
   if (state == "degraded") return health_.fault();
   if (state == "catching_up") return base::make_error(Code::kTimeout, health_.why_lags());
   if (state == "copying") return base::make_error(Code::kTimeout, "this node is receiving a snapshot from the leader");

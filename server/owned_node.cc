@@ -25,7 +25,9 @@
 #include "net/local/local_server.h"
 #include "net/loop_lane.h"
 #include "net/peer/tcp_transport.h"
+#include "node/cluster/first_start_wait.h"
 #include "node/key_values.h"
+#include "node/storage/own_files.h"
 #include "server/activity/cluster_activity.h"
 #include "server/activity/node_activity.h"
 #include "server/api/admin/vitals.h"
@@ -251,9 +253,9 @@ void RealNode::open_kv_file(const node::Config& config) {
     return node_->key_values().keep_in(*kv_file_);
   }
   const std::string suffix = ".aside-" + base::hex16(base::posix_env().random());
-  const auto renamed = base::set_aside(base::posix_env(), data_dir(), {{"kv", "kv" + suffix}});
+  const auto renamed = node::quarantine(base::posix_env(), data_dir(), "kv", suffix);
   if (!renamed) return base::log_warn(renamed.error().message);
-  if (!renamed->empty()) node_->note("kv", "kv_file is false: " + folder + " was quarantined as " + folder + suffix);
+  if (*renamed) node_->note("kv", "kv_file is false: " + folder + " was quarantined as " + folder + suffix);
 }
 
 // Other processes of this machine.
@@ -304,6 +306,13 @@ exec::ExecutorParams RealNode::executor_params() {
   return params;
 }
 
+// The configuration may have been forgotten, or be that of a sidecar that starts later.
+void warn_if_unconfigured(const node::Config& config) {
+  if (config.source != "(defaults)" || config.listens()) return;
+  base::tell_once("warning: there is no -c, $HQL_CONFIG or ./hiqlite.toml, so this uses the embedded node in " +
+                  config.data_dir + ", which runs alone; any configuration, even {}, ends this warning");
+}
+
 Status RealNode::run(node::Config config) {
   base::warn_of_faults();
   id_ = config.node_id;
@@ -335,6 +344,7 @@ Status RealNode::run(node::Config config) {
     base::log_warn(set.error().message);
   }
   failing_ = node_.get();
+  warn_if_unconfigured(config);
   HQL_TRY(listen(config));
   record_protection(config);
 
@@ -472,6 +482,16 @@ Status fill_standard_descriptors() {
   return {};
 }
 
+// Programs use a cluster of one as soon as its start returns. A node that joins others instead is not waited for any longer.
+void await_first_start(node::Node& node) {
+  const base::Micros wait = node::first_start_wait(node.config());
+  if (wait == 0) return;
+  const base::Micros until = base::posix_env().now() + wait + base::kSecond;
+  const auto formed = std::make_shared<Signal>();
+  node.wait_healthy(until, [formed](const Status&) { formed->fire(); });
+  static_cast<void>(formed->wait(until));
+}
+
 Status may_start_beside_hiqlite(const node::Config& config) {
   HQL_ASSIGN(warnings, check_hiqlite_data(config));
   for (const std::string& warning : warnings) base::log_warn(warning);
@@ -488,11 +508,13 @@ base::Result<std::unique_ptr<OwnedNode>> OwnedNode::start(node::Config config) {
   HQL_ASSIGN(lock, DataDirLock::take(config.data_dir, config.node_id));
   if (was_used) HQL_TRY(may_start_beside_hiqlite(config));
   HQL_TRY(check_protection(config));
+  const bool is_new = ::access((config.data_dir + "/id").c_str(), F_OK) != 0;
   auto made = std::make_unique<RealNode>(std::move(lock));
   if (const auto running = made->run(std::move(config)); !running) {
     static_cast<void>(made->stop(base::posix_env().now() + base::kSecond));  // no statement has run yet
     return running.error();
   }
+  if (is_new) made->use(await_first_start);
   return std::unique_ptr<OwnedNode>(std::move(made));
 }
 

@@ -204,8 +204,9 @@ class Launch {
     std::erase_if(*files, [](const MappedPath& mapped) { return !is_plain_file(mapped); });
     if (files->empty()) return true;
     server::Mark importer(data_dir_, server::kImporters);
+    // The first files of a sidecar's directory decide whose it is.
     const bool awaits_directory =
-        parsed_.has("attach") && ::access(data_dir_.c_str(), F_OK) != 0;  // its owner makes it
+        parsed_.has("attach") && ::access((data_dir_ + "/" + server::kOwner).c_str(), F_OK) != 0;
     if (!awaits_directory && !(succeeds(server::make_data_dir(data_dir_)) && succeeds(importer.set()))) return false;
     const auto existing = supervisor_.await_quorum(
         [data_dir = data_dir_, paths = paths_] { return existing_of(data_dir, paths, vfs::Purpose::kImport); });

@@ -97,7 +97,9 @@ bool wait_for_the_end(sqlite3* db, const sigset_t& signals, const node::Config& 
     unused = may_end && !server::is_marked(config.data_dir, server::kUsers) ? unused + 1 : 0;
     if (restart_is_due(status, patience, base::posix_env().wall_clock())) return true;
     // Its next start quarantines its files, and it joins again. Kubernetes would not restart a process that still answers.
-    if (config.in_stateful_set() && ::access((config.data_dir + "/end-of-life").c_str(), F_OK) == 0) return true;
+    // A node that is alone ends its incarnation only when it has no data (node/cluster/older_cluster.h).
+    const bool rejoins = config.in_stateful_set() || (status.is_object() && status.value("alone", false));
+    if (rejoins && ::access((config.data_dir + "/end-of-life").c_str(), F_OK) == 0) return true;
     memory.tick();
     note_sign_of_life();
   }

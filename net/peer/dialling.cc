@@ -59,6 +59,13 @@ void TcpTransport::Impl::dial_later(Peer& peer) {
   dial_after(peer, delay + (yields(peer) ? kYieldTime : 0));
 }
 
+// The lower id has had its time to dial first.
+void TcpTransport::Impl::dial_absent(Peer& peer) {
+  const base::Micros longest = yields(peer) ? kAbsentDelayMax : std::min(peer.delay, kAbsentDelayMax);
+  peer.delay = std::min(peer.delay * 2, kAbsentDelayMax);
+  dial_after(peer, random_.between(longest / 2, longest));
+}
+
 void TcpTransport::Impl::dial_after(Peer& peer, base::Micros delay) {
   if (peer.address.raft_addr.empty()) return;  // a guest: it comes again by itself
   const std::uint64_t generation = ++peer.dial_generation;

@@ -457,7 +457,9 @@ void TcpTransport::Impl::break_session(Peer& peer, const base::Error& error) {
   const bool was_up = peer.phase == Peer::Phase::kUp;
   peer.without_tls = false;  // it may have learned it
   drop_session(peer);
-  dial_later(peer);
+  const bool gone = error.code == base::Code::kIo;
+  if (gone && was_up) peer.called_at = 0;  // its replacement may not know this node
+  gone && !was_up ? dial_absent(peer) : dial_later(peer);
   if (was_up || is_news(peer, error)) report(peer.address.id, error);
 }
 

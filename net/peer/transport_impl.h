@@ -27,6 +27,8 @@ namespace net {
 
 inline constexpr base::Micros kDialDelayMin = 50 * base::kMillisecond;
 inline constexpr base::Micros kDialDelayMax = 2 * base::kSecond;
+// For a peer whose address takes no connection. Its replacement waits only briefly for our call (node/cluster/first_start_wait.h).
+inline constexpr base::Micros kAbsentDelayMax = 500 * base::kMillisecond;
 // The higher id leaves the lower one so much time to dial, after a start and after the end of a session.
 inline constexpr base::Micros kYieldTime = base::kSecond;
 // After a session that lived this long, dialling begins again with the shortest pause.
@@ -166,6 +168,7 @@ class TcpTransport::Impl final : public ConnectionOwner, public std::enable_shar
   void found_id(base::NodeId unnamed, base::NodeId id);
   void dial_soon(Peer& peer);
   void dial_later(Peer& peer);
+  void dial_absent(Peer& peer);
   void dial_after(Peer& peer, base::Micros delay);
   void dial(Peer& peer);
   void look_up(Peer& peer, const std::string& host, std::uint16_t port);

@@ -233,7 +233,9 @@ void Bootstrap::taken_over(const Ballot& ballot) {
 
 void Bootstrap::start_round() {
   if (!may_form()) return;
-  if (forced_ == Without::kNothing && (!lowest() || !missing().empty())) return;
+  if (forced_ == Without::kNothing && (options_.waits || !lowest() || !missing().empty())) return;
+  // Only the promises of other nodes could show that the inviting cluster is gone.
+  if (joining_ && options_.nodes.size() == 1) return;
   for (const auto& [id, peer] : peers_)
     if (peer.cluster) return;  // it will invite us, or hand us the first entry
   Round round;

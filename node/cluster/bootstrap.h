@@ -63,6 +63,7 @@ class Bootstrap {
     std::optional<raft::Configuration> first;  // the first entry, when this node belongs
     bool joins = false;                        // never begins a cluster of its own, unless forced
     HeldData held;
+    bool waits = false;  // begins no cluster, unless forced, until end_wait()
   };
   // What the operator has agreed to do without.
   enum class Without : std::uint8_t { kNothing, kMissingNodes, kMissingNodesAndHeldData };
@@ -90,6 +91,7 @@ class Bootstrap {
   void step(base::Member from, const BootstrapMessage& message);
   void tick();  // resends; starts rounds
   void promise_durable(const Ballot& ballot);
+  void end_wait() { options_.waits = false; }
   void first_durable();
   void entry_held();     // a joining node holds its first entry
   void set_committed();  // this cluster has committed an entry, as seen here

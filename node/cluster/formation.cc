@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/random.h"
+#include "node/cluster/first_start_wait.h"
 #include "node/storage/recovery.h"
 
 namespace node {
@@ -31,6 +32,13 @@ base::Entry first_entry(const raft::Configuration& configuration) {
   return {{base::Term{1}, Index{1}}, base::EntryKind::kConfig, base::share(raft::encode(configuration))};
 }
 
+raft::Configuration configuration_of_one(const Site& site) {
+  raft::Configuration configuration;
+  configuration.voters.push_back(own_info(site.config, site.self));
+  configuration.format = site.format_max();  // every member understands it
+  return configuration;
+}
+
 }  // namespace
 
 Bootstrap::Options bootstrap_options(const Site& site, const Meta& meta, const wal::Recovered& log, HeldData held) {
@@ -40,7 +48,8 @@ Bootstrap::Options bootstrap_options(const Site& site, const Meta& meta, const w
   for (const NodeAddress& address : site.config.nodes)
     options.nodes.push_back({{address.id, {}}, address.raft_addr, address.api_addr});
   if (site.config.nodes.empty()) options.nodes.push_back({{site.self.id, {}}, "", ""});
-  options.joins = !site.config.join.empty();
+  options.waits = first_start_wait(site.config) > 0;
+  options.joins = !site.config.join.empty() || (options.waits && meta.others);  // invited before a restart
   options.promise = meta.promise;
   options.cluster = meta.cluster;
   if (!log.entries.empty() && log.entries.front().id.index == Index{1} &&
@@ -72,10 +81,7 @@ Status form_alone(const Site& site, MetaFile& file, Meta& meta, wal::Opened& ope
   meta.promise = ballot;
   meta.cluster = ballot;
   HQL_TRY(file.write(meta));
-  raft::Configuration configuration;
-  configuration.voters.push_back(own_info(site.config, {meta.node, meta.incarnation}));
-  configuration.format = site.format_max();  // every member understands it
-  const base::Entry first = first_entry(configuration);
+  const base::Entry first = first_entry(configuration_of_one(site));
   wal::Append append;
   append.hard_state = raft::encode(raft::HardState{base::Term{1}, {}, {}});
   append.entries.push_back(first);
@@ -88,6 +94,12 @@ Status form_alone(const Site& site, MetaFile& file, Meta& meta, wal::Opened& ope
 
 void Formation::start() {
   if (restored_) make_core(std::move(*std::exchange(restored_, std::nullopt)));
+  if (const base::Micros wait = first_start_wait(site_.config); wait > 0 && !bootstrap_.belongs())
+    site_.post_after(wait, [this] {
+      bootstrap_.end_wait();
+      bootstrap_.tick();
+      run();
+    });
 }
 
 void Formation::make_core(raft::Restored restored) {
@@ -163,7 +175,8 @@ raft::HardState Formation::known_hard_state() const {
 
 // The first entry is on the disk before the node says that it belongs.
 void Formation::take_first(const Bootstrap::Actions::First& first) {
-  const base::Entry entry = first_entry(first.configuration);
+  const bool alone = site_.config.embedded() && first.configuration.voters.size() == 1;
+  const base::Entry entry = first_entry(alone ? configuration_of_one(site_) : first.configuration);
   raft::HardState hard = known_hard_state();
   hard.term = std::max(hard.term, base::Term{1});
   meta_.change(

@@ -63,7 +63,7 @@ Bootstrap::Options bootstrap_options(const Site& site, const Meta& meta, const w
 // Why this node forms no cluster although it belongs to none, with the remedy, for people. "" unless Bootstrap::guards_data().
 std::string waits_for_data(const Site& site, const Bootstrap& bootstrap);
 
-// A node without others is its own cluster at once: writes the first entry, which names it alone. Blocking, before the lanes run.
+// A node that nobody can call is its own cluster at once: writes the first entry, which names it alone. Blocking, before the lanes run.
 base::Status form_alone(const Site& site, MetaFile& file, Meta& meta, wal::Opened& opened);
 
 }  // namespace node

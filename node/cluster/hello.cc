@@ -110,6 +110,8 @@ std::uint64_t nodes_hash(const Config& config) {
   return hash;
 }
 
+bool lists_only_itself(base::NodeId id, const Hello& hello) { return hello.nodes_hash == base::mix64(1 ^ id.value); }
+
 base::SharedBytes make_frame(FrameKind kind, std::uint64_t cluster, base::ByteView body) {
   Writer out;
   out.buffer().reserve(10 + body.size());

@@ -49,6 +49,8 @@ std::string too_old(const std::string& node, base::Format known, base::Format us
 std::string explain_refusal(std::string text);
 // Ids of the configured nodes, so that two configurations that differ are noticed at the first start.
 std::uint64_t nodes_hash(const Config& config);
+// Whether the `nodes` of node `id`, which said `hello`, has no other entry.
+bool lists_only_itself(base::NodeId id, const Hello& hello);
 
 enum class FrameKind : std::uint8_t {
   kRaft = 1,

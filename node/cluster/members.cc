@@ -100,16 +100,19 @@ void Members::let_in() {
   driver_.pump();
 }
 
-// Another incarnation of a member may; and who is in `nodes`, until the operator removes it; and who is asked for, by the operator or itself.
-bool Members::may_enter(const Peer& peer) {
-  const NodeId id = peer.member.id;
-  if (was_member(peer.member)) return false;
+bool Members::expects(NodeId id) const {
   const raft::Configuration& now = driver_.core().status().configuration;
   const auto same_id = [id](const raft::MemberInfo& info) { return info.member.id == id; };
   if (std::any_of(now.voters.begin(), now.voters.end(), same_id)) return true;
   if (std::any_of(now.learners.begin(), now.learners.end(), same_id)) return true;
-  if (invited_.count(id) != 0 || peer.hello.joins) return true;
-  if (site_.config.lists(id) && !was_removed(id)) return true;
+  return invited_.count(id) != 0 || (site_.config.lists(id) && !was_removed(id));
+}
+
+// Another incarnation of a member may; and who is in `nodes`, until the operator removes it; and who is asked for, by the operator or itself.
+bool Members::may_enter(const Peer& peer) {
+  const NodeId id = peer.member.id;
+  if (was_member(peer.member)) return false;
+  if (expects(id) || peer.hello.joins) return true;
   if (waiting_.insert(peer.member).second)
     site_.events.add("member", site_.node_name(id, peer.hello.raft_addr) +
                                    " is connected and no member: SELECT hql_member_add(" + std::to_string(id.value) +

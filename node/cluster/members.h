@@ -34,6 +34,8 @@ class Members {
   // Null: none is known.
   [[nodiscard]] const raft::Configuration* latest() const;
   [[nodiscard]] bool was_removed(base::NodeId id) const;
+  // A member has this id, or the operator has asked for it, or `nodes` lists it and it was not removed. Needs the core.
+  [[nodiscard]] bool expects(base::NodeId id) const;
 
   // Connects to everybody who belongs to the cluster: as the own `nodes` say, and as the cluster itself does.
   void connect();

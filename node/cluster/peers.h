@@ -67,6 +67,10 @@ class Peers {
   // False: it surely did not leave.
   bool send(base::NodeId to, base::Channel channel, FrameKind kind, base::ByteView body);
   void send(const raft::Message& message);
+  // Over a connection that OlderCluster keeps.
+  void send_to_other_cluster(base::NodeId to, const BootstrapMessage& message) {
+    transport_->send(to, base::Channel::kControl, make_frame(FrameKind::kBootstrap, cluster(), encode(message)));
+  }
   // Whether that node is connected, and takes the messages of this level.
   [[nodiscard]] bool takes(base::NodeId id, Level level) const;
   void send_to_all(const base::SharedBytes& frame) {

@@ -7,6 +7,7 @@
 #include "base/planted_bug.h"
 #include "node/storage/identity.h"
 #include "node/storage/migration.h"
+#include "node/storage/own_files.h"
 #include "node/storage/shared_file.h"
 
 namespace node {
@@ -19,6 +20,7 @@ using base::Status;
 
 constexpr std::size_t kIdFileMax = 4096;
 constexpr const char* kEndOfLife = "end-of-life";  // why the next start begins a new incarnation
+constexpr const char* kSuperseded = "superseded";
 
 // Empty: missing or damaged, which is the same thing here. A disk that cannot be read now, or a newer version's file, is neither.
 Result<std::optional<Identity>> read_id(base::Env& env, const std::string& dir, base::Format known) {
@@ -48,10 +50,8 @@ Status same_node(const Config& config, base::NodeId found) {
                                              "; each node needs its own data_dir");
 }
 
-Result<bool> has_files(base::Env& env, const std::string& dir) {
-  HQL_ASSIGN(there, env.exists(dir));
-  if (!there) return false;
-  HQL_ASSIGN(names, env.list(dir));
+Result<bool> has_files(base::Env& env, const std::string& dir, const std::string& folder) {
+  HQL_ASSIGN(names, own_files(env, dir, folder));
   return !names.empty();
 }
 
@@ -61,9 +61,9 @@ std::uint64_t nonzero_random(base::Env& env) {
   return number;
 }
 
-// "" when the life goes on.
-Result<std::string> end_of_life(base::Env& env, const std::string& dir) {
-  const auto bytes = base::read_file(env, dir + "/" + kEndOfLife, kIdFileMax);
+// "": there is no such file.
+Result<std::string> read_reason(base::Env& env, const std::string& dir, const char* name) {
+  const auto bytes = base::read_file(env, dir + "/" + name, kIdFileMax);
   if (!bytes && bytes.error().code == Code::kNotFound) return std::string();
   if (!bytes) return bytes.error();
   return std::string(base::text_of(*bytes));
@@ -114,12 +114,11 @@ std::string log_trouble(base::Env& env, const std::string& dir, const Meta& meta
 // Renames what is there out of the way. The suffix is fresh, so nothing older is overwritten.
 Status set_aside(base::Env& env, const std::string& dir, std::vector<std::string>& notes) {
   const std::string suffix = ".aside-" + base::hex16(nonzero_random(env));
-  std::vector<base::Rename> names;
   // The reason goes last: until then the next start does the rest.
-  for (const std::string name : {"id", "meta", "log", "db", "shared", "kv", kEndOfLife})
-    names.push_back({name, name + suffix});
-  HQL_ASSIGN(renamed, base::set_aside(env, dir, std::move(names)));
-  for (const base::Rename& each : renamed) notes.push_back(each.from + " was quarantined as " + each.to);
+  for (const std::string name : {"id", "meta", "log", "db", "shared", "kv", kSuperseded, kEndOfLife}) {
+    HQL_ASSIGN(moved, quarantine(env, dir, name, suffix));
+    if (moved) notes.push_back(std::string(name).append(" was quarantined as ").append(name).append(suffix));
+  }
   return base::ok();
 }
 
@@ -182,8 +181,8 @@ bool unused(const wal::Opened& opened) {
 
 // Whether the files of a life that cannot go on may hold what somebody has stored. `log_unused`: the log is missing, or never had an entry.
 Result<bool> may_hold_data(base::Env& env, const std::string& dir, bool log_unused) {
-  for (const char* const folder : {"/db", "/shared", "/kv"}) {
-    HQL_ASSIGN(there, has_files(env, dir + folder));
+  for (const char* const folder : {"db", "shared", "kv"}) {
+    HQL_ASSIGN(there, has_files(env, dir, folder));
     if (there) return true;
   }
   return !log_unused;
@@ -223,6 +222,14 @@ Status end_life(base::Env& env, const std::string& dir, const std::string& reaso
   return base::write_file_atomic(env, dir, kEndOfLife, base::view_of(std::string_view(reason).substr(0, kIdFileMax)));
 }
 
+Status mark_superseded(base::Env& env, const std::string& dir, const std::string& reason) {
+  return base::write_file_atomic(env, dir, kSuperseded, base::view_of(std::string_view(reason).substr(0, kIdFileMax)));
+}
+
+Result<std::string> why_superseded(base::Env& env, const std::string& dir) {
+  return read_reason(env, dir, kSuperseded);
+}
+
 Status check_identity(base::Env& env, const Config& config) {
   const auto id = read_id(env, config.data_dir, base::kFormatKnown);
   if (!id) return with_advice(config.data_dir, id.error());
@@ -243,9 +250,9 @@ Result<DataDir> open_data_dir(base::Env& env, const Config& config, base::Format
     return with_advice(dir, opened.error());
   }
   const std::optional<Meta> meta = meta_file ? meta_file->loaded() : std::nullopt;
-  HQL_ASSIGN(log_there, has_files(env, dir + "/log"));
-  HQL_ASSIGN(databases_there, has_files(env, dir + "/db"));
-  HQL_ASSIGN(shared_there, has_files(env, dir + "/shared"));
+  HQL_ASSIGN(log_there, has_files(env, dir, "log"));
+  HQL_ASSIGN(databases_there, has_files(env, dir, "db"));
+  HQL_ASSIGN(shared_there, has_files(env, dir, "shared"));
 
   const base::NodeId found = id ? id->node : meta ? meta->node : base::NodeId{};
   HQL_TRY(same_node(config, found));
@@ -253,7 +260,7 @@ Result<DataDir> open_data_dir(base::Env& env, const Config& config, base::Format
   std::vector<std::string> notes;
   // Nothing, or what a crash during the very first start left: no id file, and a log (if any) that holds nothing.
   const bool unborn = !id && !databases_there && !shared_there && (!meta || meta->boot == 1);
-  HQL_ASSIGN(ended, end_of_life(env, dir));
+  HQL_ASSIGN(ended, read_reason(env, dir, kEndOfLife));
   const bool fresh = unborn && !log_there && ended.empty();
   if (!fresh) {
     std::string reason = !ended.empty() ? ended : unborn && meta ? "" : mismatch(id, meta, log_there);

@@ -24,6 +24,7 @@ struct DataDir {
   std::vector<std::string> notes;           // what was set aside and why; for the event list
   std::shared_ptr<cache::State> shared;     // of meta's catalogue, if the checks have read it; recovery takes it
   HeldData held;                            // filled by Node::open()
+  std::string superseded;                   // filled by Node::open(): why_superseded()
   base::Format format = base::kFormatBase;  // in the id file
 };
 
@@ -41,5 +42,10 @@ std::string start_anew(const std::string& dir);
 
 // Durably: the next start of this data directory begins a new incarnation, for this reason, and sets everything aside. kIo, kFull.
 base::Status end_life(base::Env& env, const std::string& dir, const std::string& reason);
+
+// Durably: this node keeps its files and takes no writes, until the operator acts (node/cluster/older_cluster.h). kIo, kFull.
+base::Status mark_superseded(base::Env& env, const std::string& dir, const std::string& reason);
+// That reason, or "". kIo, kPermission.
+base::Result<std::string> why_superseded(base::Env& env, const std::string& dir);
 
 }  // namespace node

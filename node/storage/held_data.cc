@@ -6,6 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include "node/storage/own_files.h"
+
 namespace node {
 namespace {
 
@@ -55,7 +57,7 @@ base::Result<HeldData> find_held_data(base::Env& env, const std::string& dir, co
   held.databases = dir + "/db" + (suffixes.size() == 1 ? *suffixes.begin() : ".aside-<suffix>");
   if (held || !log.entries.empty() || log.floor.index) return held;
   // A copy from another node was interrupted: its databases come before its log (node/snapshot/catchup.h).
-  HQL_ASSIGN(databases, env.list(dir + "/db"));
+  HQL_ASSIGN(databases, own_files(env, dir, "db"));
   if (databases.empty()) return held;
   return HeldData{dir + "/db (an unfinished snapshot transfer)", "<a copy that you made of " + dir + "/db>"};
 }

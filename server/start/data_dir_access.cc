@@ -11,15 +11,17 @@
 #include <algorithm>
 #include <cerrno>
 #include <charconv>
-#include <cstring>
 #include <filesystem>
+#include <string_view>
 #include <system_error>
 #include <vector>
 
 #include "base/file_names.h"
 #include "base/log.h"
 #include "base/os/file_owner.h"
+#include "base/os/posix_env.h"
 #include "base/text/c_locale.h"
+#include "node/storage/own_files.h"
 
 namespace server {
 namespace {
@@ -40,15 +42,18 @@ std::string user_name(uid_t id) {
   return known ? "user " + std::string(row.pw_name) : "user id " + std::to_string(id);
 }
 
-// Whether a node creates a file of this name in its data directory, or renames one to it when it sets it aside.
-bool of_node(const std::string& name) {
-  constexpr const char* kNames[] = {"lock",      "id",      "meta",        "log",     "db",    "sock",
-                                    "node.json", "reserve", "end-of-life", "writers", "users", "server",
-                                    "changes",   "kv",      "listed",      "paths"};
-  return std::any_of(std::begin(kNames), std::end(kNames), [&name](const char* own) {
-    const std::size_t size = std::strlen(own);
-    return name.compare(0, size, own) == 0 && (name.size() == size || name[size] == '.');
-  });
+// Whether a node creates this file in its data directory, or renames one to it when it sets it aside.
+bool of_node(const std::filesystem::path& path) {
+  constexpr const char* kNames[] = {
+      "lock",  "id",     "meta",    "log", "db",     "sock",  "node.json",  "reserve",   "end-of-life",      "writers",
+      "users", "server", "changes", "kv",  "listed", "paths", "superseded", "importers", "server.protection"};
+  const std::string name = path.filename().string();
+  // Marks (server/mark.h) are empty, unlike a program's users.db. One may just have gone.
+  if (struct stat info{}; name.starts_with("users.") || name.starts_with("writers."))
+    return ::lstat(path.c_str(), &info) != 0 || info.st_size == 0;
+  const std::string_view stem =
+      base::without_suffix(std::string_view(name).substr(0, name.find(".aside-")), {".tmp", ".mark"});
+  return std::find(std::begin(kNames), std::end(kNames), stem) != std::end(kNames);
 }
 
 // Whether only the node uses the directory. "lost+found" is allowed: then the directory is a file system of its own.
@@ -56,7 +61,7 @@ base::Result<bool> only_of_node(const std::string& data_dir) {
   std::error_code error;
   for (std::filesystem::directory_iterator at(data_dir, error), end; !error && at != end; at.increment(error)) {
     const std::string name = at->path().filename().string();
-    if (!of_node(name) && name != base::kLostAndFound) return false;
+    if (!of_node(at->path()) && name != base::kLostAndFound) return false;
   }
   if (error)
     return base::make_error(Code::kPermission,
@@ -87,14 +92,14 @@ Status check_volume(const std::string& data_dir, mode_t mode) {
     const std::string name = at->path().filename().string();
     struct stat info {};
     if (::lstat(at->path().c_str(), &info) != 0) continue;  // it has just gone
-    if (of_node(name) && info.st_uid != ::geteuid())
+    if (of_node(at->path()) && info.st_uid != ::geteuid())
       return of_another_user(data_dir, "has \"" + name + "\", which belongs to", info.st_uid);
     const bool of_file_system =
         name == base::kLostAndFound || (info.st_uid == 0 && name.starts_with('.'));  // .snapshot
     // Such as those of Hiqlite. The sticky bit marks a directory for many users, such as /tmp.
     const bool of_this_user = info.st_uid == ::geteuid() && (mode & S_ISVTX) == 0;
-    in_use = in_use || of_node(name);
-    shared = shared || (!of_node(name) && !of_file_system && !of_this_user);
+    in_use = in_use || of_node(at->path());
+    shared = shared || (!of_node(at->path()) && !of_file_system && !of_this_user);
   }
   if (error)
     return base::make_error(Code::kPermission,
@@ -114,11 +119,12 @@ Status set_mode(const std::string& path, mode_t mode, gid_t group) {
   return base::make_error(Code::kPermission, "cannot set who may read " + path + ": " + base::errno_text(errno));
 }
 
-// Sets the modes of everything in one directory of the node. `readers` get access to the databases.
+// Sets the modes of the node's files in one of its directories. `readers` get access to the databases.
 Status set_entries(const std::filesystem::path& dir, gid_t readers) {
   std::error_code error;
   for (std::filesystem::directory_iterator at(dir, error), end; !error && at != end; at.increment(error)) {
     if (at->path().filename() == base::kLostAndFound) continue;
+    if (!node::is_own_file(base::posix_env(), dir.parent_path(), dir.filename(), at->path().filename())) continue;
     const std::string path = at->path().string();
     std::error_code gone;  // a plain reader may delete `-wal` and `-shm` when it closes
     const bool inside = at->is_directory(gone) && !at->is_symlink(gone);
@@ -132,8 +138,9 @@ Status set_entries(const std::filesystem::path& dir, gid_t readers) {
 }
 
 // With the folders that a running node adds.
-bool is_given(const std::string& name) {
-  return of_node(name) || name == "shared" || name == "copy" || name == "backup" || name == "begin-work";
+bool is_given(const std::filesystem::path& path) {
+  const std::string name = path.filename().string();
+  return of_node(path) || name == "shared" || name == "copy" || name == "backup" || name == "begin-work";
 }
 
 // By descriptor, because the present owner can put a link in the place of any name meanwhile. `parent` is AT_FDCWD for the data directory.
@@ -149,7 +156,7 @@ bool give_tree(int parent, const std::string& name, base::FileOwner owner) {
   if (given && S_ISDIR(info.st_mode))
     for (std::filesystem::directory_iterator at("/proc/self/fd/" + std::to_string(fd), error), end;
          given && !error && at != end; at.increment(error))
-      if (const std::string inner = at->path().filename().string(); parent != AT_FDCWD || is_given(inner))
+      if (const std::string inner = at->path().filename().string(); parent != AT_FDCWD || is_given(at->path()))
         given = give_tree(fd, inner, owner);
   ::close(fd);
   return given && !error;
@@ -165,15 +172,17 @@ Status may_give_data_dir(const std::string& data_dir, base::FileOwner owner) {
   std::error_code error;
   for (std::filesystem::directory_iterator at(data_dir, error), end; !error && at != end; at.increment(error)) {
     const std::string name = at->path().filename().string();
-    if (!is_given(name) && name != base::kLostAndFound && !base::may_write(owner, data_dir))
+    if (!is_given(at->path()) && name != base::kLostAndFound && !base::may_write(owner, data_dir))
       return refusal("is a directory with other files, such as " + name);
-    if (std::error_code gone; is_given(name) && at->is_symlink(gone) && !base::may_write(owner, at->path().string()))
+    if (std::error_code gone;
+        is_given(at->path()) && at->is_symlink(gone) && !base::may_write(owner, at->path().string()))
       return refusal("has \"" + name + "\" in another place");
   }
   return {};
 }
 
 Status give_data_dir(const std::string& data_dir, base::FileOwner owner) {
+  HQL_TRY(node::check_names_are_free(base::posix_env(), data_dir));
   if (give_tree(AT_FDCWD, data_dir, owner)) return {};
   return base::make_error(Code::kPermission, "cannot give data_dir \"" + data_dir + "\" to " + user_name(owner.user) +
                                                  ": " + base::errno_text(errno));
@@ -199,13 +208,16 @@ Status check_owner(const std::string& data_dir) {
   struct stat info {};
   if (::stat(data_dir.c_str(), &info) != 0)
     return base::make_error(Code::kPermission, "data_dir: " + data_dir + ": " + base::errno_text(errno));
-  if (info.st_uid == 0 && ::geteuid() != 0 && ::faccessat(AT_FDCWD, data_dir.c_str(), W_OK | X_OK, AT_EACCESS) == 0)
-    return check_volume(data_dir, info.st_mode);
+  if (info.st_uid == 0 && ::geteuid() != 0 && ::faccessat(AT_FDCWD, data_dir.c_str(), W_OK | X_OK, AT_EACCESS) == 0) {
+    HQL_TRY(check_volume(data_dir, info.st_mode));
+    return node::check_names_are_free(base::posix_env(), data_dir);
+  }
   // This also refuses root. The owner could not open the files that root
   // creates there, and could make root write to any file through a link.
   if (info.st_uid != ::geteuid()) return of_another_user(data_dir, "belongs to", info.st_uid);
   if (const auto owner = base::owner_of(data_dir); owner && owner->user != ::geteuid())
     return of_another_user(data_dir, "belongs to", owner->user);
+  HQL_TRY(node::check_names_are_free(base::posix_env(), data_dir));
   if ((info.st_mode & S_IWOTH) == 0) return {};
   HQL_ASSIGN(own, only_of_node(data_dir));
   return own ? Status() : open_to_all(data_dir);  // set_access() sets its mode
@@ -221,7 +233,7 @@ Status set_access(const std::string& data_dir, Readers readers) {
   std::error_code error;
   for (std::filesystem::directory_iterator at(data_dir, error), end; !error && at != end; at.increment(error)) {
     const std::string name = at->path().filename().string();
-    if (!of_node(name)) continue;
+    if (!of_node(at->path())) continue;
     std::error_code gone;
     const bool inside = at->is_directory(gone);  // or a link to a directory: the log may be on another disk
     const bool shared = readers && name == "db";

@@ -18,6 +18,7 @@ base::Result<std::optional<gid_t>> readers_of(const std::string& data_group);
 
 // Checks a `data_dir` that exists. kPermission: it belongs to another user, or every user may create files there.
 // It may be root's if this user can write to it and owns the node's files in it, as on a volume of Kubernetes.
+// kConfig: before the first start, files of a program have names that the node needs.
 base::Status check_owner(const std::string& data_dir);
 
 // Sets the modes of the node's files in `data_dir`. An earlier version or the umask may have given them others.

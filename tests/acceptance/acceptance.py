@@ -32,6 +32,7 @@ def version():
 
 def normalise(text, folder):
     text = text.replace(folder, "DIR")
+    text = re.sub(r"(?m)^warning: there is no -c, .*\n", "", text)  # of the owner only, so an attached shell has none
     text = re.sub(r"(?m)^Notice: using substitute in-memory database .*\n", "", text)  # newer shells, after the error of a failed .open
     text = re.sub(rf"(?<![\d.]){re.escape(version())}(?![\d.])", "VERSION", text)
     return re.sub(r'\bpid(=|": ?|": )\d+', r"pid\1PID", text)

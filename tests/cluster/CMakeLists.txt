@@ -84,6 +84,8 @@ if(NOT HQL_SANITIZE)
   endforeach()
   set_property(TEST run_runtimes PROPERTY REQUIRED_FILES ${CMAKE_CURRENT_SOURCE_DIR}/run/applications/notes_apsw.py)
   hql_python_test(cluster_node SCRIPT processes/test_node.py LABELS cluster outside)
+  hql_python_test(run_volume SCRIPT run/test_volume.py LABELS cluster)
+  hql_python_test(cluster_first_node SCRIPT members/test_first_node.py LABELS cluster)
   hql_python_test(cluster_failover SCRIPT run/test_failover.py LABELS cluster)
   hql_python_test(cluster_elections_sample SCRIPT members/test_elections.py LABELS cluster)
   set_tests_properties(cluster_elections_sample PROPERTIES RUN_SERIAL TRUE)  # it saturates the disk that all tests share

@@ -36,7 +36,7 @@ def deb(folder):
     for path in debs():
         run(["dpkg-deb", "-x", path, "."], folder)
     library = next(path for path, _, files in os.walk(os.path.join(folder, "usr", "lib")) if "libhiqlite.so" in files)
-    script = ".load libhiqlite\nSELECT hql_start();\n.open file:app.db?vfs=hiqlite\nCREATE TABLE t(a);\n"
+    script = ".load libhiqlite\nSELECT hql_start('{}');\n.open file:app.db?vfs=hiqlite\nCREATE TABLE t(a);\n"
     shell = subprocess.run(["sqlite3"], input=script, cwd=folder, capture_output=True, text=True, check=False,
                            env={**product_environment(), "LD_LIBRARY_PATH": library})
     assert shell.stdout == "1\n" and not shell.stderr, shell
@@ -55,7 +55,8 @@ def arm64(folder):
     system = os.path.join(ROOT, "build", "arm64-root")
     library = os.path.join(folder, "usr", "lib", "aarch64-linux-gnu")
     emulated = [emulator, "-L", system, "-E", f"LD_LIBRARY_PATH={library}"]
-    script = ".load libhiqlite\nSELECT hql_start();\n.open file:app.db?vfs=hiqlite\nCREATE TABLE t(a);\nINSERT INTO t VALUES (7);\nSELECT a FROM t;\n"
+    script = ".load libhiqlite\nSELECT hql_start('{}');\n.open file:app.db?vfs=hiqlite\nCREATE TABLE t(a);\n"
+    script += "INSERT INTO t VALUES (7);\nSELECT a FROM t;\n"
     shell = subprocess.run([*emulated, os.path.join(system, "usr", "bin", "sqlite3")], input=script, cwd=folder, capture_output=True, text=True,
                            check=False)
     assert shell.stdout == "1\n7\n" and not shell.stderr, shell

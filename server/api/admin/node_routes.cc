@@ -43,6 +43,7 @@ std::string trouble_of(const node::NodeStatus& status) {
   if (status.state == "no_quorum") return "there is no leader, or no majority of the nodes is connected";
   if (status.state == "disk_full") return "the node's disk is full: it can be read and not written";
   if (status.state == "poisoned") return "the node's log has failed, or its memory ran out: restart it";
+  if (status.state == "stopped") return "the node has stopped: `state_reason` in the status says why";
   return "the node is stopping";
 }
 

@@ -69,7 +69,7 @@ def entry_point_changes_its_user(workspace):
             os.chmod(machine.path("data"), 0o755)
             entry = f"{write}; chown -R {NOBODY}:{NOBODY} data; exec {AS_NOBODY} {write}"
             assert "restarting the node as that user" in run(entry, data_dir, *options).stderr
-            assert run(entry, data_dir, *options).stderr == ""
+            assert run(entry, data_dir, "-c", "{}", *options).stderr == ""
             assert not machine.call("find", data_dir, "-user", "root").stdout
             assert read_plain(machine.path(f"{data_dir}/db/app.db"), "SELECT count(*) FROM t") == ["4"]
 

@@ -126,7 +126,7 @@ import sqlite3, sys
 boot = sqlite3.connect(":memory:")
 boot.enable_load_extension(True)
 boot.load_extension(sys.argv[1])
-boot.execute("SELECT hql_start(), hql_default_vfs(1, 'app.db')").fetchall()
+boot.execute("SELECT hql_start('{}'), hql_default_vfs(1, 'app.db')").fetchall()
 with sqlite3.connect("./app.db") as app:
     app.execute("CREATE TABLE t(x)")
 print(app.execute("SELECT json_extract(hql_status(), '$.managed')").fetchone()[0])
