@@ -64,6 +64,12 @@ void Members::connect() {
   for (const NodeAddress& node : site_.config.nodes)
     if (!was_removed(node.id)) add(node.id, node.raft_addr);
   for (const auto& [id, invited] : invited_) add(id, invited.order.raft_addr);
+  // After a crash the newest configuration may not be known as committed. Its voters must still meet to elect a leader.
+  if (driver_.has_core()) {
+    const raft::Status status = driver_.core().status();
+    for (const raft::MemberInfo& info : status.configuration.voters)
+      if (known.count(info.member.id) == 0) add(info.member.id, info.raft_addr);
+  }
   std::vector<base::PeerAddress> list;
   list.reserve(known.size() + site_.config.join.size());
   for (const auto& [id, peer] : known) list.push_back(peer);

@@ -11,7 +11,7 @@ from harness.members import newcomer  # noqa: E402
 from run.launching import Machine  # noqa: E402
 
 SETTINGS = 'wal_size = "1MiB"\n'
-FIRST_START = "CREATE TABLE IF NOT EXISTS t(x); INSERT INTO t VALUES ('new')"
+FIRST_START = "CREATE TABLE IF NOT EXISTS t AS SELECT 'new' AS x"
 
 
 def grown(workspace, count=3):
@@ -49,7 +49,7 @@ def launcher_joins_before_its_program_writes(workspace):
     first, others = grown(workspace)
     lose(first)
     with Machine(workspace, server=first) as machine:
-        assert machine.sql(f"{FIRST_START}; SELECT x FROM t", db="hiqlite.db") == ["old", "new"]
+        assert machine.sql(f"{FIRST_START}; INSERT INTO t VALUES ('new'); SELECT x FROM t", db="hiqlite.db") == ["old", "new"]
     assert rows(others[0]) == ["old", "new"]
     assert not list(Path(first.data_dir).glob("*.aside-*"))
 
@@ -91,7 +91,7 @@ def late_call_with_writes(workspace):
     for server in others:
         server.kill()
     for _ in ("running", "restarted"):
-        refused = first.execute(FIRST_START, check=False).stderr
+        refused = first.execute("DELETE FROM t", check=False).stderr
         assert "HQL_SUPERSEDED" in refused and "move its data_dir away" in refused, refused
         assert "older cluster" in first.status()["state_reason"] and ask(api(first), "/ready")[0] == 503
         assert read_plain(first.file(), "SELECT x FROM t") == ["new"]
@@ -134,7 +134,7 @@ def removed_node_is_reused_alone(workspace):
 
 def restored_node_beside_a_stale_one(workspace):
     first, (second, third) = grown(workspace)
-    first.run("export", workspace.path + "/saved.db")
+    first.run("export", "-o", workspace.path + "/saved.db")
     lose(first, [second, third])
     assert rows(first.start(HQL_BACKUP_RESTORE=f"file:{workspace.path}/saved.db")) == ["old"]
     first.stop()
@@ -151,7 +151,7 @@ def first_node_that_was_forced(workspace):
     second.kill()
     wait_until(lambda: first.run("bootstrap", "--force", "--yes", check=False).returncode == 0, "the forced reconfiguration")
     wait_stopped(second.start())
-    first.execute(FIRST_START)
+    first.execute("INSERT INTO t VALUES ('new')")
     assert rows(first) == ["old", "new"]
 
 

@@ -202,7 +202,7 @@ class Datasette(Application):
 def datasette(workspace):
     application = Datasette()
     deployment = Deployment(workspace, application)
-    deployment.options = ["--import"]
+    deployment.options = ["--import", "--no-create"]
     calls = every_call(Machine(workspace), "proj.db", "alias_name")
     denied = [call for call in calls if call[0] not in FOR_READERS]
     count = "SELECT count(*) FROM alias_name"
