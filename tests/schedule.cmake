@@ -4,7 +4,7 @@
 set(HQL_LONG_TESTS
   clang_tidy packages_from_source hosts_outside run_applications sqlite_newest packages_languages_compiled packages packages_languages
   cluster_dashboard_outside docs_runbooks sqlite_oldest cluster_libsql_clients_outside cluster_openapi packages_scaling
-  run_deployment_life run_presence
+  run_deployment_life run_presence cluster_first_node
   cluster_space_small_disk cluster_identity cluster_damage cluster_kv cluster_copies docs_examples cluster_good_guest cluster_hiqlite_directory
   cluster_scaling cluster_backup cluster_three_nodes cluster_attached power run_paths run_launcher run_exclusive cluster_busy cluster_handover net
   cluster_turns cluster_space cluster_years cluster_pipeline cluster_replacing cluster_changes cluster_shared_state compat_stored_data

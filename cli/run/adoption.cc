@@ -149,12 +149,14 @@ base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, c
     say("the database " + mapped.name + " was dropped; removing " + mapped.given);
     return base::posix_env().remove(place);
   }
-  return base::make_error(base::Code::kNotFound, mapped.given + " is the placeholder of a database, but the node of " +
-                                                     data_dir + " has none of the name " + mapped.name +
-                                                     ". The text in the file names its database and "
-                                                     "node: " +
-                                                     (parsed.has("config") ? "check -c" : "give -c or --data-dir") +
-                                                     " and =NAME. To begin with an empty database, delete the file");
+  return base::make_error(base::Code::kNotFound,
+                          mapped.given + " is the placeholder of a database, but the node of " + data_dir +
+                              " has none of the name " + mapped.name +
+                              ". The text in the file names its database and "
+                              "node: " +
+                              (parsed.has("config") ? "check -c" : "give -c or --data-dir") +
+                              " and =NAME. If the node has lost its data, start it with backup_restore. To begin with "
+                              "an empty database, delete the file");
 }
 
 base::Status check_not_restored(const std::vector<MappedPath>& files, const Names& existing,

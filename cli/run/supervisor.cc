@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/os/posix_env.h"
+#include "cli/node_files.h"
 
 namespace cli {
 namespace {
@@ -86,7 +87,19 @@ void Supervisor::take_signals() {
   }
 }
 
+// A node without data leaves its own cluster for an older one that lists it (node/cluster/older_cluster.h).
+void Supervisor::check_same_node() {
+  if (!empty_node_) return;
+  const auto identity = read_identity(base::posix_env(), data_dir_ + "/id");
+  if (!identity || identity->incarnation == empty_node_) return;
+  check(base::make_error(
+      base::Code::kSuperseded,
+      "the program was started without a database, and its node now joins a cluster that may have one; "
+      "start the launcher again"));
+}
+
 void Supervisor::turn_guard() {
+  check_same_node();
   if (guard_.read_events()) {
     const auto existing = existing_of(data_dir_, paths_);
     existing ? guard_paths(*existing) : check(guard_.check());
@@ -95,6 +108,7 @@ void Supervisor::turn_guard() {
   const auto existing = answer_ != nullptr ? answer_->poll() : std::nullopt;
   if (!existing || ending_) return;
   const auto count = static_cast<base::Micros>(*existing ? (*existing)->size() : 0);
+  if (count > 0) empty_node_ = {};
   check(*existing ? guard_.update(**existing) : guard_.check());
   guard_.report_reads(base::now() - kSayAfter, kSayEvery);
   answer_ = nullptr;
@@ -126,13 +140,15 @@ std::optional<Names> Supervisor::await_quorum(const Question& question) {
     if (ending_ || base::now() < said_at + (existing->error().message == said ? kSayEvery : kSayAfter)) continue;
     said = existing->error().message;
     said_at = base::now();
-    const bool has_quorum = code == base::Code::kBusy || code == base::Code::kTimeout;
-    say((has_quorum ? "waiting: " : "waiting for a quorum: ") + said);
+    const bool lacks_quorum = code == base::Code::kNoQuorum || code == base::Code::kWaitingForNodes;
+    say((lacks_quorum ? "waiting for a quorum: " : "waiting: ") + said);
   }
   return std::nullopt;
 }
 
 void Supervisor::guard_paths(const Names& existing) {
+  if (!guards_ && existing.empty())
+    if (const auto identity = read_identity(base::posix_env(), data_dir_ + "/id")) empty_node_ = identity->incarnation;
   check(guard_.update(existing));
   guards_ = true;
   answer_ = nullptr;  // it is older

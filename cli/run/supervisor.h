@@ -63,6 +63,7 @@ class Supervisor {
   std::shared_ptr<Answer> ask_node(const Question& question = {});
   void turn(base::Micros patience, int notes_fd = -1);
   void turn_guard();
+  void check_same_node();
   void take_signals();
   void reap();
   void check(const base::Status& status);
@@ -79,7 +80,8 @@ class Supervisor {
   PathGuard guard_;
   ProgramNotes notes_;
   bool guards_ = false;
-  bool holds_program_ = false;  // it waits in an open, so a signal must end the launcher's own waits
+  base::Incarnation empty_node_;  // it has none of the program's databases yet; {}: it has
+  bool holds_program_ = false;    // it waits in an open, so a signal must end the launcher's own waits
   std::unique_ptr<base::ThreadLane> asker_;
   std::shared_ptr<Answer> answer_;  // shared with the thread; to the question that the guard waits for
   base::Micros ask_at_ = 0;

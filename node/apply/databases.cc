@@ -238,6 +238,8 @@ const Ledger::Database* Databases::stopped_before(const std::string& name, Index
     if (database == nullptr || (!name.empty() && name != row.name) || index.value < row.id.value) continue;
     if (row.image == nullptr || row.image->status().applied.index < std::min(index, database->last.index))
       return database;
+    // Its file may have been overwritten with other rows. Without another voter no repair comes.
+    if (driver_.has_core() && driver_.core().status().configuration.voters.size() > 1) return database;
   }
   return nullptr;
 }

@@ -96,6 +96,7 @@ class Databases {
   // Readers find everything up to here in all databases. 0 while a database has stopped.
   [[nodiscard]] base::Index published() const { return applying_.any_stopped() ? base::Index{} : applying_.applied(); }
   // The database of that name ("": any) that has stopped before it got everything up to `index`, with or without files; or null.
+  // With other voters every stopped database counts.
   [[nodiscard]] const Ledger::Database* stopped_before(const std::string& name, base::Index index) const;
   // Whether all databases have applied `index`, or one of them is stalled. The others do not wait for a stalled database.
   [[nodiscard]] bool applied_or_stalled(base::Index index) const;

@@ -133,11 +133,11 @@ vfs::Presence Lookups::judge_files(const Ledger::Database& database, Asker asker
     return not_here_yet(database.name, "this node is still writing its first data; try again");
   if (!members_.alone())
     return not_here_yet(database.name, "it exists, and awaits repair on this node; hql_events says why");
-  return vfs::Unknown{base::make_error(
-      base::Code::kDiverged,
-      "database " + database.name +
-          " exists, but its files are damaged or missing, and no other node can repair them; hql_events "
-          "says why. Use `hiqlite rebuild`, or drop the database and restore a backup")};
+  return vfs::Unknown{base::make_error(base::Code::kDiverged,
+                                       "database " + database.name +
+                                           " exists and awaits repair: its files are damaged or missing, and no other "
+                                           "node can repair them. Stop the node and run `hiqlite rebuild " +
+                                           database.name + "`, or drop the database and restore a backup")};
 }
 
 void Lookups::ask_quorum(const QuestionPtr& question) {

@@ -78,12 +78,14 @@ void CopyServer::plan(Copy& copy, const Answer& answer) {
   CopyPlan plan;
   plan.catalogue = meta_.get().catalogue;
   plan.floor = {plan.catalogue.at, members_.at(plan.catalogue.at.index), members_.former(plan.catalogue.at.index)};
-  if (!plan.floor.configuration)
-    return answer(base::make_error(Code::kBusy, site_.node_name(site_.self.id) + " has recorded no state yet"));
   const std::vector<CatalogueRow>& rows = plan.catalogue.rows;
   const auto is_there = [this](const CatalogueRow& row) { return databases_.ledger().find(row.id) != nullptr; };
   // The plan does not wait for the newer record. None is made inside a chain (R15), whose end may need the node that asks.
-  wants_record_ = !std::all_of(rows.begin(), rows.end(), is_there);
+  // A repair needs a record that has its database, and under steady writes none comes by itself for a long time.
+  wants_record_ =
+      rows.size() != databases_.ledger().databases().size() || !std::all_of(rows.begin(), rows.end(), is_there);
+  if (!plan.floor.configuration)
+    return answer(base::make_error(Code::kBusy, site_.node_name(site_.self.id) + " has recorded no state yet"));
   copy.plan = plan.catalogue;
   answer(encode(plan));
 }

@@ -41,9 +41,10 @@ bool lacks_descriptors(sqlite3* db, int code) {
 }
 
 base::Error foreign(const std::string& what) {
-  return base::make_error(
-      base::Code::kForeignWrite,
-      what + "; hql_import() adopts the file under a new name, \"hiqlite rebuild\" rebuilds it from the log");
+  return base::make_error(base::Code::kForeignWrite,
+                          what +
+                              "; a member gets the database from its leader. On a single node, hql_import() adopts "
+                              "what is left under a new name, \"hiqlite rebuild\" rebuilds it from the log");
 }
 
 class Descriptor {

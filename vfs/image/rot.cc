@@ -55,7 +55,8 @@ base::Result<bool> DatabaseImpl::recheck_locked(const std::vector<pages::PageNo>
     if (hash != sums_.at(page)) rotten.emplace_back(page, hash);
   }
   const base::MutexLock lock(mutex_);
-  for (const auto& [page, hash] : rotten) found_rot(page, hash, "its data is corrupt on disk (bit rot)");
+  for (const auto& [page, hash] : rotten)
+    found_rot(page, hash, "its data is corrupt on disk (bit rot, or the file was overwritten)");
   return !rotten.empty();
 }
 

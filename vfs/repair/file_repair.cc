@@ -25,6 +25,10 @@ void DatabaseImpl::check_files() {
   post(params_.maintenance, [this] {
     const bool was_at_rest = is_at_rest();
     if (repair_files()) compare_pages();
+    // SQLite ignores the -wal of an emptied file, also if that has every page. A failure is tried again at the next check.
+    if (!comparison_ && is_open() && status().state == pages::ImageState::kOk &&
+        length_of(keeper_.database_fd()) < params_.page_size)
+      ask_checkpoint(CheckpointMode::kPassive, [](const base::Status&) {});
     if (was_at_rest && !comparison_ && is_open()) rest_now();
   });
 }

@@ -83,7 +83,15 @@ int x_sync(sqlite3_file*, int) noexcept { return SQLITE_OK; }  // nothing is wri
 
 int x_file_size(sqlite3_file* file, sqlite3_int64* size) noexcept {
   sqlite3_file* const lower = lower_of(file);
-  return lower->pMethods->xFileSize(lower, size);
+  const int rc = lower->pMethods->xFileSize(lower, size);
+  if (rc != SQLITE_OK || *size > 0) return rc;
+  // A file of the node always has its first page. SQLite would show a database without tables (R25).
+  return boundary(SQLITE_IOERR_NOMEM, [file] {
+    return report(
+        &of(file),
+        base::make_error(base::Code::kIo,
+                         of(file).path + " was emptied by another program, and awaits repair; see `hiqlite status`"));
+  });
 }
 
 // SQLite reads page 1 next. In a file that is not the node's, it may find no WAL mode and never begin a snapshot.

@@ -80,6 +80,18 @@ def late_call_without_writes(workspace):
     assert rows(first) == ["old"]
 
 
+def late_call_ends_a_program_that_saw_no_file(workspace):
+    first, others = grown(workspace)
+    lose(first, others)
+    with Machine(workspace, server=first) as machine:
+        launcher = machine.start("sh", "-c", "test -e hiqlite.db || echo first start; exec cat", db="hiqlite.db")
+        assert launcher.stdout.readline() == "first start\n"
+        for server in others:
+            server.start()
+        machine.wait_for_log("start the launcher again")
+        assert launcher.wait() != 0 and machine.sql("SELECT x FROM t", db="hiqlite.db") == ["old"]
+
+
 def late_call_with_writes(workspace):
     first, others = grown(workspace)
     lose(first, others)
@@ -157,4 +169,5 @@ def first_node_that_was_forced(workspace):
 
 if __name__ == "__main__":
     main(launcher_joins_before_its_program_writes, invited_node_waits_also_after_a_restart, late_call_without_writes, late_call_with_writes,
-         older_cluster_without_a_quorum, removed_node_is_reused_alone, restored_node_beside_a_stale_one, first_node_that_was_forced)
+         older_cluster_without_a_quorum, removed_node_is_reused_alone, restored_node_beside_a_stale_one, first_node_that_was_forced,
+         late_call_ends_a_program_that_saw_no_file)

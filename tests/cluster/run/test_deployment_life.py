@@ -210,6 +210,10 @@ class Life:
         os.remove(path)
         wait_until(lambda: os.path.exists(path), "the repair of " + path)
 
+    def empty_file_in_use(self, host):
+        os.truncate(host.server.file("app.db"), 0)
+        wait_until(lambda: os.path.getsize(host.server.file("app.db")) > 0, "the repair of the file")
+
     def takeover(self, host):
         if host.layout == "launcher":
             os.kill(json.loads(host.text("node/node.json"))["pid"], signal.SIGKILL)
@@ -239,7 +243,7 @@ class Life:
                 stack.callback(host.crash)
             knocker.start()
             self.first_start()
-            events = self.restart_all, self.wipe, self.damage, self.delete_file_in_use, self.takeover, self.restore_all
+            events = self.restart_all, self.wipe, self.damage, self.delete_file_in_use, self.empty_file_in_use, self.takeover, self.restore_all
             for event in self.random.sample(events, EVENTS_IN_LIFE):
                 host = self.random.choice(self.hosts)
                 self.say(event.__name__, host.server.node_id)

@@ -157,6 +157,25 @@ def members_notice_by_themselves(workspace):
         assert [read_plain(server.file(), COUNT) for server in cluster.servers] == [["2"]] * 3
 
 
+def emptied_file_is_no_empty_database(workspace):
+    with running(workspace, 3) as cluster:
+        server = cluster.followers()[0]
+        with program(workspace, server) as host:
+            for _ in "all pages are in the -wal", "all are in the file":
+                os.truncate(server.file(), 0)
+                with contextlib.suppress(Refused):
+                    host.open("new", URI)
+                    assert host.ask("SELECT name FROM sqlite_master", on="new") == [["t"]]
+                wait_until(lambda: os.path.getsize(server.file()) > 0 and server.status()["state"] == "healthy", "the repair")
+                assert server.execute(COUNT).stdout == "1\n"
+                wait_until(lambda: host.ask("PRAGMA wal_checkpoint(TRUNCATE)", on="app")[0][0] == 0, "a checkpoint")
+            # A fresh read waits for the repair, also if the database has missed no transaction.
+            repairs = server.tail(10000).count("HQL_DIVERGED")
+            shutil.copyfile(other_database(server.file()), server.file())
+            wait_until(lambda: server.tail(10000).count("HQL_DIVERGED") > repairs, "the node to notice")
+            assert server.execute(COUNT).stdout == "1\n"
+
+
 def idle_databases_of_a_lone_node(workspace):
     """This limit allows 8 open databases. A new time, mode or link is no loss."""
     low = {"before": ("prlimit", "--nofile=200:200")}
@@ -211,4 +230,4 @@ def shm_is_deleted_between_two_owners(workspace):
 
 if __name__ == "__main__":
     sys.exit(main(connections_go_on, open_transactions, members_notice_by_themselves, idle_databases_of_a_lone_node, not_ready_until_repaired,
-                  shm_is_deleted_between_two_owners, writers_lose_nothing))
+                  shm_is_deleted_between_two_owners, writers_lose_nothing, emptied_file_is_no_empty_database))
