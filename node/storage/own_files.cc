@@ -58,8 +58,8 @@ bool was_used_by_node(base::Env& env, const std::string& dir) {
 std::string find_taken_name(base::Env& env, const std::string& dir) {
   const std::string inside = dir + "/";
   for (const char* const name :
-       {"db", "log", "shared", "kv", "changes", "id", "meta", "lock", "sock", "node.json", "reserve", "end-of-life",
-        "superseded", "listed", "paths", "writers", "users", "server", "importers"}) {
+       {"db", "log", "shared", "kv", "id", "meta", "lock", "sock", "node.json", "reserve", "end-of-life", "superseded",
+        "listed", "paths", "writers", "users", "server", "importers"}) {
     const auto names = env.list(inside + name);
     if (names && !names->empty()) return std::string(name).append("/").append(names->front());
     const bool is_only_locked = std::string_view(name) == "users" || std::string_view(name) == "server";
@@ -72,7 +72,7 @@ std::string find_taken_name(base::Env& env, const std::string& dir) {
 
 bool is_own_file(base::Env& env, const std::string& dir, const std::string& folder, const std::string& name) {
   if (folder == "log") return is_log_file(name);
-  if (folder == "db") return is_database_file(env, dir + "/db/" + name, name);
+  if (folder == "db") return is_database_file(env, dir + "/db/" + name, base::without_suffix(name, {".tmp"}));
   if (folder == "shared") return base::is_hex16(base::without_suffix(name, {".tmp"}));
   if (folder == "kv") return base::without_journal_suffix(name) == "store.db";
   return true;

@@ -181,7 +181,7 @@ def other_relative_data_dirs(workspace):
         return run("check-config", "-c", "etc/node.toml", cwd=here, code=code)
 
     def pretend_node(folder):
-        for name in ("id", "meta", "log/x"):
+        for name in ("id", "meta", "log/0000000000000001.seg"):
             write(f"{here}/{folder}/{name}", "")
     write(here + "/data/log/app.log", "")
     assert value(check(), "data_dir") == "etc/data", "a folder with a log is no node"

@@ -103,7 +103,7 @@ void PipelineWork::disturb(NodeId id, const char* database) {
       break;
     case 4:
       cluster_.log("node " + std::to_string(id.value) + " will find no room for the WAL of " + database);
-      cluster_.disk(id).fail_next(DiskOp::kWrite, 1, base::Code::kFull, std::string(database) + ".wal");
+      cluster_.disk(id).fail_next(DiskOp::kWrite, 1, base::Code::kFull, std::string(database) + "-wal");
       break;
     case 5:
       if (SimImage* const image = cluster_.image(id, database))

@@ -80,7 +80,7 @@ bool RareWork::fail_publication() {
   write(follower_);
   if (!settle()) return false;
   cluster_.log("an old library waits behind a commit that finds no room in the WAL");
-  cluster_.disk(follower_).fail_next(DiskOp::kWrite, 1, base::Code::kFull, std::string(kDatabase) + ".wal");
+  cluster_.disk(follower_).fail_next(DiskOp::kWrite, 1, base::Code::kFull, std::string(kDatabase) + "-wal");
   write(follower_, {.careful = true, .open = 5 * kMillisecond});
   cluster_.run_for(kMillisecond);
   write(follower_, {.attached = true, .careful = true, .old_library = true, .open = 0});

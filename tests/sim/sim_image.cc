@@ -120,7 +120,7 @@ Status SimImage::write_base() {
   base::Bytes bytes = framed(out.take());
   for (const auto& [page, image] : pages_) bytes.insert(bytes.end(), image.begin(), image.end());
   const LogId at = applied_;
-  HQL_TRY(base::write_file_atomic(*parts_.env, parts_.dir, name_ + ".base", bytes));
+  HQL_TRY(base::write_file_atomic(*parts_.env, parts_.dir, name_ + ".sums", bytes));
   base_ = at;
   return base::ok();
 }
@@ -134,7 +134,7 @@ Status SimImage::initialise(const pages::CreateDatabase& create, LogId id) {
   }
   if (sums_.digest() != create.digest_after)
     return base::make_error(Code::kDiverged, "the first pages have another digest");
-  HQL_ASSIGN(file, parts_.env->open(parts_.dir + "/" + name_ + ".wal", base::OpenMode::kCreate));
+  HQL_ASSIGN(file, parts_.env->open(parts_.dir + "/" + name_ + "-wal", base::OpenMode::kCreate));
   wal_ = std::move(file);
   HQL_TRY(wal_->truncate(0));
   applied_ = id;
@@ -145,12 +145,12 @@ Status SimImage::initialise(const pages::CreateDatabase& create, LogId id) {
 }
 
 Status SimImage::recover(const std::vector<pages::RedoCandidate>& candidates, const pages::Adopt& adopt) {
-  HQL_ASSIGN(base, read_base(*parts_.env, parts_.dir + "/" + name_ + ".base", page_size_));
+  HQL_ASSIGN(base, read_base(*parts_.env, parts_.dir + "/" + name_ + ".sums", page_size_));
   pages_ = std::move(base.pages);
   for (std::size_t i = 0; i < base.hashes.size(); ++i) sums_.set(static_cast<PageNo>(i + 1), base.hashes[i]);
   const std::uint64_t base_digest = sums_.digest();
   base_ = base.applied;
-  HQL_ASSIGN(file, parts_.env->open(parts_.dir + "/" + name_ + ".wal", base::OpenMode::kCreate));
+  HQL_ASSIGN(file, parts_.env->open(parts_.dir + "/" + name_ + "-wal", base::OpenMode::kCreate));
   wal_ = std::move(file);
   HQL_ASSIGN(size, wal_->size());
   base::Bytes bytes(size);
@@ -442,8 +442,8 @@ void SimImage::drop(std::function<void(Status)> done) {
   go_on();
   parts_.apply->post([this, done = std::move(done)]() mutable {
     wal_.reset();
-    Status status = parts_.env->remove(parts_.dir + "/" + name_ + ".base");
-    if (status) status = parts_.env->remove(parts_.dir + "/" + name_ + ".wal");
+    Status status = parts_.env->remove(parts_.dir + "/" + name_ + ".sums");
+    if (status) status = parts_.env->remove(parts_.dir + "/" + name_ + "-wal");
     if (status) status = parts_.env->sync_dir(parts_.dir);
     parts_.loop->post([status, done = std::move(done)] { done(status); });
   });
@@ -537,7 +537,7 @@ Result<std::unique_ptr<pages::DatabaseImage>> SimImages::open(const std::string&
 }
 
 Status SimImages::set_aside(const std::string& name, const std::string& suffix) {
-  for (const char* part : {".base", ".wal"}) {
+  for (const char* part : {".sums", "-wal"}) {
     const std::string path = parts_.dir + "/" + name + part;
     const Status moved = parts_.env->rename(path, path + suffix);
     if (!moved && moved.error().code != Code::kNotFound) return moved;
@@ -546,7 +546,7 @@ Status SimImages::set_aside(const std::string& name, const std::string& suffix) 
 }
 
 Result<LogId> SimImages::recorded_base(const std::string& name) {
-  HQL_ASSIGN(base, read_base(*parts_.env, parts_.dir + "/" + name + ".base", 0));
+  HQL_ASSIGN(base, read_base(*parts_.env, parts_.dir + "/" + name + ".sums", 0));
   return base.applied;
 }
 

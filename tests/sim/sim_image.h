@@ -1,5 +1,5 @@
-// SimImage: a database of the simulator: page arrays over Env, with the promises of a real image and its crash behaviour. `<name>.base` is
-// what a sync point made durable, `<name>.wal` the transactions since, written but not synced: after a crash any prefix of it may be there,
+// SimImage: a database of the simulator: page arrays over Env, with the promises of a real image and its crash behaviour. `<name>.sums` is
+// what a sync point made durable, `<name>-wal` the transactions since, written but not synced: after a crash any prefix of it may be there,
 // and the digest tells the position. SimImages makes and opens them.
 //
 // As in reality each page has a hash, which is made when the page is written and compared when it is read again to be changed (R11): rot() changes a

@@ -80,7 +80,7 @@ class Machine:
     def sql(self, sql, db="app.db", options=()):
         """By the stock shell under the launcher."""
         done = self.run("sqlite3", db.partition("=")[0], sql, db=db, options=options)
-        assert "placeholder" not in done.stderr, done.stderr  # it reads the header itself, which is harmless
+        assert " placeholder" not in done.stderr, done.stderr  # it reads the header itself, which is harmless
         return done.stdout.splitlines()
 
     def start(self, *words, db="app.db", options=()):

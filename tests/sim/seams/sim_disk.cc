@@ -284,7 +284,7 @@ Status SimDisk::do_remove(const LifePtr& life, const std::string& path) {
 }
 
 Status SimDisk::do_rename(const LifePtr& life, const std::string& from, const std::string& to) {
-  // What a crash does to a rename between directories is not modelled; nothing of ours needs one.
+  // What a crash does to a rename between directories is not modelled; only a folder with files of others needs one.
   CHECK(parent_of(from) == parent_of(to));
   HQL_ASSIGN(verdict, begin(life, DiskOp::kRename, from + " to " + to, 0));
   const auto found = live_.find(from);
