@@ -394,6 +394,8 @@ base::Status DatabaseImpl::find_position(pages::SumsFile::Loaded& loaded, const 
     }
   }
   for (pages::PageNo page = least + 1; page <= size; ++page) mark(page);
+  // The WAL must have what is beyond the end of the file. Otherwise the file was cut off.
+  for (pages::PageNo page = size_on_disk({}) + 1; page <= size; ++page) mark(page);
 
   const base::MutexLock lock(mutex_);  // only for the annotations: the object is not shared yet
   sums_ = std::move(loaded.sums);

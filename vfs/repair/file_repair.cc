@@ -27,7 +27,7 @@ void DatabaseImpl::check_files() {
     if (repair_files()) compare_pages();
     // SQLite ignores the -wal of an emptied file, also if that has every page. A failure is tried again at the next check.
     if (!comparison_ && is_open() && status().state == pages::ImageState::kOk &&
-        length_of(keeper_.database_fd()) < params_.page_size)
+        length_of(keeper_.database_fd()) < params_.page_size && own_files_.is_as_known())
       ask_checkpoint(CheckpointMode::kPassive, [](const base::Status&) {});
     if (was_at_rest && !comparison_ && is_open()) rest_now();
   });

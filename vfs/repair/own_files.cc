@@ -167,6 +167,12 @@ bool OwnFiles::take_foreign_write() {
   return true;
 }
 
+bool OwnFiles::is_as_known() {
+  const Version found = version();
+  const base::MutexLock lock(mutex_);
+  return !suspect_ && found == written_;
+}
+
 bool OwnFiles::has_foreign_write() {
   const base::MutexLock lock(mutex_);
   return suspect_;

@@ -41,6 +41,8 @@ class OwnFiles {
   // True once after somebody else has changed that file's time or size, when they are as at the call before.
   bool take_foreign_write();
   [[nodiscard]] bool has_foreign_write();
+  // Nobody else has written since take_foreign_write() was last true.
+  [[nodiscard]] bool is_as_known();
 
  private:
   using Version = std::pair<std::int64_t, std::int64_t>;  // mtime in ns, size

@@ -212,7 +212,8 @@ class Life:
 
     def empty_file_in_use(self, host):
         os.truncate(host.server.file("app.db"), 0)
-        wait_until(lambda: os.path.getsize(host.server.file("app.db")) > 0, "the repair of the file")
+        wait_until(lambda: os.path.getsize(host.server.file("app.db")) > 0, "a checkpoint")
+        wait_until(lambda: host.server.run("shell", "app.db", "PRAGMA quick_check", check=False).stdout == "ok\n", "the repair of the file")
 
     def takeover(self, host):
         if host.layout == "launcher":

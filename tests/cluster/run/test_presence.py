@@ -116,6 +116,10 @@ def repair_is_no_first_start(workspace):
             damage(three.server.file("app.db"))
             done = three.run(*INSTALLER, "app.db", options=["--consistency", "local"])
             assert done.stdout == "300\n" and "dropped" not in done.stderr, done
+        three.server.start().execute("CREATE TABLE only_in_the_wal(x)", db="app.db")
+        three.server.kill()
+        os.truncate(three.server.file("app.db"), 4096)
+        assert three.run(*INSTALLER, "app.db", options=["--consistency", "local"]).stdout == "300\n"
         shutil.rmtree(three.server.data_dir)
         assert three.run(*INSTALLER, "app.db", options=["--consistency", "local"]).stdout == "300\n"
         one.hiqlite("exec", "SELECT hql_drop_database('app.db')")
