@@ -30,12 +30,12 @@ base::Result<std::unique_ptr<Node>> Node::open(Parts parts, Config config) {
   data_dir.held = std::move(held);
   HQL_ASSIGN(superseded, why_superseded(*parts.env, config.data_dir));
   data_dir.superseded = std::move(superseded);
-  return std::unique_ptr<Node>(std::make_unique<NodeImpl>(parts, std::move(config), std::move(data_dir)));
+  return std::unique_ptr<Node>(std::make_unique<NodeImpl>(std::move(parts), std::move(config), std::move(data_dir)));
 }
 
 NodeImpl::NodeImpl(Parts parts, Config config, DataDir data_dir)
     : data_dir_(std::move(data_dir)),
-      site_(parts, std::move(config), data_dir_.meta),
+      site_(std::move(parts), std::move(config), data_dir_.meta),
       database_rate_(site_.config.rate_limit_db_rps, site_.config.rate_limit_db_burst),
       cache_rate_(site_.config.rate_limit_cache_rps, site_.config.rate_limit_cache_burst) {
   for (const std::string& note : data_dir_.notes) site_.events.add("identity", note);

@@ -14,7 +14,7 @@ std::uint64_t first_nonce(base::Env& env) {
 }  // namespace
 
 Site::Site(Parts parts_given, Config config_given, const Meta& meta)
-    : parts(parts_given),
+    : parts(std::move(parts_given)),
       config(std::move(config_given)),
       self{meta.node, meta.incarnation},
       boot(PLANTED_BUG("numbers_used_again") ? 1 : meta.boot),

@@ -293,7 +293,7 @@ void PathGuard::report_node_files(base::Micros pause) {
       say(data_dir_ + "/db/" + name +
           ", the node's own file, was deleted or replaced. The node restores it with all its data. To delete that on "
           "all nodes: hiqlite exec" +
-          options_ + " \"SELECT hql_drop_database('" + name + "')\"");
+          options_ + " \"SELECT hql_drop_database('" + guarded.mapped.name + "')\"");
     if (guarded.node_file.take_read() && ++count <= kReportsMax)
       say(data_dir_ + "/db/" + name +
           ", the node's own file, was read as a plain file, but the newest commits are in its -wal. " +

@@ -50,7 +50,9 @@ base::Status WithheldSecrets::start(const Parsed& parsed, const node::Config& co
   if (names_.empty()) return {};
   for (const std::string& name : names_)
     if (!name.starts_with("HQL_") && config.log_level != "error")
-      say("the program does not get " + name + ", a secret of the node; if it needs that, add --keep-env " + name);
+      say(("the program does not get " + name)
+              .append(", a secret of the node; if it needs that, add --keep-env ")
+              .append(name));
 
   node::Variables all = own;
   HQL_TRY(server::add_withheld(all));  // by an outer launcher

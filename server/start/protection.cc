@@ -106,7 +106,7 @@ base::Result<ProtectionRecord> read_protection(const std::string& data_dir) {
   if (!has_protection_record(data_dir)) return record;
   HQL_ASSIGN(bytes, base::read_file(base::posix_env(), protection_path(data_dir), kProtectionSizeMax));
   base::Json json = base::read_json_or_discard(base::text_of(bytes));
-  const base::Error damaged = base::make_error(base::Code::kCorrupt, "the record is damaged");
+  base::Error damaged = base::make_error(base::Code::kCorrupt, "the record is damaged");
   if (!json.is_object() || !json["of_program"].is_boolean() || !json["protections"].is_object()) return damaged;
   record.of_program = json["of_program"].get<bool>();
   for (const auto& item : json["protections"].items()) {

@@ -146,9 +146,9 @@ base::Status follow_moved_file(ShimConnection& connection) {
     }
     const base::Status opened = open_new_files(connection);
     if (opened && has_node_files(connection)) break;
-    HQL_TRY(asked);
+    if (!asked) return asked;
     if (repairs == kRepairsMax) {
-      HQL_TRY(opened);
+      if (!opened) return opened.error();
       return base::make_error(base::Code::kIo,
                               "the -wal or -shm of " + connection.path +
                                   " was replaced; close all connections of this process to it, and open them again");
