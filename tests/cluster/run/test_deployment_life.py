@@ -28,13 +28,13 @@ while True:
     try:
         with contextlib.closing(sqlite3.connect("app.db", timeout=5, isolation_level=None)) as db:
             if is_new or not db.execute("SELECT * FROM sqlite_master").fetchall():
-                print("installs", flush=True)
+                os.write(1, b"installs\\n")
                 db.executescript("BEGIN IMMEDIATE; DROP TABLE IF EXISTS t; CREATE TABLE t(key TEXT, filler); COMMIT")
             if sys.argv[1] == "init":
                 break
             key = os.urandom(8).hex()
             db.execute("INSERT INTO t VALUES (?, randomblob(2000))", (key,))
-            print("stored", key, flush=True)
+            os.write(1, f"stored {key}\\n".encode())  # one write, so that nobody reads half a line
     except sqlite3.Error as error:
         print("program:", error, file=sys.stderr)
     select.select([], [], [], 0.1)
