@@ -36,7 +36,7 @@ fuzz_code(net SOURCES address.cc peer/connection.cc peer/connection_read.cc peer
 fuzz_code(node SOURCES config/config.cc config/config_file.cc config/config_keys.cc config/config_text.cc config/config_value.cc
           config/config_variables.cc storage/data_dir.cc storage/format1.cc cluster/hello.cc storage/identity.cc storage/meta.cc
           config/hiqlite_keys.cc storage/listed.cc storage/migration.cc storage/shared_file.cc write/lease_frames.cc
-          read/lease_message.cc config/config_doubts.cc
+          read/lease_message.cc config/config_doubts.cc storage/own_files.cc
           DEPS cache raft wal pages base)
 fuzz_code(cache SOURCES caches.cc command.cc counters.cc locks.cc removals.cc saved.cc state.cc table.cc topics.cc DEPS base LIBS PkgConfig::ZSTD)
 fuzz_code(kv SOURCES clock.cc comparison.cc core.cc message.cc placement.cc requests.cc store.cc DEPS base)
