@@ -366,6 +366,7 @@ base::Status DatabaseImpl::recover(const std::vector<RedoCandidate>& candidates,
   return base::ok();
 }
 
+// It also reads the pages beyond the end of the file. If the WAL lacks one of them, the file was cut off.
 base::Status DatabaseImpl::find_position(pages::SumsFile::Loaded& loaded, const std::vector<RedoCandidate>& candidates,
                                          bool all_pages, const pages::Adopt& adopt) {
   const pages::SumsRecord& record = loaded.record;
@@ -393,9 +394,7 @@ base::Status DatabaseImpl::find_position(pages::SumsFile::Loaded& loaded, const 
       if (page <= size) redone[page] = true;
     }
   }
-  for (pages::PageNo page = least + 1; page <= size; ++page) mark(page);
-  // The WAL must have what is beyond the end of the file. Otherwise the file was cut off.
-  for (pages::PageNo page = size_on_disk({}) + 1; page <= size; ++page) mark(page);
+  for (pages::PageNo page = std::min(least, size_on_disk({})) + 1; page <= size; ++page) mark(page);
 
   const base::MutexLock lock(mutex_);  // only for the annotations: the object is not shared yet
   sums_ = std::move(loaded.sums);
