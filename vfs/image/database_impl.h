@@ -223,6 +223,9 @@ class DatabaseImpl final : public Database, private InternalHooks {
   // True: the names do not lead to the files that are open.
   bool repair_at_close();
   void compare_pages();
+  bool has_foreign_head();
+  // kBusy, kDiverged: the file has another head sum than the node has left, and its pages are not known to be right.
+  base::Status check_head();
 
   // publish.cc; WRITER held
   void run_publish(const PublicationPtr& publication);

@@ -10,9 +10,13 @@
 #include "vfs/mapped/mapped_file.h"
 #include "vfs/process/child_file.h"
 #include "vfs/repair/file_ids.h"
+#include "vfs/repair/head_sum.h"
 
 namespace vfs {
 namespace {
+
+// The next owner creates a -wal or -shm that was deleted while no node ran. Its start takes longer than this.
+constexpr base::Micros kCheckEvery = 10 * base::kMillisecond;
 
 bool has_moved(ShimConnection& connection) {
   int moved = 0;
@@ -36,8 +40,6 @@ bool needs_check(ShimConnection& connection) {
   const base::Micros now = base::now();
   if (last.who == &connection && now - last.at < kLookEvery) return false;
   last = {&connection, now};
-  // The next owner creates a -wal or -shm that was deleted while no node ran. Its start takes longer than this.
-  constexpr base::Micros kCheckEvery = 10 * base::kMillisecond;
   return now - connection.files_checked_at >= kCheckEvery || has_moved(connection);
 }
 
@@ -66,6 +68,27 @@ bool has_node_files(ShimConnection& connection) {
 // The node checks its files before a checkpoint.
 base::Status ask_for_repair(ShimDatabase& database, Gate& gate) {
   return database.run_checkpoint(CheckpointMode::kPassive, gate.now() + gate.commit_timeout());
+}
+
+// Only the node judges the file: an owner of an earlier release leaves the head sum of its predecessor.
+base::Status check_not_overwritten(ShimConnection& connection) {
+  const base::Micros now = base::now();
+  if (connection.shm == nullptr || now - connection.head_checked_at < kCheckEvery) return {};
+  const std::uint32_t recorded = recorded_head_sum(connection.shm);
+  const std::uint32_t found = recorded == kNoHeadSum ? recorded : head_sum_of(connection.lower);
+  const bool differs = found != recorded && found != kNoHeadSum && found != connection.accepted_head_sum;
+  if (differs && recorded == recorded_head_sum(connection.shm)) {  // else a checkpoint has begun meanwhile
+    const base::Status judged = ask_for_repair(*connection.database, connection.node->gate());
+    if (recorded == recorded_head_sum(connection.shm)) {
+      if (!judged)
+        return base::make_error(base::Code::kBusy, connection.path +
+                                                       " was overwritten by another program, and awaits repair (" +
+                                                       judged.error().message + "); see `hiqlite status`");
+      connection.accepted_head_sum = found;
+    }
+  }
+  connection.head_checked_at = now;
+  return {};
 }
 
 // After a failure `file` is one that does nothing, because SQLite will still close it.
@@ -135,7 +158,7 @@ bool has_retired_files(const ShimConnection& connection) {
 
 base::Status follow_moved_file(ShimConnection& connection) {
   constexpr int kRepairsMax = 3;  // `rm` deletes one file after the other
-  if (!needs_check(connection)) return {};
+  if (!needs_check(connection)) return check_not_overwritten(connection);
   connection.file_has_moved = connection.file_has_moved || has_moved(connection) || !has_node_files(connection);
   base::Status asked;
   for (int repairs = 0; connection.file_has_moved; ++repairs) {
@@ -157,7 +180,7 @@ base::Status follow_moved_file(ShimConnection& connection) {
   }
   connection.file_has_moved = false;
   connection.files_checked_at = connection.wal != nullptr && connection.shm != nullptr ? base::now() : 0;
-  return {};
+  return check_not_overwritten(connection);
 }
 
 }  // namespace vfs

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "vfs/image/database_impl.h"
+#include "vfs/repair/head_sum.h"
 
 namespace vfs {
 namespace {
@@ -206,6 +207,29 @@ void DatabaseImpl::compare_pages() {
     if (!read || hash != sums_.at(page)) comparison_->suspects.push_back(page);
   }
   if (comparison_->suspects.empty() || recheck_now(comparison_->suspects)) comparison_.reset();
+}
+
+// The files are open.
+bool DatabaseImpl::has_foreign_head() {
+  const std::uint32_t recorded = recorded_head_sum(keeper_.shm_fd());
+  return recorded != kNoHeadSum && recorded != head_sum_of(keeper_.database_fd());
+}
+
+// After a repair the file still has the foreign bytes, but the -wal has each page that differs.
+base::Status DatabaseImpl::check_head() {
+  const auto is_usable = [this] {
+    const base::MutexLock lock(mutex_);
+    return usable();
+  };
+  HQL_TRY(is_usable());
+  if (!own_files_.is_as_known()) HQL_TRY(wake());
+  if (is_at_rest() || !has_foreign_head()) return {};
+  const std::uint32_t sum = head_sum_of(keeper_.database_fd());
+  compare_pages();
+  HQL_TRY(is_usable());
+  if (comparison_ || !own_files_.is_as_known())
+    return named(base::make_error(base::Code::kBusy, "the node is comparing its pages with their hashes"));
+  return record_head_sum(keeper_.shm_fd(), sum);
 }
 
 }  // namespace vfs

@@ -12,7 +12,8 @@ namespace vfs {
 int refuse_read(ShimConnection& connection, const base::Error& why, base::Micros asked_at) {
   const int rc = connection.lock.refuse(why, asked_at);
   if (is_busy(why)) connection.lock.wait().expect_sleep();
-  return rc;
+  // After a plain SQLITE_BUSY, walTryBeginRead() calls no busy handler: it retries for 10 s, and fails with SQLITE_PROTOCOL.
+  return rc == SQLITE_BUSY ? report(&connection, why, SQLITE_BUSY_RECOVERY) : rc;
 }
 
 int freshen(ShimConnection& connection) {
@@ -30,7 +31,7 @@ int freshen(ShimConnection& connection) {
   connection.activity.find_statement_if_seldom();
   if (const int rc = wait.covered_code(); rc != SQLITE_OK) {
     wait.expect_sleep();
-    return rc;
+    return rc == SQLITE_BUSY ? SQLITE_BUSY_RECOVERY : rc;
   }
   const base::Micros asked_at = base::now();
   const base::Micros deadline = connection.lock.answer_deadline();

@@ -7,6 +7,7 @@ import sqlite3
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import PATIENCE_MS, STEADY, Cluster, main, read_plain, wait_until  # noqa: E402
@@ -176,6 +177,45 @@ def emptied_file_is_no_empty_database(workspace):
             assert server.execute(COUNT).stdout == "1\n"
 
 
+def overwritten_file_gives_no_foreign_rows(workspace):
+    """The readers come before the node's own check. They wait on a member, and fail on a lone node."""
+    for count in 3, 1:
+        with running(SimpleNamespace(path=f"{workspace.path}/{count}"), count) as cluster:
+            server = cluster.followers()[0] if count > 1 else cluster.leader()
+            server.stop()
+            with program(workspace, server) as owner, program(workspace, server) as guest:
+                def read(host, connection):
+                    if connection == "new":
+                        host.open("new", URI)
+                        host.ask(f"PRAGMA busy_timeout = {PATIENCE_MS}", on="new")
+                    return host.ask(COUNT, on=connection)
+
+                assert read(owner, "app") == read(guest, "app") == [[1]]
+                for host, connection in [(owner, "app"), (guest, "new"), (guest, "app")][:count]:
+                    wait_until(lambda: owner.ask("PRAGMA wal_checkpoint(TRUNCATE)", on="app")[0][0] == 0, "a checkpoint")
+                    host.ask("PRAGMA shrink_memory", on="app")
+                    host.ask("SELECT hql_listen('silence'), hql_poll(20)")  # a connection looks at its file every 10 ms
+                    shutil.copyfile(other_database(server.file()), server.file())
+                    if count > 1:
+                        assert read(host, connection) == [[1]]
+                if count == 1:
+                    owner.ask("PRAGMA busy_timeout = 100", on="app")
+                    try:
+                        raise AssertionError(read(owner, "app"))
+                    except Refused as refused:
+                        assert "locked" in refused.text and "was overwritten" in refused.last, refused
+
+
+def touched_file_keeps_no_reader_waiting(workspace):
+    """The open transaction keeps the node from comparing the pages."""
+    with running(workspace, 1) as cluster, program(workspace, cluster.servers[0]) as host:
+        host.ask("BEGIN IMMEDIATE", on="app")
+        os.utime(cluster.servers[0].file())
+        host.open("new", URI)
+        host.ask("PRAGMA busy_timeout = 0", on="new")
+        assert host.ask(COUNT, on="new") == [[1]]
+
+
 def idle_databases_of_a_lone_node(workspace):
     """This limit allows 8 open databases. A new time, mode or link is no loss."""
     low = {"before": ("prlimit", "--nofile=200:200")}
@@ -230,4 +270,5 @@ def shm_is_deleted_between_two_owners(workspace):
 
 if __name__ == "__main__":
     sys.exit(main(connections_go_on, open_transactions, members_notice_by_themselves, idle_databases_of_a_lone_node, not_ready_until_repaired,
-                  shm_is_deleted_between_two_owners, writers_lose_nothing, emptied_file_is_no_empty_database))
+                  shm_is_deleted_between_two_owners, writers_lose_nothing, emptied_file_is_no_empty_database, overwritten_file_gives_no_foreign_rows,
+                  touched_file_keeps_no_reader_waiting))
