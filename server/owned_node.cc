@@ -15,6 +15,7 @@
 #include "base/lane.h"
 #include "base/log.h"
 #include "base/mutex.h"
+#include "base/os/mounts.h"
 #include "base/os/posix_env.h"
 #include "base/text/c_locale.h"
 #include "base/text/json.h"
@@ -505,10 +506,15 @@ base::Result<std::unique_ptr<OwnedNode>> OwnedNode::start(node::Config config) {
   // A refusal creates no file. But where a node may run already, the caller must hear that first, so that it can attach.
   const bool was_used = ::access((config.data_dir + "/lock").c_str(), F_OK) == 0;
   if (!was_used) HQL_TRY(may_start_beside_hiqlite(config));
+  // A process that may not run the node does not take its lock, or others would take that process for the owner.
+  if (!is_marked(config.data_dir, kOwner)) HQL_TRY(check_protection(config));
   HQL_ASSIGN(lock, DataDirLock::take(config.data_dir, config.node_id));
   if (was_used) HQL_TRY(may_start_beside_hiqlite(config));
-  HQL_TRY(check_protection(config));
+  HQL_TRY(check_protection(config));  // an owner may have ended meanwhile
   const bool is_new = ::access((config.data_dir + "/id").c_str(), F_OK) != 0;
+  for (const std::string& folder : {config.data_dir, config.backup_dir})
+    if (const Status mounted = folder.empty() ? base::ok() : base::check_mounted(folder); !mounted)
+      base::log_warn("node: " + mounted.error().message);
   auto made = std::make_unique<RealNode>(std::move(lock));
   if (const auto running = made->run(std::move(config)); !running) {
     static_cast<void>(made->stop(base::posix_env().now() + base::kSecond));  // no statement has run yet

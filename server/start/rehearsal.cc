@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/os/file_owner.h"
+#include "base/os/mounts.h"
 #include "base/os/posix_env.h"
 #include "net/listener.h"
 #include "node/storage/data_dir.h"
@@ -91,7 +92,8 @@ Status find_in_folder(const node::Config& config, const backup::Settings& settin
   const std::string folder = backup::backup_folder(config);
   // A listing would create the folder.
   if (settings.restore->file.empty() && !exists(folder))
-    return settings.restore->or_empty ? base::ok() : base::make_error(Code::kNotFound, "there is no folder " + folder);
+    return settings.restore->or_empty ? base::check_mounted(folder)
+                                      : base::make_error(Code::kNotFound, "there is no folder " + folder);
   HQL_TRY(find_restore_source(*settings.restore, *backup::open_folder(base::posix_env(), folder), settings.keys));
   return {};
 }

@@ -1,11 +1,12 @@
 """Folders of a node that are volumes of their own: each has a lost+found, and none can be renamed."""
 import os
 import re
+import shutil
 import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "cluster"))
-from harness import PATIENCE, main  # noqa: E402
+from harness import PATIENCE, main, wait_until  # noqa: E402
 from harness.http_client import single  # noqa: E402
 from namespaces import permitted, with_mounts  # noqa: E402
 
@@ -45,5 +46,26 @@ def quarantine_of_a_mount_point(workspace):
     server.start(before=mounted).stop()
 
 
+def unmounted_volume_is_no_empty_store(workspace):
+    volume, point, fstab = (Path(workspace.path, name).resolve() for name in ("volume", "mount point", "fstab"))
+    volume.mkdir()
+    point.mkdir()
+    escaped = str(point).replace(" ", r"\040")
+    innocent = f"/dev/a {escaped[:-1]} ext4 defaults\n/dev/b {escaped}/store ext4 noauto\n/dev/c none swap sw\n"
+    fstab.write_text(f"{innocent}/dev/d {escaped}/ ext4 nofail 0 2\n")
+    unmounted, mounted = with_mounts({"/etc/fstab": fstab}), with_mounts({"/etc/fstab": fstab, point: volume})
+    server, _ = single(workspace, f'backup_dir = "{point}/store"\nbackup_restore = "latest_or_empty"\n')
+    server.start(before=mounted).execute("CREATE TABLE t AS SELECT 'kept'")
+    server.run("backup")
+    server.stop()
+    assert "not mounted" not in server.tail(1000)
+    shutil.rmtree(server.data_dir)
+    server.start(before=unmounted)
+    wait_until(lambda: "which is not mounted" in server.status()["backup"]["error"], "the reason")
+    assert server.execute("CREATE TABLE t(x)", timeout_ms=200, check=False).returncode != 0
+    server.stop()
+    assert server.start(before=mounted).execute("SELECT * FROM t").stdout == "kept\n"
+
+
 if __name__ == "__main__":
-    main(lost_and_found_everywhere, quarantine_of_a_mount_point)
+    main(lost_and_found_everywhere, quarantine_of_a_mount_point, unmounted_volume_is_no_empty_store)

@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include "base/os/mounts.h"
 #include "server/backup/file_copy.h"
 #include "server/backup/store/own_keys.h"
 #include "server/backup/store/store.h"
@@ -52,6 +53,8 @@ class FolderStore final : public Store {
     std::sort(found.begin(), found.end(), [](const Object& a, const Object& b) { return a.key < b.key; });
     return found;
   }
+
+  Status check_mounted() override { return base::check_mounted(path_); }
 
   Status remove(const std::string& key) override {
     Status removed = env_.remove(path_ + "/" + key);

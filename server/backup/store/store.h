@@ -36,6 +36,8 @@ class Store {
   virtual base::Result<base::Bytes> read(const std::string& key, std::uint64_t offset, std::size_t length) = 0;
   // The objects whose keys begin with `prefix`, by key.
   virtual base::Result<std::vector<Object>> list(const std::string& prefix) = 0;
+  // kIo: an empty listing would not show that there are no objects.
+  virtual base::Status check_mounted() { return {}; }
   // A success too when there is no such object.
   virtual base::Status remove(const std::string& key) = 0;
   // Frees what dead processes have left of their uploads. Uploads that still make progress stay.

@@ -84,11 +84,13 @@ def programs_and_commands_leave_the_node_alone(workspace):
         attached = site.spawn(PYTHON, "-c", START + SQL_LOOP, ":memory:")
         assert ask(attached, "SELECT 1") == "[(1,)]"
         site.server.stop()
+        last_owner = site.text("data/lock")
         late = [site.spawn(PYTHON, "-c", START), site.spawn(HIQLITE, "export", *site.options, "-o", "out.db"),
                 site.spawn(HIQLITE, "migrate", *site.options, ".")]
         assert [finish(each) for each in late] == [1, 6, 1]
         site.wait_for_log("reads may be stale: this process does not run the node")
         assert site.log().count("it lacks secret_api") == 4 and site.anonymous() is None
+        assert site.text("data/lock") == last_owner, "a refused process never looks like the owner"
 
 
 def each_protection_counts(workspace):
