@@ -42,10 +42,11 @@ int run_migrate(const Parsed& parsed) {
       ask_sql(host->get(), parsed.has("config") ? "SELECT hql_start(?1)" : "SELECT hql_start()", parsed.get("config"));
   if (!started) return failed(started.error());
   const auto applied = apply_folder(parsed.get("db", config->filename_db), parsed.words[0]);
-  if (const auto stopped = ask_sql(host->get(), "SELECT hql_stop()"); !stopped) failed(stopped.error());
+  const auto stopped = ask_sql(host->get(), "SELECT hql_stop()");
+  if (!stopped) failed(stopped.error());
   if (!applied) return failed(applied.error());
   std::printf("%s applied\n", applied->c_str());
-  return kOk;
+  return stopped ? kOk : kFailed;
 }
 
 }  // namespace cli

@@ -10,6 +10,7 @@
 
 #include "base/os/named_file.h"
 #include "base/text/ascii.h"
+#include "cli/run/file_users.h"
 #include "cli/transfer/session.h"
 #include "exec/transfer/import.h"
 #include "exec/transfer/text_file.h"
@@ -117,6 +118,7 @@ int run_import(const Parsed& parsed) {
     return report(base::make_error(base::Code::kArgument,
                                    path + " is a placeholder of `hiqlite run`, or a copy of one, and has no data; "
                                           "import a file of `hiqlite export`, or restore a backup"));
+  const bool is_in_use = S_ISREG(info.st_mode) && users_of_file(path) == FileUsers::kSome;
   return run_session(parsed, [&](Session& session) -> base::Result<std::string> {
     // A file is read more than once, so a pipe goes to the disk first.
     const http::CopyFile piped(session.config.data_dir);
@@ -135,6 +137,10 @@ int run_import(const Parsed& parsed) {
     if (!done)
       return base::Error{done.error().code, (path == "-" ? "standard input" : path) + ": " + done.error().message,
                          done.error().sqlite_code};
+    if (is_in_use && done->format == transfer::Format::kSqlite)
+      done->warnings.add(path +
+                         " is open in another process, whose later writes are not imported; to move the database, stop "
+                         "that program first");
     session.clear_progress();
     std::printf("%s\n", (parsed.has("json") ? transfer::json_of(*done) : summary_of(*done, import)).c_str());
     std::string warnings;

@@ -79,10 +79,13 @@ int run_session(const Parsed& parsed, const std::function<base::Result<std::stri
                                                       " here; use runuser, or HTTP (" + started.error().message + ")"));
   if (!started) return report(started.error());
   const auto said = work_with(host->get(), *config, parsed, work);
-  if (const auto stopped = ask_sql(host->get(), "SELECT hql_stop()"); !stopped) report(stopped.error());
+  const auto stopped = ask_sql(host->get(), "SELECT hql_stop()");
+  if (!stopped) report(stopped.error());
   if (!said) return report(said.error());
   std::fputs(said->c_str(), stderr);
-  return kOk;
+  if (stopped || parsed.command->run != run_import || parsed.has("preview")) return kOk;
+  std::fputs("hiqlite: the import is committed, and only the stop has failed; do not repeat the import\n", stderr);
+  return kFailed;
 }
 
 }  // namespace cli

@@ -59,5 +59,13 @@ def import_without_the_right_to_a_lease(workspace):
             assert ("no file lease" in said) == ("setuid" in lacks) and machine.is_placeholder(name), said
 
 
+def copy_of_a_file_in_use_is_reported(workspace):
+    with Machine(workspace) as machine:
+        with contextlib.closing(sqlite3.connect(machine.path("old.db"))) as db:
+            db.execute("CREATE TABLE t(v)")
+            assert "is open in another process" in machine.hiqlite("import", "--db", "a.db", "old.db").stderr
+        assert "another process" not in machine.hiqlite("import", "--db", "b.db", "old.db").stderr
+
+
 if __name__ == "__main__":
-    sys.exit(main(own_file_is_copied_or_deleted, import_without_the_right_to_a_lease))
+    sys.exit(main(own_file_is_copied_or_deleted, import_without_the_right_to_a_lease, copy_of_a_file_in_use_is_reported))
