@@ -9,7 +9,7 @@ import tomllib
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness.browser import ENTER, Browser  # noqa: E402
-from harness import PATIENCE, STEADY, Cluster, Server, free_ports, main, read_plain, wait_until  # noqa: E402
+from harness import PATIENCE, STEADY, Cluster, Server, free_ports, main, read_plain, sqlite_shell, wait_until  # noqa: E402
 from harness.authority import Authority  # noqa: E402
 from harness.http_client import SECRET, api, single  # noqa: E402
 
@@ -332,6 +332,24 @@ def targets(workspace):
     server.stop()
 
 
+def pending_restore(workspace):
+    """The page calls the node neither healthy nor empty."""
+    backup = os.path.join(workspace.path, "backup.db")
+    server, address = single(workspace, f'backup_restore = "file:{backup}"\n')
+    server.start()
+    with Browser() as page:
+        page.open(f"http://{address}/dashboard/")
+        page.wait(".verdict.warn", "Clients wait for a restore")
+        page.run("location.hash = '#/data'")
+        page.wait(".nothing", "not known yet")
+        page.run("location.hash = '#/data/other.db'")
+        page.wait(".content h1", "other.db is not on this node yet")
+        sqlite_shell("CREATE TABLE t(a);", backup + ".new")
+        os.rename(backup + ".new", backup)
+        page.wait(".content h1", "There is no database other.db")
+    server.stop()
+
+
 def reader(workspace):
     """A user who may not write sees everything and finds no buttons for it. A new password ends the session."""
     def users(password):
@@ -540,4 +558,4 @@ def everybody(workspace):
 if __name__ == "__main__":
     main(files_are_served,
          outside=(one_node, unknown_outcome, targets, reader, every_node, three_nodes, add_node_with_self_signed_certificates, add_node_with_own_ca,
-                  everybody))
+                  everybody, pending_restore))

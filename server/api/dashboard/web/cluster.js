@@ -48,6 +48,8 @@ function verdict(status) {
     return {mood: 'bad', title: `A database has stopped: ${stopped[0].name}`, text: status.last_error || `It is ${stopped[0].state}.`};
   if (status.state !== 'healthy')
     return {mood: 'warn', title: `Node ${status.node_id} is ${status.state.replaceAll('_', ' ')}`, text: status.last_error};
+  if (status.backup?.restoring)
+    return {mood: 'warn', title: 'Clients wait for a restore or an import', text: status.backup.error || status.backup.running || ''};
   const blocked = blocked_writers();
   if (blocked) return {mood: 'warn', title: 'Writers are blocked', text: `A transaction on node ${blocked.node} keeps a write lock. Reads go on.`};
   if (voters === 1) return {mood: 'good', title: 'Healthy', text: 'One node alone: without it, there is no service.'};

@@ -4,7 +4,7 @@ import {form} from './dialogs.js';
 import {h, plural} from './dom.js';
 import {Grid} from './grid.js';
 import {import_file} from './import_file.js';
-import {may, state} from './state.js';
+import {lists_all_databases, may, state} from './state.js';
 import {structure_of, tables_of} from './table.js';
 
 const link = (...parts) => '#/data/' + parts.map(encodeURIComponent).join('/');
@@ -119,8 +119,12 @@ export class DataView {
     this.news = null;
     this.exists = state.databases.has(database);
     this.settle(database, table, part);
+    this.is_known = lists_all_databases();
+    const unknown = (title) => nothing(title, 'This node is not ready, and may still lack databases. The view Cluster says why.');
+    if (!database && !this.is_known) return this.element.replaceChildren(unknown('The databases are not known yet'));
     if (!database) return this.element.replaceChildren(nothing('No database yet', 'The first write makes one.', this.import_button('')));
     this.show_database(database);
+    if (!this.exists && !this.is_known) return this.main.replaceChildren(unknown(`${database} is not on this node yet`));
     if (!this.exists) return this.main.replaceChildren(nothing(`There is no database ${database}`, 'It was dropped, or is not created yet.'));
     // The buttons of the last table go at once: they would act on what the address no longer names.
     this.main.replaceChildren(h('p', {class: 'soft'}, 'Loading…'));
@@ -222,6 +226,7 @@ export class DataView {
     if (this.is_left()) return;
     const [database] = this.place;
     if (database ? this.exists !== state.databases.has(database) : state.databases.size > 0) return void this.open(...this.place);
+    if (!this.exists && this.is_known !== lists_all_databases()) return void this.open(...this.place);
     if (database) this.database.update();
     // Somebody has written to this database: the button to load it again gets a mark.
     const applied = state.status?.databases.find(({name}) => name === database)?.applied_index;

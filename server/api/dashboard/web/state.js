@@ -63,6 +63,9 @@ function note_databases(names) {
   if (names.length !== state.databases.size || !names.every((name) => state.databases.has(name))) state.databases = new Set([...names].sort());
 }
 
+// Otherwise the cluster may have, or be about to get, a database that this node does not list.
+export const lists_all_databases = () => state.status?.state === 'healthy' && !state.status.backup?.restoring;
+
 // False: the node wants a login.
 export async function look() {
   try {
