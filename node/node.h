@@ -81,6 +81,7 @@ struct NodeStatus {
   std::uint64_t cluster_id = 0;
   std::string role;  // leader | follower | candidate | learner
   base::NodeId leader_id;
+  base::NodeId data_source;  // PendingData::awaited_peer()
   base::Term term;
   base::Index commit_index;
   base::Index durable_index;

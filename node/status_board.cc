@@ -45,7 +45,8 @@ DatabaseStatus status_of(const ImageRow& row) {
 
 StatusBoard::StatusBoard(Site& site, Driver& driver, const DiskRoom& room, const Bootstrap& bootstrap,
                          const Peers& peers, const Members& members, Databases& databases, const Statements& statements,
-                         const Catchup& catchup, const Health& health, const ReadLease& read_lease, const wal::Log& log)
+                         const Catchup& catchup, const Health& health, const PendingData& pending,
+                         const ReadLease& read_lease, const wal::Log& log)
     : site_(site),
       driver_(driver),
       room_(room),
@@ -56,6 +57,7 @@ StatusBoard::StatusBoard(Site& site, Driver& driver, const DiskRoom& room, const
       statements_(statements),
       catchup_(catchup),
       health_(health),
+      pending_(pending),
       read_lease_(read_lease),
       log_(log) {
   base::MutexLock lock(mutex_);
@@ -205,6 +207,7 @@ void StatusBoard::refresh() {
   next.incarnation = site_.self.incarnation;
   next.state = state_word();
   if (const auto reason = reason_of(next.state)) next.state_reason = reason->message;
+  next.data_source = pending_.awaited_peer();
   next.lag = health_.lag();
   next.sync_time = driver_.sync_time();
   next.read_lease = read_lease_.state();

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "node/apply/databases.h"
+#include "node/apply/pending_data.h"
 #include "node/cluster/members.h"
 #include "node/cluster/peers.h"
 #include "node/forward/statements.h"
@@ -24,7 +25,7 @@ class StatusBoard {
  public:
   StatusBoard(Site& site, Driver& driver, const DiskRoom& room, const Bootstrap& bootstrap, const Peers& peers,
               const Members& members, Databases& databases, const Statements& statements, const Catchup& catchup,
-              const Health& health, const ReadLease& read_lease, const wal::Log& log);
+              const Health& health, const PendingData& pending, const ReadLease& read_lease, const wal::Log& log);
 
   // --- loop lane
   void refresh();
@@ -64,6 +65,7 @@ class StatusBoard {
   const Statements& statements_;
   const Catchup& catchup_;
   const Health& health_;
+  const PendingData& pending_;
   const ReadLease& read_lease_;
   const wal::Log& log_;
   std::vector<Waiter> waiters_;

@@ -13,6 +13,9 @@ inline constexpr char kRestoreAttempts[] = "hiqlite:restoring";
 inline constexpr char kRestoreTerm[] = "hiqlite:restore-term";
 inline std::string restored_counter(std::int64_t attempt) { return "hiqlite:restored:" + std::to_string(attempt); }
 
+// The cluster has begun with `backup_restore`, and that is over.
+inline bool was_restored(cache::State& shared) { return shared.counters().get(restored_counter(0)).value_or(0) > 0; }
+
 // The term in which the unfinished restore was last worked on; 0: there is none.
 // A cluster of an earlier release may be in use after its restore was given up. It has only the first counter.
 inline base::Term restore_term(cache::State& shared) {

@@ -29,7 +29,7 @@ void PendingData::update() {
     const auto& [teller, source] = each;
     if (!source) return true;
     if (teller == self || peers_.connected(teller)) return false;
-    return teller != source || members_.was_removed(source) || counter(restored_counter(0)) > 0;
+    return teller != source || members_.was_removed(source) || was_restored(*databases_.shared());
   });
   has_had_source_ = has_had_source_ || !sources_.empty();
   // What a peer has passed on is not passed on again, or it would never end.
@@ -37,6 +37,12 @@ void PendingData::update() {
       std::find_if(sources_.begin(), sources_.end(), [](const auto& each) { return each.first == each.second; });
   if (direct == sources_.end()) return peers_.announce_source({});
   peers_.announce_source(sources_.contains(self) ? self : direct->second);
+}
+
+base::NodeId PendingData::awaited_peer() const {
+  for (const auto& [teller, source] : sources_)
+    if (source != site_.self.id && databases_.ledger().databases().empty()) return source;
+  return {};
 }
 
 std::optional<base::Error> PendingData::restore() const {

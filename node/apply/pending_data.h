@@ -32,6 +32,8 @@ class PendingData {
   // What clients wait for, as kBusy; nothing: they need not.
   [[nodiscard]] std::optional<base::Error> restore() const;
   [[nodiscard]] std::optional<base::Error> first_data_of(const std::string& database) const;
+  // Another node that is a source, so that all clients wait; 0: none.
+  [[nodiscard]] base::NodeId awaited_peer() const;
   // A source ends after its counter is committed, which this node may not have applied yet.
   [[nodiscard]] bool has_had_source() const { return has_had_source_; }
 

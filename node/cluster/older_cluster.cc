@@ -5,7 +5,8 @@
 #include <utility>
 
 #include "base/log.h"
-#include "cache/answers.h"
+#include "node/apply/pending_counters.h"
+#include "node/apply/user_entries.h"
 #include "node/storage/data_dir.h"
 
 namespace node {
@@ -39,7 +40,9 @@ bool OlderCluster::meet(base::NodeId id, const Hello& hello) {
     // Peers::admit() does not refuse a cluster with more forced reconfigurations.
     if (site_.now() < refused_until_[id] && hello.cluster.takeovers() == bootstrap_.cluster().takeovers()) return false;
     refused_until_[id] = site_.now() + kCallerPause;
-    text += "; stop that node if its cluster is obsolete, or remove this node's address from its `join`";
+    text +=
+        "; if that cluster lists this node, an invitation follows. Otherwise stop that node, or remove this node's "
+        "address from its `join`";
   } else if (is_replacement(id, hello)) {
     text += "; that node has the id and address of a member, and its status says what to do";
   } else {
@@ -93,20 +96,13 @@ bool OlderCluster::has_data() const {
   const Ledger& ledger = databases_.ledger();
   if (!ledger.databases().empty()) return true;
   if (const auto store = key_values_.status(); store && store->entries > 0) return true;
-  const auto is_internal = [](const cache::SharedEntry& entry) {
-    return cache::is_answers(entry->cache) || (entry->cache.empty() && entry->key.starts_with("hiqlite:"));
-  };
-  const cache::Table::Snapshot shards = ledger.shared()->table().snapshot();
-  return std::any_of(shards.begin(), shards.end(), [&](const auto& shard) {
-    return shard && !std::all_of(shard->begin(), shard->end(), is_internal);
-  });
+  return has_user_entries(ledger.shared()->table());
 }
 
 // The operator has made this cluster in place of a lost one: from a backup (server/service/backup/cluster_restore.h), or by force over
 // quarantined data.
 bool OlderCluster::is_recovery() const {
-  return !site_.config.backup_restore.empty() || bootstrap_.held() ||
-         databases_.ledger().shared()->table().find({"", "hiqlite:restored:0"}) != nullptr;
+  return !site_.config.backup_restore.empty() || bootstrap_.held() || was_restored(*databases_.shared());
 }
 
 void OlderCluster::on_frame(base::NodeId from, base::ByteView bytes) {

@@ -3,8 +3,8 @@
 
 #include <algorithm>
 
-#include "cache/answers.h"
 #include "cache/state.h"
+#include "node/apply/user_entries.h"
 
 namespace backup {
 
@@ -28,17 +28,7 @@ bool has_tables(const node::NodeStatus& status) {
 }
 
 bool is_worth_a_backup(node::Node& node) {
-  if (restore_term(node)) return false;
-  const auto shared = node.shared();
-  if (has_tables(node.status())) return true;
-  const auto is_ours = [](const cache::SharedEntry& entry) {
-    return entry->cache == cache::kAnswers || (entry->cache.empty() && entry->key.starts_with("hiqlite:"));
-  };
-  for (std::size_t number = 0; number < cache::Table::kShardCount; ++number) {
-    const auto shard = shared->table().shard(number);
-    if (shard && !std::all_of(shard->begin(), shard->end(), is_ours)) return true;
-  }
-  return false;
+  return !restore_term(node) && (has_tables(node.status()) || node::has_user_entries(node.shared()->table()));
 }
 
 }  // namespace backup

@@ -41,6 +41,14 @@ Micros wall_clock() { return base::posix_env().wall_clock(); }
 bool is_leader(const node::NodeStatus& status) { return status.role == "leader"; }
 bool has_gap(const Survey& survey) { return survey.restorable && survey.restorable->index < survey.last_known; }
 
+// 0: there is no backup.
+std::uint64_t cluster_of_newest_backup(const Inventory& inventory) {
+  std::pair<Micros, std::uint64_t> newest;
+  for (const auto& [cluster, history] : inventory.clusters)
+    if (!history.backups.empty()) newest = std::max(newest, {history.backups.back().taken, cluster});
+  return newest.second;
+}
+
 }  // namespace
 
 Target::Target(node::Node& node, TargetParams params)
@@ -104,6 +112,17 @@ bool Target::has_base() {
   const base::MutexLock lock(mutex_);
   if (const std::optional<Survey> survey = coverage_.current()) has_base_ = survey->restorable && !has_gap(*survey);
   return has_base_ || is_ahead_;
+}
+
+std::future<void> Target::survey_again() {
+  const auto done = std::make_shared<std::promise<void>>();  // shared with the task
+  std::future<void> surveyed = done->get_future();
+  const auto attempt = [this, done] {
+    if (!params_.stopping) refresh();
+    done->set_value();
+  };
+  if (!coverage_.current() || !survey_lane_.post(attempt)) done->set_value();
+  return surveyed;
 }
 
 // The log comes first, so that it continues a backup that begins afterwards.
@@ -208,8 +227,24 @@ Result<Inventory> Target::survey() {
   return listed;
 }
 
+// The operator may have forgotten `backup_restore`. Only a healthy node knows whether another node had that setting.
+void Target::warn_if_unrestored(const node::NodeStatus& status) {
+  const auto shared = node_.shared();
+  if (predecessor_ == 0 || status.state != "healthy" || status.data_source || restore_term(*shared)) return;
+  if (std::exchange(knows_origin_, true) || node::was_restored(*shared) || !node_.config().backup_restore.empty())
+    return;
+  const std::string text = catalog_.store().name() +
+                           " has backups of another cluster, and this cluster has begun without them. Its own backups "
+                           "can become the \"latest\". For the earlier data, start with empty data directories and "
+                           "backup_restore = \"cluster:" +
+                           base::hex16(predecessor_) + "\"";
+  base::log_warn("backup: " + text);
+  node_.note("backup", text);
+}
+
 Status Target::watch_other_clusters(const Inventory& inventory, const node::NodeStatus& status) {
   const std::uint64_t own = status.cluster_id;
+  if (inventory.of(own).backups.empty()) predecessor_ = cluster_of_newest_backup(inventory);
   if (inventory.clusters.size() == inventory.clusters.count(own) || !is_leader(status) || !is_worth_a_backup(node_)) {
     alarms_.clear(Cause::kGuest);
     return {};
@@ -257,6 +292,7 @@ void Target::judge() {
   const base::MutexLock judging(judge_mutex_);
   static_cast<void>(has_base());  // remembers the answer for an outage
   const node::NodeStatus status = node_.status();
+  warn_if_unrestored(status);
   const Micros wall = wall_clock();
   const std::optional<Survey> survey = coverage_.current();
   const bool complete =

@@ -57,6 +57,8 @@ class Target {
   // Whether the store had a complete full backup and the log after it without a gap, when it last answered.
   // Also true if catch_up() has found that the store is ahead of this node.
   [[nodiscard]] bool has_base();
+  // For a stop: lists the store once more, unless the last listing has failed. The future is ready after that.
+  std::future<void> survey_again();
   // For a stop: stores the log now, and brings has_base() up to date. The future is ready after one attempt.
   std::future<void> catch_up();
   // Call it after the node has stopped cleanly, while its lanes run. Stores what is left of the log, if this node has to.
@@ -92,6 +94,7 @@ class Target {
   base::Result<bool> ship();
   void survey_round();
   base::Result<Inventory> survey();
+  void warn_if_unrestored(const node::NodeStatus& status) REQUIRES(judge_mutex_);
   base::Status watch_other_clusters(const Inventory& inventory, const node::NodeStatus& status);
   void compact(const Inventory& inventory, const node::NodeStatus& status);
   void judge();
@@ -107,8 +110,9 @@ class Target {
   std::atomic<bool> started_{false};
   std::atomic<bool> survey_wanted_{true};
   std::atomic<bool> tidying_{false};
-  std::atomic<bool> is_ahead_{false};       // the store has entries that this node lacks
-  std::atomic<bool> missed_backup_{false};  // one has failed or was skipped since the last upload
+  std::atomic<std::uint64_t> predecessor_{0};  // the cluster of the newest backup before this cluster's first
+  std::atomic<bool> is_ahead_{false};          // the store has entries that this node lacks
+  std::atomic<bool> missed_backup_{false};     // one has failed or was skipped since the last upload
 
   mutable base::Mutex mutex_;
   TargetReport report_ GUARDED_BY(mutex_);           // `shipped`, `shipped_at` and `running`
@@ -119,6 +123,7 @@ class Target {
   base::Micros retry_pause_ GUARDED_BY(mutex_) = 0;
   bool has_base_ GUARDED_BY(mutex_) = false;
   base::Mutex judge_mutex_;  // so that an old verdict never replaces a newer one
+  bool knows_origin_ GUARDED_BY(judge_mutex_) = false;
 
   // ship_lane_
   Source source_;

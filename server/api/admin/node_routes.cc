@@ -75,8 +75,9 @@ void ready(const NodeView& view, const Request& request, const SharedAnswer& ans
     return health(request, *answer, status, status.state == "healthy");
   // The error itself names folders and servers, and this answer is public.
   const char* const why =
-      backups.failing
-          ? "backup_restore has failed: `backup.error` in the status says why"
+      backups.failing ? "backup_restore has failed: `backup.error` in the status says why"
+      : status.data_source
+          ? "the cluster waits for its first data, from a backup or an import: `backup` in the status says from where"
           : "the databases are being restored from a backup: `backup` in the leader's status says how far it is";
   send_json(request, *answer, 503,
             {{"status", "unavailable"}, {"state", "restoring"}, {"leader", status.role == "leader"}, {"error", why}});

@@ -62,6 +62,7 @@ class Backups {
   void make_backup(Targets targets, Occasion occasion, const Made& done);
   base::Result<backup::PackedBackup> pack_backup();
   void hand_out(const Targets& targets, const std::shared_ptr<const backup::PackedBackup>& backup, const Made& done);
+  [[nodiscard]] bool awaits_data(const node::NodeStatus& status) const;  // any thread
   Text run(const rpc::Call& call);
   Text list(const rpc::Call& call);
   Text verify(const std::string& what);

@@ -5,6 +5,7 @@
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
 #include "base/text/utc_time.h"
+#include "server/backup/cluster_data.h"
 #include "server/service/backup/backups.h"
 
 namespace server {
@@ -12,9 +13,14 @@ namespace server {
 using base::Json;
 using base::Micros;
 
+// watch_door() follows the counter of another node's restore only after a moment.
+bool Backups::awaits_data(const node::NodeStatus& status) const {
+  return restoring_ || status.data_source || backup::restore_term(site_.node);
+}
+
 http::BackupHealth Backups::health() const {
   http::BackupHealth health;
-  health.restoring = restoring_;
+  health.restoring = awaits_data(site_.node.status());
   health.failing = !site_.alarms.text().empty();
   for (const auto& target : site_.targets) {
     if (!target->started()) continue;
@@ -34,6 +40,10 @@ std::string Backups::status() const {
   const auto text_or_null = [](const std::string& text) { return text.empty() ? Json(nullptr) : Json(text); };
   std::string running = site_.restoring.text();
   if (running.empty()) running = site_.making.text();
+  const node::NodeStatus status = site_.node.status();
+  if (running.empty() && status.data_source)
+    running =
+        "node " + std::to_string(status.data_source.value) + " brings the first data, by backup_restore or --import";
   std::string error = site_.alarms.text();
   Json targets = Json::array();
   base::Index shipped(UINT64_MAX);
@@ -56,7 +66,7 @@ std::string Backups::status() const {
   Json json = {{"running", text_or_null(running)}, {"last", text_or_null(last_)}, {"error", error}};
   for (const char* const key : {"restorable_time", "restorable_index", "restorable_lag_ms"})
     json[key] = targets.back()[key];
-  json["restoring"] = restoring_.load();
+  json["restoring"] = awaits_data(status);
   json["verified_time"] = text_or_null(verified_at_ != 0 ? base::time_text(verified_at_) : "");
   json["log_index"] = shipped ? Json(shipped.value) : Json(nullptr);
   json["log_lag_ms"] = shipped ? Json((base::posix_env().now() - shipped_at) / base::kMillisecond) : Json(nullptr);

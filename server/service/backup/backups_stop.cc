@@ -36,6 +36,10 @@ bool Backups::owes_base() const {
 void Backups::store_base(base::Micros deadline) {
   Targets lacking;
   std::vector<std::future<void>> surveys;
+  // A gap that shows only after this point is too late for a backup. A slow listing must leave time for that backup.
+  for (const auto& target : site_.targets)
+    if (target->has_base()) surveys.push_back(target->survey_again());
+  await_all(std::exchange(surveys, {}), base::now() + (deadline - base::now()) / 5);
   for (const auto& target : site_.targets) {
     if (target->has_base()) continue;
     lacking.push_back(target.get());

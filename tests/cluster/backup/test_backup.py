@@ -144,7 +144,6 @@ def any_second(workspace):
     text = refused(server)
     assert "without a gap" in text and "--index" in text, text
     assert read_plain(restore(server, "second.db", "--index", str(moments[0])), "SELECT count(*) FROM t") == ["1"]
-    server.run("backup")  # a stop that notices the gap too late for a backup fails
     server.stop()
 
 

@@ -2,12 +2,13 @@
 import glob
 import os
 import pathlib
+import re
 import shutil
 import signal
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from backup_steps import restorable, restored, state
+from backup_steps import pieces, restorable, restored, state, write
 from harness import EXTENSION, PATIENCE, PATIENCE_MS, STEADY, Cluster, main, sqlite_shell, wait_until
 from s3_node import node
 
@@ -52,7 +53,19 @@ def by_function(server):
     return code, said
 
 
-WAYS = (by_signal, by_launcher, by_function, by_exit)
+def by_import(server, command="import"):
+    script = pathlib.Path(server.data_dir + "-sql", "1_first.sql")
+    script.parent.mkdir()
+    script.write_text(WRITE + ";")
+    done = server.run(command, script if command == "import" else script.parent, check=False)
+    return done.returncode, done.stderr
+
+
+def by_migration(server):
+    return by_import(server, "migrate")
+
+
+WAYS = (by_signal, by_launcher, by_import, by_migration, by_function, by_exit)
 
 
 def every_stop_makes_the_first_backup(workspace):
@@ -87,6 +100,32 @@ def stops_that_owe_nothing(workspace):
     server.start().execute("INSERT INTO t VALUES (2)")
     server.stop()
     assert os.listdir(store / "full") == backups and restored(server) == "kept,2"
+
+
+def stop_closes_a_new_gap(workspace):
+    server, store = continuous(workspace)
+    server.start().execute(WRITE)
+    restorable(server)
+    for value in 2, 3:
+        write(server, value)
+    os.remove(pieces(store)[-2])
+    server.stop()
+    assert restored(server) == "kept,2,3"
+
+
+def forgotten_restore_is_reported(workspace):
+    server, _ = continuous(workspace)
+    assert by_signal(server)[0] == 0
+    shutil.rmtree(server.data_dir)
+    assert "has begun without them" not in server.tail(1000)
+    server.start().execute("CREATE TABLE t AS SELECT 'new' v")
+    advice = wait_until(lambda: re.search('has begun without them.*backup_restore = "(.*)"', server.tail()), "the warning")
+    server.stop()
+    shutil.rmtree(server.data_dir)
+    os.remove(server.log_path)
+    assert server.start(HQL_BACKUP_RESTORE=advice[1]).execute("SELECT v FROM t").stdout == "kept\n"
+    restorable(server)
+    assert "has begun without them" not in server.tail(1000)
 
 
 def node_without_a_lasting_disk(workspace):
@@ -134,4 +173,4 @@ def three_nodes_with_own_folders_stop_in_turn(workspace):
 
 if __name__ == "__main__":
     main(every_stop_makes_the_first_backup, every_stop_reports_that_it_cannot, stops_that_owe_nothing, node_without_a_lasting_disk,
-         three_nodes_stop_at_once, three_nodes_with_own_folders_stop_in_turn)
+         three_nodes_stop_at_once, three_nodes_with_own_folders_stop_in_turn, stop_closes_a_new_gap, forgotten_restore_is_reported)

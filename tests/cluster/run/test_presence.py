@@ -92,12 +92,15 @@ def restore_of_another_node(workspace):
         for server in cluster.servers[::2]:
             server.start()
         two.wait_for_log("brings the first data")
-        cluster.servers[0].run("status", "--wait", "healthy")
+        wait_until(lambda: cluster.servers[0].status()["state"] == "healthy", "a leader")
+        assert [ask_http(api(cluster.servers[0]), path)[0] for path in ("/ready", "/readyz")] == [503, 503]
+        assert "node 3 brings" in cluster.servers[0].run("status", "--wait", "healthy", "--timeout", "2000", check=False).stderr
         assert_all_say(cluster.servers[0], "app.db", "brings the first data")
         assert not os.path.exists(two.path("hiqlite.db"))
         two.call("sqlite3", "made.db", FILL)
         os.rename(two.path("made.db"), backup)
         assert rows_seen(launcher) == 300
+        wait_until(lambda: ask_http(api(cluster.servers[0]), "/ready")[0] == 200, "the node to be ready")
 
 
 def overwrite(path):
