@@ -13,7 +13,6 @@
 #include "base/os/posix_env.h"
 #include "base/sqlite_handle.h"
 #include "vfs/image/database_impl.h"
-#include "vfs/repair/head_sum.h"
 
 namespace vfs {
 namespace {
@@ -55,7 +54,7 @@ void DatabaseImpl::ask_checkpoint(CheckpointMode mode, std::function<void(base::
   OwnerGate* const gate = params_.gate;
   const auto run = [this, gate, mode, done] {
     base::Status status = repair_files();  // a connection that has found wrong files asks for a checkpoint
-    if (status) status = check_head();
+    if (status) status = check_version();
     const base::Micros writer_deadline = params_.env->now() + (mode == CheckpointMode::kTruncate ? kWriterWaitMax : 0);
     if (status && !is_at_rest()) status = checkpoint_now(writer_deadline, mode);
     if (gate != nullptr) gate->release_log();
@@ -173,12 +172,12 @@ bool DatabaseImpl::applier_fills_wal() {
 // Returns true when every frame is in the database.
 base::Result<bool> DatabaseImpl::backfill(int mode) {
   HQL_TRY(require_syncs_ok());
-  const bool is_own = !has_foreign_head();  // else only check_head() lets connections read again
-  if (is_own) HQL_TRY(record_head_sum(keeper_.shm_fd(), kNoHeadSum));
+  const bool is_own = !has_foreign_version();  // else only check_version() lets connections read again
+  if (is_own) HQL_TRY(write_version(keeper_.shm_fd(), kNoVersion));
   own_files_.before_write();
   auto all = backfill_.copy(connection_.get(), mode);
   own_files_.after_write();
-  if (is_own && all) HQL_TRY(record_head_sum(keeper_.shm_fd(), head_sum_of(keeper_.database_fd())));
+  if (is_own && all) HQL_TRY(write_version(keeper_.shm_fd(), version_of(keeper_.database_fd())));
   if (all) return all;
   // We do not know which write or sync has failed, so none is tried again (R13).
   if ((all.error().sqlite_code & 0xff) == SQLITE_IOERR) note_failed_sync();

@@ -222,10 +222,11 @@ class DatabaseImpl final : public Database, private InternalHooks {
   base::Status open_copies(const WalIndexHeader& header);
   // True: the names do not lead to the files that are open.
   bool repair_at_close();
+  bool wal_has_all(const std::vector<pages::PageNo>& pages);
   void compare_pages();
-  bool has_foreign_head();
-  // kBusy, kDiverged: the file has another head sum than the node has left, and its pages are not known to be right.
-  base::Status check_head();
+  bool has_foreign_version();
+  // kBusy, kDiverged: the file has another version than the node has left, and its pages are not known to be right.
+  base::Status check_version();
 
   // publish.cc; WRITER held
   void run_publish(const PublicationPtr& publication);

@@ -16,7 +16,6 @@
 #include "vfs/image/lock_file.h"
 #include "vfs/image/wal_index.h"
 #include "vfs/repair/file_ids.h"
-#include "vfs/repair/head_sum.h"
 
 namespace vfs {
 namespace {
@@ -193,7 +192,7 @@ bool Keeper::acquire_at_rest(const std::string& path, unsigned mode, const std::
   held_ = there && set_lock(shm_fd_, F_WRLCK, kShmDeadMan, 1) == 0;
   if (!held_ || !unchanged() || !WalIndex::begin(shm_fd_) ||
       !write_mark(shm_fd_, file_ids_at(path).value_or(FileIds{}).mark()) ||
-      !record_head_sum(shm_fd_, head_sum_of(database_fd_)) || set_lock(shm_fd_, F_RDLCK, kShmBase, 2) != 0 ||
+      !write_version(shm_fd_, version_of(database_fd_)) || set_lock(shm_fd_, F_RDLCK, kShmBase, 2) != 0 ||
       set_lock(database_fd_, F_RDLCK, kSharedFirst, kSharedSize) != 0 ||
       set_lock(shm_fd_, F_RDLCK, kShmDeadMan, 1) != 0) {
     release();

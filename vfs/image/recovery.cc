@@ -19,7 +19,6 @@
 #include "pages/files.h"
 #include "vfs/image/database_impl.h"
 #include "vfs/image/open_files.h"
-#include "vfs/repair/head_sum.h"
 
 namespace vfs {
 namespace {
@@ -249,7 +248,7 @@ base::Status DatabaseImpl::open_wal_state() {
     return named(foreign("its WAL has pages of " + std::to_string(page_size) + " bytes"));
   const FileIds ids{inode_of(keeper_.database_fd()), inode_of(wal_fd_), inode_of(keeper_.shm_fd())};
   own_files_.remember(ids);
-  if (!has_foreign_head()) HQL_TRY(record_head_sum(keeper_.shm_fd(), head_sum_of(keeper_.database_fd())));
+  if (!has_foreign_version()) HQL_TRY(write_version(keeper_.shm_fd(), version_of(keeper_.database_fd())));
   return write_mark(keeper_.shm_fd(), ids.mark());
 }
 

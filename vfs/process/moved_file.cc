@@ -10,13 +10,9 @@
 #include "vfs/mapped/mapped_file.h"
 #include "vfs/process/child_file.h"
 #include "vfs/repair/file_ids.h"
-#include "vfs/repair/head_sum.h"
 
 namespace vfs {
 namespace {
-
-// The next owner creates a -wal or -shm that was deleted while no node ran. Its start takes longer than this.
-constexpr base::Micros kCheckEvery = 10 * base::kMillisecond;
 
 bool has_moved(ShimConnection& connection) {
   int moved = 0;
@@ -40,6 +36,8 @@ bool needs_check(ShimConnection& connection) {
   const base::Micros now = base::now();
   if (last.who == &connection && now - last.at < kLookEvery) return false;
   last = {&connection, now};
+  // The next owner creates a -wal or -shm that was deleted while no node ran. Its start takes longer than this.
+  constexpr base::Micros kCheckEvery = 10 * base::kMillisecond;
   return now - connection.files_checked_at >= kCheckEvery || has_moved(connection);
 }
 
@@ -70,24 +68,25 @@ base::Status ask_for_repair(ShimDatabase& database, Gate& gate) {
   return database.run_checkpoint(CheckpointMode::kPassive, gate.now() + gate.commit_timeout());
 }
 
-// Only the node judges the file: an owner of an earlier release leaves the head sum of its predecessor.
+// Only the node judges the file: an owner of an earlier release leaves the version of its predecessor.
 base::Status check_not_overwritten(ShimConnection& connection) {
   const base::Micros now = base::now();
-  if (connection.shm == nullptr || now - connection.head_checked_at < kCheckEvery) return {};
-  const std::uint32_t recorded = recorded_head_sum(connection.shm);
-  const std::uint32_t found = recorded == kNoHeadSum ? recorded : head_sum_of(connection.lower);
-  const bool differs = found != recorded && found != kNoHeadSum && found != connection.accepted_head_sum;
-  if (differs && recorded == recorded_head_sum(connection.shm)) {  // else a checkpoint has begun meanwhile
+  if (connection.shm == nullptr || now - connection.version_checked_at < base::kMillisecond) return {};
+  const std::uint32_t recorded = read_version(connection.shm);
+  const std::uint32_t found = recorded == kNoVersion ? recorded : version_at(connection.path);
+  const bool differs =
+      found != recorded && found != kNoVersion && found != connection.accepted_version && !has_moved(connection);
+  if (differs && recorded == read_version(connection.shm)) {  // else a checkpoint has begun meanwhile
     const base::Status judged = ask_for_repair(*connection.database, connection.node->gate());
-    if (recorded == recorded_head_sum(connection.shm)) {
+    if (recorded == read_version(connection.shm)) {
       if (!judged)
         return base::make_error(base::Code::kBusy, connection.path +
                                                        " was overwritten by another program, and awaits repair (" +
                                                        judged.error().message + "); see `hiqlite status`");
-      connection.accepted_head_sum = found;
+      connection.accepted_version = found;
     }
   }
-  connection.head_checked_at = now;
+  connection.version_checked_at = now;
   return {};
 }
 

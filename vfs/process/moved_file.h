@@ -2,7 +2,7 @@
 // - The database was dropped. The owner's connections are told; an attached one looks at the name.
 // - The node has quarantined the files, or restored them. The connection goes on with the new ones.
 // - Somebody has deleted or replaced a file. The connection has the node restore it first (vfs/repair/file_repair.cc).
-// A connection also waits for the repair of a file that was overwritten in place (vfs/repair/head_sum.h).
+// A connection also waits for the repair of a file that was overwritten in place (vfs/repair/file_ids.h).
 // SQL threads, inside a NodeUse.
 #pragma once
 

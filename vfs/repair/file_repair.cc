@@ -2,12 +2,12 @@
 // Maintenance lane, wake() and close().
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "vfs/image/database_impl.h"
-#include "vfs/repair/head_sum.h"
 
 namespace vfs {
 namespace {
@@ -190,6 +190,16 @@ bool DatabaseImpl::repair_at_close() {
 
 // --- a file that was overwritten ------------------------------------------------------------------------------------------
 
+// Whether the next checkpoint writes these pages anew. It needs no WRITER, so an open transaction does not delay the answer.
+bool DatabaseImpl::wal_has_all(const std::vector<pages::PageNo>& pages) {
+  const auto index = WalIndex::map(keeper_.shm_fd());
+  const auto header = index ? (*index)->header() : index.error();
+  return std::all_of(pages.begin(), pages.end(), [&](pages::PageNo page) {
+    const auto frame = header ? (*index)->find(page, header->max_frame) : header.error();
+    return frame && *frame > (*index)->backfilled();
+  });
+}
+
 // Without WRITER, a page may also differ because the -wal has a newer one. recheck_now() decides, and stops the database.
 void DatabaseImpl::compare_pages() {
   if (!owns_names()) return;
@@ -206,30 +216,31 @@ void DatabaseImpl::compare_pages() {
     if (page > sums_.page_count() || page == pages::lock_byte_page(params_.page_size)) continue;
     if (!read || hash != sums_.at(page)) comparison_->suspects.push_back(page);
   }
-  if (comparison_->suspects.empty() || recheck_now(comparison_->suspects)) comparison_.reset();
+  if (wal_has_all(comparison_->suspects) || recheck_now(comparison_->suspects)) comparison_.reset();
 }
 
 // The files are open.
-bool DatabaseImpl::has_foreign_head() {
-  const std::uint32_t recorded = recorded_head_sum(keeper_.shm_fd());
-  return recorded != kNoHeadSum && recorded != head_sum_of(keeper_.database_fd());
+bool DatabaseImpl::has_foreign_version() {
+  const std::uint32_t recorded = read_version(keeper_.shm_fd());
+  return recorded != kNoVersion && recorded != version_of(keeper_.database_fd());
 }
 
 // After a repair the file still has the foreign bytes, but the -wal has each page that differs.
-base::Status DatabaseImpl::check_head() {
+// If the pages so far are right, readers do not wait for the rest: a large file may only have been touched.
+base::Status DatabaseImpl::check_version() {
   const auto is_usable = [this] {
     const base::MutexLock lock(mutex_);
     return usable();
   };
   HQL_TRY(is_usable());
   if (!own_files_.is_as_known()) HQL_TRY(wake());
-  if (is_at_rest() || !has_foreign_head()) return {};
-  const std::uint32_t sum = head_sum_of(keeper_.database_fd());
+  if (is_at_rest() || !has_foreign_version()) return {};
+  const std::uint32_t version = version_of(keeper_.database_fd());
   compare_pages();
   HQL_TRY(is_usable());
-  if (comparison_ || !own_files_.is_as_known())
+  if (!own_files_.is_as_known() || (comparison_ && !wal_has_all(comparison_->suspects)))
     return named(base::make_error(base::Code::kBusy, "the node is comparing its pages with their hashes"));
-  return record_head_sum(keeper_.shm_fd(), sum);
+  return write_version(keeper_.shm_fd(), version);
 }
 
 }  // namespace vfs

@@ -160,7 +160,7 @@ void OwnFiles::after_write() {
 bool OwnFiles::take_foreign_write() {
   const Version found = version();
   const base::MutexLock lock(mutex_);
-  const bool has_settled = std::exchange(seen_, found) == found;
+  const bool has_settled = std::exchange(seen_, found) == found || found.second == written_.second;
   if (found == written_ ? !suspect_ : !has_settled) return false;
   written_ = found;
   suspect_ = false;

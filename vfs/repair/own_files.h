@@ -38,7 +38,7 @@ class OwnFiles {
   // Around each write of the node to the database file.
   void before_write();
   void after_write();
-  // True once after somebody else has changed that file's time or size, when they are as at the call before.
+  // True once after somebody else has changed that file's time or size, when they are as at the call before, or the size is the old one.
   bool take_foreign_write();
   [[nodiscard]] bool has_foreign_write();
   // Nobody else has written since take_foreign_write() was last true.

@@ -90,8 +90,8 @@ class ShimConnection final : public Connection {
   bool file_has_moved = false;        // and the new one is not open yet
   volatile void* shm = nullptr;       // the first region of the real -shm, once it is known to be the node's
   base::Micros files_checked_at = 0;  // 0: not since SQLite has opened the -wal
-  base::Micros head_checked_at = 0;
-  std::uint32_t accepted_head_sum = 0;  // by a node that has not recorded it
+  base::Micros version_checked_at = 0;
+  std::uint32_t accepted_version = 0;  // by a node that has not recorded it
   ExecutorMark* const mark;
   std::atomic<bool> committing{false};
   // From SQLITE_FCNTL_PDB. Other connections use it to find theirs (connection_table.h).

@@ -183,19 +183,21 @@ def overwritten_file_gives_no_foreign_rows(workspace):
         with running(SimpleNamespace(path=f"{workspace.path}/{count}"), count) as cluster:
             server = cluster.followers()[0] if count > 1 else cluster.leader()
             server.stop()
+            other, older = other_database(server.file()), shutil.copy(server.file(), workspace.path)  # the same size and first page
             with program(workspace, server) as owner, program(workspace, server) as guest:
                 def read(host, connection):
                     if connection == "new":
                         host.open("new", URI)
                         host.ask(f"PRAGMA busy_timeout = {PATIENCE_MS}", on="new")
-                    return host.ask(COUNT, on=connection)
+                    return host.ask("SELECT v FROM t", on=connection)
 
+                owner.ask("UPDATE t SET v = 1", on="app")
                 assert read(owner, "app") == read(guest, "app") == [[1]]
-                for host, connection in [(owner, "app"), (guest, "new"), (guest, "app")][:count]:
+                for host, connection, source in [(owner, "app", older), (guest, "new", other), (guest, "app", older)][:count]:
                     wait_until(lambda: owner.ask("PRAGMA wal_checkpoint(TRUNCATE)", on="app")[0][0] == 0, "a checkpoint")
                     host.ask("PRAGMA shrink_memory", on="app")
-                    host.ask("SELECT hql_listen('silence'), hql_poll(20)")  # a connection looks at its file every 10 ms
-                    shutil.copyfile(other_database(server.file()), server.file())
+                    host.ask("SELECT hql_listen('silence'), hql_poll(20)")  # a connection looks at its file once a millisecond
+                    shutil.copyfile(source, server.file())
                     if count > 1:
                         assert read(host, connection) == [[1]]
                 if count == 1:
@@ -207,7 +209,7 @@ def overwritten_file_gives_no_foreign_rows(workspace):
 
 
 def touched_file_keeps_no_reader_waiting(workspace):
-    """The open transaction keeps the node from comparing the pages."""
+    """Also beside an open write transaction, and with pages that only the -wal has."""
     with running(workspace, 1) as cluster, program(workspace, cluster.servers[0]) as host:
         host.ask("BEGIN IMMEDIATE", on="app")
         os.utime(cluster.servers[0].file())
