@@ -512,9 +512,8 @@ base::Result<std::unique_ptr<OwnedNode>> OwnedNode::start(node::Config config) {
   if (was_used) HQL_TRY(may_start_beside_hiqlite(config));
   HQL_TRY(check_protection(config));  // an owner may have ended meanwhile
   const bool is_new = ::access((config.data_dir + "/id").c_str(), F_OK) != 0;
-  for (const std::string& folder : {config.data_dir, config.backup_dir})
-    if (const Status mounted = folder.empty() ? base::ok() : base::check_mounted(folder); !mounted)
-      base::log_warn("node: " + mounted.error().message);
+  if (const Status mounted = base::check_mounted(config.data_dir); !mounted)
+    base::log_warn("data_dir: " + mounted.error().message);
   auto made = std::make_unique<RealNode>(std::move(lock));
   if (const auto running = made->run(std::move(config)); !running) {
     static_cast<void>(made->stop(base::posix_env().now() + base::kSecond));  // no statement has run yet

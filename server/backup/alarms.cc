@@ -13,6 +13,8 @@ const char* name_of(Cause cause) {
   switch (cause) {
     case Cause::kRestore:
       return "backup_restore";
+    case Cause::kVolume:
+      return "volume";
     case Cause::kShipping:
       return "storing the log";
     case Cause::kSurvey:

@@ -14,6 +14,7 @@ namespace backup {
 // The gravest first.
 enum class Cause : std::uint8_t {
   kRestore,
+  kVolume,
   kShipping,
   kSurvey,
   kGap,

@@ -203,6 +203,7 @@ Result<Inventory> Target::survey() {
   const node::NodeStatus status = node_.status();
   const Micros began = now();
   static_cast<void>(catalog_.store_marks(params_.folder));  // else this node remembers them, and tries again
+  alarms_.report(Cause::kVolume, catalog_.store().check_mounted());
   Inventory listed;
   const Status surveyed = catalog_.with_inventory([&](const Inventory& inventory) -> Status {
     if (is_leader(status)) {

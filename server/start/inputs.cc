@@ -65,6 +65,11 @@ base::Status check_writable(const std::string& key, const std::string& folder) {
       return base::make_error(base::Code::kConfig, start + "the name is too long; name another path");
     there = there.parent_path();
   }
+  if (std::filesystem::is_symlink(there, error) && !std::filesystem::exists(there, error))
+    return base::make_error(
+        base::Code::kConfig,
+        start + there.string() +
+            " is not a directory, but a link without a target; mount its volume, or create the target");
   if (!std::filesystem::is_directory(there, error))
     return base::make_error(base::Code::kConfig, start + there.string() + " is not a directory; name another path");
   if (::faccessat(AT_FDCWD, there.c_str(), W_OK | X_OK, AT_EACCESS) == 0) return {};

@@ -59,12 +59,18 @@ def unmounted_volume_is_no_empty_store(workspace):
     server.run("backup")
     server.stop()
     assert "not mounted" not in server.tail(1000)
-    shutil.rmtree(server.data_dir)
-    server.start(before=unmounted)
-    wait_until(lambda: "which is not mounted" in server.status()["backup"]["error"], "the reason")
-    assert server.execute("CREATE TABLE t(x)", timeout_ms=200, check=False).returncode != 0
-    server.stop()
-    assert server.start(before=mounted).execute("SELECT * FROM t").stdout == "kept\n"
+    for value in "nothing is beneath the mount point", "an older backup is":
+        shutil.rmtree(server.data_dir)
+        server.start(before=unmounted)
+        wait_until(lambda: "which is not mounted" in server.status()["backup"]["error"], "the reason")
+        assert server.execute("CREATE TABLE u(x)", timeout_ms=200, check=False).returncode != 0, value
+        server.stop()
+        assert server.start(before=mounted).execute("SELECT * FROM t").stdout == "kept\n"
+        server.stop()
+        server.start(before=unmounted).run("status", "--wait", "healthy")
+        server.run("backup")
+        assert "which is not mounted" in server.status()["backup"]["error"], "a node with data runs, and reports it"
+        server.stop()
 
 
 if __name__ == "__main__":

@@ -231,6 +231,10 @@ Result<RestorePlan> plan_restore(Catalog& catalog, const Inventory& inventory, c
   Planner planner(catalog, inventory, wish);
   auto plan = wish.id.empty() ? planner.of_moment() : planner.of_id();
   if (plan) note_markers(inventory, wish, *plan);
+  if (const Status mounted = catalog.store().check_mounted(); !mounted) {
+    if (!plan) return mounted.error();
+    plan->notes.push_back("newer backups may be missing: " + mounted.error().message);
+  }
   return plan;
 }
 

@@ -36,7 +36,7 @@ class Store {
   virtual base::Result<base::Bytes> read(const std::string& key, std::uint64_t offset, std::size_t length) = 0;
   // The objects whose keys begin with `prefix`, by key.
   virtual base::Result<std::vector<Object>> list(const std::string& prefix) = 0;
-  // kIo: an empty listing would not show that there are no objects.
+  // kIo: a listing would show what is beneath a mount point, and not the volume.
   virtual base::Status check_mounted() { return {}; }
   // A success too when there is no such object.
   virtual base::Status remove(const std::string& key) = 0;

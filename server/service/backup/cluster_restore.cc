@@ -54,10 +54,10 @@ Result<bool> find_restore_source(const backup::RestoreSetting& setting, backup::
     return base::make_error(Code::kNotFound,
                             "\"" + setting.file + "\" cannot be read here; one voter at least needs the file");
   }
+  HQL_TRY(store.check_mounted());
   backup::Catalog catalog(store, keys);
   bool found = false;
   const Status listed = catalog.with_inventory([&](const backup::Inventory& inventory) -> Status {
-    if (!inventory.has_backups()) HQL_TRY(store.check_mounted());
     found = !setting.or_empty || inventory.has_backups();
     if (!found) return {};
     HQL_ASSIGN(plan, backup::plan_restore(catalog, inventory, wish_of(setting)));
