@@ -76,6 +76,12 @@ int run_rebuild(const Parsed& parsed) {
   // A running node has these files open, so take its lock first.
   const auto lock = server::DataDirLock::take(config->data_dir, config->node_id);
   if (!lock) return report(lock.error());
+  if (is_only_copy(env, config->data_dir, name))
+    return report(base::make_error(
+        base::Code::kRefused,
+        "database " + name +
+            " cannot be rebuilt: the log was compacted, and there is no other node. Nothing was changed. "
+            "Start the node, get a file with `hiqlite restore -o`, drop the database, and import that file"));
   const auto moved = pages::set_aside(env, dir, name, ".set-aside-" + base::hex16(env.random()));
   if (!moved) return report(moved.error());
   if (moved->empty())

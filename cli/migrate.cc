@@ -46,6 +46,7 @@ int run_migrate(const Parsed& parsed) {
   if (!stopped) failed(stopped.error());
   if (!applied) return failed(applied.error());
   std::printf("%s applied\n", applied->c_str());
+  if (!stopped) std::fputs("hiqlite: the migrations are committed, and only the stop has failed\n", stderr);
   return stopped ? kOk : kFailed;
 }
 

@@ -1,6 +1,7 @@
 // Prints and checks id, meta, the shared state and .sums (cli/node_files.h).
 #include "cli/node_files.h"
 
+#include <algorithm>
 #include <array>
 #include <vector>
 
@@ -178,6 +179,16 @@ std::uint64_t cluster_of(base::Env& env, const std::string& data_dir) {
   const auto slots = read_meta(env, data_dir + "/meta", [](const std::string&) {});
   const node::MetaSlot* const newest = slots ? newest_of(*slots) : nullptr;
   return newest != nullptr ? node::cluster_id(newest->meta.cluster) : 0;
+}
+
+bool is_only_copy(base::Env& env, const std::string& data_dir, const std::string& database) {
+  const auto slots = read_meta(env, data_dir + "/meta", [](const std::string&) {});
+  const node::MetaSlot* const newest = slots ? newest_of(*slots) : nullptr;
+  if (newest == nullptr || !newest->meta.floor.at.index || newest->meta.others) return false;
+  const auto& members = newest->meta.floor.configuration;
+  const auto& rows = newest->meta.catalogue.rows;
+  return members && members->voters.size() == 1 &&
+         std::any_of(rows.begin(), rows.end(), [&](const node::CatalogueRow& row) { return row.name == database; });
 }
 
 }  // namespace cli

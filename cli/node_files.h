@@ -24,5 +24,7 @@ base::Status dump_node_files(base::Env& env, const std::string& data_dir, const 
 base::Status verify_node_files(base::Env& env, const std::string& data_dir, const Line& line);
 // The id of the cluster that the node belongs to; 0: there is none, or its files cannot be read.
 std::uint64_t cluster_of(base::Env& env, const std::string& data_dir);
+// Whether it is sure that neither the log nor another member can bring that database back.
+bool is_only_copy(base::Env& env, const std::string& data_dir, const std::string& database);
 
 }  // namespace cli

@@ -50,6 +50,13 @@ base::Status copy_pipe(const std::string& path, const std::string& to, const Ses
              : base::make_error(base::Code::kIo, path + ": " + std::strerror(errno));
 }
 
+// With `- < app.db` the newest commits may be in a -wal. Then the result is the path of that file, else `given`.
+std::string source_of(const std::string& given) {
+  const std::string real = base::follow_links("/proc/self/fd/0");
+  const bool has_wal = ::access(real.c_str(), R_OK) == 0 && ::access((real + "-wal").c_str(), R_OK) == 0;
+  return given == "-" && has_wal ? real : given;
+}
+
 std::string counted(std::uint64_t count, const std::string& noun) {
   return std::to_string(count) + " " + noun + (count == 1 ? "" : "s");
 }
@@ -108,7 +115,7 @@ int run_import(const Parsed& parsed) {
   if (parsed.words.empty()) return usage_error(*parsed.command, "the file is required; - is standard input");
   const auto options = transfer::import_options(parsed.options);
   if (!options) return usage_error(*parsed.command, options.error().message);
-  const std::string& path = parsed.words[0];
+  const std::string path = source_of(parsed.words[0]);
   struct stat info {};
   if (path != "-" && (::stat(path.c_str(), &info) != 0 || ::access(path.c_str(), R_OK) != 0))
     return report(base::make_error(base::Code::kNotFound, path + ": " + std::strerror(errno)));

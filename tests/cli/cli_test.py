@@ -421,6 +421,11 @@ def rebuilt_database(workspace):
             assert server.run("exec", "--json", "SELECT x FROM t").stdout == '[{"x":1}]\n', gone
             assert server.status()["last_error"] == "", gone
             server.stop()
+        server.start().execute("SELECT hql_compact(0)")
+        server.stop()
+        before = snapshot(server.data_dir + "/db")
+        assert "the log was compacted" in run("rebuild", "-c", server.config, "hiqlite.db", code=1).stderr
+        assert snapshot(server.data_dir + "/db") == before
     finally:
         server.kill()
 

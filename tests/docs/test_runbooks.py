@@ -127,9 +127,14 @@ def corrupt_files(workspace):
         machines = one, two, _ = cluster.start()
         assert two.local(NAMES) == ["Ada"]
         two.sh("systemctl stop; sqlite3 data/db/app.db 'DELETE FROM person'; systemctl start")
-        two.run(*DISASTER.take("Corrupt files"))
+        rebuild, from_backup = DISASTER.take("Corrupt files")
+        two.run(rebuild)
         two.wait("healthy")
         assert two.local(NAMES) == one.local(NAMES) == ["Ada"]
+        one.sh("hiqlite backup")
+        one.write("DELETE FROM person")
+        one.run(from_backup)
+        assert two.ask(NAMES) == ["Ada"]
 
         for machine in machines:
             machine.sh("systemctl stop; rm data/meta")

@@ -62,7 +62,9 @@ def import_without_the_right_to_a_lease(workspace):
 def copy_of_a_file_in_use_is_reported(workspace):
     with Machine(workspace) as machine:
         with contextlib.closing(sqlite3.connect(machine.path("old.db"))) as db:
-            db.execute("CREATE TABLE t(v)")
+            db.executescript("PRAGMA journal_mode = WAL; CREATE TABLE t AS SELECT 'only in the -wal'")
+            machine.call("sh", "-c", '"$0" import --db app.db - < old.db', HIQLITE)
+            assert machine.sql("SELECT * FROM t") == ["only in the -wal"]
             assert "is open in another process" in machine.hiqlite("import", "--db", "a.db", "old.db").stderr
         assert "another process" not in machine.hiqlite("import", "--db", "b.db", "old.db").stderr
 
