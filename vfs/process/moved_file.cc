@@ -73,9 +73,9 @@ base::Status check_not_overwritten(ShimConnection& connection) {
   const base::Micros now = base::now();
   if (connection.shm == nullptr || now - connection.version_checked_at < base::kMillisecond) return {};
   const std::uint32_t recorded = read_version(connection.shm);
-  const std::uint32_t found = recorded == kNoVersion ? recorded : version_at(connection.path);
-  const bool differs =
-      found != recorded && found != kNoVersion && found != connection.accepted_version && !has_moved(connection);
+  const std::uint32_t found =
+      recorded == kNoVersion || recorded == connection.stale_version ? recorded : version_at(connection.path);
+  const bool differs = found != recorded && found != kNoVersion && !has_moved(connection);
   if (differs && recorded == read_version(connection.shm)) {  // else a checkpoint has begun meanwhile
     const base::Status judged = ask_for_repair(*connection.database, connection.node->gate());
     if (recorded == read_version(connection.shm)) {
@@ -83,7 +83,7 @@ base::Status check_not_overwritten(ShimConnection& connection) {
         return base::make_error(base::Code::kBusy, connection.path +
                                                        " was overwritten by another program, and awaits repair (" +
                                                        judged.error().message + "); see `hiqlite status`");
-      connection.accepted_version = found;
+      connection.stale_version = recorded;
     }
   }
   connection.version_checked_at = now;

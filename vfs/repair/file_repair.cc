@@ -26,6 +26,8 @@ void DatabaseImpl::check_files() {
   post(params_.maintenance, [this] {
     const bool was_at_rest = is_at_rest();
     if (repair_files()) compare_pages();
+    if (!comparison_ && is_open() && own_files_.is_as_known())
+      static_cast<void>(check_version());  // else the next check does
     // SQLite ignores the -wal of an emptied file, also if that has every page. A failure is tried again at the next check.
     if (!comparison_ && is_open() && status().state == pages::ImageState::kOk &&
         length_of(keeper_.database_fd()) < params_.page_size && own_files_.is_as_known())

@@ -91,7 +91,7 @@ class ShimConnection final : public Connection {
   volatile void* shm = nullptr;       // the first region of the real -shm, once it is known to be the node's
   base::Micros files_checked_at = 0;  // 0: not since SQLite has opened the -wal
   base::Micros version_checked_at = 0;
-  std::uint32_t accepted_version = 0;  // by a node that has not recorded it
+  std::uint32_t stale_version = 0;  // in the -shm; the owner does not update it
   ExecutorMark* const mark;
   std::atomic<bool> committing{false};
   // From SQLITE_FCNTL_PDB. Other connections use it to find theirs (connection_table.h).

@@ -209,8 +209,11 @@ def overwritten_file_gives_no_foreign_rows(workspace):
 
 
 def touched_file_keeps_no_reader_waiting(workspace):
-    """Also beside an open write transaction, and with pages that only the -wal has."""
+    """Also beside an open write transaction, and with pages that only the -wal has. The file is too large for one comparison."""
     with running(workspace, 1) as cluster, program(workspace, cluster.servers[0]) as host:
+        host.ask("CREATE TABLE large AS SELECT zeroblob(70 << 20)", on="app")
+        wait_until(lambda: host.ask("PRAGMA wal_checkpoint(TRUNCATE)", on="app")[0][0] == 0, "a checkpoint")
+        host.ask("UPDATE t SET v = 1", on="app")
         host.ask("BEGIN IMMEDIATE", on="app")
         os.utime(cluster.servers[0].file())
         host.open("new", URI)
