@@ -125,7 +125,8 @@ int run_import(const Parsed& parsed) {
     return report(base::make_error(base::Code::kArgument,
                                    path + " is a placeholder of `hiqlite run`, or a copy of one, and has no data; "
                                           "import a file of `hiqlite export`, or restore a backup"));
-  const bool is_in_use = S_ISREG(info.st_mode) && users_of_file(path) == FileUsers::kSome;
+  const bool is_own_descriptor = path == "/dev/stdin" || path.starts_with("/dev/fd/");
+  const bool is_in_use = S_ISREG(info.st_mode) && !is_own_descriptor && users_of_file(path) == FileUsers::kSome;
   return run_session(parsed, [&](Session& session) -> base::Result<std::string> {
     // A file is read more than once, so a pipe goes to the disk first.
     const http::CopyFile piped(session.config.data_dir);

@@ -49,7 +49,7 @@ function verdict(status) {
   if (status.state !== 'healthy')
     return {mood: 'warn', title: `Node ${status.node_id} is ${status.state.replaceAll('_', ' ')}`, text: status.last_error};
   if (status.backup?.restoring)
-    return {mood: 'warn', title: 'Clients wait for a restore or an import', text: status.backup.error || status.backup.running || ''};
+    return {mood: 'warn', title: 'Clients wait for a restore or an import', text: status.backup.running || 'Nothing can be read or written yet.'};
   const blocked = blocked_writers();
   if (blocked) return {mood: 'warn', title: 'Writers are blocked', text: `A transaction on node ${blocked.node} keeps a write lock. Reads go on.`};
   if (voters === 1) return {mood: 'good', title: 'Healthy', text: 'One node alone: without it, there is no service.'};
