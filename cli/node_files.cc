@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
 #include <vector>
 
 #include "cache/saved.h"
@@ -11,6 +12,7 @@
 #include "node/storage/meta.h"
 #include "node/storage/shared_file.h"
 #include "pages/sums.h"
+#include "wal/log.h"
 
 namespace cli {
 namespace {
@@ -110,6 +112,16 @@ void dump_sums(const std::string& name, const pages::SumsFile::Loaded& loaded, c
        " wal_newest=" + salts_text(record.wal_salt_next) + (bad.empty() ? "" : " unknown_blocks=" + bad));
 }
 
+// Nothing: the log cannot be read.
+std::optional<raft::Configuration> members_of(base::Env& env, const std::string& data_dir, const node::Meta& meta) {
+  if (!meta.others) return meta.floor.configuration;
+  const auto payload = wal::last_configuration(env, data_dir + "/log");
+  if (!payload) return std::nullopt;
+  if (!*payload) return meta.floor.configuration;
+  const auto members = raft::decode_configuration(**payload);
+  return members ? std::optional(*members) : std::nullopt;
+}
+
 }  // namespace
 
 base::Result<node::Identity> read_identity(base::Env& env, const std::string& path) {
@@ -184,10 +196,10 @@ std::uint64_t cluster_of(base::Env& env, const std::string& data_dir) {
 bool is_only_copy(base::Env& env, const std::string& data_dir, const std::string& database) {
   const auto slots = read_meta(env, data_dir + "/meta", [](const std::string&) {});
   const node::MetaSlot* const newest = slots ? newest_of(*slots) : nullptr;
-  if (newest == nullptr || !newest->meta.floor.at.index || newest->meta.others) return false;
-  const auto& members = newest->meta.floor.configuration;
+  if (newest == nullptr || !newest->meta.floor.at.index) return false;
+  const auto members = members_of(env, data_dir, newest->meta);
   const auto& rows = newest->meta.catalogue.rows;
-  return members && members->voters.size() == 1 &&
+  return members && members->all().size() == 1 && members->all().front().id == newest->meta.node &&
          std::any_of(rows.begin(), rows.end(), [&](const node::CatalogueRow& row) { return row.name == database; });
 }
 

@@ -182,4 +182,18 @@ base::Status verify(base::Env& env, const std::string& dir) {
   return base::ok();
 }
 
+base::Result<base::SharedBytes> last_configuration(base::Env& env, const std::string& dir) {
+  HQL_ASSIGN(recovery, recover(env, dir, {}, RecoverMode::kReadOnly, kLayout));
+  if (recovery.damage) return base::make_error(base::Code::kCorrupt, recovery.damage->where);
+  SegmentStore store(env, dir, kSegmentSizeMin, 0);
+  const EntryIndex& index = recovery.state.index;
+  base::SharedBytes last;
+  for (Index at = index.first_index(); at <= index.last_index(); at = at.next()) {
+    if (index.at(at).kind != base::EntryKind::kConfig) continue;
+    HQL_ASSIGN(entry, read_entry(store, recovery.segments, at, index.at(at)));
+    last = entry.payload;
+  }
+  return last;
+}
+
 }  // namespace wal

@@ -140,5 +140,7 @@ struct Opened {
 base::Status dump(base::Env& env, const std::string& dir, const std::function<void(const std::string&)>& line);
 // `hiqlite verify`: checks everything that can be checked without the node. Errors: kCorrupt naming file, offset and reason.
 base::Status verify(base::Env& env, const std::string& dir);
+// `hiqlite rebuild`: the payload of the last configuration entry; null if there is none. Errors: kCorrupt, kNotFound, kIo. Read-only.
+base::Result<base::SharedBytes> last_configuration(base::Env& env, const std::string& dir);
 
 }  // namespace wal
