@@ -68,9 +68,12 @@ def unmounted_volume_is_no_empty_store(workspace):
         assert server.start(before=mounted).execute("SELECT * FROM t").stdout == "kept\n"
         server.stop()
         server.start(before=unmounted).run("status", "--wait", "healthy")
-        server.run("backup")
+        beneath = server.run("backup").stdout.strip()
         assert "which is not mounted" in server.status()["backup"]["error"], "a node with data runs, and reports it"
         server.stop()
+    shutil.rmtree(server.data_dir)
+    assert server.start(before=unmounted, HQL_BACKUP_RESTORE="local:" + beneath).execute("SELECT * FROM t").stdout == "kept\n"
+    server.stop()
 
 
 if __name__ == "__main__":

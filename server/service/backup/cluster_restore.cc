@@ -54,7 +54,7 @@ Result<bool> find_restore_source(const backup::RestoreSetting& setting, backup::
     return base::make_error(Code::kNotFound,
                             "\"" + setting.file + "\" cannot be read here; one voter at least needs the file");
   }
-  HQL_TRY(store.check_mounted());
+  if (setting.id.empty()) HQL_TRY(store.check_mounted());  // an id means the same backup on any volume
   backup::Catalog catalog(store, keys);
   bool found = false;
   const Status listed = catalog.with_inventory([&](const backup::Inventory& inventory) -> Status {
