@@ -22,6 +22,9 @@ struct BackupHealth {
   std::optional<base::Micros> log_lag;  // on the node that stores the log
   base::Micros verified_at = 0;         // wall clock of the last good verification; 0: none since the start
   std::vector<TargetHealth> targets;
+
+  // Whether a node in this state serves clients.
+  [[nodiscard]] bool is_ready(const std::string& state) const { return state == "healthy" && !restoring; }
 };
 
 }  // namespace http

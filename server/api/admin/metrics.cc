@@ -74,13 +74,13 @@ class Page {
   std::string text_;
 };
 
-void add_node(Page& page, const node::NodeStatus& status) {
+void add_node(Page& page, const node::NodeStatus& status, const BackupHealth& backups) {
   page.gauge("build_info", "Always 1; the version and its git commit are labels.");
   page.count(1, {{"version", HQL_VERSION}, {"commit", base::build_commit()}});
   page.gauge("node_id", "This node's id.");
   page.count(status.node_id.value);
   page.gauge("healthy", "1 when the node has a leader with a quorum, has caught up, and can write.");
-  page.count(status.state == "healthy" ? 1 : 0);
+  page.count(backups.is_ready(status.state) ? 1 : 0);
   page.gauge("role", "1 for the role that this node has.");
   for (const char* const role : {"leader", "follower", "candidate", "learner"})
     page.count(status.role == role ? 1 : 0, {{"role", role}});
@@ -321,7 +321,7 @@ std::string metrics_text(node::Node& node, const Server& server, const Warnings&
   const Readings readings = warnings.read();
   const node::NodeStatus& status = readings.status;
   Page page;
-  add_node(page, status);
+  add_node(page, status, readings.backups);
   add_members(page, status);
   add_warnings(page, readings, warnings.all(readings));
   add_databases(page, status);

@@ -89,7 +89,7 @@ void readyz(const NodeView& view, const Request& request, const SharedAnswer& an
   if (request.has("noleader")) return answer->send(200, kText, "[+]node ok");
   const node::NodeStatus status = node.status();
   if (!knows_leader(status)) return answer->send(503, kText, "[+]node ok\n[+]leader does not exist");
-  if (status.state != "healthy" || view.backups().restoring)
+  if (!view.backups().is_ready(status.state))
     return answer->send(503, kText, "[+]node ok\n[+]leader ok\n[+]store not ready");
   const std::string good = "[+]node ok\n[+]leader ok\n[+]store ok";
   if (!request.has("sync")) return answer->send(200, kText, good + "\n[+]db ok");
@@ -213,7 +213,7 @@ Json rqlite_raft(const node::NodeStatus& status) {
 }
 
 // The parts of rqlite's status by which its clients find the leader, and scripts watch a node.
-Json rqlite_store(const node::NodeStatus& status) {
+Json rqlite_store(const node::NodeStatus& status, const BackupHealth& backups) {
   Json all = Json::array();
   std::string addr;
   std::string leader_addr;
@@ -229,7 +229,7 @@ Json rqlite_store(const node::NodeStatus& status) {
           {"addr", addr},
           {"raft", rqlite_raft(status)},
           {"leader", {{"node_id", leader_id}, {"addr", leader_addr}}},
-          {"ready", status.state == "healthy"},
+          {"ready", backups.is_ready(status.state)},
           {"nodes", std::move(all)}};
 }
 
@@ -299,7 +299,7 @@ void status_of(const NodeView& view, const Request& request, Answer& answer) {
   Json json = base::read_json_or_discard(view.status());
   if (!owner) hide_others(json, caller);
   for (Json& member : json["members"]) view.vitals.describe(base::NodeId(member.value("id", std::uint64_t{0})), member);
-  json["store"] = rqlite_store(view.node.status());
+  json["store"] = rqlite_store(view.node.status(), view.backups());
   json["build"] = {{"version", HQL_VERSION}, {"commit", base::build_commit()}};
   json["extensions"] = {{"names", extension_names(view.node.config())}};
   const Login& login = view.server.login();

@@ -1,5 +1,6 @@
 """What counts as damage, and backups when a database or the store is damaged or unreadable (docs/operations/backup-restore.md)."""
 import contextlib
+import json
 import os
 import pathlib
 import sqlite3
@@ -8,6 +9,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_steps import refused, restorable, restored, state
 from harness import main, wait_until
+from harness.http_client import api, ask
 from s3_node import node
 
 OWN_CODE = """
@@ -119,17 +121,26 @@ def stopped_database_is_not_dropped(workspace):
     server.stop()
 
 
+def readiness(server):
+    address = api(server)
+    return [ask(address, "/ready")[0] == 200, ask(address, "/readyz")[0] == 200, "\nhiqlite_healthy 1\n" in ask(address, "/metrics")[1],
+            json.loads(ask(address, "/status")[1])["store"]["ready"]]
+
+
 def unreadable_folder_is_not_empty(workspace):
     """Root ignores permissions, so links make the folder unreadable."""
     for target in ("unmounted", "full"):
         link = pathlib.Path(workspace.path, target + "-store", "full")
         link.parent.mkdir()
         link.symlink_to(target)
-        server = node(workspace, {"backup_dir": str(link.parent), "backup_restore": "latest_or_empty"}, target).start()
+        server = node(workspace, {"backup_dir": str(link.parent), "backup_restore": "latest_or_empty", "listen_addr_api": "127.0.0.1:0"}, target)
+        server.start()
         wait_until(lambda server=server: state(server)["error"] or not state(server)["restoring"], "a look into the store")
         assert "check backup_dir" in state(server)["error"] and state(server)["restoring"], state(server)
+        assert readiness(server) == [False] * 4
         link.unlink()
         server.run("status", "--wait", "healthy")
+        assert readiness(server) == [True] * 4
         server.stop()
 
 

@@ -73,7 +73,8 @@ function update() {
     enter.hidden = status.http?.user.name !== '*';
     leave.hidden = ['*', 'nobody'].includes(status.http?.user.name);
     pill.title = `logged in as ${status.http?.user.name}`;
-    pill.className = `pill ${silent_since ? 'bad' : status.state === 'healthy' && !blocked_writers() ? 'good' : 'warn'}`;
+    const is_ready = status.state === 'healthy' && !status.backup?.restoring;
+    pill.className = `pill ${silent_since ? 'bad' : is_ready && !blocked_writers() ? 'good' : 'warn'}`;
   }
   view.update();
 }
