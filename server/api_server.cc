@@ -14,6 +14,7 @@
 #include "server/api/events/changes_route.h"
 #include "server/api/parameters.h"
 #include "server/http/auth/session_routes.h"
+#include "server/http/copy_file.h"
 #include "server/http/reply.h"
 #include "server/service/answers.h"
 #include "server/service/backup/backup_routes.h"
@@ -56,6 +57,7 @@ void add_unknown_database_routes(http::Routes& routes) {
 
 ApiServer::ApiServer(node::Node& node, std::shared_ptr<net::TlsContext> tls)
     : node_(node), tls_(std::move(tls)), watch_(node), feeds_(std::make_unique<changes::Feeds>(node)) {
+  http::CopyFile::remove_abandoned(node.config().data_dir);  // also without HTTP: commands make such files too
   if (!api_listen_address(node.config()).empty()) listen();
 }
 

@@ -46,6 +46,7 @@ base::Result<std::uint64_t> export_with(Session& session, const transfer::Export
   }
   HQL_TRY(copy_pages(session, session.spare_path));
   HQL_ASSIGN(file, base::posix_env().open(session.spare_path, base::OpenMode::kReadOnly));
+  ::unlink(session.spare_path.c_str());  // SIGPIPE may end this process
   base::Bytes part(std::size_t{1} << 20);
   for (std::uint64_t at = 0;; at += part.size()) {
     HQL_ASSIGN(size, file->read(at, part));

@@ -138,6 +138,7 @@ int run_import(const Parsed& parsed) {
                             session.spare_path,      unpacked.path(),
                             session.config.data_dir, *options};
     import.options.foreign_keys = session.config.foreign_keys || parsed.has("foreign-keys");
+    import.is_streamed = !is_file;
     import.default_table = is_file ? table_of(without_gz(path)) : "";
     import.options.is_named_tsv = transfer::is_tsv_path(without_gz(path));
     import.replace_advice = "--replace to put the file in their place, or name another database with --db";

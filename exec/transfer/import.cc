@@ -32,6 +32,14 @@ bool is_dump(std::string_view head) {
   return head.starts_with(kDumpBeginning);
 }
 
+// By the write version in the header of a SQLite file.
+bool is_in_wal_mode(std::string_view head) { return head.size() > 18 && head[18] == 2; }
+
+constexpr char kWithoutWal[] =
+    "the file is in WAL mode, and a pipe, an upload or gzip carries no -wal file; if the original has a -wal file, "
+    "its newest commits are missing: import a copy made by VACUUM INTO, or give the original's path to `hiqlite "
+    "import`";
+
 base::Status warn_of_down_part(base::TextReader& text, Report& report) {
   std::string head;
   text.rewind();
@@ -60,7 +68,12 @@ class Importer {
       return base::make_error(base::Code::kArgument, std::string("the option `format` is ") +
                                                          name_of(*options_.format) + ", and this is " +
                                                          (is_file ? "a" : "no") + " SQLite file");
-    if (is_file) return of_sqlite_file();
+    if (is_file) {
+      const bool lacks_wal = is_in_wal_mode(head_) && (request_.is_streamed || path_ != request_.path);
+      auto report = of_sqlite_file();
+      if (report && lacks_wal) report->warnings.add(kWithoutWal);
+      return report;
+    }
     HQL_ASSIGN(text, open_text());
     HQL_ASSIGN(format, format_of(text));
     if (has_rows(format) && options_.table.empty()) options_.table = request_.default_table;

@@ -21,6 +21,7 @@ struct Import {
   ImportOptions options;
   bool is_sql_or_file = false;  // no rows are expected
   bool replaces_file = false;   // `replace` is the default for a whole SQLite file
+  bool is_streamed = false;     // the file came through a pipe or an upload
   std::string default_table;    // for rows, if the options have none
   std::string replace_advice;   // how the caller spells `replace`, and another database
   // Is asked when the format is known. May be empty.

@@ -10,7 +10,6 @@
 #include "exec/transfer/options.h"
 #include "server/api/files/exports.h"
 #include "server/http/auth/caller.h"
-#include "server/http/copy_file.h"
 #include "server/http/reply.h"
 #include "server/http/upload.h"
 
@@ -42,9 +41,7 @@ Permission permission_for(const Request& request, const std::string& database) {
 }  // namespace
 
 FileApi::FileApi(node::Node& node, SqlReaders& readers, SqlWatch& watch, KeptAnswers answers)
-    : node_(node), readers_(readers), watch_(watch), answers_(std::move(answers)) {
-  CopyFile::remove_all(node.config().data_dir);
-}
+    : node_(node), readers_(readers), watch_(watch), answers_(std::move(answers)) {}
 
 void FileApi::add_routes(Routes& routes) {
   const Handler handler = [this](Request request, std::shared_ptr<Answer> answer) {

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/log.h"
 #include "base/text/json.h"
 #include "exec/transfer/gunzip.h"
 #include "exec/transfer/import.h"
@@ -106,6 +107,7 @@ base::Result<transfer::Report> import_of(FileCall& call, const KeptAnswers& answ
   const CopyFile unpacked(config.data_dir);
   job.place = call.place;
   job.path = path;
+  job.is_streamed = true;
   job.spare_path = spare.path();
   job.unpacked_path = unpacked.path();
   job.data_dir = config.data_dir;
@@ -193,6 +195,10 @@ void answer_load(FileCall& call, const KeptAnswers& answers) {
   }
   output.end_array();
   std::vector<std::string> warnings = report ? report->warnings.texts() : std::vector<std::string>();
+  // Scripts for rqlite compare the answer to a whole file with {"results":[]}.
+  if (report && !report->rows)
+    for (const std::string& warning : std::exchange(warnings, {}))
+      base::log_warn("import into " + call.place.database + ": " + warning);
   warnings.insert(warnings.begin(), call.options.warnings.begin(), call.options.warnings.end());
   if (!warnings.empty()) {
     output.key("warnings").begin_array();
