@@ -150,6 +150,8 @@ int run_import(const Parsed& parsed) {
       done->warnings.add(path +
                          " is open in another process, whose later writes are not imported; to move the database, stop "
                          "that program first");
+    if (!is_file && done->statements == 0U)
+      done->warnings.add("the input has no statement; check the program that writes it");
     session.clear_progress();
     std::printf("%s\n", (parsed.has("json") ? transfer::json_of(*done) : summary_of(*done, import)).c_str());
     std::string warnings;

@@ -71,6 +71,8 @@ class Importer {
     if (is_file) {
       const bool lacks_wal = is_in_wal_mode(head_) && (request_.is_streamed || path_ != request_.path);
       auto report = of_sqlite_file();
+      if (!report && lacks_wal && report.error().code == base::Code::kNotFound)
+        return base::make_error(base::Code::kNotFound, report.error().message + "; " + kWithoutWal);
       if (report && lacks_wal) report->warnings.add(kWithoutWal);
       return report;
     }

@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-from cli_test import serving
+from cli_test import run, serving
 from harness import BIN, PATIENCE, host_environment, main, wait_until
 from harness.http_client import ask, single
 
@@ -80,6 +80,13 @@ def closed_pipe_leaves_no_copy(workspace):
     server.stop()
 
 
+def empty_pipe_is_reported(workspace):
+    server = serving(workspace, NO_HTTP)
+    assert "has no statement" in run("import", "-c", server.config, "-").stderr
+    assert "has no statement" not in run("import", "-c", server.config, "-", stdin="CREATE TABLE t(a);").stderr
+    server.stop()
+
+
 def stream_in_wal_mode_is_reported(workspace):
     server, address = single(workspace)
     server.start().run("status", "--wait", "healthy")
@@ -99,8 +106,10 @@ def stream_in_wal_mode_is_reported(workspace):
                 said[route] = str(json.loads(text).get("warnings"))
             assert all((WARNING in text) == warns for text in said.values()), said
             assert server.execute("SELECT count(*) FROM t").stdout == ("0\n" if warns else "1\n")
+        assert WARNING in server.run("import", "--table", "newer", str(packed), check=False).stderr
     server.stop()
 
 
 if __name__ == "__main__":
-    main(late_http_server_spares_an_import, restart_removes_only_abandoned_files, closed_pipe_leaves_no_copy, stream_in_wal_mode_is_reported)
+    main(late_http_server_spares_an_import, restart_removes_only_abandoned_files, closed_pipe_leaves_no_copy, empty_pipe_is_reported,
+         stream_in_wal_mode_is_reported)
