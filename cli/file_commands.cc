@@ -80,8 +80,10 @@ int run_rebuild(const Parsed& parsed) {
     return report(base::make_error(
         base::Code::kRefused,
         "database " + name +
-            " cannot be rebuilt: the log was compacted, and there is no other node. Nothing was changed. "
-            "Start the node, get a file with `hiqlite restore -o`, drop the database, and import that file"));
+            " cannot be rebuilt: the log was compacted, and this node is the only voter, or was removed. "
+            "Nothing was changed. "
+            "On the only voter, start the node, get a file with `hiqlite restore -o`, drop the database, and import "
+            "that file"));
   const auto moved = pages::set_aside(env, dir, name, ".set-aside-" + base::hex16(env.random()));
   if (!moved) return report(moved.error());
   if (moved->empty())
@@ -91,7 +93,7 @@ int run_rebuild(const Parsed& parsed) {
                                                     "of a database of this node"));
   for (const base::Rename& each : *moved)
     std::printf("%s/%s -> %s/%s\n", dir.c_str(), each.from.c_str(), dir.c_str(), each.to.c_str());
-  std::printf("start the node: it rebuilds \"%s\" from its log\n", name.c_str());
+  std::printf("start the node: it rebuilds \"%s\" from its log, or from a snapshot of the leader\n", name.c_str());
   return kOk;
 }
 

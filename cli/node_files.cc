@@ -122,6 +122,12 @@ std::optional<raft::Configuration> members_of(base::Env& env, const std::string&
   return members ? std::optional(*members) : std::nullopt;
 }
 
+// A snapshot comes only from another voter, and only to a member.
+bool has_no_source(const raft::Configuration& members, base::Member self) {
+  if (members.contains(self)) return !members.joint() && members.voters.size() == 1 && members.is_voter(self);
+  return std::find(members.removed.begin(), members.removed.end(), self.id) != members.removed.end();
+}
+
 }  // namespace
 
 base::Result<node::Identity> read_identity(base::Env& env, const std::string& path) {
@@ -199,7 +205,7 @@ bool is_only_copy(base::Env& env, const std::string& data_dir, const std::string
   if (newest == nullptr || !newest->meta.floor.at.index) return false;
   const auto members = members_of(env, data_dir, newest->meta);
   const auto& rows = newest->meta.catalogue.rows;
-  return members && members->all().size() == 1 && members->all().front().id == newest->meta.node &&
+  return members && has_no_source(*members, {newest->meta.node, newest->meta.incarnation}) &&
          std::any_of(rows.begin(), rows.end(), [&](const node::CatalogueRow& row) { return row.name == database; });
 }
 

@@ -156,7 +156,8 @@ int report_owner(int owner, const base::Json& status) {
                                   ? std::to_string(owner)
                                   : std::to_string(status.value("pid", 0)) + " of another container (PID namespace)";
   std::fprintf(stderr,
-               "hiqlite: HQL_OWNED: data_dir \"%s\" is used by pid %s, node %d; another node needs its own data_dir\n",
+               "hiqlite: HQL_OWNED: data_dir \"%s\" is used by pid %s, node %d; that process must end first, and "
+               "another node needs its own data_dir\n",
                status.value("data_dir", std::string()).c_str(), process.c_str(), status.value("node_id", 0));
   return exit_code(base::Code::kOwned);
 }

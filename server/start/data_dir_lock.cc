@@ -61,9 +61,9 @@ base::Result<DataDirLock> DataDirLock::take(const std::string& data_dir, base::N
     const ssize_t length = ::pread(fd, text, sizeof text - 1, 0);
     std::string owner(text, length > 0 ? static_cast<std::size_t>(length) : 0);
     while (!owner.empty() && owner.back() == '\n') owner.pop_back();
-    return base::make_error(base::Code::kOwned, "data_dir \"" + path + "\" is used by " +
-                                                    (owner.empty() ? "another process" : owner) +
-                                                    "; another node needs its own data_dir");
+    return base::make_error(base::Code::kOwned,
+                            "data_dir \"" + path + "\" is used by " + (owner.empty() ? "another process" : owner) +
+                                "; that process must end first, and another node needs its own data_dir");
   }
   const std::string owner = "pid " + std::to_string(::getpid()) + ", node " + std::to_string(node.value) + "\n";
   // The text is only for people: the lock is valid without it, also on a full disk. Write first and truncate

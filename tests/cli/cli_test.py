@@ -430,29 +430,38 @@ def rebuilt_database(workspace):
         server.kill()
 
 
-def rebuild_needs_the_log_or_another_member(workspace):
+def rebuild_needs_the_log_or_another_voter(workspace):
     cluster = Cluster(workspace, 2, STEADY).start().wait_healthy()
     server, other = cluster.servers
     server.run("status", "--wait", "complete")
     server.execute("CREATE TABLE t AS SELECT 1")
     cluster.wait_equal()
-    server.execute("SELECT hql_compact(0)")
+    for each in cluster.servers:
+        each.execute("SELECT hql_compact(0)")
     server.stop()
     server.run("rebuild", "hiqlite.db")
     server.start().run("status", "--wait", "complete")
     assert server.execute("SELECT * FROM t").stdout == "1\n"
+
+    def refused(node):
+        node.stop()
+        assert "the only voter, or was removed" in run("rebuild", "-c", node.config, "hiqlite.db", code=1).stderr
+
+    server.execute("SELECT hql_member_demote(2)")
+    server.execute("INSERT INTO t VALUES (2)")
+    refused(server)
+    server.start().execute("INSERT INTO t VALUES (3)")
+    cluster.wait_equal()
     server.execute("SELECT hql_member_remove(2)")
-    wait_until(lambda: len(server.status()["members"]) == 1, "the removal")
-    for sql in ("INSERT INTO t VALUES (2)", "SELECT hql_compact(0)"):  # the removal is in the log; then it is compacted too
-        server.execute(sql)
-        other.kill()
-        server.stop()
-        assert "there is no other node" in run("rebuild", "-c", server.config, "hiqlite.db", code=1).stderr
-        assert server.start().execute("SELECT count(*) FROM t").stdout == "2\n"
+    wait_until(lambda: other.status()["state"] == "stopped", "the removal")
+    refused(other)
+    server.execute("SELECT hql_compact(0)")
+    refused(server)
+    assert server.start().execute("SELECT count(*) FROM t").stdout == "3\n"
     server.stop()
 
 
 if __name__ == "__main__":
     main(help_of_each_command, usage_errors, nothing_runs, status_exec_and_shell, configuration_as_json, unusual_paths, dump_and_verify,
          id_from_the_host_name, file_of_the_shared_state,
-         generated_configuration, generated_beside_others, data_dir_beside_its_file, rebuilt_database, rebuild_needs_the_log_or_another_member)
+         generated_configuration, generated_beside_others, data_dir_beside_its_file, rebuilt_database, rebuild_needs_the_log_or_another_voter)
