@@ -2,7 +2,7 @@
 cmake_minimum_required(VERSION 3.25)
 include(packages/requirements.cmake)
 hql_require_compiler()
-project(libhiqlite VERSION 0.1.0 LANGUAGES C CXX)
+project(libhiqlite VERSION 0.5.0 LANGUAGES C CXX)
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -70,7 +70,7 @@ set(is_test $<BOOL:$<TARGET_PROPERTY:HQL_TEST_CODE>>)
 # Tests call optimized code, and are not optimized themselves unless they compute much (HQL_COMPUTES): that halves their time to compile.
 target_compile_options(hql_flags INTERFACE $<${is_test}:$<IF:$<BOOL:$<TARGET_PROPERTY:HQL_COMPUTES>>,-O1,-O0>>)
 target_link_libraries(hql_flags INTERFACE Threads::Threads ${CMAKE_DL_LIBS})
-target_compile_definitions(hql_flags INTERFACE HQL_VERSION="${PROJECT_VERSION}" _GNU_SOURCE)
+target_compile_definitions(hql_flags INTERFACE _GNU_SOURCE)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # g++ collects no garbage below 512 MiB, which is less than the large units need anyway.
   target_compile_options(hql_flags INTERFACE --param=ggc-min-heapsize=524288)

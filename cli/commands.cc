@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/build_commit.h"
+#include "base/version.h"
 #include "cli/command.h"
 #include "exec/request.h"
 

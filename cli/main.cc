@@ -7,6 +7,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/version.h"
 #include "cli/command.h"
 #include "exec/extensions.h"
 #include "node/config/config_value.h"

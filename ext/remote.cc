@@ -16,6 +16,7 @@
 #include "base/os/posix_env.h"
 #include "base/text/base64.h"
 #include "base/text/json.h"
+#include "base/version.h"
 #include "cache/answers.h"
 #include "net/http_response.h"
 #include "server/http/upgrade.h"

@@ -19,6 +19,7 @@
 #include "base/os/posix_env.h"
 #include "base/text/c_locale.h"
 #include "base/text/json.h"
+#include "base/version.h"
 #include "exec/executor.h"
 #include "exec/extensions.h"
 #include "exec/joining.h"

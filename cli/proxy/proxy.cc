@@ -14,6 +14,7 @@
 #include "base/os/posix_env.h"
 #include "base/os/spawn.h"
 #include "base/text/json.h"
+#include "base/version.h"
 #include "cli/command.h"
 #include "cli/proxy/proxy_client.h"
 #include "ext/remote.h"

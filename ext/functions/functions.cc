@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/build_commit.h"
+#include "base/version.h"
 #include "exec/joining.h"
 #include "exec/sandbox/confine.h"
 #include "ext/functions/access.h"

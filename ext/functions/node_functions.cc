@@ -6,6 +6,7 @@
 
 #include "base/build_commit.h"
 #include "base/text/json.h"
+#include "base/version.h"
 #include "exec/jail/jailed.h"
 #include "exec/joining.h"
 #include "ext/functions/access.h"

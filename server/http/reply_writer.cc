@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/os/posix_env.h"
 #include "base/text/ascii.h"
+#include "base/version.h"
 #include "server/http/reply.h"
 
 namespace http {

@@ -7,6 +7,7 @@
 #include "base/build_commit.h"
 #include "base/text/json.h"
 #include "base/text/utc_time.h"
+#include "base/version.h"
 #include "node/key_values.h"
 #include "server/api/admin/warnings.h"
 #include "server/api/sql/sql_watch.h"

@@ -17,6 +17,7 @@
 #include "base/text/c_locale.h"
 #include "base/text/hex.h"
 #include "base/text/utf8.h"
+#include "base/version.h"
 #include "cache/answers.h"
 #include "node/key_values.h"
 #include "server/api/admin/process.h"

@@ -12,6 +12,7 @@
 #include "base/build_commit.h"
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
+#include "base/version.h"
 #include "server/api/admin/process.h"
 #include "server/http/auth/caller.h"
 #include "server/http/connection.h"
