@@ -21,7 +21,7 @@ options = parser.parse_args()
 os.environ["HQL_BUILD"] = os.path.abspath(options.build)
 os.environ.setdefault("TMPDIR", "/var/tmp")  # a disk, where /tmp may be memory
 sys.path.insert(0, os.path.join(repo, "tests", "cluster"))
-from harness import Cluster, main  # noqa: E402
+from harness import Cluster, Workspace  # noqa: E402
 from harness.large import Leader, Memory, make_source  # noqa: E402
 
 STEPS = [
@@ -58,5 +58,9 @@ def measure(workspace):
 
 
 if __name__ == "__main__":
-    sys.argv = sys.argv[:1]
-    main(measure)
+    folder = Workspace("large")
+    try:
+        measure(folder)
+    finally:
+        folder.end_servers()
+    folder.clean(failed=False)

@@ -1,4 +1,5 @@
 """Runs one test, and ends every process that it leaves behind. Each ctest entry starts here (tests/tests.cmake).
+tests/plugins/processes.py does the same for each Python test.
 
     supervise.py TIMEOUT_S PROGRAM [ARGUMENT ...]
 
@@ -12,7 +13,6 @@ import sys
 import time
 
 PR_SET_CHILD_SUBREAPER = 36
-SKIPPED = 77
 GRACE_S = 60  # for processes that end by themselves after the test, such as a host whose input has closed
 SIGNALS = {signal.SIGCHLD, signal.SIGHUP, signal.SIGINT, signal.SIGTERM}
 
@@ -47,35 +47,48 @@ def reap(seconds, until=None):
 
 
 def kill_descendants():
-    """Their command lines. The children of a killed process come to this one, so each round takes one generation."""
+    """A line about each. The children of a killed process come to this one, so each round takes one generation."""
     killed = {}
     while found := children():
         for pid in found:
             os.kill(pid, signal.SIGKILL)
         killed = found | killed
         reap(0.1)
-    return [f"process {pid} {words}" for pid, words in killed.items()]
+    return [f"killed: process {pid} {words[:300]}" for pid, words in killed.items()]
 
 
-def main(timeout_s, words):
+def become_subreaper():
     if ctypes.CDLL(None, use_errno=True).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
         sys.exit(f"supervise: cannot become a subreaper: {os.strerror(ctypes.get_errno())}")
     signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
+
+
+def trouble_after(status, timeout_s):
+    """What is wrong beyond the test's own verdict, or "". `status` is that of reap()."""
+    if status is None:
+        return f"the test was interrupted, or did not end within {timeout_s} s"
+    if status < 0:
+        return f"the test was ended by a signal: {signal.strsignal(-status)}"
+    if status == 0 and reap(GRACE_S) is None:
+        return "the test left processes behind; end them in the scene that starts them"
+    return ""
+
+
+def cpu_seconds():
+    return os.times().children_user + os.times().children_system
+
+
+def main(timeout_s, words):
+    become_subreaper()
     # Python ignores SIGPIPE and SIGXFSZ, nohup ignores SIGHUP, and a background job SIGINT and SIGQUIT. The test must not inherit that.
     test = os.posix_spawnp(words[0], words, os.environ, setsigmask=(), setsigdef={*SIGNALS, signal.SIGQUIT, signal.SIGPIPE, signal.SIGXFSZ})
     status = reap(timeout_s, test)
-    trouble = ""
-    if status is None:
-        trouble = f"the test was interrupted, or did not end within {timeout_s} s"
-    elif status < 0:
-        trouble = f"the test was ended by a signal: {signal.strsignal(-status)}"
-    elif status in (0, SKIPPED) and reap(GRACE_S) is None:
-        trouble = "the test left processes behind; end them in the scene that starts them"
-    for command in kill_descendants():
-        print(f"killed: {command[:300]}")
+    trouble = trouble_after(status, timeout_s)
+    for line in kill_descendants():
+        print(line)
     if trouble:
         print(f"failed: {trouble}")
-    print(f"CPU time: {os.times().children_user + os.times().children_system:.1f} s")
+    print(f"CPU time: {cpu_seconds():.1f} s")
     return 1 if trouble else status
 
 

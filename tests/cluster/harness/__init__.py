@@ -4,7 +4,7 @@ Standard library only; run by Debian's /usr/bin/python3 (its sqlite3 module can 
 directory. Nothing here sleeps for a fixed time: everything waits on a condition with a deadline.
 """
 import contextlib
-import json
+import functools
 import os
 import random
 import shutil
@@ -18,12 +18,13 @@ import time
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "house"))
 import skips  # noqa: E402
+from harness.local_socket import status_of  # noqa: E402
 from product_environment import product_environment  # noqa: E402
 
 BUILD = os.environ.get("HQL_BUILD") or sys.exit("HQL_BUILD must name the build directory, e.g. build/dev")
 BIN = os.path.join(BUILD, "bin", "hiqlite")
 # With --attached no host owns a node: its hql_start() finds a `hiqlite serve` there, and attaches (attaching.c).
-ATTACHED = "--attached" in sys.argv
+ATTACHED = bool(os.environ.get("HQL_TEST_ATTACHED"))
 EXTENSION = os.path.join(BUILD, "lib", "libattaching" if ATTACHED else "libhiqlite")
 SCALE = os.environ.get("HQL_TEST_SCALE", "ci")
 SANITIZED = "dev" in os.path.basename(BUILD) or "tsan" in os.path.basename(BUILD) or os.environ.get("HQL_SANITIZE", "") != ""
@@ -35,8 +36,8 @@ STEADY_ELECTION_S = 3
 STEADY = f"election_timeout_ms = {STEADY_ELECTION_S * 1000}\nheartbeat_ms = 60\n"
 
 
-def scaled(ci, hour, night):
-    return {"few": ci, "ci": ci, "hour": hour, "night": night}[SCALE]
+def scaled(ci, hour, night, few=None):
+    return {"few": ci if few is None else few, "ci": ci, "hour": hour, "night": night}[SCALE]
 
 
 def new_seed():
@@ -130,6 +131,13 @@ class Workspace:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
 
+    def end_servers(self):
+        for process in Server.started:
+            process.kill()  # nothing when it was waited for
+            process.wait()
+        Server.started.clear()
+        self.end_replacement_servers()
+
     def clean(self, failed):
         if failed or os.environ.get("HQL_KEEP"):
             print(f"files kept in {self.path}", file=sys.stderr)
@@ -193,8 +201,7 @@ class Server:
     def status(self):
         """None if the node does not answer. A server that runs gets all the time it needs."""
         runs = self.alive() and ") T " not in read_proc(f"/proc/{self.process.pid}/stat")
-        done = self.run("status", "--json", "--timeout", str(PATIENCE_MS if runs else 2000), check=False)
-        return json.loads(done.stdout) if done.returncode == 0 else None
+        return status_of(self.data_dir, PATIENCE if runs else 2)
 
     def execute(self, sql, db="hiqlite.db", timeout_ms=None, check=True):
         extra = ["--timeout", str(timeout_ms)] if timeout_ms else []
@@ -393,36 +400,29 @@ def without_sanitizer(*tests):
     return () if SANITIZED else tests
 
 
-def chosen_scenes(plain, outside, soak):
-    """Those that the arguments of the program ask for."""
-    words = [word for word in sys.argv[1:] if word != "--attached"]
-    if words == ["--soak"]:
-        return soak
-    if words == ["--outside"]:
-        return outside
-    if unknown := {word.removeprefix("--without=") for word in words} - {scene.__name__ for scene in (*plain, *outside, *soak)}:
-        sys.exit(f"no such test: {' '.join(sorted(unknown))}")
-    named = [scene for scene in (*plain, *outside, *soak) if scene.__name__ in words]
-    return [scene for scene in named or (plain if skips.PLAIN_CHECK else (*plain, *outside)) if f"--without={scene.__name__}" not in words]
+def prepared(step, *listed):
+    """Scenes of the same names that call step() first."""
+    def prepare(scene):
+        @functools.wraps(scene)
+        def play(workspace):
+            step()
+            scene(workspace)
+        return play
+    return [prepare(scene) for scene in listed]
 
 
-def run_in_workspace(scene):
-    workspace = Workspace(scene.__name__)
-    try:
-        status = skips.run_scene(scene.__name__, lambda: scene(workspace))
-    finally:
-        for process in Server.started:
-            process.kill()  # nothing when it was waited for
-            process.wait()
-        Server.started.clear()
-        workspace.end_replacement_servers()
-    workspace.clean(status == skips.FAILED)
-    return status
+def named(name, scene, *arguments):
+    """A scene of this name. The arguments come before its own."""
+    def play(workspace):
+        scene(*arguments, workspace)
+    play.__name__ = name
+    return play
 
 
-def main(*scenes, outside=(), soak=()):
-    """Runs scenes, each with a fresh workspace. The arguments of the program name some of them; `--without=NAME` leaves one out.
+def scenes(*listed, **marked):
+    """The value of a file's SCENES: its tests, each with its markers (pytest.ini). A keyword is a marker; its value lists scenes, or is True for all.
 
-    Those of `outside` need an outside judge, so plain scripts/check leaves them out. Those of `soak` are long, and run only on request.
-    `--outside` and `--soak` run them, and CMake makes a test of each."""
-    sys.exit(skips.exit_status([run_in_workspace(scene) for scene in chosen_scenes(scenes, outside, soak)]))
+        SCENES = scenes(forms, slow=(failover,), outside=(clients,), memory=True)
+    """
+    every = [*listed, *(scene for some in marked.values() if some is not True for scene in some)]
+    return {scene: [marker for marker, some in marked.items() if some is True or scene in some] for scene in every}

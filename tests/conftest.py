@@ -1,0 +1,30 @@
+"""Points pytest at the build in HQL_BUILD, by default build/release, and loads the plugins of tests/plugins/.
+
+No plugin imports `harness` when it is loaded: that takes HQL_* out of the environment, which the workers have yet to inherit.
+"""
+import os
+from pathlib import Path
+
+import pytest
+
+TESTS = Path(__file__).resolve().parent
+BUILD = Path(os.environ.get("HQL_BUILD") or TESTS.parent / "build" / "release").absolute()
+
+os.environ["HQL_BUILD"] = str(BUILD)
+if (BUILD / "tests.env").exists():  # an unpacked release has none
+    os.environ.update(line.split("=", 1) for line in (BUILD / "tests.env").read_text().splitlines())
+
+# The assertions of shared modules show their values too.
+pytest.register_assert_rewrite("harness", "lock_contract", "applications",
+                               *{path.stem for pattern in ("*/*.py", "cluster/*/*.py") for path in TESTS.glob(pattern)})
+collect_ignore = [] if os.environ.get("HQL_SANITIZE") == "thread" else ["threads"]
+
+
+def pytest_addoption(pluginmanager):
+    for name in ("collection", "processes", "summary", "races"):
+        pluginmanager.import_plugin(f"plugins.{name}")
+
+
+def pytest_configure(config):
+    if not BUILD.is_dir():
+        raise pytest.UsageError(f"there is no build in {BUILD}; run scripts/check, or set HQL_BUILD to another folder")

@@ -1,0 +1,24 @@
+"""Ends a run with the CPU times of its tests, and keeps the failures for the end of the script (scripts/steps.sh)."""
+import os
+
+SHORT_CPU_S = 5  # a report, never a failure: machines differ
+SHOWN = 10
+
+
+def pytest_terminal_summary(terminalreporter):
+    stats, write = terminalreporter.stats, terminalreporter.write_line
+    facts = {report.nodeid: dict(report.user_properties) for reports in stats.values() for report in reports
+             if getattr(report, "user_properties", None)}
+    costs = sorted(((each["cpu_seconds"], name) for name, each in facts.items()), reverse=True)
+    if len(costs) > SHOWN:
+        terminalreporter.section(f"{sum(seconds for seconds, _ in costs):.0f} s of CPU time; the most")
+        for seconds, name in costs[:SHOWN]:
+            write(f"{seconds:6.1f} s  {name}")
+    for seconds, name in costs:
+        if facts[name]["short"] and seconds > SHORT_CPU_S and not os.environ.get("HQL_SANITIZE"):
+            write(f"note: {name} took {seconds:.0f} s of CPU time; above {SHORT_CPU_S} s a test should have the marker `slow`")
+    if os.environ.get("FAILURES"):
+        with open(os.environ["FAILURES"], "a", encoding="utf-8") as file:
+            for report in [*stats.get("failed", ()), *stats.get("error", ())]:
+                print(f"\n== {os.path.basename(os.environ['HQL_BUILD'])}: {report.nodeid} failed; its logs are above",
+                      *report.longreprtext.splitlines()[:60], sep="\n", file=file)
