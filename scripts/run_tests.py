@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""Runs tests of one build, then names the ten slowest, says why tests were skipped, and what the failed ones printed last.
+"""Runs ctest on one build, then names the ten slowest, says why tests were skipped, and what the failed ones printed last.
 
     scripts/run_tests.py PRESET [arguments of ctest, such as -R wal]
 
@@ -73,16 +73,14 @@ def tell(text):
 
 
 def main(preset, *words):
-    # Two tests for each processor, unless `words` has a -j. tests/schedule.cmake lets only one of them compute.
+    # Two tests for each processor, unless `words` has a -j.
     status, tests, failed = run(preset, 2 * len(os.sched_getaffinity(0)), words)
     print(f"\nThe tests took {sum(test.cpu_seconds for test in tests):.0f} s of CPU time. The slowest:")
     for test in sorted(tests, key=lambda test: -test.seconds)[:10]:
         print(f"{test.seconds:7.1f} s  {test.cpu_seconds:5.1f} s of CPU  {test.name}")
     for test in tests:
         for line in test.output.splitlines():
-            if line.startswith("skipped: "):
-                print("S" + line[1:])
-            elif re.match(r"\[  SKIPPED \]|.* \.\.\. skipped ", line):  # GoogleTest, unittest
+            if line.startswith(("[  SKIPPED ]", "SKIPPED ")):  # GoogleTest, pytest
                 print(f"Skipped: {test.name}: {line}")
     known = {test.name: test for test in tests}
     for name in failed:

@@ -1,5 +1,5 @@
 # The steps of a run, and how long each took. Sourced by scripts/check and by .ci/run, which runs scripts/check: together they fill one table, and
-# who began it prints it at its end, also when a step failed. What scripts/run_tests.py kept of failed tests in $FAILURES stands last.
+# who began it prints it at its end, also when a step failed. What the runners kept of failed tests in $FAILURES stands last.
 #   step NAME          ends the step before it and begins the next
 #   must COMMAND ...   ends the run when it fails
 

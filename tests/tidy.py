@@ -1,7 +1,7 @@
 #!/usr/bin/python3 -B
 """Rules of the tree that no compiler checks: layers, banned calls, lengths, dead files, comments, citations.
 
-Run by ctest (tests/house) and by hand: tests/tidy.py [--notes] [folder or file ...]. Prints `file:line: rule: what; the fix`, exit 1 when
+Run by .ci/run and by hand: tests/tidy.py [--notes] [folder or file ...]. Prints `file:line: rule: what; the fix`, exit 1 when
 there is any. A line may claim an exception, with its reason:   // tidy: allow(<rule>) why
 --notes also lists files that are getting long. tests/house/tidy_test.py breaks every rule once.
 """
@@ -334,13 +334,8 @@ def expand_loops(listing):
 
 
 def check_listed(report, tree):
-    """Every source stands in the CMakeLists.txt of its folder or of one above; every Python test too, or a listed one imports it."""
+    """Every source stands in the CMakeLists.txt of its folder or of one above. tests/house/test_selection.py checks the Python tests."""
     listings = {path: expand_loops(text) for path, text in tree.items() if os.path.basename(path) == "CMakeLists.txt"}
-    scripts = {path: text for path, text in tree.items() if path.endswith(".py")}
-    imported = set()
-    for text in scripts.values():
-        imported.update(re.findall(r"^\s*(?:import|from)\s+(?:\w+\.)*(\w+)", text, re.MULTILINE))
-    imported.add("__init__")
 
     def listing_of(path):
         folder = os.path.dirname(path)
@@ -352,9 +347,7 @@ def check_listed(report, tree):
         return "CMakeLists.txt" if "CMakeLists.txt" in listings else None
 
     for path in sorted(tree):
-        if not in_folder(path, *FOLDERS) or not path.endswith((".c", ".cc", ".py")):
-            continue
-        if path.endswith(".py") and (not in_folder(path, "tests") or os.path.splitext(os.path.basename(path))[0] in imported):
+        if not in_folder(path, *FOLDERS) or not path.endswith((".c", ".cc")):
             continue
         listing = listing_of(path)
         name = path[len(os.path.dirname(listing)):].lstrip("/") if listing else path

@@ -1,6 +1,6 @@
 """Stock host processes with the extension of this build: the sqlite3 shell and Debian's python3.
 
-Used by the Python tests of every folder (they put this folder on sys.path). CMake passes the build by environment (hql_python_test):
+Used by the Python tests of every folder. tests/conftest.py passes the build by environment:
 HQL_BUILD, HQL_SANITIZE ('' | address | thread), HQL_SANITIZER_RUNTIME (what to preload then).
 """
 import os

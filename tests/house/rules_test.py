@@ -21,7 +21,7 @@ def known_tests():
         for suite, body in re.findall(r"^class (\w+)\(.*?\):\n(.*?)(?=^\S|\Z)", read(path), re.DOTALL | re.MULTILINE):
             names.update(f"{suite}.{test}" for test in re.findall(r"^    def (test_\w+)\(", body, re.MULTILINE))
     for path in glob.glob(os.path.join(ROOT, "tests", "**", "CMakeLists.txt"), recursive=True):
-        names.update(re.findall(r"(?:hql_(?:python_|add_)?test|sim_seeds)\((\w+)", read(path)))
+        names.update(re.findall(r"(?:hql_(?:add_)?test|sim_seeds)\((\w+)", read(path)))
     names.update(re.findall(r'^    {"(\w+)",', read("tests/sim/planted_main.cc"), re.MULTILINE))  # bugs that sim_planted must find
     return names
 

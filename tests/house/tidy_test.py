@@ -152,10 +152,10 @@ class Tidy(unittest.TestCase):
 
     def test_Source_MissingFromCMake_IsReported(self):
         self.assertEqual(found("base/a.cc", source("int x;"), "b.cc aa.cc a.cc.in\n"), [(1, "listed")])
-        self.assertEqual(found("tests/raft/a.py", '"""A test."""\n', "b.py\n"), [(1, "listed")])
-        loop = "foreach(name b a)\n  add(${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)\nendforeach()\n"
-        self.assertEqual(found("tests/raft/test_a.py", '"""A test."""\n', loop), [])
-        self.assertEqual(found("tests/raft/test_c.py", '"""A test."""\n', loop), [(1, "listed")])
+        self.assertEqual(found("tests/raft/a.cc", source("int x;"), "b.cc\n"), [(1, "listed")])
+        loop = "foreach(name b a)\n  add(${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.cc)\nendforeach()\n"
+        self.assertEqual(found("tests/raft/test_a.cc", source("int x;"), loop), [])
+        self.assertEqual(found("tests/raft/test_c.cc", source("int x;"), loop), [(1, "listed")])
         tree = {"CMakeLists.txt": TOP, "base/CMakeLists.txt": "deep/a.cc\n", "base/deep/a.cc": source("int x;")}
         self.assertEqual(tidy.check_tree(tree).findings, [])
 

@@ -1,12 +1,12 @@
-"""races.py fails a scene whose server has a data race, although the scene kills that server and passes."""
-import os
+"""tests/plugins/races.py fails a scene whose server has a data race, although the scene kills that server and passes."""
+import re
 import subprocess
-import sys
-import tempfile
-import unittest
-from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
+import pytest
+from plugins.inner_run import run_pytest
+
+pytestmark = pytest.mark.threads
+
 # The relaxed flag orders the writes in time, and synchronizes nothing.
 RACE = """
 #include <pthread.h>
@@ -25,35 +25,24 @@ int sqlite3_extension_init(void* db, char** error, const void* api) {
 }
 """
 SCENE = """
-from harness import main
+from harness import scenes
 from harness.http_client import ask, single
 def killed(workspace):
     server, address = single(workspace, {config!r})
     server.start().run("status", "--wait", "healthy", "--timeout", "120000")
     assert ask(address, "/db/execute", "POST", '["CREATE TABLE t(a)"]')[0] == 200
     server.kill()
-main(killed)
+SCENES = scenes(killed)
 """
 
 
-class Canary(unittest.TestCase):
-    def scene(self, config):
-        done = subprocess.run([sys.executable, "-B", HERE / "races.py", "-c", SCENE.format(config=config)], stdout=subprocess.PIPE, text=True,
-                              env=dict(os.environ, PYTHONPATH=HERE.parent / "cluster"), check=False)
-        self.assertRegex(done.stdout, r"ok +killed")
-        return done
-
-    def test_KilledServer_WithoutARace_Passes(self):
-        done = self.scene("")
-        self.assertEqual(done.returncode, 0, done.stdout)
-
-    def test_KilledServer_WithARace_Fails(self):
-        with tempfile.TemporaryDirectory(prefix="hql-canary-") as folder:
-            subprocess.run(["cc", "-fsanitize=thread", "-shared", "-fPIC", "-xc", "-", "-o", f"{folder}/race.so"], input=RACE, text=True, check=True)
-            done = self.scene(f'extensions = ["{folder}/race.so"]\n')
-        self.assertEqual(done.returncode, 1)
-        self.assertRegex(done.stdout, r"(?s)ThreadSanitizer: data race.*write_shared")
+def test_killed_server_without_a_race_passes(workspace):
+    status, text = run_pytest(workspace, SCENE.format(config=""))
+    assert status == 0 and "killed PASSED" in text, text
 
 
-if __name__ == "__main__":
-    unittest.main()
+def test_killed_server_with_a_race_fails(workspace):
+    race = f"{workspace.path}/race.so"
+    subprocess.run(["cc", "-fsanitize=thread", "-shared", "-fPIC", "-xc", "-", "-o", race], input=RACE, text=True, check=True)
+    status, text = run_pytest(workspace, SCENE.format(config=f'extensions = ["{race}"]\n'))
+    assert status == 1 and "killed PASSED" in text and re.search(r"(?s)ThreadSanitizer: data race.*write_shared", text), text

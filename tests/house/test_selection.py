@@ -1,0 +1,56 @@
+"""Every test runs: pytest knows each scene, and .ci/run or scripts/soak selects each test of pytest and of ctest."""
+import ast
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[2]
+PRESETS = ("release", "dev", "tsan")
+
+
+def listed(commands):
+    """{(how it runs, test)} for these commands of a shell (scripts/testing.sh)."""
+    env = {name: value for name, value in os.environ.items() if not name.startswith(("HQL_", "PYTEST_", "STEPS", "FAILURES"))}
+    done = subprocess.run(["bash", "-c", commands], cwd=ROOT, env=env | {"HQL_LIST": "1"}, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, f"a command fails, or selects no test:\n{done.stdout[-2000:]}{done.stderr}"
+    return {tuple(line.split(" ", 2)[1:]) for line in done.stdout.splitlines() if line.startswith("test ")}
+
+
+def existing(*commands):
+    return listed("; ".join(["set -o pipefail", ". scripts/testing.sh", *commands, "finish"]))
+
+
+def names(tests):
+    return {name for _, name in tests}
+
+
+@pytest.mark.analysis
+def test_some_command_selects_each_test():
+    for preset in PRESETS:
+        if not (ROOT / "build" / preset / "tests.env").exists():
+            subprocess.run(["cmake", "--preset", preset], cwd=ROOT, check=True)
+    every = names(existing("python_tests tsan -m ''", *(f"native_tests {preset}" for preset in PRESETS)))  # only tsan has tests/threads
+    again = existing("python_tests release -m '' --attached", "python_tests dev -m 'memory and not soak'", "python_tests tsan -m threads")
+    in_ci, in_soak = listed(".ci/run"), listed("scripts/soak all")
+    assert not sorted(every - names(in_ci | in_soak))
+    assert not sorted(again - in_ci - in_soak), "these do not run in the way that their marker promises"
+    assert every - names(in_ci) and every - names(in_soak), "the check can fail: neither command has all tests"
+
+
+def unused_scenes(text):
+    """The functions of one parameter that nothing in their file names."""
+    tree = ast.parse(text)
+    used = {node.id for node in ast.walk(tree) if isinstance(node, ast.Name)}
+    return [node.name for node in tree.body if isinstance(node, ast.FunctionDef) and not node.name.startswith("test_") and node.name not in used
+            and [each.arg for each in node.args.args] in (["workspace"], ["folder"], ["_"])]
+
+
+def test_each_scene_is_listed(pytestconfig):
+    assert unused_scenes("def a(workspace): pass\ndef b(workspace): pass\nSCENES = scenes(a)") == ["b"]
+    for path in (ROOT / "tests").rglob("*.py"):
+        if any(path.match(pattern) for pattern in pytestconfig.getini("python_files")):
+            assert not unused_scenes(path.read_text()), f"{path}: add these to SCENES"
+        else:
+            assert "\nSCENES = " not in path.read_text(), f"pytest does not collect {path}; name it test_*.py"
