@@ -1,7 +1,7 @@
-// The JavaScript linter. scripts/lint.py installs it into build/lint and says on which files it runs.
+// The JavaScript linter. scripts/lint.py installs it, names its folder in NODE_PATH, and says on which files it runs.
 import { createRequire } from 'node:module';
 
-const require = createRequire(new URL('build/lint/', import.meta.url));
+const require = createRequire(import.meta.url);
 const globals = require('globals');
 
 export default [

@@ -5,7 +5,7 @@ Exit 0: no findings.
     scripts/lint.py [FILE ...]      default: every file of the checkout
 
 Files that are older than these checks are named in scripts/lint_exempt.txt and stay out. mypy leaves out the tests. ShellCheck, Go, Rust and
-RuboCop come with scripts/setup; the others are installed into build/lint at the first run, in the versions of tests/downloads.toml.
+RuboCop come with scripts/setup; the others are installed into ~/.cache/hiqlite at the first run, in the versions of tests/downloads.toml.
 tests/packages/languages.py runs tsc.
 """
 import os
@@ -17,13 +17,13 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "house"))
-from packages import npm_words, pin_crates, pinned, pip_constraints  # noqa: E402
+from packages import cache_folder, cargo_target, install, npm_words, pin_crates, pinned, pip_constraints  # noqa: E402
 
-TOOLS = ROOT / "build" / "lint"
 EXEMPT = "scripts/lint_exempt.txt"
 PIP_PACKAGES = [pinned("pip", name) for name in ("ruff", "mypy", "django-stubs", "sqlalchemy")]  # the last two: types for packages/python
 NPM_PACKAGES = [pinned("npm", name) for name in ("eslint", "@eslint/js", "globals")]
 ACTIONLINT = pinned("go", "github.com/rhysd/actionlint/cmd/actionlint")
+TOOLS = cache_folder("lint", PIP_PACKAGES, npm_words("npm", *NPM_PACKAGES), ACTIONLINT, pip_constraints(), sys.version_info[:2])
 SKIPPED_FOLDERS = {".git", "build", "node_modules", "target", "hiqlite-data", "__pycache__"}
 SUFFIXES = {".py": "python", ".sh": "shell", ".bash": "shell",
             ".js": "javascript", ".mjs": "javascript", ".cjs": "javascript", ".go": "go", ".rs": "rust",
@@ -59,20 +59,12 @@ def exempt_files() -> set[Path]:
 
 
 def install_tools() -> None:
-    stamp = TOOLS / "installed"
-    wanted = " ".join([*PIP_PACKAGES, *NPM_PACKAGES, ACTIONLINT])
-    if stamp.exists() and stamp.read_text(encoding="utf-8") == wanted:
-        return
-    print(f"lint: installing {wanted}", flush=True)
-    TOOLS.mkdir(parents=True, exist_ok=True)
-    environment = dict(os.environ, GOBIN=f"{TOOLS}/bin", CGO_ENABLED="0", **pip_constraints())
-    for words in ([sys.executable, "-m", "venv", "."],
-                  ["bin/pip", "install", "--quiet", "--disable-pip-version-check", *PIP_PACKAGES],
-                  [*npm_words("npm", *NPM_PACKAGES), "--silent"],
-                  ["go", "install", ACTIONLINT]):
-        if subprocess.run(words, cwd=TOOLS, env=environment, check=False).returncode != 0:
-            sys.exit(f"lint: failed: {' '.join(words)}")
-    stamp.write_text(wanted, encoding="utf-8")
+    commands = ([sys.executable, "-m", "venv", "."],
+                ["bin/pip", "install", "--quiet", "--disable-pip-version-check", *PIP_PACKAGES],
+                npm_words("npm", *NPM_PACKAGES),
+                ["env", f"GOBIN={TOOLS}/bin", "CGO_ENABLED=0", "go", "install", ACTIONLINT])
+    if trouble := install(TOOLS, *commands):
+        sys.exit(f"lint: cannot install the linters: {trouble}")
 
 
 def passes(name: str, words: list[str], files: list[Path]) -> bool:
@@ -105,10 +97,13 @@ def go_vet_passes(files: list[Path]) -> bool:
 def clippy_passes(files: list[Path]) -> bool:
     """It checks whole crates, with the system's SQLite. The variable keeps the crate from building the extension."""
     crates = {file: folder for file in files for folder in reversed(file.parents) if (folder / "Cargo.toml").exists()}
-    environment = dict(os.environ, CARGO_TARGET_DIR=os.environ.get("CARGO_TARGET_DIR", f"{TOOLS}/cargo"), HIQLITE_EXTENSION="libhiqlite")
-    pin_crates(ROOT / "packages" / "rust")
     words = ["cargo", "clippy", "--quiet", "--no-default-features", "--lib", "--bins", "--test=*", "--", "--deny=warnings"]
-    codes = [subprocess.run(words, cwd=folder, env=environment, check=False).returncode for folder in sorted(set(crates.values()))]
+    codes = []
+    for folder in sorted(set(crates.values())):
+        pin_crates(ROOT / "packages" / "rust")
+        with cargo_target("clippy", folder) as variables:
+            environment = dict(os.environ, **variables, HIQLITE_EXTENSION="libhiqlite")
+            codes.append(subprocess.run(words, cwd=folder, env=environment, check=False).returncode)
     return tell("Clippy", list(crates), not any(codes))
 
 
@@ -119,6 +114,7 @@ def main(names: list[str]) -> int:
                                                             for language in ("python", "shell", "javascript", "go", "rust", "ruby", "workflow"))
     install_tools()
     os.environ["MYPYPATH"] = str(ROOT / "tests" / "house")
+    os.environ["NODE_PATH"] = f"{TOOLS}/node_modules"
     results = [
         passes("ruff", [f"{TOOLS}/bin/ruff", "check", "--quiet", "--no-cache", "--config", "ruff.toml"], python),
         passes("mypy", [f"{TOOLS}/bin/mypy", "--strict", "--scripts-are-modules", "--follow-imports=silent", "--no-error-summary",

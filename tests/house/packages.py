@@ -5,6 +5,7 @@
 
 With HQL_NEWEST=1 the registries choose the versions, once a day.
 """
+import contextlib
 import datetime
 import fcntl
 import hashlib
@@ -13,7 +14,7 @@ import shutil
 import subprocess
 import sys
 import tomllib
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from skips import outside_judge, skip
@@ -24,6 +25,8 @@ NEWEST = os.environ.get("HQL_NEWEST") == "1"
 CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "hiqlite",
                      f"newest-{datetime.date.today()}" if NEWEST else "pinned")
 INSTALL_TIMEOUT_S = 3600
+# Where Python may write no bytecode, each start of Django would compile it again. pip would compile the packages' own tests too.
+COMPILE = "import compileall, re; compileall.compile_dir('../lib', rx=re.compile('/tests/'), quiet=2)"
 
 # What each registry's client takes: for the exact version, and for the newest.
 FORMS = {"pip": ("{name}=={version}", "{key}"), "npm": ("{name}@{version}", "{key}"), "cargo": ("{name}@={version}", "{key}"),
@@ -69,6 +72,19 @@ def pin_crates(folder: str | Path) -> None:
         lock.write_bytes((TESTS / "downloads.cargo.lock").read_bytes())
 
 
+@contextlib.contextmanager
+def cargo_target(purpose: str, crate: Path) -> Iterator[dict[str, str]]:
+    """The variables with which cargo keeps compiled dependencies for all checkouts. The caller has the folder to itself meanwhile.
+    The crate itself is removed from it, because cargo compares times and could take another checkout's build for this one's."""
+    folder = cache_folder("cargo-" + purpose)
+    os.makedirs(CACHE, exist_ok=True)
+    with open(folder + ".lock", "ab") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        name = tomllib.loads((crate / "Cargo.toml").read_text(encoding="utf-8"))["package"]["name"]
+        subprocess.run(["cargo", "clean", "--quiet", "--package", name, "--target-dir", folder], cwd=crate, check=True)
+        yield {"CARGO_TARGET_DIR": folder, "CARGO_INCREMENTAL": "0", "CARGO_PROFILE_DEV_DEBUG": "0"}
+
+
 def npm_words(npm: str, *packages: str) -> list[str]:
     """The command that installs into the current folder."""
     before = [] if NEWEST else [f"--before={DOWNLOADS['npm-indirect']['before']}"]
@@ -96,7 +112,7 @@ def install(folder: str, *commands: Sequence[str], timeout: int = INSTALL_TIMEOU
         for words in commands:
             try:
                 done = subprocess.run(words, cwd=folder, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout, check=False,
-                                      env=dict(os.environ, PIP_COMPILE="0", **pip_constraints(), **environment))  # most modules are never imported
+                                      env=dict(os.environ, PIP_COMPILE="0", **pip_constraints(), **environment))  # see COMPILE
             except subprocess.TimeoutExpired:
                 return f"{words[0]} did not finish within {timeout} s"
             except OSError as error:
@@ -111,7 +127,7 @@ def pip_packages(*names: str) -> str:
     """The folder of a virtual environment of this Python with these packages. Skips the scene if they cannot be installed."""
     folder = cache_folder(names[0], names, pip_constraints(), sys.version_info[:2])
     pip = ["bin/python", "-m", "pip", "install", "--quiet", "--disable-pip-version-check", *(pinned("pip", name) for name in names)]
-    if trouble := install(folder, [sys.executable, "-m", "venv", "."], pip):
+    if trouble := install(folder, [sys.executable, "-m", "venv", "."], pip) or install(folder + "/bytecode", [sys.executable, "-c", COMPILE]):
         skip(f"pip could not install {names[0]}: {trouble}", "pip")
     return folder
 

@@ -5,7 +5,7 @@ usage: static_analysis.py tidy|format|write [FILE ...]     FILE: default all
 `tidy` runs the checks of .clang-tidy but for LEFT_OUT on what the build (HQL_BUILD) compiles for the product, files that are compiled as one
 also checked as one (HQL_TOGETHER). It also reports what clang does not compile, such as a broken thread-safety annotation. A clean result is
 kept beside the compiler cache, under a hash of all that went into it. `format` compares every C++ file with what clang-format makes of it,
-`write` (scripts/format) makes it so.
+and keeps clean results too. `write` (scripts/format) makes it so.
 """
 import concurrent.futures
 import functools
@@ -76,17 +76,23 @@ def fingerprint(name):
     return digest.hexdigest()
 
 
+@functools.cache
+def clean_results(tool):
+    """A folder beside the compiler cache. It has an empty file for each input without findings, named by its hash."""
+    cache = subprocess.run(["ccache", "--get-config", "cache_dir"], capture_output=True, text=True, check=True).stdout.strip()
+    os.makedirs(folder := os.path.join(cache, tool), exist_ok=True)
+    return folder
+
+
 def cached_tidy(name):
     key = fingerprint(name) if name in compile_commands() else None
     if key is None:
         return tidy(name)
-    cache = subprocess.run(["ccache", "--get-config", "cache_dir"], capture_output=True, text=True, check=True).stdout.strip()
-    clean = os.path.join(cache, "clang-tidy", key)
+    clean = os.path.join(clean_results("clang-tidy"), key)
     if os.path.exists(clean):
         return name, True, ""
     result = tidy(name)
     if result[1]:
-        os.makedirs(os.path.dirname(clean), exist_ok=True)
         open(clean, "wb").close()
     return result
 
@@ -133,8 +139,21 @@ def weight(name):
     return sum(os.path.getsize(os.path.join(ROOT, part)) for part in parts or [name])
 
 
+@functools.cache
+def format_settings():
+    with open(os.path.join(ROOT, ".clang-format"), "rb") as file:
+        return subprocess.run(["clang-format-14", "--version"], capture_output=True, check=True).stdout + file.read()
+
+
 def formatted(name):
+    with open(os.path.join(ROOT, name), "rb") as file:  # the name decides which include comes first
+        key = hashlib.sha256(b"\0".join([format_settings(), name.encode(), file.read()])).hexdigest()
+    clean = os.path.join(clean_results("clang-format"), key)
+    if os.path.exists(clean):
+        return name, True, ""
     done = subprocess.run(["clang-format-14", "--dry-run", "-Werror", name], cwd=ROOT, capture_output=True, text=True)
+    if done.returncode == 0:
+        open(clean, "wb").close()
     return name, done.returncode == 0, done.stderr
 
 

@@ -23,6 +23,7 @@ from installing import (
     node22,
     npm_words,
     pin_crates,
+    pip_install,
     program_of,
     run,
     run_scenes,
@@ -39,7 +40,9 @@ def repository(folder):
     """The checkout as it is now, committed in a repository of its own. Returns its folder."""
     place = os.path.join(folder, CLONE)
     copy_checkout(place)
-    for words in (["init", "-q"], ["add", "-A"], ["-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "-qm", "test"]):
+    shutil.rmtree(place + "/tests")  # half of the files, which each client copies several times; no installation reads them
+    for words in (["init", "-q"], ["-c", "core.compression=0", "-c", "core.bigFileThreshold=1", "add", "-A"],  # one pack
+                  ["-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "-qm", "test"]):
         run(["git", *words], place, GIT_CONFIG_GLOBAL=os.devnull)
     return place
 
@@ -50,11 +53,6 @@ def source_package(folder, kind, ending):
     package = shutil.copy(built(ending, source + "/build/packages"), folder)
     shutil.rmtree(source)
     return package
-
-
-def pip_install(folder, what):
-    run([sys.executable, "-m", "venv", "venv"], folder)
-    return [folder + "/venv/bin/pip", "install", "--disable-pip-version-check", "--no-cache-dir", what]
 
 
 def npm_install(folder, source):

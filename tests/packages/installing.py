@@ -12,11 +12,12 @@ PACKAGES = os.path.join(ROOT, "build", "packages")
 BUILD = os.path.abspath(os.environ.setdefault("HQL_BUILD", os.path.join(ROOT, "build", "release")))
 sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
 from harness.hosts import node22  # noqa: E402, I001
-from packages import npm_words, pin_crates, pinned, pip_constraints  # noqa: E402
+from packages import cache_folder, install, npm_words, pin_crates, pinned, pip_constraints  # noqa: E402
 from skips import exit_status, run_scene, skip  # noqa: E402
 
 __all__ = ["node22", "npm_words", "pin_crates", "pinned", "skip"]
 
+FAST_GZIP = {"GZIP": "-1"}
 # Programs that know nothing of hiqlite. Each adds a row to plain.db, and prints how many there are.
 ADD_ROW = "CREATE TABLE IF NOT EXISTS t(a); INSERT INTO t VALUES (1)"
 COUNT = "SELECT count(*) AS n FROM t"
@@ -39,7 +40,7 @@ def need(program):
 
 
 def user_environment(more):
-    return {key: value for key, value in os.environ.items() if not key.startswith(("HQL_", "HIQLITE_"))} | pip_constraints() | more
+    return {key: value for key, value in os.environ.items() if not key.startswith(("HQL_", "HIQLITE_"))} | pip_constraints() | FAST_GZIP | more
 
 
 def attempt(words, folder, user=None, **environment):
@@ -51,6 +52,15 @@ def run(words, folder, **environment):
     done = attempt(words, folder, **environment)
     assert done.returncode == 0, f"{' '.join(words)}: {done.stdout[-1000:]}{done.stderr[-2000:]}"
     return done.stdout
+
+
+def pip_install(folder, what):
+    """Makes folder/venv, and returns the command that installs into it. All such environments share one pip, which takes seconds to install."""
+    shared = cache_folder("pip", sys.version_info[:2])
+    trouble = install(shared, [sys.executable, "-m", "venv", "."])
+    assert not trouble, trouble
+    run([sys.executable, "-m", "venv", "--without-pip", "venv"], folder)
+    return [shared + "/bin/python", "-m", "pip", "--python", folder + "/venv", "install", "--disable-pip-version-check", "--no-cache-dir", what]
 
 
 def copy_checkout(place):

@@ -20,10 +20,10 @@ sys.path.insert(0, str(ROOT / "tests" / "cluster"))
 from harness import BUILD, STEADY, Cluster, host_environment, main, wait_until  # noqa: E402
 from harness.hosts import Driver, Python, node22, skip  # noqa: E402
 
-from packages import npm_modules, pin_crates, pip_packages  # noqa: E402
+from packages import cache_folder, cargo_target, npm_modules, pin_crates, pip_packages  # noqa: E402
 
 PROGRAMS = ROOT / "tests" / "packages" / "programs"
-CACHE = Path(BUILD).resolve() / "languages"
+MYPY_CACHE = cache_folder("mypy-of-package")
 LIB = Path(BUILD).resolve() / "lib"
 EXTENSION = str(LIB / "libhiqlite.so")
 # Each call without a quorum takes this long.
@@ -117,7 +117,7 @@ def python_package(workspace):
 def python(workspace):
     interpreter, site = python_package(workspace)
     # mypy takes PYTHONPATH for installed packages, so it wants py.typed.
-    run([interpreter, "-m", "mypy", "--strict", f"--cache-dir={CACHE}/mypy", PROGRAMS / "python_user.py"], workspace.path, PYTHONPATH=site)
+    run([interpreter, "-m", "mypy", "--strict", f"--cache-dir={MYPY_CACHE}", PROGRAMS / "python_user.py"], workspace.path, PYTHONPATH=site)
     play(workspace, [os.environ.get("HQL_PYTHON", interpreter), PROGRAMS / "python_user.py"], PYTHONPATH=site)
 
 
@@ -173,8 +173,10 @@ def go(workspace):
 def rust(workspace):
     words = [need("cargo"), "build", "--no-default-features", "--test=cluster", "--message-format=json-render-diagnostics"]  # the system's SQLite
     pin_crates(ROOT / "packages" / "rust")
-    built = run(words, ROOT / "packages" / "rust", CARGO_TARGET_DIR=str(CACHE / "rust"), HIQLITE_EXTENSION=EXTENSION)
-    [program] = [each["executable"] for each in map(json.loads, built.splitlines()) if each.get("target", {}).get("kind") == ["test"]]
+    with cargo_target("test", ROOT / "packages" / "rust") as variables:
+        built = run(words, ROOT / "packages" / "rust", **variables, HIQLITE_EXTENSION=EXTENSION)
+        [program] = [each["executable"] for each in map(json.loads, built.splitlines()) if each.get("target", {}).get("kind") == ["test"]]
+        program = shutil.copy(program, workspace.path)
     assert 'HQL_LOCK_LOST: lock "dropped"' in play(workspace, [program])
 
 

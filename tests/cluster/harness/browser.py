@@ -1,4 +1,4 @@
-"""A real Chromium without a window, driven by the WebDriver protocol (https://www.w3.org/TR/webdriver2/). Debian: chromium, chromium-driver."""
+"""A real Chromium without a window, driven by the WebDriver protocol (https://www.w3.org/TR/webdriver2/)."""
 import http.client
 import json
 import os
@@ -10,15 +10,17 @@ from harness import PATIENCE, free_ports, wait_until
 from skips import outside_judge, skip
 
 
+# The engine without the browser's own user interface, which takes seconds to start. Debian's script in /usr/bin would leave it running.
+HEADLESS_SHELL = shutil.which("chrome-headless-shell") or "/usr/lib/chromium/chromium-headless-shell"
 ENTER = "\ue007"
 
 
 class Browser:
     def __init__(self, *flags):
         outside_judge("a browser")
-        for name in ("chromium", "chromedriver"):
+        for name in (HEADLESS_SHELL, "chromedriver"):
             if shutil.which(name) is None:
-                skip(f"{name} is not installed (Debian: chromium chromium-driver)", "chromium")
+                skip(f"{name} is not installed (Debian: chromium-headless-shell chromium-driver)", "chromium")
         # With port 0 it takes one that is free for IPv6, and ends if somebody has the same one for IPv4.
         self.driver = subprocess.Popen(["chromedriver", f"--port={free_ports(1)}"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
         for line in self.driver.stdout:
@@ -27,10 +29,10 @@ class Browser:
         else:
             raise AssertionError("chromedriver has ended")
         self.port = int(match[1])
-        arguments = ["--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--window-size=1280,900", *flags]
+        arguments = ["--headless", "--disable-gpu", "--disable-dev-shm-usage", "--window-size=1280,900", *flags]
         if os.geteuid() == 0:
             arguments.append("--no-sandbox")
-        wanted = {"goog:loggingPrefs": {"browser": "ALL"}, "goog:chromeOptions": {"args": arguments, "binary": shutil.which("chromium")},
+        wanted = {"goog:loggingPrefs": {"browser": "ALL"}, "goog:chromeOptions": {"args": arguments, "binary": HEADLESS_SHELL},
                   "acceptInsecureCerts": True}  # the tests' nodes have certificates of no public CA
         self.session = ""
         self.session = "/session/" + self.ask("POST", "/session", {"capabilities": {"alwaysMatch": wanted}})["sessionId"]
