@@ -28,6 +28,8 @@ def config_of(workspace, *lines):
 
 
 def serving(workspace, *lines):
+    if not any("listen_addr_api" in line for line in lines):  # the default port would change hands between tests
+        lines += ('listen_addr_api = "127.0.0.1:0"',)
     return Server(config_of(workspace, *lines), workspace.path + "/data", 1).start()
 
 

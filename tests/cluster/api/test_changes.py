@@ -10,7 +10,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, Cluster, main, scaled, wait_until  # noqa: E402
+from harness import PATIENCE, STEADY, Cluster, main, scaled, wait_until  # noqa: E402
 from harness.http_client import api, ask, single  # noqa: E402
 from harness.changes import Copy, Receiver, TABLE, begin_webhook, follow, next_event, position_of, rows_of  # noqa: E402
 
@@ -74,7 +74,7 @@ def run_writers(addresses, count):
 
 def other_node_after_the_leader_was_killed(workspace):
     """Writers on all nodes, and a client that goes from node to node. Its copy is the database."""
-    cluster = Cluster(workspace, 3, "election_timeout_ms = 500\nheartbeat_ms = 50\n").start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     addresses = {server: api(server) for server in cluster.servers}
     assert ask(addresses[cluster.servers[0]], "/db/execute", "POST", json.dumps([TABLE]))[0] == 200
     cluster.wait_equal()
@@ -178,7 +178,7 @@ def slow_client(workspace):
 def webhook(workspace):
     """A server that answers 500 and hangs hears everything, also when the leader is killed."""
     receiver = Receiver("between us")
-    cluster = Cluster(workspace, 3, f'election_timeout_ms = 500\nheartbeat_ms = 50\n{receiver.configuration()}')
+    cluster = Cluster(workspace, 3, STEADY + receiver.configuration())
     cluster.start().wait_healthy()
     addresses = {server: api(server) for server in cluster.servers}
     begin_webhook(cluster.servers, addresses[cluster.servers[0]], receiver)
@@ -202,7 +202,7 @@ def webhook_of_one_node_that_is_killed(workspace):
     server.run("status", "--wait", "healthy")
     begin_webhook([server], address, receiver)
     for round_number in range(3):
-        write(address, 100, round_number)
+        write(address, scaled(100, 100, 100, few=25), round_number)
         server.kill()
         server.start()
         server.run("status", "--wait", "healthy")

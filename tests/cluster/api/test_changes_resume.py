@@ -182,7 +182,7 @@ def position_of_a_filtered_stream(workspace):
 
 def node_without_a_leader(workspace):
     """Its streams end, so that their clients go to a node that hears of commits."""
-    cluster = Cluster(workspace, 3, "election_timeout_ms = 500\nheartbeat_ms = 50\n").start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     address = api(cluster.servers[0])
     execute(address, TABLE)
     cluster.wait_equal()

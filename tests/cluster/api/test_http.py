@@ -131,9 +131,9 @@ def port_that_is_taken(workspace):
 def idle_connections(workspace):
     """They cost memory for themselves only, and others are served beside them."""
     count = scaled(1000, 10000, 10000)
-    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    allowed, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     count = min(count, most // 2 - 100)  # the server takes half of what its process may have
-    resource.setrlimit(resource.RLIMIT_NOFILE, (count + 100, most))
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(count + 100, allowed), most))
     server, address = single(workspace)
     server.start()
 

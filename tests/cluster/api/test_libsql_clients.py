@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, Cluster, main, wait_until  # noqa: E402
+from harness import PATIENCE, STEADY, Cluster, main, wait_until  # noqa: E402
 from harness.hosts import Driver, drizzle_kit_modules, libsql_modules  # noqa: E402
 from harness.rqlite import Api, api_port  # noqa: E402
 
@@ -175,7 +175,7 @@ def statement(sql):
 
 def new_databases(workspace):
     """A database that does not exist is empty. Only a write creates it, with the pragmas and the transaction that its stream has by then."""
-    cluster = Cluster(workspace, 3).start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     ports = [api_port(cluster, server.node_id) for server in (*cluster.followers(), cluster.leader())]
     tables = "SELECT count(*) FROM sqlite_master"
 
@@ -361,7 +361,7 @@ def python():
 def clients(workspace):
     """Clients write through followers while the leader dies. Nothing that they were told is lost, and nothing is there twice."""
     libsql, libsql_client = python()
-    cluster = Cluster(workspace, 3, f'election_timeout_ms = 300\nheartbeat_ms = 50\nsecret_api = "{SECRET}"\n').start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY + f'secret_api = "{SECRET}"\n').start().wait_healthy()
     leader = cluster.leader()
     urls = [f"http://127.0.0.1:{api_port(cluster, server.node_id)}" for server in cluster.servers if server is not leader]
     js = JavaScript(workspace, urls[0])

@@ -8,7 +8,7 @@ import sys
 import urllib.parse
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Cluster, main, wait_until  # noqa: E402
+from harness import STEADY, Cluster, main, wait_until  # noqa: E402
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "..", "..", "house"))
 from harness.rqlite import Api, api_port, javascript, pyrqlite  # noqa: E402
@@ -179,7 +179,7 @@ def dump_and_back(api, workspace):
 def clients(workspace):
     """Two clients write through followers while the leader dies. Nothing that they were told is lost, and nothing is there twice."""
     python = pyrqlite()
-    cluster = Cluster(workspace, 3, "election_timeout_ms = 300\nheartbeat_ms = 50\n").start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     leader = cluster.leader()
     ports = [api_port(cluster, server.node_id) for server in cluster.followers()]
     js = javascript(workspace, [f"http://127.0.0.1:{port}" for port in ports])

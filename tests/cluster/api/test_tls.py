@@ -7,9 +7,10 @@ import ssl
 import subprocess
 import sys
 import threading
+from unittest import mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, Cluster, PATIENCE, free_ports, host_environment, main, wait_until  # noqa: E402
+from harness import BIN, PATIENCE, STEADY, Cluster, free_ports, host_environment, main, wait_until  # noqa: E402
 from harness.http_client import single  # noqa: E402
 from harness.rqlite import api_port, pyrqlite  # noqa: E402
 from harness.authority import Authority, openssl  # noqa: E402
@@ -76,7 +77,7 @@ def tap(cluster):
 
 def automatic(workspace):
     """One key in the configuration is enough. Nobody reads what is written, and the cluster outlives its leader as ever."""
-    cluster = Cluster(workspace, 3, QUICK + "tls_auto_certificates = true\n")
+    cluster = Cluster(workspace, 3, STEADY + "tls_auto_certificates = true\n")
     taps = tap(cluster)
     cluster.start().wait_healthy()
     cluster.servers[0].execute("CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT)")
@@ -106,10 +107,10 @@ def files(workspace):
     keys = 'tls_raft_key = "node.key"\ntls_raft_cert = "node.pem"\ntls_ca = "authority.pem"\ntls_api_key = "api.key"\ntls_api_cert = "api.pem"\n'
     authority.issue("node")
     authority.issue("api")
-    cluster = Cluster(workspace, 3, QUICK + keys).start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY + keys).start().wait_healthy()
     address = cluster.servers[0].status()["api_addr"]
-    os.environ["SSL_CERT_FILE"] = authority.ca  # what Python's clients trust
-    connection = pyrqlite().connect(scheme="https", host="127.0.0.1", port=api_port(cluster, 1))
+    with mock.patch.dict(os.environ, SSL_CERT_FILE=authority.ca):  # what Python's clients trust
+        connection = pyrqlite().connect(scheme="https", host="127.0.0.1", port=api_port(cluster, 1))
     cursor = connection.cursor()
     cursor.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT)")
     cursor.executemany("INSERT INTO t(name) VALUES (?)", [("x" * 1000,)] * 500)

@@ -10,7 +10,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE, Cluster, host_environment, main, wait_until  # noqa: E402
+from harness import BIN, PATIENCE, STEADY, Cluster, host_environment, main, wait_until  # noqa: E402
 from harness.http_client import SECRET, api, ask, single  # noqa: E402
 from harness.rqlite import pyrqlite  # noqa: E402
 from harness.users import basic, write_users  # noqa: E402
@@ -272,7 +272,7 @@ def secrets(workspace):
 
 def repeated_writes(workspace):
     """The same Idempotency-Key, also at the same moment, on any node, and after the leader was killed: applied once, and always the same answer."""
-    cluster = Cluster(workspace, 3, "election_timeout_ms = 500\nheartbeat_ms = 50\n").start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     addresses = {server: api(server) for server in cluster.servers}
     assert sql(addresses[cluster.servers[0]], "/db/execute", {}, "CREATE TABLE t(id INTEGER PRIMARY KEY, n)")[1] == [{}]
     insert = "INSERT INTO t(n) VALUES (random()) RETURNING id, n"

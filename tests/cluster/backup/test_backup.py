@@ -10,7 +10,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, Server, host_environment, main, read_plain, wait_until  # noqa: E402
+from harness import STEADY, Cluster, Server, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.http_client import ask as ask_http, single  # noqa: E402
 
@@ -68,12 +68,12 @@ def restored(server, sql, db="hiqlite.db"):
 
 def backup_under_load(workspace):
     """Money moves between accounts all the time: a backup has the sum that every moment had."""
-    cluster = Cluster(workspace, 3).start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     leader, follower = cluster.leader(), cluster.followers()[0]
     leader.execute("CREATE TABLE account(id INTEGER PRIMARY KEY, money INTEGER, note TEXT)")
     leader.execute(f"INSERT INTO account {NUMBERS.format(ACCOUNTS)} SELECT i, 100, hex(randomblob(500)) FROM n")
     ended = threading.Event()
-    moved = []
+    moved, backups = [], scaled(3, 3, 3, few=1)
 
     def move():
         while not ended.is_set():
@@ -83,7 +83,7 @@ def backup_under_load(workspace):
     writer = threading.Thread(target=move)
     writer.start()
     try:
-        for number in range(3):
+        for number in range(backups):
             wait_until(lambda seen=len(moved): len(moved) > seen, "another transfer")
             name = follower.run("backup").stdout.strip()
             path = restore(follower, f"copy{number}.db", "--id", name)
@@ -93,7 +93,7 @@ def backup_under_load(workspace):
         writer.join()
     assert "may have a later state" in follower.run("restore", "-o", path + ".latest").stderr
     listed = json.loads(follower.run("backup", "--list", "--json").stdout)
-    assert len(listed) == 3 and all(row["node"] == follower.node_id and row["target"] == "local" for row in listed), listed
+    assert len(listed) == backups and all(row["node"] == follower.node_id and row["target"] == "local" for row in listed), listed
     cluster.stop()
 
 

@@ -1,22 +1,20 @@
 """Statements that could take a whole cluster down: one that needs all memory, one that never ends (ARCHITECTURE 5.4). Each is refused, and costs
 the cluster at most one node for a moment."""
 import os
-import resource
 import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, wait_until  # noqa: E402
+from harness import PATIENCE_MS, STEADY, Cluster, main, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.harmful_sql import ENDLESS, MEMORY_BOMB  # noqa: E402
 
 WRITE = "CREATE TABLE result AS "  # a read would not reach the leader
 
 
-def limited(workspace, count):
-    """Nodes whose processes cannot take the memory of this machine."""
-    resource.setrlimit(resource.RLIMIT_AS, (3 << 30, resource.getrlimit(resource.RLIMIT_AS)[1]))
-    return Cluster(workspace, count, STEADY)
+def limited(workspace, count, data_gib=3):
+    """Running nodes whose processes cannot take the memory of this machine."""
+    return Cluster(workspace, count, STEADY).start(before=("prlimit", f"--as={3 << 30}", f"--data={data_gib << 30}"))
 
 
 class Request(threading.Thread):
@@ -56,13 +54,13 @@ def children_of(server):
 
 
 def all_memory(workspace):
-    cluster = limited(workspace, 3)
+    cluster = limited(workspace, 3, data_gib=1)
     try:
-        cluster.start().wait_healthy()
+        cluster.wait_healthy()
         follower = cluster.followers()[0]
         follower.execute("CREATE TABLE t(x)")
-        assert "memory" in Request(follower, MEMORY_BOMB, 60000).error() and follower.alive()
-        error = Request(follower, WRITE + MEMORY_BOMB, 60000).error()
+        assert "memory" in Request(follower, MEMORY_BOMB, PATIENCE_MS).error() and follower.alive()
+        error = Request(follower, WRITE + MEMORY_BOMB, PATIENCE_MS).error()
         assert "not applied" in error, error  # for want of memory, or of time on a slow machine
         assert sum(server.alive() for server in cluster.servers) >= 2
         assert follower.execute("INSERT INTO t VALUES (1)").stdout == "1\n"
@@ -75,13 +73,13 @@ def leader_dies_of_it(workspace):
     """The next one runs it apart, and a harmless one that was there too."""
     cluster = limited(workspace, 3)
     try:
-        cluster.start().wait_healthy()
+        cluster.wait_healthy()
         leader, (one, two) = cluster.leader(), cluster.followers()
         one.execute("CREATE TABLE t(x)")
         one.execute("CREATE TABLE other(x)", db="other.db")
-        bomb = Request(one, WRITE + MEMORY_BOMB, 60000)
+        bomb = Request(one, WRITE + MEMORY_BOMB, PATIENCE_MS)
         wait_until(lambda: runs_on(leader), "the statement to run")
-        harmless = Request(two, "INSERT INTO t VALUES ('harmless')", 60000)
+        harmless = Request(two, "INSERT INTO t VALUES ('harmless')", PATIENCE_MS)
         leader.kill()
         following = cluster.leader()
         wait_until(lambda: any("run-requests" in line for line in children_of(following)), "a process for the statement")
@@ -101,7 +99,7 @@ def no_end(workspace):
     """The caller hears it in time, others write, and the node begins anew."""
     cluster = limited(workspace, 3)
     try:
-        cluster.start().wait_healthy()
+        cluster.wait_healthy()
         leader, follower = cluster.leader(), cluster.followers()[0]
         follower.execute("CREATE TABLE t(x)")
         error = Request(follower, WRITE + ENDLESS, 10000).error()  # the leader has the last tenth of it for its answer
@@ -117,7 +115,7 @@ def no_end(workspace):
 
 def read_without_end(workspace):
     """The caller hears it, and nobody else waits for it."""
-    server = limited(workspace, 1).servers[0].start()
+    server = limited(workspace, 1).servers[0]
     server.execute("CREATE TABLE t(x)")
     request = Request(server, ENDLESS, 3000)
     assert "HQL_TIMEOUT" in request.error(), request.done
@@ -128,15 +126,15 @@ def read_without_end(workspace):
 
 def stop_meanwhile(workspace):
     """`hiqlite serve` ends, and hql_stop() returns."""
-    server = limited(workspace, 1).servers[0].start()
+    server = limited(workspace, 1).servers[0]
     program = Python(workspace.path)
     try:
-        request = Request(server, WRITE + ENDLESS, 60000)
+        request = Request(server, WRITE + ENDLESS, PATIENCE_MS)
         wait_until(lambda: runs_on(server), "the statement to run")
         server.stop()
         request.join()
         assert program.ask("SELECT hql_start(?)", server.config) == [[1]]
-        request = Request(server, WRITE + ENDLESS, 60000)
+        request = Request(server, WRITE + ENDLESS, PATIENCE_MS)
         wait_until(lambda: runs_on(server), "the statement to run")
         try:
             program.ask("SELECT hql_stop(1000)")

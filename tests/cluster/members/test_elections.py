@@ -3,7 +3,7 @@
     HQL_BUILD=build/release HQL_ELECTIONS_SECONDS=3600 /usr/bin/python3 tests/cluster/members/test_elections.py [saturated] [distant]
 
 Each scene lasts HQL_ELECTIONS_SECONDS. The nodes have the default timeouts, or HQL_ELECTION_TIMEOUT_MS and HQL_HEARTBEAT_MS. Without
-HQL_ELECTIONS_SECONDS the scenes are a short sample with long timeouts, which only shows that this program works.
+HQL_ELECTIONS_SECONDS the timeouts are long, and a scene lasts until each of them would have expired.
 
 The clients are Python programs under `hiqlite run`. They overwrite a fixed set of rows, so the databases do not grow.
 """
@@ -19,11 +19,11 @@ import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE, STEADY, Cluster, host_environment, main, wait_until
+from harness import BIN, PATIENCE, STEADY, STEADY_ELECTION_S, Cluster, host_environment, main, wait_until
 from harness.links import Links
 
 SECONDS = float(os.environ.get("HQL_ELECTIONS_SECONDS", 0))
-SAMPLE_S = 2
+SAMPLE_S = 2 * STEADY_ELECTION_S + 1
 PROGRESS_S = 60
 DISK_BYTES_MAX = 2 * 10**9
 SHORT_LOG = 'log_keep = "128MiB"\n'  # three logs of the default size would exceed DISK_BYTES_MAX
@@ -231,4 +231,4 @@ def transfer_is_noticed(workspace):
 
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the nodes end too
-    main(saturated, distant, transfer_is_noticed)
+    main(distant, transfer_is_noticed, soak=(saturated,))

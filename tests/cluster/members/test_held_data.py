@@ -155,9 +155,13 @@ def replacement_server_of_a_member_stays(workspace):
     grown, joined = cluster_in("grown", 2).servers
     for server in (grown, joined):
         keep_only_itself(server)
-    assert grown.start(command=while_used).status()["alone"]
+    user = Python(workspace.path)  # without one, the server may end before its peer comes
+    grown.start(command=while_used)
+    user.ask("SELECT hql_start(?)", grown.config)
+    assert grown.status()["alone"]
     joined.start(command=("join", grown.status()["raft_addr"]))
     joined.run("status", "--wait", "redundant", "--timeout", str(int(PATIENCE * 1000)))
+    assert user.end() == 0
     joined.stop()
     joined.start(command=while_used)
     alone = cluster_in("alone", 1).servers[0].start(command=while_used)

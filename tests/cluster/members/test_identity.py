@@ -6,10 +6,8 @@ import signal
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, Server, free_ports, main, read_plain, wait_until  # noqa: E402
+from harness import PATIENCE_MS, STEADY, Cluster, Server, free_ports, main, read_plain, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
-
-FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
 
 
 def variant(server, name, replace=None, **values):
@@ -117,7 +115,7 @@ def replaced_copy_halts(workspace, restarted=False):
             assert status["incarnation"] != incarnation
             shown = old.run("status").stdout
             assert "stopped" in shown and "HQL_SUPERSEDED" in shown, shown
-            for words in (["exec", "INSERT INTO t VALUES (100, 'stale')"], ["status", "--wait", "healthy", "--timeout", "5000"]):
+            for words in (["exec", "INSERT INTO t VALUES (100, 'stale')"], ["status", "--wait", "healthy", "--timeout", str(PATIENCE_MS)]):
                 refused = old.run(*words, check=False)
                 assert refused.returncode == 1 and "HQL_SUPERSEDED" in refused.stderr, (words, refused)
             assert "HQL_SUPERSEDED" in old.tail(), "a daemon that halts says so in its log"
@@ -284,7 +282,7 @@ def wrong_secret_and_another_list(workspace):
 def forced_bootstrap(workspace):
     """The operator forms the cluster without the nodes that are missing; they join when they come. Not for a node whose
     cluster has its majority."""
-    cluster = Cluster(workspace, 3, FAST)
+    cluster = Cluster(workspace, 3, STEADY)
     one, two, three = cluster.servers
     try:
         two.start()  # not the lowest id: it would wait for node 1 for ever

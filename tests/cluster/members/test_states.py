@@ -4,7 +4,7 @@ import shutil
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Cluster, main, read_plain, wait_until
+from harness import STEADY, Cluster, main, read_plain, wait_until
 from harness.hosts import Python
 from harness.http_client import api, ask
 
@@ -36,7 +36,7 @@ def ready_means_caught_up(workspace):
 
 
 def replay_is_no_news(workspace):
-    cluster = Cluster(workspace, 3)
+    cluster = Cluster(workspace, 3, STEADY)
     try:
         leader = cluster.start().wait_healthy().leader()
         away = cluster.followers()[0]
@@ -56,7 +56,7 @@ def replay_is_no_news(workspace):
 
 def overdue_transaction_leaves_its_node_healthy(workspace):
     """An application never ends its transaction. Its node applies what others write, and writes itself."""
-    cluster = Cluster(workspace, 3, "transaction_timeout_ms = 300\n")
+    cluster = Cluster(workspace, 3, STEADY + "transaction_timeout_ms = 300\n")
     program, (own, other, _) = Python(workspace.path), cluster.servers
     try:
         program.ask("SELECT hql_start(?)", own.config)

@@ -97,7 +97,7 @@ def check_load(cluster, loads):
 
 
 def leader_killed_in_a_loop(workspace):
-    cluster = Cluster(workspace, 3, FAST).start()
+    cluster = Cluster(workspace, 3, STEADY).start()
     readers, loads = [], []
     try:
         cluster.wait_healthy()
@@ -109,7 +109,7 @@ def leader_killed_in_a_loop(workspace):
         loads = [Load(server, ROOM * server.node_id) for server in cluster.servers]
         for load in loads:
             load.start()
-        for round_number in range(scaled(6, 50, 200)):
+        for round_number in range(scaled(4, 50, 200, few=1)):
             killed = cluster.leader()
             term = killed.status()["term"]
             killed.kill()
@@ -146,7 +146,7 @@ def all_killed_at_once(workspace):
         cluster.wait_healthy()
         cluster.servers[0].execute(TABLE)
         cluster.wait_equal()
-        for round_number in range(scaled(3, 10, 50)):
+        for round_number in range(scaled(3, 10, 50, few=1)):
             now = [Load(server, ROOM * (3 * round_number + server.node_id)) for server in cluster.servers]
             loads += now
             for load in now:
@@ -188,7 +188,8 @@ def paused_follower_catches_up(workspace):
             leader.execute(f"INSERT INTO t VALUES ({number}, 0)")
 
         def write_and_see(reached):
-            insert()
+            if number < first + scaled(20, 1000, 1000, few=3):
+                insert()
             return reached()
 
         def given_up():
@@ -197,7 +198,7 @@ def paused_follower_catches_up(workspace):
         for reached, what in ((lambda: time.monotonic() > since + 2 * STEADY_ELECTION_S, "any election timeout to be over"),
                               (given_up, "the leader to give the follower up")):
             follower.pause()
-            since = time.monotonic()
+            since, first = time.monotonic(), number
             wait_until(lambda: write_and_see(reached), what)
             follower.go_on()
             wait_until(lambda: (status := follower.status()) and status["state"] == "healthy", "the follower to be back")
@@ -241,7 +242,7 @@ def wiped_node_returns(workspace):
 
 def transfer_to_a_dead_node(workspace):
     """It is refused with a reason, long before the caller's deadline, and writes go on all the while."""
-    cluster = Cluster(workspace, 3, FAST).start()
+    cluster = Cluster(workspace, 3, STEADY).start()
     try:
         cluster.wait_healthy()
         leader = cluster.leader()

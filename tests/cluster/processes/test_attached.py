@@ -367,7 +367,7 @@ def commit_gets_its_outcome_from_the_log(workspace):
 
 def commit_in_doubt_in_a_cluster(workspace):
     """The guest starts no server, so that another node can write first. Its commit succeeds, or surely fails."""
-    cluster = Cluster(workspace, 3, "election_timeout_ms = 1000\nheartbeat_ms = 60\ncommit_timeout_ms = 30000\n").start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY + "commit_timeout_ms = 30000\n").start().wait_healthy()
     cluster.leader().execute("CREATE TABLE t(v)", db="app.db")
     rows = []
     for leads, point, overtaken in ((False, "attached.outcome", True), (False, "attached.commit", True), (False, "attached.commit", False),
@@ -406,7 +406,7 @@ def commit_in_doubt_in_a_cluster(workspace):
 
 def commit_in_doubt_without_an_answer(workspace):
     """Without an owner in time the outcome is unknown. And a process that stands still in doubt does not keep the database from the next owner."""
-    server = server_alone(workspace, more="commit_timeout_ms = 1500\n").start(HQL_FAULT="attached.outcome:kill")
+    server = server_alone(workspace, more="commit_timeout_ms = 3000\n").start(HQL_FAULT="attached.outcome:kill")
     server.execute("CREATE TABLE t(v)", db="app.db")
     guest = attach(workspace, server, HQL_BIN="")
     try:

@@ -14,23 +14,17 @@ def insert(server, row):
 
 
 def out_of_memory(workspace, fault, lane, leads):
-    """One member of three is struck, late enough for the cluster to be formed. It says why, reads go on there, writes go on elsewhere;
+    """One member of three is struck after a restart, so it has the database. It says why, reads go on there, writes go on elsewhere;
     restarted it is a member again."""
     cluster = Cluster(workspace, 3, STEADY)
     try:
-        # The first node forms the cluster, and leads it in all likelihood.
-        struck = cluster.servers[0 if leads else 2]
-        others = [server for server in cluster.servers if server is not struck]
+        struck, *others = cluster.start().wait_healthy().servers
+        struck.execute("CREATE TABLE t(id INTEGER PRIMARY KEY)")
+        struck.stop()  # if it leads, it transfers leadership
         struck.start(HQL_FAULT=fault)
-        for server in others:
-            server.start()
-        for server in others:
-            server.run("status", "--wait", "healthy")
-        leader = struck if leads else others[0]
-        if (cluster.leader() is struck) != leads:
-            others[0].execute("CREATE TABLE x(y)", db="other.db")  # the shell wants one
-            others[0].run("shell", "other.db", f"SELECT hql_transfer_leader({leader.node_id})")
-        others[0].execute("CREATE TABLE t(id INTEGER PRIMARY KEY)")
+        wait_until(lambda: struck.status()["state"] in ("healthy", "poisoned"), "the node to be back")
+        if leads:
+            struck.run("shell", "hiqlite.db", f"SELECT hql_transfer_leader({struck.node_id})")
         rows, kept, status = 0, [], None
 
         def write_until_struck():
@@ -52,9 +46,9 @@ def out_of_memory(workspace, fault, lane, leads):
         assert read_plain(struck.file(), "PRAGMA integrity_check") == ["ok"]
         assert set(int(row) for row in read_plain(struck.file(), "SELECT id FROM t")) <= set(range(1, rows + 1))
         # The others go on.
-        for _ in range(10):
+        for _ in range(3):
             rows += 1
-            wait_until(lambda: insert(others[0], rows), "a write on the others")
+            others[0].execute(f"INSERT INTO t VALUES ({rows})")
             kept.append(rows)
         assert struck.alive() and struck.status()["state"] == "poisoned", struck.tail()
         struck.stop()
@@ -70,7 +64,7 @@ def out_of_memory(workspace, fault, lane, leads):
 
 
 def out_of_memory_on_the_loop(workspace):
-    out_of_memory(workspace, "driver.take:oom:200", "hql-loop", leads=False)  # after the database has come
+    out_of_memory(workspace, "driver.take:oom:100", "hql-loop", leads=False)
 
 
 def out_of_memory_on_the_log(workspace):

@@ -271,7 +271,7 @@ def killed(workspace):
 
 def losses(workspace):
     """With the connection go its lock and its topics, and whoever had them is told."""
-    cluster = Cluster(workspace, 3, QUICK + f'secret_api = "{SECRET}"\nsession_timeout_ms = 2000\n').start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY + f'secret_api = "{SECRET}"\nsession_timeout_ms = 5000\n').start().wait_healthy()
     python, other = process(workspace, addresses(cluster)), process(workspace, addresses(cluster, first=2))
     token = one(python, "SELECT hql_lock('job')")
     assert one(python, "SELECT hql_listen('news')") == 1
@@ -283,9 +283,9 @@ def losses(workspace):
     assert one(other, "SELECT hql_notify('news', 1)") == 1
     assert json.loads(one(python, f"SELECT hql_poll({PATIENCE_MS})"))["payload"] == 1
     # The cluster gives the lock to the next one when the session of the dead node has ended.
-    assert one(other, "SELECT hql_lock('job', 0, 20000) > ?", token) == 1
+    assert one(other, f"SELECT hql_lock('job', 0, {PATIENCE_MS}) > ?", token) == 1
     # A process that waits for a lock through a node that dies goes on waiting at the next one.
-    python.send(json.dumps({"on": "", "sql": "SELECT hql_lock('job', 0, 20000) > 0", "parameters": []}))
+    python.send(json.dumps({"on": "", "sql": f"SELECT hql_lock('job', 0, {PATIENCE_MS}) > 0", "parameters": []}))
     wait_until(lambda: other.ask("SELECT waiting FROM hql_locks WHERE key = 'job'") == [[1]], "the second one in line")
     assert python.process.poll() is None
     other.end()

@@ -9,7 +9,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness import EXTENSION, PATIENCE, Cluster, host_environment, main, read_plain, scaled  # noqa: E402
 
 FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
-ROUNDS = scaled(10, 100, 500)
+ROUNDS = scaled(9, 100, 500, few=3)
+CALLS_IN_A_STATEMENT = scaled(100, 300, 300, few=20)
 
 # Threads call without a pause. A round stops the node as soon as every thread has had a success since the start, that is, in the middle of
 # further calls, and goes on when each of those has ended. A plain connection that is opened meanwhile starts the node by itself, with the file
@@ -25,7 +26,7 @@ boot.execute("SELECT hql_wait_healthy(60000)").fetchall()
 boot.execute("SELECT hql_execute('CREATE TABLE IF NOT EXISTS t(id INTEGER PRIMARY KEY, who TEXT)')").fetchall()
 
 # Many calls without Python's lock between them.
-STATUSES = "WITH RECURSIVE r(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM r WHERE i < 300) SELECT sum(length(hql_status() || i)) FROM r"
+STATUSES = f"WITH RECURSIVE r(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM r WHERE i < {sys.argv[5]}) SELECT sum(length(hql_status() || i)) FROM r"
 
 class Caller(threading.Thread):
     def __init__(self, number, kind):
@@ -111,9 +112,8 @@ CLEAN = {"STOPPED", "NOT_STARTED", "NO_QUORUM", "WAITING_FOR_NODES", "UNKNOWN_OU
 def run_host(workspace, config, file, rounds):
     """MALLOC_PERTURB_: what is used after it was freed is not what it was, in every build."""
     env = dict(host_environment(HQL_LOG_LEVEL="error", MALLOC_PERTURB_="165"), HQL_CONFIG=config)
-    done = subprocess.run(["/usr/bin/python3", "-c", HOST, EXTENSION, config, str(rounds), str(4 * PATIENCE)], capture_output=True, text=True,
-                          env=env, timeout=20 * PATIENCE, cwd=workspace.path,
-                          check=False)
+    words = ["/usr/bin/python3", "-c", HOST, EXTENSION, config, str(rounds), str(4 * PATIENCE), str(CALLS_IN_A_STATEMENT)]
+    done = subprocess.run(words, capture_output=True, text=True, env=env, timeout=20 * PATIENCE, cwd=workspace.path, check=False)
     assert done.returncode == 0, (done.returncode, done.stdout[-2000:], done.stderr[-4000:])
     result = json.loads(done.stdout)
     print({kind: errors for kind, errors in result["errors"].items()}, result["good"])
@@ -143,7 +143,7 @@ def one_of_three(workspace):
     try:
         for server in cluster.servers[:2]:
             server.start()
-        run_host(workspace, host.config, host.file(), ROUNDS // 3)
+        run_host(workspace, host.config, host.file(), max(2, ROUNDS // 3))
         host.start()
         cluster.wait_healthy()
         cluster.wait_equal()

@@ -63,7 +63,7 @@ def leader_killed_in_the_middle(workspace):
     seed = new_seed()
     print(f"HQL_SEED={seed}", flush=True)
     rng = random.Random(seed)
-    with Programs(workspace) as programs:
+    with Programs(workspace, STEADY) as programs:
         last, acknowledged = 0, set()
         for _ in range(scaled(3, 20, 200)):
             leader = programs.leader()

@@ -9,12 +9,15 @@ import shutil
 import sqlite3
 import sys
 import threading
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, wait_until  # noqa: E402
+from harness import STEADY, Cluster, main, scaled, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.links import Links  # noqa: E402
 from harness.members import add, newcomer, remove  # noqa: E402
+
+KEYS = scaled(5000, 5000, 5000, few=1200)
 
 
 def client(workspace, server):
@@ -109,14 +112,14 @@ def wiped_node(workspace):
     cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     try:
         first = client(workspace, cluster.servers[0])
-        first.ask("WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000) "
+        first.ask(f"WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {KEYS}) "
                   "SELECT sum(hql_kv_put('key ' || i, hex(randomblob(500)), '{\"w\":3}')) FROM n")
         lost = cluster.servers[2]
         lost.kill()
         assert one(first, "SELECT hql_kv_put('meanwhile', 1)") == 1
         shutil.rmtree(lost.data_dir)
         lost.start()
-        wait_until(lambda: (store(lost) or {}).get("entries") == 5001 and store(lost)["whole"], "the wiped node to have everything")
+        wait_until(lambda: (store(lost) or {}).get("entries") == KEYS + 1 and store(lost)["whole"], "the wiped node to have everything")
         assert one(client(workspace, lost), "SELECT hql_kv_get('meanwhile')") == 1
         # Two of three are gone: no quorum of the log, and the store goes on.
         for server in cluster.servers[:2]:
@@ -147,6 +150,8 @@ class Writer(threading.Thread):
                     self.acknowledged.append(key)
             except Refused as error:
                 self.refused.append(str(error))
+            if number > KEYS // 5:
+                time.sleep(scaled(0.005, 0, 0, few=0.02))  # tidy: allow(sleep) the pace of the load; every key is read on every node later
 
     def end(self):
         self.over = True
@@ -163,7 +168,7 @@ def members_under_load(workspace):
     listed = re.findall(r'^  "(.*)",$', open(cluster.servers[0].config).read(), flags=re.M)
     writers = [Writer(client(workspace, server), f"by {server.node_id}:") for server in cluster.servers[:2]]
     try:
-        wait_until(lambda: all(len(writer.acknowledged) > 1000 for writer in writers), "the first keys")
+        wait_until(lambda: all(len(writer.acknowledged) > KEYS // 5 for writer in writers), "the first keys")
         for node_id, weight in ((4, 200), (5, 50)):
             server = newcomer(cluster, node_id, f"kv_weight = {weight}\n", listed)
             server.start(wait_ready=False)
@@ -238,19 +243,19 @@ def restart_of_all_nodes(workspace):
     cluster = Cluster(workspace, 3, STEADY + "kv_file = true\n").start().wait_healthy()
     try:
         first = client(workspace, cluster.servers[0])
-        first.ask("WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000) SELECT sum(hql_kv_put('key ' || i, i, '{\"w\":3}')) FROM n")
+        first.ask("WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ?) SELECT sum(hql_kv_put('key ' || i, i, '{\"w\":3}')) FROM n", KEYS)
         first.ask("SELECT hql_kv_del('key 1', '{\"w\":3}'), hql_kv_put('blob', x'00ff', '{\"w\":3}')")
         for server in cluster.servers:
             server.stop()
         path = os.path.join(cluster.servers[1].data_dir, "kv", "store.db")
         plain = sqlite3.connect(path)
-        assert plain.execute("SELECT count(*) FROM entries WHERE removed = 0").fetchone() == (5000,), "it is a plain SQLite file"
+        assert plain.execute("SELECT count(*) FROM entries WHERE removed = 0").fetchone() == (KEYS,), "it is a plain SQLite file"
         assert plain.execute("SELECT value FROM entries WHERE key = 'key 7'").fetchone() == (7,)
         plain.close()
         cluster.start().wait_healthy()
         clients = [client(workspace, server) for server in cluster.servers]
         for python in clients:
-            assert python.ask("SELECT count(*), sum(value) FROM hql_kv_scan('key ')") == [[4999, 5000 * 5001 // 2 - 1]]
+            assert python.ask("SELECT count(*), sum(value) FROM hql_kv_scan('key ')") == [[KEYS - 1, KEYS * (KEYS + 1) // 2 - 1]]
             assert one(python, "SELECT hex(hql_kv_get('blob'))") == "00FF"
         # Killed after a second, it has what it took; and a file that cannot be read is made again from the others.
         one(clients[0], "SELECT hql_kv_put('late', 1, '{\"w\":3}')")
@@ -261,10 +266,10 @@ def restart_of_all_nodes(workspace):
             file.write(b"no database at all" * 1000)
         cluster.start().wait_healthy()
         damaged = cluster.servers[1]
-        wait_until(lambda: (store(damaged) or {}).get("entries") == 5001 and store(damaged)["whole"], "everything from the others")
+        wait_until(lambda: (store(damaged) or {}).get("entries") == KEYS + 1 and store(damaged)["whole"], "everything from the others")
         assert any("is reset" in str(event) for event in client(workspace, damaged).ask("SELECT * FROM hql_events"))
         wait_until(lambda: store(damaged)["unsaved"] == 0, "a new file")
-        assert sqlite3.connect(path).execute("SELECT count(*) FROM entries WHERE removed = 0").fetchone() == (5001,)
+        assert sqlite3.connect(path).execute("SELECT count(*) FROM entries WHERE removed = 0").fetchone() == (KEYS + 1,)
     finally:
         cluster.kill()
 

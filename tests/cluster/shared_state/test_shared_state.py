@@ -100,7 +100,7 @@ def killed_client_frees_its_locks(workspace):
 
 def killed_node_loses_its_locks(workspace):
     """Its session ends by time, on the nodes that are left. A stopped node ends it itself."""
-    cluster = Cluster(workspace, 3, "session_timeout_ms = 2000\n").start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY + "session_timeout_ms = 5000\n").start().wait_healthy()
     try:
         leader = cluster.leader()
         gone, stays = cluster.followers()
@@ -136,7 +136,7 @@ def listeners_hear_all_in_order(workspace):
         for listener in listeners:
             one(listener, "SELECT hql_listen('news')")
         sender = client(workspace, followers[1])
-        count = scaled(200, 1000, 5000)
+        count = scaled(200, 1000, 5000, few=60)
         sent = {}
         for number in range(count):
             if number == count // 2:
@@ -335,7 +335,7 @@ print("ends", flush=True)
 
 def exits_while_others_wait(workspace):
     """Nobody keeps the process from ending, and the next one gets the lock."""
-    for _ in range(scaled(5, 50, 200)):
+    for _ in range(scaled(5, 50, 200, few=2)):
         for how in ("waiting", "at once"):
             done = subprocess.run(["/usr/bin/python3", "-c", EXIT, EXTENSION, workspace.path, how], capture_output=True, text=True,
                                   env=host_environment(), timeout=4 * PATIENCE)

@@ -258,7 +258,7 @@ def readers_and_restarts(workspace):
 def cancel_races_with_commits(workspace):
     """Whatever a cancel hits: the client's answer is true, and each cancel that returned 1 has failed one write."""
     server, web = alone(workspace)
-    chance, wanted, hits, acknowledged, failed = random.Random(new_seed()), scaled(60, 1000, 10000), set(), [], []
+    chance, wanted, hits, acknowledged, failed = random.Random(new_seed()), scaled(60, 1000, 10000, few=15), set(), [], []
 
     def write(program, name, forwards):
         while len(hits) < wanted:

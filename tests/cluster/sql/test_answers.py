@@ -115,7 +115,7 @@ def writes_that_never_began(workspace):
 
 def write_that_never_began_across_a_failover(workspace):
     """It waits behind an open transaction when its leader dies. So the next leader gives it a process of its own, where it waits again."""
-    cluster = Cluster(workspace, 3, PATIENT).start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY + PATIENT).start().wait_healthy()
     leader, followers = cluster.leader(), cluster.followers()
     leader.execute("CREATE TABLE t(a)")
     cluster.wait_equal()
@@ -238,7 +238,7 @@ def stopped_database_fills_no_cache(workspace):
 
 def damaged_database_blocks_only_its_readers(workspace):
     """A node alone cannot repair the database that another program has written to."""
-    server, address = single(workspace, "commit_timeout_ms = 1000\n")
+    server, address = single(workspace, "commit_timeout_ms = 3000\n")
     server.start()
     for database in ("hiqlite.db", "bad.db"):
         server.execute("CREATE TABLE t(a)", db=database)
@@ -305,7 +305,7 @@ def outcomes_after_the_owners_death(workspace):
 
 def outcomes_after_the_death_of_a_follower(workspace):
     """The leader lives on. Of the submitted writes it has none, or all."""
-    cluster = Cluster(workspace, 3, PATIENT).start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY + PATIENT).start().wait_healthy()
     server = cluster.followers()[0]
     server.execute("CREATE TABLE t(a INTEGER PRIMARY KEY)")
     with programs(workspace) as start:

@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE, Cluster, host_environment, main  # noqa: E402
+from harness import BIN, PATIENCE, STEADY, Cluster, host_environment, main  # noqa: E402
 from harness.hosts import Python  # noqa: E402
 from harness.programs import fails  # noqa: E402
 
@@ -24,7 +24,7 @@ def write(folder, **files):
 
 def several_nodes_at_once(workspace):
     """All nodes of a new version migrate when they start: each file is applied once, and everybody goes on with all of them."""
-    cluster = Cluster(workspace, 3).start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     folder = write(os.path.join(workspace.path, "sql"), _1_init=INIT, _2_age="ALTER TABLE users ADD COLUMN age INTEGER;",
                    _3_more="INSERT INTO users(name, age) VALUES ('one more', 3);")
     running = [subprocess.Popen([BIN, "migrate", "-c", server.config, folder], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,

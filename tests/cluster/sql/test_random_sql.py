@@ -13,7 +13,7 @@ import time
 import urllib.parse
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, Cluster, main, new_seed, scaled  # noqa: E402
+from harness import PATIENCE, STEADY, Cluster, main, new_seed, scaled  # noqa: E402
 from harness.large import Memory  # noqa: E402
 
 CLIENTS = 4
@@ -130,7 +130,7 @@ def memory_in_parts(cluster, begin, client_thread):
 
 
 def several_clients(workspace):
-    cluster = Cluster(workspace, 3).start().wait_healthy()
+    cluster = Cluster(workspace, 3, "" if IS_LONG else STEADY).start().wait_healthy()
     cluster.leader().execute(create(0))
     term = cluster.leader().status()["term"]
     seed = new_seed()

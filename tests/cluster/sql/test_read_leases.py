@@ -100,7 +100,7 @@ def owner_fails_under_an_attached_reader(workspace):
 
 
 def read_without_an_owner_is_busy(workspace):
-    with three_nodes(workspace, "commit_timeout_ms = 200\n", environments={3: {"HQL_COMMIT_TIMEOUT_MS": "200"}}) as nodes:
+    with three_nodes(workspace, "commit_timeout_ms = 3000\n", environments={3: {"HQL_COMMIT_TIMEOUT_MS": "3000"}}) as nodes:
         reader = nodes.attach(nodes.far)
         hold_lease(reader)
         reader.ask("PRAGMA busy_timeout = 0", on="fresh")

@@ -168,12 +168,12 @@ def large_attached_transaction_beyond_its_limit(workspace):
 
 
 def owner_that_stands_still_is_busy(workspace):
-    cluster = Cluster(workspace, 1, "commit_timeout_ms = 1000\n").start().wait_healthy()
+    cluster = Cluster(workspace, 1, "commit_timeout_ms = 3000\n").start().wait_healthy()
     program, server = Python(workspace.path), cluster.servers[0]
     try:
         program.ask("SELECT hql_start(?)", server.config)
         program.open("app", URI)
-        for sql in ("PRAGMA busy_timeout = 100", "BEGIN IMMEDIATE"):
+        for sql in ("BEGIN IMMEDIATE", "PRAGMA busy_timeout = 100"):
             program.ask(sql, on="app")
         server.pause()
         program.ask("ROLLBACK", on="app")

@@ -14,6 +14,7 @@ from harness import BIN, Cluster, Server, host_environment, main, read_plain, wa
 from harness.hosts import Python, Refused  # noqa: E402
 
 FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
+NO_SYNC_POINT = "image.sync_point:delay_ms=3600000"
 ROWS = 40
 FIRST = "first"  # which batch: the one with the first entry, so that nothing of the log can be read
 
@@ -22,12 +23,15 @@ def ids(server):
     return [int(row) for row in read_plain(server.file(), "SELECT id FROM t ORDER BY id")]
 
 
-def formed(workspace):
-    cluster = Cluster(workspace, 3, FAST).start()
+def formed(workspace, **environment_of_node_3):
+    cluster = Cluster(workspace, 3, FAST)
+    for server in cluster.servers[:2]:
+        server.start()
+    last = cluster.servers[2].start(**environment_of_node_3)
     cluster.wait_healthy()
-    cluster.leader().execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
-    for number in range(1, ROWS + 1):
-        cluster.leader().execute(f"INSERT INTO t VALUES ({number}, randomblob(300))")
+    last.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
+    for number in range(1, ROWS + 1):  # each is applied on node 3 before the next one begins
+        last.execute(f"INSERT INTO t VALUES ({number}, randomblob(300))")
     cluster.wait_equal()
     return cluster
 
@@ -81,15 +85,14 @@ def middle_of_the_log(workspace):
 
 def middle_of_the_log_of_a_killed_node(workspace):
     """Its database holds in its WAL what the log has lost: nothing says where it is, so it is made again from the log that comes back."""
-    victim = lost_in_the_middle(workspace, Server.kill)
+    victim = lost_in_the_middle(workspace, Server.kill, HQL_FAULT=NO_SYNC_POINT)
     assert glob.glob(victim.file() + ".set-aside-*"), os.listdir(os.path.dirname(victim.file()))
 
 
-def lost_in_the_middle(workspace, end):
-    cluster = formed(workspace)
+def lost_in_the_middle(workspace, end, **environment):
+    cluster = formed(workspace, **environment)
     try:
-        victim = cluster.followers()[0]
-        others = [server for server in cluster.servers if server is not victim]
+        *others, victim = cluster.servers
         end(victim)
         segment, offset = damaged(victim, len(batches(victim)) // 2)
         verify = victim.run("verify", check=False)
@@ -137,7 +140,7 @@ def no_vote_below_the_old_end(workspace, which):
     cluster = formed(workspace)
     try:
         leader = cluster.leader()
-        victim, behind = cluster.followers()
+        behind, victim = (server for server in cluster.servers if server is not leader)
         behind.stop()
         for number in range(ROWS + 1, ROWS + 6):  # acknowledged by leader and victim alone
             leader.execute(f"INSERT INTO t VALUES ({number}, randomblob(300))")

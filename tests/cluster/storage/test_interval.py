@@ -7,7 +7,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Cluster, Server, main, read_plain, scaled, wait_until  # noqa: E402
+from harness import PATIENCE_MS, STEADY, Cluster, Server, main, read_plain, scaled, wait_until  # noqa: E402
 
 FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
 NEVER = 'log_sync = "interval_60000"\n'  # nothing is synced by itself while a test runs
@@ -29,10 +29,23 @@ class Writer:
     def run(self):
         row = self.first
         while not self.ended.is_set():
-            if self.server.execute(f"INSERT INTO t VALUES ({row}, randomblob(300))", timeout_ms=5000, check=False).returncode != 0:
+            if self.server.execute(f"INSERT INTO t VALUES ({row}, randomblob(300))", timeout_ms=PATIENCE_MS, check=False).returncode != 0:
                 return
             self.acknowledged.append(row)
             row += 1
+
+    def pause_with_unsynced_rows(self, server):
+        """A node that gets no write for a second syncs its log. So this looks at the log while the node cannot change it."""
+        def paused():
+            count = len(self.acknowledged) + 10
+            wait_until(lambda: len(self.acknowledged) >= count, "more acknowledged rows")
+            wait_until(lambda: len(ids(server)) >= count, "these rows in the database")
+            server.pause()
+            if len(unsynced_batches(server)) >= 8:
+                return True
+            server.go_on()
+            return False
+        wait_until(paused, "a log whose end is not synced")
 
     def kill_after(self, count, servers):
         """Kills while it writes: what was acknowledged last is a moment old."""
@@ -74,8 +87,8 @@ def everybody_killed(workspace):
         cluster.kill()
 
 
-def lose_the_end(server):
-    """Zeroes the batches at the end of the log that no later one declares durable: what a power cut may do to them. Returns how many."""
+def unsynced_batches(server):
+    """The batches at the end of the log that no later one declares durable."""
     segment, batches = None, []
     for line in server.run("dump").stdout.splitlines():
         if line.startswith("segment "):
@@ -83,7 +96,12 @@ def lose_the_end(server):
         elif found := re.match(r"  offset=(\d+) batch lsn=(\d+) durable_through=(\d+) length=(\d+) ", line):
             batches.append((segment, *(int(found[i]) for i in range(1, 5))))
     durable = max(through for _, _, _, through, _ in batches)
-    lost = [batch for batch in batches if batch[2] > durable]
+    return [batch for batch in batches if batch[2] > durable]
+
+
+def lose_the_end(server):
+    """Zeroes the unsynced batches, as a power cut may do. Returns how many."""
+    lost = unsynced_batches(server)
     for path, offset, _, _, length in lost:
         with open(path, "r+b") as file:
             file.seek(offset)
@@ -92,17 +110,15 @@ def lose_the_end(server):
 
 
 def member_without_the_end_of_its_log(workspace):
-    cluster = Cluster(workspace, 3, FAST + NEVER).start()
+    cluster = Cluster(workspace, 3, STEADY + NEVER).start()
     try:
         cluster.wait_healthy()
         cluster.leader().execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
+        cluster.wait_equal()
         victim = cluster.followers()[0]
         writer = Writer(cluster.leader())
-        wait_until(lambda: len(writer.acknowledged) >= 20, "rows")
-        wait_until(lambda: len(ids(victim)) >= 20, "rows on the follower")
-        victim.kill()
-        writer.ended.set()
-        writer.thread.join()
+        writer.pause_with_unsynced_rows(victim)
+        writer.kill_after(1, [victim])
         before = ids(victim)
         assert lose_the_end(victim) > 3
         victim.start()
@@ -136,7 +152,8 @@ def alone_without_the_end_of_its_log(workspace):
         server.run("status", "--wait", "healthy")
         server.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
         writer = Writer(server)
-        writer.kill_after(20, [server])
+        writer.pause_with_unsynced_rows(server)
+        writer.kill_after(1, [server])
         before = ids(server)
         assert lose_the_end(server) > 3
         server.start()

@@ -10,7 +10,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, STEADY, Cluster, main, read_plain, wait_until
+from harness import PATIENCE, STEADY, Cluster, main, read_plain, scaled, wait_until
 from harness.changes import Receiver
 from harness.http_client import api
 from harness.http_client import ask as ask_http
@@ -227,21 +227,21 @@ def alone_on_256_mib(workspace):
 
 
 def small_follower_replays_a_long_log(workspace):
-    """The others have large volumes, and a webhook keeps them from sending a snapshot. The gap is five times its volume.
+    """The others have large volumes, and a webhook keeps them from sending a snapshot. The gap is two to five times its volume.
     A short -wal makes the replay slow."""
     receiver = Receiver("between us")
     receiver.hang.set()
     cluster = Cluster(workspace, 3, STEADY + receiver.configuration() + 'webhook_tables = ["quiet"]\nwal_file_max = "1MiB"\n')
-    node = cluster.servers[2]
+    node, count = cluster.servers[2], scaled(280, 640, 640)
     with small_volumes(cluster, "64m", [node]):
         start(cluster)
         cluster.wait_equal()
         node.stop()
-        rewrite(cluster.leader(), 640, 500_000)
+        rewrite(cluster.leader(), count, 500_000)
         node.start()
         wait_caught_up(cluster)
         assert not copies_of(node)
-        finish(cluster, 640)
+        finish(cluster, count)
     receiver.shutdown()
 
 
@@ -249,7 +249,7 @@ def small_member_under_large_transactions(workspace):
     """Three shells rewrite three databases of 8 MB through the nodes with large volumes, so their commits overlap. The small node
     follows, then leads."""
     cluster = Cluster(workspace, 3, STEADY)
-    small, rounds = cluster.servers[2], 15
+    small, rounds = cluster.servers[2], scaled(6, 15, 15)  # in each role it gets more than its volume holds
     through = dict(zip(("hiqlite.db", "b.db", "c.db"), cluster.servers[:2] * 2, strict=False))
     rows = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2000) SELECT 0 AS n, randomblob(4000) AS v FROM n"
 
