@@ -40,7 +40,7 @@ python_tests() {
     scripts/pytest --collect-only "${@:2}" --verbosity=-1 | sed -n "s/^tests.*::/test $how &/p"
   else
     # Python compiles the files once here, and not in every worker at the same time. The run itself reports any error.
-    [ -e "$HQL_BUILD/collected" ] || scripts/pytest --collect-only -q >"$HQL_BUILD/collected"
+    [ -e build/collected.txt ] || scripts/pytest --collect-only -q >build/collected.txt
     scripts/pytest -n "$workers" "${@:2}"
   fi || failed=1
 }

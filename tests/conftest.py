@@ -3,6 +3,7 @@
 No plugin imports `harness` when it is loaded: that takes HQL_* out of the environment, which the workers have yet to inherit.
 """
 import os
+import sys
 from pathlib import Path
 
 import pytest
@@ -14,6 +15,8 @@ os.environ["HQL_BUILD"] = str(BUILD)
 if (BUILD / "tests.env").exists():  # an unpacked release has none
     os.environ.update(line.split("=", 1) for line in (BUILD / "tests.env").read_text().splitlines())
 
+# Without bytecode, each worker would rewrite all assertions again.
+sys.dont_write_bytecode, sys.pycache_prefix = False, str(TESTS.parent / "build" / "pycache")
 # The assertions of shared modules show their values too.
 pytest.register_assert_rewrite("harness", "lock_contract", "applications",
                                *{path.stem for pattern in ("*/*.py", "cluster/*/*.py") for path in TESTS.glob(pattern)})

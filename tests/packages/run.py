@@ -13,8 +13,8 @@ import subprocess
 import sys
 
 from bare_system import BareSystem
-from installing import (BUILD, PACKAGES, ROOT, built, check_command, check_symbols, need, node22, npm_words, pin_crates, pinned, program_of,
-                        replicated_run, run, run_scenes, skip, twice, write)
+from installing import (BUILD, PACKAGES, ROOT, built, check_command, check_symbols, need, node22, npm_words, pin_crates, pinned, pip_install,
+                        program_of, replicated_run, run, run_scenes, skip, twice, write)
 from product_environment import product_environment
 
 
@@ -64,9 +64,8 @@ def arm64(folder):
 
 
 def python(folder):
-    run([sys.executable, "-m", "venv", "venv"], folder)
     interpreter = os.path.join(folder, "venv", "bin", "python")
-    run([interpreter, "-m", "pip", "install", "-q", "--disable-pip-version-check", built(".whl")], folder)
+    run(pip_install(folder, built(".whl")), folder)
     check_whole(folder + "/venv/lib/*/site-packages/hiqlite")
     check_command(folder + "/venv/bin/hiqlite", "python", interpreter)
     twice([interpreter, write(folder, "page.py", program_of("python", "python"))], folder)

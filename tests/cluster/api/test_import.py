@@ -309,8 +309,8 @@ class Writer(threading.Thread):
 
 
 def large_files_under_load(workspace):
-    """With default settings, beside a writer of the same database."""
-    cluster = Cluster(workspace, 3).start().wait_healthy()
+    """With default limits, beside a writer of the same database."""
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     first, second = (Files(workspace, cluster, server.node_id) for server in cluster.followers())
     count = scaled(80_000, 300_000, 1_000_000)
     text = "".join(f'{n},"{n:01000}\n;"\n' for n in range(count))
@@ -350,7 +350,7 @@ def commit_longer_than_its_timeout(workspace):
 
 def leader_dies_meanwhile(workspace):
     """The import is whole or absent, as its response says. A repeat with the same key gives it once."""
-    cluster = Cluster(workspace, 3).start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     count = 200_000
     text = "id,v\n" + "".join(f"{n},{n:050}x\n" for n in range(count))
     for step in ("importing", "committing"):

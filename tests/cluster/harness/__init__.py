@@ -381,6 +381,7 @@ class Reader(threading.Thread):
                 self.errors.append(answer + process.stderr.read())
                 break
             self.rounds += 1
+            self.stopping.wait(scaled(0.005, 0, 0, few=0.05))
         try:
             process.stdin.close()
         except OSError:
