@@ -13,7 +13,7 @@ import threading
 import time
 
 COMMAND = ["/usr/bin/python3", "-B", os.path.abspath(__file__)]
-BUSY_TIMEOUT_S = 5
+BUSY_TIMEOUT_S = float(os.environ.get("BUSY_TIMEOUT_S", 5))
 THINK_S, PAUSE_S = 0.025, 0.01
 stopping = threading.Event()
 

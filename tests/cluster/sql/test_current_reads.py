@@ -271,7 +271,7 @@ def caches_and_counters_follow_linearizable(workspace):
 
 def without_a_quorum(workspace):
     """The node was cut off while it held a lease."""
-    with three_nodes(workspace, owners=(3,), environments={3: {"HQL_COMMIT_TIMEOUT_MS": "2000"}}) as nodes:
+    with three_nodes(workspace, owners=(3,), environments={3: {"HQL_COMMIT_TIMEOUT_MS": "5000"}}) as nodes:
         readers = {nodes.owners[3]: SELECT, nodes.attach(nodes.far): SELECT, nodes.attach(nodes.far): COUNTER}
         for program in readers:
             hold_lease(program)

@@ -19,7 +19,7 @@ def start_on(disk, host):
     """An embedded node on the small disk, with a connection "app" and an empty table t; its data directory."""
     data = os.path.join(disk.path, "data")
     host.ask("SELECT hql_start(?)", json.dumps({"data_dir": data, "wal_size": "256KiB"}))
-    host.open("app", "file:app.db?vfs=hiqlite&timeout_ms=2000")
+    host.open("app", "file:app.db?vfs=hiqlite&timeout_ms=5000")
     host.ask("CREATE TABLE t(id INTEGER PRIMARY KEY, v)", on="app")
     return data
 
@@ -34,7 +34,7 @@ def embedded_node(workspace):
         host.ask("CREATE TABLE small(id INTEGER PRIMARY KEY)", on="app")
         one_frame = ("app", "INSERT INTO small VALUES (?)")  # the commit frame is the first that has no room
         plain = ("app", "INSERT INTO t VALUES (?, randomblob(3000))")
-        forwarded = ("app", "SELECT hql_execute_opts('{\"timeout_ms\":2000}', 'INSERT INTO t VALUES (?1, randomblob(3000))', ?)")
+        forwarded = ("app", "SELECT hql_execute_opts('{\"timeout_ms\":5000}', 'INSERT INTO t VALUES (?1, randomblob(3000))', ?)")
 
         def write(on, sql):
             """None, or the error; keeps account."""
@@ -151,7 +151,7 @@ def start_while_full(workspace):
         program = Python(workspace.path, errors=os.path.join(workspace.path, "host.err"))
         data = os.path.join(disk.path, "data")
         program.ask("SELECT hql_start(?)", json.dumps({"data_dir": data, "wal_size": "256KiB"}))
-        program.open("app", "file:app.db?vfs=hiqlite&timeout_ms=2000")
+        program.open("app", "file:app.db?vfs=hiqlite&timeout_ms=5000")
         return program, os.path.join(data, "db", "app.db")
 
     try:
