@@ -1,4 +1,4 @@
-// The write transactions of an attached process whose owner has no pipeline (commit 4e8aa92; ARCHITECTURE 9). There the write lock
+// The write transactions of an attached process whose owner has no pipeline (release 0.2; ARCHITECTURE 9). There the write lock
 // is WRITER, and the applier of the owner publishes what this process leaves unpublished. SQL threads; ext/owner_line.cc uses it.
 #pragma once
 

@@ -17,7 +17,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness import BIN, PATIENCE, free_ports, host_environment, main, sqlite_shell, wait_until  # noqa: E402
 from write_fixtures import GOLDEN, call, write_nodes  # noqa: E402
 
-RELEASES = ("1", "2", "2-8d6e4a2", "3", "3-52a0b24")  # as write_fixtures.py takes them
+RELEASES = ("1", "2", "2-8d6e4a2", "3", "3-52a0b24")  # as the golden files are named (write_fixtures.py)
 CONTENT = ".sha3sum --schema"
 WAIT_MS = str(int(PATIENCE * 1000))
 

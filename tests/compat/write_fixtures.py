@@ -1,9 +1,9 @@
 #!/usr/bin/python3 -B
 """Writes the fixtures in golden/ with the programs of a release. Run it once for each release; a fixture is never written again.
 
-    HQL_BUILD=<build folder of the release> tests/compat/write_fixtures.py FORMAT[-COMMIT] [FIXTURE ...]
+    HQL_BUILD=<build folder of the release> tests/compat/write_fixtures.py FORMAT[-NUMBER] [FIXTURE ...]
 
-COMMIT names a release that is not the first one of its format.
+NUMBER names a release that is not the first one of its format. The fixtures of 0.3 and 0.4 have their commit in its place.
 
 An archive has the data directories data1 to dataN, and expected.json: for each database the statements that were acknowledged.
 Stock SQLite makes the expected content of them.

@@ -119,8 +119,8 @@ def gem(folder):
 def go(folder):
     words = [need("go")]
     run([*words, "mod", "init", "page"], folder)
-    run([*words, "mod", "edit", "-require=github.com/libhiqlite/hiqlite-go@v0.1.0",
-         f"-replace=github.com/libhiqlite/hiqlite-go@v0.1.0={ROOT}/packages/go"], folder)
+    run([*words, "mod", "edit", "-require=github.com/libhiqlite/hiqlite-go@v0.0.0",
+         f"-replace=github.com/libhiqlite/hiqlite-go@v0.0.0={ROOT}/packages/go"], folder)
     write(folder, "main.go", program_of("go", "go"))
     run([*words, "mod", "tidy"], folder)
     run([*words, "build", "-o", "page", "."], folder)

@@ -1,4 +1,4 @@
-// Attached libraries without private WALs (commit 4e8aa92; ARCHITECTURE 9). Such a library holds WRITER, writes the -wal itself, and
+// Attached libraries without private WALs (release 0.2; ARCHITECTURE 9). Such a library holds WRITER, writes the -wal itself, and
 // publishes its own transaction. server/service/attached_wal_writers.cc speaks its protocol, and access.cc implements this.
 #pragma once
 

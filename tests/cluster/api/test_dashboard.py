@@ -397,7 +397,7 @@ def every_node(workspace):
         page.type("#secret", SECRET)
         page.click(".login .main")
         for server in cluster.servers:
-            page.wait(f"tbody tr:nth-child({server.node_id})", "free0.5.0")
+            page.wait(f"tbody tr:nth-child({server.node_id})", "free" + server.status()["version"])
         page.wait(f"tbody tr:nth-child({other.node_id}) td:nth-child(3)", "0 entries, ")
         cluster.leader().execute("CREATE TABLE t(a)")
         page.click("a[href='#/live']")

@@ -3,7 +3,7 @@ module user
 go 1.21
 
 require (
-	github.com/libhiqlite/hiqlite-go v0.1.0
+	github.com/libhiqlite/hiqlite-go v0.0.0
 	github.com/mattn/go-sqlite3 v1.14.28
 )
 
