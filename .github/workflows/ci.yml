@@ -22,6 +22,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0  # scripts/build-release builds the previous release from the history
 
       - name: Make room for four builds
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet

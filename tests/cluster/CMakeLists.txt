@@ -1,5 +1,5 @@
 # Real processes. Sanitized builds preload their runtime into the host programs and switch DEEPBIND off (docs/internals/testing.md).
-foreach(name three_nodes identity replacing members scaling states upgrade upgrade_reads handover timeouts warnings)
+foreach(name three_nodes identity replacing members scaling states upgrade_reads handover timeouts warnings)
   hql_python_test(cluster_${name} SCRIPT members/test_${name}.py LABELS cluster)
 endforeach()
 foreach(name same_name damage interval full_disk first_reads copies rot years large large_copy many lost_files)
@@ -91,6 +91,8 @@ if(NOT HQL_SANITIZE)
   set_tests_properties(cluster_elections_sample PROPERTIES RUN_SERIAL TRUE)  # it saturates the disk that all tests share
 endif()
 # Each scene of these has an outside judge.
+hql_python_test(cluster_upgrade_outside SCRIPT members/test_upgrade.py LABELS cluster outside)
+hql_python_test(cluster_upgrade_processes_outside SCRIPT members/test_mixed_processes.py LABELS cluster outside)
 hql_python_test(cluster_frameworks SCRIPT processes/test_frameworks.py LABELS cluster outside)
 hql_python_test(cluster_import_dialects SCRIPT api/test_import_dialects.py LABELS cluster outside)
 hql_python_test(cluster_dashboard_data SCRIPT api/test_dashboard_data.py LABELS cluster outside)

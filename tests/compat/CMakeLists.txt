@@ -11,3 +11,8 @@ target_compile_definitions(test_compat PRIVATE HQL_FIXTURES_DIR="${fixtures}")
 # What may only grow: the golden files of all formats, and the public surface.
 hql_python_test(compat_golden_files SCRIPT test_golden_files.py LABELS house)
 hql_python_test(compat_surface SCRIPT test_surface.py LABELS cluster)
+
+# Releases: their numbers, their builds, and the tests of the previous one.
+hql_python_test(compat_versions SCRIPT test_versions.py LABELS house)
+hql_python_test(compat_build_release SCRIPT test_build_release.py LABELS house)
+hql_python_test(compat_previous_tests SCRIPT test_previous_tests.py LABELS house)

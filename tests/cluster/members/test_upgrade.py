@@ -2,7 +2,7 @@
 plain SQL has a busy timeout and notices nothing. Every acknowledged write is on every node exactly once.
 Then a backup is restored, and a machine replaced.
 
-HQL_PREVIOUS names a build of an earlier version (a folder with bin and lib). Without it the earlier version is this one with another number."""
+The old version is the previous release, or the build that HQL_PREVIOUS names."""
 import json
 import os
 import re
@@ -15,7 +15,8 @@ from collections import Counter
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BUILD, PATIENCE, STEADY, Cluster, Server, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
 from harness.http_client import api, ask  # noqa: E402
-from releases import PREVIOUS, VERSION, install, lead, version_of  # noqa: E402
+from harness.previous_release import previous_build, version_of  # noqa: E402
+from releases import install, lead  # noqa: E402
 
 ROUNDS = scaled(3, 50, 500)  # writes of each way by each application, in each mix of versions
 
@@ -25,10 +26,11 @@ ROUNDS = scaled(3, 50, 500)  # writes of each way by each application, in each m
 # A function may fail while its node restarts. The error says whether the write is surely absent.
 APPLICATION = r"""
 import itertools, select, sqlite3, sys
-extension, config, name = sys.argv[1:]
+extension, config, name, version = sys.argv[1:]
 boot = sqlite3.connect(":memory:", isolation_level=None)
 boot.enable_load_extension(True)
 boot.load_extension(extension)
+assert boot.execute("SELECT hql_version()").fetchone() == (version,)
 boot.execute("SELECT hql_start(?)", (config,)).fetchone()
 db = sqlite3.connect("file:hiqlite.db?vfs=hiqlite", uri=True, timeout=120)
 FUNCTIONS = {"execute": "hql_execute('INSERT INTO t VALUES (?)', ?)", "put": "hql_cache_put('c', ?, 1)", "count": "hql_counter_add(?)"}
@@ -77,7 +79,7 @@ class Application(threading.Thread):
         super().__init__(daemon=True)
         self.name, self.writes, self.acknowledged = name, [], Counter()
         self.errors = f"{server.config}.{name}"
-        words = ["/usr/bin/python3", "-c", APPLICATION, os.path.join(folder, "lib", "libhiqlite"), server.config, self.name]
+        words = ["/usr/bin/python3", "-c", APPLICATION, os.path.join(folder, "lib", "libhiqlite"), server.config, self.name, version_of(folder)]
         with open(self.errors, "wb") as log:
             self.process = subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True, env=host_environment())
         self.start()
@@ -157,10 +159,11 @@ def use_from_other_release(server, folder):
 
 
 def node_by_node(workspace):
+    previous = previous_build()
+    before, after = version_of(previous), version_of(BUILD)
     cluster = Cluster(workspace, 3, STEADY)
     first, second, third = cluster.servers
     folders = {server: os.path.join(workspace.path, f"installed{server.node_id}") for server in cluster.servers}
-    previous = os.path.join(workspace.path, "previous")
     applications, restarts = [], Counter()
 
     def restart(server, source):
@@ -172,18 +175,16 @@ def node_by_node(workspace):
         restarts[server] += 1
         server.start()
         wait_for_writes(applications, ROUNDS)
-        assert server.status()["version"] == version_of(server.program)
+        assert server.status()["version"] == version_of(source)
 
     try:
-        install(PREVIOUS or BUILD, previous, None if PREVIOUS else "0" * (len(VERSION) - 4) + ".0.0")
         for server, folder in folders.items():
             install(previous, folder)
             server.program = os.path.join(folder, "bin", "hiqlite")
-        before = version_of(first.program)
-        assert before != VERSION or PREVIOUS
         cluster.start()
         for server in cluster.servers:
             operate(server, "status", "--wait", "healthy")
+            assert server.status()["version"] == before
         first.execute("CREATE TABLE t(key TEXT)")  # not unique: a write that is applied twice shows
         first.execute("CREATE TABLE commands(x)")
         cluster.wait_equal()
@@ -193,16 +194,15 @@ def node_by_node(workspace):
         applications.append(Application("new3", third, BUILD))
         wait_for_writes(applications, ROUNDS)
         restart(first, BUILD)  # an old leader with a new follower
-        wait_until(lambda: listed_versions(first) == {"1": VERSION, "2": before, "3": before}, "/nodes to show the version of each node")
+        wait_until(lambda: listed_versions(first) == {"1": after, "2": before, "3": before}, "/nodes to show the version of each node")
         use_from_other_release(first, previous)
         use_from_other_release(third, BUILD)
         status = first.status()
         assert status["cluster_format"] == min(member["format"] for member in status["members"]) <= status["format"], status
         lead(cluster, first)  # a new leader with old followers
         wait_for_writes(applications, ROUNDS)
-        if PREVIOUS:
-            restart(first, previous)  # the way back is open while an old node is a member
-            restart(first, BUILD)
+        restart(first, previous)  # the way back is open while an old node is a member
+        restart(first, BUILD)
         lead(cluster, third)
         restart(second, BUILD)  # an old leader with only new followers
         restart(third, BUILD)
@@ -213,7 +213,7 @@ def node_by_node(workspace):
         for server in cluster.servers:
             wait_until(lambda node=server: (now := node.status())["cluster_format"] == now["format"], "the cluster to use the newest format")
             status = server.status()
-            assert (status["version"], status["pid"]) == (VERSION, server.process.pid), status
+            assert (status["version"], status["pid"]) == (after, server.process.pid), status
             check_writes(server, applications)
         operate(cluster.servers[0], "status", "--wait", "redundant")
         operate(cluster.servers[0], "backup")
@@ -229,7 +229,7 @@ def node_by_node(workspace):
         cluster.wait_equal()
         check_writes(replaced, applications)
         outcomes = Counter(outcome for application in applications for _, _, outcome in application.writes)
-        print(f"writes while {before} became {VERSION}: {dict(outcomes)}")
+        print(f"writes while {before} became {after}: {dict(outcomes)}")
         cluster.stop()
     finally:
         for application in applications:
@@ -237,4 +237,5 @@ def node_by_node(workspace):
         cluster.kill()
 
 
-main(node_by_node)
+if __name__ == "__main__":
+    main(outside=(node_by_node,))

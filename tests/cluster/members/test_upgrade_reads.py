@@ -1,8 +1,7 @@
 """A rolling upgrade from format 2 to format 3 under writers and fresh readers: no read is stale, in any mix of libraries and owners.
 
 Each node has a writer and a reader with the previous library, which reads at `linearizable`, and a pair with this one, which reads at `current`.
-All four stay attached to the end. Without HQL_PREVIOUS this version stands in for the previous one, with format_max = 2.
-Then nothing is downgraded or refused. A previous release that knows format 3 is held at format 2 too.
+All four stay attached to the end. A previous release that knows format 3 is held at format 2 by format_max.
 """
 import collections
 import contextlib
@@ -17,11 +16,11 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness import BUILD, PATIENCE_MS, STEADY, Cluster, host_environment, main, scaled, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.links import Links  # noqa: E402
-from releases import PREVIOUS, lead, newest_format  # noqa: E402
+from harness.previous_release import previous_build  # noqa: E402
+from releases import lead, newest_format  # noqa: E402
 
 ROUNDS = scaled(2, 50, 500)  # writes of each writer and reads of each reader, in each mix of versions
 OLD, NEW = "old", "new"
-FOLDERS = {OLD: os.path.abspath(PREVIOUS or BUILD), NEW: os.path.abspath(BUILD)}
 LEVELS = {OLD: "linearizable", NEW: "current"}
 HELD = {"HQL_FORMAT_MAX": "2"}
 # What a restart may cause. No such answer is an acknowledgement.
@@ -34,14 +33,15 @@ FARTHER_S = 0.006  # of one node, so that the others commit without it
 class Load:
     """Each writer raises its own row. Each reader reads all rows as soon as one more write is acknowledged."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, folders):
+        self.folders = folders
         self.cluster, self.programs, self.threads, self.failures = cluster, [], [], []
         self.acknowledged, self.done, self.last_errors = {}, collections.Counter(), {}
         self.changed, self.ending = threading.Condition(), False
 
     def start(self):
         for server in self.cluster.servers:
-            writers = {f"the {library} writer on node {server.node_id}": self.attach(server, library, "local") for library in FOLDERS}
+            writers = {f"the {library} writer on node {server.node_id}": self.attach(server, library, "local") for library in LEVELS}
             self.spawn(self.write, writers)
             for library, level in LEVELS.items():
                 self.spawn(self.read, f"the {library} reader on node {server.node_id}", self.attach(server, library, level))
@@ -49,7 +49,7 @@ class Load:
 
     def attach(self, server, library, level):
         program = Python(self.cluster.dir, errors=os.path.join(self.cluster.dir, "programs.log"), env=host_environment(HQL_BIN=""),
-                         extension=os.path.join(FOLDERS[library], "lib", "libhiqlite"))
+                         extension=os.path.join(self.folders[library], "lib", "libhiqlite"))
         self.programs.append(program)
         program.ask("SELECT hql_start(?)", server.config)
         program.ask("SELECT hql_barrier()")
@@ -124,13 +124,14 @@ class Load:
 
 
 class Upgrade:
-    def __init__(self, workspace):
-        self.old_knows_format_3 = not PREVIOUS or newest_format(FOLDERS[OLD], workspace) >= 3
+    def __init__(self, workspace, old_build):
+        self.folders = {OLD: os.path.abspath(old_build), NEW: os.path.abspath(BUILD)}
+        self.old_knows_format_3 = newest_format(old_build, workspace) >= 3
         self.cluster = Cluster(workspace, 3, STEADY)
-        self.links, self.load = Links(self.cluster), Load(self.cluster)
+        self.links, self.load = Links(self.cluster), Load(self.cluster, self.folders)
 
     def start(self, server, release, **environment):
-        server.program = os.path.join(FOLDERS[release], "bin", "hiqlite")
+        server.program = os.path.join(self.folders[release], "bin", "hiqlite")
         server.start(**(HELD if release == OLD and self.old_knows_format_3 else environment))
 
     def restart(self, server, release, **environment):
@@ -151,8 +152,8 @@ class Upgrade:
 
 
 @contextlib.contextmanager
-def old_cluster_under_load(workspace):
-    upgrade = Upgrade(workspace)
+def old_cluster_under_load(workspace, old_build):
+    upgrade = Upgrade(workspace, old_build)
     try:
         for server in upgrade.cluster.servers:
             upgrade.start(server, OLD)
@@ -177,7 +178,7 @@ def stored_files(server):
 def check_old_program_refuses(upgrade, server):
     server.stop()
     before = stored_files(server)
-    server.program = os.path.join(FOLDERS[OLD], "bin", "hiqlite")
+    server.program = os.path.join(upgrade.folders[OLD], "bin", "hiqlite")
     done = server.run("serve", check=False)
     assert done.returncode != 0 and "HQL_NEWER_FORMAT" in done.stderr, done.stderr
     assert stored_files(server) == before
@@ -185,8 +186,8 @@ def check_old_program_refuses(upgrade, server):
     upgrade.cluster.wait_healthy().wait_equal()
 
 
-def ends_at_format_3(workspace):
-    with old_cluster_under_load(workspace) as upgrade:
+def raise_format(workspace, old_build):
+    with old_cluster_under_load(workspace, old_build) as upgrade:
         cluster = upgrade.cluster
         first, second, third = cluster.servers
         lead(cluster, third)
@@ -206,8 +207,17 @@ def ends_at_format_3(workspace):
             check_old_program_refuses(upgrade, third)
 
 
+def format_max_is_lifted(workspace):
+    """This release on both sides: a rolling restart without the setting."""
+    raise_format(workspace, BUILD)
+
+
+def ends_at_format_3(workspace):
+    raise_format(workspace, previous_build())
+
+
 def held_at_format_2_and_downgraded(workspace):
-    with old_cluster_under_load(workspace) as upgrade:
+    with old_cluster_under_load(workspace, previous_build()) as upgrade:
         for release, environment in ((NEW, HELD), (OLD, {})):
             for server in upgrade.cluster.servers:
                 upgrade.restart(server, release, **environment)
@@ -217,4 +227,4 @@ def held_at_format_2_and_downgraded(workspace):
 
 
 if __name__ == "__main__":
-    main(ends_at_format_3, *([held_at_format_2_and_downgraded] if PREVIOUS else []))
+    main(format_max_is_lifted, outside=(ends_at_format_3, held_at_format_2_and_downgraded))
