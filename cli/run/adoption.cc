@@ -159,21 +159,19 @@ base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, c
                               "an empty database, delete the file");
 }
 
-base::Status check_not_restored(const std::vector<MappedPath>& files, const Names& existing,
-                                const std::string& data_dir) {
+base::Status renew_copies(const std::vector<MappedPath>& files, const Names& existing, const std::string& data_dir) {
   std::vector<vfs::PathRecord::Placeholder> originals;
-  base::Status first;
   int count = 0;
   for (const MappedPath& mapped : files) {
     if (!existing.contains(mapped.name) || vfs::look_at(mapped.path) != AtPath::kPlaceholder) continue;
     const std::string place = mapped.place();
-    const base::Status checked = vfs::check_not_restored(place, mapped.name, data_dir);
-    if (!checked && count++ == 0) first = checked;
+    HQL_ASSIGN(was_replaced, vfs::renew_copy(place, mapped.name, data_dir));
+    if (was_replaced && count++ == 0) say(vfs::replacement_warning(mapped.given, mapped.name));
     if (vfs::is_original(place)) originals.push_back({mapped.name, place});
   }
   vfs::PathRecord(data_dir).set_originals(originals, true);  // they may have been moved here
-  if (count > 1) say(std::to_string(count) + " placeholders were replaced by copies; the error names the first");
-  return first;
+  if (count > 1) say(std::to_string(count) + " placeholders were replaced by copies; the warning names the first");
+  return {};
 }
 
 base::Status check_not_dropped(const Parsed& parsed, sqlite3* host, const MappedPath& mapped,

@@ -14,6 +14,7 @@
 #include "base/file_names.h"
 #include "base/os/posix_env.h"
 #include "cli/run/child.h"
+#include "vfs/mapped/original.h"
 #include "vfs/mapped/path_record.h"
 #include "vfs/mapped/placeholder.h"
 
@@ -52,6 +53,21 @@ PathGuard::PathGuard(const Parsed& parsed, std::vector<MappedPath> paths, std::s
 
 // --- which files are guarded ----------------------------------------------------------------------------------------------
 
+// A watch stays with its folder when a deployment renames another one to that path.
+void PathGuard::watch_folder(Guarded& guarded) {
+  const std::string folder = std::filesystem::path(guarded.place).parent_path().string();
+  const int watch = ::inotify_add_watch(events_.get(), folder.c_str(), kEvents);
+  if (watch < 0 || watch == guarded.watch) return;
+  guarded.has_new_folder = guarded.watch >= 0 && guarded.has_placeholder;
+  if (const auto former = folders_.find(guarded.watch); former != folders_.end() && former->second == folder) {
+    ::inotify_rm_watch(events_.get(), guarded.watch);
+    folders_.erase(former);
+  }
+  folders_[watch] = folder;
+  guarded.watch = watch;
+  guarded.is_open = false;
+}
+
 // Adds the file to `marked` if it is new here and has its placeholder.
 base::Status PathGuard::follow(const MappedPath& mapped, std::vector<Guarded*>& marked) {
   Guarded& guarded = guarded_.try_emplace(mapped.name, Guarded{mapped}).first->second;
@@ -65,9 +81,8 @@ base::Status PathGuard::follow(const MappedPath& mapped, std::vector<Guarded*>& 
   places_.erase(guarded.place);
   places_[place] = mapped.name;
   guarded = {.mapped = mapped, .place = place, .was_used = guarded.was_used, .written_at = base::now()};
-  const int watch = ::inotify_add_watch(events_.get(), folder.c_str(), kEvents);
-  if (watch >= 0) folders_[watch] = folder.string();
-  if (watch < 0 && !std::exchange(lacks_watch_, true))
+  watch_folder(guarded);
+  if (guarded.watch < 0 && !std::exchange(lacks_watch_, true))
     say("cannot watch " + folder.string() + " (fs.inotify.max_user_instances, max_user_watches); " + mapped.given +
         " is checked only twice a second, and a copy of its placeholder is not noticed");
   if (vfs::look_at(place) == AtPath::kPlaceholder) marked.push_back(&guarded);
@@ -112,8 +127,9 @@ base::Status PathGuard::update(const Names& existing) {
 
 base::Status PathGuard::update_one(Guarded& guarded, bool exists) {
   const std::string& name = guarded.mapped.name;
-  if ((guarded.exists || guarded.was_changed) && !exists) {
-    guarded = {.mapped = guarded.mapped, .place = guarded.place, .had_journal = guarded.had_journal};
+  if ((guarded.exists || guarded.was_ever_changed) && !exists) {
+    guarded = {
+        .mapped = guarded.mapped, .place = guarded.place, .had_journal = guarded.had_journal, .watch = guarded.watch};
     if (vfs::look_at(guarded.place) == AtPath::kPlaceholder) {
       say("the database " + name + " was dropped; removing " + guarded.mapped.given);
       ::unlink(guarded.place.c_str());
@@ -147,7 +163,6 @@ base::Result<std::optional<MappedPath>> PathGuard::note_use(const std::string& p
   if (guarded == nullptr) return std::optional<MappedPath>();
   guarded->is_adopting = may_be_template(*guarded) && !guarded->had_journal && vfs::look_at(place) == AtPath::kOther;
   guarded->was_used = true;
-  was_used_ = true;
   return guarded->is_adopting ? std::optional(guarded->mapped) : std::nullopt;
 }
 
@@ -179,26 +194,35 @@ PathGuard::Guarded* PathGuard::guarded_at(const std::string& place) {
 void PathGuard::note_event(const inotify_event& event, const std::string& place) {
   const std::string_view file = event.name;
   if (file.starts_with(vfs::kSparePrefix)) {
-    if ((event.mask & IN_MOVED_FROM) != 0) own_renames_[event.cookie] = !file.starts_with(vfs::kSpareReservationPrefix);
+    if ((event.mask & IN_MOVED_FROM) != 0) own_renames_[event.cookie] = file;
     return;
   }
   const auto own_rename = own_renames_.extract(event.cookie);
   Guarded* const guarded = guarded_at(std::string(base::without_suffix(place, {"-journal", "-wal"})));
   if (guarded == nullptr && (event.mask & IN_CLOSE_WRITE) != 0) note_copy(place);
   if (guarded == nullptr || guarded->is_adopting) return;
-  if ((event.mask & (kChanges | IN_CREATE)) != 0) {
+  if ((event.mask & (kChanges | IN_CREATE | IN_CLOSE_WRITE)) != 0) {
     guarded->written_at = base::now();
     touched_.insert(guarded->mapped.name);
   }
-  const bool follows_attrib = std::exchange(guarded->had_attrib, (event.mask & IN_ATTRIB) != 0);
   if (place != guarded->place) {
     guarded->had_journal = guarded->had_journal || (event.mask & IN_CREATE) != 0;
-  } else if (own_rename) {
-    guarded->has_placeholder = guarded->has_placeholder || own_rename.mapped();
-  } else if ((event.mask & kChanges) != 0) {
-    guarded->was_changed = guarded->was_changed || guarded->has_placeholder;
-  } else if ((event.mask & IN_CLOSE_NOWRITE) != 0 && follows_attrib) {
+    return;
+  }
+  const std::uint32_t previous = std::exchange(guarded->last_event, event.mask);
+  if ((event.mask & (IN_MODIFY | IN_ATTRIB)) == 0) guarded->is_open = (event.mask & (IN_CREATE | IN_OPEN)) != 0;
+  if (own_rename) {
+    const std::string& spare = own_rename.mapped();
+    if (guarded->was_ever_changed && !spare.starts_with(vfs::kSpareRenewalPrefix)) guarded->was_put_back = true;
+    if (!spare.starts_with(vfs::kSpareReservationPrefix)) guarded->has_placeholder = true;
+  } else if ((event.mask & kChanges) != 0 && guarded->has_placeholder) {
+    guarded->was_changed = true;
+    guarded->was_ever_changed = true;
+    if (vfs::look_at(place) == AtPath::kNothing) guarded->was_missing = true;
+  } else if ((event.mask & IN_CLOSE_NOWRITE) != 0 && (previous & IN_ATTRIB) != 0) {
     guarded->reads = std::max(0, guarded->reads - 2);  // the open of the excuse, and the one that it is for
+  } else if ((event.mask & IN_CLOSE_WRITE) != 0 && (previous & (IN_ATTRIB | IN_MODIFY)) != 0) {
+    guarded->reads = std::max(0, guarded->reads - 1);  // `touch`, or an overwrite
   } else if ((event.mask & IN_OPEN) != 0 && guarded->has_placeholder && guarded->reads++ == 0) {
     guarded->read_at = base::now();
   }
@@ -242,12 +266,18 @@ base::Status PathGuard::judge(const Guarded& guarded) const {
         mapped.given + " has become a plain file, which is not replicated. It is kept: move it away, or " +
             (guarded.has_placeholder ? "put its data into the database: " + replace : "adopt it with --import") +
             ". Either it was put there, or the program's SQLite was not reached; " + kCheckAdvice);
-  const bool is_gone = found == AtPath::kNothing || found == AtPath::kEmpty;
-  if (!guarded.was_changed && !(guarded.exists && is_gone)) return {};
+  const bool is_gone = found == AtPath::kNothing || (found == AtPath::kEmpty && !guarded.is_open);
+  // A folder that was deleted and created again has no watch yet. An original there is not the work of `tar` or `cp`.
+  const bool is_back = guarded.was_put_back || (guarded.was_missing && vfs::is_original(guarded.place));
+  const bool was_deleted = is_back || (is_gone && (guarded.exists || guarded.was_ever_changed));
+  // A read beside the writer would mix its events with the writer's.
+  const bool may_be_foreign = guarded.was_changed && !guarded.is_open && !was_deleted && found == AtPath::kPlaceholder;
+  const auto origin = may_be_foreign ? vfs::read_placeholder(guarded.place) : std::nullopt;
+  if (!was_deleted && (!origin || origin->database == mapped.name)) return {};
   if (mapped.place() != guarded.place) return {};  // the folder of a former release was removed
   return base::make_error(
       base::Code::kRefused,
-      mapped.given + (is_gone ? " was deleted" : " was deleted or replaced, as by the restore of a file copy") +
+      mapped.given + (origin ? " was replaced by the placeholder of " + origin->database : " was deleted") +
           ", but the database " + mapped.name +
           " is unchanged, and still has all its data. To delete that on all nodes: hiqlite exec" + options_ +
           " \"SELECT hql_drop_database('" + mapped.name + "')\"; to replace it: " + replace);
@@ -256,10 +286,8 @@ base::Status PathGuard::judge(const Guarded& guarded) const {
 base::Status PathGuard::check_one(const Guarded& guarded) const {
   base::Status verdict = judge(guarded);
   if (!verdict && (guarded.exists || guarded.has_placeholder) &&
-      make_folder(std::filesystem::path(guarded.place).parent_path())) {
+      make_folder(std::filesystem::path(guarded.place).parent_path()))
     static_cast<void>(vfs::put_placeholder(guarded.place, AtPath::kPlaceholder, guarded.mapped.name, data_dir_));
-    static_cast<void>(vfs::check_not_restored(guarded.place, guarded.mapped.name, data_dir_));  // the verdict says it
-  }
   return verdict;
 }
 
@@ -279,10 +307,29 @@ void PathGuard::note_copy(const std::string& place) {
   const auto origin = vfs::look_at(place) == AtPath::kPlaceholder ? vfs::read_placeholder(place) : std::nullopt;
   const auto found = origin ? guarded_.find(origin->database) : guarded_.end();
   if (found == guarded_.end()) return;
-  was_copied_ = true;
+  if (std::filesystem::path(place).parent_path() == std::filesystem::path(found->second.place).parent_path())
+    copies_.insert(place);
   found->second.reads = std::max(0, found->second.reads - 1);
   say(place + " has no data: it is a copy of " + found->second.mapped.given + ", which is only a placeholder. " +
       backup_advice(found->second));
+}
+
+void PathGuard::report_replacements() {
+  int count = 0;
+  for (auto& [name, guarded] : guarded_) {
+    watch_folder(guarded);
+    if (guarded.is_open || (!guarded.was_changed && !guarded.has_new_folder)) continue;
+    const AtPath found = vfs::look_at(guarded.place);
+    if ((found != AtPath::kPlaceholder && found != AtPath::kReserved) || !judge(guarded)) continue;
+    guarded.was_changed = false;
+    guarded.was_missing = false;
+    // An original was only touched, or the process that has renewed it has warned.
+    if (!std::exchange(guarded.has_new_folder, false) && vfs::is_original(guarded.place)) continue;
+    const auto renewed = vfs::renew_copy(guarded.place, name, data_dir_);
+    if (++count <= kReportsMax)
+      say(renewed ? vfs::replacement_warning(guarded.mapped.given, name) : renewed.error().message);
+  }
+  if (count > kReportsMax) say(std::to_string(count - kReportsMax) + " more placeholders were replaced by copies");
 }
 
 void PathGuard::report_node_files(base::Micros pause) {
@@ -303,6 +350,7 @@ void PathGuard::report_node_files(base::Micros pause) {
 }
 
 void PathGuard::report_reads(base::Micros until, base::Micros pause) {
+  report_replacements();
   report_node_files(pause);
   if (reported_at_ != 0 && base::now() < reported_at_ + pause) return;
   int count = 0;
@@ -315,8 +363,10 @@ void PathGuard::report_reads(base::Micros until, base::Micros pause) {
 }
 
 bool PathGuard::take_empty_backup() {
-  const bool was_read = std::exchange(reported_at_, 0) != 0;
-  return std::exchange(was_copied_, false) || (was_read && !was_used_);
+  const std::set<std::string> copies = std::exchange(copies_, {});
+  return std::any_of(copies.begin(), copies.end(), [this](const std::string& copy) {
+    return !places_.contains(copy) && vfs::look_at(copy) == AtPath::kPlaceholder;
+  });
 }
 
 }  // namespace cli

@@ -1,5 +1,6 @@
 // PathGuard: keeps a placeholder at each mapped path while its database exists, and notices with inotify what goes round the extension.
-// inotify names no process, and reports after the fact. Main thread; no method waits for the node.
+// inotify names no process, and reports after the fact. So only a sure loss is an error, and a suspicion is a warning.
+// Main thread; no method waits for the node.
 #pragma once
 
 #include <cstdint>
@@ -26,7 +27,8 @@ class PathGuard {
   base::Status update(const Names& existing);
   // True: something is wrong, unless a database was dropped. So call update(), or check() if the node does not answer.
   bool read_events();
-  // kRefused: a plain file has appeared, or a placeholder was deleted or replaced. The placeholder is back. The program must not go on.
+  // kRefused: a plain file has appeared, or a placeholder was deleted, emptied or replaced by that of another database.
+  // A missing placeholder is back. The program must not go on.
   base::Status check();
 
   // A SQLite of the program is about to open `place`. Returns the file if it is a template that must be adopted first. Errors: those of update().
@@ -37,28 +39,34 @@ class PathGuard {
   void end_adoption(const MappedPath& mapped);
 
   // Says which placeholders were read as files before `until`, unless it has said so within the last `pause`.
-  // Likewise for the node's own files, also when they were deleted. That is no sure loss, so it is only a warning.
+  // Likewise for the node's own files, also when they were deleted. Always says which placeholders were replaced by their copies.
   void report_reads(base::Micros until, base::Micros pause);
-  // Whether a placeholder was surely taken for the data: its copy was seen, or it was read and no SQLite has opened any database.
-  // That is forgotten then.
+  // Whether a copy of a placeholder was made beside it, and is still there. That is forgotten then.
   bool take_empty_backup();
 
  private:
   struct Guarded {
     MappedPath mapped;
     std::string place = {};
-    bool exists = false;           // the database, and its placeholder was at `place`
-    bool has_placeholder = false;  // as of the last event that was read
-    bool was_changed = false;      // by somebody else, while it had one
-    bool had_journal = false;      // SQLite has created a -journal or -wal beside it
-    bool was_used = false;         // by a SQLite of the program
+    bool exists = false;            // the database, and its placeholder was at `place`
+    bool has_placeholder = false;   // as of the last event that was read
+    bool was_changed = false;       // by somebody else, while it had one
+    bool was_ever_changed = false;  // stays when report_replacements() clears was_changed
+    bool was_missing = false;       // at a look since that change
+    bool was_put_back = false;      // by the extension or another launcher, which found no file or an empty one
+    bool has_new_folder = false;    // another folder has taken the path of the watched one
+    bool is_open = false;           // by anybody; `cp` empties a file before it writes
+    bool had_journal = false;       // SQLite has created a -journal or -wal beside it
+    bool was_used = false;          // by a SQLite of the program
     bool is_adopting = false;
     base::Micros written_at = 0;
     int reads = 0;  // without a vfs::excuse_read()
     base::Micros read_at = 0;
-    bool had_attrib = false;  // the last event was IN_ATTRIB
+    std::uint32_t last_event = 0;
+    int watch = -1;
     NodeFileUse node_file = {};
   };
+  void watch_folder(Guarded& guarded);
   base::Status follow(const MappedPath& mapped, std::vector<Guarded*>& marked);
   base::Status follow_all(const std::vector<MappedPath>& files);
   base::Status update_one(Guarded& guarded, bool exists);
@@ -68,6 +76,7 @@ class PathGuard {
   Guarded* guarded_at(const std::string& place);
   void note_event(const inotify_event& event, const std::string& place);
   void note_node_event(const inotify_event& event);
+  void report_replacements();
   void report_node_files(base::Micros pause);
   void note_copy(const std::string& place);
   [[nodiscard]] std::string backup_advice(const Guarded& guarded) const;
@@ -77,16 +86,15 @@ class PathGuard {
   const std::string options_;
   const bool imports_;
   const Descriptor events_;
-  std::map<std::string, Guarded> guarded_;     // by database
-  std::map<std::string, std::string> places_;  // the database of each place
-  std::map<int, std::string> folders_;         // by watch
-  Names touched_;                              // by events since the last check
-  std::map<std::uint32_t, bool> own_renames_;  // by cookie: whether it puts a placeholder, and no reservation
-  int node_watch_ = -1;                        // of the folder with the node's databases
+  std::map<std::string, Guarded> guarded_;            // by database
+  std::map<std::string, std::string> places_;         // the database of each place
+  std::map<int, std::string> folders_;                // by watch
+  Names touched_;                                     // by events since the last check
+  std::map<std::uint32_t, std::string> own_renames_;  // the name of the spare file, by cookie
+  int node_watch_ = -1;                               // of the folder with the node's databases
   base::Micros node_reported_at_ = 0;
   bool lacks_watch_ = false;
-  bool was_used_ = false;  // any file
-  bool was_copied_ = false;
+  std::set<std::string> copies_;  // the paths for take_empty_backup()
   base::Micros reported_at_ = 0;  // the last reads
 };
 

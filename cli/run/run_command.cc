@@ -75,7 +75,7 @@ class Launch {
     }
     const Ending ended = run_program();
     if (ended.code != 0 || supervisor_.stop_signal() != 0 || !supervisor_.take_empty_backup()) return ended;
-    say("the program has ended with 0, but a placeholder was read in place of its data; exit code 1");
+    say("the program has ended with 0, but a copy beside the database has no data; exit code 1");
     return Ending{kFailed};
   }
 
@@ -227,7 +227,7 @@ class Launch {
     if (!files) return succeeds(files.error());
     for (const MappedPath& mapped : *files)
       if (!succeeds(check_placeholder(parsed_, mapped, data_dir_, existing->count(mapped.name) != 0))) return false;
-    if (!succeeds(check_not_restored(*files, *existing, data_dir_))) return false;
+    if (!succeeds(renew_copies(*files, *existing, data_dir_))) return false;
     for (const MappedPath& mapped : *files)
       if (parsed_.has("import") && !mapped.is_member && existing->count(mapped.name) == 0 &&
           vfs::look_at(mapped.path) == vfs::AtPath::kNothing)

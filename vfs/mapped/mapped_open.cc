@@ -65,7 +65,10 @@ base::Status open_path(const Opening& opening, sqlite3_file* file, int* out_flag
   const bool missing = !exists;
   if (found == AtPath::kOther) HQL_TRY(check_other_file(opening));
   if (missing && !request.may_create) return open_managed(opening, file, out_flags);  // says why not
-  if (!missing) HQL_TRY(check_not_restored(request.plain, opening.name, opening.node->binding().data_dir));
+  if (exists) {
+    HQL_ASSIGN(was_replaced, renew_copy(request.plain, opening.name, opening.node->binding().data_dir));
+    if (was_replaced) warn_of_path(replacement_warning(request.plain, opening.name));
+  }
   const auto origin =
       missing && request.of_pattern && found == AtPath::kPlaceholder ? read_placeholder(request.plain) : std::nullopt;
   if (origin && origin->database != opening.name)

@@ -66,12 +66,16 @@ int rename_to_free(const std::string& from, const std::string& to) {
   return rc != 0 && (errno == EINVAL || errno == ENOSYS) ? ::link(from.c_str(), to.c_str()) : rc;
 }
 
+std::string_view spare_prefix(AtPath found, AtPath kind) {
+  if (kind == AtPath::kReserved) return kSpareReservationPrefix;
+  return found == AtPath::kNothing || found == AtPath::kEmpty ? kSparePrefix : kSpareRenewalPrefix;
+}
+
 // kExists: `found` is kNothing, and somebody else was faster.
 base::Status replace(const std::string& path, AtPath found, AtPath kind, const std::string& database,
                      const std::string& data_dir, mode_t mode) {
   if (struct stat info{}; ::stat(path.c_str(), &info) == 0) mode = info.st_mode & 0777;
-  std::string spare = path.substr(0, path.rfind('/') + 1) +
-                      std::string(kind == AtPath::kReserved ? kSpareReservationPrefix : kSparePrefix) + "XXXXXX";
+  std::string spare = path.substr(0, path.rfind('/') + 1) + std::string(spare_prefix(found, kind)) + "XXXXXX";
   HQL_TRY(write_spare(spare, placeholder_text(kind, database, data_dir), mode, path));
   const bool is_marked = is_original(spare);
   const int rc = found == AtPath::kNothing ? rename_to_free(spare, path) : std::rename(spare.c_str(), path.c_str());
@@ -128,22 +132,27 @@ base::Status put_placeholder(const std::string& path, AtPath kind, const std::st
   return was_second ? put_placeholder(path, kind, database, data_dir, mode) : put;
 }
 
-base::Status check_not_restored(const std::string& path, const std::string& database, const std::string& data_dir) {
-  if (look_at(path) != AtPath::kPlaceholder || is_original(path)) return {};
+base::Result<bool> renew_copy(const std::string& path, const std::string& database, const std::string& data_dir) {
+  if (look_at(path) != AtPath::kPlaceholder || is_original(path)) return false;
   const std::optional<bool> had_original = PathRecord(data_dir).had_original(database, path);
-  if (is_original(path)) return {};  // another process has renewed it meanwhile, and that is what the record says
-  // Only its owner renews a copy that is no fault, because other users would lose their access.
+  if (is_original(path)) return false;  // another process has renewed it meanwhile, and that is what the record says
+  // Only its owner renews a copy that is not reported, because other users would lose their access.
   const auto owner = base::owner_of(path);
-  if (!had_original.value_or(owner && owner->user == ::geteuid())) return {};
-  const base::Status renewed = replace(path, AtPath::kPlaceholder, AtPath::kPlaceholder, database, data_dir, 0);
-  if (!had_original) return {};
-  return base::make_error(base::Code::kExists,
-                          path +
-                              " was replaced by a copy of a placeholder, as by the restore of a file copy. Such a copy "
-                              "has no data, so it has not changed the database " +
-                              database + ". To restore a SQLite file: hiqlite import [-c CONFIG] --db " + database +
-                              " --replace FILE. To go on with the data as it is, " +
-                              (renewed ? "start again" : "delete the copy"));
+  if (!had_original.value_or(owner && owner->user == ::geteuid())) return false;
+  if (const auto origin = had_original ? read_placeholder(path) : std::nullopt; origin && origin->database != database)
+    return base::make_error(base::Code::kExists,
+                            path + " was replaced by the placeholder of the database " + origin->database +
+                                ", which has no data. The database " + database +
+                                " is unchanged. Delete the file, and copy a database with VACUUM INTO");
+  // In a read-only folder the copy stays, and is reported again.
+  static_cast<void>(replace(path, AtPath::kPlaceholder, AtPath::kPlaceholder, database, data_dir, 0));
+  return had_original.has_value();
+}
+
+std::string replacement_warning(const std::string& path, const std::string& database) {
+  return path + " was replaced by a copy of a placeholder. That has not changed the database " + database +
+         ", and is harmless after a deployment. A restore needs a SQLite file: hiqlite import [-c CONFIG] --db " +
+         database + " --replace FILE";
 }
 
 }  // namespace vfs

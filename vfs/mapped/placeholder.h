@@ -32,6 +32,7 @@ void excuse_read(const std::string& path);
 // How the names of the files begin that put_placeholder() renames to the path.
 inline constexpr std::string_view kSparePrefix = ".hiqlite-";
 inline constexpr std::string_view kSpareReservationPrefix = ".hiqlite-reserved-";
+inline constexpr std::string_view kSpareRenewalPrefix = ".hiqlite-renewed-";  // replaces a reservation or a copy
 
 // What a placeholder stands for. A very long `data_dir` is cut off.
 struct Origin {
@@ -48,8 +49,10 @@ std::optional<Origin> read_placeholder(const std::string& path);
 // Root gives the file to the owner of the folder. kExists: another file is there. kIo, kPermission.
 base::Status put_placeholder(const std::string& path, AtPath kind, const std::string& database,
                              const std::string& data_dir, mode_t mode = 0644);
-// kExists: a copy has replaced the placeholder that was put at `path`. A new placeholder is put there, so the error comes once.
-// A copy at a new path, or beside a copy of `data_dir`, is renewed without an error. The database exists. Needs fallocate() (original.h).
-base::Status check_not_restored(const std::string& path, const std::string& database, const std::string& data_dir);
+// Turns a copy of a placeholder at `path` into an original, so that it is reported once. The database exists. Needs fallocate() (original.h).
+// True: the copy has replaced the placeholder that was put there. A deployment and a restore look alike, so the caller only warns.
+// False also for a copy at a new path, or beside a copy of `data_dir`. kExists: the placeholder of another database has replaced it.
+base::Result<bool> renew_copy(const std::string& path, const std::string& database, const std::string& data_dir);
+std::string replacement_warning(const std::string& path, const std::string& database);
 
 }  // namespace vfs

@@ -1,6 +1,8 @@
 """What programs do with their files under `hiqlite run`: a database for each user, templates, backups by file copy, and pools before a fork."""
+import contextlib
 import os
 import shutil
+import signal
 
 from launching import PYTHON, Machine, ask, finish
 
@@ -15,6 +17,9 @@ def sql(path, text):
         return [row for statement in text.split(";") for row in db.execute(statement)]
 """
 USERS = "users/*/db.sqlite"
+SITE = "site/data/app.db"
+# In place; by a swap of folders; by a temporary file, as rsync does.
+DEPLOYMENTS = ["cp -r next/. site", "mv site old; mv next site; rm -r old", f"cp next/data/app.db {SITE}.tmp; mv {SITE}.tmp {SITE}"]
 NAMES = ["ann", "bob@example.org", "Zoë Ø", "a--b", "-", "a_2Db", "it's [x]?"]
 TEMPLATE = PRELUDE + """
 if not os.path.exists(sys.argv[1]):
@@ -25,6 +30,14 @@ sql(sys.argv[1], "INSERT INTO t VALUES ('new')")
 
 def python(machine, program, *words, **how):
     return machine.run(PYTHON, "-c", PRELUDE + program, *words, **how)
+
+
+@contextlib.contextmanager
+def paused(launcher):
+    launcher.send_signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, launcher.pid, os.WSTOPPED)
+    yield
+    launcher.send_signal(signal.SIGCONT)
 
 
 def databases(machine):
@@ -147,20 +160,84 @@ def backups_by_file_copy(workspace):
         os.mkdir(machine.path("backups"))
         machine.sql("CREATE TABLE t(x); INSERT INTO t VALUES (1)")
         beside = [PYTHON, "-c", PRELUDE + use + "shutil.copy('app.db', 'b')"]
-        for words in ["cp", "app.db", "backups"], ["sh", "-c", "tar czf backups/all.tgz app.db; chmod 644 app.db; touch -c app.db"], beside:
+        for words in ["cp", "app.db", "app.db.bak"], beside:
             assert "hiqlite export --db app.db" in machine.run(*words, code=1).stderr, words
-        # A read of the header looks the same as these.
-        for words in [PYTHON, "-c", PRELUDE + "shutil.copy('app.db', 'backups'); " + use], ["sh", "-c", "cp app.db backups; sqlite3 app.db .tables"]:
+        # A read of the header, a checksum and a deployment look the same as these.
+        for words in (["cp", "app.db", "backups"], ["sh", "-c", "tar czf backups/all.tgz app.db; chmod 644 app.db; touch app.db"],
+                      [PYTHON, "-c", PRELUDE + "shutil.copy('app.db', 'backups'); " + use],
+                      ["sh", "-c", "cp app.db backups; sqlite3 app.db .tables"]):
             assert "is no backup" in machine.run(*words).stderr, words
         assert "is no backup" in machine.run("true", options=["--init", "cp app.db before.db"]).stderr
 
-        for restore in ("shutil.copy('backups/app.db', 'app.db')", "shutil.copy('backups/app.db', 'backups/b'); os.replace('backups/b', 'app.db')",
-                        "os.remove('app.db')", "os.rename('app.db', 'backups/old')", "open('app.db', 'w').close()"):
+        for restore in "shutil.copy('backups/app.db', 'app.db')", "shutil.copy('backups/app.db', 'backups/b'); os.replace('backups/b', 'app.db')":
+            assert "has not changed the database" in python(machine, f"{use}{restore}; {use}").stderr, restore
+        for restore in "os.remove('app.db')", "os.rename('app.db', 'backups/old')", "open('app.db', 'w').close()":
             said = python(machine, f"{use}{restore}; {use}", code=1).stderr
             assert "was deleted" in said and "is unchanged" in said and machine.is_placeholder(), (restore, said)
         python(machine, "os.utime('app.db'); os.chmod('app.db', 0o600); " + use)
         python(machine, "sql('app.db', \"VACUUM INTO 'real.db'; DELETE FROM t\"); sqlite3.connect('real.db').backup(sqlite3.connect('app.db'))")
         assert machine.sql("SELECT * FROM t") == ["1"]
+
+
+def site_with_one_row(workspace):
+    machine = Machine(workspace, server=Cluster(workspace, 1, STEADY).start().wait_healthy().servers[0])
+    machine.sql("CREATE TABLE t AS SELECT 1", db=SITE)
+    return machine
+
+
+def file_tools_keep_the_exit_code(workspace):
+    with site_with_one_row(workspace) as machine:
+        for job in f"touch {SITE}", f"touch -m {SITE}", f"touch -cm {SITE}", "chmod -R go-r site":
+            said = machine.run("sh", "-ec", job, db=SITE).stderr
+            assert not said, (job, said)
+        for job in "tar cf site.tar site", "cp -r site copy", "grep -r hiqlite site", f"sha256sum {SITE}":
+            assert "is no backup" in machine.run("sh", "-ec", job, db=SITE).stderr, job
+        machine.run("sh", "-c", "tar cf site.tar site; exit 3", db=SITE, code=3)
+        launcher = machine.start("sh", "-c", f"cp {SITE} {SITE}.tmp; cat; rm {SITE}.tmp", db=SITE)
+        machine.wait_for_log("app.db.tmp has no data")
+        assert finish(launcher) == 0, "nobody can rely on a copy that is gone"
+
+
+def deployments_between_runs(workspace):
+    with site_with_one_row(workspace) as machine:
+        for rows, deploy in enumerate([*DEPLOYMENTS, "rm -r site; mv next site", "tar c -C next . | tar x -C site"], 2):
+            machine.call("sh", "-ec", "rm -rf next; cp -a site next")
+            machine.sql("INSERT INTO t VALUES (1)", db=SITE)
+            machine.call("sh", "-ec", deploy)
+            done = machine.run("sqlite3", SITE, "SELECT count(*) FROM t", db=SITE)
+            assert done.stdout == f"{rows}\n" and done.stderr.count("was replaced by a copy") == 1, (deploy, done)
+
+
+def deployments_beside_a_running_program(workspace):
+    with site_with_one_row(workspace) as machine:
+        launcher = machine.start_sql(db=SITE)
+        for count, deploy in enumerate(DEPLOYMENTS, 1):
+            machine.call("sh", "-ec", "rm -rf next; cp -a site next")
+            assert ask(launcher, "INSERT INTO t VALUES (1)") == "[]"
+            with paused(launcher):  # it must not look between two renames
+                machine.call("sh", "-ec", deploy)
+            wait_until(lambda count=count: machine.log().count("was replaced by a copy") >= count, f"the warning after {deploy}")
+        text = machine.text(SITE)
+        with open(machine.path(SITE), "w", encoding="utf-8") as slow_copy:
+            machine.write(SITE + ".seen", text)
+            machine.wait_for_log("app.db.seen has no data")  # so the launcher has seen the empty file too
+            slow_copy.write(text)
+        os.remove(machine.path(SITE + ".seen"))
+        assert ask(launcher, "SELECT count(*) FROM t") == "[(4,)]" and finish(launcher) == 0
+
+
+def resets_are_no_deployments(workspace):
+    with site_with_one_row(workspace) as machine:
+        for reset in f"rm {SITE}", f": > {SITE}":
+            launcher = machine.start("cat", db=SITE)
+            assert ask(launcher, "ready") == "ready"
+            with paused(launcher):  # it sees only the placeholder that the second launcher puts back
+                machine.call("sh", "-ec", reset)
+                machine.run("true", db=SITE)
+            assert finish(launcher) == 1, reset
+        assert "was deleted" in machine.run("rm", "-r", "site/data", db=SITE, code=1).stderr
+        machine.sql("CREATE TABLE other(x)", db="other.db")
+        assert "replaced by the placeholder of other.db" in machine.run("cp", "other.db", SITE, db=SITE, code=1).stderr
 
 
 def restore_by_file_copy_between_runs(workspace):
@@ -176,28 +253,31 @@ print(sql("app.db", "SELECT * FROM t"))
         machine.call("cp", "-a", "app.db", "backup")
         for restore in "cp backup app.db", "cp -a backup app.db", "cp -a backup new; mv new app.db":
             machine.call("sh", "-c", restore)
-            said = machine.run("touch", "started", code=1).stderr
-            assert "has not changed the database" in said and "--replace" in said and not os.path.exists(machine.path("started")), (restore, said)
+            said = machine.run("true").stderr
+            assert "has not changed the database" in said and "--replace" in said, (restore, said)
             assert machine.sql("SELECT * FROM t") == ["1"]
         assert "is a placeholder" in machine.hiqlite("import", "--db", "app.db", "--replace", "backup", code=1).stderr
         machine.call("cp", "backup", "app.db")
-        assert "unable to open" in machine.call(PYTHON, "-c", PRELUDE + mapped, code=1).stderr
-        assert machine.call(PYTHON, "-c", PRELUDE + mapped).stdout == "[(1,)]\n"
+        for warns in True, False:
+            done = machine.call(PYTHON, "-c", PRELUDE + mapped)
+            assert done.stdout == "[(1,)]\n" and ("was replaced by a copy" in done.stderr) == warns, done
         for harmless in ("touch app.db; chmod 600 app.db; chown $(id -u) app.db", "mv app.db away; mv away app.db",
                          "mkdir all; cp -a app.db hiqlite-data all; cp -a all/. ."):
             machine.call("sh", "-c", harmless)
             assert machine.sql("SELECT * FROM t") == ["1"], harmless
         machine.call("cp", "backup", "app.db")
-        assert "was replaced by a copy" in machine.run("true", code=1).stderr, "also after a restore of the whole folder"
+        assert "was replaced by a copy" in machine.run("true").stderr, "also after a restore of the whole folder"
         machine.call("sh", "-c", "mkdir moved; mv app.db moved")
         machine.run("true", db="moved/app.db")
         machine.call("cp", "backup", "moved/app.db")
-        assert "was replaced by a copy" in machine.run("true", db="moved/app.db", code=1).stderr
+        assert "was replaced by a copy" in machine.run("true", db="moved/app.db").stderr
 
         python(machine, "for name in 'abc': sql(f'users/{name}.db', 'CREATE TABLE t(x)')", db="users/*.db")
         machine.call("sh", "-c", "cp -a users old; rm -r users; mv old users")
-        assert "3 placeholders were replaced" in machine.run("true", db="users/*.db", code=1).stderr
-        machine.run("true", db="users/*.db")
+        assert "3 placeholders were replaced" in machine.run("true", db="users/*.db").stderr
+        assert "replaced" not in machine.run("true", db="users/*.db").stderr
+        machine.call("cp", "users/a.db", "app.db")
+        assert "unable to open" in machine.call(PYTHON, "-c", PRELUDE + mapped, code=1).stderr, "the placeholder of another database"
 
 
 def pool_before_a_fork(workspace):
@@ -230,4 +310,5 @@ print(db.execute("SELECT count(*), count(DISTINCT x) FROM t").fetchall(), db.exe
 
 if __name__ == "__main__":
     main(database_for_each_user, dropped_user_stays_dropped, folder_with_other_files, template_on_all_nodes_at_once, templates, backups_by_file_copy,
+         file_tools_keep_the_exit_code, deployments_between_runs, deployments_beside_a_running_program, resets_are_no_deployments,
          restore_by_file_copy_between_runs, pool_before_a_fork)
