@@ -5,17 +5,18 @@
 
 namespace exec::transfer {
 
-// SQLite's "Determination Of Column Affinity". ANY is the type of STRICT tables that converts nothing.
-Affinities::Affinity Affinities::affinity_of(const std::string& type) {
+// SQLite's "Determination Of Column Affinity". ANY converts nothing in a STRICT table, and is NUMERIC in others.
+Affinities::Affinity Affinities::affinity_of(const std::string& type, Typing typing) {
   const auto has = [&type](const char* pattern) { return sqlite3_strlike(pattern, type.c_str(), 0) == 0; };
   if (has("%int%")) return Affinity::kNumeric;
-  if (type.empty() || kind_of(type) == Kind::kText || has("%blob%") || has("any")) return Affinity::kOther;
+  if (type.empty() || kind_of(type) == Kind::kText || has("%blob%") || (typing == Typing::kStrict && has("any")))
+    return Affinity::kOther;
   return has("%real%") || has("%floa%") || has("%doub%") ? Affinity::kReal : Affinity::kNumeric;
 }
 
-Affinities::Affinities(const Table& table) : table_(table) {
+Affinities::Affinities(const Table& table, Typing typing) : table_(table) {
   for (const TableColumn& column : table.columns())
-    affinities_.push_back(column.is_generated || table.is_view() ? Affinity::kOther : affinity_of(column.type));
+    affinities_.push_back(column.is_generated || table.is_view() ? Affinity::kOther : affinity_of(column.type, typing));
 }
 
 Cell Affinities::stored(const Cell& cell, std::size_t column) const {

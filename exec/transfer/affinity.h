@@ -11,10 +11,12 @@
 
 namespace exec::transfer {
 
+enum class Typing : std::uint8_t { kFlexible, kStrict };  // of a table
+
 class Affinities {
  public:
   // `table` has all its types, and must outlive this object.
-  explicit Affinities(const Table& table);
+  Affinities(const Table& table, Typing typing);
 
   // The value that the column stores for this cell.
   [[nodiscard]] Cell stored(const Cell& cell, std::size_t column) const;
@@ -23,7 +25,7 @@ class Affinities {
 
  private:
   enum class Affinity : std::uint8_t { kOther, kNumeric, kReal };
-  static Affinity affinity_of(const std::string& type);
+  static Affinity affinity_of(const std::string& type, Typing typing);
 
   const Table& table_;
   std::vector<Affinity> affinities_;  // by column

@@ -1,6 +1,7 @@
 // See row_import.h.
 #include "exec/transfer/row_import.h"
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <string>
@@ -8,6 +9,7 @@
 #include <vector>
 
 #include "base/sqlite_handle.h"
+#include "base/text/ascii.h"
 #include "exec/connection.h"
 #include "exec/rows.h"
 #include "exec/transaction.h"
@@ -33,6 +35,29 @@ base::Result<Table> read_table(sqlite3* db, const std::string& name) {
   }
   if (rc != SQLITE_DONE) return last_error(db);
   return Table(name, std::move(columns), views != 0);
+}
+
+// The pragma compiles every view, so it runs only for the type that depends on its answer.
+// SQLite before 3.37 has no STRICT tables, and gives no row.
+base::Result<Typing> read_typing(sqlite3* db, const Table& table) {
+  const auto is_any = [](const TableColumn& column) { return base::equals_ignoring_case(column.type, "any"); };
+  if (std::none_of(table.columns().begin(), table.columns().end(), is_any)) return Typing::kFlexible;
+  const base::Compiled list = base::compile(db, ("PRAGMA main.table_list(" + quoted_text(table.name()) + ")").c_str());
+  const int rc = list ? sqlite3_step(list.get()) : SQLITE_ERROR;
+  if (rc != SQLITE_ROW && rc != SQLITE_DONE) return last_error(db);
+  return rc == SQLITE_ROW && sqlite3_column_int(list.get(), 5) != 0 ? Typing::kStrict : Typing::kFlexible;
+}
+
+// A table that exists may have a column that the file lacks. Table::choose_types() has refused every other name.
+void warn_of_unused_types(const Table& table, const ImportOptions& options, Report& report) {
+  for (const ChosenType& chosen : options.types) {
+    const auto place = table.find(chosen.column);
+    if (!place || report.columns.empty()) continue;
+    const auto is_chosen = [&](const Column& column) { return column.name == table.columns()[*place].name; };
+    if (std::none_of(report.columns.begin(), report.columns.end(), is_chosen))
+      report.warnings.add("the option `types` names " + cited(chosen.column) +
+                          ", but no such column was read from the file");
+  }
 }
 
 class Sample {
@@ -222,7 +247,8 @@ base::Status import_rows(Supervised& connection, base::TextReader& text, const I
   const RowSource source{text, options, connection.supervisor(), table, report};
   HQL_ASSIGN(read, report.format == Format::kCsv ? examine_csv(source) : examine_json(source));
   begin_step(options.preview == Preview::kNo ? "importing" : "checking");
-  const Affinities affinities(table);
+  HQL_ASSIGN(typing, read_typing(connection.db(), table));
+  const Affinities affinities(table, typing);
   if (options.preview != Preview::kNo) {
     Sample sample(table, affinities);
     HQL_TRY(read([&](const Row& row) {
@@ -239,6 +265,7 @@ base::Status import_rows(Supervised& connection, base::TextReader& text, const I
     }));
     HQL_TRY(inserter.end());
   }
+  warn_of_unused_types(table, options, report);
   for (Column& column : report.columns) {
     const TableColumn& own = table.columns()[table.find(column.name).value_or(0)];
     column.type = own.type;

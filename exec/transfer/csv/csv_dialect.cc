@@ -1,10 +1,9 @@
 // See csv_dialect.h. Each separator gets a score from the first lines. If several dialects remain, each is tried on the
 // whole file: a dialect fits if its syntax holds and every row is as wide as the header. DuckDB's sniffer has these two
-// steps too, and then prefers more columns and quoting. Here a tie needs evidence in the values, or an option.
+// steps too, and then prefers more columns and quoting. Here the values decide a tie, and a warning reports it.
 #include "exec/transfer/csv/csv_dialect.h"
 
 #include <algorithm>
-#include <array>
 #include <optional>
 #include <utility>
 
@@ -15,39 +14,16 @@ namespace {
 
 constexpr std::string_view kSeparators = ",;\t|";
 
-// Whether quotes stand where a CSV writer puts them. A writer treats the texts of a column alike: it quotes all, none,
-// or those with a space or a letter outside ASCII.
-class QuoteHabits {
- public:
-  void add(const CsvField& field, std::size_t place, std::uint64_t line) {
-    const std::string_view text = field.text;
+// Where a file has quotes. A CSV writer doubles a quote in a text, and never leaves it bare.
+struct QuoteHabits {
+  void add(const CsvField& field, std::uint64_t line) {
     if (field.is_quoted && first_line == 0) first_line = line;
-    if (text.find('"') != std::string_view::npos) (field.is_quoted ? has_doubled : has_bare) = true;
-    if (!begins_with_letter(text) || text.ends_with(' ') || text.find_first_of(",;|") != std::string_view::npos) return;
-    if (place >= counts_.size()) counts_.resize(place + 1);
-    const bool is_word = std::none_of(
-        text.begin(), text.end(), [](unsigned char letter) { return letter <= ' ' || letter == '\'' || letter > '~'; });
-    Count& count = counts_[place][is_word ? 0 : 1];
-    ++(field.is_quoted ? count.quoted : count.plain);
-  }
-
-  [[nodiscard]] bool are_regular() const {
-    for (const auto& column : counts_)
-      for (const Count& count : column)
-        if (count.quoted == 1 || (count.quoted > 0 && count.plain > 0)) return false;
-    return true;
+    if (field.text.find('"') != std::string_view::npos) (field.is_quoted ? has_doubled : has_bare) = true;
   }
 
   std::uint64_t first_line = 0;  // with a field in quotes
   bool has_doubled = false;      // "5"" disk"
   bool has_bare = false;         // 5" disk
-
- private:
-  struct Count {
-    std::uint64_t quoted = 0;
-    std::uint64_t plain = 0;
-  };
-  std::vector<std::array<Count, 2>> counts_;  // by field: of words, and of other texts
 };
 
 // What reading the whole file in one dialect shows.
@@ -68,9 +44,8 @@ base::Result<Trial> try_dialect(const CsvFile& file, const CsvHead& head, const 
     if ((header != nullptr && record.line <= header->number) || is_empty(record)) return {};
     if (!has_width(record, width, names.size())) return wrong_line(record.line, "the row does not fit the header");
     ++trial.rows;
-    for (std::size_t i = 0; i < record.fields.size(); ++i) {
-      const CsvField& field = record.fields[i];
-      trial.quotes.add(field, i, record.line);
+    for (const CsvField& field : record.fields) {
+      trial.quotes.add(field, record.line);
       if (field.is_quoted && trial.joined_line == 0 && field.text.find_first_of("\r\n") != std::string_view::npos)
         trial.joined_line = record.line;
       trial.is_clean =
@@ -88,9 +63,27 @@ base::Result<Trial> try_dialect(const CsvFile& file, const CsvHead& head, const 
 struct Candidate {
   CsvHead head;
   std::optional<Trial> trial;
-  base::Status quoting;  // an error: the file fits with and without quoting
-  const char* warning = "";
+  std::string warning;  // about the quoting
+  std::uint64_t warning_line = 0;
 };
+
+// Whether the tabs of the header only align its names, each of which ends with the real separator.
+bool has_aligning_tabs(const CsvHead& head) {
+  if (head.dialect.separator != '\t' || head.lines.empty()) return false;
+  const std::vector<std::string>& names = head.lines[head.header].fields;
+  return std::all_of(names.begin(), names.end() - 1,
+                     [](const std::string& name) {
+                       return name.empty() || kSeparators.find(name.back()) != std::string_view::npos;
+                     }) &&
+         !names[0].empty();
+}
+
+// Whether a file has one column only because of its name, and another separator would split its rows.
+bool may_have_other_separator(const CsvHead& head, const ImportOptions& options) {
+  if (options.separator != 0 || head.dialect.separator != '\t' || head.score != 0 || head.lines.empty()) return false;
+  const CsvLine& line = head.lines.back();
+  return line.fields.size() == 1 && !line.quoted[0] && line.fields[0].find_first_of(kSeparators) != std::string::npos;
+}
 
 // Database shells write tabs or bars between fields, and no quoting.
 bool may_lack_quoting(const CsvHead& head, const ImportOptions& options) {
@@ -112,8 +105,9 @@ class DialectChooser {
       HQL_ASSIGN(has_quote, file_.contains('"'));
       if (has_quote) HQL_TRY(try_whole(*best));
     }
-    HQL_TRY(best->quoting);
-    warnings.add(best->warning);
+    warnings.add(best->warning, best->warning_line);
+    if (options_.columns.empty() && may_have_other_separator(best->head, options_))
+      warnings.add("no tab splits the lines, so they were read as one column; the option `separator` decides");
     if (options_.is_named_tsv && options_.separator == 0 && best->head.dialect.separator != '\t')
       warnings.add("the file is named .tsv, but was not split at tabs; the option `separator` decides");
     return std::move(best->head);
@@ -141,7 +135,8 @@ class DialectChooser {
           head_in({separator, true, options_.skip.value_or(names_separator ? 1 : 0), options_.quoting.value_or(true)});
       if (head.score == 0 && !options_.columns.empty() && may_lack_quoting(head, options_))
         head.score = head_in({separator, true, head.dialect.skip, false}).score;  // its first row begins with a quote
-      if (options_.is_named_tsv && separator != '\t' && table_.is_new() && head.header > 0 && separators.size() > 1)
+      if (options_.is_named_tsv && separator != '\t' && table_.is_new() && head.header > 0 && separators.size() > 1 &&
+          !is_evident_header(head, head.header))
         continue;
       const auto place = std::find_if(candidates.begin(), candidates.end(),
                                       [&head](const Candidate& each) { return each.head.score < head.score; });
@@ -159,6 +154,7 @@ class DialectChooser {
     std::vector<Candidate*> fitting;
     for (Candidate& each : candidates) {
       if (each.head.header > best->head.header) continue;  // would drop rows as titles
+      if (!fitting.empty() && has_aligning_tabs(each.head)) continue;
       HQL_TRY(try_whole(each));
       if (!each.trial->fits || (!fitting.empty() && each.head.header > fitting[0]->head.header)) continue;
       if (!fitting.empty() && each.head.header < fitting[0]->head.header) fitting.clear();
@@ -173,9 +169,9 @@ class DialectChooser {
     const auto chosen = std::count_if(fitting.begin(), fitting.end(), is_clean) == 1
                             ? std::find_if(fitting.begin(), fitting.end(), is_clean)
                             : std::find_if(fitting.begin(), fitting.end(), is_tab);
-    if (chosen == fitting.end()) return base::make_error(base::Code::kArgument, doubt);
-    if (!is_tab(*chosen)) warnings.add(doubt);
-    return *chosen;
+    Candidate* const likeliest = chosen != fitting.end() ? *chosen : fitting[0];
+    if (!is_tab(likeliest)) warnings.add(doubt);
+    return likeliest;
   }
 
   // Sets the trial, and decides the quoting.
@@ -191,15 +187,17 @@ class DialectChooser {
     HQL_ASSIGN(plain, try_dialect(file_, head, options_));
     if (!plain.fits) return {};
     if (!quoted.fits || (habits.has_bare && !habits.has_doubled)) {
-      candidate = {
-          std::move(head), std::move(plain), {}, "quotes were kept as part of the text; the option `quote` decides"};
-    } else if (quoted.rows == plain.rows && habits.are_regular()) {
+      candidate = {std::move(head), plain, "quotes were kept as part of the text; the option `quote` decides"};
+    } else if (quoted.rows == plain.rows) {
+      candidate.warning_line = habits.first_line;
       candidate.warning =
           "quotes around fields were removed; if they are part of the text, set the option `quote` to none";
     } else {
-      candidate.quoting = wrong_line(
-          quoted.joined_line != 0 ? quoted.joined_line : habits.first_line,
-          "the quotes may enclose a field, or be part of its text; set the option `quote` to double or none");
+      candidate.warning_line = quoted.joined_line;
+      candidate.warning =
+          "quotes joined several lines into one row; if they are part of the text, set the option `quote` to none, "
+          "which gives " +
+          std::to_string(plain.rows) + " rows";
     }
     return {};
   }

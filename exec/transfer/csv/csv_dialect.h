@@ -5,8 +5,8 @@
 
 namespace exec::transfer {
 
-// Returns the first lines in the chosen dialect. kArgument: two dialects fit the whole file; names the option that
-// decides. If no dialect fits, the likeliest is chosen, and reading its rows gives the error.
+// Returns the first lines in the likeliest dialect. If a second one fits the whole file, a warning names its option.
+// If no dialect fits, reading the rows gives the error.
 base::Result<CsvHead> choose_dialect(const CsvFile& file, const Table& table, const ImportOptions& options,
                                      Warnings& warnings);
 

@@ -1,14 +1,14 @@
 // See csv_header.h. For a table that exists, the header is the line with the most names of its columns. For a new table,
-// the header is the first line that is mostly filled, and its fields must not look like the values below them.
+// the header is the first line that is mostly filled. A name that looks like the values below it gets a warning.
 #include "exec/transfer/csv/csv_header.h"
 
 #include <algorithm>
-#include <functional>
 #include <map>
 #include <optional>
 #include <set>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "exec/transfer/csv/csv_text.h"
 
 namespace exec::transfer {
@@ -50,7 +50,7 @@ void judge_by_widths(CsvHead& head, const ImportOptions& options) {
   if (head.score == 0 || options.skip) return;
   // A first line that is as wide as the next one has gaps, or is a title that a spreadsheet has padded.
   while (head.header + 1 < head.lines.size() && 2 * head.lines[head.header].filled <= filled_max &&
-         !has_unnamed_index(head.lines[head.header], filled_max))
+         (!has_unnamed_index(head.lines[head.header], filled_max) || is_evident_header(head, head.header + 1)))
     ++head.header;
 }
 
@@ -67,10 +67,10 @@ Shape shape_of(const CsvLine& line, std::size_t field) {
 }
 
 // The shape of most values in a field below the header.
-Shape shape_below(const CsvHead& head, std::size_t field) {
+Shape shape_below(const CsvHead& head, std::size_t header, std::size_t field) {
   std::map<Shape, std::size_t> counts;
   std::size_t total = 0;
-  for (std::size_t i = head.header + 1; i < head.lines.size(); ++i) {
+  for (std::size_t i = header + 1; i < head.lines.size(); ++i) {
     if (field >= head.lines[i].fields.size() || head.lines[i].fields[field].empty()) continue;
     ++counts[shape_of(head.lines[i], field)];
     ++total;
@@ -86,11 +86,11 @@ struct Contrast {
   std::vector<std::size_t> values;  // the fields that look like the values of their column
 };
 
-Contrast contrast_of(const CsvHead& head) {
-  const CsvLine& header = head.lines[head.header];
+Contrast contrast_of(const CsvHead& head, std::size_t index) {
+  const CsvLine& header = head.lines[index];
   Contrast contrast;
   for (std::size_t i = 0; i < header.fields.size(); ++i) {
-    const Shape below = shape_below(head, i);
+    const Shape below = shape_below(head, index, i);
     const std::string& name = header.fields[i];
     const bool is_null = name == kCsvNull && !header.quoted[i];
     if (!is_null && (below == Shape::kText || (name.empty() && header.fields[0].empty()))) continue;
@@ -102,57 +102,55 @@ Contrast contrast_of(const CsvHead& head) {
   return contrast;
 }
 
-bool has_year(const CsvLine& line, std::size_t field) {
-  const auto number = field < line.fields.size() ? plain_number_in(line.fields[field]) : std::nullopt;
-  return number && number->integer >= 1800 && number->integer <= 2100;
-}
-
-// Numbers that name columns: years above other numbers, a rising series, or 0, 1, ... after the index of pandas.
-bool are_labels(const CsvHead& head, const std::vector<std::size_t>& fields) {
-  const CsvLine& header = head.lines[head.header];
-  if (std::all_of(fields.begin(), fields.end(), [&](std::size_t field) { return has_year(header, field); }) &&
-      (fields.size() > 1 || !has_year(head.lines.back(), fields[0])))
-    return true;
-  std::vector<std::int64_t> numbers;
-  for (const std::size_t field : fields) {
-    const auto number = plain_number_in(header.fields[field]);
-    if (!number || number->type != SQLITE_INTEGER) return false;
-    numbers.push_back(number->integer);
+// The field that shows a line without any evident name to be a row: a number at its beginning, or a NULL.
+// Numbers further right name the columns of many tables: years, quantiles, classes.
+std::optional<std::size_t> sure_value(const CsvLine& line, const Contrast& contrast, const ImportOptions& options) {
+  if (contrast.has_name) return std::nullopt;
+  if (!line.quoted[0] && number_in(line.fields[0], '.') && !is_ignored(options, line.fields[0])) return 0;
+  for (const std::size_t field : contrast.values) {
+    const std::string& text = line.fields[field];
+    if ((text.empty() || text == kCsvNull) && !is_ignored(options, text)) return field;
   }
-  return std::adjacent_find(numbers.begin(), numbers.end(), std::greater_equal<>()) == numbers.end() &&
-         (numbers.size() > 2 || (header.fields[0].empty() && numbers[0] == 0));
+  return std::nullopt;
 }
 
-base::Status check_names(const CsvHead& head, const Contrast& contrast, Warnings& warnings) {
+base::Status check_names(const CsvHead& head, const ImportOptions& options, Warnings& warnings) {
   const CsvLine& header = head.lines[head.header];
-  const auto refuse = [&header](std::size_t field) {
-    return wrong_line(header.number, cited(header.fields[field]) +
-                                         " looks like a value, not like the name of a column" + kNoHeaderAdvice +
-                                         "; if this line is the header, set `skip` to " +
-                                         std::to_string(header.number - 1));
-  };
-  if (!contrast.has_name && shape_of(header, 0) == Shape::kNumber) return refuse(0);
-  if (contrast.values.empty()) return {};
-  if (!contrast.has_name && !are_labels(head, contrast.values)) return refuse(contrast.values[0]);
-  warnings.add(cited(header.fields[contrast.values[0]]) + " was taken as the name of a column" + kNoHeaderAdvice,
-               header.number);
+  const Contrast contrast = contrast_of(head, head.header);
+  const std::string advice =
+      std::string(kNoHeaderAdvice) + "; if this line is the header, set `skip` to " + std::to_string(header.number - 1);
+  if (const auto field = sure_value(header, contrast, options))
+    return wrong_line(header.number,
+                      cited(header.fields[*field]) + " looks like a value, not like the name of a column" + advice);
+  if (contrast.values.empty() && (contrast.has_name || shape_of(header, 0) != Shape::kNumber)) return {};
+  const std::string& name = header.fields[contrast.values.empty() ? 0 : contrast.values[0]];
+  warnings.add(cited(name) + " was taken as the name of a column" + advice, header.number);
   return {};
 }
 
-// Whether a line above the header of a new table is surely not the header itself.
-bool is_title(const CsvHead& head, const CsvLine& line, const Contrast& contrast) {
+// Whether a line above the header of a new table can be a title.
+bool may_be_title(const CsvHead& head, const CsvLine& line) {
   const CsvLine& header = head.lines[head.header];
   if (header.follows_empty) return true;
-  const bool has_rows = head.header + 1 < head.lines.size();
-  const bool is_prose = std::any_of(line.fields.begin(), line.fields.end(), [](const std::string& field) {
-    return field.find_first_of(" :#") != std::string::npos;
-  });
   const bool is_shorter = line.filled < header.filled && (header.filled > 2 || line.fields.size() > 1);
-  const bool is_comment = line.fields[0].starts_with('#');
-  return has_rows && (is_shorter || is_comment) && (is_prose || (contrast.has_name && contrast.values.empty()));
+  if (head.header + 1 < head.lines.size()) return is_shorter || line.fields[0].starts_with('#');
+  return is_shorter && std::none_of(header.fields.begin(), header.fields.end(), is_number);  // else no row would remain
+}
+
+bool may_be_name(const std::string& field) {
+  for (const char* const missing : {"na", "n/a", "nan", "none", "null", "inf"})
+    if (base::equals_ignoring_case(field, missing)) return false;
+  return field.empty() || begins_with_letter(field);
 }
 
 }  // namespace
+
+bool is_evident_header(const CsvHead& head, std::size_t index) {
+  const CsvLine& line = head.lines[index];
+  if (index + 1 == head.lines.size() || !std::all_of(line.fields.begin(), line.fields.end(), may_be_name)) return false;
+  const Contrast contrast = contrast_of(head, index);
+  return contrast.values.empty() && (contrast.has_name || (line.follows_empty && !head.lines[index + 1].follows_empty));
+}
 
 CsvHead read_head(const CsvFile& file, const CsvDialect& dialect) {
   CsvHead head{dialect};
@@ -187,19 +185,22 @@ void find_header(CsvHead& head, const Table& table, const ImportOptions& options
 
 base::Status check_header(const CsvHead& head, const Table& table, const ImportOptions& options, Warnings& warnings) {
   const CsvLine& header = head.lines[head.header];
-  const Contrast contrast = table.is_new() ? contrast_of(head) : Contrast();
   for (std::size_t i = 0; i < head.header; ++i) {
     const CsvLine& line = head.lines[i];
-    if (table.is_new() ? !is_title(head, line, contrast) : !header.follows_empty && line.filled >= header.filled)
+    if (table.is_new() ? !may_be_title(head, line) : !header.follows_empty && line.filled >= header.filled)
       return wrong_line(
           line.number,
           "the header seems to be in line " + std::to_string(header.number) +
               ", but this line may be data or the header; set the option `skip` to the number of lines above "
               "the header, or the option `separator`" +
               kNoHeaderAdvice);
-    warnings.add("skipped as a title above the header; the option `skip` decides", line.number);
+    const bool may_be_one_column = table.is_new() && line.fields.size() == 1 && options.separator == 0;
+    warnings.add(
+        std::string("skipped as a title above the header; the option `skip` decides") +
+            (may_be_one_column ? "; for a file of one column, set `separator` to a character that it lacks" : ""),
+        line.number);
   }
-  return table.is_new() && !options.skip ? check_names(head, contrast, warnings) : base::ok();
+  return table.is_new() && !options.skip ? check_names(head, options, warnings) : base::ok();
 }
 
 }  // namespace exec::transfer

@@ -37,7 +37,10 @@ struct CsvHead {
 CsvHead read_head(const CsvFile& file, const CsvDialect& dialect);
 // Sets `header` and `score`. For a table that exists, the score is odd if the table has all names of the header.
 void find_header(CsvHead& head, const Table& table, const ImportOptions& options);
-// kArgument: a line above the header, or the header itself, may be data. `head` must have a line.
+// Whether this one of `lines` has only names, and the lines below it show that: by their values, or by their spacing.
+bool is_evident_header(const CsvHead& head, std::size_t index);
+// Warns of each title, and of a header that may be data. kArgument: a line above the header is no title, or the header
+// is a row. `head` must have a line.
 base::Status check_header(const CsvHead& head, const Table& table, const ImportOptions& options, Warnings& warnings);
 // The name in a field of the header.
 std::string_view name_in(std::string_view field, const ImportOptions& options);

@@ -9,6 +9,7 @@
 #include "base/text/ascii.h"
 #include "exec/transfer/csv/csv_dialect.h"
 #include "exec/transfer/csv/csv_text.h"
+#include "exec/transfer/ignored_columns.h"
 
 namespace exec::transfer {
 namespace {
@@ -74,7 +75,8 @@ base::Result<ColumnNamesOfFields> name_fields(const CsvFile& file, const CsvLayo
     } else if (table.is_new() || table.find(other)) {
       names[i] = other;
       warnings.add("field " + std::to_string(i + 1) + (is_named ? " repeats the name " + cited(name) : " has no name") +
-                       ", so its column is " + cited(other) + kIgnoreAdvice,
+                       ", so its column is " + cited(other) + kIgnoreAdvice +
+                       (i == 0 && table.is_new() && !options.skip ? ", and `skip` a title" : ""),
                    header.number);
     }
   }
@@ -101,6 +103,14 @@ base::Status map_columns(CsvLayout& layout, const ColumnNamesOfFields& names, Ta
     layout.width = std::max(layout.width, i + 1);
   }
   return seen.empty() ? base::make_error(base::Code::kArgument, "no column is named") : base::ok();
+}
+
+void check_ignored(const CsvLayout& layout, const ColumnNamesOfFields& names, const ImportOptions& options,
+                   Warnings& warnings) {
+  IgnoredColumns ignored(options);
+  for (const std::string& field : layout.names) ignored.mark_found(name_in(field, options));
+  for (const auto& name : names) ignored.mark_found(name.value_or(""));
+  ignored.warn_of_missing("the file", warnings);
 }
 
 // A name of letters and digits needs no quotes.
@@ -150,6 +160,7 @@ base::Result<CsvLayout> find_layout(const CsvFile& file, Table& table, const Imp
     ColumnNamesOfFields names;
     for (const std::string& name : options.columns)
       names.push_back(name.empty() ? std::nullopt : std::optional<std::string>(name_in(name, options)));
+    check_ignored(layout, names, options, warnings);
     HQL_TRY(map_columns(layout, names, table, options));
     return layout;
   }
@@ -171,6 +182,7 @@ base::Result<CsvLayout> find_layout(const CsvFile& file, Table& table, const Imp
         "`columns` keep them",
         header.number);
   HQL_ASSIGN(names, name_fields(file, layout, header, table, options, warnings));
+  check_ignored(layout, names, options, warnings);
   if (const auto mapped = map_columns(layout, names, table, options); !mapped)
     return at_line(header.number, mapped.error());
   return layout;

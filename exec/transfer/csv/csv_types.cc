@@ -1,6 +1,6 @@
 // See csv_types.h. Each value is read with a decimal point and with a decimal comma. A column shows a mark if all its
-// values are numbers with only that mark. The file then gets one mark, and a column that needs the other stays text.
-// "3,10" is also a list, so a comma needs evidence: semicolons between the fields, or values that no list has.
+// values are numbers with only that mark. Such a column is numeric, unless the file shows that "3,10" is a list or
+// "3.10" a label. A warning reports each doubt.
 #include "exec/transfer/csv/csv_types.h"
 
 #include <algorithm>
@@ -88,9 +88,8 @@ class Fractions {
     ++count_;
     if (fraction.empty()) return;
     first.note(text, line);
-    if (text[mark] == ',' && !is_no_list_)
-      is_no_list_ = (fraction.size() > 1 && (text[0] == '0' || fraction[0] == '0')) ||
-                    text.find_first_not_of("0123456789,") != std::string_view::npos;
+    is_no_list_ = is_no_list_ || (text[mark] == ',' && !may_be_list(text));
+    has_trailing_zero_ = has_trailing_zero_ || (fraction.size() > 1 && fraction.back() == '0');
     if (text.size() > sizeof "1234,1234" - 1 || twin) return;
     const std::string_view shortest = text.substr(0, text.find_last_not_of('0') + 1);
     const auto known = sizes_.find(shortest);
@@ -105,6 +104,12 @@ class Fractions {
     return is_no_list_ || (is_fixed_ && count_ >= (digits_ > 1 ? kCountMin : kCountMinOfOneDigit));
   }
 
+  // Whether the values speak for decimals, although other columns have the other mark: 0,25, or 19,25 above 7,50.
+  [[nodiscard]] bool look_like_amounts() const {
+    return is_no_list_ || (is_fixed_ && digits_ > 1 && sizes_.size() > 1);
+  }
+  [[nodiscard]] bool has_trailing_zero() const { return has_trailing_zero_; }
+
   Example first;  // with a point or a comma
   Example twin;   // 3.10 beside 3.1
 
@@ -113,6 +118,7 @@ class Fractions {
   std::size_t digits_ = 0;
   bool is_fixed_ = true;
   bool is_no_list_ = false;
+  bool has_trailing_zero_ = false;
   std::map<std::string, std::size_t, std::less<>>
       sizes_;  // of the first distinct values, by their text without trailing zeros
 };
@@ -124,13 +130,21 @@ struct ColumnSurvey {
   Example text;         // no number with any mark
   Example quoted;       // a number in quotes that it does not need
   Example quoted_null;  // the text of the option `null` in quotes
-  char first_mark = 0;  // of a column that is declared numeric
+  char first_mark = 0;  // of the first value that is a number with only one mark
+  bool has_word = false;
   bool has_number = false;
   bool has_plain_number = false;  // without such quotes
   bool has_infinity = false;
   bool has_blob = false;
 
   [[nodiscard]] const NumberReading& with(char mark) const { return mark == ',' ? comma : point; }
+};
+
+// The decimal marks that the columns of a file show.
+struct Marks {
+  bool has_point = false;
+  bool has_comma = false;
+  bool has_sure_comma = false;
 };
 
 class TypeSurvey {
@@ -159,12 +173,18 @@ class TypeSurvey {
 
   CsvNotation decide(Warnings& warnings) {
     CsvNotation notation{.decimals = std::vector<char>(columns_.size(), options_.decimal), .quotes_all = quotes_all()};
-    const char mark = options_.decimal != 0 ? options_.decimal : choose_mark(notation);
+    const Marks marks = shown_marks();
+    notation.hint = hinted_mark();
+    notation.is_contested = marks.has_comma && (!marks.has_point || has_semicolons());
     for (std::size_t i = 0; i < columns_.size(); ++i) {
-      const char shown = shown_mark(i);
-      const bool is_list = shown == ',' && columns_[i].fractions.twin && !columns_[i].fractions.are_surely_decimal();
-      const bool agrees = options_.decimal != 0 || shown == 0 || (shown == mark && !is_list);
-      if (options_.decimal == 0 && (agrees || kind_at(i) == Kind::kNumber)) notation.decimals[i] = shown;
+      const bool agrees = options_.decimal != 0 || !keeps_text(i, marks);
+      if (options_.decimal == 0 && agrees) notation.decimals[i] = shown_mark(i);
+      if (notation.decimals[i] == ',') notation.is_contested = false;
+      // CsvValues warns of a file that has both marks.
+      if (options_.decimal == 0 && notation.decimals[i] == ',' && !marks.has_sure_comma && !marks.has_point &&
+          !has_semicolons())
+        warn(warnings, i, columns_[i].fractions.first, "was read as a number in the column ",
+             "; if it is a list, set the option `decimal` to a point");
       if (!agrees && kind_at(i) == Kind::kUnknown)
         warn(warnings, i, columns_[i].fractions.first, "may be a number or not, so the column ",
              " keeps its text; the option `decimal` decides");
@@ -176,6 +196,7 @@ class TypeSurvey {
 
  private:
   [[nodiscard]] Kind kind_at(std::size_t column) const { return table_.columns()[column].kind; }
+  [[nodiscard]] bool has_semicolons() const { return layout_.dialect.separator == ';'; }
   [[nodiscard]] bool quotes_all() const { return !has_unquoted_ && has_quoted_text_; }
 
   void add_field(const CsvField& field, std::size_t column, std::uint64_t line) {
@@ -186,11 +207,13 @@ class TypeSurvey {
     if (means_null) return seen.quoted_null.note(text, line);
     has_unquoted_ = has_unquoted_ || !field.is_quoted;
     has_quoted_text_ = has_quoted_text_ || (!has_unquoted_ && !is_number(text));
-    if (kind_at(column) == Kind::kText || seen.first_mark != 0 || (seen.text && seen.has_plain_number)) return;
+    if (kind_at(column) == Kind::kText || (kind_at(column) == Kind::kNumber && seen.first_mark != 0)) return;
+    if (seen.has_word && seen.text && seen.has_plain_number) return;
     const auto with_point = number_in(text, '.');
     const auto with_comma = number_in(text, ',');
+    if (seen.first_mark == 0 && with_point.has_value() != with_comma.has_value())
+      seen.first_mark = with_point ? '.' : ',';
     if (kind_at(column) == Kind::kNumber) {
-      if (with_point.has_value() != with_comma.has_value()) seen.first_mark = with_point ? '.' : ',';
       if (with_point) seen.fractions.add(text, line);
       return;
     }
@@ -208,6 +231,7 @@ class TypeSurvey {
   }
 
   void add_word(const CsvField& field, ColumnSurvey& seen, std::uint64_t line) {
+    seen.has_word = true;
     if (seen.text) return;
     if (!field.is_quoted && blob_in(field.text, bytes_))
       seen.has_blob = true;
@@ -237,21 +261,35 @@ class TypeSurvey {
     return fits_point == (obstacle(seen, ',') == nullptr) ? '\0' : fits_point ? '.' : ',';
   }
 
-  // 0: no column shows a mark.
-  char choose_mark(CsvNotation& notation) const {
-    bool has_point = false;
-    bool has_comma = false;
-    bool has_sure_comma = false;
+  [[nodiscard]] Marks shown_marks() const {
+    Marks marks;
     for (std::size_t i = 0; i < columns_.size(); ++i) {
-      has_point = has_point || shown_mark(i) == '.';
+      marks.has_point = marks.has_point || shown_mark(i) == '.';
       if (shown_mark(i) != ',') continue;
-      has_comma = true;
-      has_sure_comma = has_sure_comma || kind_at(i) == Kind::kNumber || columns_[i].fractions.are_surely_decimal();
+      marks.has_comma = true;
+      if (kind_at(i) == Kind::kNumber || columns_[i].fractions.are_surely_decimal()) marks.has_sure_comma = true;
     }
-    const bool has_semicolons = layout_.dialect.separator == ';';
-    if (has_point ? has_sure_comma && has_semicolons : has_sure_comma || (has_comma && has_semicolons)) return ',';
-    notation.is_contested = has_comma && (!has_point || has_semicolons);
-    return has_point ? '.' : '\0';
+    return marks;
+  }
+
+  // +0,5 and 1.234.567 stay text, but tell how the file writes numbers. An IP address does not.
+  [[nodiscard]] char hinted_mark() const {
+    const auto has = [this](char mark) {
+      return std::any_of(columns_.begin(), columns_.end(), [mark](const ColumnSurvey& seen) {
+        return seen.first_mark == mark && !seen.has_word && !seen.with(mark).spaced;
+      });
+    };
+    if (!has(',')) return has('.') ? '.' : '\0';
+    return has_semicolons() || !has('.') ? ',' : '\0';
+  }
+
+  // Whether the file shows that a column has lists or labels, although all its values can be numbers.
+  [[nodiscard]] bool keeps_text(std::size_t column, const Marks& marks) const {
+    const Fractions& fractions = columns_[column].fractions;
+    const char shown = shown_mark(column);
+    if (shown == 0 || kind_at(column) == Kind::kNumber || fractions.look_like_amounts()) return false;
+    if (shown == ',') return fractions.twin || (marks.has_point && !has_semicolons());
+    return marks.has_sure_comma && has_semicolons() && fractions.has_trailing_zero();
   }
 
   // Without a mark, 1.234 is read as a decimal, or gives an error.
@@ -289,6 +327,12 @@ class TypeSurvey {
 };
 
 }  // namespace
+
+bool may_be_list(std::string_view number) {
+  const std::string_view fraction = number.substr(number.find(',') + 1);
+  return (fraction.size() < 2 || (number[0] != '0' && fraction[0] != '0')) &&
+         number.find_first_not_of("0123456789,") == std::string_view::npos;
+}
 
 base::Result<CsvNotation> guess_types(const CsvFile& file, const CsvLayout& layout, Table& table,
                                       const ImportOptions& options, Warnings& warnings) {

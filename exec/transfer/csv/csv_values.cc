@@ -1,9 +1,10 @@
 // See csv_values.h. 19,25 and 1,234.5 show their decimal mark; 1,234 does not. A numeric column that has shown no mark
 // reads 1,234 as a decimal if other columns have that mark, and 1.234 also in any file that is not separated by
-// semicolons. Else the value is an error.
+// semicolons. If only the file's hint speaks for decimals, the value gets a warning. Else it is an error.
 #include "exec/transfer/csv/csv_values.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include "base/text/ascii.h"
@@ -20,6 +21,10 @@ constexpr char kEscapesKept[] =
 bool has_backslash_escape(std::string_view text) {
   const std::size_t backslash = text.find('\\');
   return backslash != std::string_view::npos && text.find_first_of("\\nrt", backslash + 1) == backslash + 1;
+}
+
+bool has_integer_type(const TableColumn& column) {
+  return base::lower_case(column.type).find("int") != std::string::npos;
 }
 
 // What a number loses of its text, the greatest change first. Nothing: a program prints the number like that.
@@ -51,7 +56,8 @@ CsvValues::CsvValues(const Table& table, const ImportOptions& options, const Csv
       layout_(layout),
       notation_(std::move(notation)),
       report_(report),
-      blobs_(table.columns().size()) {}
+      blobs_(table.columns().size()),
+      comma_lines_(table.columns().size()) {}
 
 char CsvValues::decimal() const {
   char found = 0;
@@ -65,10 +71,11 @@ char CsvValues::decimal() const {
 void CsvValues::end() {
   report_.decimal = decimal();
   for (std::size_t i = 0; i < notation_.decimals.size() && report_.decimal == 0; ++i)
-    if (notation_.decimals[i] == ',')
+    if (comma_lines_[i] != 0)
       report_.warnings.add(
           "the numeric column " + cited(table_.columns()[i].name) +
-          " was read with decimal commas, and another with points; the option `decimal` allows only one mark");
+              " was read with decimal commas, and another with points; the option `decimal` allows only one mark",
+          comma_lines_[i]);
 }
 
 Cell CsvValues::converted(Conversion conversion, const CsvField& field, const Cell& cell) {
@@ -78,6 +85,7 @@ Cell CsvValues::converted(Conversion conversion, const CsvField& field, const Ce
 
 Cell CsvValues::converted_number(const CsvField& field, const Cell& number) {
   const auto change = change_of(field.text, number, notation_.decimals[column_] == ',' ? ',' : '.');
+  if (change && notation_.decimals[column_] == ',' && comma_lines_[column_] == 0) comma_lines_[column_] = line_;
   return change ? converted(*change, field, number) : number;
 }
 
@@ -117,11 +125,13 @@ base::Result<std::optional<Cell>> CsvValues::number_of(std::string_view text) {
   if (with_point && with_comma) {
     const char others = decimal();
     if (notation_.is_contested ||
-        (others != text[mark] && (others != 0 || text[mark] != '.' || layout_.dialect.separator == ';')))
-      return base::make_error(base::Code::kArgument,
-                              cited(text) + " in the column " + cited(table_.columns()[column_].name) +
-                                  " may have decimals or thousands; set the option `decimal` to a point or a comma" +
-                                  (table_.is_new() ? ", or keep the text with the option `types`" : ""));
+        (others != text[mark] && (others != 0 || text[mark] != '.' || layout_.dialect.separator == ';'))) {
+      const std::string doubt = cited(text) + " in the column " + cited(table_.columns()[column_].name) +
+                                " may have decimals or thousands; set the option `decimal` to a point or a comma" +
+                                (table_.is_new() ? ", or keep the text with the option `types`" : "");
+      if (notation_.hint != text[mark]) return base::make_error(base::Code::kArgument, doubt);
+      report_.warnings.add(doubt + "; it was read with decimals", line_);
+    }
   }
   own = !with_comma ? '.' : !with_point ? ',' : text[mark];
   return own == '.' ? with_point : with_comma;
@@ -135,6 +145,10 @@ base::Result<Cell> CsvValues::of_numeric_column(const CsvField& field) {
   if (number && *number) {
     if ((*number)->type == SQLITE_FLOAT && text.find_first_of(".,eE") == std::string_view::npos)
       report_.warnings.add("an integer beyond 64 bits became a REAL, and lost digits", line_);
+    const bool has_guessed_comma = options_.decimal == 0 && notation_.decimals[column_] == ',';
+    if (has_guessed_comma && (*number)->real != std::trunc((*number)->real) &&
+        has_integer_type(table_.columns()[column_]) && may_be_list(text))
+      return of_possible_list(field, **number);
     return converted_number(field, **number);
   }
   if (options_.raw && (number || field.is_quoted)) return Cell{.type = SQLITE_TEXT, .text = field.text};
@@ -150,6 +164,23 @@ base::Result<Cell> CsvValues::of_numeric_column(const CsvField& field) {
   return base::make_error(
       base::Code::kArgument,
       what + " is not a number; correct it, or set the option `null` if it means none, or `raw` to store text");
+}
+
+// The field is surely no number if its column, the separator and the other numbers all speak against a decimal comma.
+base::Result<Cell> CsvValues::of_possible_list(const CsvField& field, const Cell& number) {
+  const std::string column = "the integer column " + cited(table_.columns()[column_].name);
+  if (layout_.dialect.separator != ',' || decimal() == ',') {
+    report_.warnings.add(column +
+                             " got a number with a decimal comma; if it is a list, set the option `decimal` to a "
+                             "point, and `raw` to store text",
+                         line_);
+    return converted_number(field, number);
+  }
+  if (options_.raw) return Cell{.type = SQLITE_TEXT, .text = field.text};
+  return base::make_error(
+      base::Code::kArgument,
+      cited(field.text) + " in " + column +
+          " is not a number, because the file has decimal points; correct it, or set the option `raw` to store text");
 }
 
 // The export puts the text "true" in quotes. Other writers quote every text, and then the header too.

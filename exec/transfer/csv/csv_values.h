@@ -28,6 +28,8 @@ class CsvValues {
   [[nodiscard]] char decimal() const;
   Cell text_of(std::string_view text);
   base::Result<Cell> of_numeric_column(const CsvField& field);
+  // For a field such as 2,4 in an INTEGER column, which is `number` or a list.
+  base::Result<Cell> of_possible_list(const CsvField& field, const Cell& number);
   Cell of_boolean_column(const CsvField& field);
   Cell of_other_column(const CsvField& field);
   // Nothing: it is no number with the decimal mark of this column.
@@ -41,8 +43,9 @@ class CsvValues {
   const CsvLayout& layout_;
   CsvNotation notation_;
   Report& report_;
-  std::vector<std::string> blobs_;  // by column
-  std::size_t column_ = 0;          // of the field at hand
+  std::vector<std::string> blobs_;          // by column
+  std::vector<std::uint64_t> comma_lines_;  // by column: of its first number with a decimal comma
+  std::size_t column_ = 0;                  // of the field at hand
   std::uint64_t line_ = 0;
 };
 

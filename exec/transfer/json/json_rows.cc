@@ -10,6 +10,7 @@
 #include "base/text/base64.h"
 #include "base/text/json_scan.h"
 #include "exec/transfer/csv/csv_text.h"
+#include "exec/transfer/ignored_columns.h"
 #include "exec/transfer/json/json_key.h"
 #include "exec/transfer/json/json_objects.h"
 #include "exec/transfer/row_readers.h"
@@ -68,7 +69,7 @@ base::Status scan(std::string_view text, base::JsonHandler& handler) {
 
 class JsonRow final : public base::JsonHandler {
  public:
-  explicit JsonRow(const RowSource& source) : source_(source) {}
+  explicit JsonRow(const RowSource& source) : source_(source), ignored_(source.options) {}
 
   // Valid until the next one.
   base::Result<const Row*> read(const JsonObject& object) {
@@ -84,6 +85,13 @@ class JsonRow final : public base::JsonHandler {
     HQL_TRY(status_);
     if (!parsed) return parsed.error();
     return &row_;
+  }
+
+  // After the last object. A file without objects names no columns, so it shows no misspelling.
+  void end() const {
+    const bool is_partial = source_.options.preview == Preview::kPartial;
+    if (number_ > 0)
+      ignored_.warn_of_missing(is_partial ? "the beginning of the file" : "the file", source_.report.warnings);
   }
 
   bool null() override { return add({}); }
@@ -140,7 +148,10 @@ class JsonRow final : public base::JsonHandler {
 
   base::Status begin_member(const std::string& name) {
     ignores_ = is_ignored(source_.options, name);
-    if (ignores_) return {};
+    if (ignores_) {
+      ignored_.mark_found(name);
+      return {};
+    }
     const std::size_t place = row_.columns.size();
     if (place >= last_names_.size() || last_names_[place].first != name) {
       const auto column = source_.table.column_named(name);
@@ -203,6 +214,7 @@ class JsonRow final : public base::JsonHandler {
   bool add(int type, std::string text) { return add({.type = type, .text = texts_.emplace_back(std::move(text))}); }
 
   const RowSource& source_;
+  IgnoredColumns ignored_;
   const JsonObject* object_ = nullptr;
   std::string_view rest_;     // of its text, behind the last number
   std::size_t nested_ = 0;    // of its members so far
@@ -234,6 +246,7 @@ base::Status read_objects(const RowSource& source, const TakeRow& take) {
     HQL_TRY(objects.add(part));
     if (source.supervisor.hold) HQL_TRY(source.supervisor.hold(objects.size()));
   }
+  row.end();
   if (source.options.preview == Preview::kPartial) return {};
   HQL_TRY(objects.end());
   return has_key ? key.end() : base::ok();

@@ -1,7 +1,7 @@
 """Seeded tables, written by Python's csv, pandas and the sqlite3 shell, are imported without options (import-export.md).
 
-Each file gives equal values, or an error that names the option and changes nothing. CSV has no types: a number equals its plain text,
-and empty text equals NULL. A row without any value may be skipped with a warning.
+Each file gives equal values, or a warning whose option gives them, or an error that names the option and changes nothing.
+CSV has no types: a number equals its plain text, and empty text equals NULL. A row without any value may be skipped with a warning.
 """
 import collections
 import csv
@@ -32,6 +32,7 @@ VALUES = {
     "code": lambda dice: dice.choice(["007", "+4930", "01234", "12e3", "1" * 22, "10.0.0.1", "555 123 456", "42"]),
     "date": lambda dice: f"2026-{dice.randint(1, 12):02}-{dice.randint(1, 28):02}",
     "list": lambda dice: dice.choice(["3,10", "3,1", "4", "1,2,3", "7,20"])}
+READINGS = {"quote": ["none"], "separator": [",", ";", "tab", "|"], "skip": [0]}
 
 
 def make_table(dice):
@@ -80,35 +81,62 @@ def is_equal(got, wanted):
         return got is None or got == ""
     if isinstance(wanted, str):
         return str(got) == wanted
-    return (type(wanted)(got) if isinstance(got, str) else got) == wanted
+    try:
+        return (type(wanted)(got) if isinstance(got, str) else got) == wanted
+    except ValueError:
+        return False
 
 
 def has_value(row):
     return any(value not in (None, "") for value in row)
 
 
+def read(files, text, **options):
+    """Returns the answer, and the rows or None."""
+    status, body = files.ask("import", text, table="t", **options)
+    said = json.loads(body)
+    if status != 200:
+        assert status == 400 and "no such table" in files.refusal("export", table="t"), (text[:400], said)
+        return said, None
+    got = [list(row.values()) for row in json.loads(files.http("export", table="t", format="json"))]
+    files.load("DROP TABLE t;")
+    return said, got
+
+
+def are_equal(text, said, got, wanted):
+    if any("an empty row" in warning for warning in said["warnings"]):
+        got, wanted = list(filter(has_value, got)), list(filter(has_value, wanted))
+    if list(map(len, got)) != list(map(len, wanted)):
+        return False
+    pairs = [pair for rows in zip(got, wanted, strict=True) for pair in zip(*rows, strict=True)]
+    is_numeric = not any(isinstance(value, str) and isinstance(was, int | float) for value, was in pairs)
+    return (is_numeric or text.startswith('"')) and all(is_equal(*pair) for pair in pairs)  # only quotes make text of a number
+
+
+def advice_helps(files, text, wanted, warnings, **options):
+    """Whether a user gets equal values who sets only the options that warnings name."""
+    for name in (name for name in READINGS if name not in options and f"`{name}`" in " ".join(warnings)):
+        for value in READINGS[name]:
+            more = {**options, name: value}
+            said, got = read(files, text, **more)
+            if got is not None and (are_equal(text, said, got, wanted) or advice_helps(files, text, wanted, said["warnings"], **more)):
+                return True
+    return False
+
+
 def check_seed(files, seed):
-    """Returns the writer and whether the file was imported."""
+    """Returns the writer and whether the file needs no option."""
     dice = random.Random(seed)
     write = dice.choice([by_csv, by_pandas, by_sqlite3])
     text, wanted = write(dice, *make_table(dice), files)
-    status, body = files.ask("import", text, table="t")
-    said = json.loads(body)
+    said, got = read(files, text)
     context = (f"seed {seed}", text[:400], said)
-    if status != 200:
-        assert status == 400 and re.search("`(separator|quote|decimal|skip)`", said["error"]), context
-        assert "no such table" in files.refusal("export", table="t"), context
+    if got is None:
+        assert re.search("`(separator|quote|decimal|skip)`", said["error"]), context
         return write.__name__, False
-    got = [list(row.values()) for row in json.loads(files.http("export", table="t", format="json"))]
-    files.load("DROP TABLE t;")
-    if any("an empty row" in warning for warning in said["warnings"]):
-        got, wanted = list(filter(has_value, got)), list(filter(has_value, wanted))
-    assert len(got) == len(wanted), context
-    for row, original in zip(got, wanted, strict=True):
-        assert len(row) == len(original) and all(map(is_equal, row, original)), (row, original, *context)
-        is_numeric = all(not isinstance(value, str) for value, was in zip(row, original, strict=True) if isinstance(was, int | float))
-        assert is_numeric or text.startswith('"'), (row, original, *context)  # only quotes make text of a number
-    return write.__name__, True
+    is_right = are_equal(text, said, got, wanted)
+    assert is_right or advice_helps(files, text, wanted, said["warnings"]), (got[:8], wanted[:8], *context)
+    return write.__name__, is_right
 
 
 def written_by_others(workspace):
@@ -118,7 +146,7 @@ def written_by_others(workspace):
     first = new_seed()
     counts = collections.Counter(check_seed(files, seed) for seed in range(first, first + scaled(450, 5000, 30_000)))
     for writer in ("by_csv", "by_pandas", "by_sqlite3"):
-        print(f"{writer}: {counts[writer, True]} equal, {counts[writer, False]} refused")
+        print(f"{writer}: {counts[writer, True]} equal, {counts[writer, False]} need an option")
         assert counts[writer, True] > 10 * counts[writer, False], counts
     cluster.stop()
 

@@ -47,10 +47,14 @@ def separators_and_quotes(workspace):
     node.gives("Item;Price, net\nlamp;19,25\n", [("lamp", 19.25)], "`separator`")
     node.gives("Last, First\tn\nDoe, Jo\t1\n", [("Doe, Jo", 1)])
     node.gives('a;b\n1;"x,y\nz,w\nq,r"\n', [(1, "x,y\nz,w\nq,r")])
-    node.refuses("a,b;c\nx,y;z\n", "`separator`")
+    node.gives("a,b;c\nx,y;z\n", [("x", "y;z")], "`separator`")
+    node.gives("a,b;c\nx,y;z\n", [("x,y", "z")], separator=";")
+    node.gives("a,\tb\n1,\t2\n", [(1, 2)], "spaces around")
+    node.command("import", node.path("Stock\nid,name,n\n1,a,2\n", "stock.tsv"))
+    assert node.rows("stock") == [(1, "a", 2)]
     node.gives("a,b;c\n" + f"x,y;{LONG}\n" * 1000 + "x;z\n", [("x", "z")])
     node.gives("name\nDoe, Jo\nRoe, Al\n", [("Doe, Jo",), ("Roe, Al",)], format="tsv")
-    node.command("import", node.path("name\nDoe, Jo\nRoe, Al\n", "people.tsv"))
+    assert b"`separator`" in node.command("import", node.path("name\nDoe, Jo\nRoe, Al\n", "people.tsv")).stderr
     assert node.rows("people") == [("Doe, Jo",), ("Roe, Al",)]
     for separator, schema in itertools.product("\t|", (None, "n INTEGER, s TEXT")):
         def file(*texts, separator=separator):
@@ -59,8 +63,8 @@ def separators_and_quotes(workspace):
             node.gives(file(*texts), [(1, text) for text in texts], "quotes were kept", schema=schema)
         node.gives(file('"5"" disk"', '"a\nb"'), [(1, '5" disk'), (1, "a\nb")], schema=schema)
         node.gives(file('"a b"', '"c d"', "e"), [(1, "a b"), (1, "c d"), (1, "e")], "`quote`", schema=schema)
-        node.refuses(file("a", '"b', "c", 'd"'), "line 3", "`quote`")
-        node.refuses(file('"Hello"', "b"), "line 2", "`quote`")
+        node.gives(file("a", '"b', 'd"'), [(1, "a"), (1, f"b\n1{separator}d")], "line 3", "`quote`", "3 rows", schema=schema)
+        node.gives(file('"Hello"', "b"), [(1, "Hello"), (1, "b")], "line 2", "`quote`", schema=schema)
         node.refuses(file('"5"" disk"', '"cut'), "line 3", "cut off")
         node.gives(file('"b', 'd"'), [(1, '"b'), (1, 'd"')], quote="none", schema=schema)
         node.gives(file('"Hello"', "b"), [(1, "Hello"), (1, "b")], quote="double", schema=schema)
@@ -79,11 +83,20 @@ def headers(workspace):
         assert node.rows(said["table"]) == [("x", 5)] * 2
     node.gives(",a,a\n0,x,y\n", [("x",)], ignore="column1,a_2")
     node.gives("a,b,\n" + f"1,{LONG},\n" * 1000 + "2,y,z\n", [(2, "y", "z")], "column3")
-    for content in ("Ada,3\nBen,4\n", "Ada,1990\nBen,1985\n", "2024-01-01,a\n2024-01-02,b\n", "a@x.org\nb@x.org\n", '"Ada","3"\n"Ben","4"\n',
-                    "Ada\t\\N\nBen\tx\n", "Ada,\nBen,4\n", "Ada,,x\nBen,4,y\n"):
+    for content in ("1,Ada\n2,Ben\n", "Ada\t\\N\nBen\tx\n", "Ada,\nBen,4\n", "Ada,,x\nBen,4,y\n"):
         node.refuses(content, "line 1", "`columns`", "`skip`")
-    for content in ("name,\nAda,York\nBen,Lyon\n", "tags\na,b,c\nd,e,f\n", "first name,\nAda,3\nBen,4\n"):
-        node.refuses(content, "`skip`")
+    for content, row in [("Ada,3\nBen,4\n", ("Ben", 4)), ("Ada,1990\nBen,1985\n", ("Ben", 1985)), ('"Ada","3"\n"Ben","4"\n', ("Ben", 4)),
+                         ("2024-01-01,a\n2024-01-02,b\n", ("2024-01-02", "b")), ("a@x.org\nb@x.org\n", ("b@x.org",)),
+                         ("size,1,0\nS,7,8\n", ("S", 7, 8)), ("route,0.5,0.95\nhome,7,8\n", ("home", 7, 8))]:
+        node.gives(content, [row], "line 1", "was taken as the name", "`columns`", "`skip` to 0")
+    node.gives("Ada,3\nBen,4\n", [("Ada", 3), ("Ben", 4)], columns="name,n")
+    for content, rows in [("Staff,\nname,city\nBen,Lyon\n", [("Ben", "Lyon")]), ("Staff\na,b,c\nd,e,f\n", [("d", "e", "f")]),
+                          ("By class,\nname,3\nBen,4\n", [("Ben", 4)]), ("Staff\na,b,c\n", []), (",Staff\nname,n\nBen,4\n", [("Ben", 4)]),
+                          (",Staff\n,\nname,city\nBen,Lyon\n", [("Ben", "Lyon")])]:
+        node.gives(content, rows, "line 1: skipped as a title", "`skip`")
+    node.gives("tags\na,b,c\nd,e,f\n", [("a,b,c",), ("d,e,f",)], separator="tab")
+    node.gives("name,\nAda,York\n", [("Ada", "York")], "column2", skip=0)
+    node.gives(",n\nx,NA\ny,4\n", [("x", "NA"), ("y", "4")], "column1", "`skip`")
     node.gives("Ada,3\nBen,4\n", [("Ben", 4)], skip=0)
     node.gives("country,2019,2020\nA,1,2\n", [("A", 1, 2)], '"2019" was taken as the name')
     node.gives("Stock\nid,name,n\n1,a,2\n", [(1, "a", 2)], "title")
@@ -99,9 +112,16 @@ def numbers_and_words(workspace):
     node.gives('teams,score\n"3,10",1.5\n"3,1",2\n', [("3,10", 1.5), ("3,1", 2.0)], "`decimal`")
     node.gives('a,b,c\n' + f'"3,10",1,{LONG}\n' * 1000 + '"3,10",1.5,y\n', [("3,10", 1.5, "y")], "`decimal`")
     for schema in (None, "a, b"):
-        node.gives("a\tb\n3,10\tx\n4\ty\n", [("3,10", "x"), (4 if schema else "4", "y")], "`decimal`", schema=schema)
+        node.gives("a\tb\n3,10\tx\n4\ty\n", [(3.1, "x"), (4 if schema else 4.0, "y")], "line 2", "if it is a list", schema=schema)
+        node.gives("a\tb\n2,4\t1.5\n", [("2,4", 1.5)], "`decimal`", schema=schema)
+        node.gives("a\tb\n9,95\t1.5\n7,50\t2.5\n", [(9.95, 1.5), (7.5, 2.5)], "another with points", schema=schema)
+        node.gives("a;b\n0,99;52.5\n", [(0.99, 52.5)], "another with points", schema=schema)
         node.gives("a;b\n3,10;0,25\n3,1;2,5\n", [("3,10", 0.25), ("3,1", 2.5)], "`decimal`", schema=schema)
         node.gives("a;b\n" + f"3,10;{LONG}\n" * 1000 + "1,2,3;y\n3,10;y\n", [("3,10", "y")], "`decimal`" if schema else "is TEXT", schema=schema)
+    node.gives("a\tb\n3,10\tx\n", [("3,10", "x")], "is TEXT", decimal=".")
+    node.gives("a;b\n+0,5;1,234\n", [("+0,5", 1.234)], "read with decimals", "`decimal`")
+    node.gives("a;b;c\n0,25;1.5;1,234\n", [(0.25, 1.5, 1.234)], "read with decimals", "`decimal`")
+    node.refuses("a\tb\n192.168.100.200\t1,234\n", '"1,234"', "`decimal`")
     node.gives("chapter;price\n3.10;0,99\n", [("3.10", 0.99)], "`decimal`", '"0,99" became 0.99 in the column "price" (decimal comma)')
     node.gives('a\n"3,10"\n"3,1"\n', [(3.1,), (3.1,)], "line 2, and 1 more", "the same number", decimal=",")
     node.gives('a\n"1,234,567"\n"12,345"\n', [("1,234,567",), ("12,345",)], "`decimal`")
@@ -125,6 +145,51 @@ def numbers_and_words(workspace):
     node.load("CREATE TABLE words(a BOOLEAN, b ENUM); INSERT INTO words VALUES ('true', '''x'), (1, 'y')")
     node.gives(node.http("export", table="words").decode(), node.rows("words"), "got text", schema="a BOOLEAN, b ENUM")
     assert b'\nconverted: line 2: "no" became 0' in node.command("import", node.path("a\nno\n", "words.csv")).stdout
+    node.cluster.stop()
+
+
+def lists_in_integer_columns(workspace):
+    node = Node(workspace)
+    schema = "n INT, x REAL, s TEXT"
+    node.load(f"CREATE TABLE kept({schema})")
+    for before in (0, 1000):
+        node.refuses("n,x,s\n" + f"1,0.5,{LONG}\n" * before + '"5,7",0.5,a\n', f"line {before + 2}", '"5,7"', "`raw`", table="kept")
+    assert node.rows("kept") == []
+    node.gives('n,x,s\n"5,7",0.5,a\n', [("5,7", 0.5, "a")], schema=schema, raw="")
+    for content in ('n,x,s\n"5,7",1,a\n', "n;x;s\n5,7;1.0;a\n"):
+        node.gives(content, [(5.7, 1.0, "a")], 'line 2: the integer column "n"', "`decimal`", schema=schema)
+        node.gives(content, [("5,7", 1.0, "a")], schema=schema, decimal=".", raw="")
+    assert node.gives("n;x;s\n5,0;5,7;a\n", [(5, 5.7, "a")], "decimal comma", schema=schema)["warnings"] == []
+    assert node.gives("n;x;s\n5,7;1;a\n", [(5.7, 1.0, "a")], "decimal comma", schema=schema, decimal=",")["warnings"] == []
+    node.cluster.stop()
+
+
+def columns_of_type_any(workspace):
+    node = Node(workspace)
+    node.load("CREATE TABLE exact(a ANY) STRICT; CREATE VIEW broken AS SELECT * FROM absent;")
+    for content, value in (("a\n007\n", 7), ("a\n+49\n", 49), ('a\n"3.10"\n', 3.1), ('{"a":"007"}', 7)):
+        table = node.gives(content, [(value,)], f"became {value}", "by its type", schema="a any")["table"]
+        assert node.put(content, table=table, preview="")["sample"][0][0]["text"] == str(value)
+        assert node.put(content, table="Exact")["conversions"] == []
+    assert node.rows("exact") == [("007",), ("+49",), ("3.10",), ("007",)]
+    node.gives("a\n7\nx\n", [(7,), ("x",)], schema="a ANY")
+    node.cluster.stop()
+
+
+def options_that_name_no_column(workspace):
+    node = Node(workspace)
+    for content, options in [("a,b\n1,2\n", {}), ("1,2\n", {"columns": "a,b"}), ('[{"a":1,"b":2}]', {}), ('{"k":[{"a":1,"b":2}]}', {"key": "k"})]:
+        for schema in (None, "a INTEGER"):
+            node.gives(content, [(1,)], schema=schema, ignore="B", **options)
+            said = node.gives(content, [(1,)], '`ignore` names "c"', schema=schema, ignore="b,c", **options)
+            assert len(said["warnings"]) == 1, said
+        for preview in ("", "partial"):
+            assert '`ignore` names "c"' in node.put(content, table="shown", ignore="c", preview=preview, **options)["warnings"][0]
+        node.gives(content, [(1, 2, None)], '`types` names "c"', schema="a, b, c TEXT", types="c:TEXT", **options)
+        node.gives(content, [(1, "2")], schema="a, b TEXT", types="B:TEXT", **options)
+    node.gives('{"a":1}\n{"a":2,"b":3}', [(1,), (2,)], ignore="b")
+    node.gives("[]", [], schema="a TEXT", ignore="b", types="a:TEXT")
+    assert b'warning: the option `ignore` names "c"' in node.command("import", "--ignore", "c", node.path("a\n1\n", "one.csv")).stderr
     node.cluster.stop()
 
 
@@ -187,4 +252,5 @@ def gzip_and_exports(workspace):
 
 
 if __name__ == "__main__":
-    main(separators_and_quotes, headers, numbers_and_words, types_and_keys, gzip_and_exports)
+    main(separators_and_quotes, headers, numbers_and_words, lists_in_integer_columns, columns_of_type_any, options_that_name_no_column,
+         types_and_keys, gzip_and_exports)
