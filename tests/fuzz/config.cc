@@ -197,7 +197,7 @@ void fuzz::run(base::ByteView input) {
     return;
   }
   accepted();
-  FUZZ_CANARY(config->heartbeat_ms < 100 && config->nodes.empty());
+  FUZZ_CANARY(config->heartbeat_ms > 100 && config->nodes.empty());
   check_ranges(*config);
   for (const std::string& warning : node::config_warnings(*config, text.substr(0, zero), variables))
     FUZZ_REQUIRE(warning.starts_with(kSource) || warning.starts_with("environment: ") ||

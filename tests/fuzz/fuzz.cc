@@ -8,11 +8,7 @@
 
 namespace fuzz {
 
-#ifdef HQL_FUZZ_CANARY
-const bool kPlanted = true;
-#else
-const bool kPlanted = false;
-#endif
+const bool kPlanted = std::getenv("FUZZ_CANARY") != nullptr;
 
 namespace {
 
@@ -40,7 +36,11 @@ int write_seeds(const std::string& folder) {
 
 }  // namespace
 
-void accepted() { ++g_accepted; }
+void accepted() {
+  static const bool replays = std::getenv("FUZZ_REPLAY") != nullptr;
+  if (replays) std::fputs("fuzz: accepted\n", stderr);  // fuzz.py reads it
+  ++g_accepted;
+}
 
 void fail(const char* file, int line, const char* what, const std::string& detail) {
   std::fprintf(stderr, "fuzz: %s:%d: not true: %s %s\n", file, line, what, detail.c_str());

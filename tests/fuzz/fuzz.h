@@ -26,7 +26,7 @@ std::vector<Seed> seeds();
 void accepted();
 
 [[noreturn]] void fail(const char* file, int line, const char* what, const std::string& detail);
-// The only difference between a fuzzer and its canary; so a target is compiled once.
+// Whether the environment has the variable FUZZ_CANARY.
 extern const bool kPlanted;
 [[noreturn]] void canary(const char* file, int line);
 
@@ -69,5 +69,5 @@ inline base::Bytes chosen(std::uint8_t choice, base::ByteView rest) {
 #define FUZZ_REQUIRE(condition) ((condition) ? void() : ::fuzz::fail(__FILE__, __LINE__, #condition, {}))
 #define FUZZ_REQUIRE_OK(result) \
   ((result) ? void() : ::fuzz::fail(__FILE__, __LINE__, #result, (result).error().message))
-// A planted bug, only in the binary fuzz_<target>_canary: a few thousand inputs must find it (tests/fuzz/fuzz.py).
+// A mutant. The input corpus/<target>/canary must reach it, and so must a short search (tests/fuzz/fuzz.py).
 #define FUZZ_CANARY(condition) (::fuzz::kPlanted && (condition) ? ::fuzz::canary(__FILE__, __LINE__) : void())

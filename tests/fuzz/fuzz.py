@@ -1,13 +1,15 @@
 #!/usr/bin/python3 -B
-"""Runs one fuzzer for ctest: replays its corpus, then a fixed number of inputs from a fixed seed. The corpus is only read.
+"""Runs one fuzzer for ctest. The corpus is only read. What is found stays in the build folder, in fuzz-findings/.
 
-    fuzz.py <fuzzer> --corpus <folder> --runs <n> --length <n> [--canary]
+    fuzz.py <fuzzer> <corpus> replay
+    fuzz.py <fuzzer> <corpus> search --canary-runs <n> --length <n>
 
-Passes when the corpus is not empty, every input whose name begins with "valid" gets past the decoder, and nothing is found. With --canary the
-fuzzer has a planted bug, and the test passes only when exactly that is found. What is found stays in the build folder, in fuzz-findings/.
+replay has the same result each time: no stored input fails, each one named "valid..." gets past the decoder, and "canary" reaches the mutant.
+search needs the preset fuzz. It must find the mutant from the valid inputs, and then nothing else in HQL_FUZZ_SECONDS.
 """
 import argparse
 import os
+import pathlib
 import re
 import subprocess
 import sys
@@ -15,6 +17,7 @@ import sys
 LIMITS = ["-timeout=300", "-rss_limit_mb=2048", "-malloc_limit_mb=100"]
 FOUND = 77  # libFuzzer's exit status after a crash
 CANARY_SEARCHES = 20
+SEARCH_LENGTH_MIN = 2048
 
 
 def fail(text, output):
@@ -24,71 +27,80 @@ def fail(text, output):
     sys.exit(f"fuzz: {text}")
 
 
-def run(arguments):
-    done = subprocess.run(arguments, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+def run(arguments, **variables):
+    done = subprocess.run(arguments, env=os.environ | variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          check=False)
     return done.returncode, done.stdout.decode(errors="replace")
 
 
-def accepted_count(output):
-    counts = re.findall(r"fuzz: accepted (\d+) of (\d+) inputs", output)
-    if not counts:
-        fail("the fuzzer did not come to its end", output)
-    return int(counts[-1][0]), int(counts[-1][1])
+def valid_inputs(corpus):
+    return sorted(map(str, corpus.glob("valid*"))) or sys.exit(f"fuzz: {corpus} holds no input that is valid")
 
 
-def find_canary(search, runs):
+def replay(fuzzer, corpus):
+    """libFuzzer mutates nothing when it is given files."""
+    inputs = sorted(corpus.iterdir())
+    status, output = run([*fuzzer, *inputs], FUZZ_REPLAY="1")
+    if status != 0:
+        fail(f"exit status {status}", output)
+    outputs = dict(re.findall(r"^Running: ([^\n]+)\n(.*?)^Executed ", output, re.MULTILINE | re.DOTALL))
+    if len(outputs) != len(inputs):
+        fail(f"only {len(outputs)} of {len(inputs)} inputs were run", output)
+    for path in valid_inputs(corpus):
+        if "fuzz: accepted" not in outputs[path]:
+            fail(f"{path} is valid no more: has the format changed? `{fuzzer[0]} --seeds {corpus}` writes the inputs anew", output)
+    status, output = run([*fuzzer, corpus / "canary"], FUZZ_CANARY="1")
+    if status != FOUND or "canary found" not in output:
+        fail(f"{corpus}/canary does not reach the mutant: `scripts/soak fuzz` writes an input that does into build/fuzz/fuzz-findings/", output)
+    print(f"{len(inputs)} inputs")
+
+
+def find_canary(fuzzer):
     """A seed does not repeat a search: libFuzzer also learns from compared addresses, which differ from run to run. And one search in several goes
     astray for a long time. So there are many short ones."""
     for seed in range(1, CANARY_SEARCHES + 1):
-        status, output = run([*search, f"-runs={runs}", f"-seed={seed}"])
+        status, output = run([*fuzzer, f"-seed={seed}"], FUZZ_CANARY="1")
         if status == FOUND and "canary found" in output:
-            print(f"found in search {seed}")
+            print(f"search {seed} found the mutant")
             return
         if status != 0:
-            fail(f"exit status {status}, and not for the planted bug", output)
-    fail(f"{CANARY_SEARCHES} searches of {runs} inputs did not find the planted bug: the fuzzer would not find a real one either", output)
+            fail(f"exit status {status}, and not for the mutant", output)
+    fail(f"{CANARY_SEARCHES} searches did not find the mutant: the fuzzer would not find a real bug either", output)
+
+
+def search(fuzzer, options):
+    build, name = options.fuzzer.resolve().parents[1], options.corpus.name
+    findings, grown = build / "fuzz-findings", build / "corpus" / name
+    for folder in findings, grown:
+        folder.mkdir(parents=True, exist_ok=True)
+    find_canary([*fuzzer, f"-runs={options.canary_runs}", f"-max_len={options.length}", f"-exact_artifact_path={findings}/{name}-canary",
+                 "-seed_inputs=" + ",".join(valid_inputs(options.corpus))])
+    # libFuzzer writes new inputs only into the first folder.
+    status, output = run([*fuzzer, "-max_total_time=" + os.environ.get("HQL_FUZZ_SECONDS", "300"), f"-artifact_prefix={findings}/{name}-",
+                          f"-max_len={max(options.length, SEARCH_LENGTH_MIN)}", grown, options.corpus])
+    if status != 0:
+        fail(f"exit status {status}; the input is {findings}/{name}-*", output)
+    coverage = re.findall(r"cov: (\d+)", output)
+    if not coverage or int(coverage[-1]) < 20:
+        fail("no coverage: the code under test is not instrumented", output)
+    print(f"coverage {coverage[-1]}", *re.findall(r"accepted \d+ of \d+ inputs", output), sep=", ")
 
 
 def main():
     parser = argparse.ArgumentParser()
-    parser.add_argument("fuzzer")
-    parser.add_argument("--corpus", required=True)
-    parser.add_argument("--runs", type=int, required=True)
-    parser.add_argument("--length", type=int, required=True)
-    parser.add_argument("--canary", action="store_true")
+    parser.add_argument("fuzzer", type=pathlib.Path)
+    parser.add_argument("corpus", type=pathlib.Path)
+    modes = parser.add_subparsers(dest="mode", required=True)
+    modes.add_parser("replay")
+    searching = modes.add_parser("search")
+    searching.add_argument("--canary-runs", type=int, required=True)
+    searching.add_argument("--length", type=int, required=True)
     options = parser.parse_args()
-    name = os.path.basename(options.fuzzer)
-    findings = os.path.join(os.path.dirname(options.fuzzer), "..", "fuzz-findings", name) + "-"
-    os.makedirs(os.path.dirname(findings), exist_ok=True)
-    inputs = sorted(os.path.join(options.corpus, file) for file in os.listdir(options.corpus))
-    valid = [path for path in inputs if os.path.basename(path).startswith("valid")]
-    if not valid:
-        sys.exit(f"fuzz: {options.corpus} holds no input that is valid")
-    common = [options.fuzzer, *LIMITS, "-artifact_prefix=" + findings]
-
-    for path in [] if options.canary else inputs:
-        status, output = run([*common, path])
-        if status != 0:
-            fail(f"{path}: exit status {status}", output)
-        if path in valid and accepted_count(output)[0] == 0:
-            fail(f"{path} is valid no more: has the format changed? `{name} --seeds {options.corpus}` writes the inputs anew", output)
-
-    # No corpus folder is named, so nothing is written to one. A planted bug has to be found, not replayed.
-    seeds = valid if options.canary else inputs
-    search = [*common, f"-max_len={options.length}", "-seed_inputs=" + ",".join(seeds)]
-    if options.canary:
-        find_canary(search, options.runs)
-        return
-    status, output = run([*search, f"-runs={options.runs + len(seeds)}", "-seed=1"])
-    if status != 0:
-        fail(f"exit status {status}; the input is {findings}*", output)
-    good, all_inputs = accepted_count(output)
-    if all_inputs < options.runs:
-        fail(f"only {all_inputs} of {options.runs} inputs were run", output)
-    coverage = re.findall(r"cov: (\d+)", output)
-    print(f"{name}: {all_inputs} inputs, {good} accepted, coverage {coverage[-1] if coverage else '?'}")
-    if not coverage or int(coverage[-1]) < 20:
-        fail("no coverage: the code under test is not instrumented", output)
+    fuzzer = [options.fuzzer.absolute(), *LIMITS]
+    if options.mode == "replay":
+        replay(fuzzer, options.corpus)
+    else:
+        search(fuzzer, options)
 
 
 if __name__ == "__main__":
