@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "tests/support/scale.h"
+
 namespace exec {
 namespace {
 
@@ -58,14 +60,14 @@ std::string random_value(std::mt19937& random, std::size_t size_max) {
 }
 
 TEST(TextFunctions, AnyValues_GiveWhatSqliteGives) {
-  const unsigned seed = std::random_device{}();  // tidy: allow(rand) printed with a failure
+  const auto seed = test_support::choose_seed();
   SCOPED_TRACE(seed);
   std::mt19937 random(seed);
   const Database plain = open();
   const Database ours = open();
   replace_text_functions(
       ours.get(), [](void*) { return 0; }, nullptr);
-  for (int round = 0; round < 20'000; ++round) {
+  for (int round = 0; round < test_support::scaled(20'000, 1000); ++round) {
     const std::string one = random_value(random, 12);
     const std::string two = random_value(random, 3);
     const std::string pair = "(" + one + ", " + two;

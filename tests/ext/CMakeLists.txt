@@ -3,7 +3,8 @@
 hql_test(ext
   SOURCES golden_test.cc joining_random_test.cc joining_test.cc late_poll_test.cc lifecycle_test.cc misses_test.cc
     owned_node_test.cc single_copy_test.cc ../vfs/sqlite_setup.cc
-  DEPS shim_world ext LIBS PkgConfig::SQLITE)
+  DEPS shim_world ext LIBS PkgConfig::SQLITE
+  SLOW Joining.RandomTransactions_ LatePoll.AnswerAfterTheTimeout_)
 target_compile_definitions(test_ext PRIVATE HQL_GOLDEN_DIR="tests/ext/golden")
 
 add_executable(fake_host fake_host.c)

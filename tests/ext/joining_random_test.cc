@@ -171,8 +171,8 @@ void run_seed(Joining& test, unsigned seed) {
   std::vector<int> rows = {0};
   int last_id = 0;
   int carried = 0;
-  constexpr int kRounds = 3000;
-  for (int round = 0; round < kRounds; ++round) {
+  const int rounds = std::min(3000, test_support::scaled(3000));
+  for (int round = 0; round < rounds; ++round) {
     test.entries.clear();
     refuse = random() % 10 == 0;
     RandomTransaction transaction(test.db, random, rows, last_id, refuse);
@@ -186,7 +186,7 @@ void run_seed(Joining& test, unsigned seed) {
     ASSERT_FALSE(testing::Test::HasFailure());
     if (!expected.empty()) ++carried;
   }
-  EXPECT_GT(carried, kRounds / 4);
+  EXPECT_GT(carried, rounds / 4);
   EXPECT_EQ(test.db.rows("SELECT count(*) = (SELECT count(*) FROM l) FROM t"), "1");
   test.take_entries();
 }

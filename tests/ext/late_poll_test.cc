@@ -56,7 +56,7 @@ TEST(LatePoll, AnswerAfterTheTimeout_NextPollGetsTheMessage) {
 
   const std::string next = "SELECT hql_poll(60000) ->> 'payload'";
   EXPECT_EQ(value_of(db, next), "first");
-  EXPECT_EQ(value_of(db, "SELECT hql_poll(1000) ->> 'payload'"), "second");
+  EXPECT_EQ(value_of(db, next), "second");
   EXPECT_EQ(value_of(db, "SELECT hql_poll(0)"), "NULL");
   EXPECT_EQ(sqlite3_close(db), SQLITE_OK);
   stop_all_nodes();

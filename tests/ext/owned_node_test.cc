@@ -26,7 +26,7 @@ TEST(OwnedNode, WorkThatThrows_StopReturns) {
     EXPECT_THROW(owned.use([](node::Node&) { throw std::bad_alloc(); }),  // tidy: allow(throw) what a copy does
                  std::bad_alloc);
     EXPECT_TRUE(owned.use([](node::Node&) {}));
-    static_cast<void>(owned.stop(base::posix_env().now() + base::kSecond));
+    static_cast<void>(owned.stop(base::posix_env().now() + test_support::kPatience));
     EXPECT_FALSE(owned.use([](node::Node&) {}));
   }
 }

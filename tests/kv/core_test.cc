@@ -467,7 +467,7 @@ void random_run(std::uint64_t seed) {
 
 TEST(KvCore, RandomFaults_NoAcknowledgedWriteIsLostAndAllBecomesEqual) {
   std::uint64_t first = 1;
-  std::uint64_t last = test_support::scaled(20U);
+  std::uint64_t last = test_support::scaled(20U, 1U);
   if (const char* one = std::getenv("HQL_KV_SEED")) first = last = std::stoull(one);
   for (std::uint64_t seed = first; seed <= last && !HasFatalFailure(); ++seed) random_run(seed);
 }

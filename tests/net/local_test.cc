@@ -15,6 +15,7 @@
 #include "net/local/local_wire.h"
 #include "tests/base/temp_dir.h"
 #include "tests/net/harness.h"
+#include "tests/support/patience.h"
 
 namespace net_test {
 namespace {
@@ -72,7 +73,7 @@ class Local : public testing::Test {
     held_.clear();
   }
   static base::Result<std::string> ask(net::LocalClient& client, const std::string& text,
-                                       std::int64_t timeout_ms = 20000) {
+                                       std::int64_t timeout_ms = test_support::kPatienceMs) {
     auto reply = client.call(base::view_of(text), timeout_ms);
     if (!reply) return reply.error();
     return std::string(base::text_of(*reply));

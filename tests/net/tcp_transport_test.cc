@@ -14,7 +14,11 @@ using base::Code;
 
 base::Bytes pattern(std::size_t size, unsigned seed) {
   base::Bytes bytes(size);
-  for (std::size_t i = 0; i < size; ++i) bytes[i] = static_cast<std::byte>((i * 31 + seed + (i >> 8)) & 0xFF);
+  constexpr std::size_t kPeriod = 1 << 16;
+  for (std::size_t i = 0; i < size && i < kPeriod; ++i)
+    bytes[i] = static_cast<std::byte>((i * 31 + seed + (i >> 8)) & 0xFF);
+  for (std::size_t at = kPeriod; at < size; at += kPeriod)
+    std::copy_n(bytes.data(), std::min(kPeriod, size - at), &bytes[at]);
   return bytes;
 }
 
@@ -77,7 +81,7 @@ TEST_P(Frames, TwentyMebibytesAndEmpty_ArriveWhole) {
   EXPECT_TRUE(one.send(2, Channel::kData, "after"));
   ASSERT_TRUE(two.recorder.wait_frames(3));
   const auto frames = two.recorder.frames();
-  EXPECT_TRUE(frames[0].bytes == *large);
+  EXPECT_TRUE(base::text_of(frames[0].bytes) == base::text_of(*large));
   EXPECT_TRUE(frames[1].bytes.empty());
   EXPECT_EQ(base::text_of(frames[2].bytes), "after");
 }

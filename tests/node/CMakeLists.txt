@@ -7,5 +7,10 @@ hql_test(node
     lease_desk_test.cc lease_test.cc ledger_test.cc lives_test.cc lock_keeper_test.cc membership_test.cc meta_test.cc pipeline_test.cc rare_cases_test.cc
     read_lease_test.cc shared_limits_test.cc sim_test.cc stuck_writer_test.cc transfer_test.cc turns_test.cc
     shared_entries_test.cc writes_test.cc ../wal/disk_env.cc
-  DEPS simcluster node base)
+  DEPS simcluster node base
+  SLOW Bootstrap.RandomSchedules_ DataDirTest.AnyPartsLost SnapshotInstall.CrashAtAnyDiskOperation_
+    SnapshotInstall.DatabaseDroppedInsideAChain_
+  LARGE CachesAtTheLimit.EveryNode_ Claims.SecondFailover Embedded.CrashesOfEveryKind_ Interval.WholeHouseLosesPower_ Simulator.SameSeed_
+    StuckWriter.FollowerWithAFailingDisk_)
+set_tests_properties(node PROPERTIES COST 40)
 target_compile_definitions(test_node PRIVATE HQL_GOLDEN_DIR="tests/node/golden")

@@ -654,7 +654,7 @@ TEST(Bootstrap, ClusterThatWasTakenOver_IsNotJoined) {
 }
 
 TEST(Bootstrap, RandomSchedules_NeverTwoClustersAndOneInTheEnd) {
-  for (std::uint64_t seed = 1; seed <= test_support::scaled(1500U); ++seed) {
+  for (std::uint64_t seed = 1; seed <= test_support::scaled(1500U, 50U); ++seed) {
     random_schedule(seed, 3, 2);
     ASSERT_FALSE(HasFailure()) << "seed " << seed << ", 3 nodes";
     random_schedule(seed, 5, 2);

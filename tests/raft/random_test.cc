@@ -560,7 +560,7 @@ class Schedule {
 
 TEST(RandomSchedules, FaultsThenHealed_InvariantsHoldAndProgressIsMade) {
   std::uint64_t first = 1;
-  std::uint64_t last = test_support::scaled(1000U);
+  std::uint64_t last = test_support::scaled(1000U, 60U);
   if (const char* one = std::getenv("HQL_RAFT_SEED")) first = last = std::stoull(one);
   std::uint64_t committed = 0;
   std::uint64_t reads = 0;

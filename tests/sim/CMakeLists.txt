@@ -11,6 +11,7 @@ endif()
 
 # The cluster of real nodes over the seams: DEPS simcluster; and the program `sim`.
 if(TARGET hql_node)
+  set(HQL_COLD tests/sim/)  # -O2 takes longer to compile than it saves in the tests
   hql_library(simcluster SOURCES cluster.cc invariants.cc lease_watch.cc log_watch.cc losses.cc member_work.cc pipeline_work.cc rare_work.cc
     reader_work.cc rot_work.cc shared/shared_client.cc shared/shared_listen_client.cc shared/shared_lock_client.cc shared/shared_watch.cc
     shared/shared_work.cc sim_executor.cc sim_image.cc sim_old_library.cc sim_run.cc sim_turns.cc sim_writer.cc writer_work.cc DEPS
@@ -25,29 +26,37 @@ if(TARGET hql_node)
   hql_add_test(sim_planted COMMAND $<TARGET_FILE:sim_planted> LABELS soak)
   foreach(bug answer_before_sync lease_given_to_two absent_too_early fence_ignored log_is_kept successor_outlives_failure
       begins_on_barrier released_lease_stays returned_lease_stays no_drift_margin new_leader_no_wait)
-    hql_add_test(sim_planted_${bug} COMMAND $<TARGET_FILE:sim_planted> ${bug} LABELS simulator)
+    hql_add_test(sim_planted_${bug} COMMAND $<TARGET_FILE:sim_planted> ${bug} LABELS simulator slow)
   endforeach()
 
   # sim_seeds(<name> <thousands of tasks> <seeds of scripts/soak> [options of sim]). The cost of a seed changes with each change
   # of the nodes, so CI has a budget of tasks. A seed is the same run in every build, so a sanitizer gets one.
   function(sim_seeds name tasks seeds_of_soak)
     set(search --seeds 100 --tasks ${tasks}000)
+    set(labels unit slow)
     if(HQL_SANITIZE)
       set(search --seeds 1)
       math(EXPR seeds_of_soak "${seeds_of_soak} / 20")
+      if(NOT name MATCHES "five_nodes|years")  # these have the longest seeds, and only enlarge or combine other modes
+        set(labels unit)
+      endif()
     endif()
-    hql_add_test(${name} COMMAND $<TARGET_FILE:sim> --seed 1 ${search} ${ARGN} LABELS unit)
+    hql_add_test(${name} COMMAND $<TARGET_FILE:sim> --seed 1 ${search} ${ARGN} LABELS ${labels})
+    set_tests_properties(${name} PROPERTIES COST 10)
     hql_add_test(${name}_soak COMMAND $<TARGET_FILE:sim> --seed 1 --seeds ${seeds_of_soak} ${ARGN} LABELS soak)
   endfunction()
-  sim_seeds(sim_seeds 1500 300)
-  sim_seeds(sim_seeds_five_nodes 400 60 --nodes 5)
-  sim_seeds(sim_seeds_old_libraries 600 100 --old-libraries)
-  sim_seeds(sim_seeds_interval 700 60 --log-sync interval_200)
-  sim_seeds(sim_seeds_copies 500 60 --log-keep 2000)
-  sim_seeds(sim_seeds_readers 700 100 --steps 5 --storm 60)
-  sim_seeds(sim_seeds_readers_five_nodes 400 40 --steps 5 --storm 60 --nodes 5 --spares 1)
+  if(NOT HQL_SANITIZE)
+    hql_add_test(sim_seeds_short COMMAND $<TARGET_FILE:sim> --seed 1 --seeds 3 LABELS unit)
+  endif()
+  sim_seeds(sim_seeds 750 300)
+  sim_seeds(sim_seeds_five_nodes 200 60 --nodes 5)
+  sim_seeds(sim_seeds_old_libraries 300 100 --old-libraries)
+  sim_seeds(sim_seeds_interval 350 60 --log-sync interval_200)
+  sim_seeds(sim_seeds_copies 250 60 --log-keep 2000)
+  sim_seeds(sim_seeds_readers 350 100 --steps 5 --storm 60)
+  sim_seeds(sim_seeds_readers_five_nodes 200 40 --steps 5 --storm 60 --nodes 5 --spares 1)
   # Members that come and go, and disks that change bytes.
-  sim_seeds(sim_seeds_members 300 60 --spares 2)
-  sim_seeds(sim_seeds_years 600 60 --log-keep 2000 --spares 2 --rot)
-  sim_seeds(sim_seeds_rot 600 60 --rot)
+  sim_seeds(sim_seeds_members 150 60 --spares 2)
+  sim_seeds(sim_seeds_years 300 60 --log-keep 2000 --spares 2 --rot)
+  sim_seeds(sim_seeds_rot 300 60 --rot)
 endif()

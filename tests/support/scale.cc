@@ -2,6 +2,7 @@
 #include "tests/support/scale.h"
 
 #include <cstdlib>
+#include <random>
 #include <string_view>
 
 #include "base/check.h"
@@ -16,6 +17,11 @@ int scale_percent() {
   if (scale == "night") return 20000;
   CHECK(scale == "ci");
   return 100;
+}
+
+std::uint64_t choose_seed() {
+  if (const char* const text = std::getenv("HQL_SEED")) return std::strtoull(text, nullptr, 10);
+  return scale_percent() <= 100 ? 1 : std::random_device{}();  // tidy: allow(rand) printed with a failure
 }
 
 }  // namespace test_support

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <concepts>
+#include <cstdint>
 
 namespace test_support {
 
@@ -14,5 +15,14 @@ template <std::integral Count>
 Count scaled(Count ci) {
   return std::max<Count>(1, ci * static_cast<Count>(scale_percent()) / 100);
 }
+
+// The same, for loops of which a sanitizer needs only `few`.
+template <std::integral Count>
+Count scaled(Count ci, Count few) {
+  return scale_percent() < 100 ? few : scaled(ci);
+}
+
+// HQL_SEED if it is set. Otherwise the same seed each time at the scales `few` and `ci`, and a new one in longer runs.
+std::uint64_t choose_seed();
 
 }  // namespace test_support

@@ -3,8 +3,8 @@ hql_test_library(shim_world SOURCES shim_world.cc DEPS vfs pages base LIBS PkgCo
 
 # These repeat what smaller cases do between threads, at sizes that take the thread sanitizer minutes.
 if(HQL_SANITIZE STREQUAL "thread")
-  set(large PowerCut.AtEachStageOfAWalRestart_* ShimChain.MoreThanTheWalMayHave_* ShimWrite.TransactionBeyondTheImageMemory_*
-            WalIndex.ThousandsOfFrames_*)
+  set(large PowerCut.AtEachStageOfAWalRestart_ Recovery.TornUnsyncedTail_ ShimChain.LeaderChangesOnce_ ShimPrivateWal.SpillsBeyondMemory
+            ShimWrite.TransactionBeyondTheImageMemory_ WalIndex.ThousandsOfFrames_)
 endif()
 hql_test(vfs
   SOURCES
@@ -20,9 +20,12 @@ hql_test(vfs
     # the pipeline
     pipeline/group_test.cc pipeline/guard_test.cc pipeline/private_wal_test.cc pipeline/scene.cc pipeline/stress_test.cc pipeline/successor_test.cc
     pipeline/write_lock_test.cc
-  SOAK ${large}
   DEPS shim_world vfs pages base
-  LIBS PkgConfig::SQLITE)
+  LIBS PkgConfig::SQLITE
+  SLOW FreshDatabase.View_WhileTransactions OwnerDied.LockedThroughout_ PowerCut.AtEachStageOfAWalRestart_ Recovery.TornUnsyncedTail_
+    ShimContention.OverdueInTheMiddle ShimRandom.Workload ShimStress.RandomFailures_ WalIndex.ThousandsOfFrames_ ShimSuccessor.EveryAnswer_
+  LARGE Recovery.LargeFileAsItWasClosed_ ShimBlindInsert.WholeOnOtherRows_ ShimChain.MoreThanTheWalMayHave_ ${large})
+set_tests_properties(vfs PROPERTIES COST 60)
 
 # The same binary and the acceptance scripts with other versions of SQLite, which other_sqlite.c makes loadable.
 hql_python_test(sqlite_newest SCRIPT other_sqlite.py ARGS newest LABELS sqlite outside)

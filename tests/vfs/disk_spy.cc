@@ -12,6 +12,7 @@
 #include <iterator>
 
 #include "base/check.h"
+#include "tests/support/read_file.h"
 
 namespace image_test {
 namespace {
@@ -39,10 +40,7 @@ DiskSpy::DiskSpy(std::string dir, const std::vector<std::string>& names) : dir_(
 }
 DiskSpy::~DiskSpy() { g_spy.store(nullptr); }
 
-std::string DiskSpy::read(const std::string& name) const {
-  std::ifstream in(dir_ + "/" + name, std::ios::binary);
-  return {std::istreambuf_iterator<char>(in), std::istreambuf_iterator<char>()};
-}
+std::string DiskSpy::read(const std::string& name) const { return test_support::read_file(dir_ + "/" + name); }
 
 DiskSpy* DiskSpy::of(int fd, std::string& name) {
   DiskSpy* const spy = g_spy.load();
@@ -97,8 +95,8 @@ void DiskSpy::cut_power(const std::string& to, std::mt19937_64& random) {
       const auto fate = order == 0 ? random() % 3 : static_cast<std::uint64_t>((order == 1) == (at >= point));
       if (fate == 0) continue;  // arrived
       if (fate == 1) {
-        for (std::uint64_t byte = at; byte < end; ++byte)
-          left[byte] = byte < file.durable.size() ? file.durable[byte] : '\0';
+        left.replace(at, end - at, end - at, '\0');
+        if (at < file.durable.size()) file.durable.copy(&left[at], end - at, at);
         continue;
       }
       for (const auto& [first, last] : file.since)

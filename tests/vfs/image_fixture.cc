@@ -130,7 +130,9 @@ pages::Tx Source::diff(const std::string& sql) {
   for (std::size_t i = 0; i < after.size(); ++i) {
     const auto page = static_cast<pages::PageNo>(i + 1);
     const bool existed = i < image_.size();
-    if (existed && image_[i] == after[i] && std::find(framed.begin(), framed.end(), page) == framed.end()) continue;
+    if (existed && base::text_of(image_[i]) == base::text_of(after[i]) &&
+        std::find(framed.begin(), framed.end(), page) == framed.end())
+      continue;
     tx.patches.push_back(pages::make_patch(page, existed ? base::ByteView(image_[i]) : base::ByteView(), after[i]));
     sums_.set(page, pages::page_hash(page, after[i]));
     candidate.touched.push_back(page);

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "base/fault.h"
+#include "tests/support/scale.h"
 #include "tests/vfs/disk_spy.h"
 #include "tests/vfs/image_history.h"
 
@@ -16,7 +17,7 @@ namespace {
 const std::vector<std::string> kFiles = {"app.db", "app.db-wal", "app.db.sums"};
 
 struct PowerCut : ::testing::Test {
-  PowerCut() : seed(base::posix_env().random()), random(seed), create(source.create()), node(live.path()) {}
+  PowerCut() : seed(test_support::choose_seed()), random(seed), create(source.create()), node(live.path()) {}
 
   // A power cut now; what it leaves is recovered later, outside the call that it was made in.
   void cut(DiskSpy& spy, const std::string& stage) {
@@ -90,7 +91,7 @@ TEST_F(PowerCut, FramesBehindTheSyncPoint_AreSyncedBeforeTheBackfill) {
 
 // What the database and the WAL hold between them must be whole before each call of a checkpoint and of the restart behind it.
 TEST_F(PowerCut, AtEachStageOfAWalRestart_NothingAppliedIsLost) {
-  const auto jobs = make_history(source, 24 + scaled(6));
+  const auto jobs = make_history(source, test_support::scale_percent() < 100 ? 13 : 24 + scaled(6));
   ASSERT_OK(node.create(create));
   DiskSpy spy(live.path(), kFiles);
   for (std::size_t i = 0; i < jobs.size(); ++i) {
@@ -106,7 +107,8 @@ TEST_F(PowerCut, AtEachStageOfAWalRestart_NothingAppliedIsLost) {
     if (i % 6 == 5) {
       spy.before = [&](DiskCall call, const std::string& name) {
         if (call == DiskCall::kSync) cut(spy, "sync " + name);
-        if (call == DiskCall::kWrite && random() % 8 == 0) cut(spy, "write " + name);
+        if (call == DiskCall::kWrite && (random() % 8 == 0 || !stages.contains("write " + name)))
+          cut(spy, "write " + name);
       };
       ASSERT_OK(node.checkpoint());
       cut(spy, "the end of a checkpoint");

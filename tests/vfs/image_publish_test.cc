@@ -7,6 +7,7 @@
 #include <future>
 #include <thread>
 
+#include "tests/support/patience.h"
 #include "tests/vfs/image_fixture.h"
 
 namespace image_test {
@@ -183,7 +184,7 @@ TEST_F(Publish, AtFullSpeed_ReadersInThisAndAnotherProcessSeeNoError) {
   const std::string script = dir.path() + "/script.sql";
   {
     std::ofstream file(script);
-    file << ".timeout 10000\n";
+    file << ".timeout " << test_support::kPatienceMs << "\n";
     for (int i = 0; i < 150; ++i) file << "SELECT sum(v)=20000 FROM acc; PRAGMA integrity_check;\n";
   }
   std::atomic<bool> stop{false};

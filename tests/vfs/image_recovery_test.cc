@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/fault.h"
+#include "tests/support/scale.h"
 #include "tests/vfs/image_history.h"
 
 namespace image_test {
@@ -88,7 +89,7 @@ TEST(Recovery, HalfDoneCreation_IsReplaced) {
 
 // The page cache survives: everything published is found, wherever the process died.
 TEST(Recovery, KilledAtRandom_FindsThePositionAndGoesOn) {
-  const std::uint64_t seed = base::posix_env().random();
+  const std::uint64_t seed = test_support::choose_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
   Source source;
@@ -132,7 +133,7 @@ TEST(Recovery, KilledAtRandom_FindsThePositionAndGoesOn) {
 
 // A power cut: what was not synced is lost sector by sector, in any order, or replaced by garbage inside what was written.
 TEST(Recovery, TornUnsyncedTail_FindsAPositionAtOrAfterBase) {
-  const std::uint64_t seed = base::posix_env().random();
+  const std::uint64_t seed = test_support::choose_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
   Source source;
@@ -189,7 +190,7 @@ TEST(Recovery, TornUnsyncedTail_FindsAPositionAtOrAfterBase) {
 
 // A backfill that the power cut left half done, and garbage in `.sums` blocks.
 TEST(Recovery, HalfWrittenBackfillAndRottenSums_AreMended) {
-  const std::uint64_t seed = base::posix_env().random();
+  const std::uint64_t seed = test_support::choose_seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   std::mt19937_64 random(seed);
   Source source;

@@ -101,7 +101,8 @@ TEST_F(FreshDatabase, View_WhileTransactionsArePublishedAndCheckpointed_IsOneSta
   }
   writer.join();
   EXPECT_GT(seen.size(), 3U);
-  for (const auto& [index, bytes] : seen) EXPECT_TRUE(bytes == source.bytes_at(index)) << "entry " << index.value;
+  for (const auto& [index, bytes] : seen)
+    EXPECT_TRUE(base::text_of(bytes) == base::text_of(source.bytes_at(index))) << "entry " << index.value;
 }
 
 TEST_F(FreshDatabase, ViewThatIsHeld_StaysWhileTheWalIsRestartedOrGrows) {

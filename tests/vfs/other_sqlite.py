@@ -99,8 +99,9 @@ def library(which):
         file.write(source)
     shell = subprocess.run(["/usr/bin/sqlite3", ":memory:", "SELECT sqlite_source_id()"], capture_output=True, text=True, check=True)
     compiler = (["ccache"] if shutil.which("ccache") else []) + ["cc"]
-    subprocess.run([*compiler, "-c", "-O0", "-w", "-fPIC", f'-DSHELL_SOURCE_ID="{shell.stdout.strip()}"', "-I", folder,
-                    "-o", "other_sqlite.o", wrapper], cwd=folder, check=True)
+    shutil.copy(wrapper, folder)  # with relative paths all checkouts share the result in the compiler cache
+    subprocess.run([*compiler, "-c", "-O0", "-w", "-fPIC", f'-DSHELL_SOURCE_ID="{shell.stdout.strip()}"',
+                    "-o", "other_sqlite.o", "other_sqlite.c"], cwd=folder, check=True)
     subprocess.run(["cc", "-shared", "-Wl,-soname,libsqlite3.so.0", "-o", "new.so", "other_sqlite.o", "-lm"], cwd=folder, check=True)
     os.rename(os.path.join(folder, "new.so"), made)
     return folder
@@ -108,6 +109,7 @@ def library(which):
 
 def main():
     env = dict(os.environ, LD_LIBRARY_PATH=library(sys.argv[1]))
+    env.setdefault("HQL_TEST_SCALE", "few")  # the long loops run with Debian's SQLite
     version = subprocess.run(["/usr/bin/sqlite3", ":memory:", "SELECT sqlite_version()"], env=env, capture_output=True, text=True, check=True)
     print(f"SQLite {version.stdout.strip()}", flush=True)
     failed = False

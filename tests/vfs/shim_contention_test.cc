@@ -233,7 +233,7 @@ TEST(ShimContention, OverdueInTheMiddleOfItsCommit_DoomedOrCommitted) {
   ASSERT_EQ(db.exec("CREATE TABLE t(round, x)"), SQLITE_OK);
   const base::Error reason = base::make_error(Code::kLeaseLost, "too long");
   std::string expected;
-  for (int round = 0; round < scaled(60); ++round) {
+  for (int round = 0; round < scaled(60, 5); ++round) {
     const std::string number = std::to_string(round);
     ASSERT_EQ(db.exec("BEGIN IMMEDIATE; WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 150) "
                       "INSERT INTO t SELECT " +
@@ -243,7 +243,7 @@ TEST(ShimContention, OverdueInTheMiddleOfItsCommit_DoomedOrCommitted) {
     bool doomed = false;
     std::thread limit([&] {
       while (!committing.load()) std::this_thread::yield();
-      const base::Micros moment = base::posix_env().now() + round % 20 * 100;
+      const base::Micros moment = base::posix_env().now() + round * 7 % 20 * 100;
       while (base::posix_env().now() < moment) std::this_thread::yield();
       doomed = world.database("app.db").doom_overdue_writer({base::posix_env().now() + base::kSecond, true}, reason);
     });

@@ -14,6 +14,7 @@
 
 #include "pages/sums.h"
 #include "tests/support/patience.h"
+#include "tests/support/read_file.h"
 #include "vfs/shim/names.h"
 
 namespace shim_test {
@@ -39,8 +40,7 @@ void register_once() {
 }
 
 base::Bytes read_bytes(const std::string& path) {
-  std::ifstream in(path, std::ios::binary);
-  const std::string text((std::istreambuf_iterator<char>(in)), std::istreambuf_iterator<char>());
+  const std::string text = test_support::read_file(path);
   return base::copy_of(base::view_of(text));
 }
 
@@ -560,7 +560,7 @@ void World::expect_replay_equals_file(const std::string& name) {
   const base::Bytes replayed = joined(gate_.replay(name));
   const base::Bytes file = stop_and_read(name);
   ASSERT_EQ(file.size(), replayed.size());
-  EXPECT_TRUE(file == replayed) << "the file differs from the replayed entries";
+  EXPECT_TRUE(base::text_of(file) == base::text_of(replayed)) << "the file differs from the replayed entries";
 }
 
 }  // namespace shim_test

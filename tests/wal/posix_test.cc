@@ -118,7 +118,7 @@ TEST(LogPosix, EntryOfOneGiB_IsReadBackAndRecovered) {
   };
   const auto holds = [&](wal::Log& log) {
     const auto read = log.read(Index(2), Index(2), 1);
-    return read && read->size() == 1 && *read->front().payload == *written;
+    return read && read->size() == 1 && base::text_of(*read->front().payload) == base::text_of(*written);
   };
   const base::SharedBytes small = base::share(base::Bytes(100));
   {

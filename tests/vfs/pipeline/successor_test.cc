@@ -1,6 +1,7 @@
 // Every kind of successor behind every fate of its predecessor. Stock SQLite judges: it runs the same transactions one after the other.
 #include <tuple>
 
+#include "tests/support/scale.h"
 #include "tests/vfs/pipeline/scene.h"
 
 namespace shim_test {
@@ -142,6 +143,7 @@ TEST_P(ShimSuccessor, EveryAnswer_IsThatOfASerialOrder) {
   for (const Successor& successor : kSuccessors)
     for (const bool predicted : {true, false})
       for (const bool handler : {true, false}) {
+        if (test_support::scale_percent() < 100 && predicted != handler) continue;
         SCOPED_TRACE(successor.sql + (predicted ? ", predicted" : "") + (handler ? ", busy handler" : ""));
         play(successor, predicted, handler);
         if (HasFailure()) return;

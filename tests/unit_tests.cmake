@@ -1,0 +1,78 @@
+# GoogleTest binaries, and the split of their cases into short and slow ones.
+
+# Sets `result` to the GoogleTest filter for `cases`. Each is `Suite.Start`, the start of a name in `sources`.
+function(hql_case_filter result sources cases)
+  set(code "")
+  foreach(file ${sources})
+    file(READ ${file} text)
+    string(APPEND code "${text}")
+  endforeach()
+  set(patterns "")
+  foreach(case ${cases})
+    string(REPLACE "." ",[ \n]+" declaration ${case})
+    if(NOT code MATCHES "\nTEST(_F|_P)?\\(${declaration}")
+      message(FATAL_ERROR "No test case begins with ${case}. Correct or remove it in ${CMAKE_CURRENT_LIST_FILE}.")
+    elseif(CMAKE_MATCH_1 STREQUAL "_P")
+      string(PREPEND case "*/")
+    endif()
+    list(APPEND patterns ${case}*)
+  endforeach()
+  list(JOIN patterns ":" patterns)
+  set(${result} "${patterns}" PARENT_SCOPE)
+endfunction()
+
+# The linker keeps the first copy of each template and inline function. If that is the copy of a test, the product runs it without
+# optimization and without the undefined-behaviour sanitizer. So the product's libraries come before the objects of the test.
+function(hql_link_product_first target)
+  get_target_property(pending ${target} LINK_LIBRARIES)
+  set(seen "")
+  set(archives "")
+  while(pending)
+    list(POP_FRONT pending library)
+    if(NOT library MATCHES "^hql_" OR NOT TARGET ${library} OR library IN_LIST seen)
+      continue()
+    endif()
+    list(APPEND seen ${library})
+    get_property(type TARGET ${library} PROPERTY TYPE)
+    get_property(is_test TARGET ${library} PROPERTY HQL_TEST_CODE)
+    get_property(needed TARGET ${library} PROPERTY LINK_LIBRARIES)
+    list(APPEND pending ${needed})
+    if(type STREQUAL "STATIC_LIBRARY" AND NOT is_test)
+      list(APPEND archives $<TARGET_FILE:${library}>)
+    endif()
+  endwhile()
+  target_link_options(${target} PRIVATE LINKER:--whole-archive ${archives} LINKER:--no-whole-archive)
+endfunction()
+
+# hql_test(<folder> [COMPUTES] SOURCES ... DEPS ... [LIBS ...] [LABELS ...] [SLOW case ...] [LARGE case ...]): the binary `test_<folder>`, and
+# the ctest entries `<folder>` and `<folder>_slow`. Both have the label `unit`, and the second one `slow`.
+#   COMPUTES  the test code itself has long loops, such as a model
+#   SLOW      cases that wait long, or whose loops shrink with HQL_TEST_SCALE=few. With a sanitizer they stay in the first entry
+#   LARGE     cases that are slow in every build
+function(hql_test folder)
+  cmake_parse_arguments(ARG "COMPUTES" "" "SOURCES;DEPS;LIBS;LABELS;SLOW;LARGE" ${ARGN})
+  add_executable(test_${folder} ${ARG_SOURCES})
+  list(TRANSFORM ARG_DEPS PREPEND hql_)
+  target_link_libraries(test_${folder} PRIVATE ${ARG_DEPS} hql_support ${ARG_LIBS} GTest::gtest_main)
+  # Deferred, because a later folder may declare one of the libraries.
+  cmake_language(EVAL CODE "cmake_language(DEFER DIRECTORY [[${CMAKE_SOURCE_DIR}]] CALL hql_link_product_first test_${folder})")
+  set_target_properties(test_${folder} PROPERTIES HQL_TEST_CODE ON HQL_COMPUTES ${ARG_COMPUTES})
+  if(NOT ARG_COMPUTES)
+    hql_common_headers(test_${folder} hql_support)
+  endif()
+  hql_together(test_${folder})
+  add_dependencies(unit_tests test_${folder})
+
+  set(slow ${ARG_LARGE})
+  if(NOT HQL_SANITIZE)
+    list(APPEND slow ${ARG_SLOW})
+  endif()
+  set(command $<TARGET_FILE:test_${folder}> --gtest_brief=1)
+  if(slow)
+    hql_case_filter(filter "${ARG_SOURCES}" "${slow}")
+    hql_add_test(${folder}_slow COMMAND ${command} --gtest_filter=${filter} LABELS unit slow ${ARG_LABELS})
+    set_tests_properties(${folder}_slow PROPERTIES COST 30)
+    list(APPEND command --gtest_filter=-${filter})
+  endif()
+  hql_add_test(${folder} COMMAND ${command} LABELS unit ${ARG_LABELS})
+endfunction()
