@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-PRESETS = ("release", "dev", "tsan")
+PRESETS = ("release", "dev", "tsan", "fuzz")
 
 
 def listed(commands):
