@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from _pytest.assertion import rewrite
 
 TESTS = Path(__file__).resolve().parent
 BUILD = Path(os.environ.get("HQL_BUILD") or TESTS.parent / "build" / "release").absolute()
@@ -20,6 +21,10 @@ sys.dont_write_bytecode, sys.pycache_prefix = False, str(TESTS.parent / "build" 
 # The assertions of shared modules show their values too.
 pytest.register_assert_rewrite("harness", "lock_contract", "applications",
                                *{path.stem for pattern in ("*/*.py", "cluster/*/*.py") for path in TESTS.glob(pattern)})
+# pytest shortens a message that is no string, such as a finished process or a status, and no option prevents that.
+format_message = rewrite._format_assertmsg
+rewrite._format_assertmsg = lambda message: format_message(str(message))
+
 collect_ignore = [] if os.environ.get("HQL_SANITIZE") == "thread" else ["threads"]
 
 

@@ -21,7 +21,7 @@ class Runner(unittest.TestCase):
 
     def run_it(self, *arguments):
         return subprocess.run([sys.executable, "-B", RUNNER, "--folder", self.folder, *arguments], text=True, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, check=False)
+                              stderr=subprocess.STDOUT, env=os.environ, check=False)
 
     def test_NoScripts_Skipped(self):
         result = self.run_it()

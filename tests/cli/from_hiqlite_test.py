@@ -152,7 +152,8 @@ def ordered_start(workspace):
     port = free_ports(3)
     keys = {"nodes": [f"{i + 1} 127.0.0.1:{port + i} 127.0.0.1:{port + 100 + i}" for i in range(3)], "secret_raft": SECRET, "secret_api": SECRET,
             "listen_addr_api": "127.0.0.1", "listen_addr_raft": "127.0.0.1", "log_sync": "immediate_async"}
-    pods = [Server(write(f"{workspace.path}/{i}.toml", toml({**keys, "data_dir": f"{workspace.path}/d{i}"})), "", i + 1) for i in range(3)]
+    pods = [Server(write(f"{workspace.path}/{i}.toml", toml({**keys, "data_dir": f"{workspace.path}/d{i}"})), f"{workspace.path}/d{i}", i + 1)
+            for i in range(3)]
 
     def start(i, **env):
         pods[i].start(HQL_NODE_ID_FROM="k8s", HOSTNAME=f"hiqlite-{i}", **env)

@@ -4,13 +4,14 @@ import pathlib
 import sqlite3
 import urllib.parse
 
-from harness import PATIENCE, free_ports, host_environment
+from harness import PATIENCE, free_ports, host_environment, wait_until
 from harness.hosts import Driver
 from harness.http_client import ask
 
 NUMBERS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) "
 ENDLESS_READ = NUMBERS + "SELECT count(*) FROM n"
 ENDLESS_WRITE = NUMBERS + "INSERT INTO item(value) SELECT -1 FROM n WHERE i < 3"  # writes two rows first
+NO_RUNAWAYS = '%"runaways":[]%'
 LIMIT = "db_timeout=500ms"
 
 # An expression, and its value as text.
@@ -138,7 +139,8 @@ def check_time_limits(host):
     """Each statement would never end. The write after it shows that the write lock is free, and that nothing was applied."""
     def timed_out(text):
         expect_in("HQL_TIMEOUT", text)
-        assert "cannot be interrupted" not in str(text), text
+        # A busy machine may answer before the statement has ended. A read that never ends stays in this list.
+        wait_until(lambda: host.value(f"hql_status() LIKE '{NO_RUNAWAYS}'") == "1", f"the statement to end after {text}")
         expect(host.value("hql_execute('DELETE FROM item WHERE value = -1')"), "0", "rows of the interrupted statement")
 
     # The caller waits only a little longer than the leader. On a busy machine it gives up first.

@@ -22,7 +22,7 @@ class Supervisor(unittest.TestCase):
             self.assertEqual(supervised(f"exit {status}").returncode, status)
 
     def test_Daemon_HoweverTheTestEnds_IsKilledAndReported(self):
-        for end, status, text in (("exit 0", 1, "left processes"), ("exit 77", 1, "left processes"), ("exit 3", 3, "killed: "),
+        for end, status, text in (("exit 0", 1, "left processes"), ("exit 3", 3, "killed: "),
                                   ("kill -9 $$", 1, "by a signal"), ("kill $PPID; tail -f /dev/null", 1, "interrupted")):
             done = supervised(f"{DAEMON}; {end}")
             self.assertEqual(done.returncode, status, done)

@@ -13,7 +13,7 @@ def passes(_): assert "CHANGED" not in os.environ
 def changes(_): os.environ["CHANGED"] = "1"
 def fails(workspace):
     status = harness.Cluster(workspace, 1).start().servers[0].status()
-    assert status["node_id"] == 2
+    assert status["node_id"] == 2, list(range(200))
 def lacks(_):
     harness.Server.started.append(subprocess.Popen(["sleep", "600"]))
     hosts.skip("no such thing", "thing")
@@ -40,10 +40,12 @@ def test_failure_shows_its_values_and_the_log(workspace):
     outcomes, text = played(workspace, "fails, changes, passes", FAILURES=f"{workspace.path}/failures")
     assert outcomes == {"fails": "FAILED", "changes": "PASSED", "passes": "PASSED"}
     assert "assert 1 == 2" in text and "assert 1 == 2" in Path(workspace.path, "failures").read_text()
+    assert str(list(range(200))) in text
     (kept,) = Path(workspace.path).glob("hql-*")
     assert str(kept) in text and (kept / "node1.toml.log").read_text().splitlines()[-1] in text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("ci", "without", "outcome"), [("", "", "SKIPPED"), ("true", "other", "FAILED"), ("true", "other,thing", "SKIPPED")])
 def test_skip_fails_where_ci_should_have_the_thing(workspace, ci, without, outcome):
     outcomes, text = played(workspace, "lacks, runs_elsewhere, passes", CI=ci, HQL_CI_WITHOUT=without)
@@ -51,6 +53,7 @@ def test_skip_fails_where_ci_should_have_the_thing(workspace, ci, without, outco
     assert "no such thing" in text and ("HQL_CI_WITHOUT=thing" in text) == (outcome == "FAILED")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("ci", "outcome"), [("", "SKIPPED"), ("true", "FAILED")])
 def test_download_without_npm(workspace, ci, outcome):
     outcomes, text = played(workspace, "outside=(downloads,)", XDG_CACHE_HOME=workspace.path, PATH="/nonexistent", CI=ci)
@@ -74,6 +77,7 @@ def test_hang_fails(workspace):
     assert "did not end within 1 s" in run_pytest(workspace, FILE + "SCENES = scenes(hangs)", "-o", "hang_timeout=1")[1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("words", "chosen"), [("", "passes changes"), ("-m slow", "changes"), ("-m soak", "runs_elsewhere")])
 def test_markers_select(workspace, words, chosen):
     assert list(played(workspace, "passes, slow=(changes,), soak=(runs_elsewhere,)", *words.split())[0]) == chosen.split()

@@ -24,6 +24,7 @@ def ask(connection, call):
 
 def status_of(data_dir, timeout_s):
     """What `hiqlite status --json` prints; None if no node answers."""
+    assert data_dir, "this Server does not know its data_dir"
     try:
         with socket.socket(socket.AF_UNIX) as connection:
             connection.settimeout(timeout_s)

@@ -1,5 +1,5 @@
 /* A model of the conditional commit (raft/conditional_commit.cc) beside elections, crashes, a change of members and linearizable reads.
- * check_model.py runs it with spin, and once for each mutant: a macro NO_... that removes one safeguard.
+ * test_model.py runs it with spin, and once for each mutant: a macro NO_... that removes one safeguard.
  *
  * Messages are not queued. What a leader or a follower has said in a term stays in an array, and its receiver acts on it at any later time, on a
  * part of it, or never. That covers lost, late, repeated and reordered messages. An election is one step; a lost one is `hear_term`.
