@@ -143,7 +143,7 @@ TEST_P(ShimSuccessor, EveryAnswer_IsThatOfASerialOrder) {
   for (const Successor& successor : kSuccessors)
     for (const bool predicted : {true, false})
       for (const bool handler : {true, false}) {
-        if (test_support::scale_percent() < 100 && predicted != handler) continue;
+        if (test_support::scale_percent() < 100 && predicted == handler) continue;  // each way to a turn, once
         SCOPED_TRACE(successor.sql + (predicted ? ", predicted" : "") + (handler ? ", busy handler" : ""));
         play(successor, predicted, handler);
         if (HasFailure()) return;
