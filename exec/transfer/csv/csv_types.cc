@@ -130,8 +130,7 @@ struct ColumnSurvey {
   Example text;         // no number with any mark
   Example quoted;       // a number in quotes that it does not need
   Example quoted_null;  // the text of the option `null` in quotes
-  char first_mark = 0;  // of the first value that is a number with only one mark
-  bool has_word = false;
+  char first_mark = 0;  // of a column that is declared numeric
   bool has_number = false;
   bool has_plain_number = false;  // without such quotes
   bool has_infinity = false;
@@ -174,7 +173,7 @@ class TypeSurvey {
   CsvNotation decide(Warnings& warnings) {
     CsvNotation notation{.decimals = std::vector<char>(columns_.size(), options_.decimal), .quotes_all = quotes_all()};
     const Marks marks = shown_marks();
-    notation.hint = hinted_mark();
+    notation.hint = marks.has_sure_comma && has_semicolons() ? ',' : '\0';
     notation.is_contested = marks.has_comma && (!marks.has_point || has_semicolons());
     for (std::size_t i = 0; i < columns_.size(); ++i) {
       const bool agrees = options_.decimal != 0 || !keeps_text(i, marks);
@@ -207,13 +206,11 @@ class TypeSurvey {
     if (means_null) return seen.quoted_null.note(text, line);
     has_unquoted_ = has_unquoted_ || !field.is_quoted;
     has_quoted_text_ = has_quoted_text_ || (!has_unquoted_ && !is_number(text));
-    if (kind_at(column) == Kind::kText || (kind_at(column) == Kind::kNumber && seen.first_mark != 0)) return;
-    if (seen.has_word && seen.text && seen.has_plain_number) return;
+    if (kind_at(column) == Kind::kText || seen.first_mark != 0 || (seen.text && seen.has_plain_number)) return;
     const auto with_point = number_in(text, '.');
     const auto with_comma = number_in(text, ',');
-    if (seen.first_mark == 0 && with_point.has_value() != with_comma.has_value())
-      seen.first_mark = with_point ? '.' : ',';
     if (kind_at(column) == Kind::kNumber) {
+      if (with_point.has_value() != with_comma.has_value()) seen.first_mark = with_point ? '.' : ',';
       if (with_point) seen.fractions.add(text, line);
       return;
     }
@@ -231,7 +228,6 @@ class TypeSurvey {
   }
 
   void add_word(const CsvField& field, ColumnSurvey& seen, std::uint64_t line) {
-    seen.has_word = true;
     if (seen.text) return;
     if (!field.is_quoted && blob_in(field.text, bytes_))
       seen.has_blob = true;
@@ -270,17 +266,6 @@ class TypeSurvey {
       if (kind_at(i) == Kind::kNumber || columns_[i].fractions.are_surely_decimal()) marks.has_sure_comma = true;
     }
     return marks;
-  }
-
-  // +0,5 and 1.234.567 stay text, but tell how the file writes numbers. An IP address does not.
-  [[nodiscard]] char hinted_mark() const {
-    const auto has = [this](char mark) {
-      return std::any_of(columns_.begin(), columns_.end(), [mark](const ColumnSurvey& seen) {
-        return seen.first_mark == mark && !seen.has_word && !seen.with(mark).spaced;
-      });
-    };
-    if (!has(',')) return has('.') ? '.' : '\0';
-    return has_semicolons() || !has('.') ? ',' : '\0';
   }
 
   // Whether the file shows that a column has lists or labels, although all its values can be numbers.

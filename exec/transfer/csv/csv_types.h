@@ -10,7 +10,7 @@ namespace exec::transfer {
 
 struct CsvNotation {
   std::vector<char> decimals;  // by column of the table; 0: its values have not shown a mark
-  char hint = 0;               // the likelier mark of the file, also by columns that stay text; 0: neither
+  char hint = 0;               // the likelier mark of a file that has both; 0: neither
   bool is_contested = false;   // a column that stays text may have decimal commas, so 1.234 is ambiguous
   bool quotes_all = false;     // so quotes say nothing about a type
 };

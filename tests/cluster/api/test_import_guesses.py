@@ -119,7 +119,6 @@ def numbers_and_words(workspace):
         node.gives("a;b\n3,10;0,25\n3,1;2,5\n", [("3,10", 0.25), ("3,1", 2.5)], "`decimal`", schema=schema)
         node.gives("a;b\n" + f"3,10;{LONG}\n" * 1000 + "1,2,3;y\n3,10;y\n", [("3,10", "y")], "`decimal`" if schema else "is TEXT", schema=schema)
     node.gives("a\tb\n3,10\tx\n", [("3,10", "x")], "is TEXT", decimal=".")
-    node.gives("a;b\n+0,5;1,234\n", [("+0,5", 1.234)], "read with decimals", "`decimal`")
     node.gives("a;b;c\n0,25;1.5;1,234\n", [(0.25, 1.5, 1.234)], "read with decimals", "`decimal`")
     node.refuses("a\tb\n192.168.100.200\t1,234\n", '"1,234"', "`decimal`")
     node.gives("chapter;price\n3.10;0,99\n", [("3.10", 0.99)], "`decimal`", '"0,99" became 0.99 in the column "price" (decimal comma)')
