@@ -230,8 +230,7 @@ if(HQL_TESTS)
   list(APPEND folders bench
        tests/support tests/base tests/raft tests/wal tests/pages tests/cache tests/kv tests/net tests/vfs tests/node tests/exec
        tests/server/http tests/server/api tests/server/backup tests/server/changes
-       tests/sim tests/ext tests/cli tests/hosts tests/packages tests/cluster tests/faults tests/compat tests/power tests/fuzz tests/house
-       tests/docs tests/acceptance tests/machines tests/threads tests/examples tests/systems)
+       tests/sim tests/ext tests/cluster tests/compat tests/power tests/fuzz tests/machines)
 endif()
 foreach(folder ${folders})
   if(EXISTS ${CMAKE_SOURCE_DIR}/${folder}/CMakeLists.txt)

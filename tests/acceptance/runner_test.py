@@ -69,7 +69,3 @@ class Runner(unittest.TestCase):
         result = self.run_it()
         self.assertEqual(result.returncode, 1)
         self.assertIn("the shell ended with -9", result.stdout)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "cluster"))
-from harness import BIN, PATIENCE, Server, free_ports, host_environment, main, wait_until  # noqa: E402
+from harness import BIN, PATIENCE, Server, free_ports, host_environment, scenes, wait_until  # noqa: E402
 from harness.authority import Authority, openssl  # noqa: E402
 from harness.s3 import S3  # noqa: E402
 
@@ -219,5 +219,6 @@ def stopping_is_told(workspace):
         assert server.process.wait(PATIENCE) == 0
 
 
-if __name__ == "__main__":
-    main(what_stops_a_start, what_would_not_work, certificates, secrets_kept_apart, origins, stopping_is_told, outside=(restore_source,))
+SCENES = scenes(secrets_kept_apart, origins, stopping_is_told,
+                slow=(what_stops_a_start, what_would_not_work, certificates),
+                outside=(restore_source,), memory=True)

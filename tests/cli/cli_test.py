@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, host_environment, main, sqlite_shell, wait_until  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, host_environment, scenes, sqlite_shell, wait_until  # noqa: E402
 
 COMMANDS = ["serve", "join", "status", "exec", "shell", "dump", "verify", "generate-config", "hash-password", "check-config", "bootstrap",
             "rebuild", "proxy", "fault-points", "version"]
@@ -463,7 +463,6 @@ def rebuild_needs_the_log_or_another_voter(workspace):
     server.stop()
 
 
-if __name__ == "__main__":
-    main(help_of_each_command, usage_errors, nothing_runs, status_exec_and_shell, configuration_as_json, unusual_paths, dump_and_verify,
-         id_from_the_host_name, file_of_the_shared_state,
-         generated_configuration, generated_beside_others, data_dir_beside_its_file, rebuilt_database, rebuild_needs_the_log_or_another_voter)
+SCENES = scenes(help_of_each_command, usage_errors, nothing_runs, configuration_as_json, unusual_paths, dump_and_verify, id_from_the_host_name,
+                file_of_the_shared_state, generated_configuration, generated_beside_others, data_dir_beside_its_file,
+                slow=(status_exec_and_shell, rebuilt_database, rebuild_needs_the_log_or_another_voter), memory=True)

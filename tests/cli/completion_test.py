@@ -10,7 +10,7 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 from cli_test import run, serving  # noqa: E402
-from harness import BIN, PATIENCE, host_environment, main, skips  # noqa: E402
+from harness import BIN, PATIENCE, host_environment, scenes, skips  # noqa: E402
 
 # What is typed, and what becomes of its last word.
 CASES = {"sta": "status", "status --js": "--json", "status --json --wait hea": "healthy", "export --format=sqli": "--format=sqlite",
@@ -81,5 +81,4 @@ def fish(workspace):
         assert ([line.split("\t")[0] for line in lines] or typed.split()[-1:]) == [wanted], (typed, lines)
 
 
-if __name__ == "__main__":
-    main(all_of_the_help, bash, outside=(zsh, fish))
+SCENES = scenes(all_of_the_help, bash, outside=(zsh, fish))

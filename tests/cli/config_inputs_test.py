@@ -11,7 +11,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "cluster"))
 from check_config_test import KEY_1, SECRET, check, node, passes, refused, run, write  # noqa: E402
-from harness import BIN, PATIENCE, free_ports, host_environment, main, wait_until  # noqa: E402
+from harness import BIN, PATIENCE, free_ports, host_environment, scenes, wait_until  # noqa: E402
 from harness.authority import Authority, openssl  # noqa: E402
 
 
@@ -167,5 +167,5 @@ def strict_clients(workspace):
         server.stop()
 
 
-if __name__ == "__main__":
-    main(variables, spaces_around_secrets, home_directory, data_in_a_folder_called_tilde, keys_without_effect, lines_of_errors, strict_clients)
+SCENES = scenes(variables, spaces_around_secrets, home_directory, data_in_a_folder_called_tilde, keys_without_effect, lines_of_errors, strict_clients,
+                memory=True)

@@ -11,7 +11,7 @@ import urllib.request
 from settings_test import KEY_1, SECRET, run, value, write
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-from harness import EXTENSION, PATIENCE, Server, free_ports, host_environment, main, sqlite_shell, wait_until  # noqa: E402
+from harness import EXTENSION, PATIENCE, Server, free_ports, host_environment, scenes, sqlite_shell, wait_until  # noqa: E402
 
 # Every key that Hiqlite 0.14 reads, except those of certificates and secrets_file: with a value that is not its default here.
 OBEYED = {"node_id": 2, "nodes": ["2 localhost:8101 localhost:8201"], "data_dir": "/var/lib/app", "filename_db": "app.db",
@@ -181,5 +181,4 @@ def ordered_start(workspace):
         pods[0].stop()
 
 
-if __name__ == "__main__":
-    main(every_key, defaults, secrets_file, unusable_secrets_file, schedules, foreign_keys, ordered_start)
+SCENES = scenes(every_key, defaults, secrets_file, unusable_secrets_file, schedules, foreign_keys, ordered_start)

@@ -7,7 +7,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 from cli_test import run, serving  # noqa: E402
-from harness import BIN, free_ports, host_environment, main, read_plain  # noqa: E402
+from harness import BIN, free_ports, host_environment, read_plain, scenes  # noqa: E402
 
 
 def suggestions(_):
@@ -100,5 +100,4 @@ def servers_outlive_sighup(workspace):
     server.stop()
 
 
-if __name__ == "__main__":
-    main(suggestions, db_option, script_on_standard_input, dash_is_standard_output, servers_outlive_sighup)
+SCENES = scenes(suggestions, db_option, dash_is_standard_output, servers_outlive_sighup, slow=(script_on_standard_input,), memory=True)

@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-from harness import BIN, EXTENSION, PATIENCE, Server, free_ports, host_environment, main, sqlite_shell, wait_until  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, Server, free_ports, host_environment, scenes, sqlite_shell, wait_until  # noqa: E402
 
 KEY_1, KEY_2 = (base64.b64encode(bytes([255, 255, number] * 10 + [0, 0])).decode() for number in (1, 2))
 SECRET = "a-secret-0123456789"
@@ -195,5 +195,4 @@ def other_relative_data_dirs(workspace):
     assert "Move that one there" in check(code=3).stderr
 
 
-if __name__ == "__main__":
-    main(hiqlite_names, conflicts, unused_variables, harness_variables, successor, generated_data_dir, other_relative_data_dirs)
+SCENES = scenes(hiqlite_names, conflicts, unused_variables, harness_variables, successor, generated_data_dir, other_relative_data_dirs, memory=True)

@@ -12,7 +12,7 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 from cli_test import run, serving
-from harness import BIN, PATIENCE, host_environment, main, wait_until
+from harness import BIN, PATIENCE, host_environment, scenes, wait_until
 from harness.http_client import ask, single
 
 NO_HTTP = 'listen_addr_api = "none"'
@@ -110,6 +110,5 @@ def stream_in_wal_mode_is_reported(workspace):
     server.stop()
 
 
-if __name__ == "__main__":
-    main(late_http_server_spares_an_import, restart_removes_only_abandoned_files, closed_pipe_leaves_no_copy, empty_pipe_is_reported,
-         stream_in_wal_mode_is_reported)
+SCENES = scenes(late_http_server_spares_an_import, restart_removes_only_abandoned_files, closed_pipe_leaves_no_copy, empty_pipe_is_reported,
+                slow=(stream_in_wal_mode_is_reported,))

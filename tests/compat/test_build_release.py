@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-from harness import PATIENCE, main  # noqa: E402
+from harness import PATIENCE, scenes  # noqa: E402
 
 ROOT = Path(__file__).resolve().parents[2]
 PROJECT = """cmake_minimum_required(VERSION 3.25)
@@ -71,5 +71,4 @@ def skips_only_without_history(workspace):
     assert "is not in the history" in run(tree, "scripts/build-release", code=1).stderr
 
 
-if __name__ == "__main__":
-    main(builds_once_also_after_a_failure, skips_only_without_history)
+SCENES = scenes(builds_once_also_after_a_failure, skips_only_without_history)

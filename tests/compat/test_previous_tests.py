@@ -13,7 +13,7 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 from differences import expected_differences, outcomes_of, surprises  # noqa: E402
-from harness import BUILD, main  # noqa: E402
+from harness import BUILD, scenes  # noqa: E402
 from harness.previous_release import built_from_history  # noqa: E402
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -100,6 +100,5 @@ def only_the_listed_failure_is_excused(workspace):
         assert (len(found) == 1 and wanted in found[0]) if wanted else not found, (output, found)
 
 
-if __name__ == "__main__":
-    main(each_entry_belongs_to_a_group, only_the_listed_failure_is_excused,
-         soak=(previous_acceptance_tests, previous_sql_tests, previous_cli_tests, previous_launcher_tests))
+SCENES = scenes(each_entry_belongs_to_a_group, only_the_listed_failure_is_excused,
+                soak=(previous_acceptance_tests, previous_sql_tests, previous_cli_tests, previous_launcher_tests))

@@ -14,7 +14,7 @@ import sys
 import tarfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-from harness import BIN, PATIENCE, free_ports, host_environment, main, sqlite_shell, wait_until  # noqa: E402
+from harness import BIN, PATIENCE, free_ports, host_environment, scenes, sqlite_shell, wait_until  # noqa: E402
 from write_fixtures import GOLDEN, call, write_nodes  # noqa: E402
 
 RELEASES = ("1", "2", "2-8d6e4a2", "3", "3-52a0b24")  # as the golden files are named (write_fixtures.py)
@@ -247,9 +247,11 @@ def format2_backups_list_and_expire(workspace):
     assert f"index {whole['to_index']}" in server.run("restore", "--db", "app.db", "-o", path, "--cluster", whole["cluster"]).stdout
 
 
-if __name__ == "__main__":
-    main(*(fixture_test(f"format{release}-{count}-{end}") for release in RELEASES for count in ("one", "three") for end in ("stopped", "killed")),
-         *(fixture_test(f"format{release}-backup-{kind}", restores) for release in RELEASES[1:] for kind in ("plain", "encrypted")),
-         format2_backups_list_and_expire,
-         format1_is_verified_and_dumped_unchanged, killed_in_each_step,
-         damaged_log_of_one_node_is_refused, damaged_log_of_a_member_is_repaired, newer_files_are_refused)
+def directories(count):
+    return [fixture_test(f"format{release}-{count}-{end}") for release in RELEASES for end in ("stopped", "killed")]
+
+
+BACKUPS = [fixture_test(f"format{release}-backup-{kind}", restores) for release in RELEASES[1:] for kind in ("plain", "encrypted")]
+SCENES = scenes(*directories("one"), format2_backups_list_and_expire, format1_is_verified_and_dumped_unchanged, killed_in_each_step,
+                damaged_log_of_one_node_is_refused, newer_files_are_refused,
+                slow=(*directories("three"), *BACKUPS, damaged_log_of_a_member_is_repaired))

@@ -8,7 +8,7 @@ import tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [HERE, os.path.join(HERE, "..", "cluster")]
-from harness import BUILD, main  # noqa: E402
+from harness import BUILD, scenes  # noqa: E402
 from surface import Surface  # noqa: E402
 
 GOLDEN = os.path.join(HERE, "golden", "surface.txt")
@@ -38,7 +38,7 @@ def surface_only_grows(workspace):
     assert not new, f"the build offers more than is recorded:\n  {new}\nTo promise it for good: HQL_BUILD={BUILD} python3 {__file__} --add"
 
 
-if sys.argv[1:2] == ["--add"]:
-    add(sys.argv[2:] or [BUILD])
-else:
-    main(surface_only_grows)
+SCENES = scenes(surface_only_grows)
+
+if __name__ == "__main__":
+    sys.exit(add(sys.argv[2:] or [BUILD]) if sys.argv[1:2] == ["--add"] else __doc__)

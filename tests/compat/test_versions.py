@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-from harness import BUILD, main  # noqa: E402
+from harness import BUILD, scenes  # noqa: E402
 from harness.previous_release import release_history, version_of  # noqa: E402
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -40,5 +40,4 @@ def manual_names_releases_by_number(workspace):
     assert found == {release_history.TABLE: commits}, found
 
 
-if __name__ == "__main__":
-    main(packages_agree, table_ends_with_this_release, manual_names_releases_by_number)
+SCENES = scenes(packages_agree, table_ends_with_this_release, manual_names_releases_by_number)

@@ -8,6 +8,7 @@
 
 Only ports, hosts and paths are replaced.
 """
+import ast
 import contextlib
 import os
 import re
@@ -53,6 +54,14 @@ class Page:
 
     def left_out(self):
         return [f"{self.path}: {block.section}" for block in self.blocks if not block.taken]
+
+
+def take_as_written(module_globals):
+    """Takes the blocks that the functions of a module take. These run in other processes, so this reads their calls of take()."""
+    for definition in ast.parse(Path(module_globals["__file__"]).read_text()).body:
+        for node in ast.walk(definition) if isinstance(definition, ast.FunctionDef | ast.ClassDef) else ():
+            if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute) and node.func.attr == "take":
+                eval(ast.unparse(node), module_globals)
 
 
 def check_output(command, wanted, got):

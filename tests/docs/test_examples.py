@@ -3,14 +3,13 @@ import contextlib
 import hashlib
 import hmac
 import http.server
-import sys
 import threading
 from pathlib import Path
 
-from manual import ROOT, Page, Ports, Terminal
+from manual import ROOT, Page, Ports, Terminal, take_as_written
 
 # isort: split
-from harness import main, read_plain, wait_until
+from harness import read_plain, scenes, wait_until
 from harness.hiqlite_files import make_directory
 from harness.hosts import libsql_modules
 
@@ -19,7 +18,7 @@ README = Page("README.md")
 HTTP = Page("docs/reference/http.md")
 # tests/cluster/processes/test_frameworks.py runs python.md, under gunicorn.
 GUIDES = {path.stem: Page(path.relative_to(ROOT)) for path in sorted((ROOT / "docs" / "guides").glob("*.md")) if path.stem != "python"}
-# Their scenes need Node.js, so they may run in another process than no_block_is_left_out.
+SQL_GUIDES = [GUIDES[name].take() for name in ("transactions", "caches-locks-messages", "kv", "migrations")]
 LANGUAGES, PROCESSES, REMOTE_CLIENTS, FROM_LIBSQL = (GUIDES[name].take() for name in ("languages", "processes", "remote-clients", "from-libsql"))
 
 
@@ -37,7 +36,7 @@ def ask(terminal, sql, db="app.db"):
 
 def readme(workspace):
     commands, launched, row = README.take()
-    # readme_demo runs the first command, and the second one runs this test.
+    # test_readme.py runs the first command, and the second one runs this test.
     assert [line.split()[0] for line in commands.text.splitlines()] == ["scripts/demo", "scripts/check"]
     with Terminal(workspace.path, Ports()) as terminal:
         assert terminal.run(launched, row) == "1\n"
@@ -69,8 +68,8 @@ def unmodified_programs(workspace):
 
 def sql_guides(workspace):
     with cluster(workspace) as terminal:
-        for name in ("transactions", "caches-locks-messages", "kv", "migrations"):
-            terminal.run(*GUIDES[name].take())
+        for blocks in SQL_GUIDES:
+            terminal.run(*blocks)
         assert ask(terminal, "SELECT min(name), (SELECT euro FROM price) FROM person") == ["ADA|121"]
         terminal.run(*HTTP.take())
         assert ask(terminal, "SELECT * FROM t UNION ALL SELECT * FROM t2", "copy.db") == ["Ada", "Ada"]
@@ -139,9 +138,10 @@ def from_libsql(workspace):
 
 
 def no_block_is_left_out(_):
+    take_as_written(globals())
     assert not (left := [name for page in (README, QUICKSTART, HTTP, *GUIDES.values()) for name in page.left_out()]), left
 
 
-if __name__ == "__main__":
-    scenes = [readme, quickstart, sql_guides, import_and_export, change_data_capture, from_hiqlite, from_rqlite, unmodified_programs]
-    main(*scenes, *([] if sys.argv[1:] else [no_block_is_left_out]), outside=(drivers, from_libsql))
+SCENES = scenes(readme, quickstart, import_and_export, from_hiqlite, from_rqlite, unmodified_programs, no_block_is_left_out,
+                slow=(sql_guides, change_data_capture),
+                outside=(drivers, from_libsql))

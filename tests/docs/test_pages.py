@@ -78,7 +78,3 @@ class Manual(unittest.TestCase):
         for picture, script, *options in ("cluster.svg", "plot.py"), ("latency.svg", "overview.py", "--draw"):
             drawn = subprocess.run([ROOT / "bench" / script, *options], input=figures, capture_output=True, check=True)
             self.assertEqual(drawn.stdout, (ROOT / "docs" / "pictures" / picture).read_bytes())
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -7,7 +7,7 @@ import subprocess
 from manual import ROOT, Page, Ports, Terminal
 
 # isort: split
-from harness import BIN, host_environment, main, read_plain, wait_until
+from harness import BIN, host_environment, read_plain, scenes, wait_until
 
 REFERENCE = ROOT / "docs" / "reference"
 
@@ -89,5 +89,4 @@ def functions_and_routes_are_documented(_):
         assert names and not missing, (page, missing)
 
 
-if __name__ == "__main__":
-    main(generated_pages_are_current, types_and_defaults_are_true, help_examples_run, functions_and_routes_are_documented)
+SCENES = scenes(functions_and_routes_are_documented, slow=(generated_pages_are_current, types_and_defaults_are_true, help_examples_run))

@@ -6,13 +6,13 @@ import os
 import re
 import shutil
 import ssl
-import sys
 
+import machines
 from machines import PAGES, Deployment
+from manual import take_as_written
 
 # isort: split
-from harness import main, read_plain, wait_until
-from harness.s3 import skip_without_s3
+from harness import read_plain, scenes, wait_until
 from harness.small_disk import SmallDisk
 
 TROUBLE, DISASTER, BACKUP = PAGES["troubleshooting"], PAGES["disaster-recovery"], PAGES["backup-restore"]
@@ -224,14 +224,13 @@ def disk_full(workspace):
 
 
 def no_block_is_left_out(_):
-    skip_without_s3()
+    take_as_written(globals())
+    take_as_written(vars(machines))
     PAGES["upgrade"].take("Rolling upgrade")  # tests/cluster/members/test_upgrade.py runs it
     (setting,) = PAGES["upgrade"].take("Keep the way back open")
     assert setting.text.strip() == "format_max = 2"  # tests/cluster/members/test_upgrade_reads.py runs with it
     assert not (left := [name for page in PAGES.values() for name in page.left_out()]), left
 
 
-if __name__ == "__main__":
-    scenes = [restore_after_drop_table, failing_backup_and_total_loss, membership, no_leader_and_quorum_loss, corrupt_files, database_is_locked,
-              rotation, disk_full]
-    main(*scenes, *([] if sys.argv[1:] else [no_block_is_left_out]))
+SCENES = scenes(restore_after_drop_table, failing_backup_and_total_loss, membership, no_leader_and_quorum_loss, corrupt_files, database_is_locked,
+                rotation, disk_full, no_block_is_left_out, outside=True)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests" / "cluster"))
-from harness import BIN, BUILD, EXTENSION, PATIENCE, STEADY, Cluster, host_environment, main, sqlite_shell, wait_until  # noqa: E402
+from harness import BIN, BUILD, EXTENSION, PATIENCE, STEADY, Cluster, host_environment, scenes, sqlite_shell, wait_until  # noqa: E402
 from harness.http_client import api, ask  # noqa: E402
 
 PROJECT = f"""cmake_minimum_required(VERSION 3.25)
@@ -102,4 +102,4 @@ def every_entry_point_names_it(workspace):
     cluster.stop()
 
 
-main(copies_keep_their_commit, new_commit_compiles_one_file, every_entry_point_names_it)
+SCENES = scenes(every_entry_point_names_it, slow=(copies_keep_their_commit, new_commit_compiles_one_file))

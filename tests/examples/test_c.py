@@ -7,7 +7,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests" / "cluster"))
-from harness import BUILD, PATIENCE, host_environment, main, read_plain  # noqa: E402
+from harness import BUILD, PATIENCE, host_environment, read_plain, scenes  # noqa: E402
 
 PACKAGE = ROOT / "packages" / "c"
 STRICT = ["-Wall", "-Wextra", "-Wconversion", "-pedantic", "-Werror", "-Iprefix/include"]
@@ -47,4 +47,4 @@ def header_has_the_promised_numbers(workspace):
         run(workspace, "./numbers")
 
 
-main(example_runs_as_documented, header_has_the_promised_numbers)
+SCENES = scenes(example_runs_as_documented, header_has_the_promised_numbers)

@@ -20,4 +20,3 @@ foreach(target fake_host probe_host probe_plain probe_forwarding)
 endforeach()
 
 add_dependencies(unit_tests fake_host probe_host probe_plain probe_forwarding)
-hql_python_test(loader SCRIPT loader.py LABELS ext memory)

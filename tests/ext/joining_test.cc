@@ -1,5 +1,5 @@
 // Changes of the shared state inside a transaction (exec/joining.h): what the log entry carries is what the transaction did and did not undo.
-// Runs with the oldest and the newest SQLite as well (tests/vfs/other_sqlite.py).
+// Runs with the oldest and the newest SQLite as well (tests/vfs/test_other_sqlite.py).
 #include "tests/ext/joining_world.h"
 
 namespace ext {

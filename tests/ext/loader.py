@@ -7,8 +7,12 @@ import sys
 import tempfile
 import unittest
 
+import pytest
+
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "house"))
 import hosts  # noqa: E402
+
+pytestmark = pytest.mark.memory
 
 STUB = os.path.join(hosts.LIB_DIR, "libhiqlite.so")
 CORE = os.path.join(hosts.LIB_DIR, "libhiqlite-core.so")
@@ -311,7 +315,3 @@ class PreloadedAllocator(unittest.TestCase):
         """The canary: without ext/loader/allocator.c the same code must die, or the test above proves nothing."""
         self.assertEqual(self.probe("libprobe_plain.so", "").returncode, 0)
         self.assertLess(self.probe("libprobe_plain.so", JEMALLOC).returncode, 0)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)  # it says why a case was skipped

@@ -108,7 +108,3 @@ class Rules(unittest.TestCase):
     def test_Error_ThatIsNeitherBusyNorUnknown_IsRejected(self):
         self.calls["busy"].code = 11
         self.assert_finds(rules.ODD_ERROR)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,6 +1,6 @@
 """The fault test with real drivers in their usual idioms (docs/internals/testing.md, "Drivers under faults").
 
-    HQL_BUILD=build/release [HQL_SEED=N] [HQL_FAULTS_SECONDS=S] /usr/bin/python3 tests/faults/test_drivers.py SCENE
+    [HQL_SEED=N] [HQL_FAULTS_SECONDS=S] scripts/pytest -s tests/faults/test_drivers.py
 
 Each scene has its kinds of faults once, and then random ones until HQL_FAULTS_SECONDS are over.
 """
@@ -9,7 +9,6 @@ import dataclasses
 import json
 import os
 import random
-import signal
 import sys
 
 from driver_rules import SCHEMA, Row, violations
@@ -19,7 +18,7 @@ from report import Report
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 import drivers  # noqa: E402
 from driver_nodes import FAIL_COMMITS, AimingNemesis, DriverNodes  # noqa: E402
-from harness import main, new_seed, read_plain  # noqa: E402
+from harness import new_seed, read_plain, scenes  # noqa: E402
 from nemesis import KINDS  # noqa: E402
 
 SECONDS = float(os.environ.get("HQL_FAULTS_SECONDS", 0))
@@ -100,6 +99,4 @@ def all_drivers(workspace):
                     drivers.better_sqlite3(), drivers.pdo(), drivers.go(workspace.path)], KINDS)
 
 
-if __name__ == "__main__":
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the nodes are killed too
-    main(python_and_node, soak=(all_drivers,))
+SCENES = scenes(outside=(python_and_node,), soak=(all_drivers,))

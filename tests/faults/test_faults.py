@@ -1,6 +1,6 @@
 """The fault test: real processes with default settings, all workloads at once, under faults (docs/internals/testing.md, "The fault test").
 
-    HQL_BUILD=build/release [HQL_SEED=N] [HQL_FAULTS_SECONDS=S] [HQL_PIPELINE=MODE] /usr/bin/python3 tests/faults/test_faults.py [SCENE]
+    [HQL_SEED=N] [HQL_FAULTS_SECONDS=S] [HQL_PIPELINE=MODE] scripts/pytest -s tests/faults/test_faults.py
 
 Without HQL_FAULTS_SECONDS the two scenes share one round of all kinds of faults. With it, each scene has all kinds, and then random ones
 until half of that time is over. Without HQL_PIPELINE three nodes run with `safe`, and five with `full`.
@@ -8,7 +8,6 @@ FAULTS_READ_LEVEL=local gives the readers of `current` that level instead; the r
 """
 import os
 import random
-import signal
 import sys
 
 import history
@@ -23,7 +22,7 @@ from workloads import SCHEMA
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 from final_state import agreed_state, check_backup  # noqa: E402
-from harness import main, new_seed, wait_until  # noqa: E402
+from harness import new_seed, scenes, wait_until  # noqa: E402
 from nemesis import EFFECTS, KINDS, Nemesis  # noqa: E402
 from nodes import Nodes  # noqa: E402
 from porcupine import Porcupine  # noqa: E402
@@ -149,6 +148,4 @@ def five_nodes(workspace):
     run(workspace, 5, "full", KINDS if SECONDS else OF_BOTH + OF_FIVE)
 
 
-if __name__ == "__main__":
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the nodes are killed too
-    main(three_nodes, five_nodes)
+SCENES = scenes(three_nodes, five_nodes, outside=True)

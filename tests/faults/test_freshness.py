@@ -55,7 +55,3 @@ class Freshness(unittest.TestCase):
     def test_Read_WithoutAWriteThatEndedWithAnError_IsAccepted(self):
         self.check([], [(1, 70, 1)], acknowledged=False)  # HQL_COMMITTED
         self.check([], [(1, 70, 1)], acknowledged=False, outcome=UNKNOWN, end=NEVER)
-
-
-if __name__ == "__main__":
-    unittest.main()

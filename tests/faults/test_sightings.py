@@ -45,7 +45,3 @@ class Sightings(unittest.TestCase):
     def test_Read_ThatIsStale_IsAccepted(self):
         for how in READS:
             self.assertEqual(rejecting(how, "", {"<a>": 10}) + rejecting(how, "<a>", {"<a>": 10, "<b>": 20}), [], how)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -15,7 +15,7 @@ ROOT = HERE.parent.parent
 sys.path += [str(ROOT / "tests" / "cluster"), str(ROOT / "scripts")]
 from cpp_text import code_only  # noqa: E402
 from features import ENDLESS_READ, ENDLESS_WRITE, LIMIT, NUMBERS, Host, check_features, expect, expect_in  # noqa: E402
-from harness import EXTENSION, PATIENCE, host_environment, main, read_proc, wait_until  # noqa: E402
+from harness import EXTENSION, PATIENCE, host_environment, read_proc, scenes, wait_until  # noqa: E402
 from harness.http_client import single  # noqa: E402
 from nullable import NULLABLE, OPTIONAL, REFUSED  # noqa: E402
 
@@ -218,9 +218,9 @@ def host_with_the_handler_gets_no_thread(workspace):
         expect(interrupt_threads(host), 0)
 
 
-if __name__ == "__main__":
-    main(optional_routines_are_guarded, load_is_refused_without_required_routines, features_work_without_optional_routines,
-         only_plain_sql_works_without_the_authorizer, missing_column_metadata_warns_once, explain_writes_is_refused_without_trace,
-         many_short_steps_keep_their_limit,
-         interrupt_spares_the_next_statement, interrupted_write_ends_its_transaction, outcomes_near_the_limit_are_true,
-         statement_ends_with_its_client, stop_ends_statements_and_the_thread, host_with_the_handler_gets_no_thread)
+SCENES = scenes(load_is_refused_without_required_routines, only_plain_sql_works_without_the_authorizer, missing_column_metadata_warns_once,
+                explain_writes_is_refused_without_trace, many_short_steps_keep_their_limit, interrupted_write_ends_its_transaction,
+                statement_ends_with_its_client, host_with_the_handler_gets_no_thread,
+                slow=(optional_routines_are_guarded, features_work_without_optional_routines, interrupt_spares_the_next_statement,
+                      outcomes_near_the_limit_are_true, stop_ends_statements_and_the_thread),
+                threads=(outcomes_near_the_limit_are_true, stop_ends_statements_and_the_thread))

@@ -30,7 +30,3 @@ class Guarantees(unittest.TestCase):
             names = re.findall(r"`([^`]+)`", tests)
             self.assertTrue(names, f"no test holds: {sentence}")
             self.assertEqual([name for name in names if name not in known], [], sentence)
-
-
-if __name__ == "__main__":
-    unittest.main()

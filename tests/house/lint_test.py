@@ -4,6 +4,10 @@ import tempfile
 import unittest
 from pathlib import Path
 
+import pytest
+
+pytestmark = pytest.mark.analysis
+
 ROOT = Path(__file__).resolve().parents[2]
 
 
@@ -48,7 +52,3 @@ class Lint(unittest.TestCase):
 
     def test_SelfAssignment_FailsGoVet(self):
         self.assertEqual(lint("a.go", "package a\n\nfunc F(n int) {\n\tn = n\n}\n"), (1, ["go vet"]))
-
-
-if __name__ == "__main__":
-    unittest.main()

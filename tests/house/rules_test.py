@@ -58,7 +58,3 @@ class Rules(unittest.TestCase):
     def test_Row_WithoutTests_SaysNotBuilt(self):
         for row in rows():
             self.assertTrue(row[2] or row[1] == "not built yet", f"{row[0]} is built but no test is named")
-
-
-if __name__ == "__main__":
-    unittest.main()

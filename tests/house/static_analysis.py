@@ -1,4 +1,4 @@
-"""clang-tidy on the product and clang-format on everything, as errors (preset clang: ctest -L analysis).
+"""clang-tidy on the product and clang-format on everything, as errors (tests/house/test_linters.py).
 
 usage: static_analysis.py tidy|format|write [FILE ...]     FILE: default all
 

@@ -9,8 +9,12 @@ import tempfile
 import unittest
 from pathlib import Path
 
+import pytest
+
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import static_analysis  # noqa: E402
+
+pytestmark = pytest.mark.analysis
 
 SIZE = "/x/a.cc:7:6: error: function '{}' exceeds recommended size/complexity thresholds [readability-function-size,-warnings-as-errors]\n"
 
@@ -88,7 +92,3 @@ class StaticAnalysis(unittest.TestCase):
         self.assertEqual(static_analysis.without_long_functions(SIZE.format("open_data_dir")), "")
         both = SIZE.format("open_data_dir") + SIZE.format("other")
         self.assertEqual(static_analysis.without_long_functions(both), SIZE.format("other"))
-
-
-if __name__ == "__main__":
-    unittest.main()

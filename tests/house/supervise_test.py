@@ -37,7 +37,3 @@ class Supervisor(unittest.TestCase):
 
     def test_Process_ThatEndsAfterTheTest_IsNoFailure(self):
         self.assertEqual(supervised("tail -s 0.1 --pid $$ -f /dev/null &", grace_s=600).returncode, 0)
-
-
-if __name__ == "__main__":
-    unittest.main()

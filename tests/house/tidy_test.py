@@ -194,7 +194,3 @@ class Tidy(unittest.TestCase):
         tree = {"CMakeLists.txt": TOP, "tests/raft/CMakeLists.txt": "a.py\n", "tests/raft/a.py": '"""A test."""\nimport helper\n',
                 "tests/raft/helper.py": '"""Helps."""\n'}
         self.assertEqual(tidy.check_tree(tree).findings, [])
-
-
-if __name__ == "__main__":
-    unittest.main()

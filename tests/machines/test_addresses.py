@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "cluster"))
-from harness import BIN, Server, free_ports, host_environment, main, wait_until  # noqa: E402
+from harness import BIN, Server, free_ports, host_environment, scenes, wait_until  # noqa: E402
 from harness.http_client import SECRET, ask, single  # noqa: E402
 from namespaces import with_mounts  # noqa: E402
 
@@ -56,5 +56,4 @@ def own_name_is_loopback(workspace):
     server.stop()
 
 
-if __name__ == "__main__":
-    main(busy_http_port, own_name_is_loopback)
+SCENES = scenes(busy_http_port, own_name_is_loopback)

@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "cluster"))
-from harness import BIN, PATIENCE, SANITIZED, Server, host_environment, main  # noqa: E402
+from harness import BIN, PATIENCE, SANITIZED, Server, host_environment, scenes  # noqa: E402
 from harness.hosts import skip  # noqa: E402
 from harness.http_client import ask, single  # noqa: E402
 from namespaces import as_process_1, with_mounts  # noqa: E402
@@ -81,6 +81,5 @@ def launcher_with_the_outer_proc(workspace):
     assert (done.returncode, done.stdout) == (0, "gone\n"), done
 
 
-if __name__ == "__main__":
-    main(memory_limits, two_containers_on_one_volume, service_takes_over_from_a_container, service_takes_over_from_another_container,
-         launcher_with_the_outer_proc)
+SCENES = scenes(memory_limits, two_containers_on_one_volume, service_takes_over_from_a_container, service_takes_over_from_another_container,
+                launcher_with_the_outer_proc)

@@ -4,7 +4,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "cluster"))
-from harness import BUILD, SANITIZED, host_environment, main, sqlite_shell  # noqa: E402
+from harness import BUILD, SANITIZED, host_environment, scenes, sqlite_shell  # noqa: E402
 from harness.hosts import Python, skip  # noqa: E402
 
 PAGE = 64 << 10
@@ -58,5 +58,4 @@ def wal_index_of_three_regions(workspace):
     assert owner.end() == 0
 
 
-if __name__ == "__main__":
-    main(wal_index_of_three_regions)
+SCENES = scenes(wal_index_of_three_regions)

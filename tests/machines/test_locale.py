@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "cluster"))
-from harness import free_ports, host_environment, main, wait_until  # noqa: E402
+from harness import free_ports, host_environment, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused, skip  # noqa: E402
 from harness.http_client import ask  # noqa: E402
 from harness.users import basic, write_users  # noqa: E402
@@ -75,5 +75,4 @@ def turkish_letters(workspace):
     assert host.end() == 0
 
 
-if __name__ == "__main__":
-    main(decimal_comma, decimal_point_of_two_bytes, turkish_letters)
+SCENES = scenes(turkish_letters, slow=(decimal_comma, decimal_point_of_two_bytes))

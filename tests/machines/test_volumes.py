@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "cluster"))
-from harness import PATIENCE, main, wait_until  # noqa: E402
+from harness import PATIENCE, scenes, wait_until  # noqa: E402
 from harness.http_client import single  # noqa: E402
 from namespaces import permitted, with_mounts  # noqa: E402
 
@@ -76,5 +76,4 @@ def unmounted_volume_is_no_empty_store(workspace):
     server.stop()
 
 
-if __name__ == "__main__":
-    main(lost_and_found_everywhere, quarantine_of_a_mount_point, unmounted_volume_is_no_empty_store)
+SCENES = scenes(lost_and_found_everywhere, quarantine_of_a_mount_point, slow=(unmounted_volume_is_no_empty_store,))

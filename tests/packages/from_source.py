@@ -1,7 +1,5 @@
 """Installs from the source as a user does: from a git URL, from a source package, and with CMake. Each result runs after its source is gone.
 
-    from_source.py [SCENE ...]
-
 The builds take their objects from the compiler cache of build/release; without it each takes minutes. `bare` always does, and needs root.
 """
 import glob
@@ -9,8 +7,8 @@ import json
 import os
 import re
 import shutil
-import sys
 
+import pytest
 from bare_system import BareSystem
 from installing import (
     ROOT,
@@ -18,6 +16,7 @@ from installing import (
     built,
     check_command,
     copy_checkout,
+    in_folders,
     minimal_debian,
     need,
     node22,
@@ -26,10 +25,14 @@ from installing import (
     pip_install,
     program_of,
     run,
-    run_scenes,
     twice,
     write,
 )
+
+# isort: split
+from harness import scenes
+
+pytestmark = pytest.mark.xdist_group("from_source")  # each build fills the compiler cache for the next one
 
 NOBODY = 65534
 CLONE = "libhiqlite-under-test"
@@ -215,4 +218,4 @@ def bare(folder):
         assert system.run("PATH=~/.local/bin:$PATH; " + served).split()[-1] == "7"
 
 
-run_scenes({scene.__name__: scene for scene in (missing, cmake, pip, sdist, npm, cargo, crate, bare)}, sys.argv[1:])
+SCENES = scenes(outside=in_folders(missing, cmake, pip, sdist, npm), soak=in_folders(cargo, crate, bare))

@@ -11,9 +11,10 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 PACKAGES = os.path.join(ROOT, "build", "packages")
 BUILD = os.path.abspath(os.environ.setdefault("HQL_BUILD", os.path.join(ROOT, "build", "release")))
 sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
-from harness.hosts import node22  # noqa: E402, I001
+from harness import named  # noqa: E402, I001
+from harness.hosts import node22  # noqa: E402
 from packages import cache_folder, install, npm_words, pin_crates, pinned, pip_constraints  # noqa: E402
-from skips import exit_status, run_scene, skip  # noqa: E402
+from skips import skip  # noqa: E402
 
 __all__ = ["node22", "npm_words", "pin_crates", "pinned", "skip"]
 
@@ -148,9 +149,6 @@ def minimal_debian(folder, suite, *packages):
     return base
 
 
-def run_scenes(scenes, names):
-    """Each one in a folder of its own, outside the checkout."""
-    def run_in_folder(name):
-        with tempfile.TemporaryDirectory(prefix="hql-package-") as folder:
-            return run_scene(name, lambda: scenes[name](folder))
-    sys.exit(exit_status([run_in_folder(name) for name in names or scenes]))
+def in_folders(*scenes):
+    """For scenes that take the path of their workspace."""
+    return [named(scene.__name__, lambda play, workspace: play(workspace.path), scene) for scene in scenes]

@@ -12,7 +12,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-from harness import PATIENCE, Server, free_ports, main, wait_until  # noqa: E402
+from harness import PATIENCE, Server, free_ports, prepared, scenes, wait_until  # noqa: E402
 from harness.hosts import skip  # noqa: E402
 
 CHART = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "packages", "helm", "hiqlite")
@@ -153,7 +153,9 @@ def order_of_rollout(workspace):
     replace(three, 2, 1, 0)
 
 
-missing = [name for name in ("helm", "kubectl", "kube-apiserver", "kube-controller-manager", "etcd") if shutil.which(name) is None]
-if missing:
-    skip(f"{', '.join(missing)} not installed", "kubernetes")
-main(chart, upgrades, order_of_rollout)
+def skip_without_programs():
+    if missing := [name for name in ("helm", "kubectl", "kube-apiserver", "kube-controller-manager", "etcd") if shutil.which(name) is None]:
+        skip(f"{', '.join(missing)} not installed", "kubernetes")
+
+
+SCENES = scenes(*prepared(skip_without_programs, chart, upgrades, order_of_rollout), soak=True)

@@ -17,7 +17,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests" / "cluster"))
-from harness import BUILD, STEADY, Cluster, host_environment, main, wait_until  # noqa: E402
+from harness import BUILD, STEADY, Cluster, host_environment, scenes, wait_until  # noqa: E402
 from harness.hosts import Driver, Python, node22, skip  # noqa: E402
 
 from packages import cache_folder, cargo_target, npm_modules, pin_crates, pip_packages  # noqa: E402
@@ -180,5 +180,4 @@ def rust(workspace):
     assert 'HQL_LOCK_LOST: lock "dropped"' in play(workspace, [program])
 
 
-if __name__ == "__main__":
-    main(codes, python, frameworks, node, ruby, go, rust, soak=(better_sqlite3, bun))
+SCENES = scenes(codes, outside=(python, frameworks, node, ruby, go, rust), soak=(better_sqlite3, bun))

@@ -1,6 +1,4 @@
 """The binaries of a release (scripts/packages --portable) on old systems, each in a chroot. Needs root, micromamba, mmdebstrap and Ruby.
-
-    portable.py [--built] [SCENE ...]      --built: takes build/portable as it is
 """
 import glob
 import os
@@ -9,12 +7,14 @@ import shutil
 import stat
 import sys
 
+import pytest
 from bare_system import BareSystem
 from installing import (
     ROOT,
     attempt,
     built,
     check_symbols,
+    in_folders,
     minimal_debian,
     need,
     node22,
@@ -22,10 +22,14 @@ from installing import (
     program_of,
     replicated_run,
     run,
-    run_scenes,
     skip,
     write,
 )
+
+# isort: split
+from harness import named, prepared, scenes
+
+pytestmark = pytest.mark.xdist_group("packages")  # they share build/stage
 
 TARBALL = "-glibc2.28-x86_64.tar.gz"
 WHEEL = "-manylinux_2_28_x86_64.whl"
@@ -171,15 +175,13 @@ def this_system(folder):
     # scripts/carry.py has changed the core. Another copy must still find its token (ext/loader/single_copy.cc).
     both = attempt(["sqlite3", ":memory:", ".load lib/libhiqlite", f".load {ROOT}/build/release/lib/libhiqlite"], folder)
     assert "another copy" in both.stderr, both
-    for test in ("members/test_three_nodes", "sql/test_write_anywhere"):
-        run(["/usr/bin/python3", "-B", f"tests/cluster/{test}.py"], ROOT, HQL_BUILD=folder)
+    run([sys.executable, "-m", "pytest", "tests/cluster/members/test_three_nodes.py", "tests/cluster/sql/test_write_anywhere.py"], ROOT,
+        HQL_BUILD=folder)
 
 
-def main(words):
-    options = [word for word in words if word == "--built"]
-    run(["scripts/packages", *options, "--portable", "python", "npm", "gem", "tar", "symbols"], ROOT)
-    scenes = {"this_system": this_system, "glibc_2.28": on_glibc("2.28"), "glibc_2.34": on_glibc("2.34"), "debian11": debian11}
-    run_scenes(scenes, [word for word in words if word not in options])
+def make_packages():
+    run(["scripts/packages", "--portable", "python", "npm", "gem", "tar", "symbols"], ROOT)
 
 
-main(sys.argv[1:])
+OLD_GLIBCS = [named(f"glibc_{version}", on_glibc(version)) for version in ("2.28", "2.34")]
+SCENES = scenes(soak=prepared(make_packages, *in_folders(this_system, *OLD_GLIBCS, debian11)))

@@ -8,8 +8,9 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "cluster"))
-from harness import BIN, BUILD, PATIENCE, wait_until  # noqa: E402
-from skips import skipping  # noqa: E402
+from harness import BIN, BUILD, PATIENCE, prepared, wait_until  # noqa: E402
+from harness.own_namespaces import own_namespaces  # noqa: E402
+from skips import skip  # noqa: E402
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 USER = 999  # hiqlite, and its group
@@ -22,19 +23,19 @@ def run(*words, text=None, check=True):
     return done
 
 
-def isolated(*scenes):
-    """Starts this program again as the first process of new namespaces, with loopback alone and an empty /run. Returns `scenes` there.
-    Where no namespaces can be made, each of the returned scenes skips itself."""
-    if os.getpid() != 1 or sys.argv[-1] != "--isolated":
-        words = ["unshare", "--net", "--pid", "--kill-child", "--mount-proc"]
-        if trouble := run(*words, "ip", "link", "set", "lo", "up", check=False).stderr:
-            return skipping(scenes, f"no namespaces can be made here: {trouble.strip()}", "mount")
-        os.execvpe(words[0], [*words, sys.executable, "-B", *sys.argv, "--isolated"], os.environ)
-    sys.argv.pop()
+def isolate():
+    try:
+        own_namespaces(network=True)
+    except OSError as error:
+        skip(f"no namespaces can be made here: {error}", "mount")
     os.umask(0o022)
     run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
     run("ip", "link", "set", "lo", "up")
-    return scenes
+
+
+def isolated(*scenes):
+    """Each scene as the first process of new namespaces, with loopback alone and an empty /run."""
+    return prepared(isolate, *scenes)
 
 
 def make_root(root):

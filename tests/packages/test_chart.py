@@ -12,7 +12,7 @@ from sandbox import CHECKOUT, USER, isolated, run
 
 # isort: split
 import yaml
-from harness import BIN, main
+from harness import BIN, prepared, scenes
 
 FIRST_CHART = Path(__file__).resolve().parent / "first_chart"  # as it was before it could start on a volume of root
 PAGE = (CHECKOUT / "docs/operations/kubernetes.md").read_text()
@@ -215,8 +215,6 @@ def image_and_compose(_):
     assert len(listens) == 2 and [service["environment"].items() >= listens.items() for service in services.values()] == [True] * 3
 
 
-if __name__ == "__main__":
-    helm()
-    main(values_as_written, account_and_affinity, causes_of_a_rollout, schemes_of_probes, image_and_compose,
-         *isolated(fresh_volumes, host_path_without_ipv6, volume_of_the_first_chart, tls_over_ipv6, files_from_secrets,
-                   changed_secret_value, edited_existing_secret))
+SCENES = scenes(*prepared(helm, values_as_written, account_and_affinity, causes_of_a_rollout, schemes_of_probes, image_and_compose,
+                *isolated(fresh_volumes, host_path_without_ipv6, volume_of_the_first_chart, tls_over_ipv6, files_from_secrets, changed_secret_value,
+                edited_existing_secret)), outside=True)

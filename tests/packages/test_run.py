@@ -12,7 +12,7 @@ from kubelet import image
 from sandbox import CHECKOUT, PATH, USER, first_process, isolated, make_root, run
 
 # isort: split
-from harness import PATIENCE, Server, main, read_plain, wait_until
+from harness import PATIENCE, Server, read_plain, scenes, wait_until
 
 PROGRAM = CHECKOUT / "tests/packages/programs/unmodified_service.py"
 EVENTS = ["started", "stopping", "stopped"]
@@ -178,5 +178,5 @@ def unit_sees_how_the_program_ends(workspace):
         assert system.show("ExecMainStatus", "app") == "7"
 
 
-if __name__ == "__main__":
-    main(*isolated(container_stops_cleanly, container_reaps_orphans, unit_runs_its_node, unit_beside_the_service, unit_sees_how_the_program_ends))
+SCENES = scenes(*isolated(container_stops_cleanly, container_reaps_orphans, unit_runs_its_node, unit_beside_the_service,
+                unit_sees_how_the_program_ends), outside=True)

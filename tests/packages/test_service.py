@@ -11,7 +11,7 @@ from booted_system import UNIT, System
 from sandbox import CHECKOUT, USER, isolated
 
 # isort: split
-from harness import main, s3, wait_until
+from harness import prepared, s3, scenes, wait_until
 from harness.authority import Authority, openssl
 from harness.http_client import ask
 
@@ -115,6 +115,4 @@ def restart_in_place(workspace):
         assert system.show("Result") == "success"
 
 
-if __name__ == "__main__":
-    s3.program()  # may download
-    main(*isolated(unit_is_valid, credentials_and_backups, folder_outside_the_list, restart_in_place))
+SCENES = scenes(*prepared(s3.program, *isolated(unit_is_valid, credentials_and_backups, folder_outside_the_list, restart_in_place)), outside=True)

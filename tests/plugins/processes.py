@@ -15,7 +15,6 @@ from pathlib import Path
 import pytest
 import supervise
 from _pytest.runner import runtestprotocol
-
 from plugins.collection import is_short, markers_of
 
 WORKSPACE = pytest.StashKey()

@@ -1,32 +1,14 @@
-"""A disk that can lose its power: ext4 on a loop device on the one file of volatile_disk.c. Used by test_power.py, as root.
-
-The test runs in namespaces of its own (own_namespaces()). Whatever ends it, a kill too, ends all processes that it started, and with the last of
-them go its mounts and their loop devices.
-"""
+"""A disk that can lose its power: ext4 on a loop device on the one file of volatile_disk.c. Used by test_power.py, as root."""
 import ctypes
 import os
 import select
-import signal
 import subprocess
-import sys
 
 from harness import BUILD, PATIENCE
 
 PROGRAM = os.path.join(BUILD, "bin", "volatile_disk")
-CLONE_NEWNS, CLONE_NEWPID, PR_SET_PDEATHSIG, SYNC_FILE_RANGE_WRITE = 0x20000, 0x20000000, 1, 2
+SYNC_FILE_RANGE_WRITE = 2
 libc = ctypes.CDLL(None, use_errno=True)
-
-
-def own_namespaces():
-    """Goes on as the first process of its own namespaces, in a child; this process waits for it. Before there are threads."""
-    if libc.unshare(CLONE_NEWNS | CLONE_NEWPID) != 0:
-        raise OSError(ctypes.get_errno(), "unshare")
-    child = os.fork()
-    if child != 0:
-        sys.exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
-    libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
-    run("mount", "--make-rprivate", "/")
-    run("mount", "-t", "proc", "proc", "/proc")
 
 
 def run(*words):

@@ -5,7 +5,6 @@ whole, and the nodes have the same.
 Only root may mount: skipped with the reason where that is not permitted. HQL_SEED repeats what is drawn, though not when the processes run.
 HQL_PIPELINE sets the key `pipeline` in all scenes.
 """
-import itertools
 import json
 import os
 import random
@@ -14,13 +13,13 @@ import tempfile
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "cluster"))
-from disk import PROGRAM, Disk, own_namespaces  # noqa: E402
+from disk import PROGRAM, Disk  # noqa: E402
 from group_commit import Applications  # noqa: E402
-from harness import BUILD, Cluster, host_environment, main, new_seed, read_plain, scaled, wait_until  # noqa: E402
+from harness import BUILD, Cluster, host_environment, named, new_seed, prepared, read_plain, scaled, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused, skip  # noqa: E402
+from harness.own_namespaces import own_namespaces  # noqa: E402
 from harness.small_disk import skip_without_mount  # noqa: E402
 
-SEEDS = itertools.count(new_seed())  # one for each scene
 CUTS = scaled(8, 40, 40)
 GROUP_CUTS = scaled(1, 10, 10)
 REPEATS = scaled(1, 25, 250)  # with new disks: with all its rows a scene would get slower and slower
@@ -35,7 +34,7 @@ INSERT = "INSERT INTO t VALUES (?1, randomblob(?2))"
 
 
 def draw(scene):
-    seed = next(SEEDS)
+    seed = new_seed()
     print(f"HQL_SEED={seed} {scene}", flush=True)
     return random.Random(seed)
 
@@ -282,7 +281,7 @@ def one_of_three(workspace):
 
 def group_commit(workspace, pipeline):
     """All three at once, under concurrent plain SQL of threads and attached processes."""
-    seed, pipeline = next(SEEDS), os.environ.get("HQL_PIPELINE", pipeline)
+    seed, pipeline = new_seed(), os.environ.get("HQL_PIPELINE", pipeline)
     print(f"HQL_SEED={seed} HQL_PIPELINE={pipeline} group_commit", flush=True)
     cluster, chance = Cluster(workspace, 3, FAST + f'pipeline = "{pipeline}"\n'), random.Random(seed)
     disks, apps = [Disk(server.data_dir, DISK_SIZE, chance) for server in cluster.servers], Applications(cluster, seed)
@@ -339,7 +338,11 @@ def skip_without_disks():
         skip(f"ext4 on a loop device on FUSE cannot be mounted here: {error}", "mount")
 
 
-if __name__ == "__main__":
-    skip_without_disks()
-    main(*[embedded_node, three_nodes_at_once, one_of_three, node_that_does_not_sync] * REPEATS,
-         outside=(group_commit_safe, group_commit_full) * REPEATS)
+def on_disks(*listed):
+    return [named(f"{scene.__name__}_{count}" if count else scene.__name__, scene)
+            for count in range(REPEATS) for scene in prepared(skip_without_disks, *listed)]
+
+
+SCENES = scenes(*on_disks(embedded_node),
+                slow=on_disks(three_nodes_at_once, one_of_three, node_that_does_not_sync),
+                outside=on_disks(group_commit_safe, group_commit_full))

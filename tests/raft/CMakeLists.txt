@@ -3,6 +3,3 @@ hql_test(raft COMPUTES
   DEPS raft base
   SLOW RandomSchedules.FaultsThenHealed_)
 target_compile_definitions(test_raft PRIVATE HQL_GOLDEN_DIR="tests/raft/golden")
-
-hql_python_test(raft_model SCRIPT model/check_model.py LABELS simulator)
-hql_python_test(raft_model_soak SCRIPT model/check_model.py ARGS --soak LABELS soak)

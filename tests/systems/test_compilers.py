@@ -1,16 +1,16 @@
 """The product builds with the newest g++ and clang of conda-forge, with and without unity, and the result works. Needs micromamba.
 
-    test_compilers.py [gcc_unity] [gcc_files] [clang_unity] [clang_files]
-
 g++ brings its own libstdc++. clang's, glibc and the libraries are this system's. Remove build/compilers to get newer compilers.
 """
-import functools
 import os
 import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "packages"))
-from installing import ROOT, check_command, need, run, run_scenes
+from installing import ROOT, check_command, in_folders, need, run
+
+# isort: split
+from harness import named, scenes
 
 FOLDER = os.path.join(ROOT, "build", "compilers")
 COMPILERS = {"gcc": ("gxx", "g++"), "clang": ("clangxx", "clang++")}  # the package, and its C++ compiler
@@ -33,4 +33,4 @@ def builds(compiler, mode, folder):
     check_command(build + "/bin/hiqlite")
 
 
-run_scenes({f"{compiler}_{mode}": functools.partial(builds, compiler, mode) for mode in MODES for compiler in COMPILERS}, sys.argv[1:])
+SCENES = scenes(soak=in_folders(*(named(f"{compiler}_{mode}", builds, compiler, mode) for mode in MODES for compiler in COMPILERS)))

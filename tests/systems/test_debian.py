@@ -1,14 +1,14 @@
 """Both commands of the README in a minimal Debian, typed by a user who is not root and has sudo. Making the system needs root.
-
-    test_debian.py [debian12] [debian13]
 """
-import functools
 import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "packages"))
 from bare_system import BareSystem
-from installing import copy_checkout, minimal_debian, run_scenes
+from installing import copy_checkout, in_folders, minimal_debian
+
+# isort: split
+from harness import named, scenes
 
 OTHER_TOOLCHAINS = "cargo chromium clang clang-14 go java nginx node npm php pip ruby"
 
@@ -27,4 +27,4 @@ def readme_commands(suite, folder):
         assert not added, f"services were installed: {added}"
 
 
-run_scenes({"debian12": functools.partial(readme_commands, "bookworm"), "debian13": functools.partial(readme_commands, "trixie")}, sys.argv[1:])
+SCENES = scenes(soak=in_folders(named("debian12", readme_commands, "bookworm"), named("debian13", readme_commands, "trixie")))

@@ -5,7 +5,10 @@ import shutil
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "packages"))
-from installing import ROOT, attempt, copy_checkout, run, run_scenes, write
+from installing import ROOT, attempt, copy_checkout, in_folders, run, write
+
+# isort: split
+from harness import scenes
 
 
 def setup_without_apt(folder):
@@ -39,4 +42,4 @@ def debug_edit(folder):
     assert [line for line in inputs if line.endswith((".cc", ".h"))] == []
 
 
-run_scenes({scene.__name__: scene for scene in (setup_without_apt, default_configure, debug_edit)}, sys.argv[1:])
+SCENES = scenes(*in_folders(setup_without_apt), slow=in_folders(default_configure, debug_edit))

@@ -27,6 +27,4 @@ hql_test(vfs
   LARGE Recovery.LargeFileAsItWasClosed_ ShimBlindInsert.WholeOnOtherRows_ ShimChain.MoreThanTheWalMayHave_ ${large})
 set_tests_properties(vfs PROPERTIES COST 60)
 
-# The same binary and the acceptance scripts with other versions of SQLite, which other_sqlite.c makes loadable.
-hql_python_test(sqlite_newest SCRIPT other_sqlite.py ARGS newest LABELS sqlite outside)
-hql_python_test(sqlite_oldest SCRIPT other_sqlite.py ARGS oldest LABELS sqlite outside)
+# test_other_sqlite.py runs the same binary with other versions of SQLite, which other_sqlite.c makes loadable.

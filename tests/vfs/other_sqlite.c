@@ -1,5 +1,5 @@
 // An amalgamation of SQLite as the libsqlite3.so.0 that Debian 12's programs load: with the features that its library has. Compiled by
-// tests/vfs/other_sqlite.py, which copies it into the folder of that sqlite3.c.
+// tests/vfs/test_other_sqlite.py, which copies it into the folder of that sqlite3.c.
 #define SQLITE_ENABLE_COLUMN_METADATA 1
 #define SQLITE_ENABLE_DBSTAT_VTAB 1
 #define SQLITE_ENABLE_DESERIALIZE 1

@@ -10,7 +10,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, STEADY, Cluster, main, scaled, wait_until  # noqa: E402
+from harness import PATIENCE, STEADY, Cluster, scaled, scenes, wait_until  # noqa: E402
 from harness.http_client import api, ask, single  # noqa: E402
 from harness.changes import Copy, Receiver, TABLE, begin_webhook, follow, next_event, position_of, rows_of  # noqa: E402
 
@@ -212,5 +212,6 @@ def webhook_of_one_node_that_is_killed(workspace):
     receiver.shutdown()
 
 
-if __name__ == "__main__":
-    main(positions, slow_client, other_node_after_the_leader_was_killed, webhook, webhook_of_one_node_that_is_killed)
+SCENES = scenes(positions,
+                slow=(slow_client, other_node_after_the_leader_was_killed, webhook, webhook_of_one_node_that_is_killed),
+                threads=(other_node_after_the_leader_was_killed, webhook_of_one_node_that_is_killed))

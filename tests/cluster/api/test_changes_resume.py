@@ -7,7 +7,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, wait_until  # noqa: E402
+from harness import STEADY, Cluster, scenes, wait_until  # noqa: E402
 from harness.changes import TABLE, Copy, Receiver, begin_webhook, follow, next_event, position_of, rows_of  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.http_client import api, ask, single  # noqa: E402
@@ -195,5 +195,6 @@ def node_without_a_leader(workspace):
     cluster.kill()
 
 
-if __name__ == "__main__":
-    main(short_log, behind_fences, after_a_snapshot, database_created_again, soak=(position_of_a_filtered_stream, node_without_a_leader))
+SCENES = scenes(behind_fences, database_created_again,
+                slow=(short_log, after_a_snapshot),
+                soak=(position_of_a_filtered_stream, node_without_a_leader))

@@ -9,7 +9,7 @@ import tomllib
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness.browser import ENTER, Browser  # noqa: E402
-from harness import PATIENCE, STEADY, Cluster, Server, free_ports, main, read_plain, sqlite_shell, wait_until  # noqa: E402
+from harness import PATIENCE, STEADY, Cluster, Server, free_ports, read_plain, scenes, sqlite_shell, wait_until  # noqa: E402
 from harness.authority import Authority  # noqa: E402
 from harness.http_client import SECRET, api, single  # noqa: E402
 
@@ -555,7 +555,6 @@ def everybody(workspace):
     server.stop()
 
 
-if __name__ == "__main__":
-    main(files_are_served,
-         outside=(one_node, unknown_outcome, targets, reader, every_node, three_nodes, add_node_with_self_signed_certificates, add_node_with_own_ca,
-                  everybody, pending_restore))
+SCENES = scenes(files_are_served,
+                outside=(one_node, unknown_outcome, targets, reader, every_node, three_nodes, add_node_with_self_signed_certificates,
+                         add_node_with_own_ca, everybody, pending_restore))

@@ -10,7 +10,7 @@ import sqlite3
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, main, wait_until  # noqa: E402
+from harness import PATIENCE, scenes, wait_until  # noqa: E402
 from harness.browser import Browser  # noqa: E402
 from harness.http_client import ask, single  # noqa: E402
 
@@ -440,5 +440,4 @@ def files(workspace):
     in_session(workspace, import_rows, import_databases, interruptions, export)
 
 
-if __name__ == "__main__":
-    main(values, files)
+SCENES = scenes(values, files, outside=True)

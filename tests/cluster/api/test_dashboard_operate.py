@@ -7,7 +7,7 @@ import socket
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import PATIENCE_MS, STEADY, Cluster, main, read_plain, wait_until  # noqa: E402
+from harness import PATIENCE_MS, STEADY, Cluster, read_plain, scenes, wait_until  # noqa: E402
 from harness.browser import ENTER, Browser  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.http_client import SECRET, api, ask, single  # noqa: E402
@@ -178,5 +178,4 @@ def forgotten_transaction(workspace):
     cluster.kill()
 
 
-if __name__ == "__main__":
-    main(backup_route, outside=(backup_button, forgotten_transaction))
+SCENES = scenes(backup_route, outside=(backup_button, forgotten_transaction))

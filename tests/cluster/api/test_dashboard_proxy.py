@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import free_ports, main, wait_until  # noqa: E402
+from harness import free_ports, scenes, wait_until  # noqa: E402
 from harness.authority import Authority  # noqa: E402
 from harness.browser import Browser  # noqa: E402
 from harness.http_client import SECRET, ask, single  # noqa: E402
@@ -160,4 +160,4 @@ def without_login(workspace):
         page.wait(".results .error", "it may have been applied: look before you repeat it. A proxy reports HTTP 502")
 
 
-main(with_login, without_login)
+SCENES = scenes(with_login, without_login, outside=True)

@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, free_ports, host_environment, main, scaled, wait_until  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, free_ports, host_environment, scaled, scenes, wait_until  # noqa: E402
 from harness.http_client import SECRET, api, ask, single  # noqa: E402
 from packages import pip_modules  # noqa: E402
 
@@ -204,5 +204,4 @@ def next_owner(workspace):
             user.wait()
 
 
-if __name__ == "__main__":
-    main(one_node, three_nodes, port_that_is_taken, idle_connections, next_owner, outside=(metrics_as_prometheus_reads_them,))
+SCENES = scenes(one_node, three_nodes, port_that_is_taken, idle_connections, next_owner, outside=(metrics_as_prometheus_reads_them,))

@@ -9,7 +9,7 @@ import sqlite3
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, SANITIZED, STEADY, Cluster, main, scaled, wait_until  # noqa: E402
+from harness import PATIENCE, SANITIZED, STEADY, Cluster, scaled, scenes, wait_until  # noqa: E402
 from harness.large import Memory, make_source  # noqa: E402
 from harness.small_disk import SmallDisk  # noqa: E402
 from harness.rqlite import Api, api_port  # noqa: E402
@@ -208,4 +208,6 @@ def small_disk(workspace):
         disk.unmount()
 
 
-main(large_file, uploads_that_fail, unusual_files, only_who_may, three_nodes, forms_of_copies, small_disk)
+SCENES = scenes(uploads_that_fail, unusual_files, only_who_may, forms_of_copies, small_disk,
+                slow=(large_file, three_nodes),
+                memory=(large_file, uploads_that_fail, unusual_files, only_who_may, three_nodes, forms_of_copies))

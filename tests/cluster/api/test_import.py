@@ -10,7 +10,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import SANITIZED, STEADY, Cluster, main, scaled, wait_until  # noqa: E402
+from harness import SANITIZED, STEADY, Cluster, scaled, scenes, wait_until  # noqa: E402
 from harness.awkward import connect, shell  # noqa: E402
 from harness.files import Files  # noqa: E402
 from harness.large import Memory  # noqa: E402
@@ -374,6 +374,8 @@ def leader_dies_meanwhile(workspace):
     cluster.stop()
 
 
-if __name__ == "__main__":
-    main(rows_as_saved, ambiguous_and_broken_rows, previews_and_warnings, scripts_as_saved, children_survive, mistakes_of_people,
-         tables_of_a_file, only_who_may, large_files_under_load, commit_longer_than_its_timeout, leader_dies_meanwhile)
+SCENES = scenes(previews_and_warnings, children_survive, mistakes_of_people, tables_of_a_file, only_who_may,
+                slow=(rows_as_saved, ambiguous_and_broken_rows, scripts_as_saved, large_files_under_load, commit_longer_than_its_timeout,
+                      leader_dies_meanwhile),
+                memory=(rows_as_saved, ambiguous_and_broken_rows, previews_and_warnings, scripts_as_saved, children_survive, mistakes_of_people,
+                        tables_of_a_file, only_who_may))

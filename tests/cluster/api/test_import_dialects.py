@@ -15,7 +15,7 @@ import sys
 import pandas
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Cluster, main, new_seed, scaled  # noqa: E402
+from harness import Cluster, new_seed, scaled, scenes  # noqa: E402
 from harness.awkward import connect, quoted, shell  # noqa: E402
 from harness.files import Files  # noqa: E402
 
@@ -151,5 +151,4 @@ def written_by_others(workspace):
     cluster.stop()
 
 
-if __name__ == "__main__":
-    main(written_by_others)
+SCENES = scenes(written_by_others, outside=True)

@@ -8,7 +8,7 @@ import sys
 import tarfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Cluster, main  # noqa: E402
+from harness import Cluster, scenes  # noqa: E402
 from harness.awkward import connect  # noqa: E402
 from harness.files import Files  # noqa: E402
 
@@ -250,6 +250,5 @@ def gzip_and_exports(workspace):
     node.cluster.stop()
 
 
-if __name__ == "__main__":
-    main(separators_and_quotes, headers, numbers_and_words, lists_in_integer_columns, columns_of_type_any, options_that_name_no_column,
-         types_and_keys, gzip_and_exports)
+SCENES = scenes(lists_in_integer_columns, columns_of_type_any, options_that_name_no_column, types_and_keys,
+                slow=(separators_and_quotes, headers, numbers_and_words, gzip_and_exports), memory=True)

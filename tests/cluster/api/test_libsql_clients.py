@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, STEADY, Cluster, main, wait_until  # noqa: E402
+from harness import PATIENCE, STEADY, Cluster, scenes, wait_until  # noqa: E402
 from harness.hosts import Driver, drizzle_kit_modules, libsql_modules  # noqa: E402
 from harness.rqlite import Api, api_port  # noqa: E402
 
@@ -418,5 +418,4 @@ def javascript(js):
     assert js.run("return (await client.execute('SELECT count(*) AS n FROM t')).rows") == [{"n": 0}]
 
 
-if __name__ == "__main__":
-    main(forms, new_databases, outside=(autocommit, drizzle_kit, clients))
+SCENES = scenes(new_databases, slow=(forms,), outside=(autocommit, drizzle_kit, clients))

@@ -4,7 +4,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Cluster, main, new_seed, scaled  # noqa: E402
+from harness import Cluster, new_seed, scaled, scenes  # noqa: E402
 from packages import pip_packages  # noqa: E402
 
 DESCRIPTION = os.path.join(os.path.dirname(__file__), "..", "..", "..", "docs", "openapi.yaml")
@@ -42,4 +42,4 @@ def boundary_values_too(workspace):
     answers_are_as_described(workspace, "examples,coverage,fuzzing", scaled(10, 100, 1000))
 
 
-main(answers_are_as_described, soak=(boundary_values_too,))
+SCENES = scenes(answers_are_as_described, outside=True, soak=(boundary_values_too,))

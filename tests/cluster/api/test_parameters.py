@@ -10,7 +10,7 @@ import sys
 import yaml
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, host_environment, main, new_seed  # noqa: E402
+from harness import PATIENCE, host_environment, new_seed, scenes  # noqa: E402
 from harness.hosts import Python  # noqa: E402
 from harness.http_client import single  # noqa: E402
 
@@ -148,4 +148,4 @@ def repeated_column_names(workspace):
     server.stop()
 
 
-main(http_parameters, blocked_libsql_write_obeys_timeout, uri_parameters, repeated_column_names)
+SCENES = scenes(http_parameters, blocked_libsql_write_obeys_timeout, uri_parameters, slow=(repeated_column_names,))

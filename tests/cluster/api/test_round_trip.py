@@ -8,7 +8,7 @@ import random
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, new_seed, scaled  # noqa: E402
+from harness import STEADY, Cluster, new_seed, scaled, scenes  # noqa: E402
 from harness.awkward import add_features, add_tables, assert_same, connect, contents, exact, quoted, rows_of, shell  # noqa: E402
 from harness.files import Files  # noqa: E402
 
@@ -149,5 +149,4 @@ def what_rows_cannot_hold(workspace):
     cluster.stop()
 
 
-if __name__ == "__main__":
-    main(whole_databases, dump_of_a_newer_shell_keeps_its_bytes, tables_as_rows, what_rows_cannot_hold)
+SCENES = scenes(dump_of_a_newer_shell_keeps_its_bytes, what_rows_cannot_hold, slow=(whole_databases, tables_as_rows))

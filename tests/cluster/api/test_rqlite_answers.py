@@ -6,7 +6,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE_MS, STEADY, Cluster, main, read_plain  # noqa: E402
+from harness import PATIENCE_MS, STEADY, Cluster, read_plain, scenes  # noqa: E402
 from harness.entry_points import execute, stream_body  # noqa: E402
 from harness.http_client import ask, single  # noqa: E402
 from harness.remote import process  # noqa: E402
@@ -197,5 +197,4 @@ def db_timeout_outlasts_commit_timeout(workspace):
     server.stop()
 
 
-if __name__ == "__main__":
-    main(forms, foreign_keys, vacuum, db_timeout_outlasts_commit_timeout)
+SCENES = scenes(forms, foreign_keys, slow=(vacuum, db_timeout_outlasts_commit_timeout))

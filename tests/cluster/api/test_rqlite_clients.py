@@ -8,7 +8,7 @@ import sys
 import urllib.parse
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, wait_until  # noqa: E402
+from harness import STEADY, Cluster, scenes, wait_until  # noqa: E402
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "..", "..", "house"))
 from harness.rqlite import Api, api_port, javascript, pyrqlite  # noqa: E402
@@ -211,5 +211,4 @@ def clients(workspace):
     cluster.stop()
 
 
-if __name__ == "__main__":
-    main(forms, outside=(clients,))
+SCENES = scenes(forms, outside=(clients,))

@@ -10,7 +10,7 @@ import threading
 from unittest import mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE, STEADY, Cluster, free_ports, host_environment, main, wait_until  # noqa: E402
+from harness import BIN, PATIENCE, STEADY, Cluster, free_ports, host_environment, scenes, wait_until  # noqa: E402
 from harness.http_client import single  # noqa: E402
 from harness.rqlite import api_port, pyrqlite  # noqa: E402
 from harness.authority import Authority, openssl  # noqa: E402
@@ -233,5 +233,4 @@ def from_plain(workspace):
     cluster.stop()
 
 
-if __name__ == "__main__":
-    main(automatic, idle_connections, sentences, from_plain, outside=(files,))
+SCENES = scenes(automatic, slow=(idle_connections, sentences, from_plain), outside=(files,))

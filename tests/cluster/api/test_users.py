@@ -10,7 +10,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE, STEADY, Cluster, host_environment, main, wait_until  # noqa: E402
+from harness import BIN, PATIENCE, STEADY, Cluster, host_environment, scenes, wait_until  # noqa: E402
 from harness.http_client import SECRET, api, ask, single  # noqa: E402
 from harness.rqlite import pyrqlite  # noqa: E402
 from harness.users import basic, write_users  # noqa: E402
@@ -302,5 +302,4 @@ def repeated_writes(workspace):
     cluster.kill()
 
 
-if __name__ == "__main__":
-    main(limits, limits_of_streams, greedy_neighbour, secrets, repeated_writes, permissions, outside=(login_of_pyrqlite,))
+SCENES = scenes(limits_of_streams, secrets, slow=(limits, greedy_neighbour, repeated_writes, permissions), outside=(login_of_pyrqlite,))

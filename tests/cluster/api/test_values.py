@@ -14,7 +14,7 @@ import sys
 import msgpack
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, main, new_seed, scaled  # noqa: E402
+from harness import PATIENCE, new_seed, scaled, scenes  # noqa: E402
 from harness.changes import follow  # noqa: E402
 from harness.hosts import Python  # noqa: E402
 from harness.http_client import single  # noqa: E402
@@ -320,5 +320,4 @@ def metrics_are_utf8(workspace):
     assert any('"café\\n\\"\\\\"' in each for each in series), series
 
 
-if __name__ == "__main__":
-    main(every_way_in_and_out, caches_messages_and_keys, what_json_cannot_hold, wrong_bodies, large_answers, metrics_are_utf8)
+SCENES = scenes(caches_messages_and_keys, what_json_cannot_hold, wrong_bodies, metrics_are_utf8, slow=(every_way_in_and_out, large_answers))

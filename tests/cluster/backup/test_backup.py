@@ -10,7 +10,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, Server, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
+from harness import STEADY, Cluster, Server, host_environment, read_plain, scaled, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.http_client import ask as ask_http, single  # noqa: E402
 
@@ -353,4 +353,6 @@ def month_of_nights(workspace):
         assert read_plain(restore(server, name + ".db", "--id", name), "SELECT count(*) FROM t") == [str(made[name])]
 
 
-main(backup_under_load, any_second, doubtful_times, log_alone, whole_cluster, lost_disk, wrong_wishes, changed_keys, month_of_nights, by_the_clock)
+SCENES = scenes(doubtful_times, log_alone, lost_disk, wrong_wishes, changed_keys,
+                slow=(backup_under_load, any_second, whole_cluster, month_of_nights, by_the_clock),
+                threads=(backup_under_load, any_second))

@@ -7,7 +7,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_steps import Hold, restorable, restored, state, write
-from harness import PATIENCE, STEADY, Cluster, main, wait_until
+from harness import PATIENCE, STEADY, Cluster, scenes, wait_until
 from harness.http_client import api, ask
 from harness.s3 import S3, Way
 from s3_node import node
@@ -144,6 +144,6 @@ def unfinished_restore_keeps_clients_out(workspace):
     server.stop()
 
 
-if __name__ == "__main__":
-    main(only_a_follower_has_the_file, skipped_because_of_data, latest_or_empty_with_a_folder_for_each_node,
-         outside=(drill, unreachable_is_not_empty, unfinished_restore_keeps_clients_out))
+SCENES = scenes(skipped_because_of_data,
+                slow=(only_a_follower_has_the_file, latest_or_empty_with_a_folder_for_each_node),
+                outside=(drill, unreachable_is_not_empty, unfinished_restore_keeps_clients_out))

@@ -8,7 +8,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_steps import refused, restorable, restored, state
-from harness import main, wait_until
+from harness import scenes, wait_until
 from harness.http_client import api, ask
 from s3_node import node
 
@@ -144,6 +144,5 @@ def unreadable_folder_is_not_empty(workspace):
         server.stop()
 
 
-if __name__ == "__main__":
-    main(own_functions_and_collations_are_no_damage, damage_beside_them_is_found, damaged_database_stops_no_other,
-         stopped_database_is_not_dropped, unreadable_folder_is_not_empty)
+SCENES = scenes(own_functions_and_collations_are_no_damage, damaged_database_stops_no_other, unreadable_folder_is_not_empty,
+                slow=(damage_beside_them_is_found, stopped_database_is_not_dropped))

@@ -14,7 +14,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_steps import Hold, now, pieces, ranges, refused, restorable, restored, spoil, state, write
-from harness import BIN, EXTENSION, PATIENCE, host_environment, main, read_plain, sqlite_shell, wait_until
+from harness import BIN, EXTENSION, PATIENCE, host_environment, read_plain, scenes, sqlite_shell, wait_until
 from harness.s3 import S3, Way
 from s3_node import node
 
@@ -264,7 +264,7 @@ def verification_on_a_schedule(workspace):
         assert f"warning: {key}: " in done.stderr, done.stderr
 
 
-if __name__ == "__main__":
-    main(damage_and_wrong_keys, verification, damage_is_remembered_by_the_store, verification_finds_what_sqlite_finds,
-         verification_compares_with_the_cluster, verification_on_a_schedule,
-         outside=(beside_compaction, beside_retention, only_what_the_moment_needs, progress_bar_and_interrupt))
+SCENES = scenes(verification, damage_is_remembered_by_the_store, verification_finds_what_sqlite_finds, verification_compares_with_the_cluster,
+                verification_on_a_schedule,
+                slow=(damage_and_wrong_keys,),
+                outside=(beside_compaction, beside_retention, only_what_the_moment_needs, progress_bar_and_interrupt))

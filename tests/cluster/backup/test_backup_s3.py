@@ -8,7 +8,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Server, main, read_plain  # noqa: E402
+from harness import Server, read_plain, scenes  # noqa: E402
 from harness.s3 import BUCKET, S3  # noqa: E402
 
 
@@ -97,4 +97,4 @@ def backups_on_a_server(workspace):
     server.stop()
 
 
-main(backups_on_a_server)
+SCENES = scenes(backups_on_a_server, outside=True)

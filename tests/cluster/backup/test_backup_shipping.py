@@ -6,7 +6,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_steps import Hold, pieces, ranges, restorable, restored, state, write
-from harness import EXTENSION, STEADY, Cluster, main, sqlite_shell, wait_until
+from harness import EXTENSION, STEADY, Cluster, scenes, sqlite_shell, wait_until
 from harness.hosts import Python
 from harness.http_client import api, ask
 from harness.s3 import S3, Way
@@ -165,6 +165,6 @@ def data_directory_rolled_back(workspace):
     server.stop()
 
 
-if __name__ == "__main__":
-    main(gap_after_a_change_of_leader, data_directory_rolled_back,
-         outside=(one_piece_a_second, nothing_waits_for_other_work, folder_that_cannot_be_made, clean_stop_stores_the_tail))
+SCENES = scenes(data_directory_rolled_back,
+                slow=(gap_after_a_change_of_leader,),
+                outside=(one_piece_a_second, nothing_waits_for_other_work, folder_that_cannot_be_made, clean_stop_stores_the_tail))

@@ -15,7 +15,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_soak_checker import KEPT_MS, Checker, to_text
 from backup_soak_load import HEAVY_BYTES, PER_SECOND, Clock, Model, Writer
-from harness import PATIENCE, Cluster, main, new_seed
+from harness import PATIENCE, Cluster, new_seed, scenes
 from harness.s3 import S3
 from harness.s3_relay import OUTAGES, Way, error_answer
 
@@ -234,5 +234,4 @@ def backups_through_faults(workspace):
         soak.close()
 
 
-if __name__ == "__main__":
-    main(backups_through_faults)
+SCENES = scenes(backups_through_faults, outside=True)

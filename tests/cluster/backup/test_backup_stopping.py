@@ -9,7 +9,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_steps import pieces, restorable, restored, state, write
-from harness import EXTENSION, PATIENCE, PATIENCE_MS, STEADY, Cluster, main, sqlite_shell, wait_until
+from harness import EXTENSION, PATIENCE, PATIENCE_MS, STEADY, Cluster, scenes, sqlite_shell, wait_until
 from s3_node import node
 
 FAILURE = "may lack acknowledged writes"
@@ -171,6 +171,6 @@ def three_nodes_with_own_folders_stop_in_turn(workspace):
     assert restored(leader) == "kept,2"
 
 
-if __name__ == "__main__":
-    main(every_stop_makes_the_first_backup, every_stop_reports_that_it_cannot, stops_that_owe_nothing, node_without_a_lasting_disk,
-         three_nodes_stop_at_once, three_nodes_with_own_folders_stop_in_turn, stop_closes_a_new_gap, forgotten_restore_is_reported)
+SCENES = scenes(stops_that_owe_nothing, stop_closes_a_new_gap, forgotten_restore_is_reported,
+                slow=(every_stop_makes_the_first_backup, every_stop_reports_that_it_cannot, node_without_a_lasting_disk, three_nodes_stop_at_once,
+                      three_nodes_with_own_folders_stop_in_turn))

@@ -9,7 +9,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, Server, main, read_plain, wait_until  # noqa: E402
+from harness import PATIENCE, Server, read_plain, scenes, wait_until  # noqa: E402
 from harness.s3 import S3, Way  # noqa: E402
 from harness.small_disk import SmallDisk  # noqa: E402
 
@@ -223,5 +223,4 @@ def full_disk(workspace):
         disk.unmount()
 
 
-if __name__ == "__main__":
-    main(full_disk, outside=(half_of_the_newest, keys_that_expire, wrong_clock), soak=(every_request_breaks, thousands_of_objects))
+SCENES = scenes(slow=(full_disk,), outside=(half_of_the_newest, keys_that_expire, wrong_clock), soak=(every_request_breaks, thousands_of_objects))

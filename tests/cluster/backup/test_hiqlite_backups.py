@@ -6,7 +6,7 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_steps import state
-from harness import Server, Workspace, main, wait_until
+from harness import Server, Workspace, scenes, wait_until
 from harness.hiqlite_files import encrypt, make_directory
 from harness.s3 import S3
 from s3_node import node
@@ -68,5 +68,4 @@ def from_its_bucket(workspace: Workspace) -> None:
     assert total(server, "again.db") == "6"
 
 
-if __name__ == "__main__":
-    main(from_a_file, outside=(from_its_bucket,))
+SCENES = scenes(from_a_file, outside=(from_its_bucket,))

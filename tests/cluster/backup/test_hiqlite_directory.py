@@ -9,7 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_steps import state
-from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, Workspace, host_environment, main, sqlite_shell, wait_until
+from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, Workspace, host_environment, scenes, sqlite_shell, wait_until
 from harness.hiqlite_files import BACKUP, BLANK, WRITE, fingerprint, make_directory, write_log
 from harness.http_client import api, ask
 from s3_node import node
@@ -227,7 +227,6 @@ def one_directory_of_three_proves_nothing(workspace: Workspace) -> None:
     assert [rows(server) for server in cluster.servers] == ["1,2"] * 3
 
 
-if __name__ == "__main__":
-    main(no_entry_point_starts_empty, found_where_hiqlite_has_it, taken_over_once, incomplete_is_refused, other_name_and_no_wal, only_caches,
-         imports_leave_it_untouched, its_migrations_go_on, newest_of_three_is_taken, equal_directories_keep_their_leader,
-         one_directory_of_three_proves_nothing)
+SCENES = scenes(no_entry_point_starts_empty, found_where_hiqlite_has_it, taken_over_once, incomplete_is_refused, other_name_and_no_wal, only_caches,
+                imports_leave_it_untouched, its_migrations_go_on,
+                slow=(newest_of_three_is_taken, equal_directories_keep_their_leader, one_directory_of_three_proves_nothing))

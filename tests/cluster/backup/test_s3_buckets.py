@@ -5,7 +5,7 @@ from xml.etree import ElementTree
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_steps import restored, state, write
-from harness import free_ports, main
+from harness import free_ports, scenes
 from harness.s3 import BUCKET, S3, Way
 from harness.s3_relay import error_answer, kind, with_headers
 from s3_node import LARGE, backup, fill, node, refused_backup, refused_restore, restored_rows
@@ -130,6 +130,5 @@ def bad_settings_are_refused(workspace):
     assert "s3_" not in node(workspace, {**settings, "s3_storage_class": "cold-hdd", "s3_sse": "AES256"}).run("check-config").stderr
 
 
-if __name__ == "__main__":
-    main(bad_settings_are_refused,
-         outside=(each_request_has_its_headers, locked_bucket_keeps_what_expires, refusals_name_the_fix, directory_bucket_gets_no_md5))
+SCENES = scenes(bad_settings_are_refused,
+                outside=(each_request_has_its_headers, locked_bucket_keeps_what_expires, refusals_name_the_fix, directory_bucket_gets_no_md5))

@@ -13,7 +13,7 @@ import time
 import urllib.parse
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, EXTENSION, PATIENCE, host_environment, main, wait_until
+from harness import BIN, EXTENSION, PATIENCE, host_environment, scenes, wait_until
 from harness.s3 import BUCKET, S3, Way
 from harness.s3_relay import error_answer
 from s3_node import backup, fill, node, refused_backup
@@ -249,7 +249,6 @@ def own_certificate_authority(workspace):
     server.stop()
 
 
-if __name__ == "__main__":
-    main(no_source_is_an_error,
-         outside=(session_token_in_the_configuration, variables_reach_the_replacement_server, credentials_file_is_read_again,
-                  web_identity_is_renewed, container_credentials_outlast_their_agent, own_certificate_authority))
+SCENES = scenes(no_source_is_an_error,
+                outside=(session_token_in_the_configuration, variables_reach_the_replacement_server, credentials_file_is_read_again,
+                         web_identity_is_renewed, container_credentials_outlast_their_agent, own_certificate_authority))

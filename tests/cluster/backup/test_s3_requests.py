@@ -8,7 +8,7 @@ import time
 from xml.etree import ElementTree
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE, host_environment, main, wait_until
+from harness import BIN, PATIENCE, host_environment, scenes, wait_until
 from harness.s3 import BUCKET, S3, Way
 from harness.s3_relay import error_answer, kind, query
 from s3_node import LARGE, backup, fill, node, refused_restore, restored_rows
@@ -171,7 +171,6 @@ def bucket_without_url_is_reported(workspace):
     assert "s3_bucket is not used" in server.tail(), server.tail()
 
 
-if __name__ == "__main__":
-    main(bucket_without_url_is_reported,
-         outside=(prefixes_keep_clusters_apart, passing_errors_are_retried, wrong_answers_are_no_empty_store, stop_aborts_the_upload,
-                  stale_uploads_are_aborted))
+SCENES = scenes(bucket_without_url_is_reported,
+                outside=(prefixes_keep_clusters_apart, passing_errors_are_retried, wrong_answers_are_no_empty_store, stop_aborts_the_upload,
+                         stale_uploads_are_aborted))

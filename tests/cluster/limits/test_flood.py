@@ -9,7 +9,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BUILD, EXTENSION, PATIENCE, SANITIZED, SCALE, STEADY, Cluster, main, sqlite_shell, wait_until  # noqa: E402
+from harness import BUILD, EXTENSION, PATIENCE, SANITIZED, SCALE, STEADY, Cluster, scenes, sqlite_shell, wait_until  # noqa: E402
 from harness.large import Memory  # noqa: E402
 from harness.links import Links  # noqa: E402
 
@@ -103,4 +103,4 @@ def client_always_sends_ahead(workspace):
     cluster.stop()
 
 
-main(node_restarts_in_a_flood, client_always_sends_ahead)
+SCENES = scenes(slow=(node_restarts_in_a_flood, client_always_sends_ahead))

@@ -10,7 +10,7 @@ import sys
 import urllib.parse
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE, STEADY, Cluster, Server, host_environment, main, read_proc, wait_until
+from harness import BIN, PATIENCE, STEADY, Cluster, Server, host_environment, read_proc, scenes, wait_until
 from harness.authority import Authority
 from harness.http_client import api
 from harness.remote import process
@@ -171,5 +171,6 @@ def writes_go_on(workspace):
     node.server.stop()
 
 
-main(reads_end, reads_end_with_tls, reads_of_killed_programs_end, half_closed_clients_get_responses, half_closed_clients_get_responses_with_tls,
-     curl_reads_a_probed_response, writes_go_on)
+SCENES = scenes(half_closed_clients_get_responses,
+                slow=(reads_end, reads_end_with_tls, reads_of_killed_programs_end, half_closed_clients_get_responses_with_tls,
+                      curl_reads_a_probed_response, writes_go_on))

@@ -5,7 +5,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE_MS, STEADY, Cluster, main, wait_until  # noqa: E402
+from harness import PATIENCE_MS, STEADY, Cluster, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.harmful_sql import ENDLESS, MEMORY_BOMB  # noqa: E402
 
@@ -147,5 +147,4 @@ def stop_meanwhile(workspace):
         server.kill()
 
 
-if __name__ == "__main__":
-    main(all_memory, leader_dies_of_it, no_end, read_without_end, stop_meanwhile)
+SCENES = scenes(slow=(all_memory, leader_dies_of_it, no_end, read_without_end, stop_meanwhile))

@@ -11,7 +11,7 @@ import sqlite3
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, main, wait_until  # noqa: E402
+from harness import PATIENCE, scenes, wait_until  # noqa: E402
 from harness.large import Memory  # noqa: E402
 from harness.harmful_sql import ENDLESS, MEMORY_BOMB  # noqa: E402
 from harness.http_client import api, ask  # noqa: E402
@@ -210,6 +210,6 @@ def deeper_than_the_stack(workspace):
     assert server.alive()
 
 
-if __name__ == "__main__":
-    main(functions_in_the_schema, streams_of_others, transaction_without_end, memory_of_sqlite, shares, stream_writes_without_end,
-         runaway_that_returns, late_but_committed, file_without_end, deeper_than_the_stack, soak=(memory_of_answers, reads_without_end))
+SCENES = scenes(slow=(functions_in_the_schema, streams_of_others, transaction_without_end, memory_of_sqlite, shares, stream_writes_without_end,
+                      runaway_that_returns, late_but_committed, file_without_end, deeper_than_the_stack),
+                soak=(memory_of_answers, reads_without_end))

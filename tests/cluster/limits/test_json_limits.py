@@ -9,7 +9,7 @@ import urllib.error
 import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BUILD, EXTENSION, PATIENCE, Cluster, host_environment, main, wait_until
+from harness import BUILD, EXTENSION, PATIENCE, Cluster, host_environment, scenes, wait_until
 
 STACK = (512 if os.environ.get("HQL_SANITIZE") else 128) << 10  # bytes; musl gives a thread 128 KiB
 TOO_DEEP = "the JSON is nested deeper than the limit of 64 levels"
@@ -80,7 +80,7 @@ def host():
 
 def small_stack(workspace):
     env = host_environment(HQL_BUILD=BUILD, HQL_SANITIZE=os.environ.get("HQL_SANITIZE", ""))  # the host imports the harness too
-    done = subprocess.run([sys.executable, "-B", os.path.abspath(__file__), "--host"], cwd=workspace.path, env=env,
+    done = subprocess.run([sys.executable, "-B", os.path.abspath(__file__)], cwd=workspace.path, env=env,
                           capture_output=True, text=True, timeout=4 * PATIENCE)
     assert (done.returncode, done.stdout) == (0, "passed\n"), (done.returncode, done.stderr[-3000:])
 
@@ -121,8 +121,7 @@ def users_file(workspace):
     cluster.stop()
 
 
+SCENES = scenes(http_bodies, users_file, slow=(small_stack,), memory=True)
+
 if __name__ == "__main__":
-    if sys.argv[1:] == ["--host"]:
-        host()
-    else:
-        main(small_stack, http_bodies, users_file)
+    host()

@@ -13,7 +13,7 @@ import sys
 import urllib.parse
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, STEADY, Cluster, main
+from harness import PATIENCE, STEADY, Cluster, scenes
 from harness.http_client import api
 from harness.large import Memory
 from harness.routes import all_routes, reads_of
@@ -144,4 +144,4 @@ def exports_of_large_values(workspace):
     node.server.stop()
 
 
-main(bodies_that_never_end, bodies_of_many_parts, results_of_queries, copies_of_databases, exports_of_large_values)
+SCENES = scenes(copies_of_databases, slow=(bodies_that_never_end, bodies_of_many_parts, results_of_queries, exports_of_large_values))

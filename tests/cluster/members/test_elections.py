@@ -1,6 +1,6 @@
 """A cluster without faults keeps its leader, and no request fails: under saturating load, and with distant nodes.
 
-    HQL_BUILD=build/release HQL_ELECTIONS_SECONDS=3600 /usr/bin/python3 tests/cluster/members/test_elections.py [saturated] [distant]
+    scripts/soak elections
 
 Each scene lasts HQL_ELECTIONS_SECONDS. The nodes have the default timeouts, or HQL_ELECTION_TIMEOUT_MS and HQL_HEARTBEAT_MS. Without
 HQL_ELECTIONS_SECONDS the timeouts are long, and a scene lasts until each of them would have expired.
@@ -13,13 +13,12 @@ import itertools
 import json
 import os
 import re
-import signal
 import subprocess
 import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE, STEADY, STEADY_ELECTION_S, Cluster, host_environment, main, wait_until
+from harness import BIN, PATIENCE, STEADY, STEADY_ELECTION_S, Cluster, host_environment, scenes, wait_until
 from harness.links import Links
 
 SECONDS = float(os.environ.get("HQL_ELECTIONS_SECONDS", 0))
@@ -229,6 +228,4 @@ def transfer_is_noticed(workspace):
             raise AssertionError("the new term went unnoticed")
 
 
-if __name__ == "__main__":
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the nodes end too
-    main(distant, transfer_is_noticed, soak=(saturated,))
+SCENES = scenes(slow=(distant, transfer_is_noticed), soak=(saturated,))

@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Cluster, main, read_plain, wait_until  # noqa: E402
+from harness import Cluster, read_plain, scenes, wait_until  # noqa: E402
 from harness.http_client import api, ask  # noqa: E402
 from harness.members import newcomer  # noqa: E402
 from run.launching import Machine  # noqa: E402
@@ -167,7 +167,7 @@ def first_node_that_was_forced(workspace):
     assert rows(first) == ["old", "new"]
 
 
-if __name__ == "__main__":
-    main(launcher_joins_before_its_program_writes, invited_node_waits_also_after_a_restart, late_call_without_writes, late_call_with_writes,
-         older_cluster_without_a_quorum, removed_node_is_reused_alone, restored_node_beside_a_stale_one, first_node_that_was_forced,
-         late_call_ends_a_program_that_saw_no_file)
+SCENES = scenes(launcher_joins_before_its_program_writes,
+                slow=(invited_node_waits_also_after_a_restart, late_call_without_writes, late_call_with_writes, older_cluster_without_a_quorum,
+                      removed_node_is_reused_alone, restored_node_beside_a_stale_one, first_node_that_was_forced,
+                      late_call_ends_a_program_that_saw_no_file))

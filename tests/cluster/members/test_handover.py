@@ -8,7 +8,7 @@ import threading
 from collections import Counter
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, host_environment, main, read_plain, scaled, wait_until
+from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, host_environment, read_plain, scaled, scenes, wait_until
 
 # Its transactions last a few milliseconds, so one of them is open nearly all the time.
 APPLICATION = r"""
@@ -134,5 +134,4 @@ def status_waits_across_a_restart(workspace):
             cluster.kill()
 
 
-if __name__ == "__main__":
-    main(transfers, restarts_of_the_leader, demotions_of_the_leader, status_waits_across_a_restart)
+SCENES = scenes(status_waits_across_a_restart, slow=(transfers, restarts_of_the_leader, demotions_of_the_leader))

@@ -13,7 +13,7 @@ import urllib.error
 import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE, Cluster, host_environment, main, read_plain, wait_until  # noqa: E402
+from harness import BIN, PATIENCE, Cluster, host_environment, read_plain, scenes, wait_until  # noqa: E402
 from harness.hosts import Python  # noqa: E402
 
 FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
@@ -170,6 +170,5 @@ def replacement_server_of_a_member_stays(workspace):
         assert server.alive() and server.status()["alone"] is False, server.tail()
 
 
-if __name__ == "__main__":
-    main(no_node_can_read_its_files, one_holds_data_and_the_others_are_empty, single_node_that_once_had_peers, first_start_needs_no_confirmation,
-         replacement_server_of_a_member_stays)
+SCENES = scenes(single_node_that_once_had_peers, first_start_needs_no_confirmation,
+                slow=(no_node_can_read_its_files, one_holds_data_and_the_others_are_empty, replacement_server_of_a_member_stays))

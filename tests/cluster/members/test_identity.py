@@ -6,7 +6,7 @@ import signal
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE_MS, STEADY, Cluster, Server, free_ports, main, read_plain, wait_until  # noqa: E402
+from harness import PATIENCE_MS, STEADY, Cluster, Server, free_ports, read_plain, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 
 
@@ -385,6 +385,6 @@ def refuse_copy(workspace, running):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(replaced_copy_halts, replaced_copy_halts_later, two_processes_with_one_id, node_of_another_cluster, wrong_secret_and_another_list,
-         forced_bootstrap, rolled_back_copy_is_refused, copy_of_the_running_life_is_refused)
+SCENES = scenes(forced_bootstrap,
+                slow=(replaced_copy_halts, replaced_copy_halts_later, two_processes_with_one_id, node_of_another_cluster,
+                      wrong_secret_and_another_list, rolled_back_copy_is_refused, copy_of_the_running_life_is_refused))

@@ -5,7 +5,7 @@ import shutil
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, read_plain, wait_until  # noqa: E402
+from harness import STEADY, Cluster, read_plain, scenes, wait_until  # noqa: E402
 from harness.steady_writer import Writer, ask, check  # noqa: E402
 from harness.members import add, newcomer, remove  # noqa: E402
 
@@ -96,5 +96,4 @@ def a_node_asks_for_a_place(workspace):
             server.kill()
 
 
-if __name__ == "__main__":
-    sys.exit(main(three_become_six_then_three_others, a_node_asks_for_a_place))
+SCENES = scenes(a_node_asks_for_a_place, slow=(three_become_six_then_three_others,))

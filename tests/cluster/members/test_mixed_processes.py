@@ -3,7 +3,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BUILD, PATIENCE_MS, Cluster, host_environment, main, read_plain  # noqa: E402
+from harness import BUILD, PATIENCE_MS, Cluster, host_environment, read_plain, scenes  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.previous_release import previous_build, version_of  # noqa: E402
 
@@ -54,5 +54,4 @@ def new_library_on_an_old_node(workspace):
     attach(workspace, library=BUILD, node=previous_build())
 
 
-if __name__ == "__main__":
-    main(outside=(old_library_on_a_new_node, new_library_on_an_old_node))
+SCENES = scenes(outside=(old_library_on_a_new_node, new_library_on_an_old_node))

@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE, Cluster, host_environment, main, read_plain, wait_until  # noqa: E402
+from harness import BIN, PATIENCE, Cluster, host_environment, read_plain, scenes, wait_until  # noqa: E402
 
 FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
 ROWS = 20
@@ -152,5 +152,4 @@ def the_longest_log_goes_on(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(wiped_one_after_the_other, majority_lost_for_good, the_longest_log_goes_on)
+SCENES = scenes(the_longest_log_goes_on, slow=(wiped_one_after_the_other, majority_lost_for_good))

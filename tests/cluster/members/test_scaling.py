@@ -4,7 +4,7 @@ import re
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, Server, free_ports, main, read_plain, wait_until  # noqa: E402
+from harness import PATIENCE, Server, free_ports, read_plain, scenes, wait_until  # noqa: E402
 from harness.steady_writer import ask  # noqa: E402
 
 SETTINGS = 'secret_raft = "0123456789abcdefgh"\nwal_size = "1MiB"\nelection_timeout_ms = 500\nheartbeat_ms = 50\n'
@@ -144,5 +144,4 @@ def below_the_majority(workspace):
     pods.check_rows()
 
 
-if __name__ == "__main__":
-    main(up_down_and_up, outages_remove_nobody, below_the_majority)
+SCENES = scenes(outages_remove_nobody, slow=(up_down_and_up, below_the_majority))

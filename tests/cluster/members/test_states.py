@@ -4,7 +4,7 @@ import shutil
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, read_plain, wait_until
+from harness import STEADY, Cluster, read_plain, scenes, wait_until
 from harness.hosts import Python
 from harness.http_client import api, ask
 
@@ -77,5 +77,4 @@ def overdue_transaction_leaves_its_node_healthy(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(ready_means_caught_up, replay_is_no_news, overdue_transaction_leaves_its_node_healthy)
+SCENES = scenes(overdue_transaction_leaves_its_node_healthy, slow=(ready_means_caught_up, replay_is_no_news))

@@ -7,7 +7,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import (BIN, PATIENCE, STEADY, STEADY_ELECTION_S, Cluster, Reader, host_environment, main, read_plain, scaled,  # noqa: E402
+from harness import (BIN, PATIENCE, STEADY, STEADY_ELECTION_S, Cluster, Reader, host_environment, scenes, read_plain, scaled,  # noqa: E402
                      wait_until)
 
 FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
@@ -269,5 +269,6 @@ def transfer_to_a_dead_node(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(replicates_everywhere, leader_killed_in_a_loop, all_killed_at_once, paused_follower_catches_up, wiped_node_returns, transfer_to_a_dead_node)
+SCENES = scenes(transfer_to_a_dead_node,
+                slow=(replicates_everywhere, leader_killed_in_a_loop, all_killed_at_once, paused_follower_catches_up, wiped_node_returns),
+                threads=True)

@@ -3,7 +3,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import main  # noqa: E402
+from harness import scenes  # noqa: E402
 from harness.http_client import single  # noqa: E402
 from harness.steady_writer import ask  # noqa: E402
 
@@ -22,5 +22,4 @@ def one_timeout_follows_the_other(workspace):
         server.stop()
 
 
-if __name__ == "__main__":
-    main(one_timeout_follows_the_other)
+SCENES = scenes(one_timeout_follows_the_other)

@@ -13,7 +13,7 @@ import threading
 from collections import Counter
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BUILD, PATIENCE, STEADY, Cluster, Server, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
+from harness import BUILD, PATIENCE, STEADY, Cluster, Server, host_environment, read_plain, scaled, scenes, wait_until  # noqa: E402
 from harness.http_client import api, ask  # noqa: E402
 from harness.previous_release import previous_build, version_of  # noqa: E402
 from releases import install, lead  # noqa: E402
@@ -237,5 +237,4 @@ def node_by_node(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(outside=(node_by_node,))
+SCENES = scenes(outside=(node_by_node,))

@@ -13,7 +13,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BUILD, PATIENCE_MS, STEADY, Cluster, host_environment, main, scaled, wait_until  # noqa: E402
+from harness import BUILD, PATIENCE_MS, STEADY, Cluster, host_environment, scaled, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.links import Links  # noqa: E402
 from harness.previous_release import previous_build  # noqa: E402
@@ -226,5 +226,4 @@ def held_at_format_2_and_downgraded(workspace):
         upgrade.cluster.wait_equal()
 
 
-if __name__ == "__main__":
-    main(format_max_is_lifted, outside=(ends_at_format_3, held_at_format_2_and_downgraded))
+SCENES = scenes(format_max_is_lifted, outside=(ends_at_format_3, held_at_format_2_and_downgraded))

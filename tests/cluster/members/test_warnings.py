@@ -10,7 +10,7 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import STEADY, STEADY_ELECTION_S, Cluster, main, wait_until  # noqa: E402
+from harness import STEADY, STEADY_ELECTION_S, Cluster, scenes, wait_until  # noqa: E402
 from harness.authority import Authority  # noqa: E402
 from harness.http_client import api, ask, single  # noqa: E402
 from harness.links import Links  # noqa: E402
@@ -161,5 +161,6 @@ def promtool_accepts_rules_and_metrics(workspace):
     subprocess.run([promtool, "check", "metrics"], input=ask(address, "/metrics")[1], text=True, check=True)
 
 
-main(slow_disk_and_link, certificates, backups, fewer_than_three_voters, time_of_last_error, alerts_fit_the_metrics,
-     outside=(promtool_accepts_rules_and_metrics,))
+SCENES = scenes(certificates, backups, fewer_than_three_voters, time_of_last_error, alerts_fit_the_metrics,
+                slow=(slow_disk_and_link,),
+                outside=(promtool_accepts_rules_and_metrics,))

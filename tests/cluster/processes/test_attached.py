@@ -8,7 +8,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import (BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, host_environment, main, read_plain, rotting, scaled,  # noqa: E402
+from harness import (BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, host_environment, scenes, read_plain, rotting, scaled,  # noqa: E402
                      sqlite_shell, wait_until)
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.attached import check  # noqa: E402
@@ -424,8 +424,7 @@ def commit_in_doubt_without_an_answer(workspace):
         guest.kill()
 
 
-if __name__ == "__main__":
-    main(workers_of_one_node, killed_in_a_write_transaction, owner_dies_before_the_commit, start_again_after_the_owner_has_ended,
-         reader_and_writer_on_one_thread, same_limits_as_the_owner, damaged_page_is_repaired, idle_process_starts_a_clean_server,
-         service_meets_one_replacement,
-         commit_gets_its_outcome_from_the_log, commit_in_doubt_in_a_cluster, commit_in_doubt_without_an_answer)
+SCENES = scenes(owner_dies_before_the_commit, start_again_after_the_owner_has_ended, reader_and_writer_on_one_thread,
+                idle_process_starts_a_clean_server, service_meets_one_replacement, commit_in_doubt_without_an_answer,
+                slow=(workers_of_one_node, killed_in_a_write_transaction, same_limits_as_the_owner, damaged_page_is_repaired,
+                      commit_gets_its_outcome_from_the_log, commit_in_doubt_in_a_cluster))

@@ -11,7 +11,7 @@ import threading
 from collections import Counter
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, PATIENCE, SANITIZED, host_environment, main, read_plain, scaled, sqlite_shell, wait_until  # noqa: E402
+from harness import EXTENSION, PATIENCE, SANITIZED, host_environment, read_plain, scaled, scenes, sqlite_shell, wait_until  # noqa: E402
 
 ROUNDS = scaled(5, 50, 200) if SANITIZED else scaled(15, 200, 1000)
 # What a call may hear from a node that stops or has just started.
@@ -341,5 +341,4 @@ def sqlite_taken_down_before_the_exit(workspace):
     assert check_rows(workspace, expected) == len(expected)
 
 
-if __name__ == "__main__":
-    main(shell_exits, python_exits, stop_while_others_call, sqlite_taken_down_before_the_exit)
+SCENES = scenes(shell_exits, sqlite_taken_down_before_the_exit, slow=(python_exits, stop_while_others_call), memory=True)

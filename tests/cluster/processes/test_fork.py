@@ -7,7 +7,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, EXTENSION, PATIENCE, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, host_environment, read_plain, scaled, scenes, wait_until  # noqa: E402
 from harness.hosts import Python  # noqa: E402
 from harness.attached import check  # noqa: E402
 from packages import pip_modules  # noqa: E402
@@ -290,5 +290,4 @@ def gunicorn_preloads_the_node(workspace):
     assert not wrong and len(killed) >= 3 and len(acknowledged) > count, (wrong[:1], killed, len(acknowledged))
 
 
-if __name__ == "__main__":
-    main(children_write_beside_their_parent, parent_killed_while_children_write, outside=(gunicorn_preloads_the_node,))
+SCENES = scenes(parent_killed_while_children_write, slow=(children_write_beside_their_parent,), outside=(gunicorn_preloads_the_node,))

@@ -11,7 +11,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, PATIENCE, STEADY, Cluster, free_ports, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
+from harness import EXTENSION, PATIENCE, STEADY, Cluster, free_ports, host_environment, read_plain, scaled, scenes, wait_until  # noqa: E402
 from packages import pip_packages  # noqa: E402
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", ".."))
@@ -226,5 +226,4 @@ def two_frameworks(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(two_frameworks)
+SCENES = scenes(two_frameworks, outside=True)

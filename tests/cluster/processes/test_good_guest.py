@@ -6,7 +6,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, STEADY, Cluster, main, read_plain, wait_until  # noqa: E402
+from harness import PATIENCE, STEADY, Cluster, read_plain, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 
 def insert(server, row):
@@ -159,6 +159,6 @@ def exit_with_a_disk_that_hangs(workspace):
     assert host.end() == 0
 
 
-if __name__ == "__main__":
-    main(out_of_memory_on_the_loop, out_of_memory_on_the_log, out_of_memory_on_the_applier, out_of_memory_in_maintenance,
-         out_of_memory_in_the_executor, embedded_node_runs_out_of_memory, exit_with_a_disk_that_hangs)
+SCENES = scenes(embedded_node_runs_out_of_memory, exit_with_a_disk_that_hangs,
+                slow=(out_of_memory_on_the_loop, out_of_memory_on_the_log, out_of_memory_on_the_applier, out_of_memory_in_maintenance,
+                      out_of_memory_in_the_executor), memory=True)

@@ -4,7 +4,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, PATIENCE, STEADY, Cluster, host_environment, main, read_plain, wait_until  # noqa: E402
+from harness import EXTENSION, PATIENCE, STEADY, Cluster, host_environment, read_plain, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused, Shell  # noqa: E402
 
 APPLICATION = r"""
@@ -207,5 +207,4 @@ def three_kinds_of_host(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(python_application, three_kinds_of_host)
+SCENES = scenes(python_application, three_kinds_of_host, attached=True, memory=True)

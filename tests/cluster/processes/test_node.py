@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, PATIENCE, host_environment, main, read_plain, scaled  # noqa: E402
+from harness import EXTENSION, PATIENCE, host_environment, read_plain, scaled, scenes  # noqa: E402
 from harness.hosts import node22  # noqa: E402
 
 SESSION = r"""
@@ -150,5 +150,4 @@ def node_exits(workspace):
     assert read_plain(path, "PRAGMA integrity_check") == ["ok"]
 
 
-if __name__ == "__main__":
-    main(node_session, node_exits)
+SCENES = scenes(node_session, node_exits, outside=True)

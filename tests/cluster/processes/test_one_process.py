@@ -4,7 +4,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, STEADY, Cluster, host_environment, main, read_plain, sqlite_shell, wait_until  # noqa: E402
+from harness import EXTENSION, STEADY, Cluster, host_environment, read_plain, scenes, sqlite_shell, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 
 
@@ -177,5 +177,4 @@ def two_nodes_in_the_shell(workspace):
         assert read_plain(f"{workspace.path}/data{node}/db/app.db", "SELECT count(*), max(x) FROM t") == [f"3|node {node}"]
 
 
-if __name__ == "__main__":
-    main(two_members_and_a_server, two_embedded_nodes, two_nodes_in_the_shell)
+SCENES = scenes(two_embedded_nodes, two_nodes_in_the_shell, slow=(two_members_and_a_server,), memory=True)

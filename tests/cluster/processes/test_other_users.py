@@ -10,9 +10,22 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, free_ports, host_environment, main, read_plain, wait_until  # noqa: E402
+from harness import (  # noqa: E402
+    BIN,
+    EXTENSION,
+    PATIENCE,
+    STEADY,
+    Cluster,
+    Server,
+    free_ports,
+    host_environment,
+    prepared,
+    read_plain,
+    scenes,
+    wait_until,
+)
 from harness.hosts import Python  # noqa: E402
-from skips import skipping  # noqa: E402
+from skips import skip  # noqa: E402
 
 OTHER = "nobody"
 PERMISSION, CONFIGURATION = 8, 3  # exit codes of hiqlite
@@ -305,10 +318,13 @@ def long_script_for_an_unknown_database(workspace):
         server.kill()
 
 
-if __name__ == "__main__":
-    scenes = [files_are_private, group_reads, directories_of_others, directory_of_root, root_leaves_no_file, node_is_impersonated]
+def skip_without_other_users():
     if os.geteuid() != 0:
-        scenes = skipping(scenes, "another user can only be played by root", "root")
-    elif shutil.which("setpriv") is None:
-        scenes = skipping(scenes, "setpriv (package util-linux) is not installed", "setpriv")
-    main(*scenes, long_script_for_an_unknown_database)
+        skip("another user can only be played by root", "root")
+    if shutil.which("setpriv") is None:
+        skip("setpriv (package util-linux) is not installed", "setpriv")
+
+
+SCENES = scenes(*prepared(skip_without_other_users, files_are_private, group_reads, directories_of_others, directory_of_root, root_leaves_no_file,
+                node_is_impersonated),
+                slow=(long_script_for_an_unknown_database,))

@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, EXTENSION, PATIENCE, Cluster, host_environment, main, read_plain, wait_until, without_sanitizer  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, Cluster, host_environment, read_plain, scenes, wait_until, without_sanitizer  # noqa: E402
 from harness.hosts import Python  # noqa: E402
 from harness.programs import URI, ended, fails, started  # noqa: E402
 
@@ -260,6 +260,6 @@ def standard_descriptors_closed(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(attached_process_writes_to_the_owners_node, start_without_threads, start_with_another_encoding, standard_descriptors_closed,
-         *without_sanitizer(fork_beside_start_and_stop, nodes_of_children))
+SCENES = scenes(attached_process_writes_to_the_owners_node, start_without_threads, start_with_another_encoding,
+                *without_sanitizer(fork_beside_start_and_stop, nodes_of_children),
+                slow=(standard_descriptors_closed,), memory=True)

@@ -6,7 +6,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BUILD, host_environment, main  # noqa: E402
+from harness import BUILD, host_environment, scenes  # noqa: E402
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", ".."))
 
@@ -38,5 +38,4 @@ def demo_without_a_terminal(workspace):
     assert os.listdir(temporary) == [], "the demo cleans up"
 
 
-if __name__ == "__main__":
-    main(demo_without_a_terminal)
+SCENES = scenes(slow=(demo_without_a_terminal,))

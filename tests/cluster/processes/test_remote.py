@@ -9,7 +9,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, EXTENSION, PATIENCE, PATIENCE_MS, STEADY, Cluster, Server, free_ports, host_environment, main, wait_until  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, PATIENCE_MS, STEADY, Cluster, Server, free_ports, host_environment, scenes, wait_until  # noqa: E402
 from harness.hosts import Driver, Refused  # noqa: E402
 from harness.rqlite import api_port, javascript, pyrqlite  # noqa: E402
 from harness.authority import Authority  # noqa: E402
@@ -436,5 +436,4 @@ def proxy_tls(workspace):
     cluster.stop()
 
 
-if __name__ == "__main__":
-    main(functions, certificates, refusals, killed, losses, forked, proxy_tls, outside=(proxy,))
+SCENES = scenes(refusals, losses, forked, slow=(functions, certificates, killed, proxy_tls), outside=(proxy,))

@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, PATIENCE, Cluster, host_environment, main, read_plain, scaled  # noqa: E402
+from harness import EXTENSION, PATIENCE, Cluster, host_environment, read_plain, scaled, scenes  # noqa: E402
 
 FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
 ROUNDS = scaled(9, 100, 500, few=3)
@@ -201,5 +201,4 @@ def dropped_under_batches(workspace):
     assert done.returncode == 0 and done.stdout.strip() == "[]", done
 
 
-if __name__ == "__main__":
-    main(embedded, one_of_three, dropped_under_batches)
+SCENES = scenes(slow=(embedded, one_of_three, dropped_under_batches), memory=True)

@@ -15,7 +15,7 @@ import urllib.parse
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from applications.deployment import SOURCES, Application, Deployment, Failed, NotesService, is_listening, need, run  # noqa: E402
-from harness import PATIENCE, main  # noqa: E402
+from harness import PATIENCE, scenes  # noqa: E402
 from harness.hosts import node22, skip  # noqa: E402
 
 from packages import npm_modules, pip_packages  # noqa: E402  hosts.py has added its folder
@@ -376,5 +376,4 @@ def go_without_symbols(workspace):
         deployment.play()
 
 
-if __name__ == "__main__":
-    main(datasette, django_admin, mediawiki, soak=(rails, node_better_sqlite3, go_sqlite3, go_without_symbols))
+SCENES = scenes(datasette, django_admin, mediawiki, outside=True, soak=(rails, node_better_sqlite3, go_sqlite3, go_without_symbols))

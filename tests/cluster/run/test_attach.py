@@ -5,7 +5,7 @@ import signal
 from launching import HIQLITE, Machine, ask, finish
 
 # isort: split
-from harness import EXTENSION, PATIENCE, STEADY, Cluster, main
+from harness import EXTENSION, PATIENCE, STEADY, Cluster, scenes
 
 WAITING = "--attach starts none"
 
@@ -55,5 +55,4 @@ def nobody_takes_over(workspace):
         assert launcher.stdout.readline() == "nested\n" and finish(launcher) == 0
 
 
-if __name__ == "__main__":
-    main(launcher_comes_before_its_sidecar, nobody_takes_over)
+SCENES = scenes(nobody_takes_over, slow=(launcher_comes_before_its_sidecar,))

@@ -4,7 +4,7 @@ import contextlib
 from launching import PYTHON, Machine, ask, finish
 
 # isort: split
-from harness import Cluster, main
+from harness import Cluster, scenes
 
 # Runs each line of its input, and prints its value or its error.
 PROGRAM = """
@@ -66,5 +66,4 @@ def lost_write_ends_the_program(workspace):
         assert "expected exit or error" in machine.run("true", options=["--lost-write", "no"], code=None).stderr
 
 
-if __name__ == "__main__":
-    main(busy_commit_keeps_its_transaction, lost_write_ends_the_program)
+SCENES = scenes(lost_write_ends_the_program, slow=(busy_commit_keeps_its_transaction,))

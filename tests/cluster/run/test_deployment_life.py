@@ -15,7 +15,7 @@ import threading
 from http.client import HTTPException
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, Server, free_ports, host_environment, main, new_seed, scaled, wait_until  # noqa: E402
+from harness import PATIENCE, Server, free_ports, host_environment, new_seed, scaled, scenes, wait_until  # noqa: E402
 from harness.http_client import SECRET, ask  # noqa: E402
 from launching import HIQLITE, PYTHON, Machine, is_running  # noqa: E402
 
@@ -262,5 +262,4 @@ def lives(workspace):
         Life(workspace, seed, port).live()
 
 
-if __name__ == "__main__":
-    main(lives)
+SCENES = scenes(slow=(lives,))

@@ -8,7 +8,7 @@ import subprocess
 from launching import HIQLITE, PYTHON, Machine, ask, finish, is_running
 
 # isort: split
-from harness import PATIENCE, Cluster, host_environment, main, wait_until
+from harness import PATIENCE, Cluster, host_environment, scenes, wait_until
 from harness.files import Files
 
 # Its child has the lock too, so a process that is left behind counts. That child leaves the session, and its parent.
@@ -235,7 +235,6 @@ print(*db.execute("SELECT count(*), hql_last_index() - ? FROM t", (before,)).fet
         assert rows == 800 > entries, (rows, entries)
 
 
-if __name__ == "__main__":
-    main(init_on_all_nodes_at_once, ctrl_c_ends_a_shell_and_its_child, singleton_fails_over, singleton_stops_without_its_node,
-         singleton_ends_with_a_stopped_launcher_or_watchdog, former_holder_is_fenced, every_way_to_a_mapped_database_is_fenced,
-         server_does_not_inherit_a_fence, singleton_outlives_elections_and_restarts, fenced_commits_share_entries)
+SCENES = scenes(ctrl_c_ends_a_shell_and_its_child, singleton_stops_without_its_node, server_does_not_inherit_a_fence,
+                slow=(init_on_all_nodes_at_once, singleton_fails_over, singleton_ends_with_a_stopped_launcher_or_watchdog, former_holder_is_fenced,
+                      every_way_to_a_mapped_database_is_fenced, singleton_outlives_elections_and_restarts, fenced_commits_share_entries))

@@ -9,7 +9,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, PATIENCE_MS, STEADY, Cluster, main, read_plain, wait_until  # noqa: E402
+from harness import EXTENSION, PATIENCE_MS, STEADY, Cluster, read_plain, scenes, wait_until  # noqa: E402
 from harness.failover_load import COMMAND  # noqa: E402
 from harness.hosts import Driver, Python  # noqa: E402
 from harness.programs import URI, fails  # noqa: E402
@@ -123,5 +123,4 @@ def hundred_leader_kills_fail_no_request(workspace):
     kill_leader_under_load(workspace, 100)
 
 
-if __name__ == "__main__":
-    main(open_transaction_keeps_its_lease, leader_kills_fail_no_request, soak=(hundred_leader_kills_fail_no_request,))
+SCENES = scenes(open_transaction_keeps_its_lease, slow=(leader_kills_fail_no_request,), soak=(hundred_leader_kills_fail_no_request,))

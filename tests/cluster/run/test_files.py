@@ -7,7 +7,7 @@ import signal
 from launching import PYTHON, Machine, ask, finish
 
 # isort: split
-from harness import EXTENSION, STEADY, Cluster, main, wait_until
+from harness import EXTENSION, STEADY, Cluster, scenes, wait_until
 
 PRELUDE = """
 import contextlib, os, shutil, signal, sqlite3, sys
@@ -308,7 +308,7 @@ print(db.execute("SELECT count(*), count(DISTINCT x) FROM t").fetchall(), db.exe
         assert machine.sql("SELECT count(*) FROM t") == ["48"]
 
 
-if __name__ == "__main__":
-    main(database_for_each_user, dropped_user_stays_dropped, folder_with_other_files, template_on_all_nodes_at_once, templates, backups_by_file_copy,
-         file_tools_keep_the_exit_code, deployments_between_runs, deployments_beside_a_running_program, resets_are_no_deployments,
-         restore_by_file_copy_between_runs, pool_before_a_fork)
+SCENES = scenes(folder_with_other_files, file_tools_keep_the_exit_code, deployments_between_runs, deployments_beside_a_running_program,
+                resets_are_no_deployments,
+                slow=(database_for_each_user, dropped_user_stays_dropped, template_on_all_nodes_at_once, templates, backups_by_file_copy,
+                      restore_by_file_copy_between_runs, pool_before_a_fork))

@@ -7,7 +7,7 @@ import signal
 from launching import HIQLITE, PYTHON, SQL_LOOP, Machine, ask, finish, is_running
 
 # isort: split
-from harness import PATIENCE, STEADY, Cluster, main, wait_until
+from harness import PATIENCE, STEADY, Cluster, scenes, wait_until
 
 
 def exit_codes_and_streams(workspace):
@@ -149,6 +149,5 @@ def installed_in_an_unusual_folder(workspace):
         assert machine.is_placeholder()
 
 
-if __name__ == "__main__":
-    main(exit_codes_and_streams, wrong_arguments, signals, node_is_restarted_for_a_reader, attaches_and_sets_modes, two_launchers_share_a_node,
-         waits_for_a_quorum, lost_quorum_has_a_code_of_sqlite, installed_in_an_unusual_folder)
+SCENES = scenes(exit_codes_and_streams, wrong_arguments, signals, two_launchers_share_a_node, waits_for_a_quorum, installed_in_an_unusual_folder,
+                slow=(node_is_restarted_for_a_reader, attaches_and_sets_modes, lost_quorum_has_a_code_of_sqlite))

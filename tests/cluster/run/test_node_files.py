@@ -7,7 +7,7 @@ import sys
 from launching import HIQLITE, PYTHON, Machine
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import main  # noqa: E402
+from harness import scenes  # noqa: E402
 from skips import skip  # noqa: E402
 
 LEARNS_PATH = """
@@ -69,5 +69,4 @@ def copy_of_a_file_in_use_is_reported(workspace):
         assert "another process" not in machine.hiqlite("import", "--db", "b.db", "old.db").stderr
 
 
-if __name__ == "__main__":
-    sys.exit(main(own_file_is_copied_or_deleted, import_without_the_right_to_a_lease, copy_of_a_file_in_use_is_reported))
+SCENES = scenes(own_file_is_copied_or_deleted, copy_of_a_file_in_use_is_reported, slow=(import_without_the_right_to_a_lease,))

@@ -7,7 +7,7 @@ import stat
 from launching import PYTHON, Machine, ask, finish
 
 # isort: split
-from harness import EXTENSION, STEADY, Cluster, main, wait_until
+from harness import EXTENSION, STEADY, Cluster, scenes, wait_until
 
 FILL = """
 PRAGMA page_size = 1024; PRAGMA auto_vacuum = INCREMENTAL; PRAGMA encoding = 'UTF-16le'; PRAGMA user_version = 7; PRAGMA application_id = 9;
@@ -183,6 +183,5 @@ def leave_beside_a_running_cluster(workspace):
         assert "hiqlite serve" in one.hiqlite("leave", "--db", "app.db", code=7).stderr and one.is_placeholder()
 
 
-if __name__ == "__main__":
-    main(import_and_leave, import_of_files_in_use, import_on_all_nodes_at_once, path_exists_when_its_database_does, guard, one_name_for_two_paths,
-         placeholder_of_another_database, switched_link, default_vfs, leave_beside_a_running_cluster)
+SCENES = scenes(import_and_leave, import_of_files_in_use, guard, one_name_for_two_paths, placeholder_of_another_database, switched_link, default_vfs,
+                slow=(import_on_all_nodes_at_once, path_exists_when_its_database_does, leave_beside_a_running_cluster))

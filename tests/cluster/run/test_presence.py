@@ -6,7 +6,7 @@ import sqlite3
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, STEADY, Cluster, main, sqlite_shell, wait_until  # noqa: E402
+from harness import EXTENSION, STEADY, Cluster, scenes, sqlite_shell, wait_until  # noqa: E402
 from harness.http_client import api  # noqa: E402
 from harness.http_client import ask as ask_http  # noqa: E402
 from launching import PYTHON, Machine, ask, finish  # noqa: E402
@@ -220,6 +220,6 @@ def exec_means_the_named_database(workspace):
     assert server.execute("SELECT * FROM made", db="new.db").stdout == "7\n"
 
 
-if __name__ == "__main__":
-    main(new_node_without_its_cluster, restore_of_another_node, repair_is_no_first_start, damage_without_a_peer, one_machine_has_the_file,
-         failed_import_is_still_pending, first_transaction_may_be_an_import, no_create, exec_means_the_named_database)
+SCENES = scenes(no_create, exec_means_the_named_database,
+                slow=(new_node_without_its_cluster, restore_of_another_node, repair_is_no_first_start, damage_without_a_peer,
+                      one_machine_has_the_file, failed_import_is_still_pending, first_transaction_may_be_an_import))

@@ -8,7 +8,7 @@ import subprocess
 from launching import HIQLITE, PYTHON, SQL_LOOP, Machine, ask, finish
 
 # isort: split
-from harness import EXTENSION, PATIENCE, Cluster, Server, free_ports, host_environment, main, wait_until
+from harness import EXTENSION, PATIENCE, Cluster, Server, free_ports, host_environment, scenes, wait_until
 
 SECRET, NEXT_SECRET = "5f0c1a9e7b3d48c2a6e1", "c47e90b2d61f3a85e0b9"
 KEY, NEXT_KEY = (f"k{n}/" + base64.b64encode(bytes(range(n, n + 32))).decode() for n in (1, 2))
@@ -162,7 +162,6 @@ def record_that_is_not_understood(workspace):
         site.run("true")
 
 
-if __name__ == "__main__":
-    main(launcher_waits_for_the_service, launcher_cannot_read_the_configuration, programs_and_commands_leave_the_node_alone,
-         each_protection_counts, rotation_revokes_the_former_secret, node_without_http_needs_no_login, operator_lowers_the_protection,
-         record_that_is_not_understood)
+SCENES = scenes(launcher_waits_for_the_service, launcher_cannot_read_the_configuration, each_protection_counts, rotation_revokes_the_former_secret,
+                node_without_http_needs_no_login, record_that_is_not_understood,
+                slow=(programs_and_commands_leave_the_node_alone, operator_lowers_the_protection))

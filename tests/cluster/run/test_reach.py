@@ -7,7 +7,7 @@ import struct
 from launching import PYTHON, Machine
 
 # isort: split
-from harness import main, read_plain
+from harness import read_plain, scenes
 
 WRITER = """
 #include <sqlite3.h>
@@ -186,6 +186,5 @@ def check_of_a_server(workspace):
         assert launcher.wait() == 1 and "fully statically" in machine.log(), machine.log()
 
 
-if __name__ == "__main__":
-    main(stripped_copies, functions_on_a_plain_file, library_found_by_runpath, interposed_copy, two_copies, doubtful_tables_are_refused,
-         programs_out_of_reach, check_changes_nothing, check_of_a_server)
+SCENES = scenes(library_found_by_runpath, interposed_copy, two_copies, check_of_a_server,
+                slow=(stripped_copies, functions_on_a_plain_file, doubtful_tables_are_refused, programs_out_of_reach, check_changes_nothing))

@@ -10,7 +10,7 @@ import urllib.parse
 
 from launching import HIQLITE, PYTHON, Machine, ask, finish  # isort: skip  it adds the folder of the harness
 from applications.deployment import Application, Deployment
-from harness import EXTENSION, PATIENCE, Cluster, main, read_plain
+from harness import EXTENSION, PATIENCE, Cluster, read_plain, scenes
 
 from packages import pip_packages
 
@@ -227,6 +227,5 @@ def datasette(workspace):
     deployment.check_files()
 
 
-if __name__ == "__main__":
-    main(read_only_connections, other_connections_keep_their_functions, no_functions, key_of_a_running_node, mappings_without_the_launcher,
-         outside=(datasette,))
+SCENES = scenes(read_only_connections, other_connections_keep_their_functions, no_functions, key_of_a_running_node, mappings_without_the_launcher,
+                outside=(datasette,))

@@ -10,7 +10,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from applications.deployment import SOURCES, Deployment, NotesService, need, run  # noqa: E402
 from applications.gitea import ALL_ACTIVE_SETTINGS, Gitea  # noqa: E402
-from harness import PATIENCE, main, wait_until  # noqa: E402
+from harness import PATIENCE, scenes, wait_until  # noqa: E402
 
 from packages import npm_program, pip_packages, sqlite_jdbc  # noqa: E402  the harness has added its folder
 
@@ -104,5 +104,4 @@ def gitea_singleton(workspace):
         assert application.branches(third) == {"Before": "Before", "After": "After"}
 
 
-if __name__ == "__main__":
-    main(apsw, bun, soak=(jdbc, deno, gitea, gitea_singleton))
+SCENES = scenes(apsw, bun, outside=True, soak=(jdbc, deno, gitea, gitea_singleton))

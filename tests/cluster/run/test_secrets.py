@@ -7,7 +7,7 @@ from launching import HIQLITE, Machine
 from test_supervised import AS_NOBODY, image
 
 # isort: split
-from harness import EXTENSION, free_ports, main, read_plain
+from harness import EXTENSION, free_ports, read_plain, scenes
 
 SECRETS = {"HQL_SECRET_RAFT": "5f0c1a9e7b3d48c2a6e1", "LOGIN": "c47e90b2d61f3a85e0b9", "HQL_WEBHOOK_SECRET": "81d3b6f09ac2e7541b0d",
            "ENC_KEYS": "k1/" + base64.b64encode(bytes(range(32))).decode()}
@@ -68,5 +68,4 @@ def descendant_outlives_the_launcher(workspace):
         assert "does not answer" in machine.hiqlite("check-config", code=3, HIQLITE_RUN_WITHHELD=left).stderr
 
 
-if __name__ == "__main__":
-    main(program_sees_no_secret, descendants_keep_working, descendant_of_another_user, descendant_outlives_the_launcher)
+SCENES = scenes(program_sees_no_secret, descendants_keep_working, descendant_of_another_user, descendant_outlives_the_launcher)

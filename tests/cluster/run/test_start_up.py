@@ -2,7 +2,7 @@
 from launching import PYTHON, Machine
 
 # isort: split
-from harness import STEADY, Cluster, main
+from harness import STEADY, Cluster, scenes
 
 PRELUDE = """
 import os, sqlite3, sys
@@ -157,5 +157,4 @@ def refusals_have_our_sentence(workspace):
         assert [machine.sql("SELECT count(*) FROM t", db=db) for db in ("a.db", "b.db")] == [["2"], ["2"]]
 
 
-if __name__ == "__main__":
-    main(same_as_on_plain_files, refusals_have_our_sentence)
+SCENES = scenes(refusals_have_our_sentence, slow=(same_as_on_plain_files,))

@@ -12,7 +12,7 @@ import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.dirname(HERE))
-from harness import BIN, STEADY, Cluster, host_environment, main  # noqa: E402
+from harness import BIN, STEADY, Cluster, host_environment, scenes  # noqa: E402
 from harness.hosts import skip  # noqa: E402
 
 from packages import cache_folder, install, pinned, pip_packages  # noqa: E402  hosts.py has added its folder
@@ -171,5 +171,4 @@ def sqlite_utils(workspace):
     compare(workspace, "sqlite-utils", 1850, python, ["run_pytest", os.path.join(folder, "source", "tests")])
 
 
-if __name__ == "__main__":
-    main(cpython, soak=(sqlite_utils,))
+SCENES = scenes(cpython, outside=True, soak=(sqlite_utils,))

@@ -9,7 +9,7 @@ import subprocess
 from launching import HIQLITE, PYTHON, Machine
 
 # isort: split
-from harness import PATIENCE, host_environment, main, read_plain
+from harness import PATIENCE, host_environment, read_plain, scenes
 from skips import skip
 
 NOBODY = 65534
@@ -114,5 +114,4 @@ def file_capabilities(workspace):
         assert machine.is_placeholder()
 
 
-if __name__ == "__main__":
-    main(watchdog_and_socket_activation, entry_point_changes_its_user, root_follows_no_link_of_the_user, file_capabilities)
+SCENES = scenes(watchdog_and_socket_activation, root_follows_no_link_of_the_user, file_capabilities, slow=(entry_point_changes_its_user,))

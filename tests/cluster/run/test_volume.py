@@ -4,7 +4,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, Cluster, main, read_plain  # noqa: E402
+from harness import EXTENSION, Cluster, read_plain, scenes  # noqa: E402
 from launching import Machine  # noqa: E402
 
 
@@ -65,5 +65,4 @@ def quarantine_moves_only_own_files(workspace):
     assert read_plain(aside / "site", "SELECT x FROM t") == read_plain(server.file("site"), "SELECT x FROM t") == ["7"]
 
 
-if __name__ == "__main__":
-    main(unconfigured_node_says_so, first_start_refuses_taken_names, quarantine_moves_only_own_files)
+SCENES = scenes(first_start_refuses_taken_names, slow=(unconfigured_node_says_so, quarantine_moves_only_own_files))

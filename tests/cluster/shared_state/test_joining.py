@@ -7,7 +7,7 @@ import signal
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, new_seed, scaled, wait_until  # noqa: E402
+from harness import STEADY, Cluster, new_seed, scaled, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 
 URI = "file:app.db?vfs=hiqlite"
@@ -181,5 +181,6 @@ def from_a_follower(workspace):
         assert follower.ask("SELECT count(*) FROM t", on="app") == [[2]]
 
 
-if __name__ == "__main__":
-    main(leader_killed_in_the_middle, holder_that_was_stopped_is_fenced, from_a_follower)
+SCENES = scenes(from_a_follower,
+                slow=(leader_killed_in_the_middle, holder_that_was_stopped_is_fenced),
+                attached=(leader_killed_in_the_middle, from_a_follower))

@@ -12,7 +12,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, scaled, wait_until  # noqa: E402
+from harness import STEADY, Cluster, scaled, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.links import Links  # noqa: E402
 from harness.members import add, newcomer, remove  # noqa: E402
@@ -274,5 +274,4 @@ def restart_of_all_nodes(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(every_function, both_sides_of_a_cut, wiped_node, members_under_load, siblings, restart_of_all_nodes)
+SCENES = scenes(siblings, slow=(every_function, both_sides_of_a_cut, wiped_node, members_under_load, restart_of_all_nodes), memory=True)

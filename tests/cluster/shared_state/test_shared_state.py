@@ -9,7 +9,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, PATIENCE, STEADY, Cluster, host_environment, main, scaled, wait_until, without_sanitizer  # noqa: E402
+from harness import EXTENSION, PATIENCE, STEADY, Cluster, host_environment, scaled, scenes, wait_until, without_sanitizer  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 
 # So long that no test waits for it: what ends a lock is not the end of its node's session.
@@ -373,7 +373,7 @@ os.kill(os.getpid(), 9)
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(put_here_read_there, killed_client_frees_its_locks, killed_node_loses_its_locks, listeners_hear_all_in_order, late_fill_brings_nothing_back,
-         attached_process_fills_inside_a_read_transaction,
-         threads_of_one_process, exits_while_others_wait, *without_sanitizer(forked_child_leaves_the_locks_alone))
+SCENES = scenes(killed_node_loses_its_locks, late_fill_brings_nothing_back, threads_of_one_process,
+                *without_sanitizer(forked_child_leaves_the_locks_alone),
+                slow=(put_here_read_there, killed_client_frees_its_locks, listeners_hear_all_in_order,
+                      attached_process_fills_inside_a_read_transaction, exits_while_others_wait), attached=True, memory=True)

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, remote  # noqa: E402
+from harness import STEADY, Cluster, remote, scenes  # noqa: E402
 from harness.entry_points import entry_points, rqlite  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.http_client import SECRET, ask, single  # noqa: E402
@@ -141,5 +141,4 @@ def permissions(workspace):
         assert server.execute("SELECT count(*) FROM hql_counters").stdout == ("0\n" if name == "writer" else "1\n"), name
 
 
-if __name__ == "__main__":
-    main(through_a_follower, in_the_owner, permissions)
+SCENES = scenes(in_the_owner, permissions, slow=(through_a_follower,))

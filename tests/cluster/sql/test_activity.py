@@ -9,7 +9,7 @@ import sqlite3
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE_MS, STEADY, Cluster, main, new_seed, read_plain, remote, scaled, wait_until, without_sanitizer
+from harness import BIN, PATIENCE_MS, STEADY, Cluster, new_seed, read_plain, remote, scaled, scenes, wait_until, without_sanitizer
 from harness.files import Files
 from harness.hosts import Driver, Python, Refused
 from harness.http_client import api, ask, single
@@ -499,7 +499,7 @@ def unmodified_program(workspace):
     ended(program)
 
 
-if __name__ == "__main__":
-    main(forgotten_transaction, statements_of_the_server, connections_of_the_owner, readers_and_restarts, cancel_races_with_commits,
-         cancel_outlasts_the_leader, cancel_outlasts_a_schema_change, blocked_imports, long_commit_is_named, remote_clients,
-         blocked_import_of_a_limited_user, blocked_migrations, running_imports_and_migrations, slow_log, *without_sanitizer(unmodified_program))
+SCENES = scenes(statements_of_the_server, connections_of_the_owner, readers_and_restarts, cancel_outlasts_a_schema_change, remote_clients,
+                blocked_import_of_a_limited_user, blocked_migrations, slow_log, *without_sanitizer(unmodified_program),
+                slow=(forgotten_transaction, cancel_races_with_commits, cancel_outlasts_the_leader, blocked_imports, long_commit_is_named,
+                      running_imports_and_migrations), memory=True)

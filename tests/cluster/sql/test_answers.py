@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, PATIENCE_MS, STEADY, Cluster, host_environment, main, read_plain, wait_until  # noqa: E402
+from harness import PATIENCE, PATIENCE_MS, STEADY, Cluster, host_environment, read_plain, scenes, wait_until  # noqa: E402
 from harness.entry_points import execute, stream_body  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.http_client import api, ask, single  # noqa: E402
@@ -359,9 +359,8 @@ def owner_dies_with_a_part_of_a_large_transaction(workspace):
             assert program.ask("SELECT count(*) FROM t", on="app") == [[30 * (before + 1)]]
 
 
-if __name__ == "__main__":
-    main(rolled_back_on_a_node_that_lags, rolled_back_without_its_results, writes_that_never_began, write_that_never_began_across_a_failover,
-         writes_during_a_snapshot_install, fresh_reads_wait_for_a_repair, damaged_database_blocks_only_its_readers, outcomes_after_the_owners_death,
-         outcomes_after_the_death_of_a_follower, submitted_writes_of_a_remote_client, submitted_writes_without_room_for_their_keys,
-         owner_dies_with_a_part_of_a_large_transaction,
-         stopped_database_fills_no_cache)
+SCENES = scenes(rolled_back_without_its_results, writes_that_never_began, damaged_database_blocks_only_its_readers,
+                submitted_writes_of_a_remote_client,
+                slow=(rolled_back_on_a_node_that_lags, write_that_never_began_across_a_failover, writes_during_a_snapshot_install,
+                      fresh_reads_wait_for_a_repair, outcomes_after_the_owners_death, outcomes_after_the_death_of_a_follower,
+                      submitted_writes_without_room_for_their_keys, owner_dies_with_a_part_of_a_large_transaction, stopped_database_fills_no_cache))

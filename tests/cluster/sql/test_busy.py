@@ -7,7 +7,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, PATIENCE_MS, STEADY, Cluster, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
+from harness import EXTENSION, PATIENCE_MS, STEADY, Cluster, host_environment, read_plain, scaled, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 
 HELD = 1.5  # seconds that a transaction stays open: longer than the steps of SQLite's busy handler take when each of them ends at once
@@ -183,5 +183,4 @@ def everybody_gets_a_turn(workspace):
     cluster.stop()
 
 
-if __name__ == "__main__":
-    main(timeouts_hold, no_majority, everybody_gets_a_turn)
+SCENES = scenes(no_majority, slow=(timeouts_hold, everybody_gets_a_turn))

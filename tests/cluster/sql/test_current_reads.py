@@ -6,7 +6,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from far_reader import SELECT, UPDATE, URI, connect, events, hold_lease, lease, read, send, status, three_nodes  # noqa: E402
-from harness import BIN, PATIENCE, PATIENCE_MS, host_environment, main, scaled, wait_until, without_sanitizer  # noqa: E402
+from harness import BIN, PATIENCE, PATIENCE_MS, host_environment, scaled, scenes, wait_until, without_sanitizer  # noqa: E402
 from harness.entry_points import execute, stream_body  # noqa: E402
 from harness.hosts import Driver, Refused  # noqa: E402
 from harness.http_client import api, ask  # noqa: E402
@@ -311,7 +311,7 @@ def held_at_format_2(workspace):
         assert nodes.write() == read(member) == read(reader)
 
 
-if __name__ == "__main__":
-    main(after_each_kind_of_answer, after_commits_with_pipeline_full, after_an_idempotent_repeat, after_create_and_drop,
-         after_an_outcome_from_the_next_owner, through_each_way_to_choose_it, *without_sanitizer(default_of_the_launcher),
-         caches_and_counters_follow_linearizable, without_a_quorum, held_at_format_2)
+SCENES = scenes(*without_sanitizer(default_of_the_launcher),
+                slow=(after_each_kind_of_answer, after_commits_with_pipeline_full, after_an_idempotent_repeat, after_create_and_drop,
+                      after_an_outcome_from_the_next_owner, through_each_way_to_choose_it, caches_and_counters_follow_linearizable, without_a_quorum,
+                      held_at_format_2))

@@ -6,7 +6,7 @@ import sqlite3
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, read_plain  # noqa: E402
+from harness import STEADY, Cluster, read_plain, scenes  # noqa: E402
 from harness.entry_points import entry_points, execute, rqlite, rqlite_text, stream  # noqa: E402
 from harness.hosts import Refused  # noqa: E402
 from harness.remote import process  # noqa: E402
@@ -123,5 +123,4 @@ def all_agree(workspace):
     cluster.stop()
 
 
-if __name__ == "__main__":
-    main(all_agree)
+SCENES = scenes(all_agree, memory=True)

@@ -9,7 +9,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, EXTENSION, PATIENCE, Cluster, Server, free_ports, host_environment, main, read_plain, wait_until  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, Cluster, Server, free_ports, host_environment, read_plain, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused, Shell  # noqa: E402
 from harness.programs import URI, ended, fails, started  # noqa: E402
 
@@ -591,9 +591,10 @@ def shell_quits_after_a_drop(workspace):
     assert (done.returncode, done.stdout, done.stderr) == (0, "1\n1\n", ""), done
 
 
-TESTS = [second_owner, port_in_use, port_zero, permission_denied, missing_quorum, node_that_was_added_keeps_its_vote,
-         wrong_configuration, secrets_and_addresses, arguments_of_functions, forwarded_sql, sqlites_own_codes, import_and_export,
-         shell_quits_after_a_drop, import_under_the_same_name, dropped_database, parameter_without_memory]
-
-if __name__ == "__main__":
-    main(*TESTS)
+SCENES = scenes(second_owner, port_in_use, port_zero, permission_denied, node_that_was_added_keeps_its_vote, secrets_and_addresses,
+                arguments_of_functions, sqlites_own_codes, shell_quits_after_a_drop, import_under_the_same_name, dropped_database,
+                parameter_without_memory,
+                slow=(missing_quorum, wrong_configuration, forwarded_sql, import_and_export),
+                attached=(port_in_use, port_zero, permission_denied, missing_quorum, node_that_was_added_keeps_its_vote, wrong_configuration,
+                          secrets_and_addresses, arguments_of_functions, forwarded_sql, sqlites_own_codes, import_and_export,
+                          shell_quits_after_a_drop, import_under_the_same_name, dropped_database, parameter_without_memory), memory=True)

@@ -6,7 +6,7 @@ import sqlite3
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import main, wait_until  # noqa: E402
+from harness import scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 
 URI = "file:app.db?vfs=hiqlite"
@@ -97,5 +97,5 @@ def rate_limits(workspace):
             wait_until(lambda: "rate_limit" not in error_of(program, sql), "a turn, because refused calls take none")
 
 
-if __name__ == "__main__":
-    main(foreign_file_runs_nothing, writes_that_cannot_be_joined, late_puts_after_many_misses, commands_that_fail, rate_limits)
+SCENES = scenes(foreign_file_runs_nothing, writes_that_cannot_be_joined, late_puts_after_many_misses, commands_that_fail, rate_limits, attached=True,
+                memory=True)

@@ -4,7 +4,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, PATIENCE, STEADY, Cluster, host_environment, main, read_plain  # noqa: E402
+from harness import EXTENSION, PATIENCE, STEADY, Cluster, host_environment, read_plain, scenes  # noqa: E402
 
 CALLERS = 64
 ROUNDS = 5
@@ -86,5 +86,4 @@ def many_callers_few_entries(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(many_callers_few_entries)
+SCENES = scenes(many_callers_few_entries)

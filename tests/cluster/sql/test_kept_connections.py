@@ -5,7 +5,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Cluster, main, wait_until  # noqa: E402
+from harness import Cluster, scenes, wait_until  # noqa: E402
 from harness.entry_points import entry_points, execute, rqlite  # noqa: E402
 from harness.remote import process  # noqa: E402
 from harness.rqlite import Api, api_port  # noqa: E402
@@ -84,5 +84,4 @@ def dropped_database(workspace):
                    "the files to be closed, also by a thread that stays busy")
 
 
-if __name__ == "__main__":
-    main(analyze_by_others, pragma_optimize, dropped_database)
+SCENES = scenes(analyze_by_others, pragma_optimize, slow=(dropped_database,))

@@ -13,10 +13,10 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BUILD, Cluster, Workspace, host_environment, main, new_seed, scaled  # noqa: E402
+from harness import BUILD, Cluster, Workspace, host_environment, new_seed, scaled, scenes  # noqa: E402
 from lock_contract.host import host_main  # noqa: E402
 
-SCENES = ("owner_safe", "owner_full", "attached_safe", "attached_full", "plain")
+SUBJECTS = ("owner_safe", "owner_full", "attached_safe", "attached_full", "plain")
 QUICK_SEEDS = 16
 SOAK_SEEDS = scaled(400, 1500, 6000)
 # Without a limit, a transaction that wrongly holds the write lock is not ended for the one that waits.
@@ -26,7 +26,7 @@ CONFIG = "transaction_timeout_ms = 0\n"
 def run_host(workspace: Workspace, scene: str, count: int, *node: str) -> None:
     env = host_environment(HQL_BUILD=os.path.abspath(BUILD), HQL_LOG_LEVEL="error")
     env |= {name: os.environ[name] for name in ("HQL_PATIENCE_SECONDS", "HQL_SHRINK_SECONDS") if name in os.environ}
-    first_seed = new_seed() + (0 if os.environ.get("HQL_SEED") else SCENES.index(scene) * count)  # each scene has scripts of its own
+    first_seed = new_seed() + (0 if os.environ.get("HQL_SEED") else SUBJECTS.index(scene) * count)  # each scene has scripts of its own
     words = [scene, str(first_seed), os.environ.get("HQL_SEEDS", str(count)), *node]
     done = subprocess.run([sys.executable, "-B", "-u", os.path.abspath(__file__), "--host", *words], cwd=workspace.path, env=env, check=False)
     assert done.returncode == 0, f"the host ended with {done.returncode}; its output is above"
@@ -83,8 +83,9 @@ def attached_full_long(workspace: Workspace) -> None:
     as_attached(workspace, "full", SOAK_SEEDS)
 
 
+SCENES = scenes(plain,
+                slow=(owner_safe, owner_full, attached_safe, attached_full),
+                soak=(plain_long, owner_safe_long, owner_full_long, attached_safe_long, attached_full_long))
+
 if __name__ == "__main__":
-    if sys.argv[1:2] == ["--host"]:
-        host_main(*sys.argv[2:])
-    main(plain, owner_safe, owner_full, attached_safe, attached_full,
-         soak=(plain_long, owner_safe_long, owner_full_long, attached_safe_long, attached_full_long))
+    host_main(*sys.argv[2:])

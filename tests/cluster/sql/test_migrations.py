@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE, STEADY, Cluster, host_environment, main  # noqa: E402
+from harness import BIN, PATIENCE, STEADY, Cluster, host_environment, scenes  # noqa: E402
 from harness.hosts import Python  # noqa: E402
 from harness.programs import fails  # noqa: E402
 
@@ -259,5 +259,5 @@ def violations_are_refused(workspace):
     folders.server.stop()
 
 
-main(several_nodes_at_once, inside_a_program, foreign_keys, as_people_save_them, mistakes_are_named, violations_are_reported, violations_are_refused,
-     down_parts_never_run)
+SCENES = scenes(several_nodes_at_once, inside_a_program, foreign_keys, mistakes_are_named, violations_are_reported, violations_are_refused,
+                slow=(as_people_save_them, down_parts_never_run), attached=True)

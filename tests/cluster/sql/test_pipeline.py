@@ -8,7 +8,7 @@ import sys
 from collections import Counter
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, host_environment, main, read_plain, scaled  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, STEADY, Cluster, host_environment, read_plain, scaled, scenes  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.links import Links  # noqa: E402
 
@@ -204,6 +204,5 @@ def a_wrong_mode_is_refused(workspace):
         program.kill()
 
 
-if __name__ == "__main__":
-    main(writers_share_entries, threads_of_the_owner_share_entries, owner_dies_with_a_group_in_doubt, an_owner_without_group_commit,
-         a_wrong_mode_is_refused)
+SCENES = scenes(a_wrong_mode_is_refused,
+                slow=(writers_share_entries, threads_of_the_owner_share_entries, owner_dies_with_a_group_in_doubt, an_owner_without_group_commit))

@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, PATIENCE, host_environment, main, without_sanitizer  # noqa: E402
+from harness import EXTENSION, PATIENCE, host_environment, scenes, without_sanitizer  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.http_client import single  # noqa: E402
 
@@ -108,5 +108,4 @@ def in_a_forked_child(workspace):
     assert done.stdout.split() == ['{"a":1}', '{"a":2}', '{"a":2}'] and done.returncode == 0, done
 
 
-if __name__ == "__main__":
-    main(in_the_owner, in_an_attached_process, *without_sanitizer(in_a_forked_child))
+SCENES = scenes(*without_sanitizer(in_a_forked_child), slow=(in_the_owner, in_an_attached_process), memory=True)

@@ -1,6 +1,6 @@
 """Random SQL of several clients, made by a grammar: no node ends, nobody loses leadership, memory stays flat, all nodes have the same bytes.
 
-    test_random_sql.py [seconds]    default: a few; an hour is a good night's work
+HQL_SQL_SECONDS sets its length; the default is a few.
 """
 import http.client
 import json
@@ -13,12 +13,12 @@ import time
 import urllib.parse
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, STEADY, Cluster, main, new_seed, scaled  # noqa: E402
+from harness import PATIENCE, STEADY, Cluster, new_seed, scaled, scenes  # noqa: E402
 from harness.large import Memory  # noqa: E402
 
 CLIENTS = 4
 TABLES = 6
-SECONDS = float(sys.argv.pop(1)) if len(sys.argv) > 1 and sys.argv[1].replace(".", "").isdigit() else scaled(8, 60, 3600)
+SECONDS = float(os.environ.get("HQL_SQL_SECONDS") or scaled(8, 60, 3600))
 PARTS = 6  # of the run; each has one figure for the memory of a node: the median
 IS_LONG = SECONDS >= 1800  # the caches of the nodes are full after its first part
 GROWTH_MAX = 16 if IS_LONG else 128  # MiB, from the second part to the last
@@ -163,4 +163,4 @@ def several_clients(workspace):
     cluster.stop()
 
 
-main(several_clients)
+SCENES = scenes(slow=(several_clients,))

@@ -7,7 +7,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from far_reader import SELECT, UPDATE, begin_read, events, hold_lease, lease, read, send, status, three_nodes  # noqa: E402
-from harness import main, new_seed, read_proc, scaled, wait_until  # noqa: E402
+from harness import new_seed, read_proc, scaled, scenes, wait_until  # noqa: E402
 from harness.hosts import Refused  # noqa: E402
 from skips import skip  # noqa: E402
 
@@ -209,7 +209,7 @@ def wal_stays_bounded_beside_holders(workspace):
                     assert max(sizes) <= 2 * limit, f"node {node} writes: {sizes}"
 
 
-if __name__ == "__main__":
-    main(reads_with_a_lease_need_no_message, lease_only_while_it_is_used, paused_holder, owner_fails_under_an_attached_reader,
-         read_without_an_owner_is_busy, reader_in_another_time_namespace, holder_with_a_damaged_database, learner_asks_for_each_read,
-         voter_too_distant_for_a_lease, slow_disk_gives_up_its_lease, wal_stays_bounded_beside_holders)
+SCENES = scenes(paused_holder, read_without_an_owner_is_busy, learner_asks_for_each_read,
+                slow=(reads_with_a_lease_need_no_message, lease_only_while_it_is_used, owner_fails_under_an_attached_reader,
+                      reader_in_another_time_namespace, holder_with_a_damaged_database, voter_too_distant_for_a_lease, slow_disk_gives_up_its_lease,
+                      wal_stays_bounded_beside_holders))

@@ -3,7 +3,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, scaled, wait_until  # noqa: E402
+from harness import STEADY, Cluster, scaled, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 
 URI = "file:app.db?vfs=hiqlite"
@@ -64,5 +64,4 @@ def levels(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(levels)
+SCENES = scenes(levels, attached=True)

@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE, STEADY, Cluster, host_environment, main, read_proc, wait_until  # noqa: E402
+from harness import BIN, PATIENCE, STEADY, Cluster, host_environment, read_proc, scenes, wait_until  # noqa: E402
 from harness.entry_points import rqlite  # noqa: E402
 from harness.hosts import Refused  # noqa: E402
 from harness.remote import process  # noqa: E402
@@ -136,5 +136,4 @@ def a_slow_read_ends(workspace):
     assert report.wait() != 0
 
 
-if __name__ == "__main__":
-    main(beside_an_open_transaction, writes_that_look_like_reads, a_slow_read_ends)
+SCENES = scenes(writes_that_look_like_reads, slow=(beside_an_open_transaction, a_slow_read_ends))

@@ -4,7 +4,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, remote  # noqa: E402
+from harness import STEADY, Cluster, remote, scenes  # noqa: E402
 from harness.entry_points import rqlite  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.rqlite import Api, api_port  # noqa: E402
@@ -98,5 +98,4 @@ def in_the_owner(workspace):
     assert owner.end() == 0
 
 
-if __name__ == "__main__":
-    main(through_a_follower, in_the_owner)
+SCENES = scenes(in_the_owner, slow=(through_a_follower,), memory=True)

@@ -4,7 +4,7 @@ import sqlite3
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main  # noqa: E402
+from harness import STEADY, Cluster, scenes  # noqa: E402
 from harness.entry_points import entry_points, execute, responses, rqlite, rqlite_text, stream, stream_body  # noqa: E402
 from harness.remote import process  # noqa: E402
 from harness.rqlite import Api, api_port  # noqa: E402
@@ -112,5 +112,4 @@ def every_entry_point(workspace):
     cluster.stop()
 
 
-if __name__ == "__main__":
-    main(every_entry_point)
+SCENES = scenes(every_entry_point)

@@ -8,7 +8,7 @@ import sqlite3
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, remote, wait_until  # noqa: E402
+from harness import STEADY, Cluster, remote, scenes, wait_until  # noqa: E402
 from harness.entry_points import entry_points, execute, rqlite, rqlite_text, stream  # noqa: E402
 from harness.hosts import Python, Refused, sqlite_vec  # noqa: E402
 from harness.http_client import single  # noqa: E402
@@ -233,7 +233,6 @@ def more_writers(workspace, server, api, attached, far):
     }
 
 
-if __name__ == "__main__":
-    main(foreign_keys_everywhere,
-         outside=(vectors_on_three_nodes, vectors_after_a_leader_died, vectors_in_and_out, damage_behind_an_extension,
-                  extension_that_cannot_be_loaded))
+SCENES = scenes(foreign_keys_everywhere,
+                outside=(vectors_on_three_nodes, vectors_after_a_leader_died, vectors_in_and_out, damage_behind_an_extension,
+                         extension_that_cannot_be_loaded))

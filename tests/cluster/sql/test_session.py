@@ -4,7 +4,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, host_environment, main, read_plain, sqlite_shell, without_sanitizer  # noqa: E402
+from harness import EXTENSION, host_environment, read_plain, scenes, sqlite_shell, without_sanitizer  # noqa: E402
 
 SESSION = """
 .load {extension}
@@ -193,6 +193,7 @@ except sqlite3.Error:
     assert done.stdout.splitlines() == ["guest HQL_STOPPED ['mine']", "owner HQL_STOPPED ['mine']"], (done.stdout, done.stderr)
 
 
-if __name__ == "__main__":
-    main(shell_session, literal_name_is_never_a_plain_file, literal_name_creates_under_the_default_vfs, plain_name_means_the_database,
-         failed_request_leaves_nothing, *without_sanitizer(plain_reader_beside, open_after_a_stop))
+SCENES = scenes(shell_session, literal_name_is_never_a_plain_file, literal_name_creates_under_the_default_vfs, plain_name_means_the_database,
+                failed_request_leaves_nothing, *without_sanitizer(plain_reader_beside, open_after_a_stop),
+                attached=(shell_session, literal_name_is_never_a_plain_file, literal_name_creates_under_the_default_vfs,
+                          failed_request_leaves_nothing, *without_sanitizer(plain_reader_beside, open_after_a_stop)), memory=True, threads=True)

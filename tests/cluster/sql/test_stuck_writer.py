@@ -6,7 +6,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, read_plain, wait_until  # noqa: E402
+from harness import STEADY, Cluster, read_plain, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 
 URI = "file:app.db?vfs=hiqlite"
@@ -190,6 +190,5 @@ def owner_that_stands_still_is_busy(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(open_beyond_its_limit, reelected_with_a_doomed_transaction, alone_beyond_its_limit, attached_beyond_its_limit,
-         large_attached_transaction_beyond_its_limit, owner_that_stands_still_is_busy)
+SCENES = scenes(alone_beyond_its_limit, attached_beyond_its_limit, owner_that_stands_still_is_busy,
+                slow=(open_beyond_its_limit, reelected_with_a_doomed_transaction, large_attached_transaction_beyond_its_limit))

@@ -4,7 +4,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, read_plain, scaled  # noqa: E402
+from harness import STEADY, Cluster, read_plain, scaled, scenes  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 
 LIMIT = 1024
@@ -97,5 +97,4 @@ def tickets(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(tickets)
+SCENES = scenes(tickets)

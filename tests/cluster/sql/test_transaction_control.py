@@ -5,7 +5,7 @@ import sqlite3
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main  # noqa: E402
+from harness import STEADY, Cluster, scenes  # noqa: E402
 from harness.hosts import Refused  # noqa: E402
 from harness.remote import process  # noqa: E402
 from harness.rqlite import Api, api_port  # noqa: E402
@@ -257,5 +257,4 @@ def every_entry_point(workspace):
     entries.cluster.stop()
 
 
-if __name__ == "__main__":
-    main(every_entry_point)
+SCENES = scenes(slow=(every_entry_point,))

@@ -7,7 +7,7 @@ import random
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, new_seed, read_plain, scaled, wait_until  # noqa: E402
+from harness import STEADY, Cluster, new_seed, read_plain, scaled, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.links import Links  # noqa: E402
 from harness.rqlite import Api, api_port  # noqa: E402
@@ -220,6 +220,6 @@ def commit_that_comes_back_in_a_snapshot_is_unknown(workspace):
         links.close()
 
 
-if __name__ == "__main__":
-    main(sequential_transactions_are_never_locked, lease_holder_that_was_paused_misses_nothing, overtaken_transaction_is_busy,
-         writes_wait_for_a_snapshot_transfer, commit_that_comes_back_in_a_snapshot_is_unknown)
+SCENES = scenes(overtaken_transaction_is_busy,
+                slow=(sequential_transactions_are_never_locked, lease_holder_that_was_paused_misses_nothing, writes_wait_for_a_snapshot_transfer,
+                      commit_that_comes_back_in_a_snapshot_is_unknown))

@@ -12,7 +12,7 @@ import threading
 import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Cluster, host_environment, main, wait_until  # noqa: E402
+from harness import Cluster, host_environment, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.rqlite import api_port  # noqa: E402
 
@@ -255,6 +255,6 @@ def patterns_match_as_in_sqlite(workspace):
             assert one(reader, "SELECT count(*) FROM hql_cache_keys('bytes') AS every, hql_cache_keys('bytes', every.key)") == 1
 
 
-main(one_commit_appears_at_one_moment, rows_of_a_snapshot_come_with_their_counters, an_answer_of_the_log_orders_memory,
-     a_remote_lock_orders_reads_on_another_node, an_overtaken_transaction_holds_up_nobody,
-     a_command_that_fails_at_the_commit_is_reported, patterns_match_as_in_sqlite)
+SCENES = scenes(a_remote_lock_orders_reads_on_another_node, an_overtaken_transaction_holds_up_nobody,
+                slow=(one_commit_appears_at_one_moment, rows_of_a_snapshot_come_with_their_counters, an_answer_of_the_log_orders_memory,
+                      a_command_that_fails_at_the_commit_is_reported, patterns_match_as_in_sqlite))

@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, PATIENCE, STEADY, Cluster, host_environment, main, read_plain, scaled, wait_until  # noqa: E402
+from harness import EXTENSION, PATIENCE, STEADY, Cluster, host_environment, read_plain, scaled, scenes, wait_until  # noqa: E402
 from harness.hosts import Python  # noqa: E402
 
 ACCOUNTS = 5
@@ -246,5 +246,4 @@ def only_writer_on_a_follower_is_never_busy(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(three_programs_write_while_leaders_change, five_nodes_write_to_ten_databases, only_writer_on_a_follower_is_never_busy)
+SCENES = scenes(only_writer_on_a_follower_is_never_busy, slow=(three_programs_write_while_leaders_change, five_nodes_write_to_ten_databases))

@@ -3,7 +3,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, read_plain, wait_until
+from harness import STEADY, Cluster, read_plain, scenes, wait_until
 from harness.changes import Receiver, begin_webhook, position_of, rows_of
 from harness.http_client import api
 from harness.resuming import execute
@@ -79,5 +79,4 @@ def beside_a_webhook(workspace):
     receiver.shutdown()
 
 
-if __name__ == "__main__":
-    main(beside_a_webhook, outside=(beside_continuous_backup,))
+SCENES = scenes(beside_a_webhook, outside=(beside_continuous_backup,))

@@ -4,7 +4,7 @@ import shutil
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Cluster, main, rotting, scaled, wait_until  # noqa: E402
+from harness import Cluster, rotting, scaled, scenes, wait_until  # noqa: E402
 from harness.hosts import Python  # noqa: E402
 from harness.programs import fails  # noqa: E402
 from harness.steady_writer import SHORT_LOGS, Writer, ask, check, copies_of, floor_of  # noqa: E402
@@ -167,6 +167,5 @@ def scrub_returns_to_old_pages_of_a_growing_database(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    sys.exit(main(away_longer_than_the_log_and_wiped, readers_stay_open_while_a_copy_is_installed, databases_dropped_right_before_a_copy,
-                  damaged_database_is_mended, disk_changes_bytes_under_a_running_node, scrub_returns_to_old_pages_of_a_growing_database))
+SCENES = scenes(slow=(away_longer_than_the_log_and_wiped, readers_stay_open_while_a_copy_is_installed, databases_dropped_right_before_a_copy,
+                      damaged_database_is_mended, disk_changes_bytes_under_a_running_node, scrub_returns_to_old_pages_of_a_growing_database))

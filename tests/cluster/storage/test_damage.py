@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, Cluster, Server, host_environment, main, read_plain, wait_until  # noqa: E402
+from harness import BIN, Cluster, Server, host_environment, read_plain, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 
 FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
@@ -300,7 +300,6 @@ def locked_when_it_starts(workspace):
         host.kill()
 
 
-if __name__ == "__main__":
-    main(middle_of_the_log, middle_of_the_log_of_a_killed_node, damaged_node_is_not_half_of_a_quorum,
-         emptied_node_is_not_half_of_a_quorum, wiped_after_damage, unreadable_log_is_set_aside, locked_when_it_starts,
-         embedded_node_with_a_damaged_log, embedded_node_without_its_log)
+SCENES = scenes(embedded_node_with_a_damaged_log, embedded_node_without_its_log,
+                slow=(middle_of_the_log, middle_of_the_log_of_a_killed_node, damaged_node_is_not_half_of_a_quorum,
+                      emptied_node_is_not_half_of_a_quorum, wiped_after_damage, unreadable_log_is_set_aside, locked_when_it_starts))

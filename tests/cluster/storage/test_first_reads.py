@@ -6,7 +6,7 @@ import shutil
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, STEADY, Cluster, Server, main, read_plain  # noqa: E402
+from harness import PATIENCE, STEADY, Cluster, Server, read_plain, scenes  # noqa: E402
 from harness.hosts import Python  # noqa: E402
 
 ROWS = 500
@@ -140,5 +140,4 @@ def dropped_before_a_kill(workspace):
         host.kill()
 
 
-if __name__ == "__main__":
-    main(every_database_of_a_node_alone, shell_beside_a_server, member_without_a_quorum, dropped_before_a_kill)
+SCENES = scenes(dropped_before_a_kill, slow=(every_database_of_a_node_alone, shell_beside_a_server, member_without_a_quorum))

@@ -6,7 +6,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, STEADY, Cluster, main, read_plain, sqlite_shell, wait_until  # noqa: E402
+from harness import EXTENSION, STEADY, Cluster, read_plain, scenes, sqlite_shell, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.small_disk import SIZE, SmallDisk  # noqa: E402
 
@@ -286,5 +286,4 @@ def leader_of_three(workspace):
         disk.unmount()
 
 
-if __name__ == "__main__":
-    main(embedded_node, large_transaction, idle_while_full, start_while_full, follower_of_three, leader_of_three)
+SCENES = scenes(embedded_node, large_transaction, start_while_full, slow=(idle_while_full, follower_of_three, leader_of_three))

@@ -7,7 +7,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE_MS, STEADY, Cluster, Server, main, read_plain, scaled, wait_until  # noqa: E402
+from harness import PATIENCE_MS, STEADY, Cluster, Server, read_plain, scaled, scenes, wait_until  # noqa: E402
 
 FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
 NEVER = 'log_sync = "interval_60000"\n'  # nothing is synced by itself while a test runs
@@ -182,5 +182,4 @@ def alone_without_the_end_of_its_log(workspace):
         server.kill()
 
 
-if __name__ == "__main__":
-    main(everybody_killed, member_without_the_end_of_its_log, alone_without_the_end_of_its_log)
+SCENES = scenes(alone_without_the_end_of_its_log, slow=(everybody_killed, member_without_the_end_of_its_log))

@@ -5,7 +5,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, STEADY, Cluster, main, read_plain, scaled, sqlite_shell, wait_until  # noqa: E402
+from harness import EXTENSION, STEADY, Cluster, read_plain, scaled, scenes, sqlite_shell, wait_until  # noqa: E402
 from harness.hosts import Refused  # noqa: E402
 from harness.large import Leader, Memory, make_source  # noqa: E402
 
@@ -135,5 +135,4 @@ def ended_in_the_middle(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    sys.exit(main(ended_in_the_middle, soak=(any_size,)))
+SCENES = scenes(slow=(ended_in_the_middle,), soak=(any_size,))

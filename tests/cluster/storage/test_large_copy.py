@@ -6,7 +6,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, read_plain, scaled, wait_until  # noqa: E402
+from harness import STEADY, Cluster, read_plain, scaled, scenes, wait_until  # noqa: E402
 from harness.steady_writer import Writer, ask, check, floor_of  # noqa: E402
 from harness.large_database import grow, pages_came  # noqa: E402
 
@@ -116,5 +116,4 @@ def restart_after_a_kill_reads_little(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(only_what_differs_is_copied, restart_after_a_kill_reads_little, soak=(sender_and_receiver_die,))
+SCENES = scenes(slow=(only_what_differs_is_copied, restart_after_a_kill_reads_little), soak=(sender_and_receiver_die,))

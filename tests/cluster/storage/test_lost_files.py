@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE_MS, STEADY, Cluster, main, read_plain, wait_until  # noqa: E402
+from harness import PATIENCE_MS, STEADY, Cluster, read_plain, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.steady_writer import ask, copies_of  # noqa: E402
 
@@ -273,7 +273,6 @@ def shm_is_deleted_between_two_owners(workspace):
         assert guest.ask(COUNT, on="app") == [[2]]
 
 
-if __name__ == "__main__":
-    sys.exit(main(connections_go_on, open_transactions, members_notice_by_themselves, idle_databases_of_a_lone_node, not_ready_until_repaired,
-                  shm_is_deleted_between_two_owners, writers_lose_nothing, emptied_file_is_no_empty_database, overwritten_file_gives_no_foreign_rows,
-                  touched_file_keeps_no_reader_waiting))
+SCENES = scenes(not_ready_until_repaired, shm_is_deleted_between_two_owners, writers_lose_nothing,
+                slow=(connections_go_on, open_transactions, members_notice_by_themselves, idle_databases_of_a_lone_node,
+                      emptied_file_is_no_empty_database, overwritten_file_gives_no_foreign_rows, touched_file_keeps_no_reader_waiting))

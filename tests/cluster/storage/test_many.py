@@ -7,7 +7,7 @@ import threading
 import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, scaled, wait_until  # noqa: E402
+from harness import STEADY, Cluster, scaled, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 
 DESCRIPTORS = 256
@@ -178,5 +178,4 @@ def limit(workspace):
     cluster.stop()
 
 
-if __name__ == "__main__":
-    main(one_node, followers, limit)
+SCENES = scenes(limit, slow=(one_node, followers))

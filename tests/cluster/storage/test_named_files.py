@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE_MS, Cluster, host_environment, main, read_plain, wait_until
+from harness import BIN, PATIENCE_MS, Cluster, host_environment, read_plain, scenes, wait_until
 from harness.files import Files
 
 
@@ -117,4 +117,4 @@ def links_and_modes(workspace):
     cluster.stop()
 
 
-main(links_and_modes)
+SCENES = scenes(links_and_modes)

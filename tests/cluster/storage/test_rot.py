@@ -7,7 +7,7 @@ import shutil
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, new_seed, read_plain, rotting, scaled, wait_until  # noqa: E402
+from harness import STEADY, Cluster, new_seed, read_plain, rotting, scaled, scenes, wait_until  # noqa: E402
 from harness.steady_writer import ask, copies_of  # noqa: E402
 
 SMALL = STEADY + 'log_keep = "1MiB"\nwal_size = "64KiB"\nwal_file_max = "1MiB"\n'
@@ -122,5 +122,4 @@ def rotten_page_is_written_on_the_leader(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(one_flipped_bit_at_a_time, rotten_page_is_written_on_the_leader)
+SCENES = scenes(slow=(one_flipped_bit_at_a_time, rotten_page_is_written_on_the_leader))

@@ -4,7 +4,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, EXTENSION, Cluster, host_environment, main, read_plain, scaled  # noqa: E402
+from harness import BIN, EXTENSION, Cluster, host_environment, read_plain, scaled, scenes  # noqa: E402
 
 FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
 ROUNDS = scaled(3, 20, 60)
@@ -67,5 +67,4 @@ def node_that_was_away(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(kill_after_drop_and_create, node_that_was_away)
+SCENES = scenes(kill_after_drop_and_create, slow=(node_that_was_away,), attached=True)

@@ -10,7 +10,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, STEADY, Cluster, main, read_plain, scaled, wait_until
+from harness import PATIENCE, STEADY, Cluster, read_plain, scaled, scenes, wait_until
 from harness.changes import Receiver
 from harness.http_client import api
 from harness.http_client import ask as ask_http
@@ -294,7 +294,6 @@ def filled_volume(workspace):
         finish(cluster, 180)
 
 
-if __name__ == "__main__":
-    main(catch_up_and_compact, replay_beside_readers, filled_volume, small_follower_replays_a_long_log,
-         small_member_under_large_transactions,
-         soak=(snapshot_that_fails, large_transactions_on_256_mib, volume_of_256_mib, volume_of_1_gib, alone_on_256_mib))
+SCENES = scenes(slow=(catch_up_and_compact, replay_beside_readers, filled_volume, small_follower_replays_a_long_log,
+                      small_member_under_large_transactions),
+                soak=(snapshot_that_fails, large_transactions_on_256_mib, volume_of_256_mib, volume_of_1_gib, alone_on_256_mib))

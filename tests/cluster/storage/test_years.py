@@ -8,7 +8,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, main, read_plain, scaled, wait_until  # noqa: E402
+from harness import STEADY, Cluster, read_plain, scaled, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.steady_writer import SHORT_LOGS, Writer, ask, check, copies_of  # noqa: E402
 
@@ -176,5 +176,4 @@ def connected_node_loses_to_the_budget(workspace):
         cluster.kill()
 
 
-if __name__ == "__main__":
-    main(rolling_restart_under_load, years_in_minutes, connected_node_loses_to_the_budget)
+SCENES = scenes(slow=(rolling_restart_under_load, years_in_minutes, connected_node_loses_to_the_budget))

@@ -6,7 +6,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "cluster"))
-from harness import EXTENSION, PATIENCE, Server, main, sqlite_shell, wait_until  # noqa: E402
+from harness import EXTENSION, PATIENCE, Server, scenes, sqlite_shell, wait_until  # noqa: E402
 from harness.s3 import BUCKET, S3  # noqa: E402
 
 OLD = "20200101T000000000Z-1"
@@ -115,5 +115,4 @@ def data_directory(workspace):
     assert present(server.data_dir, foreign) == foreign, set(foreign) - set(present(server.data_dir, foreign))
 
 
-if __name__ == "__main__":
-    main(backup_folder, data_directory, bucket)
+SCENES = scenes(backup_folder, data_directory, outside=(bucket,))

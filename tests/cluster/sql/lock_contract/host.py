@@ -110,7 +110,7 @@ def run_seeds(scene: str, subject: Subject, seeds: range) -> bool:
     counts: Counter[str] = Counter()
     failed: dict[str, list[int]] = {}
     for seed in seeds:
-        repeat = f"HQL_BUILD={BUILD} HQL_SEED={seed} HQL_SEEDS=1 /usr/bin/python3 tests/cluster/sql/test_lock_contract.py {scene}"
+        repeat = f"HQL_BUILD={BUILD} HQL_SEED={seed} HQL_SEEDS=1 scripts/pytest tests/cluster/sql/test_lock_contract.py::{scene}"
         try:
             comparison = judge(subject, generate(seed), STEP_PATIENCE)
         except BaseException:

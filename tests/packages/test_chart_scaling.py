@@ -3,7 +3,7 @@ from release import Release, Writes, helm
 from sandbox import isolated
 
 # isort: split
-from harness import main
+from harness import prepared, scenes
 
 
 def scale(release, replicas):
@@ -82,7 +82,5 @@ def five_to_one(workspace):
     down_to_one(workspace, 5)
 
 
-if __name__ == "__main__":
-    helm()
-    *short, long = isolated(three_five_three_five, one_to_three, three_to_one, outage_shrinks_nothing, five_to_one)
-    main(*short, soak=(long,))
+SCENES = scenes(*prepared(helm, *isolated(three_five_three_five, one_to_three, three_to_one, outage_shrinks_nothing)), outside=True,
+                soak=prepared(helm, *isolated(five_to_one)))

@@ -1,14 +1,12 @@
-"""Checks conditional_commit.pml with spin: no assertion fails within the bounds, and one fails for each mutant.
-
-    check_model.py [--soak]      --soak: the larger bounds, without the mutants
-"""
+"""Checks conditional_commit.pml with spin: no assertion fails within the bounds, and one fails for each mutant."""
 import pathlib
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 from typing import NamedTuple
+
+import pytest
 
 MODEL = pathlib.Path(__file__).resolve().with_name("conditional_commit.pml")
 
@@ -45,24 +43,15 @@ def search(bounds: Bounds, mutant: str = "") -> str:
         return subprocess.run(["./pan", "-E", "-n", "-w22"], cwd=folder, check=False, capture_output=True, text=True).stdout
 
 
-def main() -> int:
-    if not shutil.which("spin"):
-        sys.exit("check_model: spin is not installed; scripts/setup installs it")
-    soak = sys.argv[1:] == ["--soak"]
-    failed = False
-    for bounds in SOAK if soak else QUICK:
-        output = search(bounds)
-        states = re.search(r"(\S+) states, stored", output)
-        holds = "errors: 0" in output and not re.search("Search not completed|too small|out of memory", output)
-        print(f"{bounds}: holds in {states[1]} states" if holds and states else f"{bounds}: FAILED\n{output}", flush=True)
-        failed |= not holds
-    for mutant, bounds in {} if soak else MUTANTS.items():
-        output = search(bounds, mutant)
-        found = "assertion violated" in output and "invalid array index" not in output
-        print(f"{mutant}: found" if found else f"{mutant}: NOT FOUND\n{output}", flush=True)
-        failed |= not found
-    return int(failed)
+@pytest.mark.parametrize("bounds", [pytest.param(each, marks=pytest.mark.soak if each in SOAK else pytest.mark.slow) for each in QUICK + SOAK],
+                         ids=lambda bounds: "-".join(map(str, bounds)))
+def test_model_holds(bounds):
+    output = search(bounds)
+    assert "errors: 0" in output and not re.search("Search not completed|too small|out of memory", output), output
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+@pytest.mark.slow
+@pytest.mark.parametrize("mutant", MUTANTS)
+def test_mutant_is_found(mutant):
+    output = search(MUTANTS[mutant], mutant)
+    assert "assertion violated" in output and "invalid array index" not in output, output

@@ -1,8 +1,8 @@
 """The programs of this folder, one for each kind of host, with the extension of a build: each is run twice in a fresh folder, writes a row each
 time, exits with 0, and finds the row of the time before. A third run uses the SQL functions and the HTTP API (features.py).
 
-    run.py    all, and docs/guides/languages.md is written from what happened (scripts/hosts)
-    run.py <program>...   these only, nothing is written (ctest)
+    try_hosts.py    all, and docs/guides/languages.md is written from what happened (scripts/hosts)
+    try_hosts.py <program>...   these only, nothing is written
 
 HQL_BUILD names the build.
 """
@@ -24,7 +24,7 @@ sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
 from features import check_features  # noqa: E402
 from nullable import check_against  # noqa: E402
 from product_environment import product_environment  # noqa: E402
-from skips import SKIPPED, skip  # noqa: E402
+from skips import Missing, skip  # noqa: E402
 
 PAGE = os.path.join(ROOT, "docs", "guides", "languages.md")
 PATIENCE_S = 600
@@ -241,8 +241,9 @@ def main(words):
             version, sqlite, what = try_host(setup)
         except AssertionError as error:
             version, sqlite, what = "", "", f"**fails**: {error}"
-        except SystemExit as skipped:  # skip() has printed the reason
-            version, sqlite, what = "", "", "not tried" if skipped.code == SKIPPED else "**fails**: not installed"
+        except Missing as reason:
+            print(reason, file=sys.stderr)
+            version, sqlite, what = "", "", "not tried"
         results.append((title, version, sqlite, what))
         print(f"{title.replace('`', ''):<28} {version:<12} {sqlite:<9} {what}", flush=True)
     if not words:
@@ -250,7 +251,7 @@ def main(words):
     if any(what.startswith("**fails**") for *_, what in results):
         sys.exit(1)
     if all(what == "not tried" for *_, what in results):
-        sys.exit(SKIPPED)
+        sys.exit("no host is installed")
 
 
 if __name__ == "__main__":

@@ -1,10 +1,4 @@
 """The packages that scripts/packages builds, installed as a user does, each running the program of its own page.
-
-    run.py deb python npm gem tar    what CI has
-    run.py go rust                   where their tools are; rust takes minutes
-    run.py arm64                     on another machine, under qemu-aarch64-static; takes long
-    run.py bare                      deb, Dockerfile, python, npm and gem, each on a minimal Debian 12; needs root; takes minutes
-    run.py --built ...               takes build/release as it is: other tests are running its programs
 """
 import glob
 import os
@@ -12,10 +6,17 @@ import shutil
 import subprocess
 import sys
 
+import pytest
+
 from bare_system import BareSystem
 from installing import (BUILD, PACKAGES, ROOT, built, check_command, check_symbols, need, node22, npm_words, pin_crates, pinned, pip_install,
-                        program_of, replicated_run, run, run_scenes, skip, twice, write)
+                        program_of, replicated_run, run, in_folders, skip, twice, write)
+
+# isort: split
+from harness import prepared, scenes
 from product_environment import product_environment
+
+pytestmark = pytest.mark.xdist_group("packages")  # they share build/stage
 
 
 def debs():
@@ -211,20 +212,10 @@ def bare(folder):
         print(f"ok  {test.__name__}", flush=True)
 
 
-def main(words):
-    names = [word for word in words if word != "--built"]
-    if not names:
-        sys.exit(__doc__)
-    script = [os.path.join(ROOT, "scripts", "packages"), *(["--built"] if "--built" in words else [])]
-    tests = {test.__name__: test for test in (deb, arm64, python, npm, tar, gem, go, rust, bare)}
-    made = [name for name in ("deb", "python", "npm", "gem") if name in names or "bare" in names]
-    if "tar" in names:
-        made += ["tar", "symbols"]
-    if made:
-        run([*script, *made], ROOT)
-    if "arm64" in names:
-        run([*script, "--arm64", "deb"], ROOT)
-    run_scenes(tests, names)
+def with_packages(scene, *words):
+    """Makes the scene's packages first. --built, because other tests are running the programs of build/release."""
+    return prepared(lambda: run(["scripts/packages", "--built", *(words or [scene.__name__])], ROOT), scene)[0]
 
 
-main(sys.argv[1:])
+SCENES = scenes(outside=in_folders(*map(with_packages, (deb, python, npm, gem)), with_packages(tar, "tar", "symbols")),
+                soak=in_folders(go, rust, with_packages(arm64, "--arm64", "deb"), with_packages(bare, "deb", "python", "npm", "gem")))

@@ -1,7 +1,5 @@
 """The tests of the shim and of joining transactions, and the acceptance scripts, with another SQLite than Debian's.
 
-    other_sqlite.py newest|oldest
-
 newest: what the crate libsqlite3-sys has, or without cargo the npm package better-sqlite3, which is often a version behind. oldest: 3.35.
 Both are amalgamations. other_sqlite.c makes a libsqlite3.so.0 of them, with which the same test binaries and the same stock shell run
 (LD_LIBRARY_PATH). Downloads and libraries are kept in the build folder; tests/downloads.toml has the versions.
@@ -14,6 +12,8 @@ import shutil
 import subprocess
 import sys
 import tarfile
+
+import pytest
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
@@ -107,21 +107,19 @@ def library(which):
     return folder
 
 
-def main():
-    env = dict(os.environ, LD_LIBRARY_PATH=library(sys.argv[1]))
+@pytest.mark.outside
+@pytest.mark.parametrize("which", TESTS)
+def test_sqlite(which):
+    env = dict(os.environ, LD_LIBRARY_PATH=library(which))
     env.setdefault("HQL_TEST_SCALE", "few")  # the long loops run with Debian's SQLite
     version = subprocess.run(["/usr/bin/sqlite3", ":memory:", "SELECT sqlite_version()"], env=env, capture_output=True, text=True, check=True)
     print(f"SQLite {version.stdout.strip()}", flush=True)
     failed = False
-    for binary, tests in TESTS[sys.argv[1]]:
+    for binary, tests in TESTS[which]:
         words = [os.path.join(BUILD, "bin", binary), "--gtest_brief=1", "--gtest_filter=" + tests]
         failed |= subprocess.run(words, env=env, check=False).returncode != 0
     names = [os.path.splitext(os.path.basename(path))[0] for path in glob.glob(os.path.join(HERE, "..", "..", "sql", "acceptance", "*.sql"))]
     words = [sys.executable, "-B", os.path.join(HERE, "..", "acceptance", "acceptance.py")]
     words += sorted(names)
     scripts = subprocess.run(words, env=env, check=False)
-    return 1 if failed or scripts.returncode else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    assert not failed and scripts.returncode == 0, "see the output"

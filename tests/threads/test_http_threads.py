@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
-from harness import PATIENCE, Cluster, main, scaled  # noqa: E402
+from harness import PATIENCE, Cluster, scaled, scenes  # noqa: E402
 from harness.http_client import api, ask  # noqa: E402
 
 ROUNDS = scaled(10, 100, 1000)
@@ -56,4 +56,4 @@ def clients_side_by_side(workspace):
     cluster.stop()
 
 
-main(clients_side_by_side)
+SCENES = scenes(clients_side_by_side, threads=True)
