@@ -167,7 +167,11 @@ void StatusBoard::count_losses(NodeStatus& next, const raft::Status& raft) const
            std::any_of(learners.begin(), learners.end(),
                        [&](const auto& info) { return same(info) && info.stays_learner; });
   };
-  next.complete = complete == next.voters && std::all_of(nodes.begin(), nodes.end(), settled) &&
+  // A promotion counts only when it is committed, as in members().
+  const auto established = std::count_if(next.members.begin(), next.members.end(),
+                                         [](const MemberStatus& member) { return member.role == "voter"; });
+  next.complete = complete == next.voters && std::cmp_equal(established, raft.configuration.voters.size()) &&
+                  std::all_of(nodes.begin(), nodes.end(), settled) &&
                   std::all_of(learners.begin(), learners.end(), [](const auto& info) { return info.stays_learner; });
 }
 
@@ -240,11 +244,11 @@ void StatusBoard::refresh() {
     next.voters = votes.voters;
     next.voters_reachable = votes.reachable;
     next.voters_needed = votes.needed;
+    next.members = members(raft);
     count_losses(next, raft);
     for (const raft::MemberInfo& info : votes.missing) next.missing.push_back(info.member.id);
     std::sort(next.missing.begin(), next.missing.end());
     next.missing.erase(std::unique(next.missing.begin(), next.missing.end()), next.missing.end());
-    next.members = members(raft);
   }
   base::MutexLock lock(mutex_);
   shown_ = std::move(next);

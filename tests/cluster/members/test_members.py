@@ -96,4 +96,12 @@ def a_node_asks_for_a_place(workspace):
             server.kill()
 
 
-SCENES = scenes(a_node_asks_for_a_place, slow=(three_become_six_then_three_others,))
+def complete_only_after_the_promotion(workspace):
+    """Slow disks keep the change of membership uncommitted for a while."""
+    cluster = Cluster(workspace, 2, STEADY).start(HQL_FAULT="wal.sync:delay_ms=200").wait_healthy()
+    new = newcomer(cluster, 3, f'join = ["127.0.0.1:{cluster.first_port}"]\n').start()
+    status = wait_until(lambda: (now := new.status())["complete"] and now, "the cluster to be complete")
+    assert [member["role"] for member in status["members"]] == ["voter"] * 3
+
+
+SCENES = scenes(a_node_asks_for_a_place, slow=(three_become_six_then_three_others, complete_only_after_the_promotion))
