@@ -161,6 +161,10 @@ base::Result<CsvLayout> find_layout(const CsvFile& file, Table& table, const Imp
     for (const std::string& name : options.columns)
       names.push_back(name.empty() ? std::nullopt : std::optional<std::string>(name_in(name, options)));
     check_ignored(layout, names, options, warnings);
+    if (!options.skip && !head.lines.empty() && head.lines[0].fields == options.columns)
+      warnings.add("this row repeats the names in `columns`; if it is a header, set the option `skip` to " +
+                       std::to_string(head.lines[0].number),
+                   head.lines[0].number);
     HQL_TRY(map_columns(layout, names, table, options));
     return layout;
   }

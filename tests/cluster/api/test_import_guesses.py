@@ -90,6 +90,8 @@ def headers(workspace):
                          ("size,1,0\nS,7,8\n", ("S", 7, 8)), ("route,0.5,0.95\nhome,7,8\n", ("home", 7, 8))]:
         node.gives(content, [row], "line 1", "was taken as the name", "`columns`", "`skip` to 0")
     node.gives("Ada,3\nBen,4\n", [("Ada", 3), ("Ben", 4)], columns="name,n")
+    node.gives("a,b\nx,y\n", [("a", "b"), ("x", "y")], "line 1", "`skip` to 1", columns="a,b")
+    node.gives("a,b\nx,y\n", [("x", "y")], columns="a,b", skip=1)
     for content, rows in [("Staff,\nname,city\nBen,Lyon\n", [("Ben", "Lyon")]), ("Staff\na,b,c\nd,e,f\n", [("d", "e", "f")]),
                           ("By class,\nname,3\nBen,4\n", [("Ben", 4)]), ("Staff\na,b,c\n", []), (",Staff\nname,n\nBen,4\n", [("Ben", 4)]),
                           (",Staff\n,\nname,city\nBen,Lyon\n", [("Ben", "Lyon")])]:
