@@ -71,4 +71,4 @@ def skips_only_without_history(workspace):
     assert "is not in the history" in run(tree, "scripts/build-release", code=1).stderr
 
 
-SCENES = scenes(builds_once_also_after_a_failure, skips_only_without_history)
+SCENES = scenes(skips_only_without_history, slow=(builds_once_also_after_a_failure,))

@@ -21,13 +21,13 @@ AS_USER = "" if os.getuid() else f"setpriv --reuid {USER} --regid {USER} --clear
 SYSTEMD = """
 export PATH=$PWD/../bin:$PATH
 mkfifo ready
-journalctl() { tail -n 50 journal; }
+journalctl() { tail -n 50 journal.log; }
 systemctl() {
   case $1 in
     start | enable)
       install -d -o hiqlite -m 700 data
-      runuser -u hiqlite -- hiqlite serve --ready-fd 3 3>ready >>journal 2>&1 & service=$!
-      read -r <ready || { cat journal; false; } ;;
+      runuser -u hiqlite -- hiqlite serve --ready-fd 3 3>ready >>journal.log 2>&1 & service=$!
+      read -r <ready || { cat journal.log; false; } ;;
     stop) kill $service; wait $service ;;
     kill) kill -9 $service; wait $service || true ;;
     restart) systemctl stop; systemctl start ;;

@@ -142,6 +142,6 @@ def no_block_is_left_out(_):
     assert not (left := [name for page in (README, QUICKSTART, HTTP, *GUIDES.values()) for name in page.left_out()]), left
 
 
-SCENES = scenes(readme, quickstart, import_and_export, from_hiqlite, from_rqlite, unmodified_programs, no_block_is_left_out,
-                slow=(sql_guides, change_data_capture),
+SCENES = scenes(readme, quickstart, import_and_export, from_hiqlite, from_rqlite, no_block_is_left_out,
+                slow=(sql_guides, change_data_capture, unmodified_programs),
                 outside=(drivers, from_libsql))

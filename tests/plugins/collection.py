@@ -2,6 +2,7 @@
 import functools
 import inspect
 import os
+import re
 import zlib
 
 import pytest
@@ -18,6 +19,12 @@ def markers_of(item):
 
 def pytest_addoption(parser):
     parser.addoption("--attached", action="store_true", help="run the tests with the marker `attached`, with every host attached to a server")
+
+
+def pytest_sessionstart(session):
+    known = {re.match(r"\w+", line)[0] for line in session.config.getini("markers")}
+    if unknown := set(re.findall(r"\w+", session.config.option.markexpr)) - known - {"and", "or", "not"}:
+        raise pytest.UsageError(f"-m: there is no marker {', '.join(sorted(unknown))}; pytest.ini lists the markers")
 
 
 def pytest_configure(config):

@@ -96,7 +96,14 @@ def run_apart(item):
     """The reports of the test."""
     gc.freeze()  # a collection in the child would copy every page
     with tempfile.TemporaryFile() as file:
-        os.waitpid(fork(lambda: run_supervised(item), file), 0)
+        supervisor = fork(lambda: run_supervised(item), file)
+        try:
+            os.waitpid(supervisor, 0)
+        except KeyboardInterrupt:
+            os.kill(supervisor, signal.SIGTERM)
+            os.waitpid(supervisor, 0)
+            item.stash[WORKSPACE].clean(failed=False)
+            raise
         data, trouble, cpu_seconds = result_in(file) or ([], "the test's supervisor has died", 0)
     reports = [item.ihook.pytest_report_from_serializable(config=item.config, data=each) for each in data]
     if trouble:

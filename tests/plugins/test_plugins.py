@@ -83,5 +83,10 @@ def test_markers_select(workspace, words, chosen):
     assert list(played(workspace, "passes, slow=(changes,), soak=(runs_elsewhere,)", *words.split())[0]) == chosen.split()
 
 
+def test_misspelt_marker_is_refused(workspace):
+    status, text = run_pytest(workspace, "def test_a(): pass", "-m", "not slwo")
+    assert status != 0 and "no marker slwo" in text
+
+
 def test_attached_hosts(workspace):
     assert played(workspace, "passes, attached=(attaches,)", "--attached")[0] == {"attaches": "PASSED"}

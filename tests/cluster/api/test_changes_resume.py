@@ -195,6 +195,6 @@ def node_without_a_leader(workspace):
     cluster.kill()
 
 
-SCENES = scenes(behind_fences, database_created_again,
-                slow=(short_log, after_a_snapshot),
+SCENES = scenes(database_created_again,
+                slow=(short_log, after_a_snapshot, behind_fences),
                 soak=(position_of_a_filtered_stream, node_without_a_leader))

@@ -147,4 +147,4 @@ def stop_meanwhile(workspace):
         server.kill()
 
 
-SCENES = scenes(slow=(all_memory, leader_dies_of_it, no_end, read_without_end, stop_meanwhile))
+SCENES = scenes(read_without_end, slow=(all_memory, leader_dies_of_it, no_end, stop_meanwhile))

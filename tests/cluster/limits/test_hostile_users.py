@@ -210,6 +210,7 @@ def deeper_than_the_stack(workspace):
     assert server.alive()
 
 
-SCENES = scenes(slow=(functions_in_the_schema, streams_of_others, transaction_without_end, memory_of_sqlite, shares, stream_writes_without_end,
-                      runaway_that_returns, late_but_committed, file_without_end, deeper_than_the_stack),
+SCENES = scenes(streams_of_others,
+                slow=(functions_in_the_schema, transaction_without_end, memory_of_sqlite, shares, stream_writes_without_end, runaway_that_returns,
+                      late_but_committed, file_without_end, deeper_than_the_stack),
                 soak=(memory_of_answers, reads_without_end))

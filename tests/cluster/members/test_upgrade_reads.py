@@ -226,4 +226,4 @@ def held_at_format_2_and_downgraded(workspace):
         upgrade.cluster.wait_equal()
 
 
-SCENES = scenes(format_max_is_lifted, outside=(ends_at_format_3, held_at_format_2_and_downgraded))
+SCENES = scenes(slow=(format_max_is_lifted,), outside=(ends_at_format_3, held_at_format_2_and_downgraded))

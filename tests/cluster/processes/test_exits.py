@@ -341,4 +341,4 @@ def sqlite_taken_down_before_the_exit(workspace):
     assert check_rows(workspace, expected) == len(expected)
 
 
-SCENES = scenes(shell_exits, sqlite_taken_down_before_the_exit, slow=(python_exits, stop_while_others_call), memory=True)
+SCENES = scenes(sqlite_taken_down_before_the_exit, slow=(python_exits, stop_while_others_call, shell_exits), memory=True)

@@ -201,4 +201,4 @@ def dropped_under_batches(workspace):
     assert done.returncode == 0 and done.stdout.strip() == "[]", done
 
 
-SCENES = scenes(slow=(embedded, one_of_three, dropped_under_batches), memory=True)
+SCENES = scenes(dropped_under_batches, slow=(embedded, one_of_three), memory=True)

@@ -162,6 +162,6 @@ def record_that_is_not_understood(workspace):
         site.run("true")
 
 
-SCENES = scenes(launcher_waits_for_the_service, launcher_cannot_read_the_configuration, each_protection_counts, rotation_revokes_the_former_secret,
+SCENES = scenes(launcher_waits_for_the_service, launcher_cannot_read_the_configuration, rotation_revokes_the_former_secret,
                 node_without_http_needs_no_login, record_that_is_not_understood,
-                slow=(programs_and_commands_leave_the_node_alone, operator_lowers_the_protection))
+                slow=(programs_and_commands_leave_the_node_alone, operator_lowers_the_protection, each_protection_counts))

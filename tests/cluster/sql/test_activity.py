@@ -499,7 +499,7 @@ def unmodified_program(workspace):
     ended(program)
 
 
-SCENES = scenes(statements_of_the_server, connections_of_the_owner, readers_and_restarts, cancel_outlasts_a_schema_change, remote_clients,
+SCENES = scenes(statements_of_the_server, connections_of_the_owner, cancel_outlasts_a_schema_change, remote_clients,
                 blocked_import_of_a_limited_user, blocked_migrations, slow_log, *without_sanitizer(unmodified_program),
                 slow=(forgotten_transaction, cancel_races_with_commits, cancel_outlasts_the_leader, blocked_imports, long_commit_is_named,
-                      running_imports_and_migrations), memory=True)
+                      running_imports_and_migrations, readers_and_restarts), memory=True)

@@ -209,7 +209,7 @@ def wal_stays_bounded_beside_holders(workspace):
                     assert max(sizes) <= 2 * limit, f"node {node} writes: {sizes}"
 
 
-SCENES = scenes(paused_holder, read_without_an_owner_is_busy, learner_asks_for_each_read,
+SCENES = scenes(paused_holder, read_without_an_owner_is_busy,
                 slow=(reads_with_a_lease_need_no_message, lease_only_while_it_is_used, owner_fails_under_an_attached_reader,
                       reader_in_another_time_namespace, holder_with_a_damaged_database, voter_too_distant_for_a_lease, slow_disk_gives_up_its_lease,
-                      wal_stays_bounded_beside_holders))
+                      wal_stays_bounded_beside_holders, learner_asks_for_each_read))

@@ -112,4 +112,4 @@ def every_entry_point(workspace):
     cluster.stop()
 
 
-SCENES = scenes(every_entry_point)
+SCENES = scenes(slow=(every_entry_point,))

@@ -167,5 +167,6 @@ def scrub_returns_to_old_pages_of_a_growing_database(workspace):
         cluster.kill()
 
 
-SCENES = scenes(slow=(away_longer_than_the_log_and_wiped, readers_stay_open_while_a_copy_is_installed, databases_dropped_right_before_a_copy,
-                      damaged_database_is_mended, disk_changes_bytes_under_a_running_node, scrub_returns_to_old_pages_of_a_growing_database))
+SCENES = scenes(damaged_database_is_mended,
+                slow=(away_longer_than_the_log_and_wiped, readers_stay_open_while_a_copy_is_installed, databases_dropped_right_before_a_copy,
+                      disk_changes_bytes_under_a_running_node, scrub_returns_to_old_pages_of_a_growing_database))

@@ -116,4 +116,4 @@ def restart_after_a_kill_reads_little(workspace):
         cluster.kill()
 
 
-SCENES = scenes(slow=(only_what_differs_is_copied, restart_after_a_kill_reads_little), soak=(sender_and_receiver_die,))
+SCENES = scenes(restart_after_a_kill_reads_little, slow=(only_what_differs_is_copied,), soak=(sender_and_receiver_die,))

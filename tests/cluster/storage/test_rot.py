@@ -122,4 +122,4 @@ def rotten_page_is_written_on_the_leader(workspace):
         cluster.kill()
 
 
-SCENES = scenes(slow=(one_flipped_bit_at_a_time, rotten_page_is_written_on_the_leader))
+SCENES = scenes(rotten_page_is_written_on_the_leader, slow=(one_flipped_bit_at_a_time,))

@@ -248,7 +248,7 @@ def small_follower_replays_a_long_log(workspace):
 def small_member_under_large_transactions(workspace):
     """Three shells rewrite three databases of 8 MB through the nodes with large volumes, so their commits overlap. The small node
     follows, then leads."""
-    cluster = Cluster(workspace, 3, STEADY)
+    cluster = Cluster(workspace, 3, STEADY + "commit_timeout_ms = 600000\n")  # a large transaction waits a fifth of that for its turn
     small, rounds = cluster.servers[2], scaled(6, 15, 15)  # in each role it gets more than its volume holds
     through = dict(zip(("hiqlite.db", "b.db", "c.db"), cluster.servers[:2] * 2, strict=False))
     rows = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2000) SELECT 0 AS n, randomblob(4000) AS v FROM n"

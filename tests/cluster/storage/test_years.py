@@ -176,4 +176,4 @@ def connected_node_loses_to_the_budget(workspace):
         cluster.kill()
 
 
-SCENES = scenes(slow=(rolling_restart_under_load, years_in_minutes, connected_node_loses_to_the_budget))
+SCENES = scenes(connected_node_loses_to_the_budget, slow=(rolling_restart_under_load, years_in_minutes))
