@@ -1,4 +1,4 @@
-"""The SQL functions and the HTTP API of a node that runs inside a program of this folder. For run.py and test_omitted_routines.py."""
+"""The SQL functions and the HTTP API of a node that runs inside a program of this folder. For try_hosts.py and test_omitted_routines.py."""
 import json
 import pathlib
 import sqlite3

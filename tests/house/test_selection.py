@@ -2,12 +2,14 @@
 import ast
 import os
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 PRESETS = ("release", "dev", "tsan", "fuzz")
+INSTALLED = {"pytest", "_pytest", "msgpack", "yaml"}  # by `scripts/setup tests`
 
 
 def listed(commands):
@@ -47,10 +49,17 @@ def unused_scenes(text):
             and [each.arg for each in node.args.args] in (["workspace"], ["folder"], ["_"])]
 
 
-def test_each_scene_is_listed(pytestconfig):
+def imports(text):
+    statements = [node for node in ast.parse(text).body if isinstance(node, ast.Import | ast.ImportFrom)]
+    return {getattr(node, "module", each.name).partition(".")[0] for node in statements for each in node.names}
+
+
+def test_each_scene_is_collected(pytestconfig):
+    ours = {path.stem for path in (ROOT / "tests").rglob("*")} | {path.stem for path in ROOT.glob("*/*.py")}
     assert unused_scenes("def a(workspace): pass\ndef b(workspace): pass\nSCENES = scenes(a)") == ["b"]
     for path in (ROOT / "tests").rglob("*.py"):
         if any(path.match(pattern) for pattern in pytestconfig.getini("python_files")):
             assert not unused_scenes(path.read_text()), f"{path}: add these to SCENES"
+            assert not imports(path.read_text()) - ours - INSTALLED - sys.stdlib_module_names, f"{path}: import outside judges in a function"
         else:
             assert "\nSCENES = " not in path.read_text(), f"pytest does not collect {path}; name it test_*.py"

@@ -12,8 +12,6 @@ import random
 import re
 import sys
 
-import pandas
-
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import Cluster, new_seed, scaled, scenes  # noqa: E402
 from harness.awkward import connect, quoted, shell  # noqa: E402
@@ -55,6 +53,8 @@ def by_csv(dice, names, rows, _):
 
 
 def by_pandas(dice, names, rows, _):
+    import pandas  # plain scripts/check imports this file too
+
     options = dice.choice([{}, {}, {"sep": "\t"}, {"sep": ";"}, {"index": False}, {"index": False, "sep": "\t"}, {"quoting": csv.QUOTE_NONNUMERIC}])
     frame = pandas.DataFrame(rows, columns=names)
     held = [[None if pandas.isna(value) else value for value in row] for row in frame.itertuples(index=options.get("index", True))]
