@@ -7,6 +7,7 @@
 
 #include "vfs/mapped/mapped_file.h"
 #include "vfs/process/child_file.h"
+#include "vfs/process/moved_file.h"
 #include "vfs/shim/shim_connection.h"
 
 namespace vfs {
@@ -19,7 +20,7 @@ bool was_idle(const ShimConnection& connection) {
 
 // The files of the parent stay open: closing one would use the parent's tables in SQLite's unix VFS.
 // A failed open leaves its file without methods, and SQLite may still call them. So the parent's bytes come back then.
-base::Status open_own_files(const ShimConnection& parents) {
+int open_own_files(const ShimConnection& parents) {
   const auto size = static_cast<std::size_t>(parents.main_opening.vfs->szOsFile);
   std::vector<std::byte> main(size);
   std::vector<std::byte> wal(size);
@@ -34,9 +35,8 @@ base::Status open_own_files(const ShimConnection& parents) {
     if (rc != SQLITE_OK) std::memcpy(parents.wal, wal.data(), size);
     if (rc != SQLITE_OK) parents.lower->pMethods->xClose(parents.lower);
   }
-  if (rc == SQLITE_OK) return {};
-  std::memcpy(parents.lower, main.data(), size);
-  return base::Error{base::Code::kSql, "cannot open " + parents.path + " again after a fork", rc};
+  if (rc != SQLITE_OK) std::memcpy(parents.lower, main.data(), size);
+  return rc;
 }
 
 void copy_settings(const ShimConnection& from, ShimConnection& to) {
@@ -77,7 +77,8 @@ base::Status take_over_if_inherited(sqlite3_file* file) {
   auto own = std::make_unique<ShimConnection>(node, database, parents.lower, nullptr);
   copy_settings(parents, *own);
   HQL_TRY(database->attach(*own));
-  if (auto opened = open_own_files(parents); !opened) {
+  const auto open = [&] { return open_own_files(parents); };
+  if (auto opened = open_with_repair(*database, node->gate(), parents.path + " again after a fork", open); !opened) {
     database->detach(*own);
     return opened;
   }

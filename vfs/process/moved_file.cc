@@ -7,12 +7,15 @@
 #include <cstring>
 
 #include "base/os/posix_env.h"
+#include "base/text/c_locale.h"
 #include "vfs/mapped/mapped_file.h"
 #include "vfs/process/child_file.h"
 #include "vfs/repair/file_ids.h"
 
 namespace vfs {
 namespace {
+
+constexpr int kRepairsMax = 3;  // `rm` deletes one file after the other
 
 bool has_moved(ShimConnection& connection) {
   int moved = 0;
@@ -47,7 +50,8 @@ bool has_node_files(ShimConnection& connection) {
   sqlite3_file* const lower = connection.lower;
   volatile void* shm = nullptr;
   const int rc = lower->pMethods->xShmMap(lower, 0, WalIndex::kRegionSize, 0, &shm);
-  if (shm == nullptr) return rc != SQLITE_OK && rc != SQLITE_BUSY;  // await_header() reports that error
+  if (shm == nullptr)
+    return rc != SQLITE_OK && rc != SQLITE_BUSY && !has_moved(connection);  // await_header() reports that error
   if (const std::uint32_t mark = read_mark(shm); mark != kNoMark) {
     const auto named = file_ids_at(connection.path);
     if (mark == kRetiredMark || (named && named->mark() != mark)) return false;
@@ -147,8 +151,16 @@ int open_node_file(const LowerOpening& how, sqlite3_file* file, int* out_flags) 
   return rc;
 }
 
-base::Status await_node_file(ShimDatabase& database, Gate& gate) {
-  return inode_at(database.file_path()) == 0U ? ask_for_repair(database, gate) : base::ok();
+base::Status open_with_repair(ShimDatabase& database, Gate& gate, const std::string& path,
+                              const std::function<int()>& open) {
+  for (int repairs = 0;; ++repairs) {
+    const int rc = open();
+    const int why = errno;
+    if (rc == SQLITE_OK) return {};
+    if (why != ENOENT || repairs == kRepairsMax)
+      return base::Error{base::Code::kSql, "cannot open " + path + ": " + base::errno_text(why), rc};
+    HQL_TRY(ask_for_repair(database, gate));
+  }
 }
 
 bool has_retired_files(const ShimConnection& connection) {
@@ -156,7 +168,6 @@ bool has_retired_files(const ShimConnection& connection) {
 }
 
 base::Status follow_moved_file(ShimConnection& connection) {
-  constexpr int kRepairsMax = 3;  // `rm` deletes one file after the other
   if (!needs_check(connection)) return check_not_overwritten(connection);
   connection.file_has_moved = connection.file_has_moved || has_moved(connection) || !has_node_files(connection);
   base::Status asked;

@@ -6,14 +6,19 @@
 // SQL threads, inside a NodeUse.
 #pragma once
 
+#include <functional>
+#include <string>
+
 #include "vfs/shim/shim_connection.h"
 
 namespace vfs {
 
 // Opens the database file with the lower VFS. Returns a SQLite code.
 int open_node_file(const LowerOpening& how, sqlite3_file* file, int* out_flags);
-// Call it before that. Errors: the file is missing, and the node cannot restore it.
-base::Status await_node_file(ShimDatabase& database, Gate& gate);
+// Calls `open`, which opens files by name and returns a SQLite code. If a file is missing, has the node restore it, and calls `open` again.
+// `path` is for the message.
+base::Status open_with_repair(ShimDatabase& database, Gate& gate, const std::string& path,
+                              const std::function<int()>& open);
 
 // Call it before SQLite reads without a snapshot, and before a snapshot begins. Dooms the connection with kDropped if its database was dropped.
 // After an error the connection must not read; it may call this again. kTimeout, kNoQuorum, kBusy: the node does not have the database yet.

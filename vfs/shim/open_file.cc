@@ -2,7 +2,6 @@
 // database, finds or creates that, and refuses what cannot be replicated.
 // Called by the VFS's xOpen (shim.cc), on SQL threads.
 #include <array>
-#include <cerrno>
 #include <cstring>
 #include <memory>
 #include <optional>
@@ -10,7 +9,6 @@
 #include <utility>
 
 #include "base/future.h"
-#include "base/text/c_locale.h"
 #include "vfs/mapped/mapped_file.h"
 #include "vfs/process/launcher_fence.h"
 #include "vfs/process/moved_file.h"
@@ -129,15 +127,12 @@ base::Result<std::shared_ptr<ShimDatabase>> find_or_create(const Opening& openin
                                                      "?vfs=hiqlite&mode=rwc creates it");
 }
 
-base::Status open_lower(const Opening& opening, sqlite3_file* file, int* out_flags) {
+int open_lower(const Opening& opening, sqlite3_file* file, int* out_flags) {
   sqlite3_vfs* const lower = opening.lower;
   std::memset(file, 0, static_cast<std::size_t>(lower->szOsFile));
   const int rc = open_node_file({lower, opening.filename, opening.flags}, file, out_flags);
-  const int why = errno;
-  if (rc == SQLITE_OK) return {};
-  if (file->pMethods != nullptr) file->pMethods->xClose(file);
-  return base::Error{base::Code::kSql, std::string("cannot open ") + opening.filename + ": " + base::errno_text(why),
-                     rc};
+  if (rc != SQLITE_OK && file->pMethods != nullptr) file->pMethods->xClose(file);
+  return rc;
 }
 
 }  // namespace
@@ -178,8 +173,8 @@ base::Status open_managed(const Opening& opening, sqlite3_file* file, int* out_f
   HQL_ASSIGN(database, find_or_create(opening));
   sqlite3_file* const lower_file = lower_of(file);
   database->make_room();
-  HQL_TRY(await_node_file(*database, opening.node->gate()));
-  HQL_TRY(open_lower(opening, lower_file, out_flags));
+  HQL_TRY(open_with_repair(*database, opening.node->gate(), opening.filename,
+                           [&] { return open_lower(opening, lower_file, out_flags); }));
   auto connection = std::make_unique<ShimConnection>(opening.node, database, lower_file, executor_mark);
   connection->main_opening = {opening.lower, opening.filename, opening.flags};
   connection->timeout = request.timeout;

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "vfs/boundary.h"
+#include "vfs/process/moved_file.h"
 #include "vfs/shim/held_commit.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/running_statement.h"
@@ -193,15 +194,17 @@ constexpr sqlite3_io_methods kMethods = {1,
 int open_wal_file(sqlite3_vfs* lower, const char* filename, sqlite3_file* file, int flags, int* out_flags,
                   ShimConnection& connection) {
   file->pMethods = nullptr;
+  const NodeUse use(*connection.node);
   // The file is opened by name. If our database was dropped, that name may belong to the next one.
   if (auto usable = connection.usable(); !usable) return report(&connection, usable.error());
   sqlite3_file* const lower_file = lower_of(file);
-  std::memset(lower_file, 0, static_cast<std::size_t>(lower->szOsFile));
-  const int rc = lower->xOpen(lower, filename, lower_file, flags, out_flags);
-  if (rc != SQLITE_OK) {
-    if (lower_file->pMethods != nullptr) lower_file->pMethods->xClose(lower_file);
+  const base::Status opened = open_with_repair(*connection.database, connection.node->gate(), filename, [&] {
+    std::memset(lower_file, 0, static_cast<std::size_t>(lower->szOsFile));
+    const int rc = lower->xOpen(lower, filename, lower_file, flags, out_flags);
+    if (rc != SQLITE_OK && lower_file->pMethods != nullptr) lower_file->pMethods->xClose(lower_file);
     return rc;
-  }
+  });
+  if (!opened) return report(&connection, opened.error());
   auto* const wal = reinterpret_cast<WalFile*>(file);
   wal->connection = &connection;
   connection.wal = lower_file;

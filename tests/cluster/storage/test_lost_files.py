@@ -4,13 +4,14 @@ import glob
 import os
 import shutil
 import sqlite3
+import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE_MS, STEADY, Cluster, read_plain, scenes, wait_until  # noqa: E402
+from harness import EXTENSION, PATIENCE, PATIENCE_MS, STEADY, Cluster, host_environment, read_plain, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.steady_writer import ask, copies_of  # noqa: E402
 
@@ -140,6 +141,19 @@ def writers_lose_nothing(workspace):
         ended.set()
         total = sum(each.result() for each in writers)
         assert read_plain(server.file(), "SELECT v FROM t") == [str(total)]
+
+
+def deleted_while_a_connection_opens(workspace):
+    script = os.path.join(os.path.dirname(__file__), "harmed_open.py")
+    with running(workspace, 1) as cluster:
+        server = cluster.servers[0]
+        for victim in (*(server.file() + suffix for suffix in SUFFIXES[:3]), os.path.dirname(server.file())):
+            server.execute("UPDATE t SET v = 0")
+            done = subprocess.run(["/usr/bin/python3", script, EXTENSION, server.config, victim], cwd=workspace.path, capture_output=True,
+                                  text=True, env=host_environment(), timeout=4 * PATIENCE, check=False)
+            assert (done.returncode, done.stderr) == (0, ""), f"{victim}: {done.stderr}"
+            assert int(done.stdout) > 3, "SQLite opens three files"
+            assert read_plain(server.file(), "SELECT v FROM t; PRAGMA integrity_check") == [done.stdout.strip(), "ok"]
 
 
 def members_notice_by_themselves(workspace):
@@ -275,4 +289,5 @@ def shm_is_deleted_between_two_owners(workspace):
 
 SCENES = scenes(not_ready_until_repaired, shm_is_deleted_between_two_owners, writers_lose_nothing,
                 slow=(connections_go_on, open_transactions, members_notice_by_themselves, idle_databases_of_a_lone_node,
+                      deleted_while_a_connection_opens,
                       emptied_file_is_no_empty_database, overwritten_file_gives_no_foreign_rows, touched_file_keeps_no_reader_waiting))
