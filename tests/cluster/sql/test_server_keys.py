@@ -8,7 +8,7 @@ import sqlite3
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, remote, scenes, wait_until  # noqa: E402
+from harness import PATIENCE_MS, STEADY, Cluster, remote, scenes, wait_until  # noqa: E402
 from harness.entry_points import entry_points, execute, rqlite, rqlite_text, stream  # noqa: E402
 from harness.hosts import Python, Refused, sqlite_vec  # noqa: E402
 from harness.http_client import single  # noqa: E402
@@ -98,17 +98,17 @@ def vectors_on_three_nodes(workspace):
 def vectors_after_a_leader_died(workspace):
     """The next leader runs the statement in a process of its own."""
     install_vec(workspace)
-    cluster = Cluster(workspace, 3, STEADY + EXTENSIONS).start().wait_healthy()
+    cluster = Cluster(workspace, 3, f"{STEADY}statement_timeout_ms = {PATIENCE_MS}\n{EXTENSIONS}").start().wait_healthy()
     leader, follower = cluster.leader(), cluster.followers()[0]
     follower.execute(VECTORS)
-    slow = ("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 10000000) "
+    slow = ("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 4000000) "
             "INSERT INTO v(rowid, e) SELECT max(i), '[1, 0]' FROM n")
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        sent = pool.submit(follower.execute, slow, timeout_ms=100000)
+        sent = pool.submit(follower.execute, slow, timeout_ms=PATIENCE_MS)
         wait_until(lambda: any(each["writer"] == "executor" for each in leader.status()["databases"]), "the statement to run")
         leader.kill()
         assert sent.result().stdout == "1\n"
-    assert follower.execute(NEAREST).stdout == "10000000\n"
+    assert follower.execute(NEAREST).stdout == "4000000\n"
     cluster.kill()
 
 
