@@ -6,6 +6,7 @@ Without HQL_FAULTS_SECONDS the two scenes share one round of all kinds of faults
 until half of that time is over. Without HQL_PIPELINE three nodes run with `safe`, and five with `full`.
 FAULTS_READ_LEVEL=local gives the readers of `current` that level instead; the run must then fail with stale reads.
 """
+import contextlib
 import os
 import random
 import sys
@@ -32,7 +33,7 @@ OF_BOTH = ("kill_owner", "partition_leader")
 OF_FIVE = ("kill_node", "cut_one_link", "stall_node", "pause_attached", "pause_leader", "wipe", "demote", "transfer_leader")
 OF_THREE = tuple(kind for kind in KINDS if kind not in OF_BOTH + OF_FIVE)
 GROUPED = "entry with several plain transactions"
-OPERATIONS_MIN = 3  # of each kind. The waits for every client after each fault make many more, however slow the machine is.
+OPERATIONS_MIN = {name: 3 for workload in WORKLOADS for name in workload.COUNTED}
 CURRENT_READS_MIN = 20  # of each kind
 
 
@@ -82,6 +83,12 @@ def check_current_reads(ops, state, report):
     report.require(dict.fromkeys(Readers.COUNTED, CURRENT_READS_MIN) | {LEASE_HELD: 1, LEASE_IDLE: 1})
 
 
+def has_enough_operations(folder):
+    so_far = Report(folder)
+    history.load(folder, so_far)
+    return all(so_far.counts[name] >= minimum for name, minimum in OPERATIONS_MIN.items())
+
+
 def start(nodes, rng):
     """Forms the cluster and starts the load. Returns the client of /changes."""
     for node in nodes.all:
@@ -108,6 +115,8 @@ def run(workspace, count, pipeline, kinds):
         nemesis = Nemesis(nodes, follower, rng)
         with report.part("the run"):
             nemesis.run(kinds, SECONDS)
+            with contextlib.suppress(AssertionError):  # report.require() names what is missing
+                wait_until(lambda: has_enough_operations(workspace.path), "operations of every kind")
             for clients in nodes.late_clients("stop").values():
                 report.violation("a call did not return", "; ".join(clients))
             print(f"{clock.now() / 1e9:8.1f} s  checking", flush=True)
@@ -131,7 +140,7 @@ def run(workspace, count, pipeline, kinds):
         report.violation("saw what never committed", text)
     check_current_reads(ops, state, report)
     check_canaries(porcupine, legal, report)
-    report.require({name: OPERATIONS_MIN for workload in WORKLOADS for name in workload.COUNTED})
+    report.require(OPERATIONS_MIN)
     report.require(dict.fromkeys([*kinds, *(EFFECTS[kind] for kind in kinds if kind in EFFECTS)], 1))
     if pipeline != "off":
         report.require({GROUPED: 1})

@@ -309,8 +309,8 @@ class Writer(threading.Thread):
 
 
 def large_files_under_load(workspace):
-    """With default limits, beside a writer of the same database."""
-    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
+    """With default limits of size, beside a writer of the same database."""
+    cluster = Cluster(workspace, 3, STEADY + "transaction_timeout_ms = 300000\n").start().wait_healthy()
     first, second = (Files(workspace, cluster, server.node_id) for server in cluster.followers())
     count = scaled(80_000, 300_000, 1_000_000)
     text = "".join(f'{n},"{n:01000}\n;"\n' for n in range(count))

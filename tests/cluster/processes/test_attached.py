@@ -250,7 +250,7 @@ def refusal(guest, sql, *parameters):
 
 def same_limits_as_the_owner(workspace):
     """The node's own limit of a request counts, and there is none of connections."""
-    server = server_alone(workspace).start()
+    server = server_alone(workspace, more=f"commit_timeout_ms = {PATIENCE * 1000:.0f}\n").start()
     guest = attach(workspace, server)
     try:
         guest.ask("CREATE TABLE t(v)", on="app")

@@ -95,9 +95,10 @@ def watchdog_of(launcher):
 
 
 def singleton_ends_with_a_stopped_launcher_or_watchdog(workspace):
+    """Without its watchdog the launcher has 1/40 of the lease to end all processes. A busy machine needs more than the default's 55 ms."""
     with three_machines(workspace) as (_, machines):
         for count, machine in enumerate(machines, 1):
-            machine.start("sh", "-c", f"trap '' TERM; {WORKER}", str(count), options=["--singleton", "cron"])
+            machine.start("sh", "-c", f"trap '' TERM; {WORKER}", str(count), options=PATIENT)
             if count > 1:
                 machine.wait_for_log("standing by")
                 former = machines[count - 2]
