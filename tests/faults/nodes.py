@@ -120,7 +120,8 @@ class Nodes:
             raise OSError("prctl(PR_SET_CHILD_SUBREAPER) failed")
         self.folder, self.seed, self.clock, self.report = workspace.path, seed, clock, report
         self.backup_dir = os.path.join(self.folder, "backup")
-        self.cluster = Cluster(workspace, count, f'pipeline = "{pipeline}"\nbackup_continuous = true\nbackup_dir = "{self.backup_dir}"\n')
+        self.cluster = Cluster(workspace, count, f'pipeline = "{pipeline}"\nbackup_continuous = true\nbackup_dir = "{self.backup_dir}"\n',
+                               default_limits=True)
         self.links = Links(self.cluster, DELAY_S)
         self.all = [self.NODE(self, server) for server in self.cluster.servers]
         self.loaded = False

@@ -44,13 +44,16 @@ class Writers(Client):
         self.append_to("", key, "INSERT OR IGNORE INTO lists VALUES (:key, :word)", "INSERT OR IGNORE", IGNORED)
 
     def update(self, key):
-        """It matches only a list that still has one word. Without a row it tries the key of the beat before."""
-        sql = "UPDATE lists SET words = words || :word WHERE key = :key AND words = :words"
-        for each in (key, f"beat-{int(key.removeprefix('beat-')) - 1}"):
-            if first := WORD.match(self.one(READ, each)):
-                self.append_to(first[0], each, sql, "UPDATE", NO_MATCH)
-                return
-        self.insert(key)
+        """Without a row it tries the key of the beat before. Where commits take longer than that, it makes the row first."""
+        if not self.update_row(key) and not self.update_row(f"beat-{int(key.removeprefix('beat-')) - 1}"):
+            self.insert(key)
+            self.update_row(key)
+
+    def update_row(self, key):
+        """Whether there was a row. The statement matches only a list that still has one word."""
+        if first := WORD.match(self.one(READ, key)):
+            self.append_to(first[0], key, "UPDATE lists SET words = words || :word WHERE key = :key AND words = :words", "UPDATE", NO_MATCH)
+        return bool(first)
 
     def append_to(self, words, key, sql, how, how_not):
         """`sql` appends a word if the list is `words`. Else it changes nothing, which says that the list has grown."""

@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
-from harness import PATIENCE, Cluster, scaled, scenes  # noqa: E402
+from harness import Cluster, scaled, scenes  # noqa: E402
 from harness.http_client import api, ask  # noqa: E402
 
 ROUNDS = scaled(10, 100, 1000)
@@ -43,7 +43,7 @@ def repeat(client, address):
 
 
 def clients_side_by_side(workspace):
-    cluster = Cluster(workspace, 3, f"election_timeout_ms = 5000\ncommit_timeout_ms = {int(PATIENCE * 1000)}\n").start().wait_healthy()
+    cluster = Cluster(workspace, 3, "election_timeout_ms = 5000\n").start().wait_healthy()
     addresses = [api(server) for server in cluster.servers]
     post(addresses[0], "/db/execute", ["CREATE TABLE t(a)"])
     cluster.wait_equal()

@@ -12,6 +12,7 @@ from harness.browser import ENTER, Browser  # noqa: E402
 from harness import PATIENCE, STEADY, Cluster, Server, free_ports, read_plain, scenes, sqlite_shell, wait_until  # noqa: E402
 from harness.authority import Authority  # noqa: E402
 from harness.http_client import SECRET, api, single  # noqa: E402
+from harness.steady_writer import ask  # noqa: E402
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "..", "..", "house"))
 from packages import npm_modules  # noqa: E402
@@ -129,7 +130,8 @@ def hear_topic(page, server):
              "  return real(path, options); })(window.fetch); window.slow = true")
     server.run("exec", "SELECT hql_notify('prices', 'the page rests now')")
     wait_until(lambda: page.run("return Boolean(window.go_on)"), "the page rests")
-    server.execute("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 3000) SELECT sum(hql_notify('prices', i)) FROM n")
+    # One commit, because the node forgets a listener that rests for 30 s.
+    ask(server, ".open file:shop.db?vfs=hiqlite\nBEGIN IMMEDIATE; SELECT count(hql_notify('prices', value)) FROM generate_series(1, 3000); COMMIT")
     page.run("window.slow = false; window.go_on()")
     page.wait(".topic tr:first-child td.payload", "3000")
     assert page.run("return document.querySelectorAll('.topic tbody tr').length") == 500
@@ -195,7 +197,7 @@ def one_node(workspace):
 
 def unknown_outcome(workspace):
     """The only follower is paused during a commit. The console says "Nothing was changed" only when that is sure."""
-    cluster = Cluster(workspace, 2, STEADY).start().wait_healthy()
+    cluster = Cluster(workspace, 2, STEADY, default_limits=True).start().wait_healthy()
     leader, (follower,) = cluster.leader(), cluster.followers()
     leader.execute("CREATE TABLE t(a)")
     with Browser() as page:

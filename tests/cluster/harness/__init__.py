@@ -36,6 +36,15 @@ STEADY_ELECTION_S = 3
 STEADY = f"election_timeout_ms = {STEADY_ELECTION_S * 1000}\nheartbeat_ms = 60\n"
 
 
+def patient(settings):
+    """The settings, with PATIENCE for each time limit of SQL that they do not name. Beside other tests, work takes ten times as long.
+    Benchmarks and long runs have the machine to themselves, and keep the defaults."""
+    if "PYTEST_CURRENT_TEST" not in os.environ or SCALE not in ("few", "ci"):
+        return settings
+    limits = ("commit_timeout_ms", "statement_timeout_ms", "transaction_timeout_ms")
+    return "".join(f"{key} = {PATIENCE_MS}\n" for key in limits if key not in settings) + settings
+
+
 def scaled(ci, hour, night, few=None):
     return {"few": ci if few is None else few, "ci": ci, "hour": hour, "night": night}[SCALE]
 
@@ -252,9 +261,9 @@ class Server:
 
 
 class Cluster:
-    """`count` servers with the files that `hiqlite generate-config` makes."""
+    """`count` servers with the files that `hiqlite generate-config` makes. Their time limits are patient(), unless `default_limits` is set."""
 
-    def __init__(self, workspace, count, overrides=""):
+    def __init__(self, workspace, count, overrides="", default_limits=False):
         self.dir = workspace.path
         self.first_port = free_ports(count)
         made = subprocess.run([BIN, "generate-config", "--nodes", str(count), "--port", str(self.first_port), "--out", self.dir],
@@ -263,7 +272,7 @@ class Cluster:
             raise AssertionError(f"generate-config: {made.stderr}")
         for i in range(1, count + 1):
             with open(self.config(i), "a") as f:
-                f.write("\n" + overrides)
+                f.write("\n" + (overrides if default_limits else patient(overrides)))
         self.servers = [Server(self.config(i), os.path.join(self.dir, f"data{i}"), i) for i in range(1, count + 1)]
 
     def config(self, node_id):

@@ -2,7 +2,7 @@
 import http.client
 import os
 
-from harness import PATIENCE, Server, free_ports
+from harness import PATIENCE, Server, free_ports, patient
 
 SECRET = "0123456789abcdefghijklmnop"
 
@@ -30,5 +30,5 @@ def single(workspace, extra="", name="one"):
     config = os.path.join(workspace.path, name + ".toml")
     data = os.path.join(workspace.path, name)
     with open(config, "w", encoding="utf-8") as file:
-        file.write(f'data_dir = "{data}"\nlisten_addr_api = "127.0.0.1:{port}"\n{extra}')
+        file.write(f'data_dir = "{data}"\nlisten_addr_api = "127.0.0.1:{port}"\n{patient(extra)}')
     return Server(config, data, 1), f"127.0.0.1:{port}"

@@ -67,7 +67,7 @@ def transaction_without_end(workspace):
 
 def memory_of_sqlite(workspace):
     """Many statements together get half of the memory, and the node gives it back."""
-    server = shared(workspace, settings="statement_timeout_ms = 120000", limits=[f"--data={1 << 30}"]).servers[0]
+    server = shared(workspace, limits=[f"--data={1 << 30}"]).servers[0]
     reader, pid = Client(server, "reader"), server.process.pid
     memory = Memory([pid])
     for said in at_once(3 * [lambda: reader.query(MEMORY_BOMB), lambda: reader.stream(MEMORY_BOMB)]):

@@ -29,7 +29,7 @@ class Node:
     def __init__(self, workspace):
         write_users(os.path.join(workspace.path, "users.json"),
                     [{"username": name, "password": "pw", "perms": ["all"], "limits": limits} for name, limits in LIMITS.items()])
-        cluster = Cluster(workspace, 1, f'{STEADY}api_users_file = "users.json"\nstatement_timeout_ms = 120000\n')
+        cluster = Cluster(workspace, 1, f'{STEADY}api_users_file = "users.json"\n')
         # With a fixed threshold, malloc returns large blocks at once. So no request hides its memory in what an earlier one has left.
         cluster.start(before=("prlimit", f"--data={1 << 30}"), MALLOC_MMAP_THRESHOLD_="131072").wait_healthy()
         self.server = cluster.servers[0]

@@ -123,7 +123,7 @@ class Watch:
     """Three nodes, from the moment at which they have formed a cluster."""
 
     def __init__(self, stack, workspace, round_trip_s=0):
-        self.cluster = Cluster(workspace, 3, SHORT_LOG + ("" if SECONDS else STEADY))
+        self.cluster = Cluster(workspace, 3, SHORT_LOG + ("" if SECONDS else STEADY), default_limits=bool(SECONDS))
         if round_trip_s:
             stack.callback(Links(self.cluster, round_trip_s / 2).close)
         self.servers = self.cluster.start().servers

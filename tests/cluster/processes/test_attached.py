@@ -8,7 +8,7 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import (BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, host_environment, scenes, read_plain, rotting, scaled,  # noqa: E402
+from harness import (BIN, EXTENSION, PATIENCE, STEADY, Cluster, Server, host_environment, patient, scenes, read_plain, rotting, scaled,  # noqa: E402
                      sqlite_shell, wait_until)
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.attached import check  # noqa: E402
@@ -229,7 +229,7 @@ def reader_and_writer_on_one_thread(workspace):
 def server_alone(workspace, name="node", more=""):
     config, data = (os.path.join(workspace.path, name + end) for end in (".toml", "-data"))
     with open(config, "w", encoding="utf-8") as file:
-        file.write(f'data_dir = "{data}"\nfilename_db = "app.db"\nlisten_addr_api = "none"\nwal_size = "1MiB"\n{more}')
+        file.write(f'data_dir = "{data}"\nfilename_db = "app.db"\nlisten_addr_api = "none"\nwal_size = "1MiB"\n{patient(more)}')
     return Server(config, data, 1)
 
 
@@ -250,7 +250,7 @@ def refusal(guest, sql, *parameters):
 
 def same_limits_as_the_owner(workspace):
     """The node's own limit of a request counts, and there is none of connections."""
-    server = server_alone(workspace, more=f"commit_timeout_ms = {PATIENCE * 1000:.0f}\n").start()
+    server = server_alone(workspace).start()
     guest = attach(workspace, server)
     try:
         guest.ask("CREATE TABLE t(v)", on="app")
@@ -367,7 +367,7 @@ def commit_gets_its_outcome_from_the_log(workspace):
 
 def commit_in_doubt_in_a_cluster(workspace):
     """The guest starts no server, so that another node can write first. Its commit succeeds, or surely fails."""
-    cluster = Cluster(workspace, 3, STEADY + "commit_timeout_ms = 30000\n").start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     cluster.leader().execute("CREATE TABLE t(v)", db="app.db")
     rows = []
     for leads, point, overtaken in ((False, "attached.outcome", True), (False, "attached.commit", True), (False, "attached.commit", False),

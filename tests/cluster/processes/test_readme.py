@@ -1,6 +1,7 @@
-"""`scripts/demo`, the first command of the README, without a terminal and without a network. It builds and shows build/release."""
+"""`scripts/demo`, the first command of the README, without a terminal and without a network. It shows build/release."""
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -17,9 +18,12 @@ def demo_without_a_terminal(workspace):
         raise AssertionError(f"the demo builds and shows build/release, not {BUILD}")
     trap = os.path.join(workspace.path, "bin")
     os.makedirs(trap)
-    for name in ("apt-get", "sudo"):
+    scripts = {name: f'echo {name} was called: "$@" >&2\nexit 9' for name in ("apt-get", "sudo")}
+    # A dry run: after an edit or a commit, a build would replace the binaries that other tests are using.
+    scripts["cmake"] = f'exec "{shutil.which("cmake")}" "$@" -- -n'
+    for name, script in scripts.items():
         with open(os.path.join(trap, name), "w", encoding="utf-8") as file:
-            file.write(f"#!/bin/sh\necho {name} was called: \"$@\" >&2\nexit 9\n")
+            file.write(f"#!/bin/sh\n{script}\n")
         os.chmod(os.path.join(trap, name), 0o755)
     temporary = tempfile.mkdtemp(dir=workspace.path)
     env = dict(host_environment(), PATH=trap + os.pathsep + os.environ["PATH"], TMPDIR=temporary)

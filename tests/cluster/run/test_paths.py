@@ -173,7 +173,7 @@ print(create("old.db"))
 
 
 def leave_beside_a_running_cluster(workspace):
-    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY, default_limits=True).start().wait_healthy()
     with Machine(workspace, "one", cluster.leader()) as one, Machine(workspace, "two", cluster.followers()[0]) as two:
         one.sql("CREATE TABLE t(x); INSERT INTO t VALUES ('last')")
         two.hiqlite("leave", "--db", "app.db")

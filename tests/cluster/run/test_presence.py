@@ -75,14 +75,14 @@ def impatient(server):
 
 
 def new_node_without_its_cluster(workspace):
-    server = impatient(Cluster(workspace, 3).servers[0]).start()
+    server = impatient(Cluster(workspace, 3, default_limits=True).servers[0]).start()
     assert_all_say(server, "hiqlite.db", "HQL_WAITING_FOR_NODES")
     assert "[[1]]" in ask_http(api(server), "/db/query?level=none&q=SELECT+1")[1], "this needs no database"
     assert server.execute("SELECT count(*) FROM hql_databases").stdout == "0\n"
 
 
 def restore_of_another_node(workspace):
-    cluster = Cluster(workspace, 3, STEADY)
+    cluster = Cluster(workspace, 3, STEADY, default_limits=True)
     backup = os.path.join(workspace.path, "backup.db")
     with open(cluster.config(3), "a", encoding="utf-8") as file:
         file.write(f'backup_restore = "file:{backup}"\n')

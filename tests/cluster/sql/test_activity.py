@@ -19,7 +19,7 @@ from harness.users import basic, write_users
 
 COUNT = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c{}) SELECT count(*) FROM c"
 ENDLESS = COUNT.format("")
-PATIENT = f"commit_timeout_ms = {PATIENCE_MS}\nstatement_timeout_ms = {PATIENCE_MS}\ntransaction_timeout_ms = 0\n"
+PATIENT = "transaction_timeout_ms = 0\n"
 USERS = [{"username": "admin", "perms": ["all"]},
          {"username": "ada", "perms": ["query", "execute"]},
          {"username": "monitor", "perms": ["status"]},
@@ -274,7 +274,8 @@ def cancel_races_with_commits(workspace):
     with contextlib.ExitStack() as stack:
         writers = [background.submit(write, stack.enter_context(attached(workspace, server)), name, name in "cd") for name in "abcd"]
         while len(hits) < wanted and not any(writer.done() for writer in writers):
-            rows = [row for row in web.rows() if row["state"] in ("writing", "committing")]
+            # A cancelled request that is slow to end gets a second row, of the node's process.
+            rows = [row for row in web.rows() if row["state"] in ("writing", "committing") and row["pid"] != server.process.pid]
             hits.update(row["id"] for row in rows if web.cancel(row) is True)
         for writer in writers:
             writer.result()
@@ -336,7 +337,7 @@ def cancel_outlasts_a_schema_change(workspace):
 
 def blocked_imports(workspace):
     """Each kind of import names the holder. `timeout` outlasts commit_timeout_ms."""
-    cluster = Cluster(workspace, 1, "transaction_timeout_ms = 0\n").start().wait_healthy()
+    cluster = Cluster(workspace, 1, PATIENT, default_limits=True).start().wait_healthy()
     files = Files(workspace, cluster)
     files.load("CREATE TABLE t(a)")
     web, copy = Web(api(files.server)), files.http("backup")

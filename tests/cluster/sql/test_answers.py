@@ -15,7 +15,6 @@ from harness.hosts import Python, Refused  # noqa: E402
 from harness.http_client import api, ask, single  # noqa: E402
 
 SQLITE_BUSY = 5
-PATIENT = f"commit_timeout_ms = {PATIENCE_MS}\n"
 
 
 def uri(database="hiqlite.db", more=""):
@@ -97,7 +96,7 @@ def rolled_back_without_its_results(workspace):
 
 def writes_that_never_began(workspace):
     """They wait behind an open transaction: each alone in the executor's batch, or in its queue."""
-    server, address = single(workspace, PATIENT)
+    server, address = single(workspace)
     server.start().execute("CREATE TABLE t(a)")
     insert = "INSERT INTO t VALUES (1)"
     in_sql = ("""SELECT hql_execute_opts('{"timeout_ms":200}', ?)""", insert)
@@ -115,7 +114,7 @@ def writes_that_never_began(workspace):
 
 def write_that_never_began_across_a_failover(workspace):
     """It waits behind an open transaction when its leader dies. So the next leader gives it a process of its own, where it waits again."""
-    cluster = Cluster(workspace, 3, STEADY + PATIENT).start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     leader, followers = cluster.leader(), cluster.followers()
     leader.execute("CREATE TABLE t(a)")
     cluster.wait_equal()
@@ -180,7 +179,7 @@ def writes_during_a_snapshot_install(workspace):
 
 def fresh_reads_wait_for_a_repair(workspace):
     """Before each read a page rots on the follower, and a write to it stops the database there."""
-    cluster = Cluster(workspace, 3, STEADY + PATIENT + "scrub_interval_ms = 0\n").start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY + "scrub_interval_ms = 0\n").start().wait_healthy()
     follower, text = cluster.followers()[0], "a text that rots"
     with programs(workspace) as start:
         writer = start(cluster.leader())
@@ -210,7 +209,7 @@ def fresh_reads_wait_for_a_repair(workspace):
 
 def stopped_database_fills_no_cache(workspace):
     """The follower's database stops before a write that also deletes the cached row. An open read keeps the repair waiting."""
-    cluster = Cluster(workspace, 3, STEADY + PATIENT + "scrub_interval_ms = 0\n").start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY + "scrub_interval_ms = 0\n").start().wait_healthy()
     follower, text = cluster.followers()[0], "a text that rots"
     with programs(workspace) as start:
         writer = start(cluster.leader())
@@ -282,7 +281,7 @@ def outcome(server, program, sql, *parameters, meanwhile=lambda: None, on=""):
 
 def outcomes_after_the_owners_death(workspace):
     """Each write counts once, and has its result. A fenced one loses its lock before it can be repeated."""
-    server = single(workspace, PATIENT)[0].start()
+    server = single(workspace)[0].start()
     server.execute("CREATE TABLE t(a INTEGER PRIMARY KEY)")
     with programs(workspace) as start:
         program, other = start(server), start(server)
@@ -305,7 +304,7 @@ def outcomes_after_the_owners_death(workspace):
 
 def outcomes_after_the_death_of_a_follower(workspace):
     """The leader lives on. Of the submitted writes it has none, or all."""
-    cluster = Cluster(workspace, 3, STEADY + PATIENT).start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     server = cluster.followers()[0]
     server.execute("CREATE TABLE t(a INTEGER PRIMARY KEY)")
     with programs(workspace) as start:
@@ -320,7 +319,7 @@ def outcomes_after_the_death_of_a_follower(workspace):
 
 def submitted_writes_of_a_remote_client(workspace):
     """Its server dies with none of them, or after the first commit."""
-    server, address = single(workspace, PATIENT)
+    server, address = single(workspace)
     server.start().execute("CREATE TABLE t(a INTEGER PRIMARY KEY)")
     with programs(workspace) as start:
         for point in POINTS:
@@ -331,7 +330,7 @@ def submitted_writes_of_a_remote_client(workspace):
 
 def submitted_writes_without_room_for_their_keys(workspace):
     """Large answers use up the room for the keys of calls, which is 128 MiB."""
-    server = single(workspace, PATIENT)[0].start()
+    server = single(workspace)[0].start()
     server.execute("CREATE TABLE t(a INTEGER PRIMARY KEY)")
     server.execute("CREATE TABLE c AS SELECT 0 AS n")
     with programs(workspace) as start:
@@ -347,7 +346,7 @@ def submitted_writes_without_room_for_their_keys(workspace):
 
 def owner_dies_with_a_part_of_a_large_transaction(workspace):
     """Without its final entry the transaction is in no log. So it goes to the next owner, and counts once."""
-    server = single(workspace, PATIENT)[0].start()
+    server = single(workspace)[0].start()
     server.execute("CREATE TABLE t(a)")
     with programs(workspace) as start:
         program = start(server)

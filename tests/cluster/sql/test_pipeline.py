@@ -13,7 +13,6 @@ from harness.hosts import Python, Refused  # noqa: E402
 from harness.links import Links  # noqa: E402
 
 URI = "file:hiqlite.db?vfs=hiqlite"
-SETTINGS = STEADY + 'commit_timeout_ms = 30000\n'
 SCHEMA = ("CREATE TABLE t(id INTEGER PRIMARY KEY, key TEXT)", "CREATE TABLE total AS SELECT 0 AS n")
 ROWS = scaled(15, 200, 2000)  # of each thread
 
@@ -91,7 +90,7 @@ def end(programs):
 
 def started(workspace, **faults):
     """Three servers 4 ms apart. Node 1 leads."""
-    cluster = Cluster(workspace, 3, SETTINGS)
+    cluster = Cluster(workspace, 3, STEADY)
     cluster.links = Links(cluster, delay_s=0.002)
     for server in cluster.servers:
         server.start(**faults)

@@ -98,7 +98,7 @@ def vectors_on_three_nodes(workspace):
 def vectors_after_a_leader_died(workspace):
     """The next leader runs the statement in a process of its own."""
     install_vec(workspace)
-    cluster = Cluster(workspace, 3, f"{STEADY}statement_timeout_ms = {PATIENCE_MS}\n{EXTENSIONS}").start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY + EXTENSIONS).start().wait_healthy()
     leader, follower = cluster.leader(), cluster.followers()[0]
     follower.execute(VECTORS)
     slow = ("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 4000000) "

@@ -169,7 +169,7 @@ def writes_wait_for_a_snapshot_transfer(workspace):
     """Each kind of write waits on node 3 before that node hears that it needs a snapshot."""
     writes = {"app": "INSERT INTO t VALUES ('plain')", "execute": "SELECT hql_execute('INSERT INTO t VALUES (''executed'')')",
               "counter": "SELECT hql_counter_add('c', 1)", "lock": "SELECT hql_lock('l')"}
-    with three_nodes(workspace, 'log_keep = "1MiB"\nwal_size = "256KiB"\ncommit_timeout_ms = 60000\n') as (cluster, program_on):
+    with three_nodes(workspace, 'log_keep = "1MiB"\nwal_size = "256KiB"\n') as (cluster, program_on):
         links = Links(cluster)
         cluster.start()
         leader, programs = program_on(1), {kind: program_on(3) for kind in writes}

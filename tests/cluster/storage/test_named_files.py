@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE_MS, Cluster, host_environment, read_plain, scenes, wait_until
+from harness import BIN, Cluster, host_environment, read_plain, scenes, wait_until
 from harness.files import Files
 
 
@@ -109,7 +109,7 @@ def files_of_the_node(files, real):
 
 def links_and_modes(workspace):
     os.umask(0o022)
-    cluster = Cluster(workspace, 1, f"commit_timeout_ms = {PATIENCE_MS}\n").start().wait_healthy()
+    cluster = Cluster(workspace, 1).start().wait_healthy()
     real = Path(workspace.path, "real")
     real.mkdir()
     for step in (inputs, outputs, replacements, unfinished_export, files_of_the_node):

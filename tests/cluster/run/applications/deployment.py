@@ -309,7 +309,7 @@ class Deployment:
         application.generate(template)
         first_port = free_ports(3)
         self.copies = []
-        for number, node in enumerate(Cluster(types.SimpleNamespace(path=self.folder), 3).servers):
+        for number, node in enumerate(Cluster(types.SimpleNamespace(path=self.folder), 3, default_limits=True).servers):
             folder = shutil.copytree(template, os.path.join(self.folder, f"copy{node.node_id}"))
             self.copies.append(Copy(application, node, folder, first_port + number))
         application.give_to_user(self.folder)
