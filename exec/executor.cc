@@ -65,20 +65,6 @@ bool may_have_several(const Request& request) {
          request.statements.front().sql.find(';') != std::string::npos;
 }
 
-// All that a request did not spend in its own statements or in the commit, it has waited for other writers.
-void log_if_slow(const ExecutorParams& params, const std::string& database, const ExecuteRequest& request,
-                 vfs::SlowTransaction slow, base::Micros now) {
-  if (!params.activity || !params.activity->is_slow(now - request.taken_at)) return;
-  static_cast<void>(vfs::boundary(0, [&] {
-    slow.database = database;
-    slow.client = request.client;
-    if (slow.sql.empty()) slow.sql = first_sql(request.body, vfs::ActivitySlot::kSqlMax);
-    slow.lock = now - request.taken_at - slow.run - slow.replication;
-    params.activity->note_slow(slow);
-    return 0;
-  }));
-}
-
 // Counts the statements that run.
 class Busy {
  public:
@@ -507,6 +493,20 @@ class Executors final : public ExecutorFactory {
 };
 
 }  // namespace
+
+// All that a request did not spend in its own statements or in the commit, it has waited for other writers.
+void log_if_slow(const ExecutorParams& params, const std::string& database, const ExecuteRequest& request,
+                 vfs::SlowTransaction slow, base::Micros now) {
+  if (!params.activity || !params.activity->is_slow(now - request.taken_at)) return;
+  static_cast<void>(vfs::boundary(0, [&] {
+    slow.database = database;
+    slow.client = request.client;
+    if (slow.sql.empty()) slow.sql = first_sql(request.body, vfs::ActivitySlot::kSqlMax);
+    slow.lock = now - request.taken_at - slow.run - slow.replication;
+    params.activity->note_slow(slow);
+    return 0;
+  }));
+}
 
 std::unique_ptr<ExecutorFactory> make_executors(ExecutorParams params) {
   return std::make_unique<Executors>(std::move(params));

@@ -16,7 +16,8 @@
 
 namespace vfs {
 class ActivityBoard;
-}
+struct SlowTransaction;
+}  // namespace vfs
 
 namespace exec {
 
@@ -52,6 +53,10 @@ struct ExecutorParams {
   std::string data_dir;                          // of the node
   std::function<void(const std::string&)> tell;  // an event of the node, for people
 };
+
+// Puts a request that has ended into the slow log, if it was slow. `slow` has the times of its statements and its commit.
+void log_if_slow(const ExecutorParams& params, const std::string& database, const node::ExecuteRequest& request,
+                 vfs::SlowTransaction slow, base::Micros now);
 
 class ExecutorFactory : public node::ExecutorFactory {
  public:

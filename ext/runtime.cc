@@ -137,7 +137,8 @@ CallDefaults defaults_of(sqlite3* db) {
   CallDefaults defaults{{}, 0};
   const bool running = (*owned)->use([&defaults](node::Node& node) {
     const node::Config& config = node.config();
-    defaults = {config.filename_db, static_cast<std::uint32_t>(config.commit_timeout_ms), config.foreign_keys};
+    defaults = {config.filename_db, static_cast<std::uint32_t>(config.commit_timeout_ms), config.foreign_keys,
+                config.statement_timeout_ms};
   });
   return running ? defaults : CallDefaults();
 }

@@ -99,6 +99,7 @@ struct CallDefaults {
   std::string database;
   std::uint32_t timeout_ms = static_cast<std::uint32_t>(node::Config().commit_timeout_ms);
   bool foreign_keys = false;  // the key; for migrations, which run in the caller's process
+  int statement_timeout_ms = node::Config().statement_timeout_ms;  // the key; for exec/jail/jailed.h
 };
 CallDefaults defaults_of(sqlite3* db);
 // `defaults = "hiqlite"`: the program's own connections to replicated databases begin with foreign keys enforced. The last start decides.

@@ -116,6 +116,8 @@ Result<CallDefaults> follow_config_behind(const std::string& data_dir, base::Nod
     const std::string value = row.value("value", "");
     if (key == "filename_db") defaults.database = value;
     if (key == "commit_timeout_ms") std::from_chars(value.data(), value.data() + value.size(), defaults.timeout_ms);
+    if (key == "statement_timeout_ms")
+      std::from_chars(value.data(), value.data() + value.size(), defaults.statement_timeout_ms);
     if (key == "foreign_keys") defaults.foreign_keys = value == "true";
     if (key == "sql_functions" && value == "false") withhold_functions();
     if (key == "slow_log_ms")

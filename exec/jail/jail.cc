@@ -4,12 +4,14 @@
 
 #include <algorithm>
 #include <atomic>
+#include <map>
 #include <optional>
 #include <utility>
 
 #include "base/lane.h"
 #include "base/mutex.h"
 #include "exec/jail/jailed.h"
+#include "vfs/activity/board.h"
 
 namespace exec {
 namespace {
@@ -37,6 +39,19 @@ BatchResult explained(BatchResult result) {
       each.body = base::make_error(Code::kRefused, over_memory() + "; not applied" + kWhyApart);
   return result;
 }
+
+// The times of a batch, for the slow log. The node measures them, because the process may be killed.
+struct BatchTimes {
+  base::Micros since = 0;
+  std::map<std::size_t, base::Micros> runs = {};  // of the requests that began, by place
+  base::Micros replication = 0;
+
+  void end_stage(const Progress& stage, base::Micros now) {
+    const base::Micros took = now - std::exchange(since, now);
+    if (stage.stage == Stage::kRuns) runs[stage.request] += took;
+    if (stage.stage >= Stage::kCommits) replication += took;
+  }
+};
 
 class Jail final : public node::Executor {
  public:
@@ -81,7 +96,7 @@ class Jail final : public node::Executor {
   }
   void run_batch(std::vector<ExecuteRequest> batch, std::function<void(BatchResult)> done);
   void run_here(std::vector<ExecuteRequest> batch, const base::Error& why, std::function<void(BatchResult)> done);
-  BatchResult run_in(JailProcess& process, std::vector<ExecuteRequest> batch, bool& ended);
+  BatchResult run_in(JailProcess& process, const JailBatch& batch, BatchTimes& times, bool& ended);
   static BatchResult after_end(JailProcess& process, std::size_t count, const Progress& last, bool late);
 
   const ExecutorParams params_;
@@ -101,11 +116,16 @@ void Jail::run_batch(std::vector<ExecuteRequest> batch, std::function<void(Batch
   auto process = processes_->take();
   if (!process) return run_here(std::move(batch), process.error(), std::move(done));
   bool ended = false;
+  const JailBatch sent{database_, id_, std::move(batch)};
+  BatchTimes times;
   set_process(process->get());
-  auto result = std::make_shared<BatchResult>(run_in(**process, std::move(batch), ended));
+  auto result = std::make_shared<BatchResult>(run_in(**process, sent, times, ended));
   set_process(nullptr);
   processes_->give_back(ended ? nullptr : std::move(*process));
   const auto now = params_.gate->now();
+  for (const auto& [place, run] : times.runs)
+    if (place < sent.requests.size() && result->culprit.value_or(place) == place)  // the others run again
+      log_if_slow(params_, database_, sent.requests[place], {.run = run, .replication = times.replication}, now);
   lane_->post_at(now + kIdleMax, [processes = processes_, now] { processes->close_idle(now); });
   params_.loop->post_and_help([result, done = std::move(done)] { done(std::move(*result)); });
 }
@@ -132,19 +152,20 @@ void Jail::run_here(std::vector<ExecuteRequest> batch, const base::Error& why, s
   params_.loop->post_and_help([result, done = std::move(done)] { done(std::move(*result)); });
 }
 
-BatchResult Jail::run_in(JailProcess& process, std::vector<ExecuteRequest> batch, bool& ended) {
-  const std::size_t count = batch.size();
+BatchResult Jail::run_in(JailProcess& process, const JailBatch& batch, BatchTimes& times, bool& ended) {
+  const std::size_t count = batch.requests.size();
   const base::Micros patience = 2 * params_.gate->commit_timeout();
   Progress last{Stage::kReady, 0, params_.gate->now() + patience};
   // A request cannot be withdrawn from the process. So the wait for the write lock ends with the first deadline, and
   // that caller hears that nothing was applied.
-  for (const ExecuteRequest& request : batch)
+  for (const ExecuteRequest& request : batch.requests)
     if (request.deadline != 0) last.until = std::min(last.until, request.deadline);
-  ended = !process.send({database_, id_, std::move(batch)});
+  ended = !process.send(batch);
   std::optional<Stage> late_in;
   while (!ended) {
     const bool limited = !late_in && last.stage <= Stage::kRuns;
     auto word = process.receive(limited ? last.until + (last.stage == Stage::kRuns ? kReactMax : 0) : kNever);
+    times.end_stage(last, params_.gate->now());
     if (word && word->result && word->result->results.size() == count) return explained(std::move(*word->result));
     if (word && !word->result) {
       last = word->progress;

@@ -359,6 +359,7 @@ void fn_remote(sqlite3_context* context, int count, sqlite3_value** values) noex
       exec::ExecutorParams params;
       params.gate = attached_gate();
       params.node = id;
+      params.statement_timeout_ms = static_cast<std::uint32_t>(defaults_of(db_of(context)).statement_timeout_ms);
       params.fence = exec::fence;
       params.find_answer = [data_dir = address.substr(5)](const std::string& key) {
         return server::find_answer(data_dir, key);

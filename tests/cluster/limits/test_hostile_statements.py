@@ -5,9 +5,10 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE_MS, STEADY, Cluster, scenes, wait_until  # noqa: E402
+from harness import PATIENCE_MS, STEADY, Cluster, read_plain, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.harmful_sql import ENDLESS, MEMORY_BOMB  # noqa: E402
+from harness.steady_writer import ask  # noqa: E402
 
 WRITE = "CREATE TABLE result AS "  # a read would not reach the leader
 
@@ -95,6 +96,26 @@ def leader_dies_of_it(workspace):
         cluster.kill()
 
 
+def settings_hold_after_a_leader_died(workspace):
+    """The statement's own process has the time limit and the slow log of the new leader."""
+    cluster = Cluster(workspace, 3, STEADY + "slow_log_ms = 1\n")
+    leader, one, two = cluster.servers
+    leader.start(HQL_FAULT=f"exec.batch:delay_ms={PATIENCE_MS}:2")
+    for server in (one, two):
+        server.start(HQL_STATEMENT_TIMEOUT_MS="10")
+    cluster.wait_healthy()
+    leader.execute("SELECT hql_transfer_leader(1)")
+    leader.execute("CREATE TABLE t(x)")
+    cluster.wait_equal()
+    slow = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 3000000) INSERT INTO t SELECT max(i) FROM n"
+    request = Request(one, slow, PATIENCE_MS)
+    wait_until(lambda: runs_on(leader), "the statement to run")
+    leader.kill()
+    assert "ran longer than its limit" in request.error()
+    assert ask(cluster.leader(), "SELECT count(*) FROM hql_slow_log WHERE sql LIKE '%INSERT INTO t%' AND run_ms > 0") == ["1"]
+    assert read_plain(cluster.leader().file(), "SELECT * FROM t") == []
+
+
 def no_end(workspace):
     """The caller hears it in time, others write, and the node begins anew."""
     cluster = limited(workspace, 3)
@@ -147,4 +168,4 @@ def stop_meanwhile(workspace):
         server.kill()
 
 
-SCENES = scenes(read_without_end, slow=(all_memory, leader_dies_of_it, no_end, stop_meanwhile))
+SCENES = scenes(read_without_end, slow=(all_memory, leader_dies_of_it, settings_hold_after_a_leader_died, no_end, stop_meanwhile))
