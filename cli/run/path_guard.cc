@@ -98,7 +98,7 @@ base::Status PathGuard::follow_all(const std::vector<MappedPath>& files) {
   return {};
 }
 
-base::Status PathGuard::update(const Names& existing) {
+base::Status PathGuard::update(const Names& existing, base::Micros drop_grace) {
   node_watch_ = ::inotify_add_watch(events_.get(), (data_dir_ + "/db").c_str(), NodeFileUse::kWatched | IN_MASK_ADD);
   Names known;
   Names changed;
@@ -114,7 +114,7 @@ base::Status PathGuard::update(const Names& existing) {
     // A change that is newer than `existing` waits for the next answer.
     if (guarded.is_adopting || (guarded.was_changed && changed.count(name) == 0)) continue;
     touched_.erase(name);
-    HQL_TRY(update_one(guarded, existing.count(name) != 0));
+    HQL_TRY(update_one(guarded, existing.count(name) != 0, drop_grace));
   }
   std::erase_if(guarded_, [this](const auto& each) {
     const Guarded& guarded = each.second;
@@ -125,9 +125,12 @@ base::Status PathGuard::update(const Names& existing) {
   return {};
 }
 
-base::Status PathGuard::update_one(Guarded& guarded, bool exists) {
+base::Status PathGuard::update_one(Guarded& guarded, bool exists, base::Micros drop_grace) {
   const std::string& name = guarded.mapped.name;
+  if (exists) guarded.dropped_at = 0;
   if ((guarded.exists || guarded.was_ever_changed) && !exists) {
+    if (guarded.dropped_at == 0) guarded.dropped_at = base::now();
+    if (base::now() < guarded.dropped_at + drop_grace && judge(guarded)) return {};
     guarded = {
         .mapped = guarded.mapped, .place = guarded.place, .had_journal = guarded.had_journal, .watch = guarded.watch};
     if (vfs::look_at(guarded.place) == AtPath::kPlaceholder) {

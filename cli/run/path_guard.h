@@ -23,8 +23,8 @@ class PathGuard {
 
   [[nodiscard]] int fd() const { return events_.get(); }  // readable: call read_events()
   // `existing`: the databases that the node has. Follows switched links, and finds the new files of patterns.
-  // Errors: those of check() and files_of(); kIo, kPermission.
-  base::Status update(const Names& existing);
+  // The placeholder of a dropped database stays for `drop_grace`. Errors: those of check() and files_of(); kIo, kPermission.
+  base::Status update(const Names& existing, base::Micros drop_grace);
   // True: something is wrong, unless a database was dropped. So call update(), or check() if the node does not answer.
   bool read_events();
   // kRefused: a plain file has appeared, or a placeholder was deleted, emptied or replaced by that of another database.
@@ -60,7 +60,8 @@ class PathGuard {
     bool was_used = false;          // by a SQLite of the program
     bool is_adopting = false;
     base::Micros written_at = 0;
-    int reads = 0;  // without a vfs::excuse_read()
+    base::Micros dropped_at = 0;  // the first update() without the database
+    int reads = 0;                // without a vfs::excuse_read()
     base::Micros read_at = 0;
     std::uint32_t last_event = 0;
     int watch = -1;
@@ -69,7 +70,7 @@ class PathGuard {
   void watch_folder(Guarded& guarded);
   base::Status follow(const MappedPath& mapped, std::vector<Guarded*>& marked);
   base::Status follow_all(const std::vector<MappedPath>& files);
-  base::Status update_one(Guarded& guarded, bool exists);
+  base::Status update_one(Guarded& guarded, bool exists, base::Micros drop_grace);
   [[nodiscard]] bool may_be_template(const Guarded& guarded) const;
   [[nodiscard]] base::Status judge(const Guarded& guarded) const;
   base::Status check_one(const Guarded& guarded) const;

@@ -21,6 +21,8 @@ constexpr base::Micros kTick = 100 * base::kMillisecond;
 constexpr base::Micros kQuickTick = 5 * base::kMillisecond;  // while the program waits for its start
 constexpr base::Micros kAskEvery = 500 * base::kMillisecond;
 constexpr base::Micros kPauseForFile = 2 * base::kMillisecond;  // so that the checks of thousands of files cost little
+// A program that has dropped a database may delete the file next, and must find it. The launcher's turn comes with the next answer.
+constexpr base::Micros kDropGrace = kAskEvery;
 constexpr base::Micros kSayAfter = 2 * base::kSecond;
 constexpr base::Micros kSayEvery = 30 * base::kSecond;
 // A template that the program does not open is imported when nobody has written it for so long.
@@ -38,8 +40,14 @@ Supervisor::Supervisor(const Parsed& parsed, const std::string& data_dir, const 
       guard_(parsed, paths, data_dir),
       asker_(base::ThreadLane::start("hql-ask")) {}
 
+bool Supervisor::program_runs() const { return !running_.empty() && running_.front()->pid != 0; }
+
+base::Status Supervisor::update_guard(const Names& existing) {
+  return guard_.update(existing, program_runs() ? kDropGrace : 0);
+}
+
 void Supervisor::fail(const base::Error& error) {
-  const bool runs = !running_.empty() && running_.front()->pid != 0;
+  const bool runs = program_runs();
   kill_descendants({node_.pid()});
   for (Child* const child : running_) child->pid = 0;
   const int code = report(error);
@@ -109,7 +117,7 @@ void Supervisor::turn_guard() {
   if (!existing || ending_) return;
   const auto count = static_cast<base::Micros>(*existing ? (*existing)->size() : 0);
   if (count > 0) empty_node_ = {};
-  check(*existing ? guard_.update(**existing) : guard_.check());
+  check(*existing ? update_guard(**existing) : guard_.check());
   guard_.report_reads(base::now() - kSayAfter, kSayEvery);
   answer_ = nullptr;
   ask_at_ = base::now() + std::clamp(count * kPauseForFile, kAskEvery, 10 * kAskEvery);
@@ -149,7 +157,7 @@ std::optional<Names> Supervisor::await_quorum(const Question& question) {
 void Supervisor::guard_paths(const Names& existing) {
   if (!guards_ && existing.empty())
     if (const auto identity = read_identity(base::posix_env(), data_dir_ + "/id")) empty_node_ = identity->incarnation;
-  check(guard_.update(existing));
+  check(update_guard(existing));
   guards_ = true;
   answer_ = nullptr;  // it is older
   ask_at_ = base::now() + kAskEvery;

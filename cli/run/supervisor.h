@@ -62,6 +62,8 @@ class Supervisor {
 
   std::shared_ptr<Answer> ask_node(const Question& question = {});
   void turn(base::Micros patience, int notes_fd = -1);
+  [[nodiscard]] bool program_runs() const;
+  base::Status update_guard(const Names& existing);
   void turn_guard();
   void check_same_node();
   void take_signals();

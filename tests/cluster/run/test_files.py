@@ -26,6 +26,20 @@ if not os.path.exists(sys.argv[1]):
     shutil.copyfile("template.db", sys.argv[1])
 sql(sys.argv[1], "INSERT INTO t VALUES ('new')")
 """
+# The first deletion makes the launcher ask its node, and the launcher takes part in the open of a new file.
+DROPS_AND_DELETES = """
+import time
+grace_ends = time.monotonic() + 0.5
+sql("users/ann.db", "SELECT 1")
+sql(":memory:", "SELECT hql_drop_database('users--ann.db'), hql_drop_database('users--bob.db')")
+try:
+    os.remove("users/ann.db")
+    sql("users/eve.db", "CREATE TABLE t(x)")
+    os.remove("users/bob.db")
+except FileNotFoundError:
+    if time.monotonic() < grace_ends:
+        raise
+"""
 
 
 def python(machine, program, *words, **how):
@@ -64,7 +78,7 @@ def database_for_each_user(workspace):
         assert "cache.sqlite was opened as a plain file" in said and "is longer than 64 bytes" in said, said
         assert not os.listdir(one.path("users/" + "x" * 60))
         drop = "sql('users/ann/db.sqlite', 'SELECT 1'); sql(':memory:', \"SELECT hql_drop_database('users--ann--db.sqlite')\")"
-        python(one, drop + "; shutil.rmtree('users/ann')", db=USERS)
+        python(one, drop + "; assert os.system('rm -rf users/ann') == 0", db=USERS)
         wait_until(lambda: not os.path.exists(two.path("users/ann/db.sqlite")), "the placeholder to go")
         assert "still uses" in two.hiqlite("leave", "--db", USERS, code=1).stderr
         assert finish(idle) == 0
@@ -73,6 +87,15 @@ def database_for_each_user(workspace):
         one.hiqlite("exec", "SELECT hql_drop_database('users--old--db.sqlite')")
         assert "removing users/old/db.sqlite" in two.hiqlite("leave", "--db", USERS).stdout
         assert two.call(PYTHON, "-c", PRELUDE + read, *NAMES[1:], "late").stdout == f"{[*map(len, NAMES[1:]), 4]}\n"
+
+
+def program_deletes_what_it_has_dropped(workspace):
+    how = {"db": "users/*.db", "options": ["--import"]}
+    with Machine(workspace) as machine:
+        python(machine, "for name in 'ann', 'bob', 'joe': sql(f'users/{name}.db', 'CREATE TABLE t(x)')", **how)
+        python(machine, DROPS_AND_DELETES, **how)
+        python(machine, "sql('users/eve.db', \"CREATE TABLE u(x); SELECT hql_drop_database('users--joe.db')\")", **how)
+        assert os.listdir(machine.path("users")) == ["eve.db"], "the launcher removes what the program leaves"
 
 
 def dropped_user_stays_dropped(workspace):
@@ -309,6 +332,6 @@ print(db.execute("SELECT count(*), count(DISTINCT x) FROM t").fetchall(), db.exe
 
 
 SCENES = scenes(folder_with_other_files, file_tools_keep_the_exit_code, deployments_between_runs, deployments_beside_a_running_program,
-                resets_are_no_deployments,
+                resets_are_no_deployments, program_deletes_what_it_has_dropped,
                 slow=(database_for_each_user, dropped_user_stays_dropped, template_on_all_nodes_at_once, templates, backups_by_file_copy,
                       restore_by_file_copy_between_runs, pool_before_a_fork))
