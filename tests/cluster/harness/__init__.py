@@ -38,8 +38,8 @@ STEADY = f"election_timeout_ms = {STEADY_ELECTION_S * 1000}\nheartbeat_ms = 60\n
 
 def patient(settings):
     """The settings, with PATIENCE for each time limit of SQL that they do not name. Beside other tests, work takes ten times as long.
-    Benchmarks and long runs have the machine to themselves, and keep the defaults."""
-    if "PYTEST_CURRENT_TEST" not in os.environ or SCALE not in ("few", "ci"):
+    Benchmarks have the machine to themselves, and keep the defaults."""
+    if "PYTEST_CURRENT_TEST" not in os.environ:
         return settings
     limits = ("commit_timeout_ms", "statement_timeout_ms", "transaction_timeout_ms")
     return "".join(f"{key} = {PATIENCE_MS}\n" for key in limits if key not in settings) + settings

@@ -60,7 +60,7 @@ def check_rows(cluster, done):
 
 
 def kill_leader_under_load(workspace, kills):
-    cluster = Cluster(workspace, 3)
+    cluster = Cluster(workspace, 3, default_limits=True)
     victim, _, third = cluster.servers
     with contextlib.ExitStack() as stack:
         stack.callback(cluster.kill)
