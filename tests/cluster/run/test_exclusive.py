@@ -37,7 +37,7 @@ def init_on_all_nodes_at_once(workspace):
 
 def ctrl_c_ends_a_shell_and_its_child(workspace):
     script = "sh -c 'touch running; exec tail -f /dev/null'; true"
-    for at, words in enumerate((["--init", script, "--", "true"], ["--singleton", "cron", "--", "sh", "-c", script])):
+    for at, words in enumerate((["--init", script, "--", "true"], [*PATIENT, "--", "sh", "-c", script])):
         with Machine(workspace, f"machine{at}") as machine:
             keyboard, terminal = os.openpty()
             machine.launchers.append(subprocess.Popen(["setsid", "--ctty", HIQLITE, "run", "--db", "app.db", *words], cwd=machine.folder,
@@ -77,12 +77,13 @@ def singleton_stops_without_its_node(workspace):
     """A node that stands still is cut off from the others, and says nothing."""
     with three_machines(workspace) as (_, machines):
         old, new, _ = machines
-        old.start("sh", "-c", f"trap '' TERM; {WORKER}", "old", options=["--singleton", "cron"])
+        old.start("sh", "-c", f"trap '' TERM; {WORKER}", "old", options=PATIENT)
         pid = int(wait_until(lambda: old.lines("../starts"), "the first start")[0].split()[1])
-        standby = new.start("sh", "-c", WORKER, "new", options=["--singleton", "cron"])
+        standby = new.start("sh", "-c", WORKER, "new", options=PATIENT)
         old.server.pause()
         wait_until(lambda: len(old.lines("../starts")) > 1, "the failover", 2 * PATIENCE)
-        assert not is_running(pid) and "its lock was not renewed in time" in old.log()
+        assert not is_running(pid)
+        old.wait_for_log("its lock was not renewed in time")
         old.server.go_on()
         standby.terminate()
         wait_until(lambda: len(old.lines("../starts")) > 2, "the return to the first machine")

@@ -59,8 +59,7 @@ def check_rows(cluster, done):
     assert {who: int(count) for who, count in rows.items()} == done
 
 
-def kill_leader_under_load(workspace, kills):
-    cluster = Cluster(workspace, 3, default_limits=True)
+def kill_leader_under_load(workspace, cluster, kills):
     victim, _, third = cluster.servers
     with contextlib.ExitStack() as stack:
         stack.callback(cluster.kill)
@@ -115,12 +114,13 @@ def open_transaction_keeps_its_lease(workspace):
 
 
 def leader_kills_fail_no_request(workspace):
-    os.environ.update(BUSY_TIMEOUT_S=str(PATIENCE_MS / 1000), HQL_COMMIT_TIMEOUT_MS=str(PATIENCE_MS))  # a busy machine may need many elections
-    kill_leader_under_load(workspace, 4)
+    """The write lease of a silent node ends with the election timeout. A killed leader is noticed without that timer."""
+    os.environ["BUSY_TIMEOUT_S"] = str(PATIENCE_MS / 1000)
+    kill_leader_under_load(workspace, Cluster(workspace, 3, STEADY), 4)
 
 
 def hundred_leader_kills_fail_no_request(workspace):
-    kill_leader_under_load(workspace, 100)
+    kill_leader_under_load(workspace, Cluster(workspace, 3, default_limits=True), 100)
 
 
 SCENES = scenes(open_transaction_keeps_its_lease, slow=(leader_kills_fail_no_request,), soak=(hundred_leader_kills_fail_no_request,))
