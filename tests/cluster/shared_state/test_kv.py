@@ -90,6 +90,7 @@ def both_sides_of_a_cut(workspace):
     try:
         clients = first, second, third = [client(workspace, server) for server in cluster.servers]
         one(first, "SELECT hql_kv_put('before', 1, '{\"w\":3}')")
+        wait_until(lambda: all_whole(cluster, 3), "each node to answer reads by itself")
         links.cut([1], [2], [3])  # no node reaches another: there is no leader anywhere
         wait_until(lambda: "HQL_NO_QUORUM" in refused(first, "SELECT hql_kv_put('x', 1)"), "the cut to be noticed")
         for number, python in enumerate(clients):

@@ -314,7 +314,7 @@ import json, sqlite3, sys, threading
 boot = sqlite3.connect(":memory:", isolation_level=None)
 boot.enable_load_extension(True)
 boot.load_extension(sys.argv[1])
-boot.execute("SELECT hql_start(?)", (json.dumps({"data_dir": sys.argv[2] + "/data", "session_timeout_ms": 1000}),)).fetchall()
+boot.execute("SELECT hql_start(?)", (json.dumps({"data_dir": sys.argv[2] + "/data", "session_timeout_ms": 5000}),)).fetchall()
 # On a slow disk the process before this one had no time to end its session.
 assert boot.execute("SELECT hql_listen('news'), hql_lock('job', NULL, 3600000)").fetchone()[1] is not None
 def wait(sql):

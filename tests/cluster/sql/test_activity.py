@@ -114,7 +114,7 @@ def forgotten_transaction(workspace):
 
         waiter.ask("PRAGMA busy_timeout = 300", on="db")
         errors = [fails(waiter, "INSERT INTO t VALUES (2)", "locked", on="db").last,
-                  str(web.call("/db/execute?timeout=5s", ["INSERT INTO t VALUES (2)"]))]
+                  str(web.call("/db/execute?timeout=10s", ["INSERT INTO t VALUES (2)"]))]  # the leader has the last tenth to answer
         assert all(named in error and held["id"] in error for error in errors), errors
         shown = leader.run("status").stdout
         assert "INSERT INTO t VALUES (?)" in shown and held["id"] in shown and "secret" not in shown, shown
@@ -317,7 +317,8 @@ def cancel_outlasts_a_schema_change(workspace):
         for state, sql in (("writing", "INSERT INTO t SELECT a FROM source"), ("reading", "SELECT * FROM t, source")):
             plain.execute("BEGIN EXCLUSIVE").execute(f"CREATE TABLE {state}(a)")
             running = interrupted(program, sql)
-            assert web.cancel(web.row(state=state, pid=program.process.pid)) is True
+            # Until the program has heard that it has the lock, the lock is a row of its own, without SQL.
+            assert web.cancel(web.row(state=state, pid=program.process.pid, **({"sql": sql} if state == "writing" else {}))) is True
             plain.commit()
             running.result()
             program.ask(sql, on="db")
@@ -327,7 +328,7 @@ def cancel_outlasts_a_schema_change(workspace):
         sql = f"CREATE TABLE counted AS {COUNT.format(' LIMIT (SELECT a FROM t)')}"
         server.execute("UPDATE t SET a = -1")
         running = interrupted(program, sql)
-        row = wait_until(lambda: [row for row in web.rows(state="writing") if row["age_ms"] > 300], "the statement")[0]
+        row = wait_until(lambda: [row for row in web.rows(state="writing") if row["sql"] and row["age_ms"] > 300], "the statement")[0]
         assert web.cancel(row) is True
         running.result()
         server.execute("UPDATE t SET a = 3")

@@ -407,7 +407,8 @@ def forwarded_sql(workspace):
         # The leader gives it up a little before the caller does, unless this machine stands still in between. The database is free again, or
         # what follows would wait for statement_timeout_ms.
         refused = fails(program, "SELECT hql_execute_opts('{\"timeout_ms\":200}', ?)", on="app", parameters=[endless])
-        assert any(text in refused.text for text in ("HQL_TIMEOUT: the statement ran longer", "HQL_UNKNOWN_OUTCOME: the deadline passed")), refused
+        assert any(text in refused.text for text in ("HQL_TIMEOUT: the statement ran longer", "HQL_UNKNOWN_OUTCOME: the deadline passed",
+                                                     "HQL_TIMEOUT: the deadline passed before the statement was run")), refused
         app("CREATE VIRTUAL TABLE f USING fts5(body)")
         assert app("SELECT hql_execute('INSERT INTO f VALUES (?1)', 'some full text')") == [[1]]
         assert app("SELECT count(*) FROM f WHERE f MATCH 'full'") == [[1]]

@@ -65,7 +65,8 @@ def beside_an_open_transaction(workspace):
         with_options = "SELECT hql_execute_opts(?, 'SELECT * FROM t')"
         assert attached.ask(with_options, json.dumps({"fence": ["job", token], "idempotency_key": "k"})) == [[0]]
         assert "HQL_FENCED" in refusal(attached, with_options, json.dumps({"fence": ["job", token + 1]}))
-        assert "HQL_TIMEOUT" in follower.execute("DELETE FROM t", timeout_ms=300, check=False).stderr, "the canary"
+        # The leader says so 15 ms before the follower does, and either may be first.
+        assert "the deadline passed before" in follower.execute("DELETE FROM t", timeout_ms=300, check=False).stderr, "the canary"
         about_the_node(follower)
         holder.ask("ROLLBACK", on="app")
     finally:

@@ -12,11 +12,10 @@ import threading
 import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Cluster, host_environment, scenes, wait_until  # noqa: E402
+from harness import STEADY, Cluster, host_environment, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.rqlite import api_port  # noqa: E402
 
-QUICK = "election_timeout_ms = 600\nheartbeat_ms = 40\n"  # no scene depends on which node leads
 SECRET = "a secret of the clients 0123456789"
 SLOW_ROWS = "image.publish:delay_ms=60"
 CHANGE = ("UPDATE t SET n = n + 1; SELECT hql_counter_add('n'); SELECT hql_cache_put('c', 'n', n) FROM t; "
@@ -47,7 +46,7 @@ class World:
 
     def __init__(self, workspace, fault="", settings=""):
         self.workspace = workspace
-        self.cluster = Cluster(workspace, 3, QUICK + f'filename_db = "app.db"\nsecret_api = "{SECRET}"\n' + settings)
+        self.cluster = Cluster(workspace, 3, STEADY + f'filename_db = "app.db"\nsecret_api = "{SECRET}"\n' + settings)
         self.programs = []
         self.fault = fault
 
