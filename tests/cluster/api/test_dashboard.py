@@ -37,6 +37,12 @@ def post(address, path, body):
     return answer
 
 
+def cancel_dialog(page):
+    """The dialog is hidden at once, and removed by a later event. Until then selectors find it, and no cell opens its editor."""
+    page.click("dialog [type=button]")
+    wait_until(lambda: not page.texts("dialog"), "the removal of the dialog")
+
+
 def check_files(address):
     """They need no login, are compressed, and are sent once."""
     assert fetch(address, "/")[1]["Location"] == "dashboard/"
@@ -65,7 +71,7 @@ def check_session(page, address):
     assert SECRET not in seen and cookie["value"] not in seen, seen
     page.open(f"http://{address}/dashboard/")
     page.wait(".verdict", "Healthy")
-    page.click("header button:not([hidden])")
+    page.log_out()
     page.wait(".login h1", "Log in")
     assert fetch(address, "/status", Cookie=f"{cookie['name']}={cookie['value']}")[0] == 401
     page.type("#secret", SECRET)
@@ -94,8 +100,7 @@ def change_rows(page, server):
     page.click("dialog .main")
     page.wait("dialog .error", "somebody else has changed")
     assert value("SELECT name FROM product WHERE id = 7") == "changed meanwhile"
-    page.click("dialog [type=button]")
-    page.wait_gone("dialog")
+    cancel_dialog(page)
     page.press("td[data-column='1']", ENTER)
     page.type("dialog textarea", "Bob's lamp")
     page.click("dialog .main")
@@ -151,8 +156,7 @@ def run_sql(page, server):
     page.type("#sql", "DELETE FROM product")
     page.click(".editor .main")
     page.wait("dialog", "deletes every row")
-    page.click("dialog [type=button]")
-    page.wait_gone("dialog")
+    cancel_dialog(page)
     assert server.execute("SELECT count(*) FROM product", db="shop.db").stdout.strip() == "1001"
     page.click("summary")
     page.wait(".history button", "nobody")
@@ -288,8 +292,7 @@ def data_target(page, server):
     for button, text in (".tools .main", "into first.db"), (".tools .import", "into first.db"), (".tools .export", "from first.db"):
         page.click(button)
         page.wait("dialog .target", text)
-        page.click("dialog [type=button]")
-        page.wait_gone("dialog")
+        cancel_dialog(page)
 
     # While another database loads, no button of the last one is left. Late answers change nothing.
     page.run(HOLD, "prod.db")
@@ -417,7 +420,7 @@ def every_node(workspace):
         assert page.run(seconds) == 0, "the curves of the node before are still shown"
 
         page.click("a[href='#/cluster']")
-        page.click(f"tbody tr:nth-child({other.node_id}) a")
+        page.press(f"tbody tr:nth-child({other.node_id}) a", ENTER)  # a warning that comes or goes moves the table
         page.wait("header .pill", f"node {other.node_id}")
         page.wait(".verdict.good")
         (cookie,) = page.ask("GET", "/cookie")
@@ -443,7 +446,7 @@ def three_nodes(workspace):
 
         # Leadership moves by the button of a node that does not lead.
         page.wait(f"tr:nth-child({first.node_id}).follower button")
-        page.click(f"tr:nth-child({first.node_id}) button")
+        page.press(f"tr:nth-child({first.node_id}) button", ENTER)  # a warning that comes or goes moves the table
         page.click("dialog .main")
         page.wait("tr.leader th", str(first.node_id))
 
@@ -471,7 +474,7 @@ def join_by_file(workspace, settings, certificates):
         page.type("#user", "ada")
         page.type("#secret", "her password")
         page.click(".login .main")
-        page.click("button.add")
+        page.press("button.add", ENTER)  # a warning that comes or goes moves the button
         page.wait("dialog", "hiqlite serve -c node3.toml")
         offered = page.text("dialog .file")
         status = page.ask("POST", "/execute/async", {"args": [], "script": "fetch('/status').then((answer) => answer.text()).then(arguments[0])"})
@@ -548,12 +551,10 @@ def everybody(workspace):
                     page.wait("dialog .sample")
                     page.click("dialog summary")
                     check((scheme, "import"))
-                    page.click("dialog [type=button]")
-                    page.wait_gone("dialog")
+                    cancel_dialog(page)
                     page.click(".tools .main")
                     check((scheme, "new row"))
-                    page.click("dialog [type=button]")
-                    page.wait_gone("dialog")
+                    cancel_dialog(page)
     server.stop()
 
 

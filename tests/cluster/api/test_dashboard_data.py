@@ -103,7 +103,7 @@ class Session:
 
     def cancel(self):
         self.page.click("dialog [type=button]")
-        self.page.wait_gone("dialog")
+        wait_until(lambda: not self.page.texts("dialog"), "the removal of the dialog")  # it is hidden earlier
 
     def edit(self, row, column):
         """Opens the editor; its type and text."""
@@ -364,7 +364,8 @@ def interruptions(it):
         _, answer = ask(it.address, "/db/i.db/v3/pipeline", "POST", '{"requests": [{"type": "execute", "stmt": {"sql": "BEGIN IMMEDIATE"}}]}')
         page.click("dialog .main")  # it waits for the write lock
         wait_until(lambda: (step := page.text("dialog .progress")) and not step.startswith("Uploading"), "the end of the upload")
-        it.cancel()
+        page.click("dialog [type=button]")
+        page.wait_gone("dialog")  # only hidden while its import runs
         ask(it.address, "/db/i.db/v3/pipeline", "POST", json.dumps({"baton": json.loads(answer)["baton"], "requests": [{"type": "close"}]}))
         page.wait(selector, text)
         it.cancel()

@@ -140,7 +140,7 @@ def forgotten_transaction(workspace):
         page.wait("dialog", f"pid {program.process.pid} on node {other.node_id}")
         check_all_is_text(page)
         page.click("dialog [type=button]")
-        page.wait_gone("dialog")
+        wait_until(lambda: not page.texts("dialog"), "the removal of the dialog")  # it is hidden earlier
         assert not writer.done()
 
         page.press(holder + " button", ENTER)
