@@ -8,6 +8,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness import PATIENCE_MS, STEADY, Cluster, read_plain, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.harmful_sql import ENDLESS, MEMORY_BOMB  # noqa: E402
+from harness.large import Memory  # noqa: E402
 from harness.steady_writer import ask  # noqa: E402
 
 WRITE = "CREATE TABLE result AS "  # a read would not reach the leader
@@ -78,6 +79,7 @@ def leader_dies_of_it(workspace):
         leader, (one, two) = cluster.leader(), cluster.followers()
         one.execute("CREATE TABLE t(x)")
         one.execute("CREATE TABLE other(x)", db="other.db")
+        wait_until(lambda: not runs_on(leader), "the leader to finish these")  # a follower can answer earlier, from its log
         bomb = Request(one, WRITE + MEMORY_BOMB, PATIENCE_MS)
         wait_until(lambda: runs_on(leader), "the statement to run")
         harmless = Request(two, "INSERT INTO t VALUES ('harmless')", PATIENCE_MS)
@@ -155,8 +157,10 @@ def stop_meanwhile(workspace):
         server.stop()
         request.join()
         assert program.ask("SELECT hql_start(?)", server.config) == [[1]]
+        memory = Memory([program.process.pid])
         request = Request(server, WRITE + ENDLESS, PATIENCE_MS)
-        wait_until(lambda: runs_on(server), "the statement to run")
+        # It has the write lock earlier, and can be interrupted until it builds its text of 19 MiB.
+        wait_until(lambda: runs_on(server) and memory.more()[0] >= 15, "the statement to be inside its functions")
         try:
             program.ask("SELECT hql_stop(1000)")
             raise AssertionError("the node has stopped as if nothing ran")
