@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-from harness import BIN, EXTENSION, PATIENCE, Server, free_ports, host_environment, scenes, sqlite_shell, wait_until  # noqa: E402
+from harness import BIN, EXTENSION, PATIENCE, PATIENCE_MS, Server, free_ports, host_environment, scenes, sqlite_shell, wait_until  # noqa: E402
 
 KEY_1, KEY_2 = (base64.b64encode(bytes([255, 255, number] * 10 + [0, 0])).decode() for number in (1, 2))
 SECRET = "a-secret-0123456789"
@@ -97,8 +97,10 @@ def unused_variables(workspace):
     assert run("check-config", "-c", config, **env).stderr == "warning: " + warning
     assert run("serve", "-c", config, code=3, HQL_NODE_ID="0", **env).stderr.startswith("warning: " + warning)
     start = f"SELECT hql_start('{config}')"
-    shell = sqlite_shell(f".load {EXTENSION}\n{start};\n{start};\n", env=host_environment(**env))
+    stop = f"SELECT hql_stop({PATIENCE_MS})"  # the stop at exit has little time, and warns on a slow disk
+    shell = sqlite_shell(f".load {EXTENSION}\n{start};\n{start};\n{stop};\n", env=host_environment(**env))
     program = f"import sqlite3; db = sqlite3.connect(''); db.enable_load_extension(True); db.load_extension({EXTENSION!r}); db.execute({start!r})"
+    program += f"; db.execute({stop!r})"
     python = subprocess.run(["/usr/bin/python3", "-c", program], capture_output=True, text=True, env=host_environment(**env),
                             timeout=PATIENCE, check=True)
     for done in (shell, python):

@@ -149,15 +149,16 @@ def one_tenant(address):
 
 
 def limits(workspace):
-    few = {"username": "few", "password": "f", "perms": ["all"], "limits": {"rows": 10, "time_ms": 300, "parallel": 1, "bytes": 10000}}
+    few = {"username": "few", "password": "f", "perms": ["all"], "limits": {"rows": 10, "parallel": 1, "bytes": 10000}}
+    brief = {"username": "brief", "password": "b", "perms": ["all"], "limits": {"time_ms": 300}}
     slow = {"username": "slow", "password": "s", "perms": ["all"], "limits": {"requests_per_s": 1}}
     statements = {"username": "statements", "password": "s", "perms": ["all"], "limits": {"statements_per_s": 1}}
-    server, address, _ = with_users(workspace, [few, slow, statements])
+    server, address, _ = with_users(workspace, [few, brief, slow, statements])
     numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n{}) SELECT i FROM n"
     results = sql(address, "/db/query", basic("few", "f"), numbers.format(" WHERE i < 10"), numbers.format(""))[1]
     assert len(results[0]["values"]) == 10 and "10 rows" in results[1]["error"], results
     endless = numbers.format("").replace("SELECT i FROM", "SELECT max(i) FROM")
-    assert "HQL_TIMEOUT" in sql(address, "/db/query", basic("few", "f"), endless)[1][0]["error"]
+    assert "HQL_TIMEOUT" in sql(address, "/db/query", basic("brief", "b"), endless)[1][0]["error"]
     assert sql(address, "/db/execute", basic("few", "f"), "SELECT " + " " * 10000 + "1")[0] == 413
 
     # A request that is answered runs no more.
