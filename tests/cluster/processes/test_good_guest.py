@@ -138,7 +138,7 @@ def embedded_node_runs_out_of_memory(workspace):
 def exit_with_a_disk_that_hangs(workspace):
     """A sync of a database's WAL takes an hour: a sync point at the stop of either node never ends. The process ends all the same, with its
     own status, and the next one finds every row."""
-    host = faulty_host(workspace, "image.wal_sync:delay_ms=3600000:3+")  # two are for the headers
+    host = faulty_host(workspace, "image.sync_point:delay_ms=3600000")  # not image.wal_sync, which the header of a new WAL passes too
     names = [start(host, workspace, number) for number in (1, 2)]
     for name in names:
         host.ask("CREATE TABLE t(id INTEGER PRIMARY KEY)", on=name)

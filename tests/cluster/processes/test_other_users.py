@@ -1,5 +1,6 @@
 """Other users of the same machine: they read no file of a node, lock none, take no node's place in its cluster, and have no file written through a
 link; members of `data_group` read the databases. `nobody` is the other user, so this takes root: skipped with the reason elsewhere."""
+import contextlib
 import json
 import os
 import pwd
@@ -63,13 +64,14 @@ def single(workspace, more=""):
     return Server(config, data, 1)
 
 
-def modes(directory):
-    """Everything below `directory`, itself included, with its mode."""
-    found = {".": stat.S_IMODE(os.stat(directory).st_mode)}
+def stats(directory):
+    """Everything below `directory`, itself included, with its lstat()."""
+    found = {".": os.stat(directory)}
     for folder, folders, names in os.walk(directory):
         for name in folders + names:
             path = os.path.join(folder, name)
-            found[os.path.relpath(path, directory)] = stat.S_IMODE(os.lstat(path).st_mode)
+            with contextlib.suppress(FileNotFoundError):  # a running node renames its temporary files
+                found[os.path.relpath(path, directory)] = os.lstat(path)
     return found
 
 
@@ -82,7 +84,7 @@ def files_are_private(workspace):
         server.execute("CREATE TABLE t(id INTEGER PRIMARY KEY)")
         for round_number in range(2):
             server.execute("INSERT INTO t DEFAULT VALUES")
-            found = modes(server.data_dir)
+            found = {name: stat.S_IMODE(info.st_mode) for name, info in stats(server.data_dir).items()}
             assert {"db/hiqlite.db", "db/hiqlite.db-wal", "db/hiqlite.db-shm", "log", "meta", "lock", "sock"} <= set(found), found
             assert not {name: oct(mode) for name, mode in found.items() if mode & 0o077}, found
             assert read_as_other(server.file(), "SELECT * FROM t").returncode != 0
@@ -220,7 +222,7 @@ def root_leaves_no_file(workspace):
     become = ("setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--clear-groups")
 
     def check(what):
-        others = [name for name in modes(server.data_dir) if os.lstat(os.path.join(server.data_dir, name)).st_uid != user.pw_uid]
+        others = [name for name, info in stats(server.data_dir).items() if info.st_uid != user.pw_uid]
         assert not others, (what, others)
 
     def run_all():
