@@ -1,5 +1,6 @@
 """What the tests of `hiqlite run` share: a folder in which programs are launched."""
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -98,6 +99,11 @@ class Machine:
 
     def is_placeholder(self, name="app.db"):
         return os.path.exists(self.path(name)) and self.text(name).startswith("This file is a placeholder of hiqlite")
+
+
+def without_waits(said):
+    """A launcher also says what it waits for, if its node takes two seconds to start."""
+    return re.sub(r"^hiqlite run: waiting(?: for a quorum)?: .*\n", "", said, flags=re.M)
 
 
 def ask(launcher, line):

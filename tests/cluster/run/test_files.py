@@ -165,7 +165,7 @@ def templates(workspace):
     with Machine(workspace) as machine:
         machine.call("sqlite3", "template.db", "CREATE TABLE t AS SELECT 'template' AS x")
         assert "adopt it with --import" in machine.run(PYTHON, "-c", TEMPLATE, "no.db", db="no.db", code=1).stderr
-        machine.run(PYTHON, "-c", TEMPLATE, "one.db", db="one.db", options=["--import", "--singleton", "job"])
+        machine.run(PYTHON, "-c", TEMPLATE, "one.db", db="one.db", options=["--import", "--singleton", "job", "--lease-ms", "20000"])
         machine.run("sqlite3", "init.db", "INSERT INTO t VALUES ('program')", db="init.db",
                     options=["--import", "--init", "cp template.db init.db; sqlite3 init.db \"INSERT INTO t VALUES ('init')\""])
         machine.run("cp", "template.db", "unopened.db", db="unopened.db", options=["--import"])

@@ -4,7 +4,7 @@ import re
 import shutil
 import signal
 
-from launching import HIQLITE, PYTHON, SQL_LOOP, Machine, ask, finish, is_running
+from launching import HIQLITE, PYTHON, SQL_LOOP, Machine, ask, finish, is_running, without_waits
 
 # isort: split
 from harness import PATIENCE, STEADY, Cluster, scenes, wait_until
@@ -13,7 +13,7 @@ from harness import PATIENCE, STEADY, Cluster, scenes, wait_until
 def exit_codes_and_streams(workspace):
     with Machine(workspace) as machine:
         done = machine.run("sh", "-c", 'echo "$0" "$1" "$MINE"; echo aside >&2; exit 7', "--db", "a b", code=7, MINE="mine")
-        assert done.stdout == "--db a b mine\n" and re.fullmatch("warning: there is no -c.*\naside\n", done.stderr), done
+        assert done.stdout == "--db a b mine\n" and re.fullmatch("warning: there is no -c.*\naside\n", without_waits(done.stderr)), done
         machine.run("sh", "-c", "kill -KILL $$", code=128 + signal.SIGKILL)
         assert "no-such-program" in machine.run("no-such-program", code=127).stderr
         machine.write("text", "")

@@ -6,7 +6,7 @@ import socket
 import struct
 import subprocess
 
-from launching import HIQLITE, PYTHON, Machine
+from launching import HIQLITE, PYTHON, Machine, without_waits
 
 # isort: split
 from harness import PATIENCE, host_environment, read_plain, scenes
@@ -33,7 +33,7 @@ def watchdog_and_socket_activation(workspace):
         manager.bind(machine.path("notify"))
         manager.settimeout(PATIENCE)
         environment = host_environment(NOTIFY_SOCKET=machine.path("notify"), WATCHDOG_USEC="60000000", LISTEN_FDS="1", LISTEN_PIDFDID="1")
-        for options in [], ["--singleton", "job"]:
+        for options in [], ["--singleton", "job", "--lease-ms", "20000"]:
             with socket.create_connection(listener.getsockname(), PATIENCE) as client:
                 done = subprocess.run(["sh", "-c", MANAGER, "sh", HIQLITE, "run", "--db", "app.db", *options, "--", PYTHON, "-c", SERVICE],
                                       check=True, cwd=machine.folder, env=environment, stdin=listener, stdout=subprocess.PIPE, text=True,
@@ -69,7 +69,7 @@ def entry_point_changes_its_user(workspace):
             os.chmod(machine.path("data"), 0o755)
             entry = f"{write}; chown -R {NOBODY}:{NOBODY} data; exec {AS_NOBODY} {write}"
             assert "restarting the node as that user" in run(entry, data_dir, *options).stderr
-            assert run(entry, data_dir, "-c", "{}", *options).stderr == ""
+            assert without_waits(run(entry, data_dir, "-c", "{}", *options).stderr) == ""
             assert not machine.call("find", data_dir, "-user", "root").stdout
             assert read_plain(machine.path(f"{data_dir}/db/app.db"), "SELECT count(*) FROM t") == ["4"]
 

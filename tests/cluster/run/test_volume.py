@@ -5,7 +5,7 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import EXTENSION, Cluster, read_plain, scenes  # noqa: E402
-from launching import Machine  # noqa: E402
+from launching import Machine, without_waits  # noqa: E402
 
 
 def plant(folder, names):
@@ -30,8 +30,8 @@ def unconfigured_node_says_so(workspace):
                          shell(".open file:other.db?vfs=hiqlite", **environment)):
                 assert done.stderr.count("embedded node") == 1 and "runs alone" in done.stderr, done
         assert not shell("SELECT hql_start('{}')").stderr
-        assert not machine.run("true", db="told.db", options=["-c", "{}"]).stderr
-        assert not machine.run("true", db="listed.db", HQL_DATA_DIR="listed", HQL_NODES="1 127.0.0.1:0 127.0.0.1:0").stderr
+        assert not without_waits(machine.run("true", db="told.db", options=["-c", "{}"]).stderr)
+        assert not without_waits(machine.run("true", db="listed.db", HQL_DATA_DIR="listed", HQL_NODES="1 127.0.0.1:0 127.0.0.1:0").stderr)
         sidecar = Cluster(workspace, 1).start().servers[0]
         assert "embedded" not in machine.run("true", db="attached.db", HQL_DATA_DIR=sidecar.data_dir).stderr
 
