@@ -10,7 +10,7 @@ from pathlib import Path
 from manual import ROOT, Page, Ports, Terminal
 
 # isort: split
-from harness import BUILD, wait_until
+from harness import BUILD, STEADY, wait_until
 from harness.s3 import BUCKET, S3, Way
 
 PAGES = {path.stem: Page(path.relative_to(ROOT)) for path in sorted((ROOT / "docs" / "operations").glob("*.md"))}
@@ -93,6 +93,7 @@ class Deployment(contextlib.ExitStack):
         machine = self.enter_context(Machine(f"{self.folder}/machine{number}", self.ports, self.settings))
         [config] = PAGES["deploy"].take("2. Configure")
         machine.config.write_text(machine.put(config.text).replace("node_id = 1", f"node_id = {number}"))
+        machine.configure(STEADY)  # /ready fails during an election, and a new leader has none of the former one's alarms
         self.machines.append(machine)
         return machine
 
