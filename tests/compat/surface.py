@@ -169,6 +169,7 @@ class Surface:
         server = self.start_node()
         try:
             status = json.loads(server.run("status", "--json").stdout)
+            status.get("warnings", []).clear()  # there is one only while the disk is slow
             found |= {f"status {path}" for path in paths_in(status)}
             if "command proxy" in found:  # the first release has no HTTP server
                 found |= set(self.metrics(status["api_addr"]))

@@ -72,9 +72,10 @@ class Rows:
             raise Lost(f"{who}: rows are there twice: {sorted(row for row in set(there) if there.count(row) > 1)[:20]}")
         if refused := sorted(set(there) - self.acknowledged - self.unknown):
             raise Lost(f"{who}: refused rows are there: {[(number, self.refused.get(number)) for number in refused[:20]]}")
-        total = [int(value) for value in ask("SELECT rows, numbers FROM total")[0]]
-        if total != [len(there), sum(there)]:
-            raise Lost(f"{who}: a transaction is there in part: {total}, not {[len(there), sum(there)]}")
+        # In one snapshot: the last write of a killed client may still commit.
+        sums = ask("SELECT * FROM total, (SELECT count(*), coalesce(sum(number), 0) FROM t)")[0]
+        if sums[:2] != sums[2:]:
+            raise Lost(f"{who}: a transaction is there in part: {sums[:2]}, not {sums[2:]}")
         whole = ask("PRAGMA integrity_check")
         if [list(row) for row in whole] != [["ok"]]:
             raise Lost(f"{who}: integrity_check: {whole[:5]}")

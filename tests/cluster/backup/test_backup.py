@@ -138,13 +138,12 @@ def any_second(workspace):
     except Refused as refusal:
         assert "a time such as" in refusal.last, refusal
     assert program.end() == 0
-    server.start()
+    server.start().stop()  # a running node would close the gap with a new backup
 
     os.remove(next(path for path in log_pieces(server) if int(os.path.basename(path)[17:33]) >= moments[1]))
     text = refused(server)
     assert "without a gap" in text and "--index" in text, text
     assert read_plain(restore(server, "second.db", "--index", str(moments[0])), "SELECT count(*) FROM t") == ["1"]
-    server.stop()
 
 
 def doubtful_times(workspace):
@@ -313,13 +312,13 @@ def changed_keys(workspace):
 def by_the_clock(workspace):
     """backup_cron makes backups by itself, on one node; old ones go, the newest stays."""
     cluster = Cluster(workspace, 3, STEADY + 'backup_cron = "* * * * * *"\n').start().wait_healthy()
+    # Until the nodes knew each other and their leader, any of them could take itself for the one. Backups begin with the first table.
+    wait_until(lambda: all(member["reachable"] for server in cluster.servers for member in server.status()["members"]), "all links")
     cluster.leader().execute("CREATE TABLE t(a)")
     worker = min(cluster.followers(), key=lambda server: server.node_id)
 
     def backups(server):
         return json.loads(server.run("backup", "--list", "--json").stdout)
-    # Until the nodes knew each other and their leader, any of them could take itself for the one.
-    wait_until(lambda: all(member["reachable"] for server in cluster.servers for member in server.status()["members"]), "all links")
     before = {server: len(backups(server)) for server in cluster.servers}
     wait_until(lambda: len(backups(worker)) >= before[worker] + 2, "two more backups")
     assert backups(worker)[-1]["node"] == worker.node_id, backups(worker)

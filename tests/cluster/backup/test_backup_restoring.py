@@ -255,7 +255,8 @@ def verification_on_a_schedule(workspace):
     for path in glob.glob(os.path.join(server.data_dir, "backup", "full", "*", "databases", "*")):
         spoil(path)
     wait_until(lambda: 'the alarm "verification" has ended' in server.tail(200), "the alarm and its end")
-    assert "verification: full/" in server.tail(200) and not state(server)["error"], server.tail()
+    assert "verification: full/" in server.tail(200), server.tail()
+    wait_until(lambda: not state(server)["error"], "the end of the alarm about the unusable backup")
     server.stop()
     done = node(workspace, {"backup_verify_cron": "often"}).run("check-config", check=False)
     assert done.returncode != 0 and "backup_verify_cron" in done.stderr, done.stderr

@@ -13,14 +13,14 @@ import urllib.error
 import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BIN, PATIENCE, Cluster, host_environment, read_plain, scenes, wait_until  # noqa: E402
+from harness import BIN, PATIENCE, STEADY, Cluster, host_environment, read_plain, scenes, wait_until  # noqa: E402
 from harness.hosts import Python  # noqa: E402
 
 FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
 
 
 def with_row(workspace, count=3):
-    cluster = Cluster(workspace, count, FAST).start().wait_healthy()
+    cluster = Cluster(workspace, count, STEADY).start().wait_healthy()  # an election would fail the import
     cluster.servers[0].execute("CREATE TABLE t AS SELECT 7 AS a")
     cluster.wait_equal()
     return cluster

@@ -2,7 +2,6 @@
 bootstrap, a data directory that was rolled back to an older copy. Each is refused by name, and the cluster is not disturbed."""
 import os
 import shutil
-import signal
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
@@ -340,12 +339,12 @@ def refuse_copy(workspace, running):
         victim = cluster.followers()[0]
         copy = os.path.join(workspace.path, "copy")
         if running:
-            victim.signal(signal.SIGSTOP)
+            victim.pause()
         else:
             victim.stop()
         shutil.copytree(victim.data_dir, copy, ignore=shutil.ignore_patterns("sock", "lock"))
         if running:
-            victim.signal(signal.SIGCONT)
+            victim.go_on()
         else:
             victim.start()
         cluster.wait_healthy()

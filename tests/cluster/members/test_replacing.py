@@ -33,7 +33,7 @@ class Rows:
 
 
 def redundant(server):
-    server.run("status", "--wait", "redundant", "--timeout", str(int(PATIENCE * 1000)))
+    return server.run("status", "--wait", "redundant", "--timeout", str(int(PATIENCE * 1000)))
 
 
 def force(server, *words):
@@ -66,8 +66,7 @@ def wiped_one_after_the_other(workspace):
             victim.start()
             rows.add(others[position % 2])
         for server in cluster.servers:
-            redundant(server)
-            assert "survives the loss of 1 more node\n" in server.run("status").stdout
+            assert "survives the loss of 1 more node\n" in redundant(server).stdout
         rows.check()
         cluster.stop()
     finally:

@@ -4,7 +4,7 @@ import shutil
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import Cluster, rotting, scaled, scenes, wait_until  # noqa: E402
+from harness import STEADY, Cluster, rotting, scaled, scenes, wait_until  # noqa: E402
 from harness.hosts import Python  # noqa: E402
 from harness.programs import fails  # noqa: E402
 from harness.steady_writer import SHORT_LOGS, Writer, ask, check, copies_of, floor_of  # noqa: E402
@@ -111,7 +111,8 @@ def databases_dropped_right_before_a_copy(workspace):
 
 
 def damaged_database_is_mended(workspace):
-    cluster = Cluster(workspace, 3, SHORT_LOGS).start().wait_healthy()
+    """The log keeps what is written while the victim restarts. Otherwise a whole snapshot could take the place of the repair."""
+    cluster = Cluster(workspace, 3, STEADY + 'wal_size = "256KiB"\nwal_file_max = "1MiB"\n').start().wait_healthy()
     writer = Writer(cluster)
     try:
         writer.until(scaled(200, 2000, 20000))

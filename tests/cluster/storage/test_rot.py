@@ -108,6 +108,8 @@ def rotten_page_is_written_on_the_leader(workspace):
         with rotting(leader.file()) as file:
             file.seek(at + 10)
             file.write(b"rot")
+        # Until the checkpoint has synced the file, SQLite takes the page from the -wal.
+        wait_until(lambda: "rot" in read_plain(leader.file(), "SELECT v FROM t WHERE id = 100")[0], "the end of the checkpoint")
         follower = cluster.followers()[0]
         follower.execute("UPDATE t SET v = v || '!' WHERE id = 100")
         assert cluster.leader() is not leader
