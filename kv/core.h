@@ -185,6 +185,7 @@ class Core {
   [[nodiscard]] Outcome found(const SharedEntry& entry) const;
   // True: the request is at its end.
   bool settle(Request& request);
+  void read_own_copy(Request& request);
   bool settle_read(Request& request);
   void time_out(Request& request);
   void finish_scan(Scanning& scanning);

@@ -177,6 +177,17 @@ Outcome Core::found(const SharedEntry& entry) const {
   return outcome;
 }
 
+void Core::read_own_copy(Request& request) {
+  for (Keeper& keeper : request.all()) {
+    if (keeper.id != self_) continue;
+    keeper.state = whole_ ? Keeper::State::kCounts : Keeper::State::kAnswered;
+    const SharedEntry own = store_.find(request.slot, request.key);
+    if (own == nullptr) continue;
+    keeper.version = own->version;
+    if (request.entry == nullptr || own->version > request.entry->version) request.entry = own;
+  }
+}
+
 void Core::get(std::string key, const Options& options, Finish finish) {
   if (const auto checked = check(key, {}); !checked) return answer(finish, checked.error());
   if (const auto here = find_here(key, options)) return answer(finish, found(*here));
@@ -187,12 +198,7 @@ void Core::get(std::string key, const Options& options, Finish finish) {
   if (const auto refused = refusal(request, request.needed, "r")) return answer(finish, *refused);
   request.key = std::move(key);
   request.finish = std::move(finish);
-  for (Keeper& keeper : request.all()) {
-    if (keeper.id != self_) continue;
-    request.entry = store_.find(request.slot, request.key);
-    if (request.entry != nullptr) keeper.version = request.entry->version;
-    keeper.state = whole_ ? Keeper::State::kCounts : Keeper::State::kAnswered;
-  }
+  read_own_copy(request);
   if (settle_read(request)) return;
   const std::uint64_t id = next_id_++;
   ask(id, request);
@@ -333,15 +339,17 @@ void Core::time_out(Request& request) {
 void Core::tick_requests() {
   for (auto it = requests_.begin(); it != requests_.end();) {
     Request& request = it->second;
-    const bool over = now_ >= request.until;
+    bool over = now_ >= request.until;
     if (over) {
       time_out(request);
     } else if (now_ >= request.ask_again) {
       request.ask_again = now_ + kAskAgain;
-      if (!request.writes && whole_)
-        for (Keeper& keeper : request.all())
-          if (keeper.id == self_) keeper.state = Keeper::State::kCounts;
-      ask(it->first, request);
+      // This node may have got the key since the read began.
+      if (!request.writes && whole_ && placement_.own_rank(request.slot) < request.keeper_count) {
+        read_own_copy(request);
+        over = settle_read(request);
+      }
+      if (!over) ask(it->first, request);
     }
     it = over ? requests_.erase(it) : std::next(it);
   }

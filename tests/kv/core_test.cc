@@ -95,6 +95,24 @@ TEST(KvCore, NodeThatHasJustStarted_WaitsForTheOthers) {
   EXPECT_EQ((*got)->entry->value, text("1"));
 }
 
+TEST(KvCore, NodeBecomesWholeDuringARead_AnswersFromItsOwnCopy) {
+  World world(1, 3);
+  world.run(kSecond);
+  ASSERT_TRUE(world.put_now(NodeId{1}, "a", text("1")));
+  world.wipe(NodeId{3});
+  Core& wiped = world.core(NodeId{3});
+  std::optional<base::Result<Outcome>> got;
+  wiped.get("a", {}, [&](base::Result<Outcome> result) { got = std::move(result); });
+  ASSERT_FALSE(wiped.take_frames().empty());  // the questions are lost
+  ASSERT_GE(world.run_until([&] { return wiped.whole(); }, kSecond), 0);
+  ASSERT_FALSE(got);
+  world.cut(NodeId{3}, NodeId{1});
+  world.cut(NodeId{3}, NodeId{2});
+  world.run(kSecond);
+  ASSERT_TRUE(got && *got && (*got)->entry != nullptr);
+  EXPECT_EQ((*got)->entry->value, text("1"));
+}
+
 TEST(KvCore, MembersComeAndGo_EachKeyHasItsCopies) {
   World world(1, 3);
   for (std::uint64_t i = 0; i < 2000; ++i) ASSERT_TRUE(world.put_now(NodeId{1 + i % 3}, name_of(i), text("v")));
