@@ -80,8 +80,14 @@ Result<Json> wait_healthy(const node::Config& config, const Deadline& deadline, 
     HQL_ASSIGN(status, get_status(ask_node));
     const Json backup = status.value("backup", Json());
     std::string why = pending_restore(backup);
-    if (why.empty()) return status;
-    if (const std::string error = backup.value("error", ""); !error.empty()) why.append("; ").append(error);
+    if (why.empty()) {
+      // An election may have begun since the wait. A node that is alone also ends the wait while it is degraded.
+      const std::string state = status.value("state", "");
+      if (state == "healthy" || (state == "degraded" && status["quorum"]["voters"] == 1)) return status;
+      why = "the node is no longer healthy; its state is " + state;
+    } else if (const std::string error = backup.value("error", ""); !error.empty()) {
+      why.append("; ").append(error);
+    }
     if (left_ms == 0) return base::make_error(base::Code::kTimeout, why);
   }
 }
