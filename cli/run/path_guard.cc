@@ -286,7 +286,13 @@ base::Status PathGuard::judge(const Guarded& guarded) const {
           " \"SELECT hql_drop_database('" + mapped.name + "')\"; to replace it: " + replace);
 }
 
-base::Status PathGuard::check_one(const Guarded& guarded) const {
+base::Status PathGuard::check_one(const Guarded& guarded) {
+  if (judge(guarded)) return {};
+  // The file may be ahead of its events: `cp` has just emptied it, or the program has just dropped and deleted it.
+  // read_events() reports such a change again.
+  const bool was_changed = guarded.was_changed;
+  read_events();
+  if (guarded.was_changed && !was_changed) return {};
   base::Status verdict = judge(guarded);
   if (!verdict && (guarded.exists || guarded.has_placeholder) &&
       make_folder(std::filesystem::path(guarded.place).parent_path()))
@@ -296,7 +302,7 @@ base::Status PathGuard::check_one(const Guarded& guarded) const {
 
 base::Status PathGuard::check() {
   touched_.clear();
-  for (const auto& [name, guarded] : guarded_) HQL_TRY(check_one(guarded));
+  for (auto& [name, guarded] : guarded_) HQL_TRY(check_one(guarded));
   return {};
 }
 

@@ -73,7 +73,7 @@ class PathGuard {
   base::Status update_one(Guarded& guarded, bool exists, base::Micros drop_grace);
   [[nodiscard]] bool may_be_template(const Guarded& guarded) const;
   [[nodiscard]] base::Status judge(const Guarded& guarded) const;
-  base::Status check_one(const Guarded& guarded) const;
+  base::Status check_one(const Guarded& guarded);
   Guarded* guarded_at(const std::string& place);
   void note_event(const inotify_event& event, const std::string& place);
   void note_node_event(const inotify_event& event);
