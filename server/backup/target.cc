@@ -379,8 +379,8 @@ void Target::found_damaged(const std::string& key, const std::string& why) {
 
 void Target::upload(std::shared_ptr<const PackedBackup> backup, const std::function<void(const Status&)>& done) {
   auto store = [this, backup = std::move(backup), done]() mutable {
-    // The shipper may have just found a gap or a defect. After this backup, no survey would report that.
-    if (!params_.stopping) judge();
+    // After this backup, no survey would report a gap in the stored log.
+    if (!params_.stopping && node_.config().backup_continuous) refresh();
     const Status stored =
         backup::upload(*backup, *params_.patient, params_.keys, params_.folder, [this](const std::string& what) {
           say(what);

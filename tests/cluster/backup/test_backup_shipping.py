@@ -113,18 +113,21 @@ def gap_after_a_change_of_leader(workspace):
     """A piece is lost. The next leader, which has not stored it, finds the gap. Every moment that is named restores."""
     folder = os.path.join(workspace.path, "kept")
     cluster = Cluster(workspace, 3, STEADY + f'backup_continuous = true\nbackup_dir = "{folder}"\n').start().wait_healthy()
-    old, new = cluster.leader(), cluster.followers()[0]
+    old = cluster.leader()
     old.execute("CREATE TABLE t(v)")
     restorable(old)
     first = write(old, 1)
     write(old, 2)
     lost = pieces(folder)[-1]
     write(old, 3)
+    old.pause()  # its own next survey would find the gap too
     os.remove(lost)
-    old.run("exec", f"SELECT hql_transfer_leader({new.node_id})")
+    new = cluster.leader()
     wait_until(lambda: "gap in the stored log" in new.tail(200), "the alarm")
     assert f"restores only up to entry {first['restorable_index']}, of {first['restorable_time']}" in new.tail(200), new.tail()
     last = write(new, 4)
+    old.go_on()
+    cluster.wait_equal()
     wait_until(lambda: not any(state(server)["error"] for server in cluster.servers), "the end of the alarm")
     assert last["restorable_lag_ms"] == 0 and state(old)["restorable_lag_ms"] is None
     metrics = dict(line.rsplit(" ", 1) for line in ask(api(new), "/metrics")[1].splitlines())
