@@ -90,7 +90,9 @@ Result<HiqliteTakeover::Turn> HiqliteTakeover::turn(const node::NodeStatus& stat
     return report && report->has_database && report->position.applied == newest.written;
   };
   // A node that restores takes the lead, and every node reports again in the new term. So a leader that can restore keeps it.
-  const bool leader_can = status.leader_id != status.node_id && is_complete(report_of(status.leader_id));
+  const std::optional<Report> of_leader = report_of(status.leader_id);
+  if (!of_leader && base::posix_env().now() < reported_at_ + kPatience) return Turn::kWait;
+  const bool leader_can = status.leader_id != status.node_id && is_complete(of_leader);
   return is_complete(own) && !leader_can ? Turn::kRestore : Turn::kWait;
 }
 
