@@ -61,6 +61,7 @@ def restart_removes_only_abandoned_files(workspace):
     killed.kill()
     killed.wait()
     process.send_signal(signal.SIGSTOP)  # or it would start a replacement server
+    os.waitid(os.P_PID, process.pid, os.WSTOPPED)
     try:
         server.kill()
         server.start().run("status", "--wait", "healthy")

@@ -37,12 +37,6 @@ def post(address, path, body):
     return answer
 
 
-def cancel_dialog(page):
-    """The dialog is hidden at once, and removed by a later event. Until then selectors find it, and no cell opens its editor."""
-    page.click("dialog [type=button]")
-    wait_until(lambda: not page.texts("dialog"), "the removal of the dialog")
-
-
 def check_files(address):
     """They need no login, are compressed, and are sent once."""
     assert fetch(address, "/")[1]["Location"] == "dashboard/"
@@ -100,7 +94,7 @@ def change_rows(page, server):
     page.click("dialog .main")
     page.wait("dialog .error", "somebody else has changed")
     assert value("SELECT name FROM product WHERE id = 7") == "changed meanwhile"
-    cancel_dialog(page)
+    page.cancel_dialog()
     page.press("td[data-column='1']", ENTER)
     page.type("dialog textarea", "Bob's lamp")
     page.click("dialog .main")
@@ -156,7 +150,7 @@ def run_sql(page, server):
     page.type("#sql", "DELETE FROM product")
     page.click(".editor .main")
     page.wait("dialog", "deletes every row")
-    cancel_dialog(page)
+    page.cancel_dialog()
     assert server.execute("SELECT count(*) FROM product", db="shop.db").stdout.strip() == "1001"
     page.click("summary")
     page.wait(".history button", "nobody")
@@ -292,7 +286,7 @@ def data_target(page, server):
     for button, text in (".tools .main", "into first.db"), (".tools .import", "into first.db"), (".tools .export", "from first.db"):
         page.click(button)
         page.wait("dialog .target", text)
-        cancel_dialog(page)
+        page.cancel_dialog()
 
     # While another database loads, no button of the last one is left. Late answers change nothing.
     page.run(HOLD, "prod.db")
@@ -551,10 +545,10 @@ def everybody(workspace):
                     page.wait("dialog .sample")
                     page.click("dialog summary")
                     check((scheme, "import"))
-                    cancel_dialog(page)
+                    page.cancel_dialog()
                     page.click(".tools .main")
                     check((scheme, "new row"))
-                    cancel_dialog(page)
+                    page.cancel_dialog()
     server.stop()
 
 

@@ -102,8 +102,7 @@ class Session:
             look();"""})
 
     def cancel(self):
-        self.page.click("dialog [type=button]")
-        wait_until(lambda: not self.page.texts("dialog"), "the removal of the dialog")  # it is hidden earlier
+        self.page.cancel_dialog()
 
     def edit(self, row, column):
         """Opens the editor; its type and text."""

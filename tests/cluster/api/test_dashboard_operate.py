@@ -139,8 +139,7 @@ def forgotten_transaction(workspace):
         page.press(holder + " button", ENTER)
         page.wait("dialog", f"pid {program.process.pid} on node {other.node_id}")
         check_all_is_text(page)
-        page.click("dialog [type=button]")
-        wait_until(lambda: not page.texts("dialog"), "the removal of the dialog")  # it is hidden earlier
+        page.cancel_dialog()
         assert not writer.done()
 
         page.press(holder + " button", ENTER)

@@ -253,7 +253,7 @@ class Server:
 
     def rot(self, text):
         """Damages these bytes wherever the default database and its WAL have them."""
-        for path in (self.file(), self.file() + "-wal"):
+        for path in (self.file() + "-wal", self.file()):  # in this order, so that no checkpoint undoes the damage
             with rotting(path) as file:
                 data, at = file.read(), 0
                 while (at := data.find(text, at) + 1) > 0:

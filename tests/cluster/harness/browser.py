@@ -79,6 +79,11 @@ class Browser:
     def wait_gone(self, selector):
         wait_until(lambda: not self.run("return document.querySelector(arguments[0])?.checkVisibility()", selector), f"the end of {selector}")
 
+    def cancel_dialog(self):
+        """The dialog is hidden at once, and removed by a later event. Until then selectors find it, and no cell opens its editor."""
+        self.click("dialog [type=button]")
+        wait_until(lambda: not self.texts("dialog"), "the removal of the dialog")
+
     def element(self, selector):
         self.wait(selector)
         return "/element/" + next(iter(self.ask("POST", "/element", {"using": "css selector", "value": selector}).values()))
