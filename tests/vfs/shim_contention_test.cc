@@ -12,6 +12,7 @@
 
 #include "tests/support/patience.h"
 #include "tests/vfs/shim_world.h"
+#include "vfs/pipeline/transaction.h"
 
 namespace shim_test {
 namespace {
@@ -108,25 +109,32 @@ TEST(ShimContention, ReadThenWriteBesideOtherWriters_MostSucceed) {
   const int each = scaled(40);
   std::atomic<int> updated{0};
   std::atomic<int> busy{0};
+  std::atomic<int> stalled{0};  // of the busy ones
   std::latch all_there(kWriters);
   std::vector<std::thread> threads;
   for (int writer = 0; writer < kWriters; ++writer)
     threads.emplace_back([&, id = std::to_string(writer)] {
       Db db("app.db");
       all_there.arrive_and_wait();
+      bool is_slow = false;
       for (int n = 0; n < each; ++n) {
         EXPECT_EQ(db.exec("INSERT INTO t VALUES (" + id + ",1)"), SQLITE_OK);
+        const base::Micros began = base::now();
         EXPECT_EQ(db.exec("BEGIN; SELECT n FROM counter WHERE id = " + id), SQLITE_OK);
         const int rc = db.exec("UPDATE counter SET n = n + 1 WHERE id = " + id + "; COMMIT");
         (rc == SQLITE_OK ? updated : busy).fetch_add(1);
+        // A slow transaction loses its reservation, and the next one of its connection asks for none.
+        const bool was_slow = is_slow;
+        is_slow = base::now() - began >= vfs::kReservationMax;
         if (rc == SQLITE_OK) continue;
+        if (is_slow || was_slow) stalled.fetch_add(1);
         EXPECT_EQ(rc & 0xff, SQLITE_BUSY);
         EXPECT_EQ(db.exec("ROLLBACK"), SQLITE_OK);
       }
     });
   for (std::thread& thread : threads) thread.join();
   std::printf("%d transactions that read first: %d committed, %d busy\n", kWriters * each, updated.load(), busy.load());
-  EXPECT_GT(updated.load(), kWriters * each / 2);
+  EXPECT_GT(updated.load(), (kWriters * each - stalled.load()) / 2);
   EXPECT_EQ(setup.rows("SELECT sum(n) FROM counter"), std::to_string(updated.load()));
   EXPECT_TRUE(world.gate().leases_are_released());
   world.expect_replay_equals_file("app.db");

@@ -23,6 +23,13 @@ namespace {
 // Less than the time after which the pipeline begins nothing more on an entry in flight.
 constexpr base::Micros kHeldTimeMax = 200 * base::kMillisecond;
 
+// Calls `step` 20 times a second, until it returns false.
+void repeat(base::Lane& lane, const std::function<bool()>& step) {
+  lane.post_at(base::now() + 50 * base::kMillisecond, [&lane, step] {
+    if (step()) repeat(lane, step);
+  });
+}
+
 // As ext/ does for every connection of the process.
 extern "C" int check_entry(sqlite3* db, char** message, const sqlite3_api_routines*) {
   const base::Status checked = vfs::check_opened(db);
@@ -330,6 +337,13 @@ void TestGate::hold_next() {
   base::MutexLock lock(mutex_);
   hold_next_ = true;
   if (!held_) clock_stops_at_ = base::posix_env().now() + kHeldTimeMax;
+  // On a slow machine the clock stops before the proposal. Then it creeps on, or a group would wait for more callers for ever.
+  repeat(*loop_, [this, before = proposals()] {
+    const base::MutexLock later(mutex_);
+    if (!hold_next_ || proposals() != before) return false;
+    if (!held_ && clock_stops_at_ < base::now()) clock_stops_at_ += base::kMillisecond;
+    return true;
+  });
 }
 
 bool TestGate::holds() {

@@ -212,9 +212,13 @@ TEST_F(ShimGroup, CheckpointThatCannotEndBesideWriters_DrainsThePipeline) {
     return admitted;
   };
   EXPECT_TRUE(is_admitted());
-  std::atomic<bool> ended{false};
-  world.database("app.db").checkpoint([&ended](const base::Status& status) { ended = status.has_value(); });
-  EXPECT_TRUE(eventually([&] { return !is_admitted(); }));
+  // A checkpoint gives up on the writers after half a second, and a slow disk can use that up. Then the next one must drain.
+  std::atomic<bool> ended{true};
+  EXPECT_TRUE(eventually([&] {
+    if (ended.exchange(false))
+      world.database("app.db").checkpoint([&ended](const base::Status& status) { ended = status.has_value(); });
+    return !is_admitted();
+  }));
   EXPECT_EQ(reader.exec("COMMIT"), SQLITE_OK);
   decide(Fate::kCommits);
   expect_codes(jobs, SQLITE_OK, SQLITE_OK);

@@ -3,6 +3,7 @@
 
 #include "tests/support/scale.h"
 #include "tests/vfs/pipeline/scene.h"
+#include "vfs/pipeline/transaction.h"
 
 namespace shim_test {
 namespace {
@@ -90,6 +91,7 @@ class ShimSuccessor : public ::testing::TestWithParam<std::tuple<std::string, Fa
     Db& db = scene_.connect(mode_);
     if (!handler) sqlite3_busy_handler(db.get(), nullptr, nullptr);
     if (predicted) scene_.predict(db, successor.sql);
+    const base::Micros began = base::now();
     Job& predecessor = scene_.in_flight(kPredecessor);
     const bool gets_turn = (predicted || handler) && !successor.reads_first();
     const bool joins =
@@ -99,8 +101,9 @@ class ShimSuccessor : public ::testing::TestWithParam<std::tuple<std::string, Fa
     scene_.decide(fate_, kForeign);
     EXPECT_EQ(predecessor.answer().code, code_of_predecessor(fate_));
     const Answer answer = job.answer();
+    const bool stalled = base::now() - began >= vfs::kStall;  // then only a busy handler waits on
     scene_.world.settle();
-    if (commits(fate_) && gets_turn && (handler || mode_ != "off")) {
+    if (commits(fate_) && gets_turn && (handler || (mode_ != "off" && !stalled))) {
       EXPECT_FALSE(answer.is_busy()) << answer;
     }
     const int told = db.exec("SELECT * FROM cold");
