@@ -81,7 +81,8 @@ def load(folder, report):
     for path in sorted(glob.glob(os.path.join(folder, "history-*.jsonl"))):
         begun = {}
         with open(path, encoding="utf-8") as file:
-            for record in (json.loads(line) for line in file if line.endswith("\n")):  # a kill can cut the last line short
+            # The last line may be cut short by a kill, or still be written. Then its rest would come as another line.
+            for record in map(json.loads, itertools.takewhile(lambda line: line.endswith("\n"), file)):
                 if "begin" in record:
                     begun[record["begin"]] = Op(**record["op"])
                     ops.append(begun[record["begin"]])

@@ -142,7 +142,7 @@ def interrupted_write_ends_its_transaction(workspace):
     with host_without(workspace, "progress_handler") as host:
         host.create_table()
         insert = "INSERT INTO item(value) VALUES (1)"
-        for error in host.stream("BEGIN", insert, ENDLESS_WRITE, insert, "COMMIT", limit=LIMIT)[3:]:
+        for error in host.stream("BEGIN", insert, ENDLESS_WRITE, insert, "COMMIT", limit="db_timeout=3s")[3:]:  # BEGIN has this limit too
             expect_in("rolled back", error)
         expect(host.value("SELECT count(*) FROM item"), "0")
 

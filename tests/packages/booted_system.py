@@ -71,6 +71,8 @@ class System:
         Server.started.append(self.process)
         self.pid = first_process(self.process)
         wait_until(lambda: self.process.poll() is not None or Path(f"/proc/{self.pid}", "root", "run/systemd/private").exists(), "systemd")
+        wait_until(lambda: self.process.poll() is not None or self.sh("systemctl show --property Version", check=False).returncode == 0,
+                   "systemd to listen on its socket")
         assert self.process.poll() is None, self.log()
         return self
 

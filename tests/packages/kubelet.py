@@ -261,6 +261,8 @@ class Pod:
 
     def delete(self, number=signal.SIGTERM):
         if self.kill_at is None:
+            if number == signal.SIGTERM and not self.started:  # the kernel drops it until a first process has blocked or handled it
+                wait_until(lambda: self.process.poll() is not None or self.passes("startupProbe"), f"the start of {self.name}")
             self.ready, self.kill_at = False, time.monotonic() + self.spec.get("terminationGracePeriodSeconds", 30)
             with contextlib.suppress(ProcessLookupError):
                 if pid := first_process(self.process):

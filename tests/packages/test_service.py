@@ -101,7 +101,7 @@ def folder_outside_the_list(workspace):
 def restart_in_place(workspace):
     """A statement that cannot be interrupted makes the server begin anew in its process. For systemd the service stays active."""
     system = System(workspace)
-    configure(system, statement_timeout_ms=500)
+    configure(system, statement_timeout_ms=2000)  # the two writes have this limit too
     with system:
         system.sh("systemctl start hiqlite; hiqlite exec 'CREATE TABLE t(a)'")
         before = system.show("MainPID"), system.show("StateChangeTimestampMonotonic")
