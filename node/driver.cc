@@ -70,8 +70,13 @@ base::Micros Driver::mark_tick() {
   return ticked_at_ - before;
 }
 
-Result<base::LogId> Driver::propose(base::SharedBytes payload, raft::Proposal nature) {
+base::Micros Driver::advance_clock() {
   core_->between_ticks(env_.now() - ticked_at_);
+  return core_->clock();
+}
+
+Result<base::LogId> Driver::propose(base::SharedBytes payload, raft::Proposal nature) {
+  advance_clock();
   return core_->propose(base::EntryKind::kData, std::move(payload), nature);
 }
 

@@ -47,6 +47,8 @@ class Driver {
   void release();
   [[nodiscard]] bool has_core() const { return core_ != nullptr; }
   [[nodiscard]] raft::Core& core() { return *core_; }
+  // Leader: the time of an entry that is proposed now, also between two ticks.
+  base::Micros advance_clock();
   // Marks a tick of the node, and returns the time since the one before.
   base::Micros mark_tick();
   // Proposes a data entry with the time of this moment.

@@ -103,7 +103,9 @@ void Databases::restore(RecoveredNode& recovered) {
 
 Decision Databases::decide(const base::Entry& entry) {
   Decision decision = ledger_.decide(entry);
-  replicated_ahead_ = ledger_.shared()->replicated_time() - site_.now();
+  // The entry's time is as old as its commit was slow. Only the leader knows the present time.
+  const bool leads = driver_.has_core() && driver_.core().leader() == site_.self;
+  replicated_ahead_ = (leads ? driver_.advance_clock() : ledger_.shared()->replicated_time()) - site_.now();
   commit_index_.store(entry.id.index.value, std::memory_order_release);
   switch (decision.effect) {
     case Effect::kCreate: {

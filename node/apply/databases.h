@@ -121,7 +121,7 @@ class Databases {
   [[nodiscard]] base::Index applied() const { return base::Index{applied_index_.load(std::memory_order_acquire)}; }
   // Of now. Who keeps it asks again when it has retired.
   [[nodiscard]] std::shared_ptr<cache::State> shared_for_readers() const;
-  // About: the time of the last entry, and what has passed here since.
+  // The clock of the leader. On a follower: the time of the last entry, and what has passed here since.
   [[nodiscard]] base::Micros replicated_now() const { return site_.now() + replicated_ahead_.load(); }
   // Known to be committed when the node started.
   [[nodiscard]] base::Index known_at_start() const { return known_at_start_; }

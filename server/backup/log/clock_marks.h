@@ -12,7 +12,7 @@ namespace backup {
 
 class ClockMarks {
  public:
-  // `clock` was seen when `at` was the last committed entry. A sample is too high by the time that the entry took to commit here.
+  // `clock` was seen when `at` was the last committed entry. A follower's sample is too high by the time that the entry took to commit here.
   void sample(base::LogId at, base::Micros clock);
   // The stored log ends with an entry of this term and clock. For entries from before this process.
   void stored(base::Term term, base::Micros clock) { stored_ = Mark{{term, {}}, clock}; }

@@ -1,4 +1,5 @@
 """Storing the log (docs/operations/backup-restore.md): its pace, what does not hold it up, its end at a stop, and what the status says about it."""
+import datetime
 import os
 import shutil
 import sys
@@ -143,6 +144,23 @@ def gap_after_a_change_of_leader(workspace):
     assert restored(new, "--time", listed[1]["from_time"]).startswith("1,2,3")
 
 
+def slow_commit_does_not_postdate_earlier_ones(workspace):
+    cluster = Cluster(workspace, 2, STEADY + "backup_continuous = true\n").start().wait_healthy()
+    leader, [follower] = cluster.leader(), cluster.followers()
+    leader.execute("CREATE TABLE t(v)")
+    restorable(leader)
+    write(leader, 1)  # the next piece of the log begins here
+    leader.execute("INSERT INTO t VALUES (2)")
+    moment = datetime.datetime.now(datetime.UTC) + datetime.timedelta(milliseconds=100)
+    follower.pause()
+    assert leader.execute("CREATE TABLE slow(v)", timeout_ms=500, check=False).returncode != 0
+    follower.go_on()
+    cluster.wait_equal()
+    restorable(leader)
+    write(leader, 3)
+    assert restored(leader, "--time", moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")) == "1,2"
+
+
 def data_directory_rolled_back(workspace):
     """The store has entries that this history lacks. They are not continued with others of the same numbers."""
     folder = os.path.join(workspace.path, "kept")
@@ -169,5 +187,5 @@ def data_directory_rolled_back(workspace):
 
 
 SCENES = scenes(data_directory_rolled_back,
-                slow=(gap_after_a_change_of_leader,),
+                slow=(gap_after_a_change_of_leader, slow_commit_does_not_postdate_earlier_ones),
                 outside=(one_piece_a_second, nothing_waits_for_other_work, folder_that_cannot_be_made, clean_stop_stores_the_tail))

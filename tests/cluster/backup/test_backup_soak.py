@@ -15,7 +15,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from backup_soak_checker import KEPT_MS, Checker, to_text
 from backup_soak_load import HEAVY_BYTES, PER_SECOND, Clock, Model, Writer
-from harness import PATIENCE, Cluster, new_seed, scenes
+from harness import PATIENCE, STEADY, Cluster, new_seed, scenes
 from harness.s3 import S3
 from harness.s3_relay import OUTAGES, Way, error_answer
 
@@ -39,8 +39,9 @@ class Soak:
         self.clock, self.s3, self.stepped = Clock(workspace.path), S3(workspace), self.began
         self.way = Way(self.s3, delay=0.1)
         shared = {"enc_keys": ["soak/" + base64.b64encode(self.random.randbytes(32)).decode()], "backup_keep_days": 1, "backup_keep_days_local": 1}
-        self.cluster = Cluster(workspace, 3, toml({**shared, **self.s3.settings(self.way.url), "backup_continuous": True, "log_keep": LOG_KEEP,
-                                                   "wal_size": "256KiB", "backup_cron": "0 */2 * * * *" if LONG else "*/10 * * * * *"}))
+        settings = toml({**shared, **self.s3.settings(self.way.url), "backup_continuous": True, "log_keep": LOG_KEEP,
+                         "wal_size": "256KiB", "backup_cron": "0 */2 * * * *" if LONG else "*/10 * * * * *"})
+        self.cluster = Cluster(workspace, 3, ("" if LONG else STEADY) + settings, default_limits=LONG)
         self.servers = self.cluster.servers
         self.cluster.start(**self.clock.environment).wait_healthy()
         self.writer = Writer([server.status()["api_addr"] for server in self.servers], self.clock, Model(seed))
