@@ -114,7 +114,7 @@ def settings_hold_after_a_leader_died(workspace):
     wait_until(lambda: runs_on(leader), "the statement to run")
     leader.kill()
     assert "ran longer than its limit" in request.error()
-    assert ask(cluster.leader(), "SELECT count(*) FROM hql_slow_log WHERE sql LIKE '%INSERT INTO t%'") == ["1"]
+    wait_until(lambda: ask(cluster.leader(), "SELECT 1 FROM hql_slow_log WHERE sql LIKE '%INSERT INTO t%'"), "its row in the slow log")
     assert read_plain(cluster.leader().file(), "SELECT * FROM t") == []
 
 

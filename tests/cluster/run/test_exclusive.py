@@ -8,7 +8,7 @@ import subprocess
 from launching import HIQLITE, PYTHON, Machine, ask, finish, is_running
 
 # isort: split
-from harness import PATIENCE, Cluster, host_environment, scenes, wait_until
+from harness import PATIENCE, STEADY, Cluster, host_environment, scenes, wait_until
 from harness.files import Files
 
 # Its child has the lock too, so a process that is left behind counts. That child leaves the session, and its parent.
@@ -19,7 +19,7 @@ PATIENT = ["--singleton", "cron", "--lease-ms", "20000"]
 
 @contextlib.contextmanager
 def three_machines(workspace):
-    cluster = Cluster(workspace, 3).start().wait_healthy()
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()  # each election renews every lease
     with contextlib.ExitStack() as stack:
         yield cluster, [stack.enter_context(Machine(workspace, f"machine{server.node_id}", server)) for server in cluster.servers]
 

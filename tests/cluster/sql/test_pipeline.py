@@ -108,13 +108,18 @@ def check_rows(cluster, acknowledged):
         assert Counter(read_plain(server.file("hiqlite.db"), "SELECT id, key FROM t")) == Counter(acknowledged), f"node {server.node_id}"
 
 
+def last_commit(leader):
+    """Its status lags while the followers sync faster."""
+    return int(leader.execute("SELECT hql_barrier()").stdout)
+
+
 def rows_per_entry(cluster, programs):
     """Runs the programs on an empty table. None may be told to repeat a write."""
     leader = cluster.servers[0]
     try:
-        before = leader.status()["commit_index"]
+        before = last_commit(leader)
         acknowledged, repeated = run(programs)
-        entries = leader.status()["commit_index"] - before
+        entries = last_commit(leader) - before
         check_rows(cluster, acknowledged)
     finally:
         end(programs)
@@ -146,9 +151,9 @@ def threads_of_the_owner_share_entries(workspace):
         own.stop()
         program = Writers(cluster.config(2), mode, 8, work, HQL_PIPELINE=mode)
         try:
-            before = leader.status()["commit_index"]
+            before = last_commit(leader)
             acknowledged, repeated = run([program])
-            entries = leader.status()["commit_index"] - before
+            entries = last_commit(leader) - before
             assert own.status()["pid"] == program.process.pid
         finally:
             end([program])
