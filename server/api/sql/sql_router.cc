@@ -14,6 +14,7 @@
 #include "exec/submit.h"
 #include "node/forward/execution.h"
 #include "pages/tx.h"
+#include "vfs/activity/served_statement.h"
 
 namespace http {
 namespace {
@@ -93,6 +94,9 @@ class SqlRouter::Session final : public SqlSession {
                     SqlWatch::Statement{statements_->db(), read.request.statements.front().sql.c_str(), read.database,
                                         read.sender.who.user, &read, until, false, &read.sender.who});
     auto answer = statements_->read(read.request, until);
+    // An early cancel fails the start of the snapshot. The leader would run the request as a new one.
+    if (const base::Status allowed = vfs::ServedStatement::current()->may_go_on(); !answer && !allowed)
+      answer.emplace(allowed.error());
     const bool was_ended = !watched->end() || watched->was_interrupted() ||
                            (answer && !*answer && answer->error().code == base::Code::kInterrupted);
     watched.reset();  // it uses the connection
