@@ -74,12 +74,16 @@ Result<std::int64_t> Tickets::submit(rpc::Call write) {
 Result<std::unique_ptr<server::Pending>> Tickets::send(const rpc::Call& write, std::uint32_t patience_ms) {
   HQL_ASSIGN(target, target_of(db_));
   if (target.owned != nullptr) return server::ask_later(*target.owned, 0, write);
-  if (line_ == nullptr || !line_->alive() || line_data_dir_ != target.attached) {
-    HQL_ASSIGN(line, line_to(target, patience_ms));
-    line_ = std::move(line);
-    line_data_dir_ = target.attached;
+  for (const Micros deadline = now() + Micros{patience_ms} * base::kMillisecond;;) {
+    if (line_ == nullptr || !line_->alive() || line_data_dir_ != target.attached) {
+      HQL_ASSIGN(line, line_to(target, ms_until(deadline)));
+      line_ = std::move(line);
+      line_data_dir_ = target.attached;
+    }
+    auto answer = server::ask_later(line_, write, write.timeout_ms);
+    // kNotStarted: the node has ended before it had the whole request.
+    if (answer || answer.error().code != Code::kNotStarted || line_->connected() || now() >= deadline) return answer;
   }
-  return server::ask_later(line_, write, write.timeout_ms);
 }
 
 // The cluster keeps the answer of the first attempt for longer than the ticket's deadline (server::key_of_call()).

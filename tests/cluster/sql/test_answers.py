@@ -328,6 +328,24 @@ def submitted_writes_of_a_remote_client(workspace):
     assert server.execute("SELECT count(*) FROM t").stdout == "40\n"
 
 
+def server_dies_while_a_write_is_submitted(workspace):
+    """The write is larger than the buffers of the socket, so a paused server never has all of it."""
+    server, address = single(workspace)
+    server.start().execute("CREATE TABLE t(a)")
+    submit = "SELECT hql_collect(hql_submit('INSERT INTO t SELECT length(?)', zeroblob(?)))"
+    with programs(workspace) as start, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        for how in {}, {"remote": address}:
+            program = start(server, **how)
+            assert program.ask(submit, 1) == [[1]]
+            server.pause()
+            asked = pool.submit(program.ask, submit, 8_000_000)
+            assert not concurrent.futures.wait([asked], timeout=0.5).done
+            server.kill()
+            server.start()
+            assert asked.result() == [[1]]
+    assert server.execute("SELECT count(*) FROM t").stdout == "4\n"
+
+
 def submitted_writes_without_room_for_their_keys(workspace):
     """Large answers use up the room for the keys of calls, which is 128 MiB."""
     server = single(workspace)[0].start()
@@ -360,6 +378,7 @@ def owner_dies_with_a_part_of_a_large_transaction(workspace):
 
 SCENES = scenes(rolled_back_without_its_results, writes_that_never_began, damaged_database_blocks_only_its_readers,
                 submitted_writes_of_a_remote_client,
-                slow=(rolled_back_on_a_node_that_lags, write_that_never_began_across_a_failover, writes_during_a_snapshot_install,
+                slow=(server_dies_while_a_write_is_submitted,
+                      rolled_back_on_a_node_that_lags, write_that_never_began_across_a_failover, writes_during_a_snapshot_install,
                       fresh_reads_wait_for_a_repair, outcomes_after_the_owners_death, outcomes_after_the_death_of_a_follower,
                       submitted_writes_without_room_for_their_keys, owner_dies_with_a_part_of_a_large_transaction, stopped_database_fills_no_cache))
