@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 
+#include "base/bytes.h"
 #include "base/lane.h"
 #include "base/mutex.h"
 #include "base/result.h"
