@@ -20,7 +20,7 @@ constexpr std::uint64_t kForwardStream = 0x72656164;  // the purpose of a random
 // Damage to the log may also have taken this node's last vote (R12).
 // A second vote in the same term could elect a second leader.
 // So a node with a damaged log gives no vote for this many peer timeouts after its start.
-// A campaign lasts less than two of them: who asked before the restart has won or given up by then.
+// A node that won with the lost vote is heard by then. Later it votes only in campaigns that begin after that time.
 constexpr std::uint64_t kQuietElections = 3;
 
 Options checked(Options options) {
@@ -179,11 +179,18 @@ void Core::State::append(base::Entry entry, std::size_t size) {
 }
 
 LogId Core::State::append_own(base::EntryKind kind, base::SharedBytes payload) {
+  for (Deferred& entry : std::exchange(deferred, {}))
+    append_at(entry.time, base::EntryKind::kData, std::move(entry.payload));
+  return append_at(clock + since_tick, kind, std::move(payload));
+}
+
+LogId Core::State::append_at(base::Micros time, base::EntryKind kind, base::SharedBytes payload) {
   CHECK(is_leader());
+  CHECK(time >= log.last_time());
   const LogId id{hard.term, log.last().index.next()};
   const std::size_t size = payload ? payload->size() : 0;
   uncommitted_bytes += size;
-  append({id, kind, std::move(payload), clock + since_tick}, size);
+  append({id, kind, std::move(payload), time}, size);
   pump_due = true;
   return id;
 }
@@ -239,7 +246,7 @@ void Core::State::persisted(std::uint64_t done) {
   }
   // A candidate's own vote counts only when it is on the disk,
   // like any other vote. The same holds for a leader's own log.
-  if (role == Role::kCandidate && same_vote(hard_durable, hard)) take_vote(options.self, true);
+  if (role == Role::kCandidate && !syncs_vote()) take_vote(options.self, true);
   if (!is_leader()) return commit_conditionally();
   maybe_commit();
   send_notices();
@@ -271,6 +278,15 @@ void Core::step(Message message) { state_->step(std::move(message)); }
 base::Result<LogId> Core::propose(base::EntryKind kind, base::SharedBytes payload, Proposal nature) {
   return state_->propose(kind, std::move(payload), nature);
 }
+void Core::defer(std::vector<Deferred> entries) {
+  CHECK(state_->is_leader());
+  state_->deferred = std::move(entries);
+}
+std::uint64_t Core::confirm_leadership() {
+  CHECK(state_->is_leader());
+  state_->broadcast_heartbeat();
+  return state_->round;
+}
 void Core::read_index(std::uint64_t context) { state_->read_index(context); }
 void Core::read_index_for(Member asker, std::uint64_t context) {
   CHECK(state_->is_leader());
@@ -297,6 +313,7 @@ Index Core::recorded_commit() const { return state_->hard_durable.commit; }
 
 void Core::disk_stalled(bool stalled) {
   state_->disk_stalled = stalled;
+  if (!stalled) state_->probed_in_stall = false;
   state_->watch_disk();
 }
 void Core::disk_full(bool full) {
@@ -342,6 +359,10 @@ void Core::peer_up(Member member) {
   state_->pump_due = true;
 }
 base::Micros Core::clock() const { return state_->clock + state_->since_tick; }
+LogId Core::last() const { return state_->log.last(); }
+base::Micros Core::last_time() const { return state_->log.last_time(); }
+bool Core::has_deferred() const { return !state_->deferred.empty(); }
+std::uint64_t Core::confirmed_round() const { return state_->round_confirmed; }
 bool Core::has_ready() const { return state_->has_ready(); }
 Ready Core::take_ready() { return state_->take_ready(); }
 Status Core::status() const { return state_->status(); }

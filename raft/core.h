@@ -116,7 +116,7 @@ struct PeerStatus {
   Index durable;
   const char* state = "probe";  // probe | replicate | snapshot
   bool recent_active = false;
-  bool silent = false;  // for two election timeouts: a leader would have lost its place by then
+  bool silent = false;  // for two peer timeouts, in which a quorum has answered
 };
 
 struct Status {
@@ -156,6 +156,12 @@ struct Status {
 // Parts of an open chain are never refused because of the limit for uncommitted bytes (R15).
 enum class Proposal : std::uint8_t { kWhole, kContinuesChain };
 
+// A data entry that matters only once another entry follows (Core::defer).
+struct Deferred {
+  base::Micros time = 0;  // from Core::last_time() to Core::clock()
+  base::SharedBytes payload;
+};
+
 // What to do with a snapshot that has arrived. Decided before the log is changed (Core::begin_install).
 enum class InstallPlan : std::uint8_t {
   kUseless,     // the log already has more, or this node leads: discard it; the leader is told
@@ -193,6 +199,12 @@ class Core {
   // Errors, after which nothing was appended: kNotLeader (also
   // while a transfer runs), kFull (uncommitted limit), kTooLarge.
   base::Result<LogId> propose(base::EntryKind kind, base::SharedBytes payload, Proposal nature = Proposal::kWhole);
+  // Leader only. These entries are appended right before its next entry, with their own times, which must ascend.
+  // They replace those that were deferred before, and are lost with the leadership.
+  void defer(std::vector<Deferred> entries);
+  // Leader only. Sends heartbeats. When confirmed_round() reaches the result, no later leader was elected before this call.
+  // Unlike a read index, this waits for no disk.
+  std::uint64_t confirm_leadership();
   // Asks for a linearizable index. Ready::reads answers with the
   // same `context`. A follower forwards the question to the leader.
   void read_index(std::uint64_t context);
@@ -224,11 +236,10 @@ class Core {
   Index record_commit();
   // The commit index in the hard state on the disk.
   [[nodiscard]] Index recorded_commit() const;
-  // Whether the disk has been slow for too long. A leader then hands
-  // leadership to a peer with a better disk, but not too often.
+  // Whether the present sync has taken too long. A leader then transfers leadership if the others commit without it, but not too often.
   void disk_stalled(bool stalled);
   // Whether the disk is too full for what a leader must write. The leader
-  // hands over as above, and this node campaigns only after the others.
+  // transfers leadership to a peer with a good disk, and this node campaigns only after the others.
   void disk_full(bool full);
   // Leader: whether it can now hand over because of a bad disk, or is already doing so.
   [[nodiscard]] bool can_leave_disk() const;
@@ -272,6 +283,11 @@ class Core {
   [[nodiscard]] Member leader() const;
   // Leader: the time of an entry that is proposed now (R17).
   [[nodiscard]] base::Micros clock() const;
+  // The last entry of the log, and its time.
+  [[nodiscard]] LogId last() const;
+  [[nodiscard]] base::Micros last_time() const;
+  [[nodiscard]] bool has_deferred() const;
+  [[nodiscard]] std::uint64_t confirmed_round() const;
   // The term of an index, if the log still knows it.
   [[nodiscard]] std::optional<Term> term_at(Index index) const;
 

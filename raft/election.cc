@@ -32,7 +32,7 @@ bool Core::State::may_campaign() const {
 
 void Core::State::reset_election_timer() {
   election_elapsed = 0;
-  // With slow disks or a long round trip a campaign may need longer than the timeout. So each failure doubles the timeout.
+  // With a long round trip a campaign may need longer than the timeout. So each failure doubles the timeout.
   int ticks = options.election_ticks;
   for (int failed = 1; failed < failed_campaigns && ticks < options.peer_timeout_ticks; ++failed)
     ticks = std::min(2 * ticks, options.peer_timeout_ticks);
@@ -73,10 +73,14 @@ void Core::State::become_follower(Term new_term, Member new_leader) {
     caught_up = false;
     leader_gone = false;
     early_campaigns = 0;
+    open_campaign.reset();
     ++term_changes;
   }
+  if (new_leader) open_campaign.reset();
   if (is_leader()) {
     fail_led_reads();
+    deferred.clear();
+    probed_in_stall = false;
     peers.clear();
     round_starts.clear();
     transfer_to = {};
@@ -108,7 +112,9 @@ void Core::State::note_leader(Member from) {
   election_elapsed = 0;
 }
 
+// An election takes as long as its syncs do. Another campaign would only queue further syncs behind this one.
 void Core::State::tick_follower() {
+  if (!leader && syncs_vote()) return;
   if (++election_elapsed >= election_timeout) time_out();
 }
 
@@ -128,6 +134,7 @@ void Core::State::time_out() {
 }
 
 void Core::State::pre_campaign() {
+  if (role == Role::kCandidate && !syncs_vote()) open_campaign = {log.last(), votes};
   become_follower(hard.term, {});
   role = Role::kPreCandidate;
   const Term wanted = hard.term.next();
@@ -176,6 +183,7 @@ void Core::State::become_leader() {
   role = Role::kLeader;
   leader = options.self;
   votes.clear();
+  open_campaign.reset();
   failed_campaigns = 0;
   heartbeat_elapsed = 0;
   heartbeat_commit = commit;
@@ -199,8 +207,11 @@ void Core::State::handle(const Message& message, const VoteRequest& request) {
   const bool hears_leader = is_leader() || (!leader_gone && election_elapsed < options.election_ticks);
   const bool sticky = !request.transfer && leader && hears_leader;
   const bool fresh = request.last >= log.last() && (may_vote || request.last >= vote_floor) && now >= quiet_until;
+  if (Progress* peer = progress_of(message.from)) peer->campaigned = now;
   if (request.pre) {
-    const bool granted = message.term > hard.term && fresh && !sticky;
+    // The vote that is being synced may still elect a leader in the present term.
+    const bool granted = message.term > hard.term && fresh && !sticky && !syncs_vote();
+    if (granted) pre_voted = std::max(pre_voted, message.term);
     // Two nodes campaign at the same moment, and would split the votes. The one with the shorter log or the higher id yields.
     if (granted && role == Role::kPreCandidate && (request.last > log.last() || message.from < options.self))
       become_follower(hard.term, {});
@@ -216,7 +227,9 @@ void Core::State::handle(const Message& message, const VoteRequest& request) {
     become_follower(message.term, {});
   }
   const bool free = hard.voted_for == message.from || (!hard.voted_for && !leader);
-  if (message.term < hard.term || !free || !fresh) {
+  // A slow disk can delay a request beyond the quiet time of a damaged log.
+  const bool is_new = may_vote || request.transfer || message.term <= pre_voted;
+  if (message.term < hard.term || !free || !fresh || !is_new) {
     send(message.from, VoteReply{.granted = false, .last = log.last()});
     return;
   }
@@ -226,6 +239,12 @@ void Core::State::handle(const Message& message, const VoteRequest& request) {
 }
 
 void Core::State::handle(const Message& message, const VoteReply& reply) {
+  if (!reply.pre && reply.granted && open_campaign && open_campaign->last == log.last() && may_campaign()) {
+    role = Role::kCandidate;
+    votes = std::exchange(open_campaign, std::nullopt)->votes;
+    reset_election_timer();
+    out.status_changed = true;
+  }
   if (role != (reply.pre ? Role::kPreCandidate : Role::kCandidate)) return;
   // A granted pre-vote counts only for the term of the present attempt.
   if (reply.pre && reply.granted && message.term != hard.term.next()) return;
@@ -239,13 +258,25 @@ void Core::State::handle(const Message&, const TimeoutNow&) {
 
 bool Core::State::heard_lately(const Progress& peer) const { return !peer.down && now - peer.heard < peer_timeout(); }
 
-void Core::State::tick_leader() {
-  const std::uint64_t heard = quorum_value([&](Member member) {
+// The last tick by which a quorum had answered.
+std::uint64_t Core::State::quorum_heard() const {
+  return quorum_value([&](Member member) {
     if (member == options.self) return now;
-    const Progress* peer = progress_of(member);
-    return peer ? peer->heard : 0;
+    const auto peer = peers.find(member);
+    return peer != peers.end() ? peer->second.heard : 0;
   });
-  if (now - heard >= peer_timeout()) return become_follower(hard.term, {});  // check-quorum
+}
+
+// A leader that hears no quorum may be the one that is cut off. A member that asks for votes is alive, and TCP may
+// still be waiting to retransmit our heartbeats: it gets twice the time.
+bool Core::State::is_silent(const Progress& peer) const {
+  const std::uint64_t grace = 2 * peer_timeout();
+  const std::uint64_t due = std::clamp(peer.campaigned, peer.heard, peer.heard + grace) + grace;
+  return now >= due && quorum_heard() >= due;
+}
+
+void Core::State::tick_leader() {
+  if (now - quorum_heard() >= peer_timeout()) return become_follower(hard.term, {});  // check-quorum
   if (transfer_to && now - transfer_started >= peer_timeout()) {
     transfer_to = {};
     out.status_changed = true;
@@ -335,8 +366,19 @@ bool Core::State::can_leave_disk() const {
   return static_cast<bool>(best_successor());  // otherwise no other voter has a better disk
 }
 
+// An election needs the disks of a majority, and nobody leads meanwhile. Idle disks may hang too, unnoticed. So the
+// others must commit an entry that was appended during this stall.
+bool Core::State::others_are_faster() {
+  if (probed_in_stall) return commit >= disk_probe.index && log.durable() < disk_probe.index;
+  if (commit <= log.durable() || log.last() == disk_probe) return false;
+  disk_probe = append_own(base::EntryKind::kNoop, nullptr);
+  probed_in_stall = true;
+  return false;
+}
+
 void Core::State::watch_disk() {
-  if (!disk_is_bad() || transfer_to || !can_leave_disk()) return;
+  if ((!disk_stalled && !disk_full) || transfer_to || !can_leave_disk()) return;
+  if (!disk_full && !others_are_faster()) return;
   disk_left = now;
   (void)transfer({}).has_value();
 }

@@ -48,6 +48,7 @@ struct Progress {
   base::Index heartbeat_match;   // match when the last heartbeat reply came
   std::uint64_t round = 0;       // the highest round echoed
   std::uint64_t heard = 0;       // tick of the last message in this term
+  std::uint64_t campaigned = 0;  // tick of its last request for a vote
   std::uint64_t departed = 0;    // tick at which it left the configuration
   std::uint64_t read_token = 0;  // the LogRead under way for it; 0 = none
   int snapshots_failed = 0;      // snapshots that it failed to install while the log was an alternative

@@ -95,10 +95,9 @@ Status Core::State::status() const {
   status.ticks_since_heartbeat = now - heartbeat_tick;
   status.heartbeat_held = heartbeat_held;
   if (leader) status.complete = complete;
-  const auto election_ticks = static_cast<std::uint64_t>(options.election_ticks);
   for (const auto& [member, peer] : peers) {
     status.peers.push_back({member, configuration().is_voter(member), peer.match, peer.next, peer.durable,
-                            to_string(peer.state), heard_lately(peer), now - peer.heard >= 2 * election_ticks});
+                            to_string(peer.state), heard_lately(peer), is_silent(peer)});
   }
   return status;
 }

@@ -44,6 +44,7 @@ struct Core::State {
   std::uint64_t peer_timeout() const { return static_cast<std::uint64_t>(options.peer_timeout_ticks); }
   // Leader: appends an entry of its own term.
   LogId append_own(base::EntryKind kind, base::SharedBytes payload);
+  LogId append_at(base::Micros time, base::EntryKind kind, base::SharedBytes payload);
   void append(base::Entry entry, std::size_t size);
   void commit_to(Index index);
   bool commit_fits(Index index) const { return log.term_at(index) == hard.term; }
@@ -72,7 +73,10 @@ struct Core::State {
   Member best_successor() const;
   void continue_transfer();
   void step_down_removed();
-  bool disk_is_bad() const { return disk_stalled || disk_full; }
+  bool syncs_vote() const { return hard.term != hard_durable.term || hard.voted_for != hard_durable.voted_for; }
+  std::uint64_t quorum_heard() const;
+  bool is_silent(const Progress& peer) const;
+  bool others_are_faster();
   bool can_leave_disk() const;
   void watch_disk();
   bool heard_lately(const Progress& peer) const;
@@ -182,6 +186,13 @@ struct Core::State {
   int election_timeout = 0;
   int failed_campaigns = 0;
   std::map<Member, bool> votes;
+  // The campaign of this term, after its timeout. Votes from slow disks can still win it.
+  struct OpenCampaign {
+    LogId last;
+    std::map<Member, bool> votes;
+  };
+  std::optional<OpenCampaign> open_campaign;
+  Term pre_voted;            // the highest term for which this node has granted a pre-vote
   bool leader_gone = false;  // the leader closed its connection and has not been heard since
   int early_campaigns = 0;   // how many more campaigns begin without waiting for the election timeout
   int turn = 0;              // how many voters should campaign before this one
@@ -215,6 +226,9 @@ struct Core::State {
   bool disk_stalled = false;
   bool disk_full = false;
   std::optional<std::uint64_t> disk_left;  // tick of the last move away from this disk
+  LogId disk_probe;                        // the last entry that has tested the disks of the others
+  bool probed_in_stall = false;            // that was during the present stall
+  std::vector<Deferred> deferred;
   bool pump_due = false;
   std::uint64_t read_token = 0;
   SnapshotOffer snapshot_offer;
