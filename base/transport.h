@@ -45,6 +45,8 @@ class TransportHandler {
   // on_up. Returning an error refuses the peer, which receives its text.
   virtual Status on_up(const PeerInfo& peer) = 0;
   virtual void on_down(NodeId peer) = 0;
+  // The address of a peer that is down refuses connections: its node has ended. A lost machine never says so. May be repeated.
+  virtual void on_gone(NodeId /*peer*/) {}
   // A complete frame from a peer that is up. The view is valid during the call.
   virtual void on_frame(NodeId peer, Channel channel, ByteView frame) = 0;
 };

@@ -1,6 +1,7 @@
 // How a connection to another node begins and ends (net/peer/connection.h).
 #include "net/peer/connection.h"
 
+#include <netinet/tcp.h>
 #include <unistd.h>
 
 #include <utility>
@@ -66,6 +67,10 @@ base::Result<std::shared_ptr<Connection>> Connection::accept(LoopLane& lane, Con
 base::Status Connection::connected() {
   uv_tcp_nodelay(stream_.tcp(), 1);
   uv_tcp_keepalive(stream_.tcp(), 1, kKeepaliveSeconds);
+  // TCP's exponential back-off would double the length of a brief outage. A kernel without this option only recovers later.
+  const int on = 1;
+  if (int fd = -1; uv_fileno(reinterpret_cast<uv_handle_t*>(stream_.tcp()), &fd) == 0)
+    ::setsockopt(fd, IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, &on, sizeof on);
   state_ = tls_ ? State::kSecuring : State::kGreeting;
   read_budget_ = kReadBudget;
   last_received_ = now();
@@ -74,7 +79,10 @@ base::Status Connection::connected() {
 }
 
 void Connection::on_connected(int status) {
-  if (status < 0) return break_off(base::Code::kIo, "cannot connect to " + remote_ + ": " + uv_strerror(status));
+  if (status < 0)
+    return break_off(
+        ConnectionError{base::make_error(base::Code::kIo, "cannot connect to " + remote_ + ": " + uv_strerror(status)),
+                        std::nullopt, status == UV_ECONNREFUSED || status == UV_ECONNRESET});
   if (auto ready = connected(); !ready) return break_off(ready.error().code, ready.error().message);
   return tls_ ? decrypt({}) : greet();
 }
@@ -135,11 +143,15 @@ void Connection::close() {
 }
 
 void Connection::break_off(base::Code code, const std::string& text) {
+  break_off(ConnectionError{base::make_error(code, text), std::nullopt});
+}
+
+void Connection::break_off(const ConnectionError& error) {
   if (state_ == State::kClosed || owner_ == nullptr) return close();
   const auto keep = shared_from_this();
   ConnectionOwner* const owner = owner_;
   close();
-  owner->on_broken(*this, {base::make_error(code, text), std::nullopt});
+  owner->on_broken(*this, error);
 }
 
 void Connection::break_off(const HandshakeFailure& failure) {

@@ -40,6 +40,7 @@ class Connection;
 struct ConnectionError {
   base::Error error;
   std::optional<Refusal> refusal;  // set when one side has refused the other
+  bool no_listener = false;        // the other side has refused or closed the connection before its first byte
 };
 
 class ConnectionOwner {
@@ -81,9 +82,8 @@ class Connection final : public Stream::Owner, public std::enable_shared_from_th
   void accept_session();
   // Dialler, after on_ready(): opens the connection for frames and handles what was read in the meantime.
   void resume();
+  // Has bytes flow in both directions. On the control channel this also measures the round trip.
   void ping();
-  // Pings, if a measurement of the round trip is due.
-  void measure_round_trip(base::Micros time);
   // Tells the peer why, then closes. The owner gets no more calls.
   void refuse(Refusal refusal, const std::string& text);
   // Closes at once. The owner gets no more calls. Idempotent.
@@ -99,6 +99,7 @@ class Connection final : public Stream::Owner, public std::enable_shared_from_th
   [[nodiscard]] bool ready() const { return ready_; }
   [[nodiscard]] bool closed() const { return state_ == State::kClosed; }
   [[nodiscard]] bool authenticated() const { return state_ == State::kAuthenticated || state_ == State::kOpen; }
+  [[nodiscard]] bool was_pinged() const { return was_pinged_; }
   [[nodiscard]] base::Micros begun_at() const { return begun_at_; }
   [[nodiscard]] base::Micros last_received() const { return last_received_; }
   // When the peer last made room in a full buffer of the kernel. (What
@@ -156,6 +157,7 @@ class Connection final : public Stream::Owner, public std::enable_shared_from_th
   void written(std::size_t count);
   void shut_down();
   void break_off(base::Code code, const std::string& text);
+  void break_off(const ConnectionError& error);
   void break_off(const HandshakeFailure& failure);
   void break_tls(const base::Error& error);
   void linger(const RefuseMessage& message);
@@ -175,8 +177,9 @@ class Connection final : public Stream::Owner, public std::enable_shared_from_th
   base::Micros begun_at_ = 0;
   base::Micros last_received_ = 0;
   base::Micros last_drained_ = 0;
-  base::Micros measured_at_ = 0;  // when the last ping for round_trips_ left
-  bool measuring_ = false;        // its pong has not arrived
+  base::Micros pinged_at_ = 0;    // control channel: the ping whose pong has not arrived; 0: none
+  base::Micros measured_at_ = 0;  // of the last of round_trips_
+  bool was_pinged_ = false;
   base::RecentTimes round_trips_;
   std::string remote_;
 

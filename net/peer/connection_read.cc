@@ -14,6 +14,7 @@ using base::now;
 // A peer that sends pings and reads nothing gets no more answers when this much is queued.
 constexpr std::size_t kPongQueueMax = std::size_t{64} << 10;
 constexpr std::size_t kKeptBodyMax = std::size_t{1} << 20;  // a larger buffer is freed after its frame
+constexpr base::Micros kMeasureEvery = base::kSecond;
 constexpr std::size_t kLingerBytesMax = std::size_t{1} << 20;
 
 }  // namespace
@@ -27,7 +28,8 @@ void Connection::restart_reading() {
 void Connection::on_end(int status) {
   if (state_ == State::kLingering) return close();
   const std::string why = status == UV_EOF ? "closed by the peer" : uv_strerror(status);
-  break_off(base::Code::kIo, "connection to " + remote_ + ": " + why);
+  break_off(ConnectionError{base::make_error(base::Code::kIo, "connection to " + remote_ + ": " + why), std::nullopt,
+                            !heard_ && (status == UV_EOF || status == UV_ECONNRESET)});
 }
 
 void Connection::on_bytes(base::ByteView bytes) {
@@ -160,10 +162,15 @@ void Connection::on_sealed_frame(base::ByteView payload) {
       if (state_ != State::kOpen) return out_of_turn();
       return owner_->on_application_frame(*this, payload);
     case FrameKind::kPing:
+      was_pinged_ = true;
       if (queued_bytes_ < kPongQueueMax) enqueue(FrameKind::kPong, nullptr);
       return;
     case FrameKind::kPong:
-      if (std::exchange(measuring_, false)) round_trips_.add(last_received_, last_received_ - measured_at_);
+      if (pinged_at_ != 0 && pinged_at_ - measured_at_ >= kMeasureEvery) {
+        measured_at_ = pinged_at_;
+        round_trips_.add(last_received_, last_received_ - pinged_at_);
+      }
+      pinged_at_ = 0;
       return;
     case FrameKind::kRefuse: {
       auto message = decode_refuse(payload);

@@ -15,7 +15,6 @@ constexpr std::size_t kSliceBytes = std::size_t{64} << 10;
 constexpr std::size_t kBuffersMax = 512;  // below IOV_MAX; three per frame
 constexpr std::size_t kControlQueueMax = std::size_t{1} << 20;
 constexpr std::size_t kDataQueueMax = std::size_t{64} << 20;
-constexpr base::Micros kMeasureEvery = base::kSecond;
 constexpr base::Micros kPongWaitMax = 10 * base::kSecond;  // a peer with a full queue sends no pong
 
 std::size_t size_of(const std::vector<base::ByteView>& parts) {
@@ -35,16 +34,14 @@ bool Connection::send(base::SharedBytes frame) {
   return true;
 }
 
-void Connection::ping() {
-  if (state_ == State::kOpen || state_ == State::kAuthenticated) enqueue(FrameKind::kPing, nullptr);
-}
-
 // A pong does not say which ping it answers, so only one measurement runs at a time.
-void Connection::measure_round_trip(base::Micros time) {
-  if (state_ != State::kOpen || time - measured_at_ < (measuring_ ? kPongWaitMax : kMeasureEvery)) return;
-  measured_at_ = time;
-  measuring_ = true;
-  ping();
+void Connection::ping() {
+  if (state_ != State::kOpen) return;
+  if (channel() == base::Channel::kControl) {
+    if (pinged_at_ != 0 && now() - pinged_at_ < kPongWaitMax) return;
+    pinged_at_ = now();
+  }
+  enqueue(FrameKind::kPing, nullptr);
 }
 
 void Connection::enqueue(FrameKind kind, base::SharedBytes payload) {

@@ -59,6 +59,14 @@ void TcpTransport::Impl::dial_later(Peer& peer) {
   dial_after(peer, delay + (yields(peer) ? kYieldTime : 0));
 }
 
+// At once after a stable session. Sessions that keep breaking back off.
+void TcpTransport::Impl::dial_again(Peer& peer) {
+  const base::Micros delay = peer.delay - kDialDelayMin;
+  peer.delay = std::min(peer.delay * 2, kDialDelayMax);
+  peer.called_at = 0;  // its replacement may not know this node
+  dial_after(peer, random_.between(delay / 2, delay) + (yields(peer) ? kRedialYieldTime : 0));
+}
+
 // The lower id has had its time to dial first.
 void TcpTransport::Impl::dial_absent(Peer& peer) {
   const base::Micros longest = yields(peer) ? kAbsentDelayMax : std::min(peer.delay, kAbsentDelayMax);

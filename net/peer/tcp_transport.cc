@@ -195,7 +195,7 @@ void TcpTransport::Impl::flush() {
 void TcpTransport::Impl::tick() {
   if (stopped_) return;
   const base::Micros time = now();
-  if (tick_at_ != 0 && time > tick_at_ + ping_time()) resumed_at_ = time;
+  if (tick_at_ != 0 && time > tick_at_ + options_.dead_time / 5) resumed_at_ = time;
   tick_at_ = time + tick_time();
   const std::weak_ptr<Impl> weak = weak_from_this();
   lane_.post_at(tick_at_, [weak] {
@@ -207,7 +207,10 @@ void TcpTransport::Impl::tick() {
     greeting_.erase(greeting_.begin());
   }
   std::erase_if(peers_, [](const auto& each) { return each.second.guest && each.second.idle(); });
-  for (auto& [id, peer] : peers_) check_silence(peer, time);
+  for (auto& [id, peer] : peers_) {
+    check_silence(peer, time);
+    check_stall(peer, time);
+  }
   measure_round_trips(time);
 }
 
@@ -216,9 +219,8 @@ void TcpTransport::Impl::measure_round_trips(base::Micros time) {
   std::map<base::NodeId, base::Micros> measured;
   for (const auto& [id, peer] : peers_) {
     if (peer.phase != Peer::Phase::kUp) continue;
-    Connection& control = *peer.channels[channel_slot(base::Channel::kControl)];
+    const Connection& control = *peer.channels[channel_slot(base::Channel::kControl)];
     if (const auto median = control.round_trips().median(time)) measured[id] = *median;
-    control.measure_round_trip(time);
   }
   const base::MutexLock lock(round_trips_mutex_);
   round_trips_ = std::move(measured);
@@ -245,8 +247,28 @@ void TcpTransport::Impl::check_silence(Peer& peer, base::Micros time) {
     if (silence > options_.dead_time || no_answer) {
       return break_session(peer, base::make_error(base::Code::kIo, node_text(peer.address) + " does not answer"));
     }
-    if (silence >= ping_time()) channel->ping();
+    channel->ping();
   }
+}
+
+// The peer's pings arrive also while a long frame of ours fills the link. An earlier release sends none then.
+// Ticks are counted, so that a pause of this process proves nothing.
+void TcpTransport::Impl::check_stall(Peer& peer, base::Micros time) {
+  if (peer.phase != Peer::Phase::kUp) return;
+  const auto& [control, data] = peer.channels;
+  const base::Micros quiet_since = time - std::max(kQuietTime, options_.dead_time / 20);
+  const bool differ = (control->last_received() < quiet_since) != (data->last_received() < quiet_since);
+  peer.one_sided = differ && data->was_pinged() ? peer.one_sided + 1 : 0;
+  if (peer.one_sided > kStalledPings) break_session(peer, stall_of(peer));
+}
+
+base::Error TcpTransport::Impl::stall_of(const Peer& peer) {
+  const auto& [control, data] = peer.channels;
+  const std::string which = data->last_received() < control->last_received() ? "data" : "control";
+  return base::make_error(
+      base::Code::kIo,
+      "the " + which + " connection to " + node_text(peer.address) +
+          " has stalled while the other one worked; reconnecting. If this repeats, check firewalls, NAT and the MTU");
 }
 
 base::Result<Digest> TcpTransport::Impl::tag_digest() {
@@ -401,6 +423,7 @@ void TcpTransport::Impl::come_up(base::NodeId id) {
     control->accept_session();
     data->accept_session();
   }
+  data->ping();
   for (const auto& [channel, frame] : early) {
     (channel == base::Channel::kControl ? control : data)->send(frame);
   }
@@ -437,7 +460,14 @@ void TcpTransport::Impl::on_broken(Connection& connection, const ConnectionError
     peer->without_tls = !peer->without_tls;
     return peer->without_tls ? dial_after(*peer, 0) : dial_later(*peer);
   }
+  // The peer has noticed the stall first.
+  if (error.error.code == base::Code::kIo && peer->one_sided > 1) return break_session(*peer, stall_of(*peer));
+  const base::NodeId id = peer->address.id;
   break_session(*peer, base::make_error(error.error.code, node_text(peer->address) + ": " + error.error.message));
+  if (!error.no_listener && error.refusal != Refusal::kHandler) return;
+  lane_.post([weak = weak_from_this(), id] {  // behind on_down
+    if (const auto impl = weak.lock(); impl && !impl->stopped_ && !impl->is_up(id)) impl->handler_->on_gone(id);
+  });
 }
 
 // Closes both connections. on_down follows if there was an on_up.
@@ -447,6 +477,7 @@ void TcpTransport::Impl::drop_session(Peer& peer) {
   }
   ++peer.dial_generation;
   peer.early.clear();
+  peer.one_sided = 0;
   peer.probe_began = 0;
   if (std::exchange(peer.phase, Peer::Phase::kDown) != Peer::Phase::kUp) return;
   if (now() - peer.up_since > kStableTime) peer.delay = kDialDelayMin;
@@ -457,9 +488,10 @@ void TcpTransport::Impl::break_session(Peer& peer, const base::Error& error) {
   const bool was_up = peer.phase == Peer::Phase::kUp;
   peer.without_tls = false;  // it may have learned it
   drop_session(peer);
-  const bool gone = error.code == base::Code::kIo;
-  if (gone && was_up) peer.called_at = 0;  // its replacement may not know this node
-  gone && !was_up ? dial_absent(peer) : dial_later(peer);
+  if (error.code != base::Code::kIo)
+    dial_later(peer);
+  else
+    was_up ? dial_again(peer) : dial_absent(peer);
   if (was_up || is_news(peer, error)) report(peer.address.id, error);
 }
 

@@ -11,9 +11,11 @@
 // - Another process (another boot nonce) may come with the id of a peer that is up. It is
 //   refused, and the older one is asked for a sign of life. If that one stays silent for
 //   kProbeTime, its session is dropped, and the next attempt of the newcomer succeeds.
-// - A peer that sends nothing for TransportOptions::dead_time, although it is asked
-//   five times, counts as gone. Exception: while it takes a frame that fills the
+// - A peer that sends nothing for TransportOptions::dead_time, although it is
+//   pinged, counts as gone. Exception: while it takes a frame that fills the
 //   kernel's buffer, however slowly, because our questions then wait behind that frame.
+// - A connection that carries nothing while the other one works has stalled. The session is replaced within 1.5 s.
+// - After a broken session both nodes dial at once. If nobody listens there, the handler gets on_gone.
 #pragma once
 
 #include <cstdint>

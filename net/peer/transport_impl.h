@@ -5,6 +5,7 @@
 
 #include <uv.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <map>
@@ -29,8 +30,14 @@ inline constexpr base::Micros kDialDelayMin = 50 * base::kMillisecond;
 inline constexpr base::Micros kDialDelayMax = 2 * base::kSecond;
 // For a peer whose address takes no connection. Its replacement waits only briefly for our call (node/cluster/first_start_wait.h).
 inline constexpr base::Micros kAbsentDelayMax = 500 * base::kMillisecond;
-// The higher id leaves the lower one so much time to dial, after a start and after the end of a session.
+// The higher id leaves the lower one so much time to dial, after a start and after a refusal.
 inline constexpr base::Micros kYieldTime = base::kSecond;
+// The same after a broken connection. Both sides need to know soon whether the other has ended.
+inline constexpr base::Micros kRedialYieldTime = 10 * base::kMillisecond;
+inline constexpr base::Micros kPingTime = 200 * base::kMillisecond;
+// A connection has stalled when it is quiet for this time, and then for this many pings that the other connection answers.
+inline constexpr base::Micros kQuietTime = 500 * base::kMillisecond;
+inline constexpr int kStalledPings = 4;
 // After a session that lived this long, dialling begins again with the shortest pause.
 inline constexpr base::Micros kStableTime = base::kSecond;
 inline constexpr base::Micros kHandshakeTime = 5 * base::kSecond;  // for both channels of a session
@@ -84,6 +91,7 @@ class TcpTransport::Impl final : public ConnectionOwner, public std::enable_shar
     enum class Phase : std::uint8_t { kDown, kComingUp, kUp } phase = Phase::kDown;
     base::Micros up_since = 0;
     base::Micros probe_began = 0;  // 0: there is no doubt that it lives
+    int one_sided = 0;             // ticks in a row at which only one of the connections was quiet
     base::Micros delay = kDialDelayMin;
     std::set<std::string> hosts;        // from which it may come: its addresses, and where it came from
     std::uint64_t dial_generation = 0;  // older look-ups and timers are void
@@ -133,8 +141,9 @@ class TcpTransport::Impl final : public ConnectionOwner, public std::enable_shar
   static void note_host(Peer& peer, const sockaddr* address);
   [[nodiscard]] bool is_host_of_peer(const std::string& host) const;
   std::vector<Greeter>::iterator greeter_of(const Connection& connection);
-  [[nodiscard]] base::Micros tick_time() const { return options_.dead_time / 20; }
-  [[nodiscard]] base::Micros ping_time() const { return options_.dead_time / 5; }
+  [[nodiscard]] base::Micros tick_time() const { return std::min(kPingTime, options_.dead_time / 20); }
+  void check_stall(Peer& peer, base::Micros time);
+  [[nodiscard]] static base::Error stall_of(const Peer& peer);
   void check_silence(Peer& peer, base::Micros time);
   void measure_round_trips(base::Micros time);
   base::Result<Digest> tag_digest();
@@ -168,6 +177,7 @@ class TcpTransport::Impl final : public ConnectionOwner, public std::enable_shar
   void found_id(base::NodeId unnamed, base::NodeId id);
   void dial_soon(Peer& peer);
   void dial_later(Peer& peer);
+  void dial_again(Peer& peer);
   void dial_absent(Peer& peer);
   void dial_after(Peer& peer, base::Micros delay);
   void dial(Peer& peer);

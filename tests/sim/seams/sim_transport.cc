@@ -234,6 +234,14 @@ void SimNetwork::post_down(Link& link, std::size_t side, Micros notice) {
           [this, &link, epoch = link.epoch, side] { side_is_down(link, epoch, side); });
 }
 
+// The kernel of the other side refuses the next call.
+void SimNetwork::post_gone(Link& link, std::size_t side, Micros notice) {
+  on_loop(link.ends[side], scheduler_.now() + notice, [this, &link, side] {
+    base::TransportHandler* const handler = endpoint(link.ends[side])->handler;
+    if (handler != nullptr && !link.sides[side].up && !is_blocked(link)) handler->on_gone(link.ends[1 - side]);
+  });
+}
+
 void SimNetwork::side_is_down(Link& link, std::uint64_t epoch, std::size_t side) {
   if (link.epoch != epoch || !link.sides[side].up) return;  // it was told by an earlier task
   link.sides[side].up = false;
@@ -264,6 +272,7 @@ void SimNetwork::forget(NodeId node, Death death) {
     const Micros notice = death == Death::kReset ? delay() : random_.between(options_.delay_min, options_.notice_max);
     break_link(*link, notice, notice);
     settle(*link);
+    if (death == Death::kReset) post_gone(*link, 1 - own, notice + 2 * options_.delay_max);
   }
 }
 

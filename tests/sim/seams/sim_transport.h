@@ -171,6 +171,7 @@ class SimNetwork {
   void abandon_connect(Link& link);
   void break_link(Link& link, Micros notice_first, Micros notice_second);
   void post_down(Link& link, std::size_t side, Micros notice);
+  void post_gone(Link& link, std::size_t side, Micros notice);
   void side_is_down(Link& link, std::uint64_t epoch, std::size_t side);
   void settle(Link& link);
 
