@@ -130,7 +130,9 @@ struct CloseConnection {  // releases all its locks and removes it from all queu
   Owner owner;
   bool operator==(const CloseConnection&) const = default;
 };
-struct KeepSession {
+struct KeepSession {  // returns 1, or 0 when the session has ended
+  // A node answers this instead of 1 while it is the only voter (node/session/renewals.h).
+  static constexpr std::int64_t kOnlyVoter = 2;
   Session session;
   Micros timeout = 0;
   bool operator==(const KeepSession&) const = default;

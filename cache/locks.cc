@@ -142,10 +142,14 @@ void Locks::advance(Micros time) {
   }
 }
 
-std::optional<Micros> Locks::next_due() const {
+std::optional<Micros> Locks::next_due(const Renewed& renewed) const {
   std::optional<Micros> next;
   if (!due_.empty()) next = due_.begin()->first;
-  for (const auto& [session, life] : sessions_) next = std::min(next.value_or(life.expires), life.expires);
+  for (const auto& [session, life] : sessions_) {
+    const auto later = renewed.find(session);
+    const Micros expires = later != renewed.end() ? std::max(later->second, life.expires) : life.expires;
+    next = std::min(next.value_or(expires), expires);
+  }
   return next;
 }
 

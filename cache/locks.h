@@ -37,8 +37,15 @@ struct Granted {
   std::uint64_t token = 0;
 };
 
+// When sessions expire by renewals that the log does not have yet.
+using Renewed = std::map<Session, Micros>;
+
 class Locks {
  public:
+  struct Life {
+    Micros timeout = 0;
+    Micros expires = 0;
+  };
   static constexpr std::size_t kLocksMax = 100'000;
   static constexpr std::size_t kQueueMax = 10'000;  // of one lock
   // `numbers` counts the commands of the log. A lock that passes on takes the next number.
@@ -63,8 +70,9 @@ class Locks {
 
   // Whether the session was begun and has not ended.
   [[nodiscard]] bool alive(const Session& session) const { return sessions_.count(session) != 0; }
+  [[nodiscard]] const std::map<Session, Life>& sessions() const { return sessions_; }
   void advance(Micros time);
-  [[nodiscard]] std::optional<Micros> next_due() const;
+  [[nodiscard]] std::optional<Micros> next_due(const Renewed& renewed = {}) const;
   // There is a new leader. While there was none, nobody could
   // renew; so everything lasts at least `grace` longer from now on.
   void extend(Micros time, Micros grace);
@@ -87,10 +95,6 @@ class Locks {
     Micros ttl = 0;
     Micros expires = 0;
     std::deque<Waiter> queue;
-  };
-  struct Life {
-    Micros timeout = 0;
-    Micros expires = 0;
   };
   using Map = std::map<std::string, Held>;
 

@@ -56,9 +56,9 @@ Failed State::apply(const Joined& joined) {
 
 bool State::holds(const std::string& key, std::uint64_t token) const { return locks_.holds(key, token); }
 
-std::optional<Micros> State::next_due() const {
+std::optional<Micros> State::next_due(const Renewed& renewed) const {
   const auto entry = caches_.next_due();
-  const auto lock = locks_.next_due();
+  const auto lock = locks_.next_due(renewed);
   if (entry && lock) return std::min(*entry, *lock);
   return entry ? entry : lock;
 }

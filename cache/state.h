@@ -52,7 +52,7 @@ class State {
   [[nodiscard]] bool holds(const std::string& key, std::uint64_t token) const;
 
   // When the next thing expires. If there is nothing else to write then, the leader writes an empty batch.
-  [[nodiscard]] std::optional<Micros> next_due() const;
+  [[nodiscard]] std::optional<Micros> next_due(const Renewed& renewed = {}) const;
   std::vector<Granted> take_granted() { return locks_.take_granted(); }
   std::vector<SharedMessage> take_messages() { return topics_.take_messages(); }
 

@@ -65,7 +65,7 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
         {"--keep-env", nullptr, "NAME", "pass this variable to PROGRAM although it holds a secret of the node"},
         {"--init", nullptr, "COMMAND", "first run this shell command, such as a migration, on one node at a time"},
         {"--singleton", nullptr, "NAME", "run PROGRAM on one node at a time; the others with this NAME stand by"},
-        {"--lease-ms", nullptr, "MS", "how long --singleton waits for a silent holder, 1000 to 600000; default: 2200"}},
+        {"--lease-ms", nullptr, "MS", "how long --singleton waits for a silent holder, 1000 to 600000; default: 5000"}},
        {INT_MAX, kFiles},
        run_run,
        "hiqlite run -c cluster/node1.toml --db data/app.db --no-functions -- sqlite3 data/app.db \"SELECT * FROM "

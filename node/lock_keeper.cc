@@ -218,8 +218,7 @@ void LockKeeper::tick() {
   const bool used = asked || databases_.shared()->locks().uses(session());
   renewed_at_ = used ? now : 0;
   // One without locks ends by itself. A command that ends it could be overtaken by one that asks for a lock, which would be lost then.
-  if (used)
-    statements_.begin(cache::KeepSession{session(), timeout}, now + timeout, [](const base::Result<ExecuteReply>&) {});
+  if (used) renewals_.renew({session(), timeout}, now + timeout);
 }
 
 void LockKeeper::end_session(base::Task done) {

@@ -1,5 +1,5 @@
 // LockKeeper: the locks that connections of this node want or hold. It waits for their turn, and renews the node's session while there are any: one
-// command for all of them. Loop lane.
+// renewal for all of them. Loop lane.
 #pragma once
 
 #include <functional>
@@ -15,14 +15,15 @@
 #include "node/apply/reads.h"
 #include "node/forward/statements.h"
 #include "node/node.h"
+#include "node/session/renewals.h"
 
 namespace node {
 
 class LockKeeper {
  public:
   using Done = std::function<void(base::Result<std::optional<std::uint64_t>>)>;
-  LockKeeper(Site& site, Databases& databases, Reads& reads, Statements& statements)
-      : site_(site), databases_(databases), reads_(reads), statements_(statements) {}
+  LockKeeper(Site& site, Databases& databases, Reads& reads, Statements& statements, Renewals& renewals)
+      : site_(site), databases_(databases), reads_(reads), statements_(statements), renewals_(renewals) {}
 
   // As Node::lock().
   void lock(LockWish wish, Done done);
@@ -67,6 +68,7 @@ class LockKeeper {
   Databases& databases_;
   Reads& reads_;
   Statements& statements_;
+  Renewals& renewals_;
   std::set<SharedWaiter> catching_up_;             // they have the lock, and wait for the rows of its earlier holders
   std::set<SharedWaiter> asking_;                  // their place in the log is not known yet
   std::map<std::uint64_t, SharedWaiter> waiting_;  // by ticket

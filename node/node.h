@@ -36,6 +36,8 @@ struct Parts {
   base::Format format = base::kFormatKnown;  // the newest that the node understands; tests mix releases with it
   std::function<bool()> expects_import =
       {};  // whether a launcher of this machine has a file to import; on the loop lane
+  // Whether a process of this machine lives, and leaves the renewal of this session to the node; on the loop lane.
+  std::function<bool(const cache::Session&)> keeps_session = {};
 };
 
 struct MemberStatus {

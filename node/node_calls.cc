@@ -208,6 +208,8 @@ void NodeImpl::begin_command(cache::Command command, std::optional<CommandTicket
   if (const Status valid = cache::check(command); !valid)
     return site_.post([error = valid.error(), done = std::move(done)] { done(error); });
   site_.post_and_help([this, command = std::move(command), ticket, deadline, done = std::move(done)]() mutable {
+    if (const auto* const keep = std::get_if<cache::KeepSession>(&command); keep != nullptr && !ticket)
+      return rooms_->renewals.renew(*keep, deadline, std::move(done));
     const auto answer = acknowledging<Result<ExecuteReply>>([done](const Result<ExecuteReply>& reply) {
       if (reply) return done(reply->applied);
       done(reply.error());

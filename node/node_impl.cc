@@ -131,7 +131,10 @@ Driver::Hooks NodeImpl::driver_hooks() {
     if (transport_ != nullptr) transport_->flush();
   };
   hooks.committed = [this](const base::Entry& entry) { on_committed(entry); };
-  hooks.sent = [this] { rooms_->lease_holders.update(); };
+  hooks.sent = [this] {
+    rooms_->lease_holders.update();
+    rooms_->renewals.update();
+  };
   hooks.read = [this](const raft::ReadResult& result) { rooms_->reads.on_result(result); };
   hooks.appended = [this](const std::vector<base::Entry>& entries) {
     if (!entries.empty()) rooms_->lease_holders.appended(entries.back().id.index);
@@ -189,6 +192,7 @@ void NodeImpl::tick() {
   rooms_->databases.expire();
   rooms_->lease_exchange.tick();
   rooms_->chain_turns.go_on();
+  rooms_->renewals.tick();
   rooms_->statements.tick();
   rooms_->reads.tick();
   rooms_->health.tick();
@@ -382,6 +386,7 @@ void NodeImpl::serve_no_more(const Error& why) {
   rooms_->chain_turns.abandon(why);
   rooms_->statements.abandon(why);
   rooms_->leader_requests.abandon(why);
+  rooms_->renewals.abandon(why);
   rooms_->locks.abandon(why);
   rooms_->inboxes.abandon(why);
   rooms_->key_values.abandon(why);

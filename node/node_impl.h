@@ -141,6 +141,7 @@ class NodeImpl final : public Node, public Hub {
   base::Bytes make_hello() override { return encode(rooms_->peers.hello()); }
   base::Status on_up(const base::PeerInfo& peer) override;
   void on_down(base::NodeId peer) override;
+  void on_gone(base::NodeId peer) override;
   void on_frame(base::NodeId peer, base::Channel channel, base::ByteView frame) override;
 
  private:

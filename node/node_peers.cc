@@ -33,6 +33,7 @@ Status NodeImpl::on_up(const base::PeerInfo& peer) {
   vitals_.peer_up(peer.id);
   rooms_->pending.update();
   rooms_->peers.announce();
+  rooms_->lease_exchange.peer_up(member);
   rooms_->takeover.forget(peer.id);
   rooms_->bootstrap.peer_up(member, hello->cluster, hello->promise);
   rooms_->formation.run();
@@ -49,13 +50,14 @@ Status NodeImpl::on_up(const base::PeerInfo& peer) {
 void NodeImpl::on_down(base::NodeId peer) {
   vitals_.peer_down(peer);
   rooms_->older_cluster.on_down(peer);
-  const Member member = rooms_->peers.remove(peer);
+  const Peer lost = rooms_->peers.remove(peer);
+  const Member member = lost.member;
   if (!member || site_.life.over()) return;
   site_.events.add("peer", site_.node_name(peer) + " disconnected");
   rooms_->takeover.forget(peer);
   rooms_->copies.peer_down(peer);
   rooms_->catchup.peer_down(peer);
-  rooms_->lease_exchange.peer_down(member);
+  rooms_->lease_exchange.peer_down(lost);
   rooms_->lease_holders.peer_down(member);
   rooms_->bootstrap.peer_down(peer);
   rooms_->key_values.peer_down(peer);
@@ -66,6 +68,10 @@ void NodeImpl::on_down(base::NodeId peer) {
     rooms_->driver.pump();
   }
   role_changed();
+}
+
+void NodeImpl::on_gone(base::NodeId peer) {
+  if (!site_.life.over()) rooms_->lease_exchange.peer_gone(peer);
 }
 
 void NodeImpl::tell_vitals(const std::string& word) {
@@ -140,6 +146,8 @@ void NodeImpl::on_frame(base::NodeId from, base::Channel, base::ByteView bytes) 
       return rooms_->key_values.on_frame(peer, *frame);
     case FrameKind::kReadLease:
       return on_read_lease(peer, *frame);
+    case FrameKind::kRenewal:
+      return rooms_->renewals.on_frame(peer, *frame);
     case FrameKind::kActivity:
       if (hear_activity_) hear_activity_(from, frame->body);
       return;

@@ -22,6 +22,7 @@
 #include "node/key_values.h"
 #include "node/lock_keeper.h"
 #include "node/read/freshness.h"
+#include "node/session/renewals.h"
 #include "node/shutdown.h"
 #include "node/site.h"
 #include "node/snapshot/catchup.h"
@@ -69,6 +70,7 @@ struct Rooms {
   ChainTurns chain_turns;
   LeaderRequests leader_requests;
   Scaling scaling;
+  Renewals renewals;
   LockKeeper locks;
   Inboxes inboxes;
   KeyValues key_values;

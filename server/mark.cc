@@ -7,6 +7,7 @@
 
 #include <cerrno>
 #include <filesystem>
+#include <optional>
 #include <system_error>
 
 #include "base/os/descriptors.h"
@@ -41,6 +42,22 @@ base::Result<bool> lock(int fd, short type, const std::string& path, off_t lengt
   return base::make_error(base::Code::kIo, "cannot lock " + path + ": " + base::errno_text(errno));
 }
 
+// Only looks: to take the lock for a moment would refuse whoever wants it just then. Nothing: the file cannot be opened.
+std::optional<bool> is_range_locked(const std::string& path, off_t start, off_t length) {
+  const auto fd = open_mark(path, 0);
+  if (!fd) return std::nullopt;
+  struct flock other {};
+  other.l_type = F_WRLCK;
+  other.l_whence = SEEK_SET;
+  other.l_start = start;
+  other.l_len = length;
+  const bool known = ::fcntl(*fd, F_OFD_GETLK, &other) == 0;
+  base::close_tracked(*fd);
+  return !known || other.l_type != F_UNLCK;
+}
+
+off_t byte_of_session(std::uint64_t boot) { return static_cast<off_t>(boot >> 2); }
+
 }  // namespace
 
 Mark::~Mark() {
@@ -48,16 +65,17 @@ Mark::~Mark() {
   base::close_tracked(fd_);
 }
 
-base::Status Mark::set() { return set_from(0); }
-base::Status Mark::set_beside_owner() { return set_from(kFirstByte); }
+base::Status Mark::set() { return set_from(0, kWholeFile); }
+base::Status Mark::set_beside_owner() { return set_from(kFirstByte, kWholeFile); }
+base::Status Mark::set_session(std::uint64_t boot) { return set_from(byte_of_session(boot), 1); }
 
-base::Status Mark::set_from(off_t first_byte) {
+base::Status Mark::set_from(off_t first_byte, off_t length) {
   if (fd_ < 0) {
     HQL_ASSIGN(fd, open_mark(path_));
     fd_ = fd;
     base::give_to_owner_of(data_dir_, fd_);
   }
-  HQL_ASSIGN(locked, lock(fd_, F_RDLCK, path_, kWholeFile, first_byte));
+  HQL_ASSIGN(locked, lock(fd_, F_RDLCK, path_, length, first_byte));
   if (!locked) return base::make_error(base::Code::kBusy, "the node of " + path_ + " is just starting; try again");
   set_ = true;
   return {};
@@ -120,16 +138,15 @@ base::Result<std::vector<std::string>> databases_in_doubt(const std::string& dat
   return databases;
 }
 
-// Only looks: to take the lock for a moment would refuse whoever wants it just then.
 bool is_marked(const std::string& data_dir, const std::string& name) {
-  const auto fd = open_mark(data_dir + "/" + name, 0);
-  if (!fd) return false;
-  struct flock other {};
-  other.l_type = F_WRLCK;
-  other.l_whence = SEEK_SET;
-  const bool known = ::fcntl(*fd, F_OFD_GETLK, &other) == 0;
-  base::close_tracked(*fd);
-  return !known || other.l_type != F_UNLCK;
+  return is_range_locked(data_dir + "/" + name, 0, kWholeFile).value_or(false);
+}
+
+// A mark that cannot be read, for want of a descriptor, may be there.
+bool is_session_marked(const std::string& data_dir, std::uint64_t boot) {
+  const std::string path = data_dir + "/" + kSessions;
+  return ::faccessat(AT_FDCWD, path.c_str(), R_OK | W_OK, AT_EACCESS) == 0 &&
+         is_range_locked(path, byte_of_session(boot), 1).value_or(true);
 }
 
 }  // namespace server

@@ -7,6 +7,7 @@
 //   <data_dir>/users     held as long as a process is attached. An owner that was started for others ends when nobody has it.
 //   <data_dir>/server    held by a `hiqlite serve` that was started for itself, from before it asks for the node. No owner for others starts then.
 //   <data_dir>/importers held by a launcher that has a file to import, until the log says so (cli/run/pending_imports.h).
+//   <data_dir>/sessions  a byte for each launcher whose session the node renews (node/session/renewals.h).
 // Only `writers` can have content: the read lease of a node of format 2, which its attached processes map.
 #pragma once
 
@@ -31,10 +32,13 @@ class Mark {
   base::Status set();
   // For kWriters, by a connection with a private WAL: it only shows people which process writes. A new owner may start.
   base::Status set_beside_owner();
+  // For kSessions. `boot`: of the cache::Session.
+  base::Status set_session(std::uint64_t boot);
+  [[nodiscard]] bool is_set() const { return set_; }
   void clear();
 
  private:
-  base::Status set_from(off_t first_byte);
+  base::Status set_from(off_t first_byte, off_t length);
 
   const std::string data_dir_;
   const std::string path_;
@@ -48,6 +52,7 @@ inline constexpr char kWriters[] = "writers";
 base::Status end_former_read_lease(const std::string& data_dir);
 inline constexpr char kUsers[] = "users";
 inline constexpr char kImporters[] = "importers";
+inline constexpr char kSessions[] = "sessions";
 inline constexpr char kServer[] = "server";
 inline constexpr char kOwner[] = "lock";  // server/start/data_dir_lock.h; only for is_marked()
 std::string in_doubt(const std::string& database);
@@ -60,6 +65,7 @@ base::Result<std::vector<std::string>> databases_in_doubt(const std::string& dat
 
 // Whether any process has this mark in the directory.
 bool is_marked(const std::string& data_dir, const std::string& name);
+bool is_session_marked(const std::string& data_dir, std::uint64_t boot);
 // Whether no process runs the node, and no service is about to.
 inline bool is_vacant(const std::string& data_dir) {
   return !is_marked(data_dir, kOwner) && !is_marked(data_dir, kServer);

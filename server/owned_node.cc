@@ -333,6 +333,7 @@ Status RealNode::run(node::Config config) {
   base::Lane* const log = config.listens() ? static_cast<base::Lane*>(log_.get()) : loop_.get();
   node::Parts parts{&base::posix_env(), loop_.get(), log, apply_.get(), maintenance_.get()};
   parts.expects_import = [this] { return is_marked(data_dir_, kImporters); };
+  parts.keeps_session = [this](const cache::Session& session) { return is_session_marked(data_dir_, session.boot); };
   use_start_room(data_dir());
   ::unlink((data_dir() + "/node.json").c_str());  // left by an owner that was killed
   // R16: processes that were attached to the former owner may still write.

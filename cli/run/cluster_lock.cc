@@ -20,6 +20,8 @@ namespace {
 constexpr int kRenewalsInLease = 10;
 constexpr base::Micros kAskAgain = 50 * base::kMillisecond;
 constexpr std::uint32_t kAnswerMs = 1000;
+constexpr base::Micros kEndlessLease = base::Micros{100} * 365 * 86'400 * base::kSecond;
+constexpr char kNodeIsSilent[] = "its node did not answer; the node may be paused or overloaded";
 
 std::int64_t number_in(const base::Value& value) {
   const auto* const number = std::get_if<std::int64_t>(&value);
@@ -40,6 +42,7 @@ ClusterLock::ClusterLock(std::string data_dir, std::string key, base::Micros lea
       key_(std::move(key)),
       lease_(lease),
       timer_({.term = lease / 5, .kill = lease / 20}),
+      mark_(data_dir_, server::kSessions),
       lane_(base::ThreadLane::start("hql-lock")) {
   lane_->post([this] { acquire(); });
 }
@@ -110,11 +113,42 @@ void ClusterLock::await_release(std::uint64_t token) {
   });
 }
 
-// The lock lasts as long as its session. The log answers without waiting for the databases, so a large transaction does not delay a renewal.
-base::Result<bool> ClusterLock::renew() {
-  if (!has_session_) return is_held_with(token_);
-  HQL_ASSIGN(is_alive, apply(cache::KeepSession{session_, lease_}));
-  return number_in(is_alive) != 0;
+// The lock lasts as long as its session. Returns what cache::KeepSession does.
+base::Result<std::int64_t> ClusterLock::renew() {
+  if (!has_session_) {
+    HQL_ASSIGN(held, is_held_with(token_));
+    return std::int64_t{held ? 1 : 0};
+  }
+  HQL_ASSIGN(answer, apply(cache::KeepSession{session_, lease_}));
+  return number_in(answer);
+}
+
+void ClusterLock::set_end(base::Micros end) {
+  timer_.set(end);
+  valid_until_ = end;
+}
+
+// The mark must be older than the renewal, and must outlast the time without a timer.
+void ClusterLock::extend(base::Micros asked, std::int64_t answer) {
+  const bool is_only_voter = answer == cache::KeepSession::kOnlyVoter;
+  renewed_at_ = asked;
+  set_end(asked + (is_only_voter && mark_.is_set() ? kEndlessLease : lease_));
+  if (!is_only_voter) mark_.clear();
+}
+
+void ClusterLock::note_trouble(std::string trouble) {
+  const base::MutexLock lock(mutex_);
+  is_overdue_ = is_overdue_ || (valid_until_ != 0 && time_left() <= timer_.margins().term);
+  if (!is_overdue_ && (trouble_.empty() || trouble != kNodeIsSilent)) trouble_ = std::move(trouble);
+}
+
+std::string ClusterLock::why_ended() const {
+  const base::MutexLock lock(mutex_);
+  if (!is_overdue_ && lost_) return "the cluster has released its lock";
+  if (!is_overdue_ && time_left() > timer_.margins().term) return "its watchdog was killed";
+  return "its lock was not renewed in time: " +
+         (trouble_.empty() ? "the launcher or its machine was paused" : trouble_) + ". The lease is " +
+         std::to_string(lease_ / base::kMillisecond) + " ms; --lease-ms raises it";
 }
 
 void ClusterLock::confirm() {
@@ -125,13 +159,17 @@ void ClusterLock::confirm() {
   if (is_usable && valid_until_ == 0)
     announced =
         has_session_ ? apply(cache::CounterRemove{key_}) : apply(cache::CounterSet{key_, lease_ / base::kMillisecond});
-  const auto held = announced ? renew() : announced.error();
-  lost_ = held && !*held;
-  if (lost_) return timer_.set(std::min(valid_until_.load(), lease_clock() + timer_.margins().term));
-  if (held && is_usable) {
-    timer_.set(asked + lease_);
-    valid_until_ = asked + lease_;
-  }
+  note_trouble(kNodeIsSilent);
+  auto held = announced ? renew() : announced.error();
+  // Without the mark, as on a full disk, the lease keeps its timer.
+  if (held && *held == cache::KeepSession::kOnlyVoter && !mark_.is_set() && mark_.set_session(session_.boot))
+    held = renew();
+  note_trouble(held ? "" : held.error().message);
+  lost_ = held && *held == 0;
+  if (lost_) return set_end(std::min(valid_until_.load(), lease_clock() + timer_.margins().term));
+  if (held && is_usable) extend(asked, *held);
+  // Other voters have joined.
+  if (!held && held.error().code == base::Code::kNoQuorum && mark_.is_set() && renewed_at_ != 0) extend(renewed_at_, 1);
   lane_->post_at(base::now() + (held ? asked + lease_ / kRenewalsInLease - lease_clock() : kAskAgain),
                  [this] { confirm(); });
 }

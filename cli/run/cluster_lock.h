@@ -4,6 +4,8 @@
 // lock one lease time after the last renewal, or after the last election. The holder counts that time from before it asked, so its own view
 // ends first. The token fences the writes of a process that runs longer all the same.
 //
+// Beside the only voter the lease has no end: the node renews the session for as long as the launcher lives (node/session/renewals.h).
+//
 // Main thread. A thread of its own talks with the node.
 #pragma once
 
@@ -14,10 +16,12 @@
 
 #include "base/ids.h"
 #include "base/lane.h"
+#include "base/mutex.h"
 #include "base/result.h"
 #include "cache/command.h"
 #include "cli/run/watchdog.h"
 #include "net/local/local_client.h"
+#include "server/mark.h"
 #include "server/rpc/call.h"
 #include "vfs/pipeline/fence.h"
 
@@ -38,6 +42,8 @@ class ClusterLock {
   [[nodiscard]] bool is_held() const { return !is_lost() && time_left() > timer_.margins().term; }
   [[nodiscard]] bool is_lost() const { return lost_.load(); }
   [[nodiscard]] const LeaseTimer& timer() const { return timer_; }
+  // Why the process under this lock had to end, for people.
+  [[nodiscard]] std::string why_ended() const;
   // Once the lock was held.
   [[nodiscard]] vfs::Fence fence() const { return {key_, token_.load()}; }
 
@@ -47,7 +53,10 @@ class ClusterLock {
   base::Result<base::Value> apply(const cache::Command& command);
   base::Result<base::Value> try_lock();
   base::Result<bool> is_held_with(std::uint64_t token);
-  base::Result<bool> renew();
+  base::Result<std::int64_t> renew();
+  void set_end(base::Micros end);
+  void note_trouble(std::string trouble);
+  void extend(base::Micros asked, std::int64_t answer);
   void acquire();
   void await_release(std::uint64_t token);
   void confirm();
@@ -61,6 +70,11 @@ class ClusterLock {
   cache::Session session_;
   bool has_session_ = true;  // false: the node is of a release without sessions of processes
   base::Micros usable_at_ = 0;
+  base::Micros renewed_at_ = 0;  // when the last confirmed renewal was asked for
+  server::Mark mark_;            // set while the lease has no end
+  mutable base::Mutex mutex_;
+  std::string trouble_ GUARDED_BY(mutex_);      // what keeps the next renewal from succeeding
+  bool is_overdue_ GUARDED_BY(mutex_) = false;  // the process has got SIGTERM, so trouble_ stays
   std::atomic<std::uint64_t> token_{0};
   std::atomic<base::Micros> valid_until_{0};
   std::atomic<bool> lost_{false};

@@ -32,8 +32,9 @@ constexpr char kSingletonLock[] = "hiqlite-run/singleton/";
 constexpr int kFilesInProgress = 20;
 constexpr std::size_t kSingletonNameMax = 64;
 constexpr char kInitWait[] = "waiting for the --init or --import of another launcher";
-// A lease outlasts an election and a restart of the node. That of --singleton leaves time for both an election and the next start within 3 s.
-constexpr long kSingletonLeaseMs = 2200;
+// A lease outlasts an election, a restart of the node, and a brief fault with TCP's retransmissions.
+// That of --singleton leaves time for both an election and the next start within 6 s.
+constexpr long kSingletonLeaseMs = 5000;
 constexpr long kInitLeaseMs = 6000;
 constexpr int kElectionsInLease = 6;
 // Beside nodes that run already, nothing tells of a launcher that starts a moment later.

@@ -211,9 +211,7 @@ void Supervisor::wait_for(Child& child, const ClusterLock* lock) {
     fail(base::make_error(base::Code::kNoQuorum, "no quorum confirms the lock of the import"));
   kill_descendants({node_.pid()});
   child.pid = 0;
-  if (!ending_ && guards_ && lock != nullptr)
-    say("the program was ended, because its lock was not renewed in time: the node had no quorum, or the launcher was "
-        "paused");
+  if (!ending_ && guards_ && lock != nullptr) say("the program was ended, because " + lock->why_ended());
 }
 
 // Judges what the program has done at its very end.

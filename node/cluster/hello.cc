@@ -129,7 +129,7 @@ Result<Frame> parse_frame(base::ByteView bytes) {
   Frame frame;
   frame.cluster = in.u64();
   if (!in.ok()) return malformed("node");
-  if (version != kWireVersion || kind < 1 || kind > static_cast<std::uint8_t>(FrameKind::kActivity))
+  if (version != kWireVersion || kind < 1 || kind > static_cast<std::uint8_t>(FrameKind::kRenewal))
     return base::make_error(
         Code::kProtocol, "unknown frame of version " + std::to_string(version) + " and kind " + std::to_string(kind));
   frame.kind = static_cast<FrameKind>(kind);
@@ -169,7 +169,7 @@ Result<base::Format> decode_announcement(const Frame& frame) {
 }
 
 Level announced_level(const Frame& frame) {
-  return frame.body.size() > 1 ? std::min(static_cast<Level>(frame.body[1]), Level::kActivity) : Level::kBase;
+  return frame.body.size() > 1 ? std::min(static_cast<Level>(frame.body[1]), Level::kNewest) : Level::kBase;
 }
 
 base::NodeId announced_source(const Frame& frame) {

@@ -70,6 +70,7 @@ enum class FrameKind : std::uint8_t {
   kAnnouncement = 15,  // of no cluster; with JSON in place of the cluster id it has vitals
   kReadLease = 16,     // node/read/lease_message.h; from format 3 on
   kActivity = 17,      // server/activity/cluster_activity.h; to a node of Level::kActivity
+  kRenewal = 18,       // node/session/renewal_message.h; to a node of Level::kRenewals
 };
 
 struct Frame {
@@ -92,6 +93,8 @@ enum class Level : std::uint8_t {
   kOneRoundTrip = 1,  // raft::ConditionalCommit, LeaseWord::Kind::kEarlyGrant
   kClaims = 2,        // LeaseWord::Kind::kClaim and kClaimsSent
   kActivity = 3,      // FrameKind::kActivity, Forward::client
+  kRenewals = 4,      // FrameKind::kRenewal
+  kNewest = kRenewals,
 };
 // The newest format that the sender understands, and its level. A node that has never heard of announcements ignores this frame.
 base::SharedBytes make_announcement(base::Format known, Level level = Level::kBase, base::NodeId source = {});

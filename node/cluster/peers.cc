@@ -66,12 +66,9 @@ void Peers::add(Member member, const Hello& hello) {
   site_.events.add("peer", site_.node_name(member.id) + " connected");
 }
 
-Member Peers::remove(NodeId id) {
-  const auto it = peers_.find(id);
-  if (it == peers_.end()) return {};
-  const Member member = it->second.member;
-  peers_.erase(it);
-  return member;
+Peer Peers::remove(NodeId id) {
+  auto removed = peers_.extract(id);
+  return removed ? std::move(removed.mapped()) : Peer{};
 }
 
 // Of others the core may know of a later moment than the statement that is on its way from them.
@@ -121,7 +118,7 @@ void Peers::announce() {
   for (auto& [id, peer] : peers_) {
     if (peer.told) continue;
     const base::Format format = std::max(format_of(site_.self), peer.hello.format);
-    peer.told = transport_->send(id, base::Channel::kControl, make_announcement(format, Level::kActivity, source_));
+    peer.told = transport_->send(id, base::Channel::kControl, make_announcement(format, Level::kNewest, source_));
   }
 }
 

@@ -37,8 +37,8 @@ class Peers {
   // Whether that node may talk to this one. The message is read on both sides, so it names both nodes. kRefused.
   base::Status admit(const base::PeerInfo& peer, const Hello& hello);
   void add(base::Member member, const Hello& hello);
-  // {}: it was not connected, or not admitted.
-  base::Member remove(base::NodeId id);
+  // Without a member: it was not connected, or not admitted.
+  Peer remove(base::NodeId id);
   // Of a node that disconnects: what the core knows of the committed entries on its disk (R10).
   void remember_held(base::Member member);
   void has_term(base::Member member, base::Term term) { lives_.has_term(member, term); }

@@ -128,7 +128,7 @@ void CommandBatch::propose_limits() {
 
 // Time passes by entries: when something is due and nobody writes, the leader writes an empty batch.
 void CommandBatch::propose_due() {
-  const auto due = databases_.shared()->next_due();
+  const auto due = databases_.shared()->next_due(renewals_.due());
   if (!due || *due > driver_.core().clock() || databases_.ledger().at().index < due_proposed_at_) return;
   if (PLANTED_BUG("ends_by_own_clock"))
     return databases_.shared()->advance(databases_.ledger().at().index, driver_.core().clock());
@@ -145,6 +145,7 @@ std::vector<base::Origin> CommandBatch::clear() {
   for (const Waiting& each : waiting_) not_proposed.push_back(each.request.origin);
   waiting_.clear();
   in_flight_.clear();
+  renewals_.clear();
   gathering_ = {};
   due_proposed_at_ = {};
   return not_proposed;

@@ -11,6 +11,7 @@
 #include "cache/command.h"
 #include "node/apply/databases.h"
 #include "node/driver.h"
+#include "node/session/deferred_renewals.h"
 #include "node/site.h"
 
 namespace node {
@@ -25,10 +26,12 @@ class CommandBatch {
   static constexpr std::size_t kInFlightMax = 32;
 
   CommandBatch(Site& site, Driver& driver, Databases& databases)
-      : site_(site), driver_(driver), databases_(databases) {}
+      : site_(site), driver_(driver), databases_(databases), renewals_(site, driver, databases) {}
 
   // `refuse` is called when the command is surely not applied: it is malformed, or found no place in the log until `deadline`.
   void take(const base::Origin& origin, base::ByteView command, base::Micros deadline, Refuse refuse);
+  // As DeferredRenewals::renew().
+  bool renew_deferred(const cache::KeepSession& keep) { return renewals_.renew(keep); }
   // Every decision, after its callers were answered.
   void decided(const Decision& decision);
   // Proposes what could not be before, an empty batch when something in the state is due, and the limits of this node's configuration.
@@ -60,6 +63,7 @@ class CommandBatch {
   Site& site_;
   Driver& driver_;
   Databases& databases_;
+  DeferredRenewals renewals_;
   std::deque<Waiting> waiting_;
   std::deque<InFlight> in_flight_;  // the oldest first
   base::Gathering gathering_;       // of this node's callers; the others need a round trip to come back

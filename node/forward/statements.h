@@ -30,6 +30,7 @@ class Statements {
              vfs::Client client = {});
   // Runs at its place in the log, exactly once; the answer is ExecuteReply::applied. Without an answer by `deadline`: kUnknownOutcome.
   void begin(const cache::Command& command, base::Micros deadline, Forwards::Done done);
+  bool renew_deferred(const cache::KeepSession& keep) { return commands_.renew_deferred(keep); }
   // As the calls of Node for commands with a ticket.
   CommandTicket reserve(base::Micros deadline);
   void begin(const cache::Command& command, const CommandTicket& ticket, base::Micros deadline, Forwards::Done done);

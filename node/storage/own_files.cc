@@ -59,7 +59,7 @@ std::string find_taken_name(base::Env& env, const std::string& dir) {
   const std::string inside = dir + "/";
   for (const char* const name :
        {"db", "log", "shared", "kv", "id", "meta", "lock", "sock", "node.json", "reserve", "end-of-life", "superseded",
-        "listed", "paths", "writers", "users", "server", "importers"}) {
+        "listed", "paths", "writers", "users", "server", "importers", "sessions"}) {
     const auto names = env.list(inside + name);
     if (names && !names->empty()) return std::string(name).append("/").append(names->front());
     const bool is_only_locked = std::string_view(name) == "users" || std::string_view(name) == "server";

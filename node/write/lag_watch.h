@@ -27,6 +27,9 @@ class LagWatch {
     return lagging;
   }
 
+  // The member has not answered, so nothing is known of its log.
+  void forget(base::Member member) { probes_.erase(member); }
+
  private:
   struct Probe {
     base::Index index;

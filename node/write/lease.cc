@@ -43,8 +43,10 @@ base::Micros Leases::give_back_at(const Cell& cell) {
   return std::max(std::min(cell.keep_until, cell.idle_until), cell.retry_until);
 }
 
+bool Leases::has_begun(const Cell& cell) const { return cell.used || cell.proposed || hooks_.now() < cell.retry_until; }
+
 bool Leases::has_claim(const Cell& cell) const {
-  return cell.interrupted && (cell.used || cell.proposed || !cell.waiters.empty() || hooks_.now() < cell.retry_until);
+  return cell.interrupted && (!cell.waiters.empty() || has_begun(cell));
 }
 
 // Gives the lease to the next connection, or sees to it that this node gets it or gives it back.
@@ -227,6 +229,18 @@ bool Leases::has_claims() const {
   for (const DatabaseId db : wanting_)
     if (const auto it = cells_.find(db); it != cells_.end() && has_claim(it->second)) return true;
   return false;
+}
+
+bool Leases::has_begun(DatabaseId db) const {
+  const MutexLock lock(mutex_);
+  const auto it = cells_.find(db);
+  return it != cells_.end() && has_begun(it->second);
+}
+
+bool Leases::has_successor(DatabaseId db) const {
+  const MutexLock lock(mutex_);
+  const auto it = cells_.find(db);
+  return it != cells_.end() && it->second.used && it->second.proposed;
 }
 
 std::vector<DatabaseId> Leases::to_ask() {

@@ -51,7 +51,7 @@ class Leases {
   static constexpr base::Micros kTurnMax = 2 * kTurn;
   static constexpr base::Micros kAskAgain = base::kSecond;
   // After an absent proposal the lease stays until its writer comes to propose it again, or for this time.
-  static constexpr base::Micros kProposeAgain = base::kSecond;
+  static constexpr base::Micros kProposeAgain = 2 * base::kSecond;
 
   explicit Leases(Hooks hooks) : hooks_(std::move(hooks)) {}
 
@@ -90,6 +90,10 @@ class Leases {
   // The lease that has ended while this node still needed it. 0: this node has no claim.
   [[nodiscard]] base::LeaseId claim(base::DatabaseId db) const;
   [[nodiscard]] bool has_claims() const;
+  // Whether a transaction has begun here that a write of another node would fail.
+  [[nodiscard]] bool has_begun(base::DatabaseId db) const;
+  // Whether a transaction has begun on the undecided proposal of this node.
+  [[nodiscard]] bool has_successor(base::DatabaseId db) const;
   // False: the database is not here; give the lease back.
   bool granted(base::DatabaseId db, const vfs::Grant& grant, bool others_wait);
   // An open transaction elsewhere has it.
@@ -142,6 +146,7 @@ class Leases {
   using Calls = std::vector<std::function<void()>>;
   void begin_turn(Cell& cell) const;
   [[nodiscard]] bool is_turn_over(const Cell& cell) const;
+  [[nodiscard]] bool has_begun(const Cell& cell) const;
   [[nodiscard]] bool has_claim(const Cell& cell) const;
   [[nodiscard]] static base::Micros give_back_at(const Cell& cell);
   void serve(base::DatabaseId db, Cell& cell, Calls& calls) REQUIRES(mutex_);

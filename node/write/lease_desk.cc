@@ -39,12 +39,7 @@ void LeaseDesk::end_lease(DatabaseId db, Cell& cell) {
   if (cell.chain && term_) hooks_.abort(db, *cell.chain, cell.lease);
   cell.chain.reset();
   cell.holder = {};
-}
-
-void LeaseDesk::revoke(DatabaseId db, Cell& cell) {
-  const Member holder = cell.holder;
-  end_lease(db, cell);
-  hooks_.revoked(holder, db, cell.lease);
+  cell.told_lag = false;
 }
 
 void LeaseDesk::grant_next(DatabaseId db, Cell& cell) {
@@ -136,9 +131,25 @@ void LeaseDesk::give_back(DatabaseId db, Member member, base::LeaseId lease) {
   if (!PLANTED_BUG("returned_lease_stays")) grant_next(db, it->second);
 }
 
-void LeaseDesk::gone(Member member) {
+void LeaseDesk::disconnected(Member member) {
+  lagging_.erase(member);
   for (auto& [db, cell] : cells_) {
     std::erase_if(cell.queue, [&](const Asker& asker) { return asker.member == member; });
+    if (cell.holder != member || !cell.chain) continue;
+    // Parts may be lost. Under another number the rest is refused, and the holder sends the whole transaction again.
+    const base::Origin chain = *std::exchange(cell.chain, std::nullopt);
+    hooks_.abort(db, chain, std::exchange(cell.lease, base::LeaseId{++last_lease_}));
+  }
+}
+
+void LeaseDesk::reconnected(Member member) {
+  for (auto& [db, cell] : cells_)
+    if (cell.holder == member) hooks_.call_back(member, db, cell.lease);
+}
+
+void LeaseDesk::gone(Member member) {
+  disconnected(member);
+  for (auto& [db, cell] : cells_) {
     if (cell.former_holder == member) cell.former_holder = {};
     if (cell.holder == member) end_lease(db, cell);
     grant_next(db, cell);
@@ -148,7 +159,8 @@ void LeaseDesk::gone(Member member) {
 void LeaseDesk::silent(Member member) {
   for (auto& [db, cell] : cells_) {
     if (cell.holder != member || cell.queue.empty()) continue;
-    revoke(db, cell);
+    end_lease(db, cell);
+    hooks_.revoked(member, db, cell.lease);
     grant_next(db, cell);
   }
 }
@@ -156,10 +168,7 @@ void LeaseDesk::silent(Member member) {
 void LeaseDesk::set_lagging(std::map<Member, base::Index> lagging) {
   if (lagging.empty() && lagging_.empty()) return;
   lagging_ = std::move(lagging);
-  for (auto& [db, cell] : cells_) {
-    if (cell.holder && cell.called_back_at != 0 && !can_write(cell, cell.holder) && is_wanted(cell)) revoke(db, cell);
-    grant_next(db, cell);
-  }
+  for (auto& [db, cell] : cells_) grant_next(db, cell);
 }
 
 bool LeaseDesk::holds(DatabaseId db, Member member, base::LeaseId lease) const {
@@ -209,12 +218,17 @@ void LeaseDesk::tick(base::Micros now) {
   for (auto& [db, cell] : cells_) {
     for (Asker& asker : cell.queue) {
       if (!cell.holder && can_write(cell, asker.member)) continue;
+      // A holder that does not answer may have no transaction at all.
+      if (cell.holder && !hooks_.answers(cell.holder)) asker.since = now;
       if (asker.told || now - asker.since < kQueuedAfter) continue;
       asker.told = true;
       hooks_.queued(asker.member, db);
     }
-    if (!cell.holder || !is_wanted(cell) || now - cell.called_back_at < kCallAgain) continue;
+    if (!cell.holder || !is_wanted(cell)) continue;
+    const bool lags = !can_write(cell, cell.holder);
+    if (std::exchange(cell.told_lag, lags) == lags && now - cell.called_back_at < kCallAgain) continue;
     cell.called_back_at = now;
+    if (lags) hooks_.lags(cell.holder, db, cell.lease, cell.last);
     hooks_.call_back(cell.holder, db, cell.lease);
   }
 }

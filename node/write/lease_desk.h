@@ -32,8 +32,12 @@ class LeaseDesk {
     std::function<void(base::Member, base::DatabaseId, const vfs::Grant&, bool others_wait)> grant_early;
     // After pause(): no node has a lease, and every transaction in the log is decided.
     std::function<void()> drained;
-    // The lease was taken from a node that is still connected.
+    // The lease was taken from a silent node.
     std::function<void(base::Member, base::DatabaseId, base::LeaseId)> revoked;
+    // The holder seems to lack the last transaction. Only the holder knows whether it has begun to write. A call back follows.
+    std::function<void(base::Member, base::DatabaseId, base::LeaseId, base::LogId last)> lags;
+    // Whether that node answers heartbeats at the moment.
+    std::function<bool(base::Member)> answers;
   };
   // An open transaction that keeps a node waiting for longer than this is worth an answer, so that its application can decide.
   static constexpr base::Micros kQueuedAfter = 100 * base::kMillisecond;
@@ -58,13 +62,17 @@ class LeaseDesk {
   // The holder may ask too: its grant is lost, or still on its way. Only the holder knows which, so its lease is called back.
   void ask(base::DatabaseId db, base::Member member, base::Micros now, base::LeaseId claim = {});
   void give_back(base::DatabaseId db, base::Member member, base::LeaseId lease);
-  // Not connected any more: its leases are free.
+  // The member keeps its leases, and loses its places in the queues.
+  void disconnected(base::Member member);
+  // What it was told over its last connection may be lost.
+  void reconnected(base::Member member);
+  // Its process has ended: its leases are free.
   void gone(base::Member member);
-  // Still connected, but it does not answer: those of its leases end that were called back.
+  // It has not answered for long: those of its leases end that another node waits for.
   void silent(base::Member member);
 
   // The members whose logs have lagged for long, each with the end of its log. Such a member cannot begin a transaction on a database
-  // whose last one it lacks. So it gets no lease for that database, and loses the one that it has when another node waits.
+  // whose last one it lacks. So it gets no lease for that database, and is asked to give up its own when another node waits.
   void set_lagging(std::map<base::Member, base::Index> lagging);
 
   enum class Take : std::uint8_t {
@@ -100,6 +108,7 @@ class LeaseDesk {
     base::Member former_holder;  // of `lease`, at deactivate()
     base::LeaseId lease;
     base::Micros called_back_at = 0;
+    bool told_lag = false;                 // with the last call back
     std::optional<base::LogId> undecided;  // the last transaction in the log, until it is decided here
     std::optional<base::Origin> chain;     // its parts are in the log, and its final entry is not
     std::deque<Asker> queue;
@@ -110,7 +119,6 @@ class LeaseDesk {
   [[nodiscard]] std::deque<Asker>::const_iterator next_asker(const Cell& cell) const;  // the first that can write
   [[nodiscard]] bool is_wanted(const Cell& cell) const { return next_asker(cell) != cell.queue.end(); }
   void end_lease(base::DatabaseId db, Cell& cell);
-  void revoke(base::DatabaseId db, Cell& cell);
   void grant_next(base::DatabaseId db, Cell& cell);
   void stop_awaiting(base::DatabaseId db);
 

@@ -17,6 +17,8 @@ using Kind = LeaseWord::Kind;
 
 constexpr base::Micros kRepeatAfter = 2 * base::kSecond;     // an unanswered transaction is sent again within its term
 constexpr base::Micros kQueueFull = 5 * base::kMillisecond;  // the connection takes no more: try again after this time
+constexpr base::Micros kDiskStallMax =
+    6 * base::kSecond;  // so long other nodes wait for transactions on a stalled disk
 
 base::Error lease_ended() {
   return base::make_error(Code::kLeaseLost, "the write lease ended before the commit; the transaction was not applied");
@@ -62,7 +64,18 @@ LeaseDesk::Hooks LeaseExchange::desk_hooks() {
   hooks.revoked = [this](Member from, DatabaseId db, base::LeaseId lease) {
     tell(from, {Kind::kQueued, driver_.core().term(), db, lease, {}, false});
   };
+  hooks.lags = [this](Member holder, DatabaseId db, base::LeaseId lease, base::LogId last) {
+    tell(holder, {Kind::kQueued, driver_.core().term(), db, lease, last, false});
+  };
+  hooks.answers = [this](Member member) {
+    return heard_within(member, 3 * site_.config.heartbeat_ms * base::kMillisecond);
+  };
   return hooks;
+}
+
+bool LeaseExchange::heard_within(Member member, base::Micros time) const {
+  if (member == site_.self) return true;
+  return peers_.reachable(member) && site_.now() - peers_.all().at(member.id).heard_at < time;
 }
 
 // A word that gets lost is said again: LeaseDesk::tick(), Leases::to_ask().
@@ -109,16 +122,36 @@ void LeaseExchange::take_word(Member from, const LeaseWord& word) {
       return desk_.give_back(word.db, from, word.lease);
     case Kind::kGrant:
     case Kind::kEarlyGrant:
-      if (!from_leader) return tell(from, {Kind::kGiveBack, word.term, word.db, word.lease, {}, false});
+      if (!from_leader) return give_back_dropped(from, word);
       return word.kind == Kind::kGrant ? take_grant(word) : keep_early_grant(word);
     case Kind::kQueued:
       if (!from_leader) return;
-      return word.lease ? drop_revoked(word.db, word.lease) : databases_.leases().queued(word.db);
+      if (!word.lease) return databases_.leases().queued(word.db);
+      return word.last.index ? drop_unusable(word) : drop_revoked(word.db, word.lease);
     case Kind::kCallBack:
-      if (call_back(word.db, word.lease)) return;
-      if (from_leader) return tell_leader({Kind::kGiveBack, word.term, word.db, word.lease, {}, false});
-      return tell(from, {Kind::kGiveBack, word.term, word.db, word.lease, {}, false});
+      if (!call_back(word.db, word.lease)) give_back_dropped(from, word);
+      return;
   }
+}
+
+// A lease that only the leader still counts. A node that has to catch up claims it later, and is then called again.
+void LeaseExchange::give_back_dropped(Member to, const LeaseWord& word) {
+  const Leases& leases = databases_.leases();
+  const LeaseWord give_back{Kind::kGiveBack, word.term, word.db, word.lease, {}, false};
+  if (leader_ && leader_->leader == to.id) {
+    ask();
+    tell_leader(give_back);
+  } else if (peers_.level_of(to) < Level::kClaims || !leases.claim(word.db) || !leases.has_begun(word.db)) {
+    tell(to, give_back);
+  }
+}
+
+// The log of this node lags. A transaction can still have begun here: on the last one, or on an undecided one of this node.
+void LeaseExchange::drop_unusable(const LeaseWord& word) {
+  if (databases_.ledger().at().index >= word.last.index) return;
+  const base::Micros since = driver_.in_flight_since();
+  const bool hangs = driver_.full() || (since != 0 && site_.now() - since > kDiskStallMax);
+  if (hangs || !databases_.leases().has_successor(word.db)) drop_revoked(word.db, word.lease);
 }
 
 void LeaseExchange::take_grant(const LeaseWord& word) {
@@ -357,7 +390,7 @@ void LeaseExchange::change_leader(const std::optional<Forwards::Target>& target)
   if (target && PLANTED_BUG("absent_too_early")) databases_.reached_term(target->term);
   if (leads()) {
     serves_after_ = driver_.core().status().last.index;
-    claims_until_ = site_.now() + site_.config.peer_timeout() / 2;
+    claims_until_ = site_.now() + grace();
   }
   for (auto& [key, sent] : sent_) sent.gone = false;  // whoever has it already takes it once
   send();
@@ -365,9 +398,29 @@ void LeaseExchange::change_leader(const std::optional<Forwards::Target>& target)
   serve();
 }
 
-void LeaseExchange::peer_down(Member peer) {
-  desk_.gone(peer);
-  if (driver_.has_core() && peer == driver_.core().leader()) reported_term_ = {};  // the report may be lost
+void LeaseExchange::peer_up(Member peer) {
+  const auto absent = absent_.find(peer.id);
+  if (absent == absent_.end()) return;
+  const Peer& before = absent->second.peer;
+  if (before.member != peer || before.hello.boot != peers_.all().at(peer.id).hello.boot) return peer_gone(peer.id);
+  // The announcement may come later than the first entries, and the claims cannot wait for it.
+  peers_.understands(peer.id, before.format, before.level);
+  peers_.heard(peer.id);
+  absent_.erase(absent);
+  desk_.reconnected(peer);
+}
+
+void LeaseExchange::peer_down(const Peer& peer) {
+  absent_[peer.member.id] = {peer, site_.now() + grace()};
+  desk_.disconnected(peer.member);
+  lag_.forget(peer.member);
+  if (driver_.has_core() && peer.member == driver_.core().leader()) reported_term_ = {};  // the report may be lost
+}
+
+void LeaseExchange::peer_gone(base::NodeId id) {
+  const auto absent = absent_.extract(id);
+  if (!absent) return;
+  desk_.gone(absent.mapped().peer.member);
   serve();
 }
 
@@ -377,13 +430,16 @@ bool LeaseExchange::awaits_claims() const {
   if (now >= claims_until_) return false;
   const base::Micros silence = site_.config.election_timeout_ms * base::kMillisecond / 2;
   const raft::Configuration configuration = driver_.core().status().configuration;
-  return std::any_of(peers_.all().begin(), peers_.all().end(), [&](const auto& each) {
-    const auto& [id, peer] = each;
+  const auto may_claim = [&](const Peer& peer) {
+    const base::NodeId id = peer.member.id;
     if (peer.level < Level::kClaims || !configuration.contains(peer.member)) return false;
     if (id == former_leader_ && now - peer.heard_at >= silence) return false;
     const auto reported = reported_.find(id);
     return reported == reported_.end() || reported->second != leader_->term;
-  });
+  };
+  return std::any_of(peers_.all().begin(), peers_.all().end(),
+                     [&](const auto& each) { return may_claim(each.second); }) ||
+         std::any_of(absent_.begin(), absent_.end(), [&](const auto& each) { return may_claim(each.second.peer); });
 }
 
 // After a hand-over that failed the log has transactions of this very term that are not decided yet. Whoever got a lease before that would
@@ -409,8 +465,10 @@ void LeaseExchange::decided(const Decision& decision) {
 // The connection of a node that stands still ends much later than writers want to wait.
 void LeaseExchange::watch_followers() {
   const raft::Status status = driver_.core().status();
-  for (const raft::PeerStatus& peer : status.peers)
+  for (const raft::PeerStatus& peer : status.peers) {
     if (peer.silent && peer.member != site_.self) desk_.silent(peer.member);
+    if (!heard_within(peer.member, site_.config.peer_timeout() / 2)) lag_.forget(peer.member);
+  }
   auto lagging = lag_.look(status, site_.now(), site_.config.peer_timeout());
   lagging.erase(site_.self);
   desk_.set_lagging(std::move(lagging));
@@ -418,6 +476,9 @@ void LeaseExchange::watch_followers() {
 
 void LeaseExchange::tick() {
   leader_changed();
+  const auto is_overdue = [this](const auto& each) { return site_.now() >= each.second.until; };
+  if (const auto late = std::find_if(absent_.begin(), absent_.end(), is_overdue); late != absent_.end())
+    peer_gone(late->first);
   serve();
   if (desk_.active()) {
     watch_followers();

@@ -15,6 +15,8 @@
 // A new leader grants nothing before the connected nodes have sent their claims (node/write/lease.h). A follower sends them unasked, when it
 // learns of the leader. So they arrive while the leader still commits its first entry.
 //
+// A follower drops its leases when it loses the leader, but the leader keeps them for it. It gives such a lease back only behind its claim.
+//
 // The leader's own connections take the same way, without frames.
 #pragma once
 
@@ -48,7 +50,10 @@ class LeaseExchange {
   void on_word(const Peer& from, const Frame& frame);
   void on_proposal(const Peer& from, const Frame& frame);
   void on_refusal(const Peer& from, const Frame& frame);
-  void peer_down(base::Member peer);
+  void peer_up(base::Member peer);
+  void peer_down(const Peer& peer);
+  // Its process has ended.
+  void peer_gone(base::NodeId id);
 
   // Before a planned leadership transfer, which ends all leases. The next leader could give the lease of an open transaction to another node.
   // So the leader calls all leases back and grants no new one. `then` runs, never inside this call, when all are back or after `longest`.
@@ -79,6 +84,10 @@ class LeaseExchange {
   void end_drain(std::uint64_t number);
   void watch_followers();
   void drop_revoked(base::DatabaseId db, base::LeaseId lease);
+  void drop_unusable(const LeaseWord& word);
+  void give_back_dropped(base::Member to, const LeaseWord& word);
+  [[nodiscard]] bool heard_within(base::Member member, base::Micros time) const;
+  [[nodiscard]] base::Micros grace() const { return 2 * site_.config.peer_timeout(); }
   void tell(base::Member member, const LeaseWord& word);
   void take_word(base::Member from, const LeaseWord& word);
   void take_grant(const LeaseWord& word);
@@ -109,6 +118,11 @@ class LeaseExchange {
   std::map<base::NodeId, base::Term> reported_;  // the last term for which each node has sent all its claims here
   base::Term reported_term_;                     // the last term whose leader has the claims of this node
   base::NodeId former_leader_;
+  struct Absent {
+    Peer peer;
+    base::Micros until = 0;
+  };
+  std::map<base::NodeId, Absent> absent_;        // disconnected, and may come back for their leases
   std::map<base::DatabaseId, LeaseWord> early_;  // grants of leader_
   std::map<Origins::Key, Sent> sent_;
   std::deque<LeaseWord> behind_;         // for the leader, when all of sent_ has left

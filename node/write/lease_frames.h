@@ -13,9 +13,11 @@ namespace node {
 
 struct LeaseWord {
   enum class Kind : std::uint8_t {
-    kAsk = 1,       // to the leader: a connection here wants to write
-    kGrant = 2,     // by the leader: `lease` is yours; `last` is the last transaction
-    kQueued = 3,    // by the leader: an open transaction has it. With `lease`: that lease of yours has ended
+    kAsk = 1,    // to the leader: a connection here wants to write
+    kGrant = 2,  // by the leader: `lease` is yours; `last` is the last transaction
+    // By the leader: an open transaction has it. With `lease`: that lease of yours has ended.
+    // With `last` too: give it up if you lack that transaction.
+    kQueued = 3,
     kCallBack = 4,  // by the leader: another node wants it
     kGiveBack = 5,  // to the leader
     // By the leader, to a node of Level::kOneRoundTrip: `lease` is yours once you have decided the transaction `last`.

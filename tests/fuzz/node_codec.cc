@@ -58,7 +58,7 @@ void check_frame(ByteView bytes) {
   }
   if (frame->kind != node::FrameKind::kAnnouncement) return;
   FUZZ_REQUIRE(frame->body.size() > 1 || node::announced_level(*frame) == node::Level::kBase);
-  FUZZ_REQUIRE(node::announced_level(*frame) <= node::Level::kActivity);
+  FUZZ_REQUIRE(node::announced_level(*frame) <= node::Level::kNewest);
   const auto format = node::decode_announcement(*frame);
   FUZZ_REQUIRE(format ? *format >= base::kFormatBase : format.error().code == base::Code::kProtocol);
 }

@@ -176,7 +176,7 @@ TEST(Golden, AnnouncementWithALevel_HasTheSameFormat) {
   const base::SharedBytes without = make_announcement(2);
   EXPECT_EQ(announced_level(parse_frame(*without).value()), Level::kBase);
   const base::SharedBytes later = make_announcement(2, static_cast<Level>(9));
-  EXPECT_EQ(announced_level(parse_frame(*later).value()), Level::kActivity);
+  EXPECT_EQ(announced_level(parse_frame(*later).value()), Level::kNewest);
 }
 
 TEST(Golden, Forward_IsVersion1) {

@@ -54,6 +54,7 @@ Tolerance tolerance_of(base::ByteView bytes) {
     case node::FrameKind::kProposalRefusal:
     case node::FrameKind::kKeyValues:
     case node::FrameKind::kReadLease:
+    case node::FrameKind::kRenewal:
       return {.lost = true, .doubled = true, .overtaken = true, .belated = true};
     case node::FrameKind::kBootstrap:
     case node::FrameKind::kSuperseded:
