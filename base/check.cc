@@ -1,11 +1,11 @@
 // The end of the process after a failed CHECK (base/check.h). Any thread; allocates nothing and takes no lock.
 #include "base/check.h"
 
-#include <unistd.h>
-
 #include <array>
 #include <cstdio>
 #include <cstdlib>
+
+#include "base/os/output.h"
 
 namespace base {
 
@@ -16,7 +16,7 @@ void check_failed(const char* file, int line, const char* condition) noexcept {
   if (length > 0) {
     const auto size =
         static_cast<std::size_t>(length) < text.size() ? static_cast<std::size_t>(length) : text.size() - 1;
-    if (::write(STDERR_FILENO, text.data(), size) < 0) std::abort();
+    write_last_words({text.data(), size});
   }
   std::abort();
 }

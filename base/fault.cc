@@ -13,6 +13,7 @@
 
 #include "base/log.h"
 #include "base/mutex.h"
+#include "base/os/output.h"
 
 namespace base {
 namespace {
@@ -154,6 +155,7 @@ void arm_from_environment() {
   if (const Status armed = arm_faults(spec); !armed) {
     // Without this a test with a misspelled fault would pass, because the fault never happens.
     log_error(to_string(armed.error()));
+    flush_output();
     std::abort();
   }
 }

@@ -13,6 +13,7 @@
 
 #include "base/mutex.h"
 #include "base/os/forked_mutex.h"
+#include "base/os/output.h"
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
 #include "base/text/utc_time.h"
@@ -79,18 +80,9 @@ std::string line_of(Level level, const std::string& text) {
          ",\"pid\":" + std::to_string(::getpid()) + ",\"message\":" + json_string(clean) + "}\n";
 }
 
-void write_line(int fd, const std::string& line) {
-  std::size_t done = 0;
-  while (done < line.size()) {
-    const ssize_t put = ::write(fd, line.data() + done, line.size() - done);
-    if (put < 0 && errno == EINTR) continue;
-    if (put <= 0) return;  // the log itself cannot be written: there is no place to report it
-    done += static_cast<std::size_t>(put);
-  }
-}
-
+// A file that still has queued lines stays open: its number must not pass to another file.
 void close_file(int fd) {
-  if (fd > STDERR_FILENO) ::close(fd);
+  if (fd > STDERR_FILENO && flush_output()) ::close(fd);
 }
 
 }  // namespace
@@ -141,23 +133,26 @@ Status set_sink_file(const std::string& path) {
 
 void log(Level level, const std::string& text) {
   if (!log_enabled(level) || level >= Level::kOff) return;
-  const std::string line = line_of(level, text);
   State& log = state();
-  const MutexLock lock(log.mutex);
-  if (log.sink) {
-    log.sink(level, text);
-  } else {
-    write_line(log.fd, line);
-  }
+  MutexLock lock(log.mutex);
+  if (log.sink) return log.sink(level, text);
+  if (log.fd != STDERR_FILENO) return write_output(log.fd, line_of(level, text));  // the lock keeps the file open
+  lock.unlock();
+  write_output(STDERR_FILENO, line_of(level, text));
+}
+
+std::string dropped_lines_warning(std::uint64_t count) {
+  return line_of(Level::kWarn, "log: " + std::to_string(count) + (count == 1 ? " line was" : " lines were") +
+                                   " dropped, because this output was not read in time or could not be written");
 }
 
 void tell_once(const std::string& text) {
   if (!log_enabled(Level::kWarn) || !first_time(text)) return;
-  if (g_format == LogFormat::kJson) return write_line(STDERR_FILENO, line_of(Level::kWarn, text));
+  if (g_format == LogFormat::kJson) return write_output(STDERR_FILENO, line_of(Level::kWarn, text));
   std::string line;
   append_clean(line, text);
   line += '\n';
-  write_line(STDERR_FILENO, line);
+  write_output(STDERR_FILENO, line);
 }
 
 }  // namespace base

@@ -314,6 +314,13 @@ Result<Json> activity_of(const rpc::AskNode& ask_node) {
   return base::read_json(base::text_of(reply), "the activity");
 }
 
+// The main loop serves the node's socket, so a stalled node cannot report its state there.
+base::Error with_stall_hint(base::Error error) {
+  if (error.code == base::Code::kTimeout)
+    error.message += "; the node's main loop is stalled, or its process is paused: see its log, or GET /health";
+  return error;
+}
+
 }  // namespace
 
 Result<Bytes> ask(const node::Config& config, const rpc::Call& call, long timeout_ms) {
@@ -346,7 +353,7 @@ int run_status(const Parsed& parsed) {
     reply = activity_of(ask_node);
   else if (!parsed.has("wait"))
     reply = get_status(ask_node);
-  if (!reply) return report(reply.error());
+  if (!reply) return report(with_stall_hint(reply.error()));
   const Json& status = *reply;
   if (parsed.has("field")) {
     const auto field = field_of(status, parsed.get("field"));

@@ -7,6 +7,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/os/output.h"
 #include "base/version.h"
 #include "cli/command.h"
 #include "exec/extensions.h"
@@ -16,6 +17,14 @@
 
 namespace cli {
 namespace {
+
+// A service must not depend on the reader of its messages. Every other command waits for it, and loses nothing.
+bool g_is_service = false;
+
+void print_message(const std::string& text) {
+  if (g_is_service) return base::write_output(STDERR_FILENO, text + "\n");
+  std::fprintf(stderr, "%s\n", text.c_str());
+}
 
 void print_command_help(const Command& command) {
   std::printf("usage: hiqlite %s %s\n\n%s\n\n", command.name, command.arguments, command.summary);
@@ -128,6 +137,8 @@ int dispatch(int count, char** words) {
   if (static_cast<int>(parsed.words.size()) > command->positional.max)
     return usage_error(*command,
                        "unexpected \"" + parsed.words[static_cast<std::size_t>(command->positional.max)] + "\"");
+  for (const char* const service : {"serve", "join", "proxy", "run"})
+    if (command == find_command(service) && !parsed.has("check")) g_is_service = true;
   return command->run(parsed);
 }
 
@@ -188,7 +199,7 @@ long Parsed::number(const std::string& name, long fallback, long low, long high)
 int report(const base::Error& error) {
   // SQLite's own errors are printed with their code at the end, as sqlite3 does.
   const std::string code = error.sqlite_code != 0 ? " (" + std::to_string(error.sqlite_code) + ")" : "";
-  std::fprintf(stderr, "%s%s\n", base::to_string(error).c_str(), code.c_str());
+  print_message(base::to_string(error) + code);
   return exit_code(error.code);
 }
 
@@ -203,8 +214,8 @@ void warn_of_embedded_node(const Parsed& parsed, const node::Config& config) {
       ::access("hiqlite.toml", F_OK) == 0)
     return;
   if (config.listens() || server::is_vacant(config.data_dir)) return;  // a node that starts says it itself
-  std::fprintf(stderr, "warning: there is no -c, $HQL_CONFIG or ./hiqlite.toml, so this uses the embedded node in %s\n",
-               config.data_dir.c_str());
+  print_message("warning: there is no -c, $HQL_CONFIG or ./hiqlite.toml, so this uses the embedded node in " +
+                config.data_dir);
 }
 
 base::Result<node::Config> load_config(const Parsed& parsed) {
@@ -217,7 +228,7 @@ base::Result<node::Config> load_config(const Parsed& parsed) {
   // hql_start() logs them for `serve` and `join`. When it is not reached, a misspelled variable may be the reason.
   // `restore` may lack a secret that it could not read.
   if (name == "check-config" || name == "restore" || (runs && !config))
-    for (const std::string& warning : warnings) std::fprintf(stderr, "warning: %s\n", warning.c_str());
+    for (const std::string& warning : warnings) print_message("warning: " + warning);
   if (config) exec::use_extensions(config->node_id, config->extensions);
   return config;
 }

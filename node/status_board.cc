@@ -41,6 +41,21 @@ DatabaseStatus status_of(const ImageRow& row) {
   return database;
 }
 
+bool loop_syncs_log(const Site& site) { return site.parts.log == site.parts.loop; }
+
+// A disk may stall for 5 s without being broken.
+Micros stall_limit(const Site& site) { return (loop_syncs_log(site) ? 10 : 5) * base::kSecond; }
+
+void show_stall(NodeStatus& status, const Site& site, Micros overdue) {
+  status.state = "stalled";
+  status.state_reason = "the node's main loop has not run for " + std::to_string(overdue / base::kSecond) + " s; " +
+                        (loop_syncs_log(site) ? "it also syncs the Raft log, so check the disk of data_dir"
+                                              : "restart the node if this lasts");
+  status.read_lease = "unavailable";
+  status.survives = 0;
+  status.complete = false;
+}
+
 }  // namespace
 
 StatusBoard::StatusBoard(Site& site, Driver& driver, const DiskRoom& room, const Bootstrap& bootstrap,
@@ -59,7 +74,8 @@ StatusBoard::StatusBoard(Site& site, Driver& driver, const DiskRoom& room, const
       health_(health),
       pending_(pending),
       read_lease_(read_lease),
-      log_(log) {
+      log_(log),
+      loop_watch_(stall_limit(site)) {
   base::MutexLock lock(mutex_);
   shown_.node_id = site.self.id;
   shown_.incarnation = site.self.incarnation;
@@ -251,6 +267,8 @@ void StatusBoard::refresh() {
     next.missing.erase(std::unique(next.missing.begin(), next.missing.end()), next.missing.end());
   }
   base::MutexLock lock(mutex_);
+  const Micros next_tick = site_.now() + site_.config.heartbeat_ms * base::kMillisecond;
+  loop_watch_.expect_turn(site_.life.phase() == Phase::kRunning ? std::optional(next_tick) : std::nullopt);
   shown_ = std::move(next);
   shown_raft_ = std::move(raft);
 }
@@ -260,6 +278,7 @@ NodeStatus StatusBoard::status() const {
   {
     base::MutexLock lock(mutex_);
     out = shown_;
+    if (const auto overdue = loop_watch_.look(site_.now())) show_stall(out, site_, *overdue);
   }
   out.commit_index = databases_.committed();
   out.durable_index = std::max(base::Index{durable_index_.load(std::memory_order_acquire)}, out.commit_index);

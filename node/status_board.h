@@ -13,6 +13,7 @@
 #include "node/cluster/peers.h"
 #include "node/forward/statements.h"
 #include "node/health.h"
+#include "node/loop_watch.h"
 #include "node/node.h"
 #include "node/read/read_lease.h"
 #include "node/snapshot/catchup.h"
@@ -37,7 +38,7 @@ class StatusBoard {
   void expire();
   void abandon(const base::Error& why);
 
-  // --- any thread: as of the last refresh, with fresh indexes
+  // --- any thread: as of the last refresh, with fresh indexes. The state is "stalled" if the refreshes have ceased.
   [[nodiscard]] NodeStatus status() const;
   [[nodiscard]] std::vector<DatabaseStatus> databases(base::DatabaseId after, std::size_t max) const;
   [[nodiscard]] raft::Status raft_status() const;
@@ -71,6 +72,7 @@ class StatusBoard {
   std::vector<Waiter> waiters_;
   std::atomic<std::uint64_t> durable_index_{0};
   mutable base::Mutex mutex_;
+  mutable LoopWatch loop_watch_ GUARDED_BY(mutex_);
   NodeStatus shown_ GUARDED_BY(mutex_);
   raft::Status shown_raft_ GUARDED_BY(mutex_);
 };

@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "base/mutex.h"
 #include "base/os/mounts.h"
+#include "base/os/output.h"
 #include "base/os/posix_env.h"
 #include "base/text/c_locale.h"
 #include "base/text/json.h"
@@ -29,6 +30,7 @@
 #include "net/peer/tcp_transport.h"
 #include "node/cluster/first_start_wait.h"
 #include "node/key_values.h"
+#include "node/loop_watch.h"
 #include "node/storage/own_files.h"
 #include "server/activity/cluster_activity.h"
 #include "server/activity/node_activity.h"
@@ -140,6 +142,7 @@ class RealNode final : public OwnedNode {
   }
   [[nodiscard]] http::Readings readings() const;
   void tell_vitals_without_http();
+  void watch_loop(const std::string& last_state);
   Status listen(const node::Config& config);
   [[nodiscard]] exec::ExecutorParams executor_params();
   void write_node_json();
@@ -230,6 +233,17 @@ void RealNode::tell_vitals_without_http() {
   loop_->post_at(base::posix_env().now() + http::Vitals::kEvery, [this] {
     http::Vitals::tell_briefly(*node_, *warnings_);
     tell_vitals_without_http();
+  });
+}
+
+// The status notices a stalled loop only if another thread keeps asking for it (node/loop_watch.h).
+void RealNode::watch_loop(const std::string& last_state) {
+  apply_->post_at(base::posix_env().now() + node::LoopWatch::kLookEvery, [this, last_state] {
+    const node::NodeStatus status = node_->status();
+    if ((status.state == "stalled") != (last_state == "stalled"))
+      base::log_warn("node " + std::to_string(id_.value) + ": " +
+                     (last_state == "stalled" ? "the main loop runs again" : status.state_reason));
+    watch_loop(status.state);
   });
 }
 
@@ -388,6 +402,7 @@ Status RealNode::run(node::Config config) {
       service(), *maintenance_, [this] { write_node_json(); }, failure_of("hql-listen"));
   backups_->start();
   tell_vitals_without_http();
+  watch_loop("starting");
   const base::MutexLock lock(use_mutex_);
   used_ = node_.get();
   return {};
@@ -436,6 +451,7 @@ Status RealNode::stop(base::Micros deadline, base::Micros backup_grace) {
     if (const Status stored = backups_ ? backups_->end_stop(deadline) : base::ok(); !stored)
       base::log_warn(stored.error().message);
     end_use();
+    base::flush_output(base::kSecond);  // `hiqlite serve` goes on with an exec or _exit()
     return base::make_error(
         base::Code::kTimeout,
         "node " + std::to_string(id_.value) +
@@ -469,6 +485,7 @@ Status RealNode::stop(base::Micros deadline, base::Micros backup_grace) {
   ::unlink((data_dir() + "/node.json").c_str());
   keep_start_room(data_dir());
   lock_.reset();
+  base::flush_output(deadline - base::now());
   return stored;
 }
 

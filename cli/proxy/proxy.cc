@@ -11,6 +11,7 @@
 #include "base/build_commit.h"
 #include "base/log.h"
 #include "base/os/named_file.h"
+#include "base/os/output.h"
 #include "base/os/posix_env.h"
 #include "base/os/spawn.h"
 #include "base/text/json.h"
@@ -134,9 +135,8 @@ int run(const Parsed& parsed, const ext::RemoteSettings& settings) {
   Proxy proxy(**lane, settings, *to_nodes, *to_clients, parsed.has("any") ? ProxyChoice::kAny : ProxyChoice::kLeader,
               listener->address);
   (*lane)->post([&] { proxy.start(listener->fd); });
-  std::printf("hiqlite: proxy %s%s pid=%d\n", *to_clients ? "https://" : "http://", listener->address.c_str(),
-              ::getpid());
-  std::fflush(stdout);
+  base::write_output(STDOUT_FILENO, std::string("hiqlite: proxy ") + (*to_clients ? "https://" : "http://") +
+                                        listener->address + " pid=" + std::to_string(::getpid()) + "\n");
   sigset_t signals;
   sigemptyset(&signals);
   sigaddset(&signals, SIGTERM);

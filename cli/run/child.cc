@@ -22,6 +22,7 @@
 #include <system_error>
 
 #include "base/file_names.h"
+#include "base/os/output.h"
 #include "base/os/posix_env.h"
 #include "base/os/spawn.h"
 #include "cli/process_ids.h"
@@ -209,6 +210,6 @@ void kill_descendants(const std::set<pid_t>& spared) {
   }
 }
 
-void say(const std::string& text) { std::fprintf(stderr, "hiqlite run: %s\n", text.c_str()); }
+void say(const std::string& text) { base::write_output(STDERR_FILENO, "hiqlite run: " + text + "\n"); }
 
 }  // namespace cli

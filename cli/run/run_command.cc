@@ -8,6 +8,7 @@
 #include <list>
 #include <system_error>
 
+#include "base/os/output.h"
 #include "base/os/posix_env.h"
 #include "cli/host.h"
 #include "cli/run/adoption.h"
@@ -291,6 +292,7 @@ std::string wrong_usage(const Parsed& parsed) {
 // So that a supervisor sees a clean stop. The first process of a container cannot end by a signal, and nobody wants its core dump.
 int end_like(const Ending& ending) {
   if (ending.signal == SIGTERM || ending.signal == SIGINT || ending.signal == SIGHUP) {
+    base::flush_output();
     sigset_t only;
     sigemptyset(&only);
     sigaddset(&only, ending.signal);

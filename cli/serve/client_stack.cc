@@ -13,6 +13,7 @@
 #include <cstdlib>
 #include <memory>
 
+#include "base/os/output.h"
 #include "base/os/posix_env.h"
 
 namespace cli {
@@ -37,7 +38,7 @@ std::atomic<int> g_signs_of_life{0};
 [[noreturn]] void stay() {
   constexpr char kWhat[] =
       "hiqlite: a statement is nested too deeply for the stack; its thread is lost until the node restarts\n";
-  [[maybe_unused]] const auto written = ::write(STDERR_FILENO, kWhat, sizeof kWhat - 1);
+  base::write_last_words(kWhat);
   base::Env& env = base::posix_env();
   for (int silent = 0; silent < kSilenceMax;) {
     const int before = g_signs_of_life;

@@ -15,7 +15,9 @@
 #include <string>
 #include <vector>
 
+#include "base/os/output.h"
 #include "base/os/posix_env.h"
+#include "base/text/c_locale.h"
 #include "base/text/json.h"
 #include "cli/command.h"
 #include "cli/host.h"
@@ -73,11 +75,10 @@ void announce(const base::Json& status, long ready_fd) {
   const std::string line = "hiqlite: ready node=" + std::to_string(status.value("node_id", 0)) + " raft=" + raft_addr +
                            (text("api_addr").empty() ? "" : " http=" + text("api_addr")) +
                            " data_dir=" + text("data_dir") + " pid=" + std::to_string(::getpid()) + "\n";
-  std::fputs(line.c_str(), stdout);
-  std::fflush(stdout);
+  base::write_output(STDOUT_FILENO, line);
   tell_system("READY=1\nSTATUS=node " + std::to_string(status.value("node_id", 0)) + " is there");
   if (ready_fd >= 0 && ::write(static_cast<int>(ready_fd), line.data(), line.size()) < 0)
-    std::perror("hiqlite: --ready-fd");
+    base::write_output(STDERR_FILENO, "hiqlite: --ready-fd: " + base::errno_text(errno) + "\n");
 }
 
 // A process that uses a node starts another owner for it when the first one has gone (server/new_owner.h). That one ends with its users,
@@ -122,8 +123,9 @@ void begin_anew() {
   std::vector<char*> arguments;
   for (std::size_t at = 0; at < words.size(); at += std::strlen(&words[at]) + 1) arguments.push_back(&words[at]);
   arguments.push_back(nullptr);
+  base::flush_output();
   ::execv("/proc/self/exe", arguments.data());
-  std::perror("hiqlite: cannot restart");
+  base::write_output(STDERR_FILENO, "hiqlite: cannot restart: " + base::errno_text(errno) + "\n");
 }
 
 // A replacement server of an earlier release needs a signal (cli/serve/replacement.h). False: `owner` is another kind of process, or did not
@@ -155,10 +157,10 @@ int report_owner(int owner, const base::Json& status) {
   const std::string process = owner != 0
                                   ? std::to_string(owner)
                                   : std::to_string(status.value("pid", 0)) + " of another container (PID namespace)";
-  std::fprintf(stderr,
-               "hiqlite: HQL_OWNED: data_dir \"%s\" is used by pid %s, node %d; that process must end first, and "
-               "another node needs its own data_dir\n",
-               status.value("data_dir", std::string()).c_str(), process.c_str(), status.value("node_id", 0));
+  base::write_output(STDERR_FILENO, "hiqlite: HQL_OWNED: data_dir \"" + status.value("data_dir", std::string()) +
+                                        "\" is used by pid " + process + ", node " +
+                                        std::to_string(status.value("node_id", 0)) +
+                                        "; that process must end first, and another node needs its own data_dir\n");
   return exit_code(base::Code::kOwned);
 }
 
@@ -193,7 +195,7 @@ base::Status prepare_start(const Parsed& parsed, const node::Config& config) {
 }
 
 int leave_to_other_server(const std::string& data_dir) {
-  std::printf("hiqlite: another process runs the node of %s\n", data_dir.c_str());
+  base::write_output(STDOUT_FILENO, "hiqlite: another process runs the node of " + data_dir + "\n");
   return kOk;
 }
 
@@ -258,10 +260,9 @@ int run_serve(const Parsed& parsed) {
   // After STOPPING=1 systemd waits for the end of the process, and kills it if that does not come.
   tell_system(anew ? "STATUS=restarting" : "STOPPING=1");
   query(db, anew ? "SELECT hql_stop(1000)" : "SELECT hql_stop()", "", failed);
-  if (anew) {
-    begin_anew();
-    ::_exit(kFailed);  // the supervisor restarts it
-  }
+  if (anew) begin_anew();
+  base::flush_output();
+  if (anew) ::_exit(kFailed);  // the supervisor restarts it
   // A statement does not end; its message is printed. The node has stopped all the same, and the system ends the rest.
   if (failed == exit_code(base::Code::kTimeout)) ::_exit(kOk);
   return failed;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/build_commit.h"
+#include "base/os/output.h"
 #include "base/text/json.h"
 #include "base/text/utc_time.h"
 #include "base/version.h"
@@ -142,6 +143,7 @@ std::string status_json(const Service& service) {
       {"term_changes", status.term_changes},
       {"transactions", status.transactions},
       {"commands", status.commands},
+      {"dropped_log_lines", base::dropped_lines()},
       {"last_error", status.last_error},
       {"last_error_time", status.last_error.empty() ? Json(nullptr) : Json(base::time_text(status.last_error_at))},
       {"managed", nullptr},

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/build_commit.h"
+#include "base/os/output.h"
 #include "base/text/c_locale.h"
 #include "base/text/hex.h"
 #include "base/text/utf8.h"
@@ -108,6 +109,8 @@ void add_node(Page& page, const node::NodeStatus& status, const BackupHealth& ba
   page.count(status.transactions);
   page.counter("commands_total", "Changes of caches, counters, locks and messages since this node started.");
   page.count(status.commands);
+  page.counter("dropped_log_lines_total", "Log lines that were dropped because standard error did not take them.");
+  page.count(base::dropped_lines());
 }
 
 void add_members(Page& page, const node::NodeStatus& status) {

@@ -43,6 +43,7 @@ std::string trouble_of(const node::NodeStatus& status) {
   if (status.state == "degraded") return "writes fail on this node: `state_reason` in the status says why";
   if (status.state == "no_quorum") return "there is no leader, or no majority of the nodes is connected";
   if (status.state == "disk_full") return "the node's disk is full: it can be read and not written";
+  if (status.state == "stalled") return status.state_reason;
   if (status.state == "poisoned") return "the node's log has failed, or its memory ran out: restart it";
   if (status.state == "stopped") return "the node has stopped: `state_reason` in the status says why";
   return "the node is stopping";
@@ -87,8 +88,9 @@ void ready(const NodeView& view, const Request& request, const SharedAnswer& ans
 // rqlite's text: a line for each thing that is well, and one for the first that is not.
 void readyz(const NodeView& view, const Request& request, const SharedAnswer& answer) {
   node::Node& node = view.node;
-  if (request.has("noleader")) return answer->send(200, kText, "[+]node ok");
   const node::NodeStatus status = node.status();
+  if (status.state == "stalled") return answer->send(503, kText, "[+]node not ok: " + trouble_of(status));
+  if (request.has("noleader")) return answer->send(200, kText, "[+]node ok");
   if (!knows_leader(status)) return answer->send(503, kText, "[+]node ok\n[+]leader does not exist");
   if (!view.backups().is_ready(status.state))
     return answer->send(503, kText, "[+]node ok\n[+]leader ok\n[+]store not ready");
@@ -349,7 +351,8 @@ void add_node_routes(Routes& routes, const NodeView& view) {
   const base::Micros checked_from = view.node.now() + view.node.config().health_check_delay_secs * base::kSecond;
   open("/health", [checked_from](const NodeView& of, const Request& request, const SharedAnswer& answer) {
     const node::NodeStatus status = of.node.status();
-    health(request, *answer, status, knows_leader(status) || of.node.now() < checked_from);
+    health(request, *answer, status,
+           knows_leader(status) || (of.node.now() < checked_from && status.state != "stalled"));
   });
   open("/ready", ready);
   open("/readyz", readyz);
