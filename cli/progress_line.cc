@@ -6,6 +6,7 @@
 
 #include <cstdio>
 
+#include "base/os/output.h"
 #include "base/os/posix_env.h"
 
 namespace cli {
@@ -38,7 +39,7 @@ void ProgressLine::show(const std::string& what, std::uint64_t done, std::uint64
   shown_at_ = now;
   tenth_ = tenth;
   if (!is_terminal_) {
-    std::fprintf(stderr, "%s\n", (is_new || total == 0 ? what : what + ", " + amount_of(done, total)).c_str());
+    base::write_output(STDERR_FILENO, (is_new || total == 0 ? what : what + ", " + amount_of(done, total)) + "\n");
     return;
   }
   std::string line;
@@ -46,11 +47,11 @@ void ProgressLine::show(const std::string& what, std::uint64_t done, std::uint64
     const std::size_t filled = done * kBarWidth / total;
     line = "[" + std::string(filled, '#') + std::string(kBarWidth - filled, '.') + "] " + amount_of(done, total) + "  ";
   }
-  std::fprintf(stderr, "\r\033[K%s", (line + what).substr(0, columns() - 1).c_str());
+  base::write_output(STDERR_FILENO, "\r\033[K" + (line + what).substr(0, columns() - 1));
 }
 
 void ProgressLine::clear() {
-  if (is_terminal_ && !what_.empty()) std::fputs("\r\033[K", stderr);
+  if (is_terminal_ && !what_.empty()) base::write_output(STDERR_FILENO, "\r\033[K");
   what_.clear();
 }
 

@@ -17,7 +17,7 @@ namespace base {
 // About 30,000 lines. Standard output has a queue of its own, because it may have another reader.
 constexpr std::size_t kOutputQueueBytesMax = std::size_t{4} << 20;
 
-// `line` ends with a newline. `fd` must stay open until flush_output() has returned true.
+// Adds no newline. `fd` must stay open until flush_output() has returned true.
 void write_output(int fd, std::string line);
 
 // Waits for the queued lines for `timeout` at most, and gives up once a single write has taken 2 s. False: some are left.

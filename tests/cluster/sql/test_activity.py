@@ -485,6 +485,10 @@ if os.fork() == 0:
         db.commit()
     except sqlite3.OperationalError as error:
         db.rollback()
+        for _ in range(1000000):  # the thread that has printed a warning ends by itself
+            if len(os.listdir("/proc/self/task")) == 1:
+                break
+            os.sched_yield()
         print(error, db.execute("SELECT count(*) FROM t").fetchall(), len(traced), len(os.listdir("/proc/self/task")), flush=True)
     os._exit(0)
 os.wait()
