@@ -5,7 +5,6 @@
 
 #include <uv.h>
 
-#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <map>
@@ -34,7 +33,6 @@ inline constexpr base::Micros kAbsentDelayMax = 500 * base::kMillisecond;
 inline constexpr base::Micros kYieldTime = base::kSecond;
 // The same after a broken connection. Both sides need to know soon whether the other has ended.
 inline constexpr base::Micros kRedialYieldTime = 10 * base::kMillisecond;
-inline constexpr base::Micros kPingTime = 200 * base::kMillisecond;
 // A connection has stalled when it is quiet for this time, and then for this many pings that the other connection answers.
 inline constexpr base::Micros kQuietTime = 500 * base::kMillisecond;
 inline constexpr int kStalledPings = 4;
@@ -141,7 +139,7 @@ class TcpTransport::Impl final : public ConnectionOwner, public std::enable_shar
   static void note_host(Peer& peer, const sockaddr* address);
   [[nodiscard]] bool is_host_of_peer(const std::string& host) const;
   std::vector<Greeter>::iterator greeter_of(const Connection& connection);
-  [[nodiscard]] base::Micros tick_time() const { return std::min(kPingTime, options_.dead_time / 20); }
+  [[nodiscard]] base::Micros tick_time() const { return options_.dead_time / 50; }  // each tick pings
   void check_stall(Peer& peer, base::Micros time);
   [[nodiscard]] static base::Error stall_of(const Peer& peer);
   void check_silence(Peer& peer, base::Micros time);

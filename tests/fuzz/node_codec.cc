@@ -6,6 +6,7 @@
 
 #include "node/cluster/hello.h"
 #include "node/read/lease_message.h"
+#include "node/session/renewal_message.h"
 #include "node/storage/listed.h"
 #include "node/storage/meta.h"
 #include "node/write/lease_frames.h"
@@ -54,6 +55,11 @@ void check_frame(ByteView bytes) {
   if (frame->kind == node::FrameKind::kReadLease) {
     const auto message = fuzz::check_exact(frame->body, node::decode_read_lease_message,
                                            [](const node::ReadLeaseMessage& it) { return node::encode(it); });
+    FUZZ_REQUIRE(message || message.error().code == base::Code::kProtocol);
+  }
+  if (frame->kind == node::FrameKind::kRenewal) {
+    const auto message = fuzz::check_exact(frame->body, node::decode_renewal_message,
+                                           [](const node::RenewalMessage& it) { return node::encode(it); });
     FUZZ_REQUIRE(message || message.error().code == base::Code::kProtocol);
   }
   if (frame->kind != node::FrameKind::kAnnouncement) return;
@@ -157,6 +163,8 @@ std::vector<fuzz::Seed> fuzz::seeds() {
           {"valid-early-grant", chosen(2, *node::make_frame(node::FrameKind::kLease, 77, node::encode(grant)))},
           {"valid-claim", chosen(2, *node::make_frame(node::FrameKind::kLease, 77, node::encode(claim)))},
           {"valid-read-lease", chosen(2, *node::make_frame(node::FrameKind::kReadLease, 77, node::encode(ask)))},
+          {"valid-renewal",
+           chosen(2, *node::make_frame(node::FrameKind::kRenewal, 77, node::encode(node::RenewalMessage{})))},
           {"valid-announcement", chosen(2, *node::make_announcement(2, node::Level::kOneRoundTrip))},
           {"valid-forward", chosen(3, node::encode(forward))},
           {"valid-forward-command", chosen(3, node::encode(command))},

@@ -254,7 +254,7 @@ class DrawnDialler {
 
 // The golden files above are made by the test; here the transport itself agrees with them.
 TEST(Wire, PeerThatFollowsTheDrawing_IsUnderstood) {
-  Node two({.id = 2, .dead_time = 3600 * base::kSecond});  // so that no ping comes between the expected frames
+  Node two({.id = 2, .dead_time = 3600 * base::kSecond});  // so that only the first ping comes
   two.start();
   two.set_peers({{base::NodeId(1), "127.0.0.1:1"}});
   DrawnDialler control(two.transport().address(), Channel::kControl);
@@ -265,6 +265,7 @@ TEST(Wire, PeerThatFollowsTheDrawing_IsUnderstood) {
   data.write(FrameKind::kHello, {});
   control.expect(FrameKind::kReady, "");
   data.expect(FrameKind::kReady, "");
+  data.expect(FrameKind::kPing, "");
   data.write(FrameKind::kApplication, base::view_of("to two"));
   ASSERT_TRUE(two.recorder.wait_frames(1));
   EXPECT_EQ(base::text_of(two.recorder.frames()[0].bytes), "to two");

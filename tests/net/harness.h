@@ -70,6 +70,9 @@ class Recorder : public base::TransportHandler {
   void on_down(base::NodeId peer) override {
     add([&] { events_.push_back("down " + std::to_string(peer.value)); });
   }
+  void on_gone(base::NodeId) override {
+    add([&] { was_gone_ = true; });
+  }
   void on_frame(base::NodeId peer, base::Channel channel, base::ByteView frame) override {
     if (on_bytes) on_bytes(peer, channel, frame);
     add([&] { frames_.push_back({peer, channel, base::copy_of(frame)}); });
@@ -93,6 +96,10 @@ class Recorder : public base::TransportHandler {
   bool wait_event(const std::string& text, std::size_t times = 1) {
     return wait([&] { return static_cast<std::size_t>(std::count(events_.begin(), events_.end(), text)) >= times; });
   }
+  bool wait_gone() {
+    return wait([&] { return was_gone_; });
+  }
+  bool was_gone() { return get(was_gone_); }
   bool wait_frames(std::size_t count) {
     return wait([&] { return frames_.size() >= count; });
   }
@@ -124,6 +131,7 @@ class Recorder : public base::TransportHandler {
   base::Mutex mutex_;
   base::CondVar changed_;
   std::vector<std::string> events_;
+  bool was_gone_ = false;
   std::vector<Frame> frames_;
   std::vector<base::Error> errors_;
   std::vector<base::PeerInfo> ups_;

@@ -179,6 +179,7 @@ TEST(TcpTransport, PeerThatRestarts_GoesDownAndComesUpAsAnotherBoot) {
     const std::string address = goes->transport().address();
     goes.reset();
     ASSERT_TRUE(stays.recorder.wait_events(2));
+    EXPECT_TRUE(stays.recorder.wait_gone());
     EXPECT_FALSE(stays.send(restarted, Channel::kData, "nobody"));
     goes = std::make_unique<Node>(NodeSpec{.id = restarted, .listen = address});
     goes->start();
@@ -211,6 +212,8 @@ TEST(TcpTransport, Disconnect_OfEitherSideEndsBothAndComesBack) {
   ASSERT_TRUE(two.recorder.wait_events(5));
   EXPECT_EQ(one.recorder.events(), (std::vector<std::string>{"up 2", "down 2", "up 2", "down 2", "up 2"}));
   EXPECT_EQ(two.recorder.events(), (std::vector<std::string>{"up 1", "down 1", "up 1", "down 1", "up 1"}));
+  EXPECT_FALSE(one.recorder.was_gone());
+  EXPECT_FALSE(two.recorder.was_gone());
 }
 
 TEST(TcpTransport, SetPeers_RemovesAndAddsAgain) {
@@ -415,8 +418,7 @@ void join_through(Node& one, Node& two, const Proxy& proxy) {
   ASSERT_TRUE(two.recorder.wait_events(1));
 }
 
-// The link needs twice the dead time for one frame, and nothing comes back on its connection: the peer sees bytes and asks nothing, and
-// what it would answer to waits behind the frame.
+// The link needs twice the dead time for one frame, and the sender's pings wait behind that frame. That is no stall either.
 TEST(TcpTransport, FrameThatTakesLongerThanTheDeadTime_Arrives) {
   constexpr base::Micros kDead = 5 * base::kSecond;  // under a sanitizer, 16 MiB cost more than a second
   constexpr std::size_t kSize = std::size_t{16} << 20;
@@ -440,6 +442,32 @@ TEST(TcpTransport, FrameThatTakesLongerThanTheDeadTime_Arrives) {
   EXPECT_TRUE(two.recorder.frames()[0].bytes == *large);
   EXPECT_EQ(one.recorder.events(), std::vector<std::string>{"up 2"});
   EXPECT_EQ(two.recorder.events(), std::vector<std::string>{"up 1"});
+}
+
+TEST(TcpTransport, OneConnectionThatStalls_IsNamedAndReplaced) {
+  for (const int stalled : {0, 1}) {
+    std::atomic<bool> swallow{false};
+    Node one({.id = 1});
+    Node two({.id = 2});
+    const Proxy proxy(two.transport().address(),
+                      [&](Proxy::Direction, int connection, std::size_t, base::Bytes& bytes) {
+                        if (swallow && connection == stalled) bytes.clear();
+                        return true;
+                      });
+    join_through(one, two, proxy);
+    ASSERT_TRUE(two.send(1, Channel::kData, "behind the first ping"));
+    ASSERT_TRUE(one.recorder.wait_frames(1));
+    swallow = true;
+    ASSERT_TRUE(one.recorder.wait_event("up 2", 2));
+    ASSERT_TRUE(two.recorder.wait_event("up 1", 2));
+    std::string said;
+    for (Node* const node : {&one, &two})
+      for (const base::Error& error : node->recorder.errors()) said += error.message + "\n";
+    EXPECT_NE(said.find(stalled == 0 ? "the control connection to node" : "the data connection to node"),
+              std::string::npos)
+        << said;
+    EXPECT_FALSE(one.recorder.was_gone());
+  }
 }
 
 // Its kernel, or the one in between, takes what is sent; it says nothing. Sending proves nothing about a peer.

@@ -6,6 +6,7 @@
 #include "node/cluster/bootstrap.h"
 #include "node/cluster/hello.h"
 #include "node/read/lease_message.h"
+#include "node/session/renewal_message.h"
 #include "node/storage/identity.h"
 #include "node/storage/listed.h"
 #include "node/storage/meta.h"
@@ -144,6 +145,14 @@ TEST(Golden, ReadLeaseMessage_IsOfFormat3) {
   const base::Bytes bytes = check_golden("read_lease_v3", encode(message));
   expect_damage(bytes, Damage::kNoticed, reencoded(decode_read_lease_message));
   EXPECT_FALSE(decode_read_lease_message(longer(bytes)));
+}
+
+TEST(Golden, RenewalMessage_IsOfLevel4) {
+  const RenewalMessage message{
+      RenewalMessage::Kind::kRenewed, 0xa1a2a3a4a5a6a7a8, {{base::Incarnation{7}, 3}, 5 * base::kSecond}};
+  const base::Bytes bytes = check_golden("renewal_v1", encode(message));
+  expect_damage(bytes, Damage::kNoticed, reencoded(decode_renewal_message));
+  EXPECT_FALSE(decode_renewal_message(longer(bytes)));
 }
 
 TEST(Golden, Envelope_IsVersion1) {
