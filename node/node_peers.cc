@@ -186,6 +186,9 @@ void NodeImpl::on_raft(const Peer& from, const Frame& frame) {
   // A node that holds no entry of the cluster has no voice in it.
   if (!rooms_->bootstrap.belongs() && std::holds_alternative<raft::VoteRequest>(message->body)) return;
   if (raft::says_durable_term(*message)) rooms_->peers.has_term(message->from, message->term);
+  // A new leader's clock counts from its win. The former leader may have renewed sessions until then.
+  if (std::holds_alternative<raft::VoteReply>(message->body) && !rooms_->driver.core().is_leader())
+    rooms_->driver.mark_tick();
   rooms_->driver.core().step(std::move(*message));
   rooms_->driver.pump();
   rooms_->formation.check_joined();

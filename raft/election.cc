@@ -189,6 +189,7 @@ void Core::State::become_leader() {
   heartbeat_commit = commit;
   noticed = {};
   clock = log.last_time();
+  since_tick = 0;
   own_term_committed = false;
   transfer_to = {};
   quorum_tick = now;

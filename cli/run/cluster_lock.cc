@@ -63,12 +63,16 @@ base::Result<base::Bytes> ClusterLock::ask(rpc::Call call) {
     HQL_ASSIGN(line, server::line_to(data_dir_, kAnswerMs));
     line_ = std::move(line);
   }
-  call.timeout_ms = static_cast<std::uint32_t>(lease_ / 2 / base::kMillisecond);
+  if (call.timeout_ms == 0) call.timeout_ms = static_cast<std::uint32_t>(lease_ / 2 / base::kMillisecond);
   return server::ask(*line_, call, call.timeout_ms);
 }
 
 base::Result<base::Value> ClusterLock::apply(const cache::Command& command) {
-  HQL_ASSIGN(reply, ask({.op = rpc::Op::kApply, .request = cache::encode(command)}));
+  // With slow disks the lock may take a whole lease. A renewal must fail early enough to tell why.
+  const base::Micros timeout = std::holds_alternative<cache::Lock>(command) ? lease_ : 0;
+  HQL_ASSIGN(reply, ask({.op = rpc::Op::kApply,
+                         .timeout_ms = static_cast<std::uint32_t>(timeout / base::kMillisecond),
+                         .request = cache::encode(command)}));
   return rpc::decode_value(reply);
 }
 
@@ -98,8 +102,9 @@ void ClusterLock::acquire() {
     return await_release(locks ? token_in(*locks, key_) : 0);
   }
   token_ = static_cast<std::uint64_t>(number_in(*token));
-  const auto former = apply(cache::CounterAdd{key_, 0});
-  usable_at_ = lease_clock() + (former ? number_in(*former) * base::kMillisecond : 0);
+  const auto counter = ask({.op = rpc::Op::kCounterGet, .text = key_});
+  const auto former = counter ? rpc::decode_value(*counter) : counter.error();
+  if (former && !base::is_null(*former)) usable_at_ = lease_clock() + number_in(*former) * base::kMillisecond;
   lost_ = !former;
   if (former) confirm();
 }
@@ -156,7 +161,7 @@ void ClusterLock::confirm() {
   const base::Micros asked = lease_clock();
   const bool is_usable = asked >= usable_at_;
   base::Result<base::Value> announced = base::Value();
-  if (is_usable && valid_until_ == 0)
+  if (is_usable && valid_until_ == 0 && (usable_at_ != 0 || !has_session_))
     announced =
         has_session_ ? apply(cache::CounterRemove{key_}) : apply(cache::CounterSet{key_, lease_ / base::kMillisecond});
   note_trouble(kNodeIsSilent);

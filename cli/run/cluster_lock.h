@@ -68,8 +68,8 @@ class ClusterLock {
   const LeaseTimer timer_;
   std::unique_ptr<net::LocalClient> line_;
   cache::Session session_;
-  bool has_session_ = true;  // false: the node is of a release without sessions of processes
-  base::Micros usable_at_ = 0;
+  bool has_session_ = true;      // false: the node is of a release without sessions of processes
+  base::Micros usable_at_ = 0;   // when the lease of a launcher of an earlier release ends; 0: there was none
   base::Micros renewed_at_ = 0;  // when the last confirmed renewal was asked for
   server::Mark mark_;            // set while the lease has no end
   mutable base::Mutex mutex_;
