@@ -89,8 +89,9 @@ void NodeImpl::peer_trouble(const base::Error& why) {
   if (site_.life.over()) return;
   const bool repeated = text == site_.events.last_error().text;  // it comes again with every attempt
   site_.events.set_last_error(text);
-  if (repeated) return;
-  site_.events.add("refused", text);
+  const bool stalled = why.code == base::Code::kTimeout;
+  if (repeated && !stalled) return;
+  site_.events.add(stalled ? "peer" : "refused", text);
   rooms_->board.refresh();
 }
 

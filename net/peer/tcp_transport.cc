@@ -266,7 +266,7 @@ base::Error TcpTransport::Impl::stall_of(const Peer& peer) {
   const auto& [control, data] = peer.channels;
   const std::string which = data->last_received() < control->last_received() ? "data" : "control";
   return base::make_error(
-      base::Code::kIo,
+      base::Code::kTimeout,
       "the " + which + " connection to " + node_text(peer.address) +
           " has stalled while the other one worked; reconnecting. If this repeats, check firewalls, NAT and the MTU");
 }
@@ -488,7 +488,7 @@ void TcpTransport::Impl::break_session(Peer& peer, const base::Error& error) {
   const bool was_up = peer.phase == Peer::Phase::kUp;
   peer.without_tls = false;  // it may have learned it
   drop_session(peer);
-  if (error.code != base::Code::kIo)
+  if (error.code != base::Code::kIo && error.code != base::Code::kTimeout)
     dial_later(peer);
   else
     was_up ? dial_again(peer) : dial_absent(peer);
