@@ -316,7 +316,7 @@ Result<Json> activity_of(const rpc::AskNode& ask_node) {
 
 // The main loop serves the node's socket, so a stalled node cannot report its state there.
 base::Error with_stall_hint(base::Error error) {
-  if (error.code == base::Code::kTimeout)
+  if (error.message.ends_with("did not answer in time"))
     error.message += "; the node's main loop is stalled, or its process is paused: see its log, or GET /health";
   return error;
 }

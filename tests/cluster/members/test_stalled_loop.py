@@ -5,7 +5,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import free_ports, scenes, wait_until
+from harness import free_ports, host_environment, scenes, wait_until
 from harness.hosts import Python
 from harness.http_client import ask, single
 
@@ -38,7 +38,7 @@ def stalled_loop_fails_the_probes(workspace):
 
 def embedded_node_names_its_disk_and_recovers(workspace):
     server, address = single(workspace)
-    program = Python(workspace.path, errors=server.log_path, before=f"import os; os.environ['HQL_FAULT'] = 'wal.sync:delay_ms=16000:{HIT}'\n")
+    program = Python(workspace.path, errors=server.log_path, env=host_environment(HQL_FAULT=f"wal.sync:delay_ms=16000:{HIT}"))
     with concurrent.futures.ThreadPoolExecutor() as pool:
         try:
             program.ask("SELECT hql_start(?)", server.config)
