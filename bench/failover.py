@@ -4,7 +4,7 @@
 Every node has a reader under `hiqlite run`, so each holds a read lease. One writer inserts row after row on a node that survives; the two
 survivors take turns. The leader or a follower is then killed (SIGKILL), which closes its connections, or paused (SIGSTOP), which is what a lost
 machine looks like. Its reader is killed with it, because a launcher would restart the node. In one row the paused follower writes too, so it has
-the write lease or waits for it.
+the write lease or waits for it. In two rows the follower has just begun a transaction, so it is certain to hold that lease.
 
 The figure is the longest time between two acknowledged writes, from the last one before the fault until writes have resumed for half a second.
 So it includes the time of one write; the row without a fault shows how much that is. The node comes back before the next round.
@@ -39,6 +39,7 @@ class Fault:
     of_leader: bool
     signal: signal.Signals | None
     writes: bool = False
+    holds_lease: bool = False
 
 
 FAULTS = {
@@ -47,6 +48,8 @@ FAULTS = {
     "follower_killed": Fault("follower killed", False, signal.SIGKILL),
     "follower_paused": Fault("follower silent", False, signal.SIGSTOP),
     "writer_paused": Fault("writing follower silent", False, signal.SIGSTOP, writes=True),
+    "holder_killed": Fault("lease holder killed", False, signal.SIGKILL, holds_lease=True),
+    "holder_paused": Fault("lease holder silent", False, signal.SIGSTOP, holds_lease=True),
     "none": Fault("no fault", False, None),
 }
 
@@ -75,6 +78,10 @@ def play_round(nodes: Nodes, fault: Fault, number: int, level: list[str], stalls
             raise Failed("the leader changed without a fault")
         time.sleep(random.uniform(0, WARM_UP_S))  # tidy: allow(sleep) a random phase
         failed_at = time.monotonic()
+        if fault.holds_lease:
+            if not readers[victim].call("script", "BEGIN IMMEDIATE; UPDATE account SET n = n + 1 WHERE id = 1"):
+                raise Failed(f"node {victim} did not get the write lease")
+            server.send_signal(signal.SIGSTOP)  # or it would return the lease when its program is killed
         if fault.signal:
             readers.pop(victim).kill()
             server.send_signal(fault.signal)

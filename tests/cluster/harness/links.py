@@ -1,9 +1,10 @@
-"""Links between the nodes of a cluster that a test can delay, and cut or stall one pair at a time.
+"""Links between the nodes of a cluster that a test can delay, and cut or stall one pair or one connection at a time.
 
 Each node is reached through a door of its own: a proxy at the address that the configuration names, while the node listens beside it. The first
 bytes of a connection say which node dials (docs/internals/formats.md, "Wire"), so the door knows which link it is.
 """
 import collections
+import contextlib
 import queue
 import re
 import socket
@@ -11,9 +12,10 @@ import struct
 import threading
 import time
 
-from harness import free_ports
+from harness import free_ports, wait_until
 
 GREETING = 8 + 120  # frame header and greeting; the id of the dialler is at byte 16 of the greeting
+CHANNELS = {1: "control", 2: "data"}  # by byte 11 of the greeting
 
 
 def sleep_until(moment):
@@ -22,6 +24,32 @@ def sleep_until(moment):
 
 def pairs_between(groups):
     return {frozenset((a, b)) for group in groups for other in groups if other is not group for a in group for b in other}
+
+
+class Connection:
+    """One TCP connection between two nodes."""
+
+    def __init__(self, pair, channel, sockets):
+        self.pair, self.channel, self.sockets = pair, channel, sockets
+        self.drops = False  # neither bytes nor a close get through
+        self.abandoned = threading.Event()  # one of its ends is closed
+
+    def shut_down(self, how=socket.SHUT_RDWR):
+        for each in self.sockets:
+            with contextlib.suppress(OSError):
+                each.shutdown(how)
+
+    def stall(self):
+        """For good, as after a lost NAT entry. A new connection works."""
+        self.drops = True
+
+    def reset(self):
+        """Both nodes get RST. The bytes on the way are lost."""
+        self.drops = True
+        for each in self.sockets:
+            with contextlib.suppress(OSError):
+                each.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        self.shut_down(socket.SHUT_RD)  # sends nothing, but wakes the threads that close the sockets
 
 
 class Links:
@@ -71,28 +99,30 @@ class Links:
                 if pair in self.cut_pairs:
                     inside.close()
                     return outside.close()
-                self.open.append((pair, outside, inside))
+                connection = Connection(pair, CHANNELS.get(greeting[8 + 11]), (outside, inside))
+                self.open.append(connection)
         except OSError:
             return outside.close()
-        back = threading.Thread(target=self.copy, args=(pair, dialler, inside, outside), daemon=True)
+        back = threading.Thread(target=self.copy, args=(connection, dialler, inside, outside), daemon=True)
         back.start()
-        self.copy(pair, node, outside, inside, greeting)
+        self.copy(connection, node, outside, inside, greeting)
         back.join()
         with self.lock:
-            self.open = [each for each in self.open if each[1] is not outside]
+            self.open = [each for each in self.open if each is not connection]
         inside.close()
         return outside.close()
 
-    def copy(self, pair, receiver, one, other, first=b""):
+    def copy(self, connection, receiver, one, other, first=b""):
         on_the_way = queue.SimpleQueue()
         on_the_way.put((0, first))
-        delivery = threading.Thread(target=self.deliver, args=(pair, receiver, on_the_way, one, other), daemon=True)
+        delivery = threading.Thread(target=self.deliver, args=(connection, receiver, on_the_way, other), daemon=True)
         delivery.start()
         try:
             while data := one.recv(65536):
-                on_the_way.put((time.monotonic() + self.delay_s + sum(self.farther_s.get(node, 0) for node in pair), data))
+                on_the_way.put((time.monotonic() + self.delay_s + sum(self.farther_s.get(node, 0) for node in connection.pair), data))
         except OSError:
             pass
+        connection.abandoned.set()
         on_the_way.put(None)
         delivery.join()
 
@@ -100,36 +130,40 @@ class Links:
         with self.healed:
             self.healed.wait_for(lambda: pair not in self.stalled_pairs and receiver != self.deaf)
 
-    def deliver(self, pair, receiver, on_the_way, one, other):
+    def deliver(self, connection, receiver, on_the_way, other):
         try:
             other.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             for due, data in iter(on_the_way.get, None):
                 sleep_until(due)
-                self.wait_while_stalled(pair, receiver)
+                self.wait_while_stalled(connection.pair, receiver)
+                if connection.drops:
+                    continue
                 with self.lock:
                     self.bytes_to[receiver] += len(data)
                 other.sendall(data)
         except OSError:
             pass
-        self.wait_while_stalled(pair, receiver)
-        for each in (one, other):
-            try:
-                each.shutdown(socket.SHUT_RDWR)
-            except OSError:
-                pass
+        self.wait_while_stalled(connection.pair, receiver)
+        if not connection.drops:
+            connection.shut_down()
+
+    def connection(self, one, other, channel):
+        """The "control" or "data" connection between two nodes, once there is exactly one that works."""
+        def find():
+            with self.lock:
+                found = [each for each in self.open if (each.pair, each.channel) == ({one, other}, channel)
+                         and not each.drops and not each.abandoned.is_set()]
+            return len(found) == 1 and found[0]
+        return wait_until(find, f"a {channel} connection between nodes {one} and {other}")
 
     def cut(self, *groups):
         """Nodes of different groups do not reach each other any more."""
         with self.lock:
             self.cut_pairs = pairs_between(groups)
-            gone = [each for each in self.open if each[0] in self.cut_pairs]
-            self.open = [each for each in self.open if each[0] not in self.cut_pairs]
-        for _, outside, inside in gone:
-            for each in (outside, inside):
-                try:
-                    each.shutdown(socket.SHUT_RDWR)
-                except OSError:
-                    pass
+            gone = [each for each in self.open if each.pair in self.cut_pairs]
+            self.open = [each for each in self.open if each.pair not in self.cut_pairs]
+        for connection in gone:
+            connection.shut_down()
 
     def stall(self, *groups):
         """As cut(), but no connection is closed: the bytes arrive after heal(), as when a network drops packets for a while."""
