@@ -10,7 +10,7 @@ from harness import STEADY, STEADY_ELECTION_S, named, scenes, wait_until
 from harness.links import Links
 
 PAUSE_S = 1.5
-ENDLESS_GRACE = "election_timeout_ms = 60000\nheartbeat_ms = 60\n"  # twice the busy timeout of the programs
+TRANSFER = "transferring leadership"
 
 
 class Contest:
@@ -112,8 +112,8 @@ def stalled_connection_is_replaced(channel, workspace):
         contest.connection(channel)
 
         def names_it(server, peer):
-            texts = server.status()["last_error"] or "", server.execute("SELECT text FROM hql_events").stdout
-            return all(re.search(rf"the {channel} connection to node {peer.node_id}\b.*has stalled", text) for text in texts)
+            pattern = re.compile(rf"the {channel} connection to node {peer.node_id}\b.*has stalled")
+            return pattern.search(server.status()["last_error"] or "") and pattern.search(server.execute("SELECT text FROM hql_events").stdout)
         wait_until(lambda: names_it(stage.leader, contest.server) or names_it(contest.server, stage.leader), "the status to name the connection")
 
 
@@ -124,9 +124,19 @@ def idle_connections_are_kept(workspace):
         assert [(each.pair, each.channel) for each in connections if each.abandoned.is_set()] == []
 
 
+def lengthen_grace(stage):
+    """The leader then waits for a silent holder twice as long as a program waits for a lock. A cluster would form slowly with this timeout."""
+    stage.leader.stop()
+    stage.leader.start(HQL_ELECTION_TIMEOUT_MS="60000").run("status", "--wait", "redundant")
+    assert {"key": "election_timeout_ms", "value": "60000"} in stage.leader.status()["settings"]
+    stage.leader.execute(f"SELECT hql_transfer_leader({stage.leader.node_id})")
+    wait_until(lambda: stage.cluster.leader() is stage.leader, "the transfer")
+
+
 def killed_holder_frees_lease(links, workspace):
     """Its own address refuses a connection. A proxy accepts one, and closes it."""
-    with Stage(workspace, ENDLESS_GRACE, links=links) as stage:
+    with Stage(workspace, links=links) as stage:
+        lengthen_grace(stage)
         contest = Contest(stage)
         contest.server.pause()  # it must not roll the transaction back when the program ends
         contest.holder.kill()  # or the launcher would restart the node
@@ -173,12 +183,14 @@ def equally_slow_disks_keep_the_leader(workspace):
         stage.disks.delay(stage.servers, 1.5 * STEADY_ELECTION_S)
         assert [ask(program, "INSERT INTO t VALUES (1)") for _ in range(2)] == ["[]"] * 2
         assert stage.disks.delayed_syncs([stage.leader]) and stage.terms() == terms
+        assert TRANSFER not in stage.leader.tail()
 
 
 def leader_with_stalled_disk_hands_over(workspace):
     with Stage(workspace, links=None) as stage, stage.stalled_disks([stage.leader]):
         stage.wait_for_another_leader()
         stage.followers[0].execute("INSERT INTO t VALUES (1)", db="app.db")
+        wait_until(lambda: TRANSFER in stage.leader.tail(), "the log to name the transfer")
 
 
 SCENES = scenes(

@@ -3,7 +3,7 @@ import signal
 
 from brief_stage import Stage, ask, is_running, last_for
 from harness import STEADY, named, scenes, wait_until
-from harness.members import add, newcomer
+from harness.members import newcomer
 
 LEASE_S = 6
 OVER_LEASE_S = LEASE_S + 2
@@ -105,8 +105,8 @@ def only_voter_keeps_singleton(what, workspace):
 
 def second_voter_brings_the_lease_back(workspace):
     with Stage(workspace, count=1, links=None) as stage:
-        singleton, second = Singleton(stage, stage.leader), newcomer(stage.cluster, 2)
-        add(stage.cluster, second.start())
+        singleton = Singleton(stage, stage.leader)
+        newcomer(stage.cluster, 2).start(command=("join", stage.leader.status()["raft_addr"]))
         wait_until(lambda: stage.leader.status()["quorum"]["voters"] == 2, "a second voter")
         singleton.runs_on()
         stage.leader.pause()
