@@ -62,6 +62,7 @@ def holders_survive_disk_stall(whose, workspace):
 def idle_holders_add_no_log_entry(workspace):
     with Stage(workspace, SHORT_SESSIONS, links=None) as stage:
         singleton, lock = Singleton(stage, *stage.followers), Lock(stage, *stage.followers)
+        last_for(OVER_LEASE_S)  # the session of the standby's attempt expires, which is an entry
         singleton.runs_on()
         index = stage.leader.status()["commit_index"]
         last_for(LEASE_S)
