@@ -5,9 +5,9 @@
 #include <unistd.h>
 
 #include <string>
-#include <tuple>
 
 #include "base/log.h"
+#include "base/os/output.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/other_databases.h"
 #include "vfs/shim/running_statement.h"
@@ -61,7 +61,8 @@ int keep_open(ShimConnection& connection, const base::Error& cause) {
   const std::string text = base::to_string(loss) +
                            ". The driver would report success, so the process ends; `hiqlite run --lost-write error` "
                            "or lost_write=error lets it go on\n";
-  std::ignore = ::write(STDERR_FILENO, text.data(), text.size());
+  base::write_output(STDERR_FILENO, text);
+  base::flush_output();
   ::_exit(EX_IOERR);  // tidy: allow(exit) the host has asked for it with lost_write=exit
 }
 
