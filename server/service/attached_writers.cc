@@ -119,14 +119,18 @@ void AttachedWriters::when_open(std::uint64_t line, rpc::Call call, const Answer
   });
 }
 
-// A line with a reservation keeps its writer, by which the write lock knows it.
+// A line with a reservation keeps its writer, by which the write lock knows it. So does a chain that has lost its lease.
 Result<AttachedWriters::WriterPtr> AttachedWriters::writer_for(std::uint64_t line, const rpc::Call& call) {
   const base::DatabaseId db(call.number);
   const auto database = find_usable(node_, images_, call.text);
   const auto found = writers_.find(line);
-  if (found != writers_.end() && found->second->state == Writer::State::kReserved &&
-      &found->second->database == database.get() && !finishing_)
-    return found->second;
+  if (found != writers_.end() && &found->second->database == database.get() && !finishing_) {
+    Writer& known = *found->second;
+    const bool resends =
+        known.state == Writer::State::kLocked && !known.committing && !known.old && !known.chain && !known.doomed();
+    if (resends) waits_since_[line] = vfs::LockRequest::kBeforeAll;
+    if (resends || known.state == Writer::State::kReserved) return found->second;
+  }
   end(line);  // what is left of a transaction whose end was lost
   if (finishing_) return base::make_error(Code::kBusy, "the node is stopping; the next one will take this write");
   if (database == nullptr || database->params().id != db) {
@@ -223,6 +227,7 @@ void AttachedWriters::join(const WriterPtr& writer, const rpc::Call& call, const
       writer->committing = false;
       if (commit.outcome.kind == vfs::OutcomeKind::kCommitted) writer->chain.reset();
       if (writer->gone) return release(*writer);
+      if (commit.outcome.kind == vfs::OutcomeKind::kAbsent) waits_since_[writer->line] = vfs::LockRequest::kBeforeAll;
       done(rpc::encode(commit));
       if (!writer->gone) end(writer->line);
     });

@@ -224,11 +224,9 @@ void ConnectionLock::pass_on() {
 
 base::Status ConnectionLock::renew(base::Micros deadline) {
   CHECK(state_ == State::kWriting);
-  connection_.database->unlock(connection_);
   passed_on_ = false;
-  constexpr base::Micros kBeforeAll = 1;  // whoever came first would make this transaction fail
-  HQL_ASSIGN(
-      tip, ask({.deadline = deadline, .patience = deadline - base::now(), .since = kBeforeAll}, [] { return false; }));
+  HQL_ASSIGN(tip, ask({.deadline = deadline, .patience = deadline - base::now(), .since = LockRequest::kBeforeAll},
+                      [] { return false; }));
   connection_.tip.grant = tip.grant;
   connection_.activity.set_ticket(tip.ticket);
   if (tip.digest == connection_.tip.digest) return base::ok();

@@ -23,6 +23,7 @@ constexpr std::size_t kPendingFramesMax = 2048;
 constexpr std::size_t kMembersMax = 1024;
 // So often a group gets a new lease. Leaders that come and go faster are trouble that the application should see.
 constexpr int kAttemptsMax = 8;
+constexpr Micros kResendMax = 2 * base::kSecond;  // its process may be paused, or dead
 
 constexpr const char* kPredecessorUnconfirmed =
     "no quorum confirmed the transaction before this one; nothing was written";
@@ -221,6 +222,7 @@ void Pipeline::decided(std::uint64_t number, Outcome outcome) {
     }
     group.outcome.kind = OutcomeKind::kNotApplied;
   }
+  if (group.outcome.kind == OutcomeKind::kAbsent && !group.of_executor) resend_until_ = parts_.gate->now() + kResendMax;
   if (PLANTED_BUG("unknown_is_not_applied")) group.outcome.kind = OutcomeKind::kNotApplied;
   const Outcome failure = group.outcome;
   failed_through_ = std::max(failed_through_, number);  // its successors may have failed before it
@@ -301,6 +303,7 @@ bool Pipeline::is_own(const pages::TxHeader& header) const {
 }
 
 void Pipeline::overtaken(const base::Error& why) {
+  resend_until_ = 0;
   if (lock_.state() == WriteLock::State::kReserved) lock_.release(lock_.holder());
   if (groups_.empty()) return;
   fail_from(groups_.front().state < State::kProposed || PLANTED_BUG("overtaken_in_flight") ? 0 : 1, why);

@@ -139,6 +139,7 @@ class Pipeline {
   bool wrote_ = false;           // the last user of the lease did
   bool lent_ = false;            // Files::lent
   base::Micros leased_at_ = 0;
+  base::Micros resend_until_ = 0;  // the free lock waits for the writer of an absent chain; 0: it does not
   bool just_published_ = false;
   std::set<base::Micros> timers_;
 };

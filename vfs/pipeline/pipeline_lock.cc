@@ -11,6 +11,7 @@ using base::Micros;
 
 void Pipeline::lock(Client who, LockRequest request, const Files& files, WriteLock::Done done) {
   if (!request.mode) request.mode = parts_.gate->pipeline();
+  if (request.since == LockRequest::kBeforeAll) resend_until_ = 0;
   WriteLock::Waiter waiter{who, request, std::move(done), parts_.gate->now()};
   if (!request.reserves && files.usable && lock_.upgrade(who, waiter.asked_at)) return grant(std::move(waiter), files);
   lock_.release(who);
@@ -28,6 +29,10 @@ void Pipeline::serve_waiters(const Files& files) {
 // True: the first waiter can begin now. Otherwise this asks for what is missing.
 bool Pipeline::prepare_grant(const Files& files) {
   if (files.lent) return false;
+  if (resend_until_ != 0 && parts_.gate->now() < resend_until_) {
+    advance_at(resend_until_);
+    return false;
+  }
   if (!groups_.empty()) {
     if (lease_ != Lease::kInUse && lease_ != Lease::kUnused) return false;
     if (admits(files) && parts_.gate->resume_lease(parts_.db, grant_.lease)) {

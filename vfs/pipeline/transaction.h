@@ -33,6 +33,8 @@ inline constexpr base::Micros kStall = 250 * base::kMillisecond;
 
 // A request for the write lock (vfs/pipeline/write_lock.h).
 struct LockRequest {
+  // As `since`: a commit needs the lock again, and whoever came first would make it fail. It may still have the lock.
+  static constexpr base::Micros kBeforeAll = 1;
   std::optional<PipelineMode> mode;  // empty: as the node is configured
   bool reserves = false;             // the transaction begins to read, and will probably write
   base::Micros deadline = 0;         // for everything, also the lease and what other nodes have committed

@@ -30,7 +30,7 @@ OwnerLine& AttachedDatabase::line_of(const Connection& connection) {
 }
 
 base::Result<Tip> AttachedDatabase::lock(Connection& connection, const LockRequest& request, const GiveUp& give_up) {
-  if (request.single_threaded) {
+  if (request.single_threaded && request.since != LockRequest::kBeforeAll) {
     // The reader cannot go on while its own thread waits. So this connection takes its line, and with it the reservation.
     const base::MutexLock lock(mutex_);
     if (reader_ != nullptr) lines_.at(&connection).swap(lines_.at(std::exchange(reader_, nullptr)));
