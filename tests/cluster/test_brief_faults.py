@@ -77,6 +77,19 @@ def commit_survives_reset(workspace):
         contest.waiter_commits("holder,waiter")
 
 
+def large_commit_survives_reset(workspace):
+    """Its parts name the old lease, so it takes the write lock again. A writer of the same node must not come between."""
+    with Stage(workspace) as stage:
+        contest = Contest(stage)
+        assert ask(contest.holder, "CREATE TABLE large AS SELECT randomblob(3000000)") == "[]"
+        send(neighbour := stage.program(contest.server), "CREATE TABLE neighbour(x)")
+        wait_until(lambda: stage.leader.execute("SELECT state FROM hql_activity").stdout.count("waiting") > 1, "the third writer to wait")
+        contest.connection("data").reset()
+        contest.connection("data")
+        contest.both_commit()
+        assert answer(neighbour) == "[]"
+
+
 def transaction_survives_pause(workspace, settings=STEADY):
     with Stage(workspace, settings) as stage:
         for fault in paused_node, paused_link:
@@ -195,7 +208,8 @@ def leader_with_stalled_disk_hands_over(workspace):
 
 SCENES = scenes(
     transaction_survives_reset,
-    slow=(commit_survives_reset, transaction_survives_pause, transaction_survives_deaf_leader, idle_connections_are_kept,
+    slow=(commit_survives_reset, large_commit_survives_reset, transaction_survives_pause, transaction_survives_deaf_leader,
+          idle_connections_are_kept,
           *(named(f"stalled_{channel}_connection_is_replaced", stalled_connection_is_replaced, channel) for channel in ("control", "data")),
           named("killed_holder_frees_lease", killed_holder_frees_lease, None),
           named("killed_holder_behind_proxy_frees_lease", killed_holder_frees_lease, Links),
