@@ -15,7 +15,8 @@ namespace {
 
 using base::kMillisecond;
 
-constexpr base::Micros kClaimsWait = 500 * kMillisecond;  // half of the peer timeout
+constexpr base::Micros kClaimsWait = 2 * kSecond;  // two peer timeouts
+constexpr base::Micros kNoClaimsWait = 250 * kMillisecond;
 
 // A healthy cluster in which every node has the database. `holder` and `rival` follow.
 struct Failover {
@@ -200,6 +201,13 @@ TEST(Claims, HolderReconnects_HasTheLeaseAgain) {
   scene.expect_committed({open, scene.compete()});
 }
 
+TEST(Claims, HolderKilled_IsNotWaitedFor) {
+  Failover scene({.seed = 63});
+  scene.open(5 * kSecond);
+  scene.cluster.stop(scene.holder, Cluster::Stop::kKill);
+  EXPECT_LT(scene.time_to_write(), kNoClaimsWait);
+}
+
 TEST(Claims, TransactionBeyondItsLimit_EndsAfterAFailoverToo) {
   for (std::uint64_t seed = 70; seed < 72; ++seed) {
     Failover scene({.seed = seed, .transaction_timeout_ms = 2000});
@@ -230,7 +238,7 @@ TEST(Claims, DeadLeader_IsNotWaitedFor) {
   for (const Cluster::Stop how : {Cluster::Stop::kKill, Cluster::Stop::kPowerCut}) {
     Failover scene({.seed = 80});
     scene.kill_leader(how);
-    EXPECT_LT(scene.time_to_write(), kClaimsWait / 2);
+    EXPECT_LT(scene.time_to_write(), kNoClaimsWait);
   }
 }
 
@@ -240,8 +248,8 @@ TEST(Claims, SilentFollower_IsWaitedForOnlyForAWhile) {
   scene.kill_leader();
   ASSERT_TRUE(scene.cluster.network().connected(scene.holder, scene.leader));
   const base::Micros waited = scene.time_to_write();
-  EXPECT_GT(waited, kClaimsWait / 2);
-  EXPECT_LT(waited, 2 * kClaimsWait);
+  EXPECT_GT(waited, kClaimsWait - kNoClaimsWait);
+  EXPECT_LT(waited, kClaimsWait + kNoClaimsWait);
 }
 
 // Each node takes the others for an earlier release, which knows no claims.
@@ -255,7 +263,7 @@ TEST(Claims, EarlierRelease_IsNotWaitedFor) {
     });
   scene.cluster.run_for(kMillisecond);
   scene.kill_leader();
-  EXPECT_LT(scene.time_to_write(), kClaimsWait / 2);
+  EXPECT_LT(scene.time_to_write(), kNoClaimsWait);
 }
 
 }  // namespace

@@ -33,6 +33,7 @@ class LeaseDeskTest : public testing::Test {
 
   Said said_;
   vfs::Grant last_;
+  bool answers_ = true;
   LeaseDesk desk_{
       {[this](base::Member to, base::DatabaseId, const vfs::Grant& grant, bool others_wait) {
          said_.push_back("grant " + std::to_string(to.id.value) + (others_wait ? ", others wait" : ""));
@@ -53,7 +54,11 @@ class LeaseDeskTest : public testing::Test {
        [this] { said_.emplace_back("drained"); },
        [this](base::Member from, base::DatabaseId, base::LeaseId) {
          said_.push_back("revoked " + std::to_string(from.id.value));
-       }}};
+       },
+       [this](base::Member holder, base::DatabaseId, base::LeaseId, base::LogId last) {
+         said_.push_back(std::to_string(holder.id.value) + " lacks " + std::to_string(last.index.value));
+       },
+       [this](base::Member) { return answers_; }}};
 };
 
 TEST_F(LeaseDeskTest, LaggingNode_GetsTheLeaseOnlyWhenItHasTheLastTransaction) {
@@ -69,13 +74,62 @@ TEST_F(LeaseDeskTest, LaggingNode_GetsTheLeaseOnlyWhenItHasTheLastTransaction) {
   EXPECT_EQ(said(), Said{"grant 2"});
 }
 
-TEST_F(LeaseDeskTest, LaggingHolder_LosesOnlyALeaseThatItCannotUse) {
+TEST_F(LeaseDeskTest, LaggingHolder_IsToldWhatItLacksAndDecidesItself) {
   desk_.ask(kDb, kB, 0);
   desk_.ask(kDb, kA, 1);
   desk_.set_lagging({{kB, base::Index{7}}});
-  EXPECT_EQ(said(), (Said{"grant 2", "call back 2"})) << "it may have an open transaction";
+  desk_.tick(2);
+  EXPECT_EQ(said(), (Said{"grant 2", "call back 2"})) << "it has the last transaction";
   desk_.set_lagging({{kB, base::Index{6}}});
-  EXPECT_EQ(said(), (Said{"revoked 2", "grant 1"}));
+  desk_.tick(3);
+  desk_.tick(4);
+  EXPECT_EQ(said(), (Said{"2 lacks 7", "call back 2"}));
+  desk_.give_back(kDb, kB, last_.lease);
+  EXPECT_EQ(said(), Said{"grant 1"});
+}
+
+TEST_F(LeaseDeskTest, HolderDisconnected_KeepsItsLeaseAndIsCalledBackOnItsReturn) {
+  desk_.ask(kDb, kA, 0);
+  desk_.ask(kDb, kB, 1);
+  said();
+  desk_.disconnected(kA);
+  EXPECT_TRUE(said().empty());
+  desk_.reconnected(kA);
+  EXPECT_EQ(said(), Said{"call back 1"});
+  EXPECT_EQ(desk_.take(kDb, kA, last_.lease, origin(kA, 1)), LeaseDesk::Take::kNew);
+}
+
+TEST_F(LeaseDeskTest, AskerDisconnected_LosesItsPlace) {
+  for (const base::Member member : {kA, kB, kC}) desk_.ask(kDb, member, 1);
+  said();
+  desk_.disconnected(kB);
+  desk_.reconnected(kB);
+  desk_.give_back(kDb, kA, last_.lease);
+  EXPECT_EQ(said(), Said{"grant 3"});
+}
+
+TEST_F(LeaseDeskTest, HolderDisconnectedInAChain_TheRestIsRefusedAndNobodyElseWrites) {
+  desk_.ask(kDb, kA, 0);
+  EXPECT_TRUE(desk_.take_part(kDb, kA, last_.lease, origin(kA, 7), false));
+  desk_.ask(kDb, kB, 1);
+  said();
+  desk_.disconnected(kA);
+  EXPECT_FALSE(desk_.take_part(kDb, kA, last_.lease, origin(kA, 7), false));
+  EXPECT_EQ(desk_.take(kDb, kA, last_.lease, origin(kA, 7)), LeaseDesk::Take::kEnded);
+  EXPECT_EQ(said(), Said{"abort 7"});
+}
+
+TEST_F(LeaseDeskTest, HolderDoesNotAnswer_NobodyIsToldOfAnOpenTransaction) {
+  desk_.ask(kDb, kA, 0);
+  desk_.ask(kDb, kB, 1);
+  said();
+  answers_ = false;
+  desk_.tick(2 * LeaseDesk::kQueuedAfter);
+  answers_ = true;
+  desk_.tick(3 * LeaseDesk::kQueuedAfter - 1);
+  EXPECT_TRUE(said().empty());
+  desk_.tick(3 * LeaseDesk::kQueuedAfter);
+  EXPECT_EQ(said(), Said{"queued 2"});
 }
 
 TEST_F(LeaseDeskTest, Held_IsCalledBackOnceAndGoesOnInOrder) {
@@ -198,7 +252,7 @@ TEST_F(LeaseDeskTest, GivenBackWhileUndecided_IsGrantedEarlyToWhoTakesThat) {
   EXPECT_EQ(last_.apply_through, at(7));
 }
 
-TEST_F(LeaseDeskTest, HolderDisconnected_TheNextOneGetsIt) {
+TEST_F(LeaseDeskTest, HolderGone_TheNextOneGetsIt) {
   desk_.ask(kDb, kA, 0);
   desk_.ask(kDb, kB, 0);
   said();

@@ -151,7 +151,7 @@ TEST(StuckWriter, SilentHolder_LosesOnlyALeaseThatIsWanted) {
     cluster.network().clog(holder, leader, 8 * kSecond);
     if (wanted) {
       const std::uint64_t other = cluster.write(leader, 20 * kSecond);
-      ASSERT_TRUE(cluster.run_until([&] { return cluster.op(other) == OpState::kAcked; }, 3 * kSecond / 2))
+      ASSERT_TRUE(cluster.run_until([&] { return cluster.op(other) == OpState::kAcked; }, 5 * kSecond / 2))
           << cluster.dump();
       EXPECT_TRUE(cluster.network().connected(holder, leader));
     }
@@ -163,7 +163,7 @@ TEST(StuckWriter, SilentHolder_LosesOnlyALeaseThatIsWanted) {
   }
 }
 
-TEST(StuckWriter, HolderSilentForLessThanTwoElectionTimeouts_KeepsItsTransaction) {
+TEST(StuckWriter, HolderSilentForLessThanTwoPeerTimeouts_KeepsItsTransaction) {
   Cluster cluster({.seed = 19, .election_timeout_ms = 500});
   begin(cluster);
   const NodeId leader = cluster.leader();
@@ -171,7 +171,7 @@ TEST(StuckWriter, HolderSilentForLessThanTwoElectionTimeouts_KeepsItsTransaction
   const std::uint64_t open = leave_open(cluster, holder, 3 * kSecond);
   cluster.run_for(kSecond);
   const std::uint64_t other = cluster.write(leader, 20 * kSecond);
-  cluster.network().clog(holder, leader, 3 * kSecond / 4);
+  cluster.network().clog(holder, leader, 7 * kSecond / 4);
   end(cluster);
   EXPECT_EQ(cluster.op(open), OpState::kAcked) << cluster.dump();
   EXPECT_EQ(cluster.op(other), OpState::kAcked) << cluster.dump();

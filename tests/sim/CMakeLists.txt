@@ -12,7 +12,8 @@ endif()
 # The cluster of real nodes over the seams: DEPS simcluster; and the program `sim`.
 if(TARGET hql_node)
   set(HQL_COLD tests/sim/)  # -O2 takes longer to compile than it saves in the tests
-  hql_library(simcluster SOURCES cluster.cc invariants.cc lease_watch.cc log_watch.cc losses.cc member_work.cc pipeline_work.cc rare_work.cc
+  hql_library(simcluster SOURCES brief/brief_faults.cc brief/brief_run.cc shared/singleton_work.cc
+    cluster.cc invariants.cc lease_watch.cc log_watch.cc losses.cc member_work.cc pipeline_work.cc rare_work.cc
     reader_work.cc rot_work.cc shared/shared_client.cc shared/shared_listen_client.cc shared/shared_lock_client.cc shared/shared_watch.cc
     shared/shared_work.cc sim_executor.cc sim_image.cc sim_old_library.cc sim_run.cc sim_turns.cc sim_writer.cc writer_work.cc DEPS
     simseams node vfs wal base)
@@ -55,6 +56,7 @@ if(TARGET hql_node)
   sim_seeds(sim_seeds_copies 250 60 --log-keep 2000)
   sim_seeds(sim_seeds_readers 350 100 --steps 5 --storm 60)
   sim_seeds(sim_seeds_readers_five_nodes 200 40 --steps 5 --storm 60 --nodes 5 --spares 1)
+  sim_seeds(sim_seeds_brief 600 1000 --brief)
   # Members that come and go, and disks that change bytes.
   sim_seeds(sim_seeds_members 150 60 --spares 2)
   sim_seeds(sim_seeds_years 300 60 --log-keep 2000 --spares 2 --rot)

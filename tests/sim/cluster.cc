@@ -205,7 +205,7 @@ node::Config Cluster::config_of(NodeId id) const {
   config.election_timeout_ms = options_.election_timeout_ms;
   config.format_max = host(id).format_max;
   config.heartbeat_ms = options_.heartbeat_ms;
-  config.commit_timeout_ms = 5000;
+  config.commit_timeout_ms = options_.commit_timeout_ms;
   config.session_timeout_ms = 3000;
   config.cache_size_max = options_.cache_size_max;
   config.cache_full = options_.cache_full;
@@ -266,7 +266,7 @@ void Cluster::boot(Host& host) {
   };
   process.images = std::make_unique<SimImages>(std::move(image));
   process.executors = std::make_unique<SimExecutors>(*process.images, *process.env, loop, scheduler_.lane(id, "sql"),
-                                                     4 * base::kSecond);
+                                                     options_.commit_timeout_ms * base::kMillisecond * 4 / 5);
   const auto fail = [&](const base::Error& error) {
     if (host.process == nullptr) return;  // it crashed meanwhile
     host.error = base::to_string(error);

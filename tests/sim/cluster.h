@@ -50,6 +50,7 @@ class Cluster {
     std::string log_sync = "immediate";
     int election_timeout_ms = 500;
     int heartbeat_ms = 50;
+    int commit_timeout_ms = 5000;
     int transaction_timeout_ms = 60000;
     std::uint32_t chain_one_in = 0;  // ImageParts::chain_one_in
     std::uint64_t cache_size_max = std::uint64_t{256} << 20;

@@ -22,7 +22,7 @@ using sim::RunResult;
 constexpr const char* kUsage =
     "usage: sim --seed N [--seeds K] [--tasks T] [--nodes n] [--steps m] [--storm m] [--log-sync "
     "immediate|interval_<ms>] "
-    "[--log-keep bytes] [--spares hosts] [--rot] [--old-libraries] [--trace]\n";
+    "[--log-keep bytes] [--spares hosts] [--rot] [--old-libraries] [--brief] [--trace]\n";
 constexpr std::uint64_t kSeedsForCases = 50;
 
 struct Search {
@@ -37,6 +37,7 @@ std::optional<Search> parse(int argc, char** argv) {
   for (int i = 1; i < argc; ++i) {
     const std::string name = argv[i];
     bool* const flag = name == "--trace"           ? &options.trace
+                       : name == "--brief"         ? &options.brief
                        : name == "--rot"           ? &options.rot
                        : name == "--old-libraries" ? &options.old_libraries
                                                    : nullptr;
@@ -72,7 +73,7 @@ std::optional<Search> parse(int argc, char** argv) {
       return std::nullopt;
     }
   }
-  return options.nodes >= 1 && options.nodes <= 9 ? std::optional(search) : std::nullopt;
+  return options.nodes >= (options.brief ? 3 : 1) && options.nodes <= 9 ? std::optional(search) : std::nullopt;
 }
 
 // For the seed that runs now. A failed CHECK ends the process, so a signal handler may have to print it.
@@ -83,7 +84,7 @@ void prepare_how_to_repeat(const RunOptions& options) {
                   " --steps " + std::to_string(options.steps) + " --storm " + std::to_string(options.storm) +
                   " --log-sync " + options.log_sync + " --log-keep " + std::to_string(options.log_keep) + " --spares " +
                   std::to_string(options.spares) + (options.rot ? " --rot" : "") +
-                  (options.old_libraries ? " --old-libraries" : "") + " --trace\n";
+                  (options.old_libraries ? " --old-libraries" : "") + (options.brief ? " --brief" : "") + " --trace\n";
 }
 
 void on_abort(int) { std::ignore = ::write(STDERR_FILENO, how_to_repeat.data(), how_to_repeat.size()); }
@@ -97,7 +98,7 @@ const char* missing_case(const Search& search, const RunResult& total) {
   const bool plain =
       options.nodes == 3 && options.spares == 0 && !options.rot && !options.old_libraries && !short_logs && !interval;
   // A search with a budget leaves the rare cases to the plain mode, whose seeds are the cheapest.
-  const bool rare = options.nodes > 1 && (plain || !search.tasks);
+  const bool rare = !options.brief && options.nodes > 1 && (plain || !search.tasks);
   const struct {
     bool wanted;
     std::uint64_t count;
@@ -106,7 +107,7 @@ const char* missing_case(const Search& search, const RunResult& total) {
                {true, pipeline.successors, "a transaction begins on pending pages"},
                {true, pipeline.waited, "a transaction waits at a pending page"},
                {true, pipeline.waited_to_begin, "a transaction begins after its predecessors are published"},
-               {true, total.under_leases, "a write is acknowledged while a read lease lasts"},
+               {!options.brief, total.under_leases, "a write is acknowledged while a read lease lasts"},
                {rare, pipeline.failed_successors, "a transaction fails with the one before it"},
                {rare, pipeline.proposed_again, "a group is proposed again"},
                {rare, pipeline.unknown, "the outcome of a group is unknown"},

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <set>
 
+#include "tests/sim/brief/brief_faults.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/losses.h"
 #include "tests/sim/member_work.h"
@@ -12,6 +13,7 @@
 #include "tests/sim/reader_work.h"
 #include "tests/sim/rot_work.h"
 #include "tests/sim/shared/shared_work.h"
+#include "tests/sim/shared/singleton_work.h"
 #include "tests/sim/writer_work.h"
 
 namespace sim {
@@ -33,6 +35,7 @@ constexpr std::uint64_t kWriterStream = 6;
 constexpr std::uint64_t kPipelineStream = 7;
 constexpr std::uint64_t kRareStream = 8;
 constexpr std::uint64_t kReaderStream = 9;
+constexpr std::uint64_t kBriefStream = 10;
 constexpr std::uint64_t kPollSteps = 16;
 constexpr int kTransactionTimeoutMs = 1000;  // some writers stand still for longer
 
@@ -99,12 +102,14 @@ class Run {
     shared_.start();
     writers_.start();
     readers_.start();
+    singleton_.start_all();
     // Faults may come before the cluster is formed: first starts under faults are runs like any other.
     if (faults_.chance(2, 3)) cluster_.run_until([&] { return static_cast<bool>(cluster_.leader()); }, 30 * kSecond);
     for (int step = 0; step < options_.steps && ok(); ++step) {
       cluster_.run_for(static_cast<Micros>(faults_.below(400)) * kMillisecond);
       bursts_.step();
       fault();
+      brief_fault();
       if (ok() && options_.spares > 0) members_.step();
       if (ok() && options_.rot) rot_.step();
     }
@@ -114,6 +119,7 @@ class Run {
     shared_.stop();
     writers_.stop();
     readers_.stop();
+    singleton_.stop();
     bursts_.stop();
     if (ok() && !cluster_.run_until([&] { return cluster_.all_answered() && shared_.idle(); }, 60 * kSecond))
       fail("liveness: an operation was never answered");
@@ -259,6 +265,12 @@ class Run {
         }
         break;
     }
+  }
+  // Only in every second run, because little commits while all disks are slow.
+  void brief_fault() {
+    if (brief_.chance(1, 20)) singleton_.pause_holder(brief_.between(0, 4 * kSecond));
+    if (options_.seed % 2 != 0 || cluster_.ids().size() < 2 || !brief_.chance(1, 12)) return;
+    inject(static_cast<BriefFault>(brief_.below(kBriefFaultCount)), cluster_, brief_);
   }
   void after(Micros delay, base::Task task) {
     cluster_.scheduler().lane(NodeId{}, "faults").post_at(cluster_.scheduler().now() + delay, std::move(task));
@@ -425,6 +437,8 @@ class Run {
   RareWork rare_;
   MemberWork members_;
   RotWork rot_;
+  base::Random brief_ = cluster_.scheduler().stream(kBriefStream);
+  SingletonWork singleton_{cluster_, brief_.between(kSecond, 3 * kSecond)};
   bool working_ = true;
   int wiped_ = 0;
   NodeId kept_down_;  // not started by what was planned before
@@ -433,6 +447,6 @@ class Run {
 
 }  // namespace
 
-RunResult run_seed(const RunOptions& options) { return Run(options).go(); }
+RunResult run_seed(const RunOptions& options) { return options.brief ? run_brief_fault(options) : Run(options).go(); }
 
 }  // namespace sim

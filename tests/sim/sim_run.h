@@ -16,6 +16,7 @@ struct RunOptions {
   int spares = 0;              // hosts for members that come and go (tests/sim/member_work.h)
   bool rot = false;            // disks change bytes (tests/sim/rot_work.h)
   bool old_libraries = false;  // most attached processes hold WRITER (tests/sim/sim_old_library.cc)
+  bool brief = false;          // run_brief_fault() instead
   int storm = 0;               // short faults under readers, after the first phase (tests/sim/reader_work.h)
   int steps = 60;              // faults in the first phase
   bool trace = false;
@@ -45,5 +46,7 @@ struct RunResult {
   std::uint64_t trace = 0;  // hash of the schedule: equal for equal seeds
 };
 RunResult run_seed(const RunOptions& options);
+// One fault of tests/sim/brief/brief_faults.h, under writers on all nodes and a singleton. Checks progress too. Needs three nodes or more.
+RunResult run_brief_fault(const RunOptions& options);
 
 }  // namespace sim

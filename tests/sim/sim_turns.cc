@@ -144,7 +144,28 @@ void SimImage::end_turn(const TransactionPtr& transaction, vfs::Outcome outcome)
   end(transaction, std::move(outcome));
 }
 
+// As vfs/shim/held_commit.cc: an absent chain takes the write lock again, before all who wait.
+void SimImage::end_or_resend(const TransactionPtr& transaction, vfs::Outcome outcome) {
+  const Micros left = transaction->work.deadline - parts_.env->now();
+  if (outcome.kind != OutcomeKind::kAbsent || !transaction->work.manner.resends_chain || left <= 0)
+    return end_turn(transaction, std::move(outcome));
+  end_chain(*transaction);
+  pipeline_.unlock(transaction.get());
+  go_on();
+  transaction->is_resent = true;
+  transaction->has_outcome = false;
+  queue_.push_back(transaction);
+  ask_lock(transaction,
+           {.mode = transaction->mode, .deadline = transaction->work.deadline, .patience = left, .since = 1});
+}
+
 void SimImage::begin_on(const TransactionPtr& transaction, const vfs::Tip& tip) {
+  if (transaction->is_resent) {
+    if (tip.digest != transaction->tip.digest)
+      return end_turn(transaction, not_applied(base::make_error(Code::kLeaseLost, "its chain was overtaken")));
+    transaction->tip.grant = tip.grant;
+    return commit_on_tip(transaction, true);
+  }
   transaction->tip = tip;
   Pages& snapshot = transaction->snapshot = pages_;
   Pages pending;
@@ -299,7 +320,7 @@ void SimImage::answered(const TransactionPtr& transaction, const vfs::Outcome& o
   transaction->result.outcome = outcome;
   transaction->has_outcome = true;
   const Micros lingers = transaction->killed ? 0 : transaction->work.manner.lingers;
-  if (lingers == 0) return end_turn(transaction, outcome);
+  if (lingers == 0) return end_or_resend(transaction, outcome);
   parts_.sql->post_at(parts_.env->now() + lingers, [this, transaction, outcome] {
     if (!transaction->over) end_turn(transaction, outcome);
   });

@@ -97,12 +97,14 @@ void SimImage::send_part(const CommitPtr& commit) {
   const Micros pause = static_cast<Micros>(random_.below(static_cast<std::uint64_t>(commit->pause_max) + 1));
   const pages::TxPart& part = commit->parts[commit->sent++];
   transaction->chain = {id_, part.origin, part.lease_term, part.lease};
-  gate_->submit_part(part, parts_.env->now() + 3 * base::kSecond, [this, commit, pause](const Status& status) {
+  gate_->submit_part(part, parts_.env->now() + gate_->commit_timeout(), [this, commit, pause](const Status& status) {
     parts_.sql->post_at(parts_.env->now() + pause, [this, commit, status] {
       if (commit->transaction->over) return;
       if (status) return send_part(commit);
       if (commit->transaction->work.manner.old_library) return part_refused(commit, status.error());
-      end_turn(commit->transaction, not_applied(status.error()));
+      const bool is_absent = status.error().code == Code::kLeaseLost;
+      end_or_resend(commit->transaction,
+                    {is_absent ? OutcomeKind::kAbsent : OutcomeKind::kNotApplied, {}, status.error()});
     });
   });
 }

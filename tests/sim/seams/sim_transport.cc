@@ -430,6 +430,27 @@ void SimNetwork::clog(NodeId from, NodeId to, Micros time) {
   hold_back(link, side, link.clogged_until[side]);
 }
 
+void SimNetwork::clog(NodeId from, NodeId to, Channel channel, Micros time) {
+  Link& link = this->link(from, to);
+  if (link.phase != Phase::kUp) return;
+  const std::size_t side = side_of(link, to);
+  const std::size_t number = channel == Channel::kControl ? 0 : 1;
+  Pipe& pipe = link.sides[side].incoming[number];
+  pipe.last_arrival = std::max(pipe.last_arrival, scheduler_.now() + time);
+  for (Frame& frame : pipe.frames) {
+    frame.arrives = pipe.last_arrival;
+    schedule_pump(link, side, number, frame.arrives);
+  }
+}
+
+void SimNetwork::stall(NodeId a, NodeId b, Channel channel, Micros time) {
+  clog(a, b, channel, 2 * time);
+  clog(b, a, channel, 2 * time);
+  in_world(scheduler_.now() + time, [this, a, b, epoch = link(a, b).epoch] {
+    if (link(a, b).epoch == epoch) break_connection(a, b);
+  });
+}
+
 void SimNetwork::break_connection(NodeId a, NodeId b) {
   const Micros first = delay();
   break_link(link(a, b), first, delay());

@@ -102,6 +102,10 @@ class SimNetwork {
   void heal_all();
   // Frames from -> to arrive no earlier than after `time`, in order; the connection stays.
   void clog(NodeId from, NodeId to, Micros time);
+  // The same for one stream of the present connection.
+  void clog(NodeId from, NodeId to, base::Channel channel, Micros time);
+  // One channel carries nothing in either direction. After `time` the connection breaks, as the real transport ends it.
+  void stall(NodeId a, NodeId b, base::Channel channel, Micros time);
   void break_connection(NodeId a, NodeId b);
   // Of the next Scheduler::kill() of this node; by the seed when not set.
   void set_death(NodeId node, Death death) { deaths_[node] = death; }

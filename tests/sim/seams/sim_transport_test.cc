@@ -378,6 +378,19 @@ TEST_F(TwoNodes, Clog_Time_NothingBeforeAllAfter) {
   EXPECT_EQ(one_.log_, " up2");
 }
 
+TEST_F(TwoNodes, Stall_TheOtherChannelWorksUntilTheConnectionIsReplaced) {
+  connect();
+  scheduler_.run_for(kSecond);
+  const std::uint64_t before = two_.received_;
+  network_.stall(kOne, kTwo, Channel::kData, kSecond);
+  for (const std::uint64_t received : {1U, 3U}) {
+    one_.post([&] { EXPECT_TRUE(one_.send(kTwo, Channel::kData) && one_.send(kTwo, Channel::kControl)); });
+    scheduler_.run_for(3 * kSecond);
+    EXPECT_EQ(two_.received_, before + received);
+  }
+  EXPECT_EQ(one_.log_, " up2 down2 up2");
+}
+
 TEST(SimNetwork, OnUp_SendsAtOnce_FramesComeAfterTheOthersOnUp) {
   for (std::uint64_t seed = 0; seed < test_support::scaled(50U); ++seed) {
     Scheduler scheduler(seed);
