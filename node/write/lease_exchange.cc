@@ -89,10 +89,11 @@ void LeaseExchange::tell_leader(const LeaseWord& word) {
   if (leads()) return take_word(site_.self, word);
   const bool follows =
       std::any_of(sent_.begin(), sent_.end(), [&](const auto& each) { return each.second.proposal.db == word.db; });
-  // A claim must arrive before kClaimsSent. The lease of that proposal has ended already.
-  if (follows && word.kind != Kind::kClaim && !PLANTED_BUG("give_back_overtakes")) {
+  if (follows && !PLANTED_BUG("give_back_overtakes")) {
     behind_.push_back(word);
-    return send();
+    send();
+    // A claim takes both channels. It must arrive before kClaimsSent, and before its lease is given back.
+    if (word.kind != Kind::kClaim) return;
   }
   peers_.send(leader_->leader, base::Channel::kControl, FrameKind::kLease, encode(word));
 }

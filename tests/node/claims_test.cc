@@ -201,6 +201,25 @@ TEST(Claims, HolderReconnects_HasTheLeaseAgain) {
   scene.expect_committed({open, scene.compete()});
 }
 
+// The holder loses the leader for a moment. It gives the lease back on the data channel, which resumes first.
+TEST(Claims, ChannelsResumeAtDifferentTimes_TheSuccessorsCommit) {
+  Cluster::Besides successor;
+  successor.done = [](OpState state, const base::Error& error) {
+    EXPECT_TRUE(state == OpState::kAcked || error.code == base::Code::kBusy) << base::to_string(error);
+  };
+  for (std::uint64_t seed = 64; seed < 68; ++seed) {
+    Failover scene({.seed = seed});
+    const std::uint64_t first = scene.open(10 * kMillisecond);
+    sim::SimNetwork& network = scene.cluster.network();
+    network.clog(scene.leader, scene.holder, 1200 * kMillisecond);
+    network.clog(scene.holder, scene.leader, base::Channel::kData, 1300 * kMillisecond);
+    network.clog(scene.holder, scene.leader, base::Channel::kControl, 1500 * kMillisecond);
+    scene.cluster.run_for(30 * kMillisecond);
+    for (int i = 0; i < 3; ++i) scene.cluster.local_write(scene.holder, 20 * kSecond, 1, successor);
+    scene.expect_committed({first, scene.compete()});
+  }
+}
+
 TEST(Claims, HolderKilled_IsNotWaitedFor) {
   Failover scene({.seed = 63});
   scene.open(5 * kSecond);
