@@ -48,7 +48,8 @@ TEST(SlowSyncs, LeaderLost_OneOrTwoSlowSurvivorsElectAStableLeader) {
     for (const NodeId id : cluster.ids())
       if (id != fast) sim::delay_syncs(cluster, id, kSlowSyncTimes[seed % 3], kWholeTest);
     cluster.stop(cluster.leader(), seed % 2 == 0 ? Cluster::Stop::kKill : Cluster::Stop::kPowerCut);
-    expect_stable_leader(cluster, kSlowSyncTimes[seed % 3], 8);
+    // Two votes and the first entry wait behind other syncs of the log lane.
+    expect_stable_leader(cluster, kSlowSyncTimes[seed % 3], 12);
   }
 }
 

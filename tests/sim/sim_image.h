@@ -54,12 +54,11 @@ struct ImageParts {
 struct Manner {
   // Another process than the node's (server/service/attached_writers.h). Only such a one ends or stands still by itself.
   bool attached = false;
-  bool careful = false;        // if its transaction is a chain, it is a good one, and not slow
-  bool resends_chain = false;  // under a new lease, as the shim does
-  bool old_library = false;    // it is attached, holds WRITER and bypasses the pipeline
-  bool fence_of_uri = false;   // its fence is that of all transactions of the connection
-  base::Micros open = -1;      // the transaction stays open for so long before it commits; below 0: a random short time
-  base::Micros lingers = 0;    // it stands still for so long between the outcome and what SQLite does then
+  bool careful = false;       // if its transaction is a chain, it is a good one, and not slow
+  bool old_library = false;   // it is attached, holds WRITER and bypasses the pipeline
+  bool fence_of_uri = false;  // its fence is that of all transactions of the connection
+  base::Micros open = -1;     // the transaction stays open for so long before it commits; below 0: a random short time
+  base::Micros lingers = 0;   // it stands still for so long between the outcome and what SQLite does then
   base::Micros killed_after = 0;  // so long after it has asked for WRITER; 0: never
 };
 

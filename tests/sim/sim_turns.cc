@@ -147,16 +147,17 @@ void SimImage::end_turn(const TransactionPtr& transaction, vfs::Outcome outcome)
 // As vfs/shim/held_commit.cc: an absent chain takes the write lock again, before all who wait.
 void SimImage::end_or_resend(const TransactionPtr& transaction, vfs::Outcome outcome) {
   const Micros left = transaction->work.deadline - parts_.env->now();
-  if (outcome.kind != OutcomeKind::kAbsent || !transaction->work.manner.resends_chain || left <= 0)
+  if (outcome.kind != OutcomeKind::kAbsent || transaction->work.executor || transaction->killed || left <= 0)
     return end_turn(transaction, std::move(outcome));
   end_chain(*transaction);
-  pipeline_.unlock(transaction.get());
-  go_on();
+  if (turn_ && turn_->transaction == transaction) turn_.reset();
   transaction->is_resent = true;
   transaction->has_outcome = false;
   queue_.push_back(transaction);
-  ask_lock(transaction,
-           {.mode = transaction->mode, .deadline = transaction->work.deadline, .patience = left, .since = 1});
+  ask_lock(transaction, {.mode = transaction->mode,
+                         .deadline = transaction->work.deadline,
+                         .patience = left,
+                         .since = vfs::LockRequest::kBeforeAll});
 }
 
 void SimImage::begin_on(const TransactionPtr& transaction, const vfs::Tip& tip) {

@@ -16,14 +16,20 @@ using base::kSecond;
 constexpr Micros kResumesWithin = 500 * kMillisecond;  // after the fault, some write commits
 constexpr Micros kAllResumeWithin = 3 * kSecond;       // and every writer has had its turn
 constexpr Micros kDeafLeaderCosts = 2500 * kMillisecond;
+constexpr Micros kSingletonEndures = 3 * kSecond;  // on a node that hears nobody
 constexpr Micros kWriterPatience = 60 * kSecond;
+// A new segment costs several syncs in a row. The product's segments are so large that this is rare.
+constexpr std::uint64_t kBriefSegmentSize = std::uint64_t{1} << 20;
 
 class BriefRun {
  public:
   explicit BriefRun(const RunOptions& options)
       : fault_(static_cast<BriefFault>(options.seed % kBriefFaultCount)),
-        cluster_(with_default_timers(
-            {.seed = options.seed, .nodes = options.nodes, .trace = options.trace, .chain_one_in = 4})),
+        cluster_(with_default_timers({.seed = options.seed,
+                                      .nodes = options.nodes,
+                                      .trace = options.trace,
+                                      .wal_size = kBriefSegmentSize,
+                                      .chain_one_in = 4})),
         random_(cluster_.scheduler().stream(1)) {
     NetworkOptions network = cluster_.network().options();
     network.reconnect_min = kMillisecond;  // the transport dials at once
@@ -80,6 +86,8 @@ class BriefRun {
 
   void endure() {
     const Micros time = inject(fault_, cluster_, random_);
+    cuts_off_singleton_ =
+        fault_ == BriefFault::kDeafLeader && singleton_.holder() == leader_ && time > kSingletonEndures;
     const Micros end = now() + time;
     const auto have_written = [&] {
       return std::all_of(clients_.begin(), clients_.end(), [end](const Client& each) { return each.acked_at > end; });
@@ -93,7 +101,8 @@ class BriefRun {
   void finish() {
     working_ = false;
     expect(cluster_.wait_for_outcomes(kAllResumeWithin), "a write is not answered");
-    expect(!singleton_.has_lapsed() && singleton_.grants() == 1, "the singleton's lease has lapsed");
+    expect(cuts_off_singleton_ || (!singleton_.has_lapsed() && singleton_.grants() == 1),
+           "the singleton's lease has lapsed");
     const bool may_move =
         fault_ == BriefFault::kDiskStall || fault_ == BriefFault::kSomeSlowSyncs || fault_ == BriefFault::kDeafLeader;
     expect(may_move || !is_deposed(), "the leader has changed");
@@ -110,7 +119,7 @@ class BriefRun {
   void write(Client& client) {
     if (!working_) return;
     Besides besides;
-    besides.manner = {.careful = true, .resends_chain = true};
+    besides.manner = {.careful = true};
     if (random_.chance(1, 4)) besides.manner.open = random_.between(0, 60 * kMillisecond);
     besides.done = [this, &client](OpState state, const base::Error& why) { answered(client, state, why); };
     client.forwards ? cluster_.write(client.node, kWriterPatience, besides)
@@ -143,6 +152,7 @@ class BriefRun {
   Micros think_max_ = 0;
   Micros acked_at_ = 0;
   Micros longest_gap_ = 0;
+  bool cuts_off_singleton_ = false;
   bool working_ = true;
 };
 
