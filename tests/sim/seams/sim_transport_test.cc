@@ -379,6 +379,7 @@ TEST_F(TwoNodes, Clog_Time_NothingBeforeAllAfter) {
 }
 
 TEST_F(TwoNodes, Stall_TheOtherChannelWorksUntilTheConnectionIsReplaced) {
+  one_.greet_ = false;
   connect();
   scheduler_.run_for(kSecond);
   const std::uint64_t before = two_.received_;
