@@ -218,6 +218,7 @@ void LeaseDesk::tick(base::Micros now) {
   for (auto& [db, cell] : cells_) {
     for (Asker& asker : cell.queue) {
       if (!cell.holder && can_write(cell, asker.member)) continue;
+      if (asker.member == cell.holder) continue;  // it waits only for the return of its own lease
       // A holder that does not answer may have no transaction at all.
       if (cell.holder && !hooks_.answers(cell.holder)) asker.since = now;
       if (asker.told || now - asker.since < kQueuedAfter) continue;

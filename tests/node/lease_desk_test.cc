@@ -99,6 +99,14 @@ TEST_F(LeaseDeskTest, HolderDisconnected_KeepsItsLeaseAndIsCalledBackOnItsReturn
   EXPECT_EQ(desk_.take(kDb, kA, last_.lease, origin(kA, 1)), LeaseDesk::Take::kNew);
 }
 
+TEST_F(LeaseDeskTest, DistantHolderThatClaims_IsNotToldOfAnotherTransaction) {
+  desk_.ask(kDb, kA, 0);
+  desk_.ask(kDb, kA, 1, last_.lease);
+  desk_.tick(2 * LeaseDesk::kQueuedAfter);
+  desk_.give_back(kDb, kA, last_.lease);
+  EXPECT_EQ(said(), (Said{"grant 1", "call back 1", "grant 1"}));
+}
+
 TEST_F(LeaseDeskTest, AskerDisconnected_LosesItsPlace) {
   for (const base::Member member : {kA, kB, kC}) desk_.ask(kDb, member, 1);
   said();
