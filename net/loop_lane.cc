@@ -150,7 +150,8 @@ void LoopLane::wake() {
 void LoopLane::post_and_help(base::Task task) {
   const bool wanted = enqueue(Posted{0, std::move(task)});
   // The lane's own thread comes first, because only that thread reads the sockets and runs timed tasks.
-  if (!is_current() && !thread_wants_turn_.load(std::memory_order_relaxed) && turn_.try_lock()) {
+  // Another loop does not help: its own sockets, such as those of health checks, would stall with this one.
+  if (t_current_loop == nullptr && !thread_wants_turn_.load(std::memory_order_relaxed) && turn_.try_lock()) {
     if (wanted) waking_.fetch_sub(1, std::memory_order_release);
     help();
   } else if (wanted) {

@@ -142,7 +142,7 @@ class RealNode final : public OwnedNode {
   }
   [[nodiscard]] http::Readings readings() const;
   void tell_vitals_without_http();
-  void watch_loop(const std::string& last_state);
+  void watch_loop(base::Lane& lane);
   Status listen(const node::Config& config);
   [[nodiscard]] exec::ExecutorParams executor_params();
   void write_node_json();
@@ -158,6 +158,7 @@ class RealNode final : public OwnedNode {
   std::string raft_trouble_;
   std::unique_ptr<net::LoopLane> loop_;
   std::unique_ptr<base::ThreadLane> log_;
+  std::atomic<bool> loop_stalls_{false};
   std::unique_ptr<base::ThreadLane> apply_;
   std::unique_ptr<base::ThreadLane> maintenance_;
   base::Mutex use_mutex_;
@@ -237,13 +238,14 @@ void RealNode::tell_vitals_without_http() {
 }
 
 // The status notices a stalled loop only if another thread keeps asking for it (node/loop_watch.h).
-void RealNode::watch_loop(const std::string& last_state) {
-  apply_->post_at(base::posix_env().now() + node::LoopWatch::kLookEvery, [this, last_state] {
+void RealNode::watch_loop(base::Lane& lane) {
+  lane.post_at(base::posix_env().now() + node::LoopWatch::kLookEvery, [this, &lane] {
     const node::NodeStatus status = node_->status();
-    if ((status.state == "stalled") != (last_state == "stalled"))
+    const bool stalls = status.state == "stalled";
+    if (loop_stalls_.exchange(stalls) != stalls)
       base::log_warn("node " + std::to_string(id_.value) + ": " +
-                     (last_state == "stalled" ? "the main loop runs again" : status.state_reason));
-    watch_loop(status.state);
+                     (stalls ? status.state_reason : "the main loop runs again"));
+    watch_loop(lane);
   });
 }
 
@@ -402,7 +404,8 @@ Status RealNode::run(node::Config config) {
       service(), *maintenance_, [this] { write_node_json(); }, failure_of("hql-listen"));
   backups_->start();
   tell_vitals_without_http();
-  watch_loop("starting");
+  watch_loop(*apply_);  // either thread may be acting as the loop when that stalls
+  watch_loop(*maintenance_);
   const base::MutexLock lock(use_mutex_);
   used_ = node_.get();
   return {};

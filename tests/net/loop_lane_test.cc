@@ -229,6 +229,18 @@ TEST(LoopLane, HelpedTask_RunsOnTheCallerWhichIsTheLaneMeanwhile) {
   EXPECT_EQ(sigismember(&after, SIGTERM), sigismember(&before, SIGTERM));
 }
 
+TEST(LoopLane, AnotherLoop_DoesNotHelp) {
+  auto lane = start_lane();
+  auto other = start_lane();
+  const auto other_thread = on_lane(*other, [] { return std::this_thread::get_id(); });
+  for (int round = 0; round < 100; ++round) {
+    const auto ran_on = std::make_shared<std::promise<std::thread::id>>();
+    auto answer = ran_on->get_future();
+    on_lane(*other, [&] { lane->post_and_help([ran_on] { ran_on->set_value(std::this_thread::get_id()); }); });
+    ASSERT_NE(answer.get(), other_thread);
+  }
+}
+
 TEST(LoopLane, HelpersAndPosters_NeverTwoAtOnceEachTaskOnceInOrder) {
   auto lane = start_lane();
   constexpr int kThreads = 4;
