@@ -27,6 +27,8 @@ class Hub {
   virtual void read_lease_renewed() = 0;
   // This node has not caught up since its start, or has fallen behind (node/health.h).
   [[nodiscard]] virtual bool lags() const = 0;
+  // Whether a launcher relies on this node being the only voter (node/session/renewals.h).
+  [[nodiscard]] virtual bool has_marked_session() const = 0;
   // Why nothing can be written here now, for people.
   [[nodiscard]] virtual base::Error unavailable() const = 0;
 };

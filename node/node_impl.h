@@ -155,6 +155,7 @@ class NodeImpl final : public Node, public Hub {
   void lease_due(base::DatabaseId db) override { rooms_->lease_exchange.review(db); }
   void read_lease_renewed() override { rooms_->freshness.update(); }
   bool lags() const override { return rooms_->health.lags(); }
+  bool has_marked_session() const override { return !rooms_->renewals.marked().empty(); }
   base::Error unavailable() const override;
 
   static base::Status begin_copied_log(const Meta& meta, wal::Opened& opened);

@@ -136,7 +136,6 @@ void ClusterLock::set_end(base::Micros end) {
 // The mark must be older than the renewal, and must outlast the time without a timer.
 void ClusterLock::extend(base::Micros asked, std::int64_t answer) {
   const bool is_only_voter = answer == cache::KeepSession::kOnlyVoter;
-  renewed_at_ = asked;
   set_end(asked + (is_only_voter && mark_.is_set() ? kEndlessLease : lease_));
   if (!is_only_voter) mark_.clear();
 }
@@ -173,8 +172,6 @@ void ClusterLock::confirm() {
   lost_ = held && *held == 0;
   if (lost_) return set_end(std::min(valid_until_.load(), lease_clock() + timer_.margins().term));
   if (held && is_usable) extend(asked, *held);
-  // Other voters have joined.
-  if (!held && held.error().code == base::Code::kNoQuorum && mark_.is_set() && renewed_at_ != 0) extend(renewed_at_, 1);
   lane_->post_at(base::now() + (held ? asked + lease_ / kRenewalsInLease - lease_clock() : kAskAgain),
                  [this] { confirm(); });
 }

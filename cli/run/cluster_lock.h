@@ -68,10 +68,9 @@ class ClusterLock {
   const LeaseTimer timer_;
   std::unique_ptr<net::LocalClient> line_;
   cache::Session session_;
-  bool has_session_ = true;      // false: the node is of a release without sessions of processes
-  base::Micros usable_at_ = 0;   // when the lease of a launcher of an earlier release ends; 0: there was none
-  base::Micros renewed_at_ = 0;  // when the last confirmed renewal was asked for
-  server::Mark mark_;            // set while the lease has no end
+  bool has_session_ = true;     // false: the node is of a release without sessions of processes
+  base::Micros usable_at_ = 0;  // when the lease of a launcher of an earlier release ends; 0: there was none
+  server::Mark mark_;           // set while the lease has no end
   mutable base::Mutex mutex_;
   std::string trouble_ GUARDED_BY(mutex_);      // what keeps the next renewal from succeeding
   bool is_overdue_ GUARDED_BY(mutex_) = false;  // the process has got SIGTERM, so trouble_ stays

@@ -92,8 +92,10 @@ class Launch {
   Ending run_program() {
     const std::string name = parsed_.get("singleton");
     if (!name.empty())
-      return run_exclusive(kSingletonLock + name,
-                           "standing by: " + name + " runs elsewhere, or its last lease has not ended", parsed_.words);
+      return run_exclusive(
+          kSingletonLock + name,
+          "standing by: " + name + " runs elsewhere, or its last lease has not ended, or there is no quorum",
+          parsed_.words);
     const std::optional<Ending> ended = supervisor_.run(parsed_.words, environment(nullptr), nullptr);
     return ended ? *ended : *supervisor_.ending();
   }

@@ -2,6 +2,7 @@
 #include "node/cluster/members.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "node/storage/data_dir.h"
 
@@ -98,6 +99,13 @@ void Members::let_in() {
   }
   const auto change = plan_change(status, connected);
   if (!change || opening_) return;
+  const bool waits =
+      status.configuration.voters.size() == 1 && change->next.voters.size() > 1 && hub_.has_marked_session();
+  if (!std::exchange(awaits_launcher_, waits) && waits)
+    site_.events.add(
+        "member",
+        "the second voter waits for the next lease renewal of a launcher here; if this lasts, that launcher is paused");
+  if (waits) return;
   if (!meta_.get().others && change->next.all().size() > 1) {
     opening_ = true;  // from then on this node's files are not the only copy
     return meta_.change([](Meta& meta) { meta.others = true; }, [this] { opening_ = false; });

@@ -80,7 +80,8 @@ class Members {
   std::map<base::NodeId, Invited> invited_;
   std::map<base::NodeId, base::Micros> asked_for_;  // applicants, when last
   std::set<base::Member> waiting_;                  // at the door, and an event said so
-  bool opening_ = false;                            // the meta file is about to say that there are others
+  bool awaits_launcher_ = false;
+  bool opening_ = false;  // the meta file is about to say that there are others
   bool told_contradicted_ = false;
 };
 

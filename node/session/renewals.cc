@@ -113,18 +113,20 @@ void Renewals::update() {
   }
 }
 
-void Renewals::renew_marked() {
-  if (!site_.parts.keeps_session || site_.now() < marks_due_) return;
-  marks_due_ = site_.now() + site_.config.peer_timeout() / 2;
-  std::vector<cache::KeepSession> marked;
+std::vector<cache::KeepSession> Renewals::marked() const {
+  std::vector<cache::KeepSession> found;
+  if (!site_.parts.keeps_session) return found;
   for (const auto& [session, life] : databases_.shared()->locks().sessions())
     if (session.is_of_process() && session.incarnation == site_.self.incarnation && site_.parts.keeps_session(session))
-      marked.push_back({session, life.timeout});
-  for (const cache::KeepSession& keep : marked) renew(keep, marks_due_);
+      found.push_back({session, life.timeout});
+  return found;
 }
 
 void Renewals::tick() {
-  renew_marked();
+  if (site_.now() >= marks_due_) {
+    marks_due_ = site_.now() + site_.config.peer_timeout() / 2;
+    for (const cache::KeepSession& keep : marked()) renew(keep, marks_due_);
+  }
   std::vector<std::uint64_t> numbers;
   numbers.reserve(requests_.size());
   for (const auto& [number, request] : requests_) numbers.push_back(number);
@@ -132,19 +134,20 @@ void Renewals::tick() {
     const auto request = requests_.find(number);
     if (request == requests_.end()) continue;
     if (site_.now() >= request->second.deadline)
-      finish(number, why_late(request->second));
+      finish(number, base::make_error(base::Code::kNoQuorum, why_late(request->second)));
     else if (site_.now() >= request->second.ask_at)
       ask(number);
   }
 }
 
-base::Error Renewals::why_late(const Request& request) const {
-  const base::Code code = is_only_voter() ? base::Code::kTimeout : base::Code::kNoQuorum;
-  const base::Member leader = driver_.has_core() ? driver_.core().leader() : base::Member{};
-  if (!leader) return base::make_error(code, "this node hears no leader; " + peers_.text(peers_.quorum()));
-  return base::make_error(code, "the leader, " + site_.node_name(leader.id) +
-                                    (request.in_log ? ", has not committed the renewal; look at the disks"
-                                                    : ", has not confirmed the renewal"));
+std::string Renewals::why_late(const Request& request) const {
+  if (const base::Member leader = driver_.has_core() ? driver_.core().leader() : base::Member{})
+    return "the leader, " + site_.node_name(leader.id) +
+           (request.in_log ? ", has not committed the renewal; look at the disks" : ", has not confirmed the renewal");
+  const Quorum votes = peers_.quorum();
+  if (votes.reachable < votes.needed) return "there is no leader: " + peers_.text(votes);
+  if (driver_.in_flight_since() != 0) return "there is no leader, and the election waits for the disk";
+  return "this node hears no leader; the other nodes are paused, cut off or slow";
 }
 
 void Renewals::abandon(const base::Error& why) {

@@ -6,13 +6,14 @@
 // The log decides instead if the session may have ended, or if the leader is of an earlier release.
 //
 // The only voter cannot be cut off from its cluster. So a launcher beside it needs no timer: it sets a mark (Parts::keeps_session), and
-// the node renews its session for as long as the mark is there.
+// the node renews its session for as long as the mark is there. No other node becomes a voter meanwhile.
 #pragma once
 
 #include <cstdint>
 #include <deque>
 #include <functional>
 #include <map>
+#include <vector>
 
 #include "node/cluster/peers.h"
 #include "node/forward/statements.h"
@@ -25,11 +26,12 @@ class Renewals {
   using Done = std::function<void(base::Result<cache::Applied>)>;
   Renewals(Site& site, Hub& hub, Driver& driver, Peers& peers, const Databases& databases, Statements& statements);
 
-  // Answers as the command does. kNoQuorum: there are other voters, and no leader has confirmed the renewal by the deadline.
+  // Answers as the command does. kNoQuorum: no leader has confirmed the renewal by the deadline.
   void renew(cache::KeepSession keep, base::Micros deadline, Done done = {});
   void on_frame(const Peer& from, const Frame& frame);
   // A quorum may have answered a heartbeat.
   void update();
+  [[nodiscard]] std::vector<cache::KeepSession> marked() const;
   void tick();
   void abandon(const base::Error& why);
 
@@ -48,13 +50,12 @@ class Renewals {
     RenewalMessage answer;
   };
   [[nodiscard]] bool is_only_voter() const;
-  [[nodiscard]] base::Error why_late(const Request& request) const;
+  [[nodiscard]] std::string why_late(const Request& request) const;
   void ask(std::uint64_t number);
   void ask_log(std::uint64_t number);
   void finish(std::uint64_t number, const base::Result<bool>& lives);
   void send(base::Member to, const RenewalMessage& message);
   void take(base::Member from, const RenewalMessage& message);
-  void renew_marked();
 
   Site& site_;
   Hub& hub_;

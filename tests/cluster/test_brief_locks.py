@@ -107,11 +107,16 @@ def only_voter_keeps_singleton(what, workspace):
 def second_voter_brings_the_lease_back(workspace):
     with Stage(workspace, count=1, links=None) as stage:
         singleton = Singleton(stage, stage.leader)
+        singleton.launcher.send_signal(signal.SIGSTOP)  # so its program has no timer
         newcomer(stage.cluster, 2).start(command=("join", stage.leader.status()["raft_addr"]))
+        wait_until(lambda: "the second voter waits" in stage.leader.tail(), "the promotion to wait for the launcher")
+        assert stage.leader.status()["quorum"]["voters"] == 1
+        singleton.launcher.send_signal(signal.SIGCONT)
         wait_until(lambda: stage.leader.status()["quorum"]["voters"] == 2, "a second voter")
         singleton.runs_on()
         stage.leader.pause()
         wait_until(lambda: not is_running(singleton.pid), "the program to end")
+        stage.machines[stage.leader].wait_for_log("its node did not answer")
         stage.leader.go_on()
         wait_until(lambda: len(singleton.starts()) > 1, "the program to start again")
         assert [name for name, _ in singleton.starts()] == ["first", "first"]
