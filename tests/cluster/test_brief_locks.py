@@ -59,6 +59,13 @@ def holders_survive_disk_stall(whose, workspace):
         lock.is_held()
 
 
+def singleton_starts_with_slow_syncs(workspace):
+    """Three commits would outlast its lease."""
+    with Stage(workspace, links=None) as stage:
+        stage.disks.delay(stage.servers, 0.4 * LEASE_S)
+        Singleton(stage, stage.followers[0]).runs_on()
+
+
 def idle_holders_add_no_log_entry(workspace):
     with Stage(workspace, SHORT_SESSIONS, links=None) as stage:
         singleton, lock = Singleton(stage, *stage.followers), Lock(stage, *stage.followers)
@@ -126,4 +133,4 @@ SCENES = scenes(slow=(
     *(named(f"holders_survive_stall_of_{whose}_disk", holders_survive_disk_stall, whose) for whose in ("own", "own_leading", "leaders", "every")),
     *(named(f"singleton_on_cut_off_{role}_is_replaced", cut_off_singleton_is_replaced, role) for role in ("follower", "leader")),
     *(named(f"only_voter_keeps_singleton_with_paused_{what}", only_voter_keeps_singleton, what) for what in ("node", "launcher")),
-    idle_holders_add_no_log_entry, reads_go_on_with_stalled_disk, second_voter_brings_the_lease_back))
+    singleton_starts_with_slow_syncs, idle_holders_add_no_log_entry, reads_go_on_with_stalled_disk, second_voter_brings_the_lease_back))
