@@ -68,7 +68,7 @@ LeaseDesk::Hooks LeaseExchange::desk_hooks() {
     tell(holder, {Kind::kQueued, driver_.core().term(), db, lease, last, false});
   };
   hooks.answers = [this](Member member) {
-    return heard_within(member, 3 * site_.config.heartbeat_ms * base::kMillisecond);
+    return heard_within(member, site_.config.heartbeat_ms * base::kMillisecond * 3);
   };
   return hooks;
 }
