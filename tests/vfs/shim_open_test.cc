@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "base/log.h"
 #include "tests/vfs/shim_world.h"
 #include "vfs/mapped/placeholder.h"
 #include "vfs/process/fork.h"
@@ -400,6 +401,9 @@ TEST(ShimOpen, ForkedChild_IsRefusedTheTransactionOfItsParent) {
   const pid_t child = ::fork();
   ASSERT_GE(child, 0);
   if (child == 0) {
+#ifdef __SANITIZE_THREAD__
+    base::set_level(base::Level::kOff);  // a log line starts a thread, which this sanitizer forbids after a fork
+#endif
     const bool write_refused = db.exec("INSERT INTO t VALUES (1)") == code(SQLITE_MISUSE, Code::kForked);
     const bool read_refused = idle.exec("SELECT * FROM t") == base::extended_code(Code::kNotStarted);
     sqlite3* again = nullptr;
