@@ -224,7 +224,7 @@ endfunction()
 enable_testing()
 add_custom_target(unit_tests)
 # Ninja starts the units in this order. With the largest first, no processor waits at the end.
-set(folders base node server ext vfs exec cli net raft wal kv cache pages)
+set(folders base node server ext vfs exec cli client net raft wal kv cache pages)
 if(HQL_TESTS)
   include(tests/tests.cmake)
   list(APPEND folders bench

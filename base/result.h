@@ -2,6 +2,7 @@
 // The member names are those of std::expected. Value types, any thread.
 #pragma once
 
+#include <memory>
 #include <new>
 #include <optional>
 #include <string>
@@ -13,10 +14,14 @@
 
 namespace base {
 
+struct ErrorFacts;  // base/error_facts.h
+
 struct Error {
   Code code = Code::kInternal;
   std::string message;  // names the thing, the wrong value and what to do; without the prefix "hiqlite: HQL_X: "
   int sqlite_code = 0;  // kSql only: SQLite's own extended code
+  // Read them with facts_of(). Null: there are none. The copies of an error share them.
+  std::shared_ptr<const ErrorFacts> facts = nullptr;
 };
 
 // "hiqlite: HQL_<CODE>: text", or the plain text for kSql.

@@ -1,4 +1,4 @@
-// status, bootstrap: requests to the node that owns the data directory, over <data_dir>/sock (server/rpc/call.h).
+// status, bootstrap: requests to the node that owns the data directory, over <data_dir>/sock (client/rpc/call.h).
 #include <poll.h>
 #include <unistd.h>
 
@@ -13,9 +13,9 @@
 #include "base/text/json_writer.h"
 #include "base/text/utc_time.h"
 #include "cli/command.h"
+#include "client/rpc/call.h"
+#include "client/rpc/status_reply.h"
 #include "net/local/local_client.h"
-#include "server/rpc/call.h"
-#include "server/rpc/status_reply.h"
 
 namespace cli {
 namespace {

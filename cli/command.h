@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "base/result.h"
+#include "client/rpc/call.h"
 #include "exec/request.h"
 #include "node/config/config.h"
-#include "server/rpc/call.h"
 
 namespace cli {
 

@@ -17,13 +17,13 @@
 #include "base/text/repeated_keys.h"
 #include "cli/command.h"
 #include "cli/host.h"
+#include "client/rpc/call.h"
 #include "exec/connection.h"
 #include "exec/request.h"
 #include "exec/sandbox/script_line.h"
 #include "exec/sandbox/sql_outline.h"
 #include "exec/vacuum.h"
 #include "node/forward/execution.h"
-#include "server/rpc/call.h"
 #include "vfs/process/launcher_fence.h"
 
 namespace cli {

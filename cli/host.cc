@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "cli/command.h"
+#include "client/rpc/find_database.h"
 #include "exec/connection.h"
-#include "server/rpc/find_database.h"
 
 // The library's own functions, not the entries of the table that is still empty.
 #undef sqlite3_auto_extension

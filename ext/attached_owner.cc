@@ -4,13 +4,13 @@
 #include <utility>
 
 #include "base/os/posix_env.h"
+#include "client/rpc/attached_call.h"
+#include "client/rpc/find_database.h"
 #include "ext/owner_line.h"
 #include "ext/owner_reads.h"
 #include "ext/runtime.h"
 #include "server/idle_lines.h"
 #include "server/new_owner.h"
-#include "server/rpc/attached_call.h"
-#include "server/rpc/find_database.h"
 #include "server/service/ask.h"
 #include "vfs/process/launcher_fence.h"
 

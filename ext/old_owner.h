@@ -6,8 +6,8 @@
 #include <functional>
 #include <string>
 
+#include "client/rpc/attached_call.h"
 #include "server/new_owner.h"
-#include "server/rpc/attached_call.h"
 
 namespace ext {
 

@@ -4,9 +4,9 @@
 #include <optional>
 #include <utility>
 
+#include "client/rpc/attached_call.h"
 #include "ext/old_owner.h"
 #include "server/mark.h"
-#include "server/rpc/attached_call.h"
 #include "server/service/ask.h"
 #include "vfs/activity/client.h"
 

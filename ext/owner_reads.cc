@@ -2,9 +2,9 @@
 #include "ext/owner_reads.h"
 
 #include "base/os/posix_env.h"
+#include "client/rpc/attached_call.h"
+#include "client/rpc/wait_readable.h"
 #include "ext/owner_line.h"
-#include "server/rpc/attached_call.h"
-#include "server/rpc/wait_readable.h"
 
 namespace ext {
 namespace {

@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "cache/answers.h"
+#include "client/rpc/attached_call.h"
 #include "ext/owner_line.h"
 #include "server/idle_lines.h"
-#include "server/rpc/attached_call.h"
 #include "server/service/ask.h"
 
 namespace ext {

@@ -11,8 +11,8 @@
 #include <cstdint>
 
 #include "base/result.h"
+#include "client/rpc/call.h"
 #include "server/new_owner.h"
-#include "server/rpc/call.h"
 
 namespace ext {
 

@@ -12,10 +12,10 @@
 #include "base/ids.h"
 #include "base/mutex.h"
 #include "base/result.h"
+#include "client/rpc/call.h"
 #include "net/address.h"
 #include "net/local/local_client.h"
 #include "net/tls/tls_context.h"
-#include "server/rpc/call.h"
 
 namespace ext {
 

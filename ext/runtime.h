@@ -13,10 +13,10 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/sqlite.h"
+#include "client/rpc/call.h"
 #include "net/local/local_client.h"
 #include "node/config/config.h"
 #include "server/new_owner.h"
-#include "server/rpc/call.h"
 #include "vfs/gate.h"
 #include "vfs/pipeline/fence.h"
 

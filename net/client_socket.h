@@ -1,5 +1,5 @@
 // ClientSocket: the connection of a client that has no loop: a Unix socket, or TCP with or without TLS. System calls with a deadline (Env::now()),
-// so any thread of a host can use it; one at a time. Callers: net/local/local_client.cc; ext/remote.cc, which asks a web server for it.
+// so any thread of a host can use it; one at a time. Callers: net/local/local_client.cc; client/remote.cc, which asks a web server for it.
 #pragma once
 
 #include <cstddef>

@@ -25,7 +25,7 @@ std::optional<Index> reported_by(const Result<T>& answer, Index decided) {
   return answer ? std::optional(decided) : std::nullopt;
 }
 std::optional<Index> reported_by(const Result<ExecuteReply>& answer, Index decided) {
-  // After kFenced an attached process looks for the answer of an earlier attempt (ext/owner_writes.cc).
+  // After kFenced an attached process looks for the answer of an earlier attempt (client/lost_writes.cc).
   if (!answer) return answer.error().code == Code::kFenced ? std::optional(decided) : std::nullopt;
   return answer->committed.index ? std::min(answer->committed.index, decided) : decided;
 }

@@ -14,10 +14,9 @@ hql_library(server
     start/certificates.cc start/data_dir_access.cc start/data_dir_lock.cc start/data_dir_place.cc start/find_config.cc start/inputs.cc
     start/config_line.cc start/home_path.cc start/launcher_variables.cc start/protection.cc
     start/hiqlite_data.cc start/own_name.cc start/rehearsal.cc start/secrets.cc start/start_room.cc
-  DEPS api rpc changes http backup exec node net vfs wal raft pages cache base build_commit)
+  DEPS api client changes http backup exec node net vfs wal raft pages cache base build_commit)
 
 add_subdirectory(api)
 add_subdirectory(changes)
 add_subdirectory(http)
 add_subdirectory(backup)
-add_subdirectory(rpc)

@@ -10,8 +10,8 @@
 #include "base/ids.h"
 #include "base/lane.h"
 #include "base/result.h"
+#include "client/rpc/call.h"
 #include "net/local/local_client.h"
-#include "server/rpc/call.h"
 
 namespace server {
 

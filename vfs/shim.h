@@ -75,8 +75,6 @@ void clear_last_error();
 const std::string& last_busy_reason();
 // Only its end, as ActivityBoard::holder_of() says it.
 std::string last_lock_holder();
-// The same end of any error text. "": the text names no holder.
-std::string lock_holder_in(const std::string& message);
 void set_busy_reason(std::string reason);
 // A new write begins. HQL_COMMITTED of an earlier one is cleared, because the program would take it for this one's.
 void forget_committed_error();

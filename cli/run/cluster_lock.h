@@ -20,9 +20,9 @@
 #include "base/result.h"
 #include "cache/command.h"
 #include "cli/run/watchdog.h"
+#include "client/rpc/call.h"
 #include "net/local/local_client.h"
 #include "server/mark.h"
-#include "server/rpc/call.h"
 #include "vfs/pipeline/fence.h"
 
 namespace cli {

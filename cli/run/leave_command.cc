@@ -11,9 +11,9 @@
 #include "cli/run/child.h"
 #include "cli/run/mapped_path.h"
 #include "cli/transfer/session.h"
+#include "client/rpc/wait_readable.h"
 #include "exec/copy.h"
 #include "server/mark.h"
-#include "server/rpc/wait_readable.h"
 #include "vfs/mapped/path_record.h"
 #include "vfs/mapped/placeholder.h"
 

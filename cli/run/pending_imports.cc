@@ -10,8 +10,8 @@
 #include "base/text/json.h"
 #include "cache/command.h"
 #include "cli/run/child.h"
+#include "client/rpc/find_database.h"
 #include "node/apply/pending_counters.h"
-#include "server/rpc/find_database.h"
 #include "server/service/ask.h"
 
 namespace cli {

@@ -4,12 +4,13 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "base/error_text.h"
 #include "base/os/posix_env.h"
 #include "cli/host.h"
 #include "cli/progress_line.h"
+#include "client/rpc/wait_readable.h"
 #include "pages/tx.h"
 #include "server/http/copy_file.h"
-#include "server/rpc/wait_readable.h"
 #include "server/start/protection.h"
 #include "vfs/shim.h"
 
@@ -22,7 +23,7 @@ constexpr base::Micros kQuiet = base::kSecond / 2;  // shorter work shows no pro
 base::Error with_own_text(sqlite3* host, const base::Error& error) {
   if (error.code == base::Code::kSql && error.sqlite_code == SQLITE_BUSY) {
     const auto text = ask_sql(host, "SELECT hql_last_error()");
-    return {error.code, error.message + (text ? vfs::lock_holder_in(*text) : ""), error.sqlite_code};
+    return {error.code, error.message + (text ? base::lock_holder_in(*text) : ""), error.sqlite_code};
   }
   for (int i = 0; error.code == base::Code::kSql && i < base::code_count(); ++i) {
     const base::Code code = base::code_at(i);

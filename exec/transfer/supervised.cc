@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/error_text.h"
 #include "base/os/posix_env.h"
 #include "exec/connection.h"
 #include "vfs/activity/activity_control.h"
@@ -29,7 +30,7 @@ base::Error explained(const base::Error& error, const Supervisor& supervisor) {
   if (code == SQLITE_BUSY)
     return base::make_error(base::Code::kBusy, "another transaction has kept the write lock for longer than " +
                                                    std::to_string(lock_wait_ms(supervisor)) + " ms, the limit of " +
-                                                   supervisor.lock.setting + vfs::lock_holder_in(known.message));
+                                                   supervisor.lock.setting + base::lock_holder_in(known.message));
   if (code == SQLITE_FULL) return base::make_error(base::Code::kFull, "the disk of this node is full; make room");
   return known;
 }

@@ -12,10 +12,10 @@
 #include "base/result.h"
 #include "base/sqlite.h"
 #include "cache/state.h"
+#include "client/rpc/call.h"
 #include "ext/functions/misses.h"
 #include "ext/functions/tickets.h"
 #include "net/local/local_client.h"
-#include "server/rpc/call.h"
 #include "vfs/shim.h"
 
 namespace server {

@@ -6,9 +6,9 @@
 #include <string>
 
 #include "base/text/json.h"
+#include "client/rpc/call.h"
 #include "ext/runtime.h"
 #include "node/node.h"
-#include "server/rpc/call.h"
 #include "vfs/shim.h"
 
 namespace ext {

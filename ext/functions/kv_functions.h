@@ -4,7 +4,7 @@
 #include <string>
 
 #include "base/sqlite.h"
-#include "server/rpc/kv_call.h"
+#include "client/rpc/kv_call.h"
 
 namespace ext {
 

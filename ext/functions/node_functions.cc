@@ -7,6 +7,8 @@
 #include "base/build_commit.h"
 #include "base/text/json.h"
 #include "base/version.h"
+#include "client/rpc/status_reply.h"
+#include "client/rpc/wait_readable.h"
 #include "exec/jail/jailed.h"
 #include "exec/joining.h"
 #include "ext/functions/access.h"
@@ -17,8 +19,6 @@
 #include "ext/functions/sql_function.h"
 #include "ext/lifecycle.h"
 #include "ext/runtime.h"
-#include "server/rpc/status_reply.h"
-#include "server/rpc/wait_readable.h"
 #include "server/service/answers.h"
 #include "vfs/shim.h"
 

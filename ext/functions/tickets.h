@@ -10,7 +10,7 @@
 
 #include "base/result.h"
 #include "base/sqlite.h"
-#include "server/rpc/call.h"
+#include "client/rpc/call.h"
 #include "server/service/ask.h"
 
 namespace ext {
@@ -30,7 +30,7 @@ class Tickets {
   // again when its answer is lost, and without its key when the cluster has no room for that.
   // Errors: kMisuse: there are kMax already; those of target_of() and ask_later(). Nothing was written then.
   base::Result<std::int64_t> submit(rpc::Call write);
-  // The node's answer (server/rpc/call.h); the ticket has ended then, also with the error of its write. Empty: the write is not decided after
+  // The node's answer (client/rpc/call.h); the ticket has ended then, also with the error of its write. Empty: the write is not decided after
   // `patience_ms`. Without a patience: waits until it is.
   // Other errors, which leave the ticket: kArgument: there is no such ticket; kInterrupted; kMisuse: the write waits for the open transaction
   // of this connection.

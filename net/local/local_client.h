@@ -1,4 +1,4 @@
-// LocalClient: sends requests to a node: to the one that owns a data directory over its Unix socket, or to one of another host (ext/remote.h). It
+// LocalClient: sends requests to a node: to the one that owns a data directory over its Unix socket, or to one of another host (client/remote.h). It
 // uses blocking system calls with a deadline and no loop, so the command line and any thread
 // of a host can use it. One thread at a time. Format: docs/internals/formats.md, "Wire", "Local socket".
 #pragma once

@@ -45,7 +45,7 @@ std::string name_of(const X509* certificate) {
   return name.data();
 }
 
-// What helps against the reason for which a certificate was refused. `client`: of a web server, which asks for no certificate (ext/remote.h).
+// What helps against the reason for which a certificate was refused. `client`: of a web server, which asks for no certificate (client/remote.h).
 std::string advice_for(int refused, bool client) {
   switch (refused) {
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:

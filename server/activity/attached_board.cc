@@ -7,9 +7,9 @@
 #include "base/log.h"
 #include "base/os/descriptors.h"
 #include "base/os/posix_env.h"
+#include "client/rpc/call.h"
 #include "net/local/local_client.h"
 #include "server/activity/rows.h"
-#include "server/rpc/call.h"
 
 namespace server {
 namespace {

@@ -19,4 +19,4 @@ hql_library(api
     rqlite/sql_api.cc rqlite/sql_body.cc rqlite/sql_results.cc rqlite/sql_time.cc
     sql/media_type.cc sql/sql_router.cc
     sql/sql_connection.cc sql/sql_meter.cc sql/sql_options.cc sql/sql_output.cc sql/sql_threads.cc sql/sql_watch.cc
-  DEPS http changes exec transfer build_commit LIBS PkgConfig::ZLIB hql_dashboard)
+  DEPS client http changes exec transfer build_commit LIBS PkgConfig::ZLIB hql_dashboard)

@@ -7,9 +7,9 @@
 #include <string>
 
 #include "base/result.h"
+#include "client/rpc/call.h"
 #include "net/local/local_client.h"
 #include "server/owned_node.h"
-#include "server/rpc/call.h"
 
 namespace server {
 

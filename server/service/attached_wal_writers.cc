@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/fault.h"
+#include "client/rpc/attached_call.h"
 #include "server/mark.h"
-#include "server/rpc/attached_call.h"
 #include "server/service/attached_writer.h"
 
 namespace server {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/fault.h"
-#include "server/rpc/attached_call.h"
+#include "client/rpc/attached_call.h"
 #include "server/service/attached_writer.h"
 #include "server/service/find_commit.h"
 #include "vfs/activity/board.h"

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "base/lane.h"
-#include "server/rpc/call.h"
+#include "client/rpc/call.h"
 #include "server/service/service.h"
 #include "vfs/image/images.h"
 #include "vfs/process/attached.h"
@@ -29,7 +29,7 @@ class AttachedWriters {
   // Before the node starts, on the starting thread. Takes WRITER of each database whose writer waits for the outcome of a commit that it sent to the
   // former owner (R16). Its frames stay in the -wal until it sends kResumeCommit, gives up or ends. kOwned: a database cannot be held.
   base::Status hold_for_commits_in_doubt(const std::string& data_dir);
-  // The operations kDatabase to kExpectWrite, kResumeCommit, kTakeTurn to kFindCommit, and kTruncateWal of server/rpc/call.h.
+  // The operations kDatabase to kExpectWrite, kResumeCommit, kTakeTurn to kFindCommit, and kTruncateWal of client/rpc/call.h.
   void serve(std::uint64_t line, rpc::Call call, Answered done);
   // The line was closed. Its process has ended, or the connection was closed: nobody writes frames or the wal-index any more, because the system
   // closes the descriptors of a process after its memory. A commit that is under way is waited for.

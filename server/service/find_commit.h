@@ -4,8 +4,8 @@
 
 #include <functional>
 
+#include "client/rpc/attached_call.h"
 #include "node/node.h"
-#include "server/rpc/attached_call.h"
 
 namespace server {
 

@@ -3,8 +3,8 @@
 
 #include <string>
 
+#include "client/rpc/kv_call.h"
 #include "node/key_values.h"
-#include "server/rpc/kv_call.h"
 #include "server/service/service.h"
 
 namespace server {

@@ -8,6 +8,8 @@
 
 #include "base/fault.h"
 #include "base/text/json.h"
+#include "client/rpc/find_database.h"
+#include "client/rpc/wait_readable.h"
 #include "exec/request.h"
 #include "exec/submit.h"
 #include "node/cluster/member_order.h"
@@ -16,8 +18,6 @@
 #include "server/activity/node_activity.h"
 #include "server/api/sql/sql_router.h"
 #include "server/changes/feeds.h"
-#include "server/rpc/find_database.h"
-#include "server/rpc/wait_readable.h"
 #include "server/service/attached_writers.h"
 #include "server/service/backup/backups.h"
 #include "server/service/kv_put.h"

@@ -1,4 +1,4 @@
-// Service: what SQL functions and the command line can ask of a node (server/rpc/call.h). The process that owns the node uses
+// Service: what SQL functions and the command line can ask of a node (client/rpc/call.h). The process that owns the node uses
 // it, and so do other processes of the machine (through <data_dir>/sock).
 // serve() may be called from any thread. For other processes it runs on the loop lane, so it waits for nothing and
 // compiles no SQL. Answers come at once, or later on the loop lane.
@@ -11,10 +11,10 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
+#include "client/rpc/call.h"
 #include "exec/scratch.h"
 #include "kv/request.h"
 #include "node/node.h"
-#include "server/rpc/call.h"
 
 namespace changes {
 class Feeds;

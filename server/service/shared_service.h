@@ -3,8 +3,8 @@
 
 #include <cstdint>
 
+#include "client/rpc/call.h"
 #include "node/node.h"
-#include "server/rpc/call.h"
 #include "server/service/service.h"
 
 namespace server {

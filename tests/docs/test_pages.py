@@ -6,7 +6,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("packages/*/README.md")]
-PRODUCT = ("base", "raft", "wal", "pages", "cache", "kv", "net", "vfs", "node", "exec", "server", "ext", "cli")
+PRODUCT = ("base", "raft", "wal", "pages", "cache", "kv", "net", "vfs", "node", "exec", "client", "server", "ext", "cli")
 
 # What not to write, and the standard term.
 TERMS = {

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "server/rpc/call.h"
+#include "client/rpc/call.h"
 #include "tests/ext/turn_samples.h"
 
 namespace ext {
@@ -102,7 +102,7 @@ TEST(Golden, LostCommit_IsVersion1) {
 }
 
 TEST(Call, UnknownOperation_IsRefusedByItsNumber) {
-  for (const unsigned op : {0u, static_cast<unsigned>(rpc::kLastOp) + 1, 255u}) {
+  for (const unsigned op : {0u, static_cast<unsigned>(std::size(rpc::kOperations)) + 1, 255u}) {
     const auto call = rpc::decode_call(base::Bytes{static_cast<std::byte>(op)});
     ASSERT_FALSE(call) << op;
     EXPECT_EQ(call.error().code, base::Code::kProtocol);

@@ -1,9 +1,9 @@
-// One value of each thing that server/rpc/turn_call.cc encodes, with every field set: for the golden files and the corpus of the fuzzer.
+// One value of each thing that client/rpc/turn_call.cc encodes, with every field set: for the golden files and the corpus of the fuzzer.
 #pragma once
 
 #include <memory>
 
-#include "server/rpc/attached_call.h"
+#include "client/rpc/attached_call.h"
 
 namespace turn_samples {
 

@@ -54,7 +54,7 @@ fuzz_target(hiqlite_files SOURCES hiqlite_files.cc DEPS exec backup CANARY_RUNS 
 fuzz_target(vfs_names SOURCES vfs_names.cc DEPS vfs LIBS PkgConfig::SQLITE CANARY_RUNS 50000 LENGTH 256)
 fuzz_target(vfs_mapped SOURCES vfs_mapped.cc DEPS vfs LIBS PkgConfig::SQLITE CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(sqlite_finder SOURCES sqlite_finder.cc ../../ext/preload/image.c ../../ext/preload/sqlite_finder.c CANARY_RUNS 50000 LENGTH 4096)
-fuzz_target(rpc_turn SOURCES rpc_turn.cc DEPS rpc CANARY_RUNS 50000 LENGTH 512)
+fuzz_target(rpc_turn SOURCES rpc_turn.cc DEPS client CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(net_wire SOURCES net_wire.cc DEPS net CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(net_stream SOURCES net_stream.cc DEPS net FLAGS -fno-access-control CANARY_RUNS 12500 LENGTH 1024)
 target_link_options(fuzz_net_stream PRIVATE LINKER:--allow-multiple-definition)  # it includes local_server.cc, which hql_net has too

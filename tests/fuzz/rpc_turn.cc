@@ -1,8 +1,8 @@
-// Fuzz target: the calls of the local socket (server/rpc/call.cc), and what they carry about a turn to write (server/rpc/turn_call.cc). What
+// Fuzz target: the calls of the local socket (client/rpc/call.cc), and what they carry about a turn to write (client/rpc/turn_call.cc). What
 // decodes encodes to the same. A change that decodes is added to a group (vfs/pipeline/group.h) whole or not at all.
 //
 // input: choice u8 % 6: 0 call, 1 wish, 2 turn, 3 change, 4 commit, 5 lost commit | bytes
-#include "server/rpc/call.h"
+#include "client/rpc/call.h"
 #include "tests/ext/turn_samples.h"
 #include "tests/fuzz/codec.h"
 #include "vfs/pipeline/group.h"

@@ -38,7 +38,7 @@ LONG_FUNCTIONS = {
     "open_data_dir": "a sequence whose order is what matters in it; its parts would share most of its variables",
 }
 EXEMPT = os.path.join(ROOT, "tests", "house", "static_analysis_exempt.txt")
-PRODUCT = ("base", "raft", "wal", "pages", "vfs", "cache", "kv", "net", "node", "exec", "server", "ext", "cli")
+PRODUCT = ("base", "raft", "wal", "pages", "vfs", "cache", "kv", "net", "node", "exec", "client", "server", "ext", "cli")
 
 
 def files(suffixes):

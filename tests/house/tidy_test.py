@@ -95,7 +95,7 @@ class Tidy(unittest.TestCase):
                            ("net/a.cc", "pages/tx.h"), ("node/a.cc", "exec/request.h"), ("exec/a.cc", "ext/entry.h"), ("ext/a.cc", "cli/run.h"),
                            ("ext/a.cc", "tests/x.h"), ("server/a.cc", "ext/runtime.h"), ("server/api/sql/a.cc", "server/service/service.h"),
                            ("server/changes/a.cc", "server/http/request.h"), ("server/http/auth/a.cc", "exec/request.h"),
-                           ("server/backup/s3/a.cc", "server/changes/feed.h"), ("node/write/a.cc", "server/rpc/call.h")]:
+                           ("server/backup/s3/a.cc", "server/changes/feed.h"), ("node/write/a.cc", "client/rpc/call.h")]:
             lines = ["#pragma once", f'#include "{name}"']
             self.assertIn((3, "layer"), found(path, source(*lines)), (path, name))
         self.assert_rule("layer", "ext/a.cc", '#include "entry.h"')

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <utility>
 
+#include "base/error_text.h"
 #include "base/log.h"
 #include "base/sqlite.h"
 #include "vfs/shim.h"
@@ -44,11 +45,7 @@ void clear_last_error() {
   kept = {};
 }
 const std::string& last_busy_reason() { return kept.busy_reason; }
-std::string last_lock_holder() { return lock_holder_in(kept.busy_reason); }
-std::string lock_holder_in(const std::string& message) {
-  const std::size_t at = message.find(kHeldBy);
-  return at != std::string::npos ? message.substr(at) : "";
-}
+std::string last_lock_holder() { return base::lock_holder_in(kept.busy_reason); }
 void set_busy_reason(std::string reason) { kept.busy_reason = std::move(reason); }
 void forget_committed_error() {
   ++kept_count;

@@ -8,27 +8,12 @@
 #include <string>
 #include <vector>
 
+#include "base/permission.h"
 #include "base/result.h"
 
 namespace http {
 
-// As rqlite names them. kReady and kUi are known, and what they are for needs no login here.
-enum class Permission : std::uint8_t {
-  kAll,
-  kExecute,
-  kQuery,
-  kLoad,
-  kBackup,
-  kSnapshot,
-  kStatus,
-  kReady,
-  kJoin,
-  kJoinReadOnly,
-  kRemove,
-  kLeaderOps,
-  kUi,
-  kJoinReadReplica,
-};
+using base::Permission;
 const char* to_string(Permission permission);
 
 // Of one user. 0: no limit.

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "client/rpc/call.h"
 #include "server/api/admin/backup_health.h"
-#include "server/rpc/call.h"
 #include "server/service/backup/backup_schedule.h"
 #include "server/service/backup/backup_site.h"
 #include "server/service/backup/cluster_restore.h"
@@ -37,7 +37,7 @@ class Backups {
   // kIo: the stored log still lacks its full backup.
   base::Status end_stop(base::Micros deadline);
 
-  // The operations kBackup to kDeleteBackup and kBackupRanges of server/rpc/call.h. `done` on the loop lane.
+  // The operations kBackup to kDeleteBackup and kBackupRanges of client/rpc/call.h. `done` on the loop lane.
   void serve(rpc::Call call, const Answered& done);
   // How far continuous backup has read the log; without it, UINT64_MAX. `done` at once, or on the loop lane.
   void log_read(const std::function<void(base::Result<base::Index>)>& done);

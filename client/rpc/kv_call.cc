@@ -1,5 +1,5 @@
 // See kv_call.h.
-#include "server/rpc/kv_call.h"
+#include "client/rpc/kv_call.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,9 +1,9 @@
 // The bytes of attached_call.h that concern the pipeline.
 #include <cstring>
 
+#include "client/rpc/attached_call.h"
 #include "node/storage/meta.h"
 #include "pages/body.h"
-#include "server/rpc/attached_call.h"
 
 namespace rpc {
 namespace {

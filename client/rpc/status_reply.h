@@ -9,7 +9,7 @@
 #include "base/bytes.h"
 #include "base/result.h"
 #include "base/text/json.h"
-#include "server/rpc/call.h"
+#include "client/rpc/call.h"
 
 namespace rpc {
 

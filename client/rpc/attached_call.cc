@@ -1,5 +1,5 @@
 // See attached_call.h.
-#include "server/rpc/attached_call.h"
+#include "client/rpc/attached_call.h"
 
 #include "base/error_bytes.h"
 #include "node/storage/meta.h"

@@ -1,11 +1,11 @@
 // See find_database.h.
-#include "server/rpc/find_database.h"
+#include "client/rpc/find_database.h"
 
 #include <nlohmann/json.hpp>
 
 #include "base/text/json.h"
-#include "server/rpc/attached_call.h"
-#include "server/rpc/wait_readable.h"
+#include "client/rpc/attached_call.h"
+#include "client/rpc/wait_readable.h"
 
 namespace rpc {
 namespace {

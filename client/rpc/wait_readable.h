@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "server/rpc/status_reply.h"
+#include "client/rpc/status_reply.h"
 
 namespace rpc {
 

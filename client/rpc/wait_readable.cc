@@ -1,5 +1,5 @@
 // See wait_readable.h.
-#include "server/rpc/wait_readable.h"
+#include "client/rpc/wait_readable.h"
 
 namespace rpc {
 

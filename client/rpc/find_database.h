@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "server/rpc/status_reply.h"
+#include "client/rpc/status_reply.h"
 #include "vfs/presence.h"
 
 namespace rpc {

@@ -1,5 +1,5 @@
 // See status_reply.h.
-#include "server/rpc/status_reply.h"
+#include "client/rpc/status_reply.h"
 
 #include <cstdint>
 #include <nlohmann/json.hpp>

@@ -1,89 +1,11 @@
-// The bytes of server/rpc/call.h. One table says which arguments an operation has; the encoder and the decoder both use it.
-#include "server/rpc/call.h"
+// The bytes of client/rpc/call.h.
+#include "client/rpc/call.h"
 
 #include <algorithm>
 #include <iterator>
 
 namespace rpc {
 namespace {
-
-enum Argument : unsigned { kText = 1, kNumber = 2, kTimeout = 4, kRequest = 8, kKey = 16, kWait = 32 };
-
-// By operation, from 1. On the wire the arguments have the order of `Argument`.
-constexpr unsigned kArguments[] = {
-    0,                                              // kStatus
-    kText | kTimeout | kRequest,                    // kExecute
-    kTimeout,                                       // kWaitHealthy
-    kNumber | kTimeout,                             // kTransfer
-    kText | kTimeout,                               // kDrop
-    kTimeout,                                       // kBarrier
-    kNumber | kTimeout,                             // kWaitIndex
-    0,                                              // kSnapshot
-    kNumber,                                        // kCompact
-    kNumber,                                        // kBootstrap
-    0,                                              // kRaft
-    0,                                              // kConfig
-    kNumber,                                        // kEvents
-    kTimeout | kRequest,                            // kMember
-    kTimeout | kRequest,                            // kApply
-    kText | kKey,                                   // kCacheGet
-    kText | kKey,                                   // kCacheTtl
-    kText,                                          // kCounterGet
-    kText | kNumber | kTimeout | kWait,             // kLock
-    kText | kNumber | kTimeout,                     // kLockCheck
-    kText,                                          // kListen
-    kText,                                          // kUnlisten
-    kWait,                                          // kPoll
-    0,                                              // kStopWaiting
-    0,                                              // kCaches
-    kText | kNumber,                                // kEntries
-    0,                                              // kLocks
-    0,                                              // kTopics
-    kText,                                          // kDatabase
-    kTimeout | kRequest,                            // kCreateDatabase
-    kText,                                          // kCheckpoint
-    kText | kNumber | kWait,                        // kBeginWrite
-    kWait,                                          // kRenewLease
-    kNumber,                                        // kNewWal
-    kTimeout | kRequest,                            // kCommit
-    kTimeout | kRequest,                            // kPart
-    kRequest,                                       // kAbortChain
-    0,                                              // kNewOrigin
-    0,                                              // kEndWrite
-    kText | kNumber | kWait,                        // kExpectWrite
-    kText,                                          // kBackup
-    kText,                                          // kBackups
-    kText,                                          // kRestore
-    kText,                                          // kVerifyBackup
-    kText,                                          // kDeleteBackup
-    kNumber,                                        // kDatabases
-    kText | kNumber | kTimeout | kRequest | kKey,   // kQuery
-    kRequest | kKey,                                // kKvPut
-    kRequest | kKey,                                // kKvGet
-    kText | kKey,                                   // kKvScan
-    kText | kTimeout | kRequest,                    // kResumeCommit
-    kText,                                          // kBackupRanges
-    kText | kNumber | kTimeout | kRequest | kWait,  // kTakeTurn
-    kText,                                          // kTip
-    kText | kNumber | kTimeout,                     // kAwaitGroup
-    kTimeout | kRequest,                            // kJoinGroup
-    kRequest,                                       // kFindCommit
-    kTimeout,                                       // kReserveCommand
-    kTimeout | kRequest | kKey,                     // kApplyReserved
-    kTimeout | kRequest | kKey,                     // kFindCommand
-    kText | kNumber | kTimeout,                     // kWaitReadable
-    kText,                                          // kTruncateWal
-    kText | kTimeout | kRequest | kKey,             // kFreshen
-    0,                                              // kActivity
-    0,                                              // kSlowLog
-    kText,                                          // kCancel
-    kText,                                          // kShareActivity
-    kText,                                          // kNoteSlow
-    kText | kNumber | kTimeout,                     // kFindDatabase
-};
-static_assert(std::size(kArguments) == static_cast<std::size_t>(kLastOp));
-
-unsigned arguments_of(Op op) { return kArguments[static_cast<std::size_t>(op) - 1]; }
 
 base::Error malformed(const std::string& what) {
   return base::make_error(base::Code::kProtocol,
@@ -134,7 +56,7 @@ base::Error final_error(const Call& call, const std::optional<base::Error>& lost
 }
 
 base::Bytes encode(const Call& call) {
-  const unsigned has = arguments_of(call.op);
+  const unsigned has = operation(call.op).arguments;
   base::Writer out;
   out.u8(static_cast<std::uint8_t>(call.op));
   if ((has & kText) != 0) out.text(call.text);
@@ -150,10 +72,10 @@ base::Result<Call> decode_call(base::ByteView bytes) {
   base::Reader in(bytes);
   const std::uint8_t op = in.u8();
   const auto refused = [op] { return malformed("request (operation " + std::to_string(op) + ")"); };
-  if (op < 1 || op > std::size(kArguments)) return refused();
+  if (op < 1 || op > std::size(kOperations)) return refused();
   Call call;
   call.op = static_cast<Op>(op);
-  const unsigned has = arguments_of(call.op);
+  const unsigned has = operation(call.op).arguments;
   if ((has & kText) != 0) call.text = in.text();
   if ((has & kNumber) != 0) call.number = in.u64();
   if ((has & kTimeout) != 0) call.timeout_ms = in.u32();
